@@ -1,26 +1,15 @@
 /** Implements `NodeControl` over the composed node. */
 
-import {
-  type Clock,
-  CodedError,
-  LIMITS,
-  type NodeId,
-  nodeId,
-  type PeerId,
-  type ScopeId,
-  type TaskId,
-  taskId,
-} from '../base/index.ts'
+import { CodedError, LIMITS, nodeId, type TaskId, taskId } from '../base/index.ts'
 import { nameAmong } from '../base/values/index.ts'
-import { changeLend, type NodeConfig, type WholeConfig } from './config/index.ts'
+import { changeLend, type WholeConfig } from './config/index.ts'
 import type { NodeControl } from './control/node-control.ts'
 import type { EventNotice, EventQuery } from './control/views/event-view.ts'
 import type { ExplanationView } from './control/views/explanation-view.ts'
 import type { NodeGpusView } from './control/views/gpu-view.ts'
 import type { ResultsRequest } from './control/views/kept-view.ts'
-import type { LeaseView, RevokeRequest } from './control/views/lease-view.ts'
+import type { RevokeRequest } from './control/views/lease-view.ts'
 import type { LendRequest, LendView } from './control/views/lend-view.ts'
-import type { AuthorityView, NodeView, StatusView } from './control/views/node-view.ts'
 import type { OrderRequest, OrderView } from './control/views/order-view.ts'
 import type {
   LogEvent,
@@ -33,9 +22,7 @@ import type {
 import type { DeviceWatch } from './devices/device-watch.ts'
 import { gpusOfMesh, ownGpu } from './devices/gpu-views.ts'
 import type { Gpus } from './devices/gpus.ts'
-import { withheldView } from './devices/withheld-devices.ts'
 import type { Examination } from './doctor/examination.ts'
-import type { LongMessages } from './doctor/long-messages.ts'
 import type { EventLog } from './events/event-log.ts'
 import type { Expelling } from './expelling.ts'
 import type { HomeFiles } from './files/home-files.ts'
@@ -44,9 +31,8 @@ import type { Enrolment } from './joining/enrolment.ts'
 import type { ShownInvite } from './joining/shown-invite.ts'
 import type { HubImport } from './legacy/hub-import.ts'
 import { type OldWorker, oldWorkerOf, variablesFor } from './legacy/legacy-work-parts.ts'
+import { LocalStatus, type LocalStatusInit, VIEW_DEADLINE_MS } from './local-status.ts'
 import { newOrder, orderView } from './members/order-views.ts'
-import type { RosterBook } from './members/roster-book.ts'
-import type { MeshNode } from './mesh-node.ts'
 import type { MeshOverview } from './overview/mesh-overview.ts'
 import { explanationView, stateText } from './submitter/explaining.ts'
 import { checkRequestedNode, noSuchNode, usualFallback } from './submitter/placing.ts'
@@ -56,102 +42,30 @@ import { readTaskLog } from './submitter/task-log-reader.ts'
 import { taskDetailView, taskView } from './submitter/task-views.ts'
 import { workOf } from './submitter/task-work.ts'
 import { TerminalWindows } from './submitter/terminal-windows.ts'
-import {
-  authorityView,
-  clocksApart,
-  countMembers,
-  distantAuthorityView,
-  endWarnings,
-  leaseViews,
-  legacyNodeViews,
-  nodeView,
-  remoteExecuteView,
-} from './views.ts'
 
-/** Longer than an election, and short enough for a person who waits. */
-const VIEW_DEADLINE_MS = 2000
 /** When the driver takes longer, its last look is shown. */
 const GPU_PATIENCE_MS = 1000
 
-interface LocalControlInit {
+interface LocalControlInit extends LocalStatusInit {
   readonly devices: Pick<DeviceWatch, 'withheld' | 'renew'>
   readonly gpus: Pick<Gpus, 'facts' | 'release'>
-  readonly node: MeshNode
   readonly overview: MeshOverview
   readonly forwards: Pick<Forwards, 'run'>
   readonly folders: Pick<HomeFiles, 'look' | 'measure'>
   readonly enrolment: Enrolment
   readonly words: ShownInvite
   readonly expelling: Expelling
-  readonly book: RosterBook
   readonly events: EventLog
   readonly hub: HubImport
   readonly examination: Examination
-  readonly longMessages: Pick<LongMessages, 'areLostTo'>
-  readonly config: NodeConfig
   /** Loads the configuration as at the start. Only `remote` of it counts while the node runs. */
   readonly readConfig: () => WholeConfig
-  readonly clock: Clock
-  readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId; readonly scopeId: ScopeId }
-  readonly version: string
-  readonly dataDir: string
-  readonly warnings: () => readonly string[]
-  readonly facadeUrls: () => readonly string[]
-  readonly peerAddresses: () => readonly string[]
   readonly stop: () => void
 }
 
-export class LocalControl implements NodeControl {
-  private readonly init: LocalControlInit
-  private readonly startedAt: number
+export class LocalControl extends LocalStatus<LocalControlInit> implements NodeControl {
   private logReaders = 0
   private readonly windows = new TerminalWindows()
-
-  constructor(init: LocalControlInit) {
-    this.init = init
-    this.startedAt = init.clock.now()
-  }
-
-  async status(deadlineMs = VIEW_DEADLINE_MS): Promise<StatusView> {
-    const { node, config, clock, self, version, dataDir } = this.init
-    const { nodeId, peerId, scopeId } = self
-    return {
-      nodeId,
-      peerId,
-      scopeId,
-      ...{ version, pid: process.pid, dataDir, role: node.rights.role },
-      upMs: Math.round(clock.now() - this.startedAt),
-      facadeUrls: this.init.facadeUrls(),
-      peerAddresses: this.init.peerAddresses(),
-      labels: this.init.config.labels,
-      authority: await this.authority(deadlineMs),
-      members: countMembers(node.membership.members()),
-      unfinishedTasks: node.submitter.unfinished().length,
-      runningHere: node.worker.running,
-      remoteExecute: remoteExecuteView(config),
-      gpusWithheld: this.init.devices.withheld().map(withheldView),
-      ...clocksApart(node),
-      warnings: [...endWarnings(this.init), ...this.init.warnings()],
-    }
-  }
-
-  async nodes(): Promise<readonly NodeView[]> {
-    const { node, clock, book } = this.init
-    const { standing } = node.orders
-    const authority = await this.authority(VIEW_DEADLINE_MS)
-    const linkOf = (peer: PeerId) => node.links.linkOf(peer)
-    const diskOf = (peer: PeerId) => node.disks.stateOf(peer)
-    const updateOf = (peer: PeerId) => node.features.updateOf(peer)
-    const losesLong = (peer: PeerId) => this.init.longMessages.areLostTo(peer)
-    const views = { linkOf, losesLong, standing, clocks: node.wallClocks, diskOf, updateOf, book }
-    const mesh = { now: clock.now(), authority, runningHere: node.worker.running, ...views }
-    const machines = node.membership.members().map((member) => nodeView(member, mesh))
-    return [...machines, ...legacyNodeViews(node, machines, standing)]
-  }
-
-  async leases(): Promise<readonly LeaseView[]> {
-    return leaseViews(await this.init.node.client.view(VIEW_DEADLINE_MS), this.nameOf)
-  }
 
   tasks(): readonly TaskView[] {
     return this.init.node.submitter.records().map(taskView)
@@ -365,27 +279,4 @@ export class LocalControl implements NodeControl {
     const found = node.authority.machine.legacy.nodes.get(name)
     return found && oldWorkerOf(config, name, found.record)
   }
-
-  /** A node that waits to be taken back has no vote, whatever the configuration says. */
-  private async authority(deadlineMs: number): Promise<AuthorityView> {
-    const view = await this.configuredAuthority(deadlineMs)
-    const barred = new Set(this.init.node.disks.barred().map((peer) => this.nameOf(peer)))
-    return { ...view, voters: view.voters.filter((name) => !barred.has(name)) }
-  }
-
-  private async configuredAuthority(deadlineMs: number): Promise<AuthorityView> {
-    const { core, authority, autopilot, client } = this.init.node
-    const { status } = core
-    const { voters, learners } = status.configuration
-    const isMember = [...voters, ...learners].includes(status.self)
-    if (status.role === 'leader')
-      return authorityView(status, authority.machine.appliedIndex, autopilot.advice, this.nameOf)
-    if (isMember && status.leader === undefined)
-      return authorityView(status, authority.machine.appliedIndex, undefined, this.nameOf)
-    const view = await client.view(deadlineMs).catch(() => undefined)
-    if (isMember) return authorityView(status, authority.machine.appliedIndex, view?.advice, this.nameOf)
-    return distantAuthorityView(view, this.nameOf)
-  }
-
-  private readonly nameOf = (peer: PeerId): NodeId | undefined => this.init.node.orders.nameOf(peer)
 }

@@ -8,31 +8,28 @@ import { CodedError, FEATURES, type Feature, LIMITS, type Logger, toCodedError }
 import type { FunctionHandler, FunctionRegistry } from '../exec/index.ts'
 import { FilesClient } from '../files/index.ts'
 import type { Facade } from '../http/index.ts'
-import { answerSearches } from '../mdns/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
-import { MeshNetwork } from '../net/index.ts'
+import type { MeshNetwork } from '../net/index.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
 import { createControlServer, type NodeControl, type StatusView } from './control/index.ts'
 import { checkFolder } from './data-dir/folder-access.ts'
 import { type WithheldDevice, withheldFields } from './devices/withheld-devices.ts'
+import { createEnrolment, createShownInvite } from './enrolling.ts'
 import { examiningParts } from './examining.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import { Expelling } from './expelling.ts'
-import { GOODBYE_MS } from './expulsion-effects.ts'
 import { Forwards } from './forward/forwards.ts'
 import { keepRootKey, recordSigner } from './identity/index.ts'
-import { Enrolment } from './joining/enrolment.ts'
-import { standingOf } from './joining/invite-standing.ts'
-import { ShownInvite } from './joining/shown-invite.ts'
 import { HubImport } from './legacy/hub-import.ts'
 import { handOverParts, LegacyExecutor } from './legacy/legacy-work-parts.ts'
 import { createNodeFacade, startLegacyWork } from './legacy/node-facade.ts'
 import { Lifecycle } from './lifecycle.ts'
-import { type Door, Listening } from './listening.ts'
+import { Listening } from './listening.ts'
 import { LocalControl } from './local-control.ts'
 import { createMetrics } from './measuring.ts'
 import type { RosterBook } from './members/roster-book.ts'
 import { MeshNode } from './mesh-node.ts'
+import { createNetwork, facadeDoor, keepConnected, peerDoor } from './networking.ts'
 import { keepLife, type OpenedNode, openNode } from './open-node.ts'
 import { MeshOverview } from './overview/mesh-overview.ts'
 import { noSuchNode } from './submitter/placing.ts'
@@ -217,20 +214,6 @@ async function compose(
   return { ...execution, network, facade, node, forwards, listening, control }
 }
 
-/** `Listening` opens its listeners when it has started. */
-function createNetwork({ config, clock, random, logger, identity, book }: OpenedNode): MeshNetwork {
-  return new MeshNetwork({
-    privateKeySeed: identity.key.exportSeed(),
-    scopeId: identity.scopeId,
-    listen: [],
-    announce: config.announce,
-    isAdmitted: (peer) => book.isAdmitted(peer),
-    logger,
-    random: random.fork(),
-    clock,
-  })
-}
-
 function createFilesClient({ dataDir, logger }: OpenedNode, lifecycle: Lifecycle): FilesClient {
   const client = new FilesClient({ folder: join(dataDir, 'files'), logger: logger.child({ room: 'files' }) })
   lifecycle.onStop(async () => client.stop())
@@ -275,59 +258,6 @@ function createForwards(
 const portsIn = (address: string): readonly number[] =>
   [...address.matchAll(/(?:\/tcp\/|:)(\d+)/g)].map(([, port]) => Number(port))
 
-function createEnrolment(
-  opened: OpenedNode,
-  node: MeshNode,
-  where: { readonly ownAddresses: () => readonly string[]; readonly urls: () => readonly string[] },
-): Enrolment {
-  return new Enrolment({
-    ...opened,
-    ...where,
-    heldRootKey: () => node.rootKeys.rootKey,
-    authority: node.client,
-    driver: node.authority,
-    members: () => node.membership.members(),
-    isRetired: (peer) => node.orders.standing(peer).isRetired,
-    isOut: node.orders.isOut,
-    expulsions: node.expulsions,
-    addresses: node.addresses,
-    authorityNow: () => node.authorityNow,
-    logger: opened.logger.child({ room: 'enrolment' }),
-  })
-}
-
-function createShownInvite(opened: OpenedNode, node: MeshNode, urls: () => readonly string[]): ShownInvite {
-  const { identity, book, logger } = opened
-  const { expulsions, authority } = node
-  const known = { self: identity.peerId, machine: authority.machine, book, expulsions }
-  return new ShownInvite({
-    ...opened,
-    urls,
-    standing: (invite) => standingOf(invite, known),
-    answerSearches,
-    logger: logger.child({ room: 'enrolment' }),
-  })
-}
-
-/**
- * Tells the network every peer of the roster with its best known addresses, and the neighbours to which it should stay
- * connected.
- */
-function keepConnected(
-  network: MeshNetwork,
-  node: MeshNode,
-  { book, identity, scheduler }: OpenedNode,
-): void {
-  network.setNeighbours([])
-  const tell = (): void => {
-    const others = book.list().filter(({ peer }) => peer !== identity.peerId)
-    network.setPeers(others.map(({ peer }) => ({ peer, addresses: node.addresses.addressesOf(peer) })))
-  }
-  node.addresses.onChanged(tell)
-  book.onGone(() => scheduler.after(GOODBYE_MS, () => network.enforceGate()))
-  tell()
-}
-
 function recordStart({ events, identity, life }: OpenedNode): void {
   const before = events.query({ kinds: ['node'], node: undefined, sinceUnixMs: undefined, limit: 1 })[0]
   const afterCrash = before === undefined ? undefined : before.type !== 'node:stopped'
@@ -337,21 +267,6 @@ function recordStart({ events, identity, life }: OpenedNode): void {
 
 function recordLife({ events, identity }: OpenedNode, type: 'node:stopping' | 'node:stopped'): void {
   events.record({ kind: 'node', type, node: identity.nodeId })
-}
-
-function peerDoor(network: MeshNetwork, { peerPort }: NodeConfig): Door {
-  const addressOf = (host: string): string => `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${peerPort}`
-  return {
-    open: (host) => network.listen(addressOf(host)),
-    close: (host) => network.leave(addressOf(host)),
-  }
-}
-
-function facadeDoor(facade: Facade, { facadePort, peerOn }: NodeConfig): Door {
-  return {
-    open: (host) => facade.listen({ host, port: facadePort, isLegacyOptional: peerOn.length > 0 }),
-    close: (host) => facade.leave(host),
-  }
 }
 
 function describe(
