@@ -16,6 +16,8 @@ export const EVENT_KINDS = {
   mail: 'Messages between legacy clients. `detail` tells how many messages an event is about.',
   task: 'Tasks that were submitted on this node, and tasks of other nodes that it runs. For the former `node` is the worker. For the latter `node` is the submitter, and `detail` has `at: worker`. `reason` is a code from [reasons](reasons.md), or tells how an execution ended. `runState` in `detail` is the run state that the task reached.',
   gpu: 'The GPUs of this node. `node` is this node. `reason` is a code from [reasons](reasons.md). `detail` names the GPU by its `uuid`.',
+  control:
+    'The audit log, which `populi audit` shows. `node` is this node. `detail` has `who`, `action` and `subject`. `reason` of a failure is the code of the error.',
   admin:
     'Signed orders of administrators: quarantine, maintenance, retire, expel. `node` is the node that the order is about. `reason` is the kind of order, or tells why it was refused. `detail` names the node that gave it.',
 } as const
@@ -101,6 +103,9 @@ export const EVENT_TYPES = {
 
   'gpu:withheld': 'gives no tasks to one of its GPUs',
   'gpu:released': 'gives tasks to a GPU again that it had withheld',
+
+  'control:done': 'has made a change on request',
+  'control:failed': 'has refused a change, or has failed to make it',
 
   'admin:order_accepted': 'is subject to a new order',
   'admin:order_refused': 'was the subject of an order that was refused',

@@ -124,7 +124,7 @@ export const LIMITS = {
   controlStopMsMax: 5_000,
 
   // events
-  /** Events that a node keeps, in memory (2 MB) and on disk. There are two such logs: one for the mesh and one for leases and tasks. This is enough for months of a quiet mesh or an hour of a busy one. Above the limit, the oldest events are deleted. */
+  /** Events that a node keeps, in memory (2 MB) and on disk. There are three such logs: one for the mesh, one for leases and tasks, and the audit log. This is enough for months of a quiet mesh or an hour of a busy one. Above the limit, the oldest events are deleted. */
   eventsKept: 10_000,
   /** Grants and releases of leases that are recorded one by one. Above the limit, the others within the same second are only counted. */
   leaseEventsPerSecondMax: 200,

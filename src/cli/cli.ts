@@ -4,6 +4,7 @@ import { checkArguments } from './argument-bytes.ts'
 import { Cli } from './command.ts'
 import { addAdmin } from './commands/admin.ts'
 import { addAttach } from './commands/attach.ts'
+import { addAudit } from './commands/audit.ts'
 import { addCancel } from './commands/cancel.ts'
 import { addCp } from './commands/cp.ts'
 import { addDoctor } from './commands/doctor.ts'
@@ -132,6 +133,7 @@ const COMMANDS = [
   addExpel,
   addLeave,
   addEvents,
+  addAudit,
   addService,
   addStore,
   addImportHub,

@@ -1,6 +1,7 @@
 /** All routes of a façade, with their handlers. */
 import type { Clock, Logger, UnixMs } from '../base/index.ts'
 import { LEGACY_ROUTES, openApiDocument, ROUTES } from '../contract/index.ts'
+import { auditedHandlers, type HttpAudit } from './audited-handlers.ts'
 import type { Credentials } from './authentication.ts'
 import { bootstrapHandler } from './bootstrap-handler.ts'
 import type { Endpoint } from './endpoint.ts'
@@ -26,6 +27,8 @@ export interface LegacyOptions extends RegistryOptions {
 export interface LegacyParts extends Credentials {
   readonly mesh: LegacyMesh
   readonly options: LegacyOptions
+  /** When absent, changes are not recorded. */
+  readonly audit?: HttpAudit
 }
 
 export function endpointsOf(parts: {
@@ -49,14 +52,19 @@ export function endpointsOf(parts: {
   return [health, enrolEndpoint(parts), ...ofWords, ...ofMetrics, ...ofLegacy]
 }
 
-function legacyEndpoints({ mesh, options, secrets }: LegacyParts, clock: Clock, logger: Logger): Endpoint[] {
+function legacyEndpoints(
+  { mesh, options, secrets, audit }: LegacyParts,
+  clock: Clock,
+  logger: Logger,
+): Endpoint[] {
   const { scopeId, bootstrapExpiresUnixMs: expiresUnixMs, bodyBytesMax } = options
-  const handlers: LegacyHandlers = {
+  const plain: LegacyHandlers = {
     ...registryHandlers(mesh, options, clock),
     ...mailHandlers(mesh, options.resultVerifyKey),
     ...leaseHandlers(mesh, clock),
     bootstrap: bootstrapHandler(mesh, secrets, { scopeId, expiresUnixMs }, clock),
   }
+  const handlers = audit === undefined ? plain : auditedHandlers(plain, audit)
   const parts = { bodyBytesMax, logger }
   return Object.entries(LEGACY_ROUTES).map(([name, route]) =>
     legacyEndpoint(route, handlers[name as keyof LegacyHandlers], parts),

@@ -3,6 +3,7 @@
  * here are which clients may call a route, and which requests are too large, too frequent or malformed.
  */
 
+export { auditedEnrol } from './audited-handlers.ts'
 export type { FacadeSecrets } from './authentication.ts'
 export { blake3Hex } from './blake3.ts'
 export type { LegacyOptions } from './endpoints.ts'

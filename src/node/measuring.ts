@@ -9,7 +9,7 @@ import { VERSION } from './version.ts'
 import { countMembers } from './views.ts'
 
 export function createMetrics(
-  { identity, config }: OpenedNode,
+  { identity, config, audit }: OpenedNode,
   node: MeshNode,
   network: MeshNetwork,
   { gpus }: ExecutionParts,
@@ -23,7 +23,7 @@ export function createMetrics(
     members: () => membership.members(),
     standing: (peer) => orders.standing(peer),
     isTooOld: (peer) => features.lacks(peer, 'metrics'),
-    figures: () => figuresOf(node, network),
+    figures: () => ({ ...figuresOf(node, network), changes: audit.counts }),
   })
 }
 

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto'
 import { type Clock, type CodedError, type Logger, type NodeId, Random, SystemClock } from '../base/index.ts'
 import { type MetaStore, type NodeStores, openStores } from '../store/index.ts'
 import { createLogger } from '../telemetry/index.ts'
+import { Audit } from './audit/audit.ts'
 import { tellIdleVariables, type WholeConfig } from './config/index.ts'
 import { eventsPath, storePath } from './data-dir/folder.ts'
 import { FolderWatch } from './data-dir/folder-watch.ts'
@@ -28,6 +29,7 @@ export interface OpenedNode {
   readonly identity: Identity
   readonly stores: NodeStores
   readonly events: EventLog
+  readonly audit: Audit
   /** See `nextLife`. */
   readonly life: number
   readonly book: RosterBook
@@ -85,6 +87,7 @@ export async function openNode(
     identity,
     stores,
     events,
+    audit: new Audit(events, identity.nodeId),
     life: await nextLife(stores, clock),
     book,
     fatal,

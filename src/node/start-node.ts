@@ -10,6 +10,7 @@ import { FilesClient } from '../files/index.ts'
 import type { Facade } from '../http/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
 import type { MeshNetwork } from '../net/index.ts'
+import { audited } from './audit/audited-control.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
 import { createControlServer, type NodeControl, type StatusView } from './control/index.ts'
 import { checkFolder } from './data-dir/folder-access.ts'
@@ -130,14 +131,16 @@ async function bringUp(
   lifecycle.onStop(() => listening.stop())
   const { logger, fatal } = opened
   const onFatal = (error: Error): void => fatal(toCodedError(error))
-  const server = createControlServer(control, { dataDir, logger, rights: node.rights, onFatal })
+  const typed = audited(control, opened.audit, 'command line')
+  const server = createControlServer(typed, { dataDir, logger, rights: node.rights, onFatal })
   await server.start()
   lifecycle.onStop(() => server.stop())
   lifecycle.onStop(async () => recordLife(opened, 'node:stopping'))
   lifecycle.onStop(async () => opened.stores.stopWaiting())
   // No peer is connected yet, so none is asked.
   const ready = await control.status(0)
-  return { control, node, functions, config, book: opened.book, ready }
+  const own = program === undefined ? typed : audited(control, opened.audit, 'program')
+  return { control: own, node, functions, config, book: opened.book, ready }
 }
 
 /** Connects the parts and starts nothing. */

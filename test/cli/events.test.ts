@@ -37,15 +37,15 @@ test.each([
   ],
   [
     ['--since', '10m'],
-    { kinds: [], node: undefined, sinceUnixMs: NOW - 600_000, limit: 2 * LIMITS.eventsKept },
+    { kinds: [], node: undefined, sinceUnixMs: NOW - 600_000, limit: 3 * LIMITS.eventsKept },
   ],
   [
     ['--since', '3 min ago'],
-    { kinds: [], node: undefined, sinceUnixMs: NOW - 180_000, limit: 2 * LIMITS.eventsKept },
+    { kinds: [], node: undefined, sinceUnixMs: NOW - 180_000, limit: 3 * LIMITS.eventsKept },
   ],
   [
     ['--since', '2026-11-18 08:00Z'],
-    { kinds: [], node: undefined, sinceUnixMs: Date.UTC(2026, 10, 18, 8), limit: 2 * LIMITS.eventsKept },
+    { kinds: [], node: undefined, sinceUnixMs: Date.UTC(2026, 10, 18, 8), limit: 3 * LIMITS.eventsKept },
   ],
   [
     ['-f', '--since', '1s', '--limit', '5'],
@@ -59,8 +59,8 @@ test.each([
 
 test.each([
   [['--kind', 'tasks'], 'populi: invalid --kind "tasks": expected one of node, member, link'],
-  [['--limit', '-1'], 'populi: invalid --limit "-1": expected a whole number from 0 to 20000'],
-  [['--limit', '20001'], 'populi: invalid --limit "20001"'],
+  [['--limit', '-1'], 'populi: invalid --limit "-1": expected a whole number from 0 to 30000'],
+  [['--limit', '30001'], 'populi: invalid --limit "30001"'],
   [['--since', '10'], 'populi: invalid --since "10"'],
   [['--since', '2027-01-02 08:00Z'], '(2027-01-02 08:00 UTC is 44 d 20 h in the future)'],
 ])('events %j is wrong use', async (options, said) => {

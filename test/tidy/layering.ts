@@ -24,6 +24,7 @@ const NODE_FOLDERS = [
   'identity',
   'control',
   'events',
+  'audit',
   'members',
   'authority',
   'data-dir',

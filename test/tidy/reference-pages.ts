@@ -143,7 +143,7 @@ export function eventsPage(
     'rises by one with each event, also over restarts. `atUnixMs` is the time of the event on the clock of this node. The meaning of a type never changes, but',
     'new types and new fields in `detail` can be added. A line `{"missed": 12}` means that 12 events were overwritten before a slow reader could read them.',
     '',
-    `A node keeps the newest ${LIMITS.eventsKept} events of the kinds \`lease\` and \`task\`, and as many of all other kinds, in the folder \`events\` beside its store. The node itself`,
+    `A node keeps the newest ${LIMITS.eventsKept} events of the kinds \`lease\` and \`task\`, as many of the [audit log](../tracing.md#the-audit-log), and as many of all other kinds, in the folder \`events\` beside its store. The node itself`,
     'does not depend on them. If its process is killed, only the events of the last moment are lost, and after a power cut those of the last seconds.',
     '',
     ...sections.flatMap((section) => [section, '']),

@@ -9,21 +9,24 @@ import { printable } from '../render/text.ts'
 /** Default for --limit: a screen or two, and with --follow a few lines, as `tail` prints them. */
 const LISTED = 100
 const LISTED_BEFORE_FOLLOWING = 10
-const KEPT_MAX = 2 * LIMITS.eventsKept
+const KEPT_MAX = 3 * LIMITS.eventsKept
 /** One year, which is longer than a node keeps events in practice. */
 const SINCE_MS_MAX = 366 * 24 * 3_600_000
 
-interface EventsOptions {
-  readonly follow?: boolean
-  readonly kind?: readonly EventKind[]
-  readonly node?: string
+export interface Period {
   readonly since?: number
   readonly limit?: number
 }
 
+interface EventsOptions extends Period {
+  readonly follow?: boolean
+  readonly kind?: readonly EventKind[]
+  readonly node?: string
+}
+
 export function addEvents(cli: Cli, program: Command): void {
   const kinds = Object.keys(EVENT_KINDS).join(', ')
-  addCommand<EventsOptions>(
+  const command = addCommand<EventsOptions>(
     cli,
     program,
     'events',
@@ -43,19 +46,24 @@ export function addEvents(cli: Cli, program: Command): void {
     .option('-f, --follow', 'also print new events as they happen')
     .option('--kind <kind>', `print only events of this kind (${kinds}); can be repeated`, kindOption)
     .option('--node <node>', 'print only events about this node')
+  addPeriodOptions(cli, command, 'events', `; with --follow ${LISTED_BEFORE_FOLLOWING}`)
+}
+
+export function addPeriodOptions(cli: Cli, command: Command, things: string, otherDefault = ''): void {
+  command
     .option(
       '--since <when>',
-      'print only events since this time, or of this last period, such as 17:30 or 10m',
+      `print only ${things} since this time, or of this last period, such as 17:30 or 10m`,
       sinceOption('--since', SINCE_MS_MAX, cli.io),
     )
     .option(
       '--limit <count>',
-      `print only this number of the newest events (default: ${LISTED}; with --follow ${LISTED_BEFORE_FOLLOWING}; with --since all)`,
+      `print only this number of the newest ${things} (default: ${LISTED}${otherDefault}; with --since all)`,
       numberOption('--limit', KEPT_MAX),
     )
 }
 
-function queryOf(cli: Cli, { follow, kind, node, since, limit }: EventsOptions): EventQuery {
+export function queryOf(cli: Cli, { follow, kind, node, since, limit }: EventsOptions): EventQuery {
   const sinceUnixMs: UnixMs | undefined = since === undefined ? undefined : unixMs(cli.io.now() - since)
   const usual = follow === true ? LISTED_BEFORE_FOLLOWING : LISTED
   return {

@@ -1,7 +1,7 @@
 /**
  * The log of events: what happened to this node and what it saw of the others, for its owner.
  *
- * Events go into rings in memory, which answer questions and feed followers, and from there to disk. Two lanes keep
+ * Events go into rings in memory, which answer questions and feed followers, and from there to disk. Three lanes keep
  * rare events from being displaced by frequent ones: a busy hour of leases and tasks takes no room from the hour in
  * which a member died. Readers and the disk each have a position in the rings, so nothing is queued for them. A reader
  * that falls behind by a whole ring misses the oldest events and is told how many.
@@ -43,6 +43,8 @@ interface EventLogInit {
   readonly mesh: EventFile
   /** Events about leases and tasks. */
   readonly work: EventFile
+  /** The audit log. When absent, its events are kept with those about the mesh. */
+  readonly control?: EventFile
   /** Waits between two writes of a lane; ends early when `signal` aborts. */
   readonly pause: (signal: AbortSignal) => Promise<void>
 }
@@ -60,6 +62,8 @@ export class EventLog implements EventSink {
   private readonly init: EventLogInit
   private readonly mesh: Lane
   private readonly work: Lane
+  private readonly control: Lane
+  private readonly listeners: ((event: NodeEvent) => void)[] = []
   private readonly lanes: readonly Lane[]
   private readonly waiting = new Set<() => void>()
   private sequence: number
@@ -69,7 +73,8 @@ export class EventLog implements EventSink {
     this.init = init
     this.mesh = this.laneOf(init.mesh)
     this.work = this.laneOf(init.work)
-    this.lanes = [this.mesh, this.work]
+    this.control = init.control === undefined ? this.mesh : this.laneOf(init.control)
+    this.lanes = [...new Set([this.mesh, this.work, this.control])]
     this.sequence = Math.max(...this.lanes.map(({ ring }) => ring.newest?.sequence ?? 0))
   }
 
@@ -90,13 +95,15 @@ export class EventLog implements EventSink {
       })
     const pause = (signal: AbortSignal): Promise<void> =>
       sleep(WRITE_PAUSE_MS, undefined, { signal, ref: false }).catch(() => undefined)
-    return new EventLog({ clock, logger, pause, mesh: await ring('mesh'), work: await ring('work') })
+    const files = { mesh: await ring('mesh'), work: await ring('work'), control: await ring('control') }
+    return new EventLog({ clock, logger, pause, ...files })
   }
 
-  record({ kind, type, node, reason, detail = {} }: NewEvent): void {
+  record({ kind, type, node, reason, detail = {}, isFrequent = false }: NewEvent): void {
     this.sequence += 1
-    const lane = kind === 'lease' || kind === 'task' ? this.work : this.mesh
-    lane.ring.push({
+    const isWork = isFrequent || kind === 'lease' || kind === 'task'
+    const lane = isWork ? this.work : kind === 'control' ? this.control : this.mesh
+    const event = {
       sequence: this.sequence,
       atUnixMs: this.init.clock.wall(),
       kind,
@@ -104,9 +111,16 @@ export class EventLog implements EventSink {
       node,
       reason,
       detail: plain(detail),
-    })
+    }
+    lane.ring.push(event)
     for (const wake of this.waiting) wake()
     if (!this.closing.signal.aborted) lane.writing ??= this.write(lane)
+    for (const listener of this.listeners) listener(event)
+  }
+
+  /** Calls `listener` within every later `record`, so it must be quick and must not throw. */
+  listen(listener: (event: NodeEvent) => void): void {
+    this.listeners.push(listener)
   }
 
   /** The newest events that fit, in order. */

@@ -6,6 +6,8 @@ export type NewEvent = {
 }[EventType] & {
   readonly node?: NodeId | undefined
   readonly reason?: string | undefined
+  /** The event is kept with those of leases and tasks, whatever its kind. */
+  readonly isFrequent?: boolean
   /** Fields that are `undefined` are left out. */
   readonly detail?: Readonly<Record<string, string | number | boolean | undefined>>
 }

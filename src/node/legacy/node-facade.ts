@@ -1,5 +1,6 @@
 import { type Clock, type Logger, unixMs } from '../../base/index.ts'
 import {
+  auditedEnrol,
   createFacade,
   type EnrolHandler,
   type Facade,
@@ -8,6 +9,7 @@ import {
   type WordsHandler,
 } from '../../http/index.ts'
 import { reachableAddresses } from '../../net/interfaces/index.ts'
+import type { Audit } from '../audit/audit.ts'
 import { loadSecrets, type WholeConfig } from '../config/index.ts'
 import type { RosterBook } from '../members/roster-book.ts'
 import type { Rights } from '../roles/rights.ts'
@@ -23,6 +25,7 @@ interface NodeFacadeInit {
   readonly words: WordsHandler
   readonly metrics: MetricsHandler
   readonly book: RosterBook
+  readonly audit: Audit
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly logger: Logger
@@ -42,8 +45,8 @@ export function createNodeFacade(init: NodeFacadeInit): Facade {
     nameOf: (peer) => book.nodeIdOf(peer),
   })
   const credentials = { secrets: loadSecrets(process.env), signatureKeys: new Set(signatureKeys) }
-  const parts = { ...credentials, mesh, options: legacyOptions(config) }
-  const enrol: EnrolHandler = (request, from) => enrolment.enrol(request, from)
+  const parts = { ...credentials, mesh, audit: init.audit, options: legacyOptions(config) }
+  const enrol = auditedEnrol((request, from) => enrolment.enrol(request, from), init.audit)
   return createFacade({
     ...{ enrol, words, legacy: legacy ? parts : undefined, rate, tls, clock, logger },
     ownAddresses: reachableAddresses,

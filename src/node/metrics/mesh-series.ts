@@ -1,6 +1,7 @@
 /** What this node knows of the mesh, and what it has counted since its start. */
 import type { Traffic } from '../../net/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
+import type { ChangeCounts } from '../audit/audit.ts'
 import type { MemberStatus } from '../control/views/node-view.ts'
 import type { EventCounts } from '../events/event-counts.ts'
 import type { Family, Labels, Sample } from './text-format.ts'
@@ -16,6 +17,7 @@ export interface MeshFigures {
   /** Commands that run here, for this node and others. */
   readonly running: number
   readonly refusedResults: number
+  readonly changes?: ChangeCounts
   readonly traffic: Readonly<Record<string, Partial<Traffic>>>
 }
 
@@ -56,6 +58,14 @@ export function meshFamilies(figures: MeshFigures): readonly Family[] {
     ),
     ...leaseFamilies(figures),
     ...taskFamilies(figures),
+    family(
+      'counter',
+      'control_events_total',
+      'Changes in the audit log of this node. `outcome` is `done` or `failed`.',
+      ...[...(figures.changes ?? [])].flatMap(([action, counts]) =>
+        Object.entries(counts).map(([outcome, value]) => ({ labels: { action, outcome }, value })),
+      ),
+    ),
     family('gauge', 'running', 'Commands that run on this machine, for itself and for others.', {
       value: running,
     }),

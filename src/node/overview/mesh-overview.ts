@@ -17,6 +17,7 @@ import {
   taskId,
 } from '../../base/index.ts'
 import type { MemberView } from '../../membership/index.ts'
+import type { Audit } from '../audit/audit.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import { fromJson, toJson } from '../control/json.ts'
 import type { NodeControl } from '../control/node-control.ts'
@@ -46,6 +47,7 @@ const PATIENCE_MS = 1000
 const ANSWER_MS_MAX = 10_000
 
 interface OverviewInit {
+  readonly audit?: Pick<Audit, 'record'>
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId }
@@ -79,10 +81,12 @@ export class MeshOverview {
     this.init = init
     const { rpc, submitter } = init.node
     rpc.handle('overview.part', async () => Buffer.from(toJson(this.own())))
-    rpc.handle('tasks.cancel', async (_, body) => {
+    rpc.handle('tasks.cancel', async (from, body) => {
       const submission = submitter.find(taskId(decode(cancelSchema, body, 'request to cancel').task))
       if (submission.isEnded) throw new CodedError('task.ended', { taskId: submission.task.taskId })
       submission.cancel()
+      const who = `machine ${init.node.orders.nameOf(from) ?? from}`
+      init.audit?.record({ who, action: 'task.cancel', subject: submission.task.taskId })
       return new Uint8Array()
     })
   }

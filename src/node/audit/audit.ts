@@ -1,0 +1,71 @@
+/**
+ * The audit log says who changed what, when, and with which outcome. Its entries are events of the kind `control`. They are made of names and ids
+ * only, so that no token, invite or argument of a command can get into them.
+ */
+import { type NodeId, toCodedError } from '../../base/index.ts'
+import type { NodeEvent } from '../control/views/event-view.ts'
+import type { EventLog } from '../events/event-log.ts'
+
+interface Change {
+  /** Such as `command line`, `machine attic` or `http 10.8.0.2`. */
+  readonly who: string
+  /** Such as `task.cancel`. It is a label in `/metrics`, so it comes from the code and never from a request. */
+  readonly action: string
+  readonly subject: string
+  /** Changes that can come by the thousand are kept with the events of tasks, so that they do not displace the others. */
+  readonly isFrequent?: boolean
+}
+
+export type ChangeCounts = ReadonlyMap<string, Readonly<Record<'done' | 'failed', number>>>
+
+export const orderAction = (field: string, on: boolean): string => `node.${field}${on ? '' : '_off'}`
+
+export class Audit {
+  private readonly events: Pick<EventLog, 'record'>
+  private readonly self: NodeId
+  private readonly counted = new Map<string, { done: number; failed: number }>()
+
+  constructor(events: Pick<EventLog, 'record' | 'listen'>, self: NodeId) {
+    this.events = events
+    this.self = self
+    events.listen((event) => this.noteOtherMachine(event))
+  }
+
+  /** By action, since the start of the node. */
+  get counts(): ChangeCounts {
+    return this.counted
+  }
+
+  /** @param failure the code of the error, if the change was refused or has failed. */
+  record({ who, action, subject, isFrequent = false }: Change, failure?: string): void {
+    const outcome = failure === undefined ? 'done' : 'failed'
+    const counts = this.counted.get(action) ?? { done: 0, failed: 0 }
+    counts[outcome] += 1
+    this.counted.set(action, counts)
+    const about = { node: this.self, reason: failure, detail: { who, action, subject }, isFrequent }
+    this.events.record({ kind: 'control', type: `control:${outcome}`, ...about })
+  }
+
+  /** Makes a change, and records its outcome when it is known. Returns and throws what `make` does. */
+  attempt<Result>(change: Change, make: () => Result): Result {
+    const failed = (thrown: unknown): void => this.record(change, toCodedError(thrown).code)
+    try {
+      const result = make()
+      if (result instanceof Promise) result.then(() => this.record(change), failed)
+      else this.record(change)
+      return result
+    } catch (thrown) {
+      failed(thrown)
+      throw thrown
+    }
+  }
+
+  /** Orders and files of other machines have events of their own, which name the machine. */
+  private noteOtherMachine({ type, node, reason = '', detail }: NodeEvent): void {
+    if (type === 'admin:order_accepted' && detail['by'] !== this.self) {
+      const action = orderAction(reason, detail['on'] === true)
+      this.record({ who: `machine ${detail['by']}`, action, subject: node ?? '' })
+    } else if (type === 'link:files_written' && node !== this.self)
+      this.record({ who: `machine ${node}`, action: 'files.copy', subject: `to ${detail['path']}` })
+  }
+}

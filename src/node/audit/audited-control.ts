@@ -1,0 +1,81 @@
+/** Records the calls of `NodeControl` that change something, under the name of their caller. */
+import { toCodedError } from '../../base/index.ts'
+import type { NodeControl } from '../control/node-control.ts'
+import type { CopyRequestView } from '../control/views/copy-view.ts'
+import type { RunEvent } from '../control/views/task-view.ts'
+import { type Audit, orderAction } from './audit.ts'
+
+/** @param who the caller, such as `command line`, `page` or `rule nightly`. */
+export function audited(control: NodeControl, audit: Audit, who: string): NodeControl {
+  const recorded = { ...changes(control, audit, who), ...submissions(control, audit, who) }
+  return new Proxy(control, {
+    get(_, name) {
+      const call: unknown = Reflect.get(Object.hasOwn(recorded, name) ? recorded : control, name)
+      return typeof call === 'function' ? call.bind(control) : call
+    },
+  })
+}
+
+function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeControl> {
+  const change = <Result>(action: string, subject: string, make: () => Result): Result =>
+    audit.attempt({ who, action, subject }, make)
+  return {
+    cancel: (id) => change('task.cancel', id, () => control.cancel(id)),
+    cancelAt: (task) => change('task.cancel', `${task.taskId} of ${task.node}`, () => control.cancelAt(task)),
+    revoke: (lease) =>
+      change(lease.force ? 'lease.force' : 'lease.revoke', `${lease.leaseId}`, () => control.revoke(lease)),
+    order: (order) => change(orderAction(order.field, order.on), order.node, () => control.order(order)),
+    expel: (asked) => change('node.expel', asked.nodes.join(' '), () => control.expel(asked)),
+    lend: (asked) =>
+      asked.on === undefined
+        ? control.lend(asked)
+        : change(asked.on ? 'node.lend' : 'node.lend_off', '', () => control.lend(asked)),
+    stop: () => change('node.stop', '', () => control.stop()),
+    releaseGpu: (uuid) => change('gpu.release', uuid, () => control.releaseGpu(uuid)),
+    invite: (asked) => change('invite.create', asked.role ?? 'admin', () => control.invite(asked)),
+    importHub: (asked) => change('hub.import', '', () => control.importHub(asked)),
+    kept: (asked) =>
+      asked.deletes ? change('files.clean', asked.on ?? '', () => control.kept(asked)) : control.kept(asked),
+    results: (id, asked) => change(`results.${asked.does}`, id, () => control.results(id, asked)),
+    async copy(asked, report, signal) {
+      const copy = { who, action: 'files.copy', subject: `${placeOf(asked.from)} to ${placeOf(asked.to)}` }
+      await control.copy(asked, report, signal).catch((thrown: unknown) => {
+        audit.record(copy, toCodedError(thrown).code)
+        throw thrown
+      })
+      audit.record(copy, signal.aborted ? 'operation.cancelled' : undefined)
+    },
+  }
+}
+
+const placeOf = ({ node, path }: CopyRequestView['to']): string => (node ? `${node}:${path}` : path)
+
+/** A task is recorded as soon as it has an id. How it ends is told by its own events. */
+function submissions(control: NodeControl, audit: Audit, who: string): Partial<NodeControl> {
+  const record = (subject: string, failure?: string): void =>
+    audit.record({ who, action: 'task.submit', subject, isFrequent: true }, failure)
+  return {
+    async submit(request) {
+      const task = await control.submit(request).catch((thrown: unknown) => {
+        record('', toCodedError(thrown).code)
+        throw thrown
+      })
+      record(task.taskId)
+      return task
+    },
+    async run(request, report, signal) {
+      let hasId = false
+      const watch = (event: RunEvent): Promise<void> => {
+        if (!hasId && event.type === 'state') {
+          hasId = true
+          record(event.taskId)
+        }
+        return report(event)
+      }
+      await control.run(request, watch, signal).catch((thrown: unknown) => {
+        if (!hasId) record('', toCodedError(thrown).code)
+        throw thrown
+      })
+    },
+  }
+}
