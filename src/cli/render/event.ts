@@ -36,12 +36,12 @@ export function renderEvent(event: NodeEvent, paint: Paint): string {
     paint('dim', new Date(atUnixMs).toISOString()),
     colour === undefined ? name : paint(colour, name),
     printable(node ?? '-').padEnd(NODE_WIDTH),
-    printable(`${sentence(type)}${why}`),
+    printable(`${eventSentence(type)}${why}`),
     ...(facts.length === 0 ? [] : [paint('dim', printable(facts.join(' ')))]),
   ].join('  ')
 }
 
 /** Empty for a type that a newer version of populi added. */
-function sentence(type: string): string {
+export function eventSentence(type: string): string {
   return Object.hasOwn(EVENT_TYPES, type) ? EVENT_TYPES[type as keyof typeof EVENT_TYPES] : ''
 }

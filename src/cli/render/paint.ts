@@ -2,6 +2,9 @@ import type { CliIo, Sink } from '../io.ts'
 
 export type Colour = 'bold' | 'dim' | 'red' | 'green' | 'yellow' | 'cyan'
 
+/** A piece of a line: plain text, or text with a colour. */
+export type Span = string | readonly [colour: Colour, text: string]
+
 /** Colours a text, or returns it unchanged when colours are off. */
 export type Paint = (colour: Colour, text: string) => string
 

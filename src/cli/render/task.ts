@@ -86,6 +86,10 @@ export function reasonText(reason: string): string {
   return known === undefined ? reason : `${known.sentence} (${reason})`
 }
 
+/** The same without the code. */
+export const sentenceOf = (code: string): string =>
+  Object.hasOwn(REASONS, code) ? REASONS[code as keyof typeof REASONS].sentence : code
+
 /** Time since the task was created, such as `+0.4 s`. */
 export function sinceCreated(task: TaskView, atUnixMs: number): string {
   const ms = Math.max(0, atUnixMs - task.createdUnixMs)

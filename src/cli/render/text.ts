@@ -58,4 +58,4 @@ export function listed(names: readonly string[]): string {
 export const sentencesOf = ({ message, hint }: { readonly message: string; readonly hint: string }): string =>
   `${capital(message)}. ${capital(hint)}.`
 
-const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)
+export const capital = (text: string): string => text.charAt(0).toUpperCase() + text.slice(1)

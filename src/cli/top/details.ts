@@ -1,13 +1,14 @@
 /** What `populi top` shows of the machine or task that was opened, and the output of a task. */
-import { commandLine, REASONS } from '../../base/index.ts'
+import { commandLine } from '../../base/index.ts'
 import type { MeshMachineView, MeshTaskView } from '../../node/control/index.ts'
 import { isTroubled, linkText, ordersOf } from '../render/node.ts'
-import { reasonText } from '../render/task.ts'
+import { isThere } from '../render/overview.ts'
+import { timeSince } from '../render/overview-tasks.ts'
+import { reasonText, sentenceOf } from '../render/task.ts'
 import { ago, moment } from '../render/time.ts'
-import { isThere } from './machine-rows.ts'
 import { chart, type Line, type Look, wrapped } from './spans.ts'
 import { type Shown, selectionOf, type TopState, timeOf } from './state.ts'
-import { timeSince, waitingLines } from './task-rows.ts'
+import { waitingLines } from './task-rows.ts'
 
 const LABEL = 12
 
@@ -93,9 +94,6 @@ function gpuLines(
     ),
   ]
 }
-
-const sentenceOf = (code: string): string =>
-  Object.hasOwn(REASONS, code) ? REASONS[code as keyof typeof REASONS].sentence : code
 
 function taskLines(task: MeshTaskView, what: Shown, look: Look): readonly Line[] {
   const { view } = what

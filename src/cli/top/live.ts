@@ -1,14 +1,13 @@
 /** `populi top` while a person looks: asks the node, reads keys, and draws. The terminal is as before when it ends. */
 import { CodedError, type TaskId, toCodedError } from '../../base/index.ts'
-import type { OverviewView } from '../../node/control/index.ts'
+import { OutputLines, type OverviewView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { exitCodeOfSignal } from '../exit-code.ts'
 import { orderText } from '../render/order.ts'
 import { KeyReader } from './keys.ts'
 import { screen } from './picture.ts'
 import { hasUnicode } from './spans.ts'
-import { press, START, type TopAction, type TopState } from './state.ts'
-import { OutputLines, type TaskText } from './task-text.ts'
+import { press, START, type TaskText, type TopAction, type TopState } from './state.ts'
 
 const ASK_MS = 2000
 const PAUSE_MS_MIN = 500

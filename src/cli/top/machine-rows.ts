@@ -1,12 +1,19 @@
 /** The machines of the picture: a row for each GPU, and one for a machine without any. */
-import type { MeshMachineView, MeshTaskView, OverviewView } from '../../node/control/index.ts'
-import { isTroubled, linkText, ordersOf } from '../render/node.ts'
+import type { MeshMachineView, OverviewView } from '../../node/control/index.ts'
+import { isTroubled, linkText } from '../render/node.ts'
+import {
+  awayText,
+  type Gpu,
+  gpuWork,
+  isThere,
+  machineNotes,
+  machineWork,
+  memoryText,
+  noGpu,
+  shortName,
+} from '../render/overview.ts'
 import type { Colour } from '../render/paint.ts'
-import { ago, duration } from '../render/time.ts'
-import { chart, type Line, type Span, widthOf } from './spans.ts'
-import { OLD_MS } from './state.ts'
-
-type Gpu = MeshMachineView['gpus'][number]
+import { chart, type Line, widthOf } from './spans.ts'
 
 interface Row {
   readonly machine: MeshMachineView
@@ -22,13 +29,6 @@ interface Column {
   readonly cell: (row: Row) => Line
 }
 
-export const isThere = ({ self, status }: MeshMachineView): boolean =>
-  self || status === 'alive' || status === 'suspect' || status === 'legacy'
-
-/** Without the words that all cards of a maker have. */
-export const shortName = (name: string): string => name.replace(/^(NVIDIA |GeForce |Tesla )+/, '')
-
-const gib = (mib: number): string => (mib / 1024).toFixed(1)
 const cell = (text: string | undefined, colour?: Colour): Line =>
   text === undefined || text === '' ? [] : [colour === undefined ? text : [colour, text]]
 
@@ -57,49 +57,11 @@ function placeOf(machine: MeshMachineView): string | undefined {
   return isThere(machine) ? linkText(machine) : undefined
 }
 
-const noGpu = (machine: MeshMachineView): string | undefined =>
-  machine.others.length > 0 ? 'no usable GPU' : machine.status === 'legacy' ? 'joined over HTTP' : 'no GPU'
-
-function memoryText({ now, memoryMib, freeMib }: Gpu): string {
-  return `${gib(now?.usedMib ?? memoryMib - freeMib)} of ${Math.round(memoryMib / 1024)} GiB`
-}
-
 /** Why the machine or the GPU gets no work, or else what it works on. */
 function workOf({ machine, gpu, isFirst }: Row, view: OverviewView): Line {
-  const orders = isFirst ? ordersOf(machine) : undefined
-  const spans = [
-    ...(isFirst && machine.status === 'suspect' ? [['yellow', 'does not answer'] as const] : []),
-    ...(orders === undefined ? [] : [['yellow', orders] as const]),
-    ...(isFirst ? staleness(machine) : []),
-    ...(gpu === undefined ? [] : gpuWork(gpu, view.tasks)),
-    ...(gpu === undefined ? machineWork(machine, view) : []),
-  ]
+  const work = gpu === undefined ? machineWork(machine, view) : gpuWork(gpu, view.tasks)
+  const spans = [...(isFirst ? machineNotes(machine) : []), ...work]
   return spans.flatMap((span, at) => (at === 0 ? [span] : [', ', span]))
-}
-
-function staleness({ figures }: MeshMachineView): readonly Span[] {
-  const { from, ageMs = 0, silence } = figures
-  if (from === 'told' && ageMs >= OLD_MS) return [['yellow', `figures are ${duration(ageMs)} old`]]
-  if (silence === 'too_many') return [['dim', 'was not asked for its load']]
-  return silence === 'older_version' ? [['dim', 'needs an update to tell its load']] : []
-}
-
-function gpuWork({ state, heldBy = '' }: Gpu, tasks: readonly MeshTaskView[]): readonly Span[] {
-  if (state === 'quarantined' || state === 'withheld') return [['red', 'put aside']]
-  if (state === 'foreign') return [['yellow', `used by ${heldBy}`]]
-  if (state === 'free' || state === 'probation')
-    return [['dim', state === 'free' ? 'free' : 'free, on probation']]
-  return heldBy.split(' ').map((id) => {
-    const task = tasks.find(({ taskId }) => taskId === id)
-    return task === undefined ? `task ${id}` : `"${task.name}"`
-  })
-}
-
-function machineWork({ nodeId, runningTasks }: MeshMachineView, { tasks }: OverviewView): readonly Span[] {
-  const here = tasks.filter(({ node, state }) => node === nodeId && state === 'running')
-  if (here.length === 0) return runningTasks === 0 ? [] : [`${runningTasks} running`]
-  const [first, ...more] = here
-  return [`"${first?.name}"${more.length === 0 ? '' : ` and ${more.length} more`}`]
 }
 
 const GAP = 2
@@ -151,7 +113,4 @@ export function machineRows(
 const WIDE = 120
 const LAST_WIDTH_MIN = 20
 
-function awayLine({ nodeId, status, lastSeenAgoMs }: MeshMachineView): Line {
-  const seen = lastSeenAgoMs === undefined ? 'was never seen' : `last seen ${ago(lastSeenAgoMs)}`
-  return [['dim', `${nodeId}  ${status === 'left' ? 'has left, ' : ''}${seen}`]]
-}
+const awayLine = (machine: MeshMachineView): Line => [['dim', `${machine.nodeId}  ${awayText(machine)}`]]

@@ -1,11 +1,12 @@
 /** The picture of `populi top`: a pure function from the overview and what a person has chosen to lines. */
 import type { BannerView, OverviewView } from '../../node/control/index.ts'
+import { counted, shortName, shown, summaryOf } from '../render/overview.ts'
 import type { Colour } from '../render/paint.ts'
 import { duration } from '../render/time.ts'
 import { detailLines } from './details.ts'
-import { isThere, machineRows, shortName } from './machine-rows.ts'
+import { machineRows } from './machine-rows.ts'
 import { drawn, type Line, type Look, wrapped } from './spans.ts'
-import { isOld, machineKey, type Shown, shown, type TopState, taskKey, timeOf } from './state.ts'
+import { isOld, machineKey, type Shown, type TopState, taskKey, timeOf } from './state.ts'
 import { endedLine, runningLine, waitingLines } from './task-rows.ts'
 
 /** A line that belongs to something that can be selected. */
@@ -38,23 +39,11 @@ export function screen(
 
 function title(what: Shown): Line {
   const { view, now, heardAt } = what
-  const { machines, tasks } = view
-  const gpus = machines.filter(isThere).flatMap((machine) => machine.gpus)
-  const atWork = gpus.filter(({ state }) => state === 'leased' || state === 'shared').length
-  const waiting = tasks.filter(({ state }) => state === 'queued').length
-  const parts = [
-    `${machines.filter(isThere).length} of ${counted(machines.length, 'machine')}`,
-    ...(gpus.length === 0 ? [] : [`${atWork} of ${counted(gpus.length, 'GPU')} busy`]),
-    `${tasks.length - waiting} running`,
-    ...(waiting === 0 ? [] : [`${waiting} waiting`]),
-  ]
   const state: Line = isOld(what)
     ? [['red', `not live: ${duration(Math.max(0, now - heardAt))} old`]]
     : [['green', 'live']]
-  return [['bold', `Populi on ${view.node}`], '  ', ...state, `  ${parts.join(' · ')}`]
+  return [['bold', `Populi on ${view.node}`], '  ', ...state, `  ${summaryOf(view).join(' · ')}`]
 }
-
-const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
 
 type ShownBanner = Pick<BannerView, 'fault'> & Partial<BannerView>
 

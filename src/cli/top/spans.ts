@@ -1,10 +1,8 @@
 /** Lines of coloured text that fit into a terminal, also one without colours or Unicode. */
 import type { CliIo } from '../io.ts'
-import type { Colour, Paint } from '../render/paint.ts'
+import type { Paint, Span } from '../render/paint.ts'
 import { cutText, printable, textWidth } from '../render/text.ts'
 
-/** A piece of a line: plain text, or text with a colour. */
-export type Span = string | readonly [colour: Colour, text: string]
 export type Line = readonly Span[]
 
 export interface Look {

@@ -1,8 +1,15 @@
 /** What a person has chosen in `populi top`, and what each key does. Pure. */
 import type { TaskId } from '../../base/index.ts'
-import type { MeshMachineView, MeshTaskView, OverviewView } from '../../node/control/index.ts'
+import type { MeshMachineView, MeshTaskView, OverviewView, TaskDetailView } from '../../node/control/index.ts'
+import { OLD_MS, shown } from '../render/overview.ts'
 import type { Key } from './keys.ts'
-import type { TaskText } from './task-text.ts'
+
+/** What is known of the task that is open. */
+export interface TaskText {
+  readonly taskId: string
+  readonly detail?: TaskDetailView | undefined
+  readonly lines: readonly string[]
+}
 
 /** What there is to show. */
 export interface Shown {
@@ -14,9 +21,6 @@ export interface Shown {
   readonly trouble?: string | undefined
   readonly task?: TaskText | undefined
 }
-
-/** Figures that are older do not look like those of now. */
-export const OLD_MS = 5000
 
 export const isOld = ({ now, heardAt, trouble }: Shown): boolean =>
   trouble !== undefined || now - heardAt >= OLD_MS
@@ -65,24 +69,6 @@ interface Pressed {
 
 export const machineKey = ({ nodeId }: MeshMachineView): string => `machine ${nodeId}`
 export const taskKey = ({ taskId }: MeshTaskView): string => `task ${taskId}`
-
-/** The machines and tasks that the filter lets pass, in the order in which they are shown. */
-export function shown({ machines, tasks, ended }: OverviewView, filter: string) {
-  const wanted = filter.toLowerCase()
-  const has = (...texts: readonly (string | undefined)[]): boolean =>
-    texts.some((text) => text?.toLowerCase().includes(wanted) === true)
-  const matches = ({ name, taskId, node, submitter, state }: MeshTaskView): boolean =>
-    has(name, taskId, node, submitter, state)
-  const kept = tasks.filter(matches)
-  return {
-    machines: machines.filter(({ nodeId, gpus, labels }) =>
-      has(nodeId, ...gpus.map(({ name }) => name), ...labels),
-    ),
-    running: kept.filter(({ state }) => state !== 'queued'),
-    waiting: kept.filter(({ state }) => state === 'queued'),
-    ended: ended.filter(matches),
-  }
-}
 
 function keysOf(view: OverviewView, filter: string): readonly string[] {
   const { machines, running, waiting, ended } = shown(view, filter)

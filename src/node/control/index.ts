@@ -8,6 +8,7 @@ export { type ControlServer, createControlServer } from './control-server.ts'
 export { controlSocketPath } from './control-socket.ts'
 export { toJson } from './json.ts'
 export type { NodeControl, NodeControlClient } from './node-control.ts'
+export { OutputLines } from './output-lines.ts'
 export type { CopyNotice, CopyRequestView } from './views/copy-view.ts'
 export type {
   AddressTrialView,

@@ -34,8 +34,8 @@ test('80 columns: machines, what is wrong, what runs, and what waits with the re
       "tests" on laptop for 12 s  task 83, lease 4712, from laptop
     WAITING, AND WHY
       "render scene 7" is next, and has waited for 1 min  task 84
-          on desk: GPU-1f2e3d4c must be given back by "train llama"
-          or on attic: the quarantine of GPU-5a6b7c8d must end
+          on desk: the RTX 4090 must be given back by "train llama"
+          or on attic: the quarantine of the RTX 3060 must end
     ENDED
       "render scene 6" has failed on desk with exit code 1, 2 min ago  task 82"
   `)

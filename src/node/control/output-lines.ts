@@ -1,14 +1,6 @@
-/** The output of one task as text for a pane: without colours, and with the last state of each progress bar. */
+/** The output of one task as text for `populi top` and the page: without colours, and with the last state of each progress bar. */
 import { stripVTControlCharacters } from 'node:util'
 import { LIMITS } from '../../base/index.ts'
-import type { TaskDetailView } from '../../node/control/index.ts'
-
-/** What is known of the task that is open. */
-export interface TaskText {
-  readonly taskId: string
-  readonly detail?: TaskDetailView | undefined
-  readonly lines: readonly string[]
-}
 
 export class OutputLines {
   private readonly decoder = new TextDecoder()
@@ -35,5 +27,8 @@ export class OutputLines {
 /** A progress bar writes over its line again and again. */
 function clean(line: string): string {
   const text = stripVTControlCharacters(line).replace(/\r+$/, '')
-  return text.slice(text.lastIndexOf('\r') + 1, LIMITS.topLineCharsMax).replaceAll('\t', '    ')
+  return text
+    .slice(text.lastIndexOf('\r') + 1)
+    .slice(0, LIMITS.topLineCharsMax)
+    .replaceAll('\t', '    ')
 }
