@@ -53,6 +53,9 @@ const UPGRADE = 'test/upgrade/**/*.test.ts'
 /** The packages of `npm run release`, installed as a new user would. */
 const PACKAGES = 'test/packages/**/*.test.ts'
 
+/** The page of `populi dashboard`, in Chromium. */
+const PAGE = 'test/page/**/*.test.ts'
+
 /** Long files start first, so that both workers finish at about the same time. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -82,11 +85,21 @@ export default defineConfig({
         test: {
           name: 'programs',
           include: ['test/**/*.test.ts'],
-          exclude: [...LIGHT, ...LONG, UPGRADE, PACKAGES],
+          exclude: [...LIGHT, ...LONG, UPGRADE, PACKAGES, PAGE],
         },
       },
       { extends: true, test: { name: 'long', include: LONG } },
       { extends: true, test: { name: 'upgrade', include: [UPGRADE] } },
+      // After the others, because some of them build `dist` anew.
+      {
+        extends: true,
+        test: {
+          name: 'page',
+          include: [PAGE],
+          globalSetup: 'test/page/support/build.ts',
+          sequence: { groupOrder: 1 },
+        },
+      },
       {
         extends: true,
         test: { name: 'packages', include: [PACKAGES], globalSetup: 'test/packages/support/build.ts' },

@@ -7,6 +7,7 @@ import { reportFailover, reportHistory, reportLeases } from './lock-benches.ts'
 import { benchFolder, describeMachine } from './machine.ts'
 import { reportDetect, reportIdle } from './mesh-benches.ts'
 import { type BenchName, type BenchOptions, readOptions } from './options.ts'
+import { reportPage } from './page.ts'
 import { reportPlacement } from './placement.ts'
 import { reportScrape } from './scrape.ts'
 import { reportShell } from './shell.ts'
@@ -25,6 +26,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   cancel: reportCancel,
   placement: reportPlacement,
   shell: reportShell,
+  page: reportPage,
   files: reportFiles,
   scrape: reportScrape,
 }

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { BenchFailure } from './bench-failure.ts'
 
-export const USAGE = `npm run bench -- leases|facade|failover|history|start|idle|detect|tasks|cancel|placement|shell|files|scrape [options]
+export const USAGE = `npm run bench -- leases|facade|failover|history|start|idle|detect|tasks|cancel|placement|shell|files|page|scrape [options]
 
   leases    grants per second, and how long a grant takes
   facade    the same for old clients over HTTP, and their other writes
@@ -16,12 +16,13 @@ export const USAGE = `npm run bench -- leases|facade|failover|history|start|idle
   placement time to place 100 waiting tasks again in a mesh of many nodes
   shell     time from a key to its echo on another node, time of a short command, and speed of standard input
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
+  page      time until Chromium shows the first rows of the dashboard, beside a static page
   scrape    time in which a node gives Prometheus its figures, and those of another node
 
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000
   --clients N   concurrent clients (leases, facade, history 64, tasks 48, failover 16)
-  --rounds N    rounds per contestant (facade 3, leases, tasks, cancel 5, failover 25, start, detect, shell 10, files 3, placement 50, scrape 500)
+  --rounds N    rounds per contestant (facade 3, leases, tasks, cancel 5, failover 25, start, detect, shell, page 10, files 3, placement 50, scrape 500)
   --seconds N   length of a round of leases, facade and tasks (3); rest before the memory is measured in start (60)
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10)
@@ -51,6 +52,7 @@ const BENCHES = [
   'placement',
   'shell',
   'files',
+  'page',
   'scrape',
 ] as const
 export type BenchName = (typeof BENCHES)[number]
@@ -97,6 +99,7 @@ const SHAPES: Record<BenchName, Shape> = {
   cancel: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 1, rounds: 5 },
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
+  page: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },
   scrape: { size: 'nodes', nodes: 2, nodesMin: 2, peer: undefined, clients: 0, rounds: 500 },
   shell: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'ssh', clients: 0, rounds: 10 },
 }

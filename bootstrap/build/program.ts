@@ -3,6 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'
 import { licencesOf } from './licences.ts'
+import { bundlePage } from './page.ts'
 
 /**
  * `main` is the command line; the library is `index`. The others are processes that a node starts, and looks for in the folder of the file that
@@ -35,7 +36,8 @@ export async function bundleProgram(root: string, folder: string): Promise<void>
   const chunks = output.filter((file) => file.type === 'chunk')
   for (const name of ['cli', 'program']) await mkdir(join(folder, name), { recursive: true })
   for (const { fileName, code } of chunks) await writeFile(join(folder, fileName), narrow(withBuiltins(code)))
-  await writeFile(join(folder, 'LICENCES.txt'), licencesOf(chunks.flatMap(({ moduleIds }) => moduleIds)))
+  const modules = [...chunks.flatMap(({ moduleIds }) => moduleIds), ...(await bundlePage(root, folder))]
+  await writeFile(join(folder, 'LICENCES.txt'), licencesOf(modules))
 }
 
 /**

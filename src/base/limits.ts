@@ -9,6 +9,7 @@ import { FILES_LIMITS } from './files-limits.ts'
 import { LEGACY_LIMITS } from './legacy-limits.ts'
 import { METRICS_LIMITS } from './metrics-limits.ts'
 import { NET_LIMITS } from './net-limits.ts'
+import { PAGE_LIMITS } from './page-limits.ts'
 import { STORE_LIMITS } from './store-limits.ts'
 import { KiB, MiB } from './units.ts'
 import { WORDS_LIMITS } from './words-limits.ts'
@@ -284,6 +285,9 @@ export const LIMITS = {
 
   // facade
   ...FACADE_LIMITS,
+
+  // page
+  ...PAGE_LIMITS,
 
   // legacy clients
   ...LEGACY_LIMITS,

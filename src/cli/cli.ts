@@ -7,6 +7,7 @@ import { addAttach } from './commands/attach.ts'
 import { addAudit } from './commands/audit.ts'
 import { addCancel } from './commands/cancel.ts'
 import { addCp } from './commands/cp.ts'
+import { addDashboard } from './commands/dashboard.ts'
 import { addDoctor } from './commands/doctor.ts'
 import { addDown } from './commands/down.ts'
 import { addDrain } from './commands/drain.ts'
@@ -117,6 +118,7 @@ const COMMANDS = [
   addForward,
   addStatus,
   addTop,
+  addDashboard,
   addDoctor,
   addNodes,
   addGpus,

@@ -30,6 +30,8 @@ export interface CliIo {
   readonly stderr: Sink
   interfaces(): readonly OwnInterface[]
   hasBattery(): boolean
+  /** @returns whether a browser seems to have taken the link. */
+  openInBrowser(link: string): Promise<boolean>
   /** Wall clock, milliseconds since 1970. */
   now(): number
   /** Resolves when `ms` have passed. */
@@ -85,6 +87,7 @@ export function processIo(): ProcessIo {
     passedInput: processInput,
     interfaces: ownInterfaces,
     hasBattery,
+    openInBrowser: async (link) => (await import('./browser.ts')).openInBrowser(link),
     stdout: streamSink(process.stdout, 'standard output'),
     stderr: streamSink(process.stderr, 'standard error'),
     now: () => Date.now(),

@@ -8,6 +8,7 @@ import { ByteRoom } from './byte-room.ts'
 import { Connections } from './connections.ts'
 import { endpointsOf, type LegacyParts } from './endpoints.ts'
 import type { EnrolHandler } from './enrol-endpoint.ts'
+import { listenError } from './listen-error.ts'
 import { urlsOf } from './listen-urls.ts'
 import { Listener, type ListenerParts } from './listener.ts'
 import type { MetricsParts } from './metrics-endpoints.ts'
@@ -105,7 +106,10 @@ class HttpFacade implements Facade {
       server.listen({ host, port })
       await once(server, 'listening')
     } catch (cause) {
-      throw listenError(cause, `${host}:${port}`)
+      throw listenError(cause, `${host}:${port}`, {
+        port: '--facade-port',
+        any: '--facade-host or --facade-port',
+      })
     }
     server.on('error', (error) => logger.error({ err: error }, 'the façade failed'))
     const bound = server.address()
@@ -144,16 +148,4 @@ async function stop({ server, listener }: Running): Promise<void> {
   const force = setTimeout(() => server.closeAllConnections(), LIMITS.facadeStopMsMax)
   await closed
   clearTimeout(force)
-}
-
-function listenError(cause: unknown, address: string): CodedError {
-  const code = cause instanceof Error && 'code' in cause ? String(cause.code) : String(cause)
-  if (code === 'EADDRINUSE') {
-    return new CodedError('net.port_in_use', { address, flag: '--facade-port' }, { cause })
-  }
-  if (code === 'EADDRNOTAVAIL') {
-    return new CodedError('net.address_absent', { address }, { cause })
-  }
-  const flag = '--facade-host or --facade-port'
-  return new CodedError('net.cannot_listen', { address, reason: code, flag }, { cause })
 }

@@ -9,11 +9,15 @@ import type { Connections } from './connections.ts'
 import type { Listener } from './listener.ts'
 import type { Certificate } from './tls.ts'
 
-const OPTIONS: ServerOptions = {
+export const TIME_LIMITS: ServerOptions = {
   headersTimeout: LIMITS.facadeHeadersMsMax,
   requestTimeout: LIMITS.facadeRequestMsMax,
   keepAliveTimeout: LIMITS.facadeIdleMsMax,
   connectionsCheckingInterval: LIMITS.facadeLookMs,
+}
+
+const OPTIONS: ServerOptions = {
+  ...TIME_LIMITS,
   // Old clients may leave out the `Host` header.
   requireHostHeader: false,
 }

@@ -19,6 +19,7 @@ import type {
   TaskDetailView,
   TaskView,
 } from './control/views/task-view.ts'
+import type { Dashboard } from './dashboard.ts'
 import type { DeviceWatch } from './devices/device-watch.ts'
 import { gpusOfMesh, ownGpu } from './devices/gpu-views.ts'
 import type { Gpus } from './devices/gpus.ts'
@@ -50,6 +51,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly devices: Pick<DeviceWatch, 'withheld' | 'renew'>
   readonly gpus: Pick<Gpus, 'facts' | 'release'>
   readonly overview: MeshOverview
+  readonly dashboard: Dashboard
   readonly forwards: Pick<Forwards, 'run'>
   readonly folders: Pick<HomeFiles, 'look' | 'measure'>
   readonly enrolment: Enrolment
@@ -184,6 +186,8 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly importHub: NodeControl['importHub'] = (request) => this.init.hub.take(request)
   readonly overview: NodeControl['overview'] = () => this.init.overview.look(this)
   readonly cancelAt: NodeControl['cancelAt'] = (request) => this.init.overview.cancel(request)
+  readonly pageLink: NodeControl['pageLink'] = (request) => this.init.dashboard.link(request)
+  readonly browsers: NodeControl['browsers'] = (request) => this.init.dashboard.signedIn(request)
   readonly expulsionPlan: NodeControl['expulsionPlan'] = (request) => this.init.expelling.plan(request)
   readonly expel: NodeControl['expel'] = (request) => this.init.expelling.expel(request)
   readonly forward: NodeControl['forward'] = (request, ...reader) =>

@@ -13,6 +13,7 @@ import type { MeshNetwork } from '../net/index.ts'
 import { audited } from './audit/audited-control.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
 import { createControlServer, type NodeControl, type StatusView } from './control/index.ts'
+import { Dashboard } from './dashboard.ts'
 import { checkFolder } from './data-dir/folder-access.ts'
 import { type WithheldDevice, withheldFields } from './devices/withheld-devices.ts'
 import { createEnrolment, createShownInvite } from './enrolling.ts'
@@ -94,6 +95,7 @@ interface Composed extends ExecutionParts {
   readonly node: MeshNode
   readonly forwards: Forwards
   readonly listening: Listening
+  readonly dashboard: Dashboard
   readonly control: LocalControl
 }
 
@@ -129,6 +131,8 @@ async function bringUp(
   await listening.add(facadeDoor(facade, config), { host: config.facadeHost, always: ['127.0.0.1'] })
   listening.start()
   lifecycle.onStop(() => listening.stop())
+  await composed.dashboard.start()
+  lifecycle.onStop(() => composed.dashboard.stop())
   const { logger, fatal } = opened
   const onFatal = (error: Error): void => fatal(toCodedError(error))
   const typed = audited(control, opened.audit, 'command line')
@@ -191,11 +195,12 @@ async function compose(
   keepConnected(network, node, opened)
   const forwards = createForwards(opened, network, node, facadeUrls)
   const listening = new Listening(opened)
-  const control = new LocalControl({
+  const dashboard = new Dashboard({ ...opened, rights: node.rights, control: () => control })
+  const control: LocalControl = new LocalControl({
     node,
     warnings: () => warningsOf(node, listening).map(({ text }) => text),
     overview: new MeshOverview({ ...opened, self: identity, gpus: execution.gpus, node }),
-    forwards,
+    ...{ forwards, dashboard },
     folders: node.files.folders,
     enrolment,
     words,
@@ -214,7 +219,7 @@ async function compose(
     peerAddresses,
     stop: () => void lifecycle.stop(),
   })
-  return { ...execution, network, facade, node, forwards, listening, control }
+  return { ...execution, network, facade, node, forwards, listening, dashboard, control }
 }
 
 function createFilesClient({ dataDir, logger }: OpenedNode, lifecycle: Lifecycle): FilesClient {

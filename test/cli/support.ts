@@ -33,6 +33,7 @@ export interface Setup {
   readonly isStdinTerminal?: boolean
   readonly interfaces?: ReturnType<CliIo['interfaces']>
   readonly terminal?: HomeTerminal
+  readonly openInBrowser?: CliIo['openInBrowser']
   /** What `run` passes on. */
   readonly passedInput?: PassedInput
   /** Width of the terminal. Without it, standard output is not a terminal. */
@@ -72,6 +73,7 @@ export function calling(argv: readonly string[], setup: Setup = {}): Calling {
     isStdinTerminal: setup.isStdinTerminal ?? false,
     interfaces: () => setup.interfaces ?? [],
     hasBattery: () => false,
+    openInBrowser: setup.openInBrowser ?? (async () => false),
     terminal: setup.terminal ?? NO_TERMINAL,
     passedInput: async () => setup.passedInput,
     stdout: setup.stdout ?? out.sink,
@@ -165,6 +167,8 @@ function clientOf(control: NodeControl): NodeControlClient {
     doctor: (request) => control.doctor(request),
     overview: () => control.overview(),
     cancelAt: (request) => control.cancelAt(request),
+    pageLink: (request) => control.pageLink(request),
+    browsers: (request) => control.browsers(request),
     leases: () => control.leases(),
     tasks: async () => control.tasks(),
     task: (id) => control.task(id),

@@ -6,11 +6,11 @@ import { exportsOf, importsOf, resolve } from './imports.ts'
 import { roomOf } from './layering.ts'
 import type { Finding, TextFile } from './repository.ts'
 
-/** Started by a person or imported by an embedding program, not by our code. */
-const ENTRIES: readonly string[] = ['src/cli/main.ts', 'src/index.ts']
+/** Started by a person or a browser, or imported by an embedding program, not by our code. */
+const ENTRIES: readonly string[] = ['src/cli/main.ts', 'src/index.ts', 'src/page/index.ts']
 
 /** A path of a file in quotes, as in an import, or before a suffix that depends on how this program was started: `./x${suffix}`. */
-const REFERENCE = /'(\.{1,2}\/[^'\n]+)\.ts'|`(\.{1,2}\/[\w/-]+)\$\{/g
+const REFERENCE = /'(\.{1,2}\/[^'\n]+\.tsx?)'|`(\.{1,2}\/[\w/-]+)\$\{/g
 
 export function checkDeadExports(files: readonly TextFile[]): Finding[] {
   const byPath = new Map(files.map((file) => [file.path, file]))
@@ -48,7 +48,7 @@ export function checkUnreachable(files: readonly TextFile[]): Finding[] {
     if (text === undefined || reached.has(path)) continue
     reached.add(path)
     for (const [, quoted, started] of text.matchAll(REFERENCE))
-      waiting.push(resolve(path, `${quoted ?? started}.ts`) ?? '')
+      waiting.push(resolve(path, quoted ?? `${started}.ts`) ?? '')
   }
   return files
     .filter((file) => isOurs(file) && !isRoomIndex(file.path) && !reached.has(file.path))
@@ -57,6 +57,6 @@ export function checkUnreachable(files: readonly TextFile[]): Finding[] {
 
 /** A `.d.ts` file declares a package that brings no types. */
 const isOurs = ({ path }: TextFile): boolean =>
-  path.startsWith('src/') && path.endsWith('.ts') && !path.endsWith('.d.ts') && !ENTRIES.includes(path)
+  path.startsWith('src/') && /\.tsx?$/.test(path) && !path.endsWith('.d.ts') && !ENTRIES.includes(path)
 
 const isRoomIndex = (path: string): boolean => /^src\/[^/]+\/index\.ts$/.test(path)

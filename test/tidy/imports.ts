@@ -18,7 +18,7 @@ const STATEMENT = /^(?:import|export)( type)? (?:([\w$,{}*\s]+) from )?'([^'\n]+
 const CALL = /\bimport\('([\w@.:/-]+)'\)/g
 
 export function importsOf({ path, text }: TextFile): readonly Import[] {
-  if (!path.endsWith('.ts')) return []
+  if (!/\.tsx?$/.test(path)) return []
   const lineAt = (index: number): number => text.slice(0, index).split('\n').length
   return [
     ...[...text.matchAll(STATEMENT)].map(({ 1: type, 2: clause = '', 3: specifier = '', index }) => ({

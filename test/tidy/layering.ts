@@ -13,6 +13,8 @@ const LAYERS = [
   ['net', 'mdns', 'store', 'gpu', 'exec', 'files', 'http', 'telemetry'],
   ['node'],
   ['cli'],
+  // Runs in the browser, and shares sentences with the command line.
+  ['page'],
 ] as const satisfies readonly (readonly string[])[]
 
 /** The folders of `node`: each may import those before it. `''` stands for the files that lie loose in `node` and compose it. */
@@ -38,6 +40,7 @@ const NODE_FOLDERS = [
   'metrics',
   'doctor',
   'overview',
+  'page',
   '',
   'embedding',
 ] as const

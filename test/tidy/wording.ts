@@ -1,8 +1,8 @@
 /** What must not stand in the code: errors without a code, ways around the compiler, forgotten notes, paths of one machine. */
 import { type Finding, matchingLines, type TextFile } from './repository.ts'
 
-const PRODUCTION = /^(src|bootstrap|simulations)\/.*\.ts$/
-const CODE = /\.(ts|md)$/
+const PRODUCTION = /^(src|bootstrap|simulations)\/.*\.tsx?$/
+const CODE = /\.(tsx?|md)$/
 const TEST = /^test\/.*\.ts$/
 
 /** The linter finds `any`, tests that are skipped, and timers in tests. */

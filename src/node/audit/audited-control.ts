@@ -33,6 +33,11 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
     stop: () => change('node.stop', '', () => control.stop()),
     releaseGpu: (uuid) => change('gpu.release', uuid, () => control.releaseGpu(uuid)),
     invite: (asked) => change('invite.create', asked.role ?? 'admin', () => control.invite(asked)),
+    pageLink: (asked) => change('page.link', asked.on ?? asked.via ?? '', () => control.pageLink(asked)),
+    browsers: (asked) =>
+      asked.signOut === undefined
+        ? control.browsers(asked)
+        : change('page.sign_out', `${asked.signOut}`, () => control.browsers(asked)),
     importHub: (asked) => change('hub.import', '', () => control.importHub(asked)),
     kept: (asked) =>
       asked.deletes ? change('files.clean', asked.on ?? '', () => control.kept(asked)) : control.kept(asked),

@@ -23,6 +23,7 @@ import { revokeRequestSchema } from './views/lease-view.ts'
 import { lendRequestSchema } from './views/lend-view.ts'
 import { orderRequestSchema } from './views/order-view.ts'
 import { cancelRequestSchema } from './views/overview-view.ts'
+import { browsersRequestSchema, pageLinkRequestSchema } from './views/page-view.ts'
 import { logRequestSchema, runRequestSchema, windowSchema } from './views/task-view.ts'
 import { wordsRequestSchema } from './views/words-view.ts'
 
@@ -51,6 +52,8 @@ export const CALLS: Readonly<Record<ControlCall, Call>> = {
   'GET /v1/leases': (control) => control.leases(),
   'GET /v1/gpus': (control) => control.gpus(),
   'GET /v1/overview': (control) => control.overview(),
+  'POST /v1/page/links': (control, { body }) => control.pageLink(checked(pageLinkRequestSchema, body)),
+  'POST /v1/page/browsers': (control, { body }) => control.browsers(checked(browsersRequestSchema, body)),
   'GET /v1/orders': (control) => control.orders(),
   'GET /v1/tasks': (control) => control.tasks(),
   'GET /v1/tasks/:id': (control, { id }) => control.task(taskId(id)),

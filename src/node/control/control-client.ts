@@ -32,6 +32,12 @@ import { nodesSchema, statusSchema } from './views/node-view.ts'
 import type { OrderRequest } from './views/order-view.ts'
 import { orderSchema, ordersSchema } from './views/order-view.ts'
 import { type CancelRequest, overviewSchema } from './views/overview-view.ts'
+import {
+  type BrowsersRequest,
+  browsersSchema,
+  type PageLinkRequest,
+  pageLinkSchema,
+} from './views/page-view.ts'
 import type { LogEvent, LogRequest, RunEvent, RunRequest, TaskView, WindowSize } from './views/task-view.ts'
 import {
   logEventSchema,
@@ -75,6 +81,10 @@ export class ControlClient implements NodeControlClient {
   nodes = () => this.ask(nodesSchema, { method: 'GET', path: '/v1/nodes' })
   doctor = (body: DoctorRequest) => this.ask(doctorSchema, { method: 'POST', path: '/v1/doctor', body })
   overview = () => this.ask(overviewSchema, { method: 'GET', path: '/v1/overview' })
+  pageLink = (body: PageLinkRequest) =>
+    this.ask(pageLinkSchema, { method: 'POST', path: '/v1/page/links', body })
+  browsers = (body: BrowsersRequest) =>
+    this.ask(browsersSchema, { method: 'POST', path: '/v1/page/browsers', body })
   leases = () => this.ask(leasesSchema, { method: 'GET', path: '/v1/leases' })
   tasks = () => this.ask(tasksSchema, { method: 'GET', path: '/v1/tasks' })
   task = (id: TaskId) => this.ask(taskDetailSchema, { method: 'GET', path: `/v1/tasks/${id}` })

@@ -35,6 +35,7 @@ export type {
   MeshTaskView,
   OverviewView,
 } from './views/overview-view.ts'
+export type { BrowserView, PageCalls, PageLinkRequest, PageLinkView } from './views/page-view.ts'
 export {
   type ComeHomeView,
   type FilesMoved,

@@ -14,6 +14,7 @@ import type { LendRequest, LendView } from './views/lend-view.ts'
 import type { NodeView, StatusView } from './views/node-view.ts'
 import type { OrderRequest, OrderView } from './views/order-view.ts'
 import type { CancelRequest, OverviewView } from './views/overview-view.ts'
+import type { BrowsersRequest, BrowserView, PageLinkRequest, PageLinkView } from './views/page-view.ts'
 import type {
   LogEvent,
   LogRequest,
@@ -41,6 +42,10 @@ export interface NodeControl {
    * them for a second at most. Call it every two seconds, and only while somebody looks.
    */
   overview(): Promise<OverviewView>
+  /** Serves the page, and makes a link that signs one browser in. @throws CodedError `input.invalid`, `net.port_in_use`, `page.not_built` */
+  pageLink(request: PageLinkRequest): Promise<PageLinkView>
+  /** The browsers that may use the page, after those that the request names were signed out. @throws CodedError `input.invalid` */
+  browsers(request: BrowsersRequest): Promise<readonly BrowserView[]>
   /** The live leases, as the authority lists them. @throws CodedError `authority.no_leader` */
   leases(): Promise<readonly LeaseView[]>
   tasks(): readonly TaskView[]

@@ -154,6 +154,9 @@ const control = {
   'GET /v1/leases': ALL,
   'GET /v1/gpus': ALL,
   'GET /v1/overview': ALL,
+  /** Each call of the page needs the role of the call here that does the same. */
+  'POST /v1/page/links': ALL,
+  'POST /v1/page/browsers': ALL,
   'GET /v1/orders': ALL,
   'GET /v1/tasks': ALL,
   'GET /v1/tasks/:id': GIVES,

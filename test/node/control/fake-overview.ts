@@ -1,6 +1,11 @@
 import { type LeaseId, nodeId, type PeerId, taskId, unixMs } from '../../../src/base/index.ts'
 import type { MeshMachineView, MeshTaskView, OverviewView } from '../../../src/node/control/index.ts'
 import type { CancelRequest } from '../../../src/node/control/views/overview-view.ts'
+import type {
+  BrowsersRequest,
+  BrowserView,
+  PageLinkRequest,
+} from '../../../src/node/control/views/page-view.ts'
 
 const NOW = 1_795_000_000_000
 const MINUTES = 60
@@ -137,6 +142,17 @@ export const OVERVIEW: OverviewView = {
 export class FakeOverview {
   currentOverview: OverviewView = OVERVIEW
   readonly cancelledAt: CancelRequest[] = []
+  readonly linksAsked: PageLinkRequest[] = []
+
+  async pageLink(request: PageLinkRequest) {
+    const url = request.via ?? 'http://127.0.0.1:9848/'
+    return { url, link: `${url}#code=${this.linksAsked.push(request)}`, port: 9848 }
+  }
+
+  async browsers({ signOut }: BrowsersRequest): Promise<readonly BrowserView[]> {
+    const times = { signedInUnixMs: unixMs(NOW), usedUnixMs: unixMs(NOW) }
+    return signOut === undefined ? [{ id: 1, name: 'Firefox on Android', on: 'wg0', ...times }] : []
+  }
 
   async overview(): Promise<OverviewView> {
     return this.currentOverview

@@ -1,0 +1,17 @@
+import { CodedError } from '../base/index.ts'
+
+/** Why a listener could not be opened. @param flags what helps against a port that is taken, and against any other failure. */
+export function listenError(
+  cause: unknown,
+  address: string,
+  flags: { readonly port: string; readonly any: string },
+): CodedError {
+  const code = cause instanceof Error && 'code' in cause ? String(cause.code) : String(cause)
+  if (code === 'EADDRINUSE') {
+    return new CodedError('net.port_in_use', { address, flag: flags.port }, { cause })
+  }
+  if (code === 'EADDRNOTAVAIL') {
+    return new CodedError('net.address_absent', { address }, { cause })
+  }
+  return new CodedError('net.cannot_listen', { address, reason: code, flag: flags.any }, { cause })
+}

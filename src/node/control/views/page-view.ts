@@ -1,0 +1,63 @@
+/** What `populi dashboard` asks of the node, and what the page in the browser asks of it. */
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+import type { NodeEvent } from './event-view.ts'
+import type { ExplanationView } from './explanation-view.ts'
+import { absent, count, list, optional, text, unixMsField } from './fields.ts'
+import type { OrderView } from './order-view.ts'
+import type { OverviewView } from './overview-view.ts'
+import type { TaskDetailView } from './task-view.ts'
+
+/** How a browser reaches the page. Without both fields it uses loopback. */
+const waySchema = z.object({
+  /** The interface of an overlay network. */
+  on: optional(text.max(LIMITS.idBytesMax)),
+  /** The address of a tunnel or proxy that leads to the page's port on loopback. */
+  via: optional(z.url({ protocol: /^https$/ }).max(LIMITS.addressBytesMax)),
+})
+export type PageWay = z.infer<typeof waySchema>
+
+export const pageLinkRequestSchema = waySchema.extend({
+  /** Absent: the port of the last time. */
+  port: optional(count.max(65_535)),
+  /** The link works only in a browser of this account, so other accounts gain nothing if they see it. */
+  account: optional(count),
+})
+export type PageLinkRequest = z.infer<typeof pageLinkRequestSchema>
+
+export const pageLinkSchema = z.object({
+  url: text,
+  /** `url` with a code that signs one browser in. */
+  link: text,
+  /** On which the node listens. */
+  port: count,
+})
+export type PageLinkView = z.infer<typeof pageLinkSchema>
+
+export const browserSchema = waySchema.extend({
+  id: count,
+  /** Such as `Firefox on Android`. */
+  name: text,
+  signedInUnixMs: unixMsField,
+  usedUnixMs: unixMsField,
+})
+export type BrowserView = z.infer<typeof browserSchema>
+export const browsersSchema = list(browserSchema)
+
+export const browsersRequestSchema = z.object({ signOut: absent(z.union([count, z.literal('all')])) })
+export type BrowsersRequest = z.infer<typeof browsersRequestSchema>
+
+/** The calls of the page. Each is a POST to `api/NAME`. */
+export interface PageCalls {
+  'sign-in': { asks: { code: string }; gets: { key: string } }
+  'sign-out': { asks: object; gets: object }
+  look: { asks: object; gets: { view: OverviewView; may: { stopAny: boolean; drain: boolean } } }
+  machine: { asks: { node: string }; gets: { events: readonly NodeEvent[] } }
+  task: {
+    asks: { taskId: string }
+    gets: { detail: TaskDetailView; explanation: ExplanationView | undefined; output: readonly string[] }
+  }
+  stop: { asks: { taskId: string; node: string }; gets: object }
+  drain: { asks: { node: string; on: boolean }; gets: OrderView }
+  'stop-lending': { asks: object; gets: { lends: boolean; because: readonly string[] } }
+}

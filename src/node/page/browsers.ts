@@ -1,0 +1,145 @@
+/**
+ * The browsers that may use the page. A link carries a code, which a browser trades once for a key. The node keeps only hashes of both,
+ * so a copy of its disk opens no page.
+ */
+import { hash, randomBytes } from 'node:crypto'
+import { z } from 'zod'
+import { type Clock, CodedError, LIMITS } from '../../base/index.ts'
+import type { MetaStore } from '../../store/index.ts'
+import { fromJson, toJson } from '../control/json.ts'
+import { count, text } from '../control/views/fields.ts'
+import {
+  type BrowserView,
+  browserSchema,
+  type PageLinkRequest,
+  type PageWay,
+} from '../control/views/page-view.ts'
+
+const META_KEY = 'page'
+const USUAL_PORT = 9848
+/** An open page asks every two seconds, which is too often for the disk. */
+const USE_SAVED_EVERY_MS = 3_600_000
+
+const savedSchema = z.object({
+  port: count,
+  lastId: count,
+  browsers: z.array(browserSchema.extend({ keyHash: text })),
+})
+
+interface Code extends PageLinkRequest {
+  readonly codeHash: string
+  readonly until: number
+}
+
+interface Visitor {
+  readonly code: string
+  /** The key that the browser has from an earlier visit; empty without one. */
+  readonly key: string
+  readonly name: string
+  /** The account of the browser, if it runs on this machine. */
+  readonly account: () => Promise<number | undefined>
+}
+
+const newSecret = (): string => randomBytes(16).toString('base64url')
+const hashOf = (secret: string): string => hash('sha256', secret)
+
+export class Browsers {
+  private readonly meta: MetaStore
+  private readonly clock: Clock
+  private readonly saved: z.infer<typeof savedSchema>
+  private savedAt = Number.NEGATIVE_INFINITY
+  private codes: readonly Code[] = []
+
+  constructor(meta: MetaStore, clock: Clock) {
+    this.meta = meta
+    this.clock = clock
+    const bytes = meta.get(META_KEY)
+    this.saved =
+      bytes === undefined
+        ? { port: USUAL_PORT, lastId: 0, browsers: [] }
+        : fromJson(savedSchema, Buffer.from(bytes).toString(), 'list of browsers')
+  }
+
+  /** The port of the last link. A browser keeps its key for one port only, so the page comes back there. */
+  get port(): number {
+    return this.saved.port
+  }
+
+  list(): readonly BrowserView[] {
+    return this.saved.browsers.map(({ keyHash: _, ...browser }) => browser)
+  }
+
+  /** How browsers come that are signed in or have a link. */
+  ways(): readonly PageWay[] {
+    return [...this.saved.browsers, ...this.openCodes()]
+  }
+
+  newCode(request: PageLinkRequest & { readonly port: number }): string {
+    const code = newSecret()
+    const open = { ...request, codeHash: hashOf(code), until: this.clock.now() + LIMITS.pageCodeMsMax }
+    this.codes = [...this.openCodes(), open].slice(-LIMITS.pageCodesMax)
+    this.saved.port = request.port
+    return code
+  }
+
+  /** @returns the key, when it is on disk. @throws CodedError `page.link_used`, `page.other_account` */
+  async signIn(visitor: Visitor): Promise<string> {
+    const wanted = hashOf(visitor.code)
+    const code = this.openCodes().find(({ codeHash }) => codeHash === wanted)
+    if (code?.account !== undefined && code.account !== (await visitor.account()))
+      throw new CodedError('page.other_account')
+    // Another request may have used the code meanwhile.
+    if (code === undefined || !this.codes.includes(code)) throw new CodedError('page.link_used')
+    this.codes = this.codes.filter((other) => other !== code)
+    if (this.find(visitor.key) !== undefined) return visitor.key
+    const key = newSecret()
+    const now = this.clock.wall()
+    this.saved.lastId += 1
+    const kept = this.saved.browsers
+      .toSorted((one, other) => one.usedUnixMs - other.usedUnixMs)
+      .slice(1 - LIMITS.pageKeysMax)
+    const browser = { id: this.saved.lastId, name: visitor.name, on: code.on, via: code.via }
+    this.saved.browsers = [
+      ...kept,
+      { ...browser, signedInUnixMs: now, usedUnixMs: now, keyHash: hashOf(key) },
+    ]
+    await this.save()
+    return key
+  }
+
+  /** The browser that has this key. @throws CodedError `page.signed_out` */
+  use(key: string): BrowserView {
+    const browser = this.find(key)
+    if (browser === undefined) throw new CodedError('page.signed_out')
+    browser.usedUnixMs = this.clock.wall()
+    // The page must work while the disk is full, and the store reports its own failures.
+    if (this.clock.now() - this.savedAt >= USE_SAVED_EVERY_MS) this.save().catch(() => undefined)
+    return browser
+  }
+
+  /** `all` also ends the links that were not opened yet. @throws CodedError `input.invalid` */
+  async signOut(which: number | 'all'): Promise<void> {
+    const { browsers } = this.saved
+    if (which === 'all') this.codes = []
+    else if (!browsers.some(({ id }) => id === which)) {
+      const accepts = 'all, or a number that `populi dashboard --list` shows'
+      throw new CodedError('input.invalid', { field: '--sign-out', got: which, accepts })
+    }
+    this.saved.browsers = browsers.filter(({ id }) => which !== 'all' && id !== which)
+    await this.save()
+  }
+
+  private find(key: string): BrowserView | undefined {
+    const wanted = hashOf(key)
+    return this.saved.browsers.find(({ keyHash }) => keyHash === wanted)
+  }
+
+  private openCodes(): readonly Code[] {
+    return this.codes.filter(({ until }) => until > this.clock.now())
+  }
+
+  private save(): Promise<void> {
+    this.savedAt = this.clock.now()
+    return this.meta.put(META_KEY, Buffer.from(toJson(this.saved)))
+  }
+}

@@ -1,0 +1,61 @@
+/** The last hour of a figure, with one bar for each minute. A minute without a figure has no bar. */
+import type { VNode } from 'preact'
+
+const MINUTES = 60
+const HEIGHT = 100
+/** A measured zero must look different from a missing figure. */
+const BAR_MIN = 4
+
+interface ChartProps {
+  readonly name: string
+  /** The oldest first. JSON has `null` for a missing one. */
+  readonly values: readonly (number | null | undefined)[]
+  readonly max: number
+  readonly text: (value: number) => string
+  /** Whether each bar tells its figure under the pointer. */
+  readonly isLarge?: boolean
+}
+
+export function Chart({ name, values, max, text, isLarge = false }: ChartProps): VNode {
+  const bars = values.flatMap((value, at) =>
+    typeof value === 'number' ? [{ value, x: MINUTES - values.length + at }] : [],
+  )
+  const heightOf = (value: number): number => Math.max(BAR_MIN, Math.round((value / (max || 1)) * HEIGHT))
+  const path = bars.map(
+    ({ value, x }) => `M${x} ${HEIGHT}v-${heightOf(value)}h${isLarge ? 0.8 : 1}V${HEIGHT}z`,
+  )
+  const peak = bars.length === 0 ? 'no figures' : `up to ${text(Math.max(...bars.map(({ value }) => value)))}`
+  const picture = (
+    <svg
+      class="chart"
+      viewBox={`0 0 ${MINUTES} ${HEIGHT}`}
+      preserveAspectRatio="none"
+      role="img"
+      aria-label={`${name} in the last hour: ${peak}`}
+    >
+      <path d={path.join('')} />
+      {isLarge &&
+        bars.map(({ value, x }) => (
+          <rect key={x} x={x} width={1} height={HEIGHT}>
+            <title>{`${text(value)}, ${MINUTES - 1 - x} min ago`}</title>
+          </rect>
+        ))}
+    </svg>
+  )
+  if (!isLarge) return picture
+  return (
+    <figure>
+      <figcaption>
+        {name} <span class="dim">{peak}</span>
+      </figcaption>
+      {picture}
+      <div class="axis dim">
+        <span>an hour ago</span>
+        <span>now</span>
+      </div>
+    </figure>
+  )
+}
+
+export const percent = (value: number): string => `${Math.round(value)} %`
+export const degrees = (value: number): string => `${Math.round(value)} °C`

@@ -1,0 +1,20 @@
+/** page: what `populi dashboard` shows. This code runs in the browser, and `bootstrap/build/page.ts` bundles it. */
+import { h, render } from 'preact'
+import { App } from './app.tsx'
+import { type Failure, signIn } from './calls.ts'
+
+const CODE = '#code='
+
+async function show(): Promise<void> {
+  let refusal: Failure | undefined
+  if (location.hash.startsWith(CODE)) {
+    const code = location.hash.slice(CODE.length)
+    history.replaceState(null, '', location.pathname)
+    refusal = await signIn(code)
+  }
+  render(h(App, { refusal }), document.getElementById('page') ?? document.body)
+}
+
+// A link that is pasted into an open tab does not load the page again.
+addEventListener('hashchange', () => location.hash.startsWith(CODE) && location.reload())
+void show()

@@ -1,0 +1,155 @@
+/** How the page looks and is used. `PICTURES=folder` keeps a picture of each view. */
+import { join } from 'node:path'
+import axe from 'axe-core'
+import type { Page } from 'playwright-core'
+import { expect, test } from 'vitest'
+import { DETAIL } from '../node/control/fake-control.ts'
+import { busyGpu, machine, meshTask, OVERVIEW } from '../node/control/fake-overview.ts'
+import { HOUSEHOLD } from './support/household.ts'
+import { served } from './support/served.ts'
+import { region, shows, withChromium } from './support/tabs.ts'
+
+const tab = withChromium()
+const PHONE = { width: 360, height: 740 }
+const DESKTOP = { width: 1200, height: 800 }
+
+const tooWide = (page: Page) =>
+  page.evaluate(() =>
+    [...document.querySelectorAll('html, dialog, .card')]
+      .filter((one) => one.scrollWidth > one.clientWidth)
+      .map(({ tagName }) => tagName),
+  )
+
+async function examine(page: Page, name: string): Promise<void> {
+  const folder = process.env['PICTURES']
+  if (folder !== undefined)
+    await page.screenshot({ path: join(folder, `${name}.png`), fullPage: name.startsWith('mesh') })
+  const { violations } = await page.evaluate<axe.AxeResults>('axe.run({ preload: false })')
+  expect(violations.map(({ id, nodes }) => `${name}: ${id}: ${nodes[0]?.html}`)).toEqual([])
+  expect(await tooWide(page)).toEqual([])
+}
+
+test.each([
+  ['light', 'desktop', DESKTOP],
+  ['dark', 'phone', PHONE],
+] as const)(
+  '%s, on a %s: everything fits, has contrast, and has a name for screen readers',
+  async (colorScheme, device, viewport) => {
+    const { link, control } = await served(HOUSEHOLD)
+    control.task = async (taskId) => ({ ...DETAIL, taskId })
+    const page = await tab(link, { colorScheme, viewport })
+    await shows(region(page, 'Waiting, and why'), 'must be given back by "train llama"')
+    await page.evaluate(axe.source)
+    await examine(page, `mesh-${device}`)
+    await region(page, 'What is wrong').getByRole('link', { name: 'attic' }).click()
+    await shows(page.getByRole('dialog'), 'History')
+    await examine(page, `machine-${device}`)
+    await page.goBack()
+    await page.getByRole('link', { name: 'train llama' }).click()
+    await shows(page.locator('pre'), 'step 1')
+    await examine(page, `task-${device}`)
+  },
+)
+
+test('the keyboard alone opens a machine, drains it, and stops a task after a question', async () => {
+  const { link, control } = await served({ banners: [] })
+  const page = await tab(link)
+  const focused = () =>
+    page.evaluate(() => document.activeElement?.ariaLabel ?? document.activeElement?.textContent)
+  const choose = async (name: string) => {
+    await expect.poll(() => page.keyboard.press('Tab').then(focused)).toBe(name)
+    await page.keyboard.press('Enter')
+  }
+  const closed = () => page.locator('dialog').waitFor({ state: 'detached' })
+  await choose('attic')
+  await shows(page.getByRole('dialog'), 'GPU-5a6b7c8d-bbbb')
+  await page.keyboard.press('Escape')
+  await closed()
+  expect(await focused()).toBe('attic')
+  await choose('Drain attic')
+  await shows(page, 'attic is in maintenance')
+  await choose('Stop train llama')
+  await shows(page, 'Stop "train llama" on desk?')
+  await page.keyboard.press('Enter')
+  await closed()
+  await choose('Stop tests')
+  await shows(page, 'Stop "tests" on laptop?')
+  await choose('Stop')
+  await shows(page, '"tests" is being stopped')
+  expect(control).toMatchObject({ cancelled: [], cancelledAt: [{ taskId: '83', node: 'laptop' }] })
+})
+
+test('50 machines with long names and missing values fit on a phone, and the filter finds one', async () => {
+  const { now } = busyGpu('', '', 8, [])
+  const gpus = [
+    busyGpu('GPU-1', 'NVIDIA RTX PRO 6000 Blackwell Max-Q Workstation Edition', 96, [], {
+      now: undefined,
+      hour: undefined,
+    }),
+    busyGpu('GPU-2', 'Tesla T4', 0, [], {
+      now: now && { ...now, temperatureC: undefined, powerW: undefined },
+      hour: { gpuPercent: [undefined, 5], temperatureC: [undefined], usedMib: [] },
+    }),
+  ]
+  const bare = { gpus, link: undefined, version: undefined, lastSeenAgoMs: undefined }
+  const machines = Array.from({ length: 50 }, (_, at) => machine(`${'m'.repeat(50)}${at}`, bare))
+  const { link } = await served({ machines, tasks: [meshTask('1', 'x'.repeat(100), { node: undefined })] })
+  const page = await tab(link, { viewport: PHONE })
+  await expect.poll(() => page.locator('.machine').count()).toBe(50)
+  expect(await tooWide(page)).toEqual([])
+  await page.getByRole('searchbox').fill('M49')
+  await expect.poll(() => page.locator('.machine').count()).toBe(1)
+  await page.locator('.machine').click()
+  await shows(page.getByRole('dialog'), 'Heat no figures')
+  expect(await tooWide(page)).toEqual([])
+  expect(await page.content()).not.toMatch(/undefined|null|NaN|Infinity/)
+})
+
+test('a node that hangs makes the page look old, and a banner goes with its reason', async () => {
+  const { link, control } = await served()
+  const page = await tab(link)
+  await shows(page, 'Check its cooling')
+  const { promise, resolve } = Promise.withResolvers<typeof OVERVIEW>()
+  control.overview = () => promise
+  await shows(page.locator('main.old'), 'train llama')
+  await shows(page.locator('header'), /not live: .* old/)
+  resolve({ ...OVERVIEW, banners: [] })
+  await shows(page.locator('main:not(.old)'), /^Machines/)
+})
+
+test('memory is flat after 50,000 updates, in each of which a task comes and one goes', async () => {
+  const { link } = await served()
+  const page = await tab(link)
+  await shows(page, 'train llama')
+  const session = await page.context().newCDPSession(page)
+  const view = { ...OVERVIEW, machines: OVERVIEW.machines.slice(0, 1), banners: [], ended: [] }
+  // The answers are made in the browser, because 50,000 requests would take minutes.
+  const usedAfter = async (updates: number) => {
+    await page.evaluate(
+      async ({ updates, view }) => {
+        const { port1, port2 } = new MessageChannel()
+        for (let at = 1; at <= updates; at += 1) {
+          const tasks = [{ ...view.tasks[0], taskId: `${at}`, name: `update ${at}` }]
+          window.fetch = async () =>
+            ({ ok: true, json: async () => ({ view: { ...view, tasks }, may: {} }) }) as Response
+          document.dispatchEvent(new Event('visibilitychange'))
+          while (document.querySelector('.task a')?.textContent !== `update ${at}`)
+            await new Promise((resolve) => {
+              port1.onmessage = resolve
+              port2.postMessage(0)
+            })
+        }
+      },
+      { updates, view },
+    )
+    await session.send('HeapProfiler.collectGarbage')
+    return {
+      ...(await session.send('Runtime.getHeapUsage')),
+      ...(await session.send('Memory.getDOMCounters')),
+    }
+  }
+  const before = await usedAfter(2000)
+  const after = await usedAfter(50_000)
+  expect(after.usedSize - before.usedSize).toBeLessThan(1024 * 1024)
+  expect(after.nodes - before.nodes).toBeLessThan(1000)
+})
