@@ -12,6 +12,7 @@ const LIGHT = [
   'http',
   'mdns',
   'membership',
+  'models',
   'net',
   'node',
   'placement',

@@ -6,6 +6,7 @@ import { reportFiles } from './files.ts'
 import { reportFailover, reportHistory, reportLeases } from './lock-benches.ts'
 import { benchFolder, describeMachine } from './machine.ts'
 import { reportDetect, reportIdle } from './mesh-benches.ts'
+import { reportModels } from './models.ts'
 import { type BenchName, type BenchOptions, readOptions } from './options.ts'
 import { reportPage } from './page.ts'
 import { reportPlacement } from './placement.ts'
@@ -29,6 +30,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   page: reportPage,
   files: reportFiles,
   scrape: reportScrape,
+  models: reportModels,
 }
 
 /** Steps that end what the bench has started, in reverse order. */

@@ -4,6 +4,7 @@ import { type ErrorEntry, entry } from './error-entry.ts'
 import { FILES_ERRORS } from './files-errors.ts'
 import { FORWARD_ERRORS } from './forward-errors.ts'
 import { LEGACY_ERRORS } from './legacy-errors.ts'
+import { MODELS_ERRORS } from './models-errors.ts'
 import { PAGE_ERRORS } from './page-errors.ts'
 import { PROJECT_ERRORS } from './project-errors.ts'
 import { SERVICE_ERRORS } from './service-errors.ts'
@@ -220,6 +221,7 @@ export const ERRORS = {
   // node/forward
   ...FORWARD_ERRORS,
   ...PAGE_ERRORS,
+  ...MODELS_ERRORS,
   // node and cli
   'config.invalid': entry(
     'invalid {key} "{got}" ({source}): expected {accepts}',

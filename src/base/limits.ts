@@ -8,6 +8,7 @@ import { FACADE_LIMITS } from './facade-limits.ts'
 import { FILES_LIMITS } from './files-limits.ts'
 import { LEGACY_LIMITS } from './legacy-limits.ts'
 import { METRICS_LIMITS } from './metrics-limits.ts'
+import { MODELS_LIMITS } from './models-limits.ts'
 import { NET_LIMITS } from './net-limits.ts'
 import { PAGE_LIMITS } from './page-limits.ts'
 import { STORE_LIMITS } from './store-limits.ts'
@@ -77,6 +78,7 @@ export const LIMITS = {
 
   // node/metrics
   ...METRICS_LIMITS,
+  ...MODELS_LIMITS,
 
   // node control
   /** Path of a unix socket: the kernel accepts 107 bytes on Linux and 103 on macOS. If the path in the data directory is longer, the socket is created in another folder. */

@@ -26,6 +26,7 @@ import { addLeases } from './commands/leases.ts'
 import { addLeave } from './commands/leave.ts'
 import { addLend } from './commands/lend.ts'
 import { addLogs } from './commands/logs.ts'
+import { addModels } from './commands/models.ts'
 import { addNodes } from './commands/nodes.ts'
 import { addRevoke } from './commands/revoke.ts'
 import { addRun } from './commands/run.ts'
@@ -122,6 +123,7 @@ const COMMANDS = [
   addDoctor,
   addNodes,
   addGpus,
+  addModels,
   addLeases,
   addRevoke,
   addTasks,

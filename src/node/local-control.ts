@@ -53,6 +53,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly overview: MeshOverview
   readonly dashboard: Dashboard
   readonly forwards: Pick<Forwards, 'run'>
+  readonly models: { readonly control: NodeControl['models'] }
   readonly folders: Pick<HomeFiles, 'look' | 'measure'>
   readonly enrolment: Enrolment
   readonly words: ShownInvite
@@ -192,6 +193,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly expel: NodeControl['expel'] = (request) => this.init.expelling.expel(request)
   readonly forward: NodeControl['forward'] = (request, ...reader) =>
     this.init.forwards.run({ ...request, to: this.existing(request.to) }, ...reader)
+  readonly models: NodeControl['models'] = (request) => this.init.models.control(request)
   readonly copy: NodeControl['copy'] = (...asked) => this.init.node.files.copies.run(...asked)
   readonly kept: NodeControl['kept'] = (request) => this.init.node.files.kept.ask(request)
 

@@ -31,6 +31,8 @@ import { LocalControl } from './local-control.ts'
 import { createMetrics } from './measuring.ts'
 import type { RosterBook } from './members/roster-book.ts'
 import { MeshNode } from './mesh-node.ts'
+import { createModels } from './model-parts.ts'
+import type { Models } from './models/models.ts'
 import { createNetwork, facadeDoor, keepConnected, peerDoor } from './networking.ts'
 import { keepLife, type OpenedNode, openNode } from './open-node.ts'
 import { MeshOverview } from './overview/mesh-overview.ts'
@@ -94,6 +96,7 @@ interface Composed extends ExecutionParts {
   readonly facade: Facade
   readonly node: MeshNode
   readonly forwards: Forwards
+  readonly models: Models
   readonly listening: Listening
   readonly dashboard: Dashboard
   readonly control: LocalControl
@@ -133,6 +136,8 @@ async function bringUp(
   lifecycle.onStop(() => listening.stop())
   await composed.dashboard.start()
   lifecycle.onStop(() => composed.dashboard.stop())
+  lifecycle.onStop(() => composed.models.stop())
+  await composed.models.follow(config.models)
   const { logger, fatal } = opened
   const onFatal = (error: Error): void => fatal(toCodedError(error))
   const typed = audited(control, opened.audit, 'command line')
@@ -180,7 +185,7 @@ async function compose(
         functions: execution.functions.names,
         runningTasks,
         withheld: execution.devices.withheld(),
-        machine: execution.machineFields(),
+        machine: { ...execution.machineFields(), models_version: models.version },
       }),
     keepRootKey: (rootKey) => keepRootKey(dataDir, rootKey),
   })
@@ -193,14 +198,15 @@ async function compose(
   const metrics = createMetrics(opened, node, network, execution)
   const facade = createNodeFacade({ ...opened, node, enrolment, words, metrics })
   keepConnected(network, node, opened)
-  const forwards = createForwards(opened, network, node, facadeUrls)
+  const models: Models = createModels(opened, node, network, execution, readConfig)
+  const forwards = createForwards(opened, network, node, facadeUrls, models)
   const listening = new Listening(opened)
   const dashboard = new Dashboard({ ...opened, rights: node.rights, control: () => control })
   const control: LocalControl = new LocalControl({
     node,
-    warnings: () => warningsOf(node, listening).map(({ text }) => text),
+    warnings: () => [...warningsOf(node, listening).map(({ text }) => text), ...models.warnings],
     overview: new MeshOverview({ ...opened, self: identity, gpus: execution.gpus, node }),
-    ...{ forwards, dashboard },
+    ...{ forwards, dashboard, models },
     folders: node.files.folders,
     enrolment,
     words,
@@ -219,7 +225,7 @@ async function compose(
     peerAddresses,
     stop: () => void lifecycle.stop(),
   })
-  return { ...execution, network, facade, node, forwards, listening, dashboard, control }
+  return { ...execution, network, facade, node, forwards, listening, dashboard, models, control }
 }
 
 function createFilesClient({ dataDir, logger }: OpenedNode, lifecycle: Lifecycle): FilesClient {
@@ -233,16 +239,18 @@ function createForwards(
   network: MeshNetwork,
   node: MeshNode,
   facadeUrls: () => readonly string[],
+  models: Models,
 ): Forwards {
   const { config, book } = opened
   const { orders, submitter, features, rpc } = node
   const feature: Feature = 'forwards'
-  const urls = (): readonly string[] => [...network.addresses(), ...facadeUrls()]
+  const urls = (): readonly string[] => [...network.addresses(), ...facadeUrls(), ...models.urls]
   return new Forwards({
     ...opened,
     rpc,
     transport: network,
     streams: network.streams,
+    serveModels: (from, stream) => models.serve(from, stream),
     filesPort: () => node.files.port,
     rights: node.rights,
     isAdmin: (peer) => book.isAdmin(peer),

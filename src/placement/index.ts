@@ -1,6 +1,7 @@
 /** placement: a pure core that chooses the node for a task, with the reasons for and against every candidate. */
 export { type Device, deviceObjections, fitDevices } from './devices.ts'
 export { explain } from './explain.ts'
+export { type ModelCandidate, type ModelVerdict, mayAnswer, rankModels } from './model-choice.ts'
 export { canPass } from './passing.ts'
 export { choose, place } from './place.ts'
 export type { Candidate, Choice, Machine, PlacementPlan, PlacementPolicy, PlacementTask } from './plan.ts'

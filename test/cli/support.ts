@@ -190,6 +190,7 @@ function clientOf(control: NodeControl): NodeControlClient {
     kept: (request) => control.kept(request),
     results: (id, request) => control.results(id, request),
     gpus: () => control.gpus(),
+    models: (request) => control.models(request),
     releaseGpu: async (uuid) => control.releaseGpu(uuid),
     invite: (request) => control.invite(request),
     words: (request) => control.words(request),

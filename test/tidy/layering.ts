@@ -10,7 +10,7 @@ import type { Finding, TextFile } from './repository.ts'
 const LAYERS = [
   ['base'],
   ['raft', 'membership', 'authority', 'task', 'placement', 'folder', 'words', 'contract'],
-  ['net', 'mdns', 'store', 'gpu', 'exec', 'files', 'http', 'telemetry'],
+  ['net', 'mdns', 'store', 'gpu', 'exec', 'files', 'http', 'models', 'telemetry'],
   ['node'],
   ['cli'],
   // Runs in the browser, and shares sentences with the command line.
@@ -36,6 +36,7 @@ const NODE_FOLDERS = [
   'submitter',
   'forward',
   'files',
+  'models',
   'legacy',
   'metrics',
   'doctor',

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { taskId } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { renderExplanation } from '../render/explanation.ts'
+import { renderModelChoice } from '../render/models.ts'
 import { printableLines } from '../render/text.ts'
 
 export function addExplain(cli: Cli, program: Command): void {
@@ -12,16 +13,22 @@ export function addExplain(cli: Cli, program: Command): void {
     {
       summary: 'explain why a task runs where it does or why it waits, and what must change',
       description:
-        'Shows the state of the task, where it would be placed now, and the reasons for and against every node. For each node that cannot run the task it shows what must change. `populi run --dry-run` explains the same for a command without running it.',
-      examples: ['populi explain 4711'],
+        'Shows the state of the task, where it would be placed now, and the reasons for and against every node. For each node that cannot run the task it shows what must change. `populi run --dry-run` explains the same for a command without running it. With the name of a model, the command says where a request for it would go.',
+      examples: ['populi explain 4711', 'populi explain qwen3:14b'],
     },
-    async (_, [id = '']) =>
-      cli.answer(await cli.client.explain(taskId(id)), (view) => {
+    async (_, [id = '']) => {
+      // A word that names no model is reported as a wrong id.
+      const models = /^\d*$/.test(id)
+        ? undefined
+        : await cli.client.models({ model: id }).catch(() => undefined)
+      if (models !== undefined) return cli.answer(models, (view) => renderModelChoice(view, cli.look))
+      await cli.answer(await cli.client.explain(taskId(id)), (view) => {
         const ahead = view.ahead ?? 0
         const queue = ahead === 0 ? '' : ` ${ahead} other ${ahead === 1 ? 'task is' : 'tasks are'} before it.`
         const now = printableLines(view.now ?? '')
         const end = now.includes('\n') ? '' : '.'
         return `Task ${id} ${now}${end}${queue}\n${renderExplanation(cli, view)}`
-      }),
-  ).argument('<id>', 'id of the task, from `populi tasks`')
+      })
+    },
+  ).argument('<id>', 'id of the task, from `populi tasks`, or name of a model')
 }

@@ -8,9 +8,11 @@ export {
   type NodeConfig,
   type WholeConfig,
 } from './load-config.ts'
-export { loadSecrets } from './secrets.ts'
+export type { ModelsConfig } from './models-settings.ts'
+export { loadModelsToken, loadSecrets } from './secrets.ts'
 export { SETTINGS } from './settings.ts'
 export { PRESETS } from './timings.ts'
 export { flagsOf, type NodeSettings } from './typed-settings.ts'
 export { unknownKey } from './unknown-key.ts'
 export { tellIdleVariables } from './variables.ts'
+export { writeSettings } from './write-settings.ts'

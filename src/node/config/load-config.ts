@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { CodedError } from '../../base/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
+import { MODELS_TABLES, type ModelsConfig, modelsConfig } from './models-settings.ts'
 import { type Layers, readSetting } from './read-setting.ts'
 import { type RemoteUse, readRemoteUse } from './remote-use.ts'
 import type { Setting } from './setting.ts'
@@ -68,6 +69,7 @@ export interface MetricsConfig {
 /** The configuration of a real node, with the parts that a simulation does not need. */
 export interface WholeConfig extends NodeConfig {
   readonly metrics: MetricsConfig
+  readonly models: ModelsConfig
   readonly facade: FacadeConfig
 }
 
@@ -94,7 +96,7 @@ export function loadConfig(init: {
   const layers: Layers = {
     flagsFrom: init.flagsFrom ?? 'command line',
     env: init.env,
-    file: readTomlFile(filePath, keys, new Set([SETTINGS.commandsEnv.key])),
+    file: readTomlFile(filePath, keys, new Set([SETTINGS.commandsEnv.key, ...MODELS_TABLES])),
     filePath,
   }
   const { flags } = init
@@ -141,6 +143,7 @@ export function loadConfig(init: {
       dcgm: readSetting(SETTINGS.metricsDcgm, flags.metricsDcgm, layers),
       hostLabel: readSetting(SETTINGS.metricsHostLabel, flags.metricsHostLabel, layers),
     },
+    models: modelsConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
     facade: facadeConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
   }
 }

@@ -61,6 +61,10 @@ export function loadSecrets(env: Readonly<Record<string, string | undefined>>): 
   }
 }
 
+/** The token for addresses for models beyond loopback. @throws CodedError `config.invalid` */
+export const loadModelsToken = (env: Readonly<Record<string, string | undefined>>): string | undefined =>
+  filled(env['POPULI_MODELS_TOKEN']) ?? fromFile('POPULI_MODELS_TOKEN_FILE', env)
+
 function filled(text: string | undefined): string | undefined {
   const trimmed = text?.trim()
   return trimmed === '' ? undefined : trimmed

@@ -15,6 +15,7 @@ import {
 } from '../../base/values/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
+import { MODELS_SETTINGS } from './models-settings.ts'
 import { olderTrimmedNumber, setting } from './setting.ts'
 import { PRESETS, type Preset } from './timings.ts'
 import {
@@ -305,6 +306,7 @@ export const SETTINGS = {
     defaultText: 'the home folder of the account that runs the node',
     doc: 'Folder on this machine in which commands start when their task has no `--cwd`. Version 0.1 used the folder in which the node was started, which is `.` here.',
   }),
+  ...MODELS_SETTINGS,
   metricsDcgm: setting({
     key: 'metrics.dcgm',
     env: ['POPULI_METRICS_DCGM'],

@@ -101,7 +101,7 @@ export const variablesKind: ValueKind<Readonly<Record<string, string>>> = {
   },
 }
 
-const namedLines = (text: string): readonly (readonly [string, string | undefined])[] =>
+export const namedLines = (text: string): readonly (readonly [string, string | undefined])[] =>
   text
     .split(/\r?\n/)
     .filter((line) => line.trim() !== '')

@@ -14,13 +14,15 @@ export const REPLACED_VARIABLES: Readonly<Record<string, string>> = {
     'every task on another node has a lease; `--work-type` decides where a task may run',
 }
 
-/** Variables that are not settings: the data directory, and those that tell commands and functions about their task. */
+/** Variables that are not settings: the data directory, secrets, and those that tell commands and functions about their task. */
 const OTHER_VARIABLES: readonly string[] = [
   'POPULI_DATA_DIR',
   'POPULI_ENVELOPE',
   'POPULI_EXECUTION_ID',
   'POPULI_EXECUTION_OWNER',
   'POPULI_FENCING_TOKEN',
+  'POPULI_MODELS_TOKEN',
+  'POPULI_MODELS_TOKEN_FILE',
   'POPULI_OLD_WORKER',
   'POPULI_ONLY_OLD_WORKER',
   'POPULI_SETUP',

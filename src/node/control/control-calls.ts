@@ -21,6 +21,7 @@ import { inviteRequestSchema } from './views/invite-view.ts'
 import { keptRequestSchema, resultsRequestSchema } from './views/kept-view.ts'
 import { revokeRequestSchema } from './views/lease-view.ts'
 import { lendRequestSchema } from './views/lend-view.ts'
+import { modelsRequestSchema } from './views/models-view.ts'
 import { orderRequestSchema } from './views/order-view.ts'
 import { cancelRequestSchema } from './views/overview-view.ts'
 import { browsersRequestSchema, pageLinkRequestSchema } from './views/page-view.ts'
@@ -74,6 +75,7 @@ export const CALLS: Readonly<Record<ControlCall, Call>> = {
     control.expulsionPlan(checked(expulsionRequestSchema, body)),
   'POST /v1/expulsions': (control, { body }) => control.expel(checked(expulsionRequestSchema, body)),
   'POST /v1/lend': (control, { body }) => control.lend(checked(lendRequestSchema, body)),
+  'POST /v1/models': (control, { body }) => control.models(checked(modelsRequestSchema, body)),
   'POST /v1/hub': (control, { body }) => control.importHub(checked(hubImportSchema, body)),
   'POST /v1/invites': (control, { body }) => control.invite(checked(inviteRequestSchema, body)),
   'POST /v1/words': (control, { body }) => control.words(checked(wordsRequestSchema, body)),

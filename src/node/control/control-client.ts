@@ -28,6 +28,7 @@ import type { RevokeRequest } from './views/lease-view.ts'
 import { leasesSchema } from './views/lease-view.ts'
 import type { LendRequest } from './views/lend-view.ts'
 import { lendSchema } from './views/lend-view.ts'
+import { type ModelsRequest, modelsSchema } from './views/models-view.ts'
 import { nodesSchema, statusSchema } from './views/node-view.ts'
 import type { OrderRequest } from './views/order-view.ts'
 import { orderSchema, ordersSchema } from './views/order-view.ts'
@@ -132,6 +133,7 @@ export class ControlClient implements NodeControlClient {
     this.ask(explanationSchema, { method: 'GET', path: `/v1/tasks/${id}/explanation` })
   plan = (body: RunRequest) => this.ask(explanationSchema, { method: 'POST', path: '/v1/plan', body })
   gpus = () => this.ask(gpusSchema, { method: 'GET', path: '/v1/gpus' })
+  models = (body: ModelsRequest) => this.ask(modelsSchema, { method: 'POST', path: '/v1/models', body })
   releaseGpu = (uuid: string) =>
     this.ask(gpuSchema, { method: 'POST', path: '/v1/gpus/release', body: { uuid } })
   invite = (body: InviteRequest) => this.ask(inviteSchema, { method: 'POST', path: '/v1/invites', body })

@@ -11,6 +11,7 @@ import type { InviteRequest, InviteView } from './views/invite-view.ts'
 import type { KeptRequest, KeptView, ResultsRequest } from './views/kept-view.ts'
 import type { LeaseView, RevokeRequest } from './views/lease-view.ts'
 import type { LendRequest, LendView } from './views/lend-view.ts'
+import type { ModelsRequest, ModelsView } from './views/models-view.ts'
 import type { NodeView, StatusView } from './views/node-view.ts'
 import type { OrderRequest, OrderView } from './views/order-view.ts'
 import type { CancelRequest, OverviewView } from './views/overview-view.ts'
@@ -169,6 +170,8 @@ export interface NodeControl {
   plan(request: RunRequest): Promise<ExplanationView>
   /** The GPUs of the mesh. Those of this node are looked at now, if their driver answers soon. */
   gpus(): Promise<readonly NodeGpusView[]>
+  /** The models of the mesh, after a look at every server. @throws CodedError `models.off`, `models.unknown`, `config.*` */
+  models(request: ModelsRequest): Promise<ModelsView>
   /** Ends quarantine and probation of a GPU of this node. @throws CodedError `input.invalid` */
   releaseGpu(uuid: string): GpuView
   /** @throws CodedError `authority.no_leader`, `enrol.no_root_key` */

@@ -18,8 +18,10 @@ export const WANTED_MS = 5000
 const ERRORS = {
   forward: { offHere: 'forward.off_here', notLent: 'forward.not_lent', barred: 'forward.barred' },
   files: { offHere: 'files.off_here', notLent: 'files.not_lent', barred: 'files.barred' },
+  models: { barred: 'models.barred' },
 } as const
-type Use = keyof typeof ERRORS
+/** The uses that `populi lend` allows. Models have a switch of their own. */
+type Use = 'forward' | 'files'
 
 export interface RuleContext {
   readonly transport: Pick<Transport, 'self'>
@@ -73,9 +75,9 @@ export function refusalToServe(
  * Admin orders about the two nodes. Maintenance of the owner lets a use that has begun go on until its deadline, like
  * tasks.
  */
-function barred(
-  { standing, clock, nameOf }: RuleContext,
-  use: Use,
+export function barred(
+  { standing, clock, nameOf }: Omit<RuleContext, 'remote'>,
+  use: keyof typeof ERRORS,
   { user, owner }: { readonly user: PeerId; readonly owner: PeerId },
   isOpen: boolean,
 ): CodedError | undefined {

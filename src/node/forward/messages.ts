@@ -12,6 +12,8 @@ export const ID_CHARS = 16
 const id = z.string().length(ID_CHARS)
 /** Takes the place of an id, and leads to the files process, which has its own way to know who may connect. */
 export const FILES_TUNNEL = 'populi-files-tls'
+/** Takes the place of an id on a stream with requests for models. */
+export const MODELS_STREAM = 'populi-models-v1'
 
 export const openRequest = z.object({ id, port: z.number().int().min(1).max(65_535) })
 /** `listens` is missing where the system does not tell it. */

@@ -9,7 +9,15 @@ import type { StopTimer } from '../transport/ports.ts'
 import { connectToLoopback, firstBytes, ignoreFailures, join, reset } from './connect-ends.ts'
 import { CHECK_MS, type ForwardContext, refusalToServe, WANTED_MS } from './forward-rules.ts'
 import { listeningPorts } from './listening-ports.ts'
-import { ANSWERS, closeRequest, FILES_TUNNEL, ID_CHARS, METHODS, openRequest } from './messages.ts'
+import {
+  ANSWERS,
+  closeRequest,
+  FILES_TUNNEL,
+  ID_CHARS,
+  METHODS,
+  MODELS_STREAM,
+  openRequest,
+} from './messages.ts'
 
 const CLOSED_TIMEOUT_MS = 5000
 
@@ -18,6 +26,7 @@ export interface ServedInit extends ForwardContext {
   readonly ownPorts: () => ReadonlySet<number>
   /** The port of the files process, while it has one. */
   readonly filesPort: () => number | undefined
+  readonly serveModels: (from: PeerId, stream: Duplex) => void
   readonly rights: Guard
   /** Whether the machine may use ports here at any time. Others may while a task of theirs runs here. */
   readonly isAdmin: (peer: PeerId) => boolean
@@ -113,10 +122,11 @@ export class ServedForwards {
 
   private async serve(from: PeerId, stream: Duplex): Promise<void> {
     const id = (await firstBytes(stream, ID_CHARS))?.toString('latin1')
-    const use = id === FILES_TUNNEL ? 'files' : 'forward'
+    const use = id === FILES_TUNNEL ? 'files' : id === MODELS_STREAM ? 'models' : 'forward'
     // The node asks again for its forward, and then hears why it has none.
     if (this.init.rights.refusal(from, 'stream', use) !== undefined)
       return answer(stream, ANSWERS.unknownForward)
+    if (id === MODELS_STREAM) return this.init.serveModels(from, stream)
     if (id === FILES_TUNNEL) return this.connect(stream, this.init.filesPort())
     const forward = id === undefined ? undefined : this.open.get(keyOf(from, id))
     // The node may have opened this port for itself since. The other one asks again, and hears that.

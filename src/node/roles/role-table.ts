@@ -41,6 +41,8 @@ const stream = {
   forward: GIVES,
   /** Files that the other node serves for this one. */
   files: ALL,
+  /** Requests for the models that the other node shares. */
+  models: GIVES,
 } as const satisfies Record<string, Roles>
 
 /** Requests between two nodes. */
@@ -63,6 +65,7 @@ const request = {
   'forward.open': GIVES,
   'identity.root-key': ADMIN,
   'metrics.read': ADMIN,
+  'models.list': GIVES,
   'orders.compare': ALL,
   'orders.fetch': ALL,
   'orders.tell': ALL,
@@ -185,6 +188,7 @@ const control = {
   /** Every machine may leave. The rows of the orders decide the rest. */
   'POST /v1/expulsions': ALL,
   'POST /v1/lend': RUNS,
+  'POST /v1/models': ALL,
   'POST /v1/hub': ADMIN,
   'POST /v1/invites': ADMIN,
   'POST /v1/words': ADMIN,

@@ -86,5 +86,5 @@ function machineOf(record: NodeRecord): Machine {
 }
 
 /** A newer node may send a reason that this version does not know. */
-const knownReason = (reason: string | null | undefined): Reason | undefined =>
+export const knownReason = (reason: string | null | undefined): Reason | undefined =>
   typeof reason === 'string' && Object.hasOwn(REASONS, reason) ? (reason as Reason) : undefined

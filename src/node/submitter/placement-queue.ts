@@ -250,7 +250,8 @@ export class PlacementQueue {
     return this.node.membership.member(peer)?.record
   }
 
-  private members(): readonly Candidate[] {
+  /** All nodes as placement sees them. */
+  members(): readonly Candidate[] {
     const { membership, links, worker, orders, features } = this.node
     return candidatesOf({
       members: membership.members(),

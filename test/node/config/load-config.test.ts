@@ -40,6 +40,7 @@ describe('layers', () => {
   test('without flags, environment and file a node listens on loopback only and executes nothing remotely', () => {
     expect(load()).toEqual({
       peerOn: [],
+      models: expect.objectContaining({ enabled: false, share: false, listen: ['127.0.0.1:9849'] }),
       peerHost: '127.0.0.1',
       peerPort: 9846,
       announce: [],

@@ -426,6 +426,7 @@ export class FakeControl extends FakeOverview implements NodeControl {
   nodes: NodeControl['nodes'] = async () => this.currentNodes
   doctor: NodeControl['doctor'] = async () => this.examination
   orders: NodeControl['orders'] = () => ORDERS
+  models: NodeControl['models'] = () => Promise.reject(new CodedError('models.off'))
   gpus: NodeControl['gpus'] = async () => GPUS
   releaseGpu: NodeControl['releaseGpu'] = (uuid) => ({
     ...present(GPUS[0]?.gpus[1], 'a GPU'),

@@ -175,6 +175,7 @@ export class Scene {
     const events: NewEvent[] = []
     const remote = { remoteExecute: true, leaseGating: true, lends: false, because: [] }
     const forwards = new Forwards({
+      serveModels: (_, stream) => stream.destroy(),
       ...{ rpc, transport: network, streams: network.streams, scheduler, clock, remote },
       events: { record: (event) => events.push(event) },
       standing: (peer) => this.standings.get(peer) ?? FREE,

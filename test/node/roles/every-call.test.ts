@@ -10,7 +10,7 @@ import { controlSocketPath, createControlServer } from '../../../src/node/contro
 import type { TreeRequest } from '../../../src/node/files/messages.ts'
 import { serveFiles } from '../../../src/node/files/served-files.ts'
 import type { ServedPaths } from '../../../src/node/files/served-paths.ts'
-import { FILES_TUNNEL } from '../../../src/node/forward/messages.ts'
+import { FILES_TUNNEL, MODELS_STREAM } from '../../../src/node/forward/messages.ts'
 import { ServedForwards, type ServedInit } from '../../../src/node/forward/served-forwards.ts'
 import { Rights } from '../../../src/node/roles/rights.ts'
 import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
@@ -115,6 +115,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
       standing: () => ({ isQuarantined: false, isRetired: false, maintenance: undefined }),
       ...{
         filesPort: () => undefined,
+        serveModels: (_: PeerId, stream: Duplex) => stream.write(Buffer.of(1)),
         ownPorts: () => new Set(),
         isAdmin: () => true,
         hasTaskHere: () => true,
@@ -123,7 +124,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
     const id = 'x'.repeat(FILES_TUNNEL.length)
     await asking.request(right.self, 'forward.open', encode({ id, port: 1 }), 1)
     const opened: string[] = []
-    for (const [name, first] of Object.entries({ forward: id, files: FILES_TUNNEL })) {
+    for (const [name, first] of Object.entries({ forward: id, files: FILES_TUNNEL, models: MODELS_STREAM })) {
       const answer = await new Promise<number>((resolve) => {
         const stream = new Duplex({
           read: () => undefined,

@@ -1,0 +1,22 @@
+#!/usr/bin/env bash
+# Installs the real model servers and OpenAI's clients for tests and for `npm run bench -- models`, into
+# node_modules/.cache/models. With the argument `litellm` it also installs the peer of that bench. Needs micromamba and Python.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+tools=$PWD/node_modules/.cache/models
+
+# Each server has a folder of its own, because ollama crashes when it finds the libraries of llama.cpp.
+server() {
+  [ -x "$tools/$1/bin/$1" ] || micromamba create --quiet --yes --prefix "$tools/$1" --override-channels --channel conda-forge "$2"
+}
+
+python_package() {
+  python3 -m venv "$tools/$1"
+  "$tools/$1/bin/pip" install --quiet --disable-pip-version-check "$2"
+}
+
+server llama-server 'llama.cpp=9222=cpu*'
+server ollama 'ollama=0.24.0=cpu*'
+python_package python openai==3.76.1
+npm install --silent --ignore-scripts --prefix "$tools" openai@7.79.0
+[ "${1:-}" != litellm ] || python_package litellm 'litellm[proxy]==1.108.22'

@@ -1,0 +1,106 @@
+/** The real model servers that `install.sh` installs, as processes on free ports of loopback, with the tiny model. */
+import { type ChildProcess, execFile, spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { assert } from '../../src/base/index.ts'
+import { freePort } from '../../src/models/index.ts'
+import { tinyModel } from './tiny-model.ts'
+
+export const TOOLS = fileURLToPath(new URL('../../node_modules/.cache/models', import.meta.url))
+
+type Tool = 'llama-server' | 'ollama' | 'python' | 'litellm'
+export const toolPath = (tool: Tool): string => join(TOOLS, tool, 'bin', tool)
+export const isInstalled = (tool: Tool): boolean => existsSync(toolPath(tool))
+
+/** Writes `models/tiny.gguf` into the folder, and returns its path. */
+export function modelIn(folder: string): string {
+  const path = join(folder, 'models', 'tiny.gguf')
+  mkdirSync(dirname(path), { recursive: true })
+  if (!existsSync(path)) writeFileSync(path, tinyModel())
+  return path
+}
+
+interface Launch {
+  readonly argv: readonly string[]
+  readonly env?: Readonly<Record<string, string>>
+}
+
+export class ServerProcess {
+  port = 0
+  private readonly launch: (port: number) => Launch
+  private child: ChildProcess | undefined
+
+  constructor(launch: (port: number) => Launch) {
+    this.launch = launch
+  }
+
+  get url(): string {
+    return `http://127.0.0.1:${this.port}`
+  }
+
+  /** Resolves when the server is ready. */
+  async start(): Promise<void> {
+    this.port = await freePort()
+    const {
+      argv: [program = '', ...args],
+      env,
+    } = this.launch(this.port)
+    // In a process group of its own, so that its end takes the processes of its models along.
+    const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: 'ignore', detached: true })
+    this.child = child
+    while (!(await fetch(`${this.url}/v1/models`).catch(() => undefined))?.ok) {
+      assert(child.exitCode === null && child.signalCode === null, `${program} runs until it is ready`)
+      await setTimeout(50)
+    }
+  }
+
+  async end(): Promise<void> {
+    const { child } = this
+    if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
+    process.kill(-child.pid, 'SIGKILL')
+    await once(child, 'exit')
+  }
+}
+
+/** The command line of a llama-server with one thread. */
+export const llamaCommand = (...args: readonly string[]): readonly string[] => [
+  toolPath('llama-server'),
+  '--offline',
+  '--threads',
+  '1',
+  ...args,
+]
+
+export const llamaServer = (folder: string, ...args: readonly string[]): ServerProcess =>
+  new ServerProcess((port) => ({
+    argv: llamaCommand(...args, '--port', `${port}`),
+    env: { HOME: folder, LLAMA_CACHE: join(folder, 'cache') },
+  }))
+
+const ollamaEnv = (folder: string, url: string) => ({ HOME: folder, OLLAMA_HOST: url, OLLAMA_NO_CLOUD: '1' })
+
+/** Runs ollama's own command line against `url`. */
+export async function ollamaSays(folder: string, url: string, ...args: readonly string[]): Promise<string> {
+  const run = promisify(execFile)(toolPath('ollama'), args, { cwd: folder, env: ollamaEnv(folder, url) })
+  run.child.stdin?.end()
+  return (await run).stdout
+}
+
+/** Starts ollama with the model `tiny`. */
+export async function startOllama(folder: string): Promise<ServerProcess> {
+  const server = new ServerProcess((port) => ({
+    argv: [toolPath('ollama'), 'serve'],
+    env: ollamaEnv(folder, `127.0.0.1:${port}`),
+  }))
+  writeFileSync(
+    join(folder, 'Modelfile'),
+    `FROM ${modelIn(folder)}\nPARAMETER num_predict 8\nPARAMETER num_thread 1\n`,
+  )
+  await server.start()
+  await ollamaSays(folder, server.url, 'create', 'tiny')
+  return server
+}

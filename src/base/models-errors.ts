@@ -1,0 +1,90 @@
+import { type ErrorEntry, entry } from './error-entry.ts'
+
+/** The part of the error registry about models. */
+export const MODELS_ERRORS = {
+  'models.off': entry('this machine has no address for models', 503, 4, 'run `populi models on`'),
+  'models.unknown': entry(
+    'no machine that can be reached offers the model "{model}"; the models are: {known}',
+    404,
+    3,
+    'run `populi models share on` on the machine that has it, and check with `populi models`',
+  ),
+  'models.unavailable': entry(
+    'no server can answer for {model} now ({why})',
+    503,
+    5,
+    'try again later; `populi models {model}` shows every server',
+  ),
+  'models.refused': entry(
+    '{node} does not take the request: {why}',
+    503,
+    5,
+    '`populi models` shows which servers can answer',
+  ),
+  'models.barred': entry(
+    '{node} is {how}, so no requests for models go to it or come from it',
+    403,
+    4,
+    '`populi admin orders` shows the order',
+  ),
+  'models.needs_ollama': entry(
+    'only ollama answers {path}, and {model} is on another kind of server',
+    404,
+    3,
+    "let your program use OpenAI's interface, which is under /v1 at the same address",
+  ),
+  'models.server_failed': entry(
+    'the model server at {server} has failed: {why}',
+    502,
+    5,
+    'send the request again; the log of that server may tell the cause',
+  ),
+  'models.machine_lost': entry(
+    '{node} was lost before its answer was complete',
+    502,
+    5,
+    'send the request again, and another server takes it if there is one',
+  ),
+  'models.busy': entry(
+    'too many requests for models are open, or their bodies are too large together',
+    429,
+    5,
+    'send fewer requests at the same time',
+  ),
+  'models.no_route': entry(
+    'the address for models does not answer {route}',
+    404,
+    3,
+    'the routes of OpenAI are under /v1; to download, change or delete a model, ask its server at its own port',
+  ),
+  'models.website': entry(
+    'pages and apps from {origin} may not use the models',
+    403,
+    4,
+    'if you trust it, add it to `models.origins` in populi.toml and run `populi models on`',
+  ),
+  'models.foreign_host': entry(
+    'the address for models does not answer under the name "{host}"',
+    403,
+    4,
+    'use localhost or 127.0.0.1',
+  ),
+  'models.wrong_token': entry(
+    'the request has no valid token',
+    401,
+    4,
+    'give your program the value of POPULI_MODELS_TOKEN as its API key',
+  ),
+  'models.loop': entry(
+    "a node took another node's address for a model server",
+    508,
+    4,
+    'remove this address from `models.servers`',
+  ),
+  'models.not_listening': entry(
+    'the address for models cannot be opened at {address}: {why}',
+    503,
+    5,
+    'correct that, or change `models.listen` in populi.toml; then run `populi models on`',
+  ),
+} as const satisfies Record<string, ErrorEntry>

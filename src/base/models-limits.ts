@@ -1,0 +1,31 @@
+import { KiB, MiB } from './units.ts'
+
+/** The part of the limits about models. */
+export const MODELS_LIMITS = {
+  /** Open requests at the address for models, and as many from other machines. A server works on a few at a time. Above the limit, a request gets `models.busy`. */
+  modelRequestsMax: 256,
+  /** Connections to one address for models. Above the limit, new ones are closed. */
+  modelConnectionsMax: 1024,
+  /** The body of a request for a model: a million tokens, or some photos. A larger one gets `limit.exceeded`. */
+  modelBodyBytesMax: 32 * MiB,
+  /** The bodies of all open requests at the address, and as much from other machines. Above the limit, a request gets `models.busy`. */
+  modelBodiesBytesMax: 256 * MiB,
+  /** An answer, or an event of a stream, is held back until it is complete, so that another server can still take over. Above the limit, it is passed on as it comes. */
+  modelHeldBytesMax: MiB,
+  /** A server's list of models. A server with a longer one is not used, and `populi models` says so. */
+  modelListBytesMax: 4 * MiB,
+  /** What a server says about one model in its list: about 400 characters with ollama. Above the limit, the model is listed with its name alone. */
+  modelEntryCharsMax: 1.5 * KiB,
+  /** Models of one machine, and entries in each table of the settings for models. Further models are left out, and `populi models` says so. */
+  modelsMax: 256,
+  /** The name of a model, which can be the path of a file. A request with a longer one gets `input.invalid`. */
+  modelNameCharsMax: 512,
+  /** Entries in each list of the settings for models, such as servers. More are refused with `config.invalid`. */
+  modelServersMax: 16,
+  /** Conversations and failures that a node remembers in order to choose a server. Above the limit, the oldest is forgotten. */
+  modelMemoriesMax: 1024,
+  /** Time after which a server or machine that shows no sign of life has failed. A model may load or think for any time while its server answers health checks. */
+  modelSilenceMsMax: 10_000,
+  /** Streams to one machine that stay open for further requests. Above the limit, a stream is closed after its answer. */
+  modelIdleStreamsMax: 16,
+} as const

@@ -1,0 +1,45 @@
+/** The question and the answer of `populi models`. */
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+import { absent, count, list, nodeIdField, number, optional, text } from './fields.ts'
+
+export const modelsRequestSchema = z.object({
+  /** Only the servers for this name, the one that would get a request first. */
+  model: optional(text.max(LIMITS.modelNameCharsMax)),
+  /** With one of these, the node writes the setting and then follows all settings for models. */
+  enabled: optional(z.boolean()),
+  share: optional(z.boolean()),
+})
+export type ModelsRequest = z.infer<typeof modelsRequestSchema>
+
+const modelSchema = z.object({
+  name: text,
+  node: nodeIdField,
+  /** The program, such as `ollama`. */
+  server: text,
+  /** `loaded` or `on_disk`. */
+  state: text,
+  sizeBytes: absent(number),
+  fitsGpu: z.boolean(),
+  openRequests: count,
+  /** The last request to it has failed a moment ago, so it is asked last. */
+  hasFailed: z.boolean(),
+  /** Codes of the reason vocabulary; empty when the server can be asked. */
+  reasons: list(text),
+  /** The same for people. */
+  why: absent(text),
+  /** Whether a request would wait for this server if no other one can take it. */
+  mayWait: z.boolean(),
+})
+export type ModelView = z.infer<typeof modelSchema>
+
+export const modelsSchema = z.object({
+  enabled: z.boolean(),
+  share: z.boolean(),
+  urls: list(text),
+  models: list(modelSchema),
+  /** Requests at this machine's address that wait for a server. */
+  waiting: count,
+  warnings: list(text),
+})
+export type ModelsView = z.infer<typeof modelsSchema>

@@ -1,0 +1,34 @@
+/** Connects the drivers for models with the parts of the node that they use. */
+import { knowsFeature } from '../membership/index.ts'
+import type { MeshNetwork } from '../net/index.ts'
+import type { WholeConfig } from './config/index.ts'
+import type { ExecutionParts } from './execution-parts.ts'
+import type { MeshNode } from './mesh-node.ts'
+import type { ModelsContext } from './models/context.ts'
+import { Models } from './models/models.ts'
+import type { OpenedNode } from './open-node.ts'
+
+export function createModels(
+  opened: OpenedNode,
+  node: MeshNode,
+  network: MeshNetwork,
+  { gpus }: ExecutionParts,
+  readConfig: () => WholeConfig,
+): Models {
+  const { rpc, rights, orders, membership, queue } = node
+  const context: ModelsContext = {
+    ...opened,
+    ...{ rpc, rights, gpus, transport: network, streams: network.streams },
+    self: opened.identity.nodeId,
+    logger: opened.logger.child({ room: 'models' }),
+    standing: (peer) => orders.standing(peer),
+    nameOf: (peer) => orders.nameOf(peer) ?? peer,
+    nodes: () => queue.members(),
+    versionAt: (peer) => {
+      const record = membership.member(peer)?.record
+      return knowsFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
+    },
+    refreshRecord: () => membership.refreshRecord(),
+  }
+  return new Models(context, { dataDir: opened.dataDir, readConfig: () => readConfig().models })
+}

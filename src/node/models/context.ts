@@ -1,0 +1,24 @@
+import type { Logger, NodeId, PeerId } from '../../base/index.ts'
+import type { Candidate } from '../../placement/index.ts'
+import type { NodeConfig } from '../config/index.ts'
+import type { Gpus } from '../devices/gpus.ts'
+import type { ForwardContext } from '../forward/forward-rules.ts'
+import type { Rights } from '../roles/rights.ts'
+import type { Scheduler } from '../transport/ports.ts'
+
+/** The parts of the node that the drivers for models use. */
+export interface ModelsContext extends Omit<ForwardContext, 'remote'> {
+  readonly self: NodeId
+  readonly config: NodeConfig
+  readonly logger: Logger
+  readonly rights: Rights
+  readonly gpus: Gpus
+  /** All nodes of the mesh, this one included. */
+  readonly nodes: () => readonly Candidate[]
+  /** The field `models_version` of a node's record; `undefined` when it shares no models. */
+  readonly versionAt: (peer: PeerId) => number | undefined
+  readonly refreshRecord: () => void
+}
+
+export const pause = (scheduler: Scheduler, ms: number): Promise<void> =>
+  new Promise((resolve) => scheduler.after(ms, resolve))

@@ -1,0 +1,51 @@
+/** What nodes say to each other about models. */
+import { z } from 'zod'
+import { LIMITS } from '../../base/index.ts'
+import { CALL_PATHS } from '../../models/index.ts'
+
+const name = z.string().max(LIMITS.modelNameCharsMax)
+const amount = z.number().nonnegative()
+const entry = z.record(z.string(), z.json()).optional() as z.ZodOptional<
+  z.ZodType<Readonly<Record<string, unknown>>>
+>
+
+/** One model of one server, as its machine offers it. */
+const offerSchema = z.object({
+  name,
+  /** Tells the servers of one machine apart. */
+  server: name,
+  kind: name,
+  /** As in `ModelView`. */
+  state: name,
+  sizeBytes: amount.optional(),
+  fitsGpu: z.boolean(),
+  /** 0 for a model that is loaded. */
+  loadMs: amount,
+  /** Open requests of machines other than the one that gets the offer. */
+  othersRequests: z.int().nonnegative(),
+  objection: z.object({ reason: name, text: z.string().max(LIMITS.errorTextBytesMax) }).optional(),
+  entry,
+  running: entry,
+  ollamaVersion: name.optional(),
+})
+export type Offer = Readonly<z.output<typeof offerSchema>>
+
+/** With `looks`, the node asks its servers before it answers. */
+export const listRequest = z.object({ looks: z.boolean() })
+export const listAnswer = z.object({ offers: z.array(offerSchema).max(LIMITS.modelsMax).readonly() })
+
+export const callFrame = z.object({
+  server: name,
+  name,
+  path: z.enum(CALL_PATHS),
+  bytes: z
+    .int()
+    .positive()
+    .max(2 * LIMITS.modelBodyBytesMax),
+})
+export const headFrame = z.object({
+  status: z.int().min(200).max(599),
+  contentType: z.string().regex(/^[ -~]{0,256}$/),
+})
+const text = z.string().max(LIMITS.errorTextBytesMax)
+export const errorFrame = z.object({ code: name, message: text, hint: text })

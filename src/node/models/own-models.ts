@@ -1,0 +1,129 @@
+/** The model servers of this machine: what they offer, and the last word on each request to them. */
+import { CodedError, LIMITS, MiB, type PeerId } from '../../base/index.ts'
+import type { AnswerSink, Cancel, ModelCall, ServerModel } from '../../models/index.ts'
+import type { ModelsConfig } from '../config/index.ts'
+import type { StopTimer } from '../transport/ports.ts'
+import { type ModelsContext, pause } from './context.ts'
+import { FoundServer } from './found-server.ts'
+import type { Offer } from './messages.ts'
+import type { OwnServer } from './own-server.ts'
+
+export type AddressedCall = ModelCall & Pick<Offer, 'server' | 'name'>
+
+const USUAL_SERVERS = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
+/** Seldom, because servers log every request. A list or an unknown model leads to a look at once. */
+const LOOK_EVERY_MS = 30_000
+/** A server that hangs delays a list by no more than this. */
+const LOOK_PATIENCE_MS = 1000
+/** Graphics in a processor report up to this much memory, and are no faster than the processor. */
+const BUILT_IN_GPU_MIB = 2048
+
+export class OwnModels {
+  /** Changes with the offers, so that other nodes see in the record when to ask for them. */
+  version: number
+  private readonly context: ModelsContext
+  private readonly areNamed: boolean
+  private readonly found: readonly FoundServer[]
+  private readonly servers: readonly OwnServer[]
+  private readonly stopLooks: StopTimer
+  private told = ''
+
+  constructor(context: ModelsContext, config: ModelsConfig) {
+    const changed = (): void => this.changed()
+    this.context = context
+    this.version = context.clock.wall()
+    this.areNamed = config.servers !== undefined
+    this.found = (config.servers ?? USUAL_SERVERS).map(
+      (address) => new FoundServer(context, address, changed),
+    )
+    this.servers = this.found
+    this.stopLooks = context.scheduler.every(LOOK_EVERY_MS, () => {
+      // A web server at a usual port is left alone.
+      for (const server of this.found)
+        if (this.areNamed || server.trouble?.is !== 'stranger') void server.look()
+    })
+  }
+
+  async look(): Promise<void> {
+    await Promise.race([
+      Promise.all(this.found.map((server) => server.look())),
+      pause(this.context.scheduler, LOOK_PATIENCE_MS),
+    ])
+  }
+
+  offers(to: PeerId, isWanted: (name: string) => boolean = () => true): readonly Offer[] {
+    return this.servers
+      .flatMap((server) =>
+        server.models
+          .filter(({ name }) => name.length <= LIMITS.modelNameCharsMax && isWanted(name))
+          .map((model) => this.offerOf(server, model, to)),
+      )
+      .slice(0, LIMITS.modelsMax)
+  }
+
+  /** @throws CodedError `models.refused`, `models.server_failed`, or the reason of `cancel`. */
+  async ask(from: PeerId, call: AddressedCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
+    const server = this.servers.find(({ id }) => id === call.server)
+    const model = server?.models.find(({ name }) => name === call.name)
+    if (server === undefined || model === undefined)
+      throw this.refusal('its server does not have the model any more')
+    await server.ask(from, model, call, sink, cancel)
+  }
+
+  warnings(): readonly string[] {
+    const count = this.servers.reduce((sum, { models }) => sum + models.length, 0)
+    return [
+      ...this.found.flatMap(({ id, trouble }) =>
+        trouble !== undefined && (this.areNamed || trouble.is === 'failing')
+          ? [`the server at ${id} cannot be asked for its models: ${trouble.why}`]
+          : [],
+      ),
+      ...(count > LIMITS.modelsMax
+        ? [`this machine has ${count} models, and lists only the first ${LIMITS.modelsMax}`]
+        : []),
+    ]
+  }
+
+  stop(): void {
+    this.stopLooks()
+    for (const server of this.servers) server.close()
+  }
+
+  private offerOf(server: OwnServer, model: ServerModel, to: PeerId): Offer {
+    const { name, sizeBytes, entry, running, ollamaVersion } = model
+    return {
+      name,
+      sizeBytes,
+      entry,
+      running,
+      ollamaVersion,
+      server: server.id,
+      kind: server.kind,
+      state: server.stateOf(model),
+      fitsGpu: this.fitsGpu(model),
+      loadMs: server.loadMsOf(model),
+      othersRequests: server.requestsFor(name, to),
+    }
+  }
+
+  /** A model that is half on a GPU is still faster than one on a processor. */
+  private fitsGpu({ sizeBytes = 0 }: ServerModel): boolean {
+    const { gpus, others } = this.context.gpus.facts
+    if (others.some(({ layer }) => layer === 'metal')) return true
+    const mib = [...gpus, ...others].reduce((sum, { memoryMib = 0 }) => sum + memoryMib, 0)
+    return mib > BUILT_IN_GPU_MIB && mib * MiB >= sizeBytes / 2
+  }
+
+  private changed(): void {
+    const offers = this.offers(this.context.transport.self)
+    const text = JSON.stringify(offers, ['name', 'server', 'state', 'fitsGpu', 'objection', 'text'])
+    if (text === this.told) return
+    this.told = text
+    this.version += 1
+    this.context.refreshRecord()
+  }
+
+  private refusal(why: string): CodedError {
+    return new CodedError('models.refused', { node: this.context.self, why })
+  }
+}

@@ -1,0 +1,145 @@
+/** Two real nodes, with model servers whose faults the test decides. */
+import { once } from 'node:events'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { MiB } from '../../src/base/index.ts'
+import { type Asked, EVENTS, PlayedServer } from '../models/played-server.ts'
+import { PATIENT, TestMesh } from './support/mesh.ts'
+import { addressOf, answerer, chat, modelsEnv, placesOf } from './support/models.ts'
+
+let mesh: TestMesh
+let desk: DemoNode
+let laptop: DemoNode
+let far: PlayedServer
+let near: PlayedServer
+let url: string
+
+beforeAll(async () => {
+  far = await PlayedServer.start('big')
+  near = await PlayedServer.start('small')
+  mesh = await TestMesh.form(['laptop', 'desk'], (name) => ({
+    ...modelsEnv((name === 'desk' ? far : near).address),
+    POPULI_MODELS_ALIASES: 'chat=big,small',
+  }))
+  desk = mesh.get('desk')
+  laptop = mesh.get('laptop')
+  url = await addressOf(laptop)
+})
+
+afterAll(async () => {
+  far.close()
+  near.close()
+  await mesh.end()
+})
+
+/** An answer also makes the laptop forget an earlier failure of desk. */
+const deskAnswers = () => expect.poll(() => answerer(chat(url, 'big')), PATIENT).toBe('desk')
+
+/** A stream from desk that has begun. */
+async function begun(model: string, signal?: AbortSignal) {
+  await deskAnswers()
+  const [arrived, asked] = [far.next(), chat(url, model, { stream: true }, signal)]
+  const { response } = await arrived
+  response.writeHead(200, EVENTS).write('data: 1\n\ndata: {"ha')
+  return { atServer: response, answer: await asked }
+}
+
+it('no request reaches a machine before its owner shares its models', async () => {
+  for (const model of ['big', 'big@desk'])
+    expect(await answerer(chat(url, model))).toMatch(/^404 .*the models are: chat, small;/)
+  expect(await answerer(chat(url, 'chat'))).toBe('laptop')
+  expect(far.asked).toEqual([])
+  expect(await desk.cli(['models', 'share', 'on'])).toContain('Your other machines may use')
+  await deskAnswers()
+  expect(await laptop.cli(['models'])).toMatch(/^big +desk +other +- +loaded/m)
+})
+
+it("a large body and a large answer cross unchanged, and the client's key does not", async () => {
+  const body = `{ "model": "big", "unknown": "${'é'.repeat(4 * MiB)}" }`
+  void far.next().then((asked) => asked.response.end(asked.body))
+  const answer = await fetch(`${url}/v1/embeddings`, {
+    method: 'POST',
+    body,
+    headers: { authorization: 'Bearer key' },
+  })
+  expect((await answer.text()) === body).toBe(true)
+  expect(far.asked.at(-1)?.headers.authorization).toBeUndefined()
+})
+
+it('a model that was downloaded a moment ago answers, also with an @ in its name', async () => {
+  far.offer('big', 'new@q4')
+  expect(await answerer(chat(url, 'NEW@q4@Desk'))).toBe('desk')
+  expect(far.asked.at(-1)?.body).toContain('"model":"new@q4"')
+})
+
+it.each<[string, (asked: Asked) => unknown]>([
+  ['an error', ({ response }) => response.writeHead(500).end('out of memory')],
+  ['a full queue', ({ response }) => response.writeHead(429).end()],
+  ['half of a document', ({ response }) => response.write('{"ha', () => response.destroy())],
+  [
+    'half of its first event',
+    ({ response }) => response.writeHead(200, EVENTS).write('data', () => response.destroy()),
+  ],
+])('after %s the next server answers, also the request that follows', async (_, fault) => {
+  await deskAnswers()
+  const before = far.asked.length
+  void far.next().then(fault)
+  expect(await (await chat(url, 'chat')).text()).toBe('{}')
+  expect(await answerer(chat(url, 'chat'))).toBe('laptop')
+  expect(far.asked.length).toBe(before + 1)
+})
+
+it.each([
+  ['chat', 400],
+  ['big', 500],
+])('for %s the client gets the status %i of the server, with its words', async (model, status) => {
+  await deskAnswers()
+  void far.next().then(({ response }) => response.writeHead(status).end('its words'))
+  expect(await answerer(chat(url, model))).toBe(`${status} its words`)
+})
+
+it('when the client leaves, the connection to the server closes, with and without a stream', async () => {
+  const client = new AbortController()
+  const { atServer } = await begun('big', client.signal)
+  const arrived = far.next()
+  chat(url, 'big', {}, client.signal).catch(() => undefined)
+  const closed = [atServer, (await arrived).response].map((response) => once(response, 'close'))
+  client.abort()
+  await Promise.all(closed)
+})
+
+it('a quarantine ends an answer, and keeps requests away', async () => {
+  const { answer } = await begun('big')
+  await laptop.cli(['admin', 'quarantine', 'desk'])
+  expect(await answer.text()).toContain('desk is in quarantine')
+  expect(await answerer(chat(url, 'big'))).toMatch(/^503 .*quarantine/)
+  await laptop.cli(['admin', 'quarantine', 'desk', '--off'])
+})
+
+it('when the owner stops sharing, answers end and no request arrives any more', async () => {
+  const { answer } = await begun('big')
+  const before = far.asked.length
+  await desk.cli(['models', 'share', 'off'])
+  expect(await answer.text()).toContain('"error"')
+  expect(await answerer(chat(url, 'big'))).toMatch(/^(404|502) /)
+  await expect.poll(() => placesOf(laptop, 'big'), PATIENT).toEqual({})
+  expect(far.asked.length).toBe(before)
+  await desk.cli(['models', 'share', 'on'])
+})
+
+it('when desk is killed, a stream ends with an error, and a request without a first byte moves', async () => {
+  const { answer } = await begun('chat')
+  const [arrived, waiting] = [far.next(), chat(url, 'chat')]
+  await arrived
+  await desk.end('SIGKILL')
+  expect(await answer.text()).toMatch(/^data: 1\n\ndata: \{"type":"error".*desk was lost.*\n\n$/)
+  expect(await answerer(waiting)).toBe('laptop')
+  expect(await answerer(chat(url, 'big'))).toMatch(/^503 .*desk: the node/)
+  expect(await (await fetch(`${url}/v1/models`)).json()).toMatchObject({
+    data: [{ id: 'chat' }, { id: 'small' }],
+  })
+})
+
+it('no log has a prompt', async () => {
+  expect((await mesh.log('laptop')) + (await mesh.log('desk'))).not.toContain('private question')
+})
