@@ -14,6 +14,7 @@ import { reportScrape } from './scrape.ts'
 import { reportShell } from './shell.ts'
 import { reportStart } from './start.ts'
 import { reportCancel, reportTasks } from './task-benches.ts'
+import { reportTracing } from './tracing.ts'
 
 const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   leases: reportLeases,
@@ -31,6 +32,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   files: reportFiles,
   scrape: reportScrape,
   models: reportModels,
+  tracing: reportTracing,
 }
 
 /** Steps that end what the bench has started, in reverse order. */

@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { BenchFailure } from './bench-failure.ts'
 
-export const USAGE = `npm run bench -- leases|facade|failover|history|start|idle|detect|tasks|cancel|placement|shell|files|page|scrape|models [options]
+export const USAGE = `npm run bench -- leases|facade|failover|history|start|idle|detect|tasks|cancel|placement|shell|files|page|scrape|tracing|models [options]
 
   leases    grants per second, and how long a grant takes
   facade    the same for old clients over HTTP, and their other writes
@@ -18,13 +18,14 @@ export const USAGE = `npm run bench -- leases|facade|failover|history|start|idle
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
   page      time until Chromium shows the first rows of the dashboard, beside a static page
   scrape    time in which a node gives Prometheus its figures, and those of another node
+  tracing   grants and tasks per second of a mesh that sends traces, compared with one that does not
   models    delay of the first token and tokens per second at the address for models, compared with the server itself
 
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000
-  --clients N   concurrent clients (leases, facade, history 64, tasks 48, failover, models 16)
-  --rounds N    rounds per contestant (facade 3, leases, tasks, cancel 5, failover 25, start, detect, shell, page 10, files 3, placement 50, scrape 500, models 300)
-  --seconds N   length of a round of leases, facade and tasks (3); rest before the memory is measured in start (60)
+  --clients N   concurrent clients (leases, facade, history 64, tasks, tracing 48, failover, models 16)
+  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel 5, failover 25, start, detect, shell, page 10, files 3, placement 50, scrape 500, models 300)
+  --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60)
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10)
   --stream-gib N  tasks: measures instead one command that prints this much
@@ -56,6 +57,7 @@ const BENCHES = [
   'files',
   'page',
   'scrape',
+  'tracing',
   'models',
 ] as const
 export type BenchName = (typeof BENCHES)[number]
@@ -103,6 +105,7 @@ const SHAPES: Record<BenchName, Shape> = {
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   page: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },
+  tracing: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 48, rounds: 5 },
   scrape: { size: 'nodes', nodes: 2, nodesMin: 2, peer: undefined, clients: 0, rounds: 500 },
   models: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'litellm', clients: 16, rounds: 300 },
   shell: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'ssh', clients: 0, rounds: 10 },

@@ -5,6 +5,7 @@ import type { MeshNode } from './mesh-node.ts'
 import { MeshMetrics } from './metrics/mesh-metrics.ts'
 import type { MeshFigures } from './metrics/mesh-series.ts'
 import type { OpenedNode } from './open-node.ts'
+import type { OtelExport } from './otel/otel-export.ts'
 import { VERSION } from './version.ts'
 import { countMembers } from './views.ts'
 
@@ -13,6 +14,7 @@ export function createMetrics(
   node: MeshNode,
   network: MeshNetwork,
   { gpus }: ExecutionParts,
+  otel: OtelExport | undefined,
 ): MeshMetrics {
   const { rpc, rights, membership, orders, features } = node
   return new MeshMetrics({
@@ -23,7 +25,7 @@ export function createMetrics(
     members: () => membership.members(),
     standing: (peer) => orders.standing(peer),
     isTooOld: (peer) => features.lacks(peer, 'metrics'),
-    figures: () => ({ ...figuresOf(node, network), changes: audit.counts }),
+    figures: () => ({ ...figuresOf(node, network), changes: audit.counts, exported: otel?.counts }),
   })
 }
 

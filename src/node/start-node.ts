@@ -38,6 +38,7 @@ import { keepLife, type OpenedNode, openNode } from './open-node.ts'
 import { MeshOverview } from './overview/mesh-overview.ts'
 import { noSuchNode } from './submitter/placing.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
+import { startTracing } from './tracing.ts'
 import { VERSION } from './version.ts'
 import { warningsOf } from './warnings.ts'
 
@@ -195,7 +196,8 @@ async function compose(
   const enrolment = createEnrolment(opened, node, { ownAddresses: peerAddresses, urls: facadeUrls })
   const words = createShownInvite(opened, node, facadeUrls)
   lifecycle.onStop(async () => words.stop())
-  const metrics = createMetrics(opened, node, network, execution)
+  const otel = await startTracing(opened, node, lifecycle)
+  const metrics = createMetrics(opened, node, network, execution, otel)
   const facade = createNodeFacade({ ...opened, node, enrolment, words, metrics })
   keepConnected(network, node, opened)
   const models: Models = createModels(opened, node, network, execution, readConfig)
@@ -204,7 +206,11 @@ async function compose(
   const dashboard = new Dashboard({ ...opened, rights: node.rights, control: () => control })
   const control: LocalControl = new LocalControl({
     node,
-    warnings: () => [...warningsOf(node, listening).map(({ text }) => text), ...models.warnings],
+    warnings: () => [
+      ...warningsOf(node, listening).map(({ text }) => text),
+      ...models.warnings,
+      ...(otel?.warnings() ?? []),
+    ],
     overview: new MeshOverview({ ...opened, self: identity, gpus: execution.gpus, node }),
     ...{ forwards, dashboard, models },
     folders: node.files.folders,

@@ -39,7 +39,15 @@ export {
   type TaskChange,
   type TaskRecord,
 } from './task-record.ts'
-export { childTraceparent, newTraceparent, traceIdOf } from './trace.ts'
+export {
+  newTraceparent,
+  runSpanId,
+  runTraceparent,
+  spanIdOf,
+  type TraceContext,
+  traceContextOf,
+  traceIdOf,
+} from './trace.ts'
 export {
   type Command,
   commandOf,

@@ -114,6 +114,8 @@ const recordSchema = z.object({
   fallback: z.enum(FALLBACKS).default('local'),
   /** W3C Trace Context. */
   traceparent: z.string().optional(),
+  /** Whether `traceparent` names a span of the caller. Otherwise the trace begins with this task. */
+  continuesTrace: z.boolean().optional(),
   /** The task does not begin after this time, and is ended when it passes. */
   deadlineUnixMs: unixMs.optional(),
   createdUnixMs: unixMs,
@@ -197,6 +199,7 @@ export function newTaskRecord(init: {
   attached: boolean
   fallback: Fallback
   traceparent: string
+  continuesTrace?: boolean
   deadlineUnixMs: UnixMs | undefined
   createdUnixMs: UnixMs
   folder?: TaskRecord['folder']

@@ -1,10 +1,11 @@
 /**
  * W3C Trace Context (https://www.w3.org/TR/trace-context/, §3.2): `00-<trace id>-<span id>-<flags>`. The trace id stays
- * the same on every hop, and each participant creates a span id for its own work.
+ * the same on every hop, and span ids are computed from the task, so that submitter and worker agree on them without a message.
  */
-import type { Random } from '../base/index.ts'
+import type { LeaseId, Random } from '../base/index.ts'
 
-const TRACEPARENT = /^(?!ff)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})[0-9a-f]{16}-([0-9a-f]{2})(?:-.*)?$/
+const TRACEPARENT =
+  /^(?!ff)[0-9a-f]{2}-(?!0{32})([0-9a-f]{32})-(?!0{16})([0-9a-f]{16})-([0-9a-f]{2})(?:-.*)?$/
 const TRACE_ID_WORDS = 4
 const SPAN_ID_WORDS = 2
 
@@ -18,15 +19,54 @@ export function newTraceparent(random: Random): string {
   return `00-${randomHex(TRACE_ID_WORDS, random)}-${randomHex(SPAN_ID_WORDS, random)}-01`
 }
 
-/** Returns the same trace with a new span id, or `undefined` when the text is no valid traceparent. */
-export function childTraceparent(traceparent: string | undefined, random: Random): string | undefined {
-  const match = traceparent === undefined ? null : TRACEPARENT.exec(traceparent)
-  if (match === null) return undefined
-  return `00-${match[1]}-${randomHex(SPAN_ID_WORDS, random)}-${match[2]}`
+export interface TraceContext {
+  readonly traceId: string
+  readonly spanId: string
+  readonly isSampled: boolean
 }
+
+/** Returns `undefined` when the text is no valid traceparent. */
+export function traceContextOf(traceparent: string | undefined): TraceContext | undefined {
+  const [, traceId, spanId = '', flags = ''] = TRACEPARENT.exec(traceparent ?? '') ?? []
+  return traceId === undefined
+    ? undefined
+    : { traceId, spanId, isSampled: Number.parseInt(flags, 16) % 2 === 1 }
+}
+
+/**
+ * The id of one span of a task: two 32-bit hashes in the manner of FNV-1a. Nodes of different versions must compute the same id.
+ */
+export function spanIdOf(taskId: string | number, stage: string): string {
+  const text = `${stage} ${taskId}`
+  let [high, low] = [0x811c9dc5, 0x811c9dc5]
+  for (let at = 0; at < text.length; at += 1) {
+    high = Math.imul(high ^ text.charCodeAt(at), 0x01000193)
+    low = Math.imul(low ^ (high >>> 13), 0x9e3779b1)
+  }
+  // An id of only zeros is invalid.
+  return hexOf(high) + hexOf(low || 1)
+}
+
+/** The id of the span of one attempt. */
+export const runSpanId = (taskId: string | number, leaseId: LeaseId | undefined): string =>
+  spanIdOf(taskId, `run ${leaseId ?? 'local'}`)
+
+/** The traceparent that the command of an attempt gets, or `undefined` when the task has no valid one. */
+export function runTraceparent(attempt: {
+  readonly traceparent?: string | undefined
+  readonly taskId: number
+  readonly leaseId?: LeaseId | undefined
+}): string | undefined {
+  const match = TRACEPARENT.exec(attempt.traceparent ?? '')
+  return match === null
+    ? undefined
+    : `00-${match[1]}-${runSpanId(attempt.taskId, attempt.leaseId)}-${match[3]}`
+}
+
+const hexOf = (word: number): string => (word >>> 0).toString(16).padStart(8, '0')
 
 /** An id of only zeros is invalid, so it is drawn again. */
 function randomHex(words: number, random: Random): string {
-  const text = Array.from({ length: words }, () => random.nextUint32().toString(16).padStart(8, '0')).join('')
+  const text = Array.from({ length: words }, () => hexOf(random.nextUint32())).join('')
   return /^0+$/.test(text) ? randomHex(words, random) : text
 }

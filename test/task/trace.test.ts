@@ -1,17 +1,23 @@
 import { describe, expect, it } from 'vitest'
-import { Random } from '../../src/base/index.ts'
-import { childTraceparent, traceIdOf } from '../../src/task/index.ts'
+import type { LeaseId } from '../../src/base/index.ts'
+import { runTraceparent, spanIdOf, traceIdOf } from '../../src/task/index.ts'
 
 const TRACE = '4bf92f3577b34da6a3ce929d0e0e4736'
 const PARENT = `00-${TRACE}-00f067aa0ba902b7-01`
 
 describe('W3C Trace Context', () => {
   it('keeps the trace id and its flags over a hop, and gives the hop a span id of its own', () => {
-    const random = new Random(1)
-    const [one, other] = [childTraceparent(PARENT, random), childTraceparent(PARENT, random)]
+    const [one, other] = [1, 2].map((lease) =>
+      runTraceparent({ traceparent: PARENT, taskId: 7, leaseId: lease as LeaseId }),
+    )
     expect(one).toMatch(new RegExp(`^00-${TRACE}-[0-9a-f]{16}-01$`))
     expect(new Set([PARENT, one, other]).size).toBe(3)
     expect(traceIdOf(one)).toBe(TRACE)
+  })
+
+  it('gives 20,000 similar spans different ids', () => {
+    const ids = Array.from({ length: 20_000 }, (_, at) => spanIdOf(at % 1000, `run ${Math.floor(at / 1000)}`))
+    expect(new Set(ids).size).toBe(ids.length)
   })
 
   it('reads a later version as far as this one goes', () => {
@@ -28,6 +34,6 @@ describe('W3C Trace Context', () => {
     `00-${TRACE.toUpperCase()}-00f067aa0ba902b7-01`,
   ])('%s is no trace', (text) => {
     expect(traceIdOf(text)).toBeUndefined()
-    expect(childTraceparent(text, new Random(1))).toBeUndefined()
+    expect(runTraceparent({ traceparent: text, taskId: 7 })).toBeUndefined()
   })
 })

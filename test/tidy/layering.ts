@@ -27,6 +27,7 @@ const NODE_FOLDERS = [
   'control',
   'events',
   'audit',
+  'otel',
   'members',
   'authority',
   'data-dir',

@@ -16,7 +16,7 @@ interface Change {
   readonly isFrequent?: boolean
 }
 
-export type ChangeCounts = ReadonlyMap<string, Readonly<Record<'done' | 'failed', number>>>
+type ChangeCounts = ReadonlyMap<string, Readonly<Record<'done' | 'failed', number>>>
 
 export const orderAction = (field: string, on: boolean): string => `node.${field}${on ? '' : '_off'}`
 

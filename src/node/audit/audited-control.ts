@@ -5,7 +5,7 @@ import type { CopyRequestView } from '../control/views/copy-view.ts'
 import type { RunEvent } from '../control/views/task-view.ts'
 import { type Audit, orderAction } from './audit.ts'
 
-/** @param who the caller, such as `command line`, `page` or `rule nightly`. */
+/** @param who the caller, such as `command line`, `browser 1` or `rule nightly`. */
 export function audited(control: NodeControl, audit: Audit, who: string): NodeControl {
   const recorded = { ...changes(control, audit, who), ...submissions(control, audit, who) }
   return new Proxy(control, {
@@ -30,6 +30,13 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
       asked.on === undefined
         ? control.lend(asked)
         : change(asked.on ? 'node.lend' : 'node.lend_off', '', () => control.lend(asked)),
+    models(asked) {
+      const set = (['enabled', 'share'] as const).filter((name) => asked[name] !== undefined)
+      if (set.length === 0) return control.models(asked)
+      return change('models.set', set.map((name) => `${name}=${asked[name]}`).join(' '), () =>
+        control.models(asked),
+      )
+    },
     stop: () => change('node.stop', '', () => control.stop()),
     releaseGpu: (uuid) => change('gpu.release', uuid, () => control.releaseGpu(uuid)),
     invite: (asked) => change('invite.create', asked.role ?? 'admin', () => control.invite(asked)),
@@ -44,11 +51,17 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
     results: (id, asked) => change(`results.${asked.does}`, id, () => control.results(id, asked)),
     async copy(asked, report, signal) {
       const copy = { who, action: 'files.copy', subject: `${placeOf(asked.from)} to ${placeOf(asked.to)}` }
-      await control.copy(asked, report, signal).catch((thrown: unknown) => {
+      // An interrupted copy resolves too.
+      let isCopied = false
+      const watch: typeof report = (notice) => {
+        isCopied ||= notice.type === 'copied'
+        return report(notice)
+      }
+      await control.copy(asked, watch, signal).catch((thrown: unknown) => {
         audit.record(copy, toCodedError(thrown).code)
         throw thrown
       })
-      audit.record(copy, signal.aborted ? 'operation.cancelled' : undefined)
+      audit.record(copy, isCopied ? undefined : 'operation.cancelled')
     },
   }
 }

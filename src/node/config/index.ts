@@ -9,6 +9,7 @@ export {
   type WholeConfig,
 } from './load-config.ts'
 export type { ModelsConfig } from './models-settings.ts'
+export type { OtelConfig } from './otel-settings.ts'
 export { loadModelsToken, loadSecrets } from './secrets.ts'
 export { SETTINGS } from './settings.ts'
 export { PRESETS } from './timings.ts'

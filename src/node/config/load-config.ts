@@ -4,6 +4,7 @@ import { CodedError } from '../../base/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
 import { MODELS_TABLES, type ModelsConfig, modelsConfig } from './models-settings.ts'
+import type { OtelConfig } from './otel-settings.ts'
 import { type Layers, readSetting } from './read-setting.ts'
 import { type RemoteUse, readRemoteUse } from './remote-use.ts'
 import type { Setting } from './setting.ts'
@@ -68,6 +69,7 @@ export interface MetricsConfig {
 
 /** The configuration of a real node, with the parts that a simulation does not need. */
 export interface WholeConfig extends NodeConfig {
+  readonly otel: OtelConfig
   readonly metrics: MetricsConfig
   readonly models: ModelsConfig
   readonly facade: FacadeConfig
@@ -139,6 +141,7 @@ export function loadConfig(init: {
     commandsEnv: readSetting(SETTINGS.commandsEnv, flags.commandsEnv, layers),
     commandsCwd: readSetting(SETTINGS.commandsCwd, flags.commandsCwd, layers),
     logLevel: readSetting(SETTINGS.logLevel, flags.logLevel, layers),
+    otel: otelConfig(flags, layers),
     metrics: {
       dcgm: readSetting(SETTINGS.metricsDcgm, flags.metricsDcgm, layers),
       hostLabel: readSetting(SETTINGS.metricsHostLabel, flags.metricsHostLabel, layers),
@@ -147,6 +150,12 @@ export function loadConfig(init: {
     facade: facadeConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
   }
 }
+
+const otelConfig = (flags: ConfigFlags, layers: Layers): OtelConfig => ({
+  endpoint: readSetting(SETTINGS.otelEndpoint, flags.otelEndpoint, layers),
+  headersFile: readSetting(SETTINGS.otelHeadersFile, flags.otelHeadersFile, layers),
+  audit: readSetting(SETTINGS.otelAudit, flags.otelAudit, layers),
+})
 
 /** An address on the command line is meant for this start, so it replaces the interfaces that the file has. */
 function interfacesOf(flags: ConfigFlags, layers: Layers): readonly string[] {

@@ -16,6 +16,7 @@ import {
 import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
 import { MODELS_SETTINGS } from './models-settings.ts'
+import { OTEL_SETTINGS } from './otel-settings.ts'
 import { olderTrimmedNumber, setting } from './setting.ts'
 import { PRESETS, type Preset } from './timings.ts'
 import {
@@ -323,6 +324,7 @@ export const SETTINGS = {
     default: 'Hostname',
     doc: 'Label of the figures `DCGM_FI_…` that has the name of the machine. Newer versions of `dcgm-exporter` write it in small letters.',
   }),
+  ...OTEL_SETTINGS,
   logLevel: setting<LogLevel>({
     key: 'log.level',
     env: ['POPULI_LOG_LEVEL'],

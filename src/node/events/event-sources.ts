@@ -10,6 +10,7 @@ import type { RaftStatus } from '../../raft/index.ts'
 import type { RejoinReason } from '../../store/index.ts'
 import {
   cancelLatencyMs,
+  isFinal,
   type OfferRecord,
   type RunChange,
   type TaskChange,
@@ -66,7 +67,14 @@ interface TookOver {
   readonly waitMs: number
 }
 
+export interface TaskTracer {
+  taskEnded(record: TaskRecord): void
+  executionEnded(record: OfferRecord): void
+}
+
 export class EventSources {
+  /** Set on a node that sends traces. */
+  tracer: TaskTracer | undefined
   readonly counts = new EventCounts()
   private readonly sink: EventSink
   private readonly nodeIdOf: (peer: PeerId) => NodeId | undefined
@@ -200,6 +208,7 @@ export class EventSources {
 
   taskChanged(record: TaskRecord, change: TaskChange): void {
     this.counts.taskChanged(record, change)
+    if (isFinal(change.state)) this.tracer?.taskEnded(record)
     const { taskId, runs } = record
     const { state, node, leaseId, reason, detail } = change
     const runState = RUN_STATES[state]
@@ -235,6 +244,7 @@ export class EventSources {
   }
 
   executionEnded(attempt: OfferRecord, runState: RunChange['state'], cancelMs: number | undefined): void {
+    this.tracer?.executionEnded(attempt)
     const { cause, exitCode, signal, quiet } = attempt.outcome ?? {}
     this.atWorker('task:ended', attempt, cause, {
       exitCode,

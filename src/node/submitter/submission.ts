@@ -364,7 +364,7 @@ export class Submission {
   private logChange(change: TaskChange): void {
     const isOrdinary = change.state !== 'failed' && change.state !== 'fallback'
     this.logger[isOrdinary ? 'debug' : 'info'](
-      { state: change.state, on: change.node, reason: change.reason },
+      { state: change.state, on: change.node, leaseId: change.leaseId, reason: change.reason },
       'task',
     )
     this.context.events.taskChanged(this.task.record, change)

@@ -155,8 +155,9 @@ export class Submitter {
       taskId: names?.taskId ?? taskIds.newTaskId(),
       idempotencyKey: names?.idempotencyKey ?? taskIds.newIdempotencyKey(),
       scope,
-      traceparent:
-        traceIdOf(task.traceparent) && task.traceparent ? task.traceparent : newTraceparent(random),
+      ...(task.traceparent && traceIdOf(task.traceparent)
+        ? { traceparent: task.traceparent, continuesTrace: true }
+        : { traceparent: newTraceparent(random) }),
       createdUnixMs: clock.wall(),
     })
     const submission = this.adopt(record, reader)

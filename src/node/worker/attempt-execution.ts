@@ -91,7 +91,7 @@ export class AttemptExecution {
   /** @throws CodedError `node.stopping`, `limit.exceeded` */
   private start(record: OfferRecord): Execution {
     const { context, logger, leases } = this.init
-    const { executor, functions, random } = context
+    const { executor, functions } = context
     const around = this.around(record)
     const devices = context.devices.environmentOf(executionIdOf(around ?? record))
     const work = present(record.work, 'the work of what starts')
@@ -99,13 +99,10 @@ export class AttemptExecution {
     const call = functionOf(work)
     logger.debug({ function: call?.name, command: commandOf(work)?.argv[0] }, 'execution starts')
     if (call !== undefined)
-      return functions.run(functionSpec(record, call, leases?.deadline, random, devices), reader)
+      return functions.run(functionSpec(record, call, leases?.deadline, devices), reader)
     const inFolder = context.files.inFolder(record, around, present(commandOf(work), 'a command'))
     const command = within(around, inFolder)
-    return executor.run(
-      commandSpec(record, command, leases?.deadline, random, devices, this.init.input),
-      reader,
-    )
+    return executor.run(commandSpec(record, command, leases?.deadline, devices, this.init.input), reader)
   }
 
   /** The task inside which the command runs. @throws CodedError `task.ended` */

@@ -1,5 +1,5 @@
 /** Translates between the record of an attempt and the executor: what to run, and how it ended. */
-import { CodedError, type ErrorShape, type ExecutionId, LIMITS, type Random } from '../../base/index.ts'
+import { CodedError, type ErrorShape, type ExecutionId, LIMITS } from '../../base/index.ts'
 import {
   type ExecutionDeadline,
   type ExecutionEnd,
@@ -11,10 +11,10 @@ import {
 } from '../../exec/index.ts'
 import {
   type Command,
-  childTraceparent,
   type FunctionCall,
   type OfferRecord,
   type Outcome,
+  runTraceparent,
 } from '../../task/index.ts'
 
 /** The id of the single execution that an attempt can have. */
@@ -24,18 +24,16 @@ export function executionIdOf({ taskId, leaseId }: Pick<OfferRecord, 'taskId' | 
 
 /**
  * @param deadline `undefined`: the task runs on the node that it was submitted to, until that node ends it.
- * @param random for the span id of the command within its trace.
  * @param devices variables that select the GPUs which the command sees. The task's own variables cannot override them.
  */
 export function commandSpec(
   record: OfferRecord,
   command: Command,
   deadline: ExecutionDeadline | undefined,
-  random: Random,
   devices: Readonly<Record<string, string>>,
   input: InputSource | undefined,
 ): ExecutionSpec {
-  const traceparent = childTraceparent(record.traceparent, random)
+  const traceparent = runTraceparent(record)
   return {
     executionId: executionIdOf(record),
     argv: command.argv,
@@ -60,7 +58,6 @@ export function functionSpec(
   record: OfferRecord,
   call: FunctionCall,
   deadline: ExecutionDeadline | undefined,
-  random: Random,
   devices: Readonly<Record<string, string>>,
 ): FunctionSpec {
   return {
@@ -69,7 +66,7 @@ export function functionSpec(
     inputJson: call.input_json,
     taskId: String(record.taskId),
     fencingToken: record.leaseId,
-    traceparent: childTraceparent(record.traceparent, random),
+    traceparent: runTraceparent(record),
     env: devices,
     hasDevices: (record.resources?.gpus ?? 0) > 0,
     deadline: deadline ?? NO_DEADLINE,

@@ -6,7 +6,6 @@ import {
   type Logger,
   type PeerId,
   present,
-  type Random,
   type Reason,
 } from '../../base/index.ts'
 import type { Execution, ExecutionSpec, FunctionSpec, OutputReader } from '../../exec/index.ts'
@@ -100,8 +99,6 @@ export interface WorkerContext {
   /** The number of this run of the node; higher than in every earlier run. */
   readonly life: number
   readonly scheduler: Scheduler
-  /** For span ids. */
-  readonly random: Random
   readonly logger: Logger
   readonly events: EventSources
   /** See `Absences`. */

@@ -77,3 +77,17 @@ test('an invite is still listed after a flood of tasks and other events, and a r
   await log.close()
   expect(entriesOf(await open())[0]).toBe('page|invite.create|admin|done')
 })
+
+test('a copy counts as done when it is complete, also if its caller has gone by then', async () => {
+  const { log, fake, control } = await scene()
+  const asked = { from: { node: undefined, path: '/a' }, to: { node: ATTIC, path: 'b' } }
+  const copy = () => control.copy(asked, async () => undefined, AbortSignal.abort())
+  fake.copy = async () => undefined
+  await copy()
+  fake.copy = (_, report) => report({ type: 'copied', files: 1, bytes: 1, from: DESK, to: ATTIC, path: 'b' })
+  await copy()
+  expect(entriesOf(log)).toEqual([
+    'page|files.copy|/a to attic:b|operation.cancelled',
+    'page|files.copy|/a to attic:b|done',
+  ])
+})

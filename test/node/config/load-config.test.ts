@@ -67,6 +67,7 @@ describe('layers', () => {
       advertiseNpu: false,
       commandsEnv: {},
       logLevel: 'info',
+      otel: { audit: false },
       metrics: { dcgm: true, hostLabel: 'Hostname' },
       facade: expect.any(Object),
     })

@@ -9,7 +9,6 @@ import {
   type LeaseId,
   type NodeId,
   type PeerId,
-  Random,
   silentLogger,
 } from '../../../src/base/index.ts'
 import type { Execution, ExecutionSpec, Leftover, OutputReader } from '../../../src/exec/index.ts'
@@ -198,7 +197,6 @@ export class WorkerWorld {
       clock: this.life,
       life: this.lives,
       scheduler: this.life,
-      random: new Random(1),
       logger: silentLogger,
       events: new EventSources({ record }, this.life, (peer) => peer as string as NodeId),
       sleptMs: () => undefined,
