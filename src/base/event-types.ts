@@ -102,6 +102,8 @@ export const EVENT_TYPES = {
     'has deleted the files that a task made, because its submitter has not fetched them in time',
 
   'gpu:withheld': 'gives no tasks to one of its GPUs',
+  'gpu:model_leaves': 'has asked a model server to leave its GPU, for other work or for its owner',
+  'gpu:model_beside_task': 'has a model server that has loaded a model on the GPU of a task',
   'gpu:released': 'gives tasks to a GPU again that it had withheld',
 
   'control:done': 'has made a change on request',

@@ -174,6 +174,14 @@ export const REASONS = {
     'a program outside the mesh uses a GPU of the node, and such programs come before tasks',
     'end that program; `populi explain` shows its name',
   ),
+  gpu_serving: reason(
+    'a model is loaded on a GPU of the node, and leaves it for a waiting task when its requests are answered',
+    'wait a moment; `populi models` shows the open requests',
+  ),
+  gpu_wanted: reason(
+    'the GPU is being cleared for other work, so the models on it take no new requests',
+    'wait until that work has ended',
+  ),
   gpu_memory_taken: reason(
     'a GPU of the node has too little free memory',
     '`populi explain` shows which program holds the memory and how much it must free',

@@ -19,6 +19,8 @@ export interface ServerModel {
 export interface Inventory {
   readonly kind: 'ollama' | 'llama-server' | 'vLLM' | 'LM Studio' | 'other'
   readonly models: readonly ServerModel[]
+  /** The requests that unload what is loaded. Absent for a server that cannot unload. */
+  readonly unloads?: readonly { readonly path: string; readonly body: object }[] | undefined
 }
 
 const size = z.number().nonnegative().optional().catch(undefined)
@@ -70,7 +72,13 @@ export async function inventoryOf(
     entry: short({ created, meta, max_model_len }),
   }))
   const owner = listed[0]?.owned_by
-  if (owner === 'llamacpp') return { kind: 'llama-server', models }
+  if (owner === 'llamacpp') {
+    const unloads = models
+      .filter(({ isLoaded }) => isLoaded)
+      .map(({ name }) => ({ path: '/models/unload', body: { model: name } }))
+    // Only a llama-server that was started without a model tells a status, and can unload.
+    return { kind: 'llama-server', models, unloads: listed[0]?.status && unloads }
+  }
   if (owner === 'vllm') return { kind: 'vLLM', models }
   return (await ofOllama(server)) ?? (await ofStudio(server)) ?? { kind: 'other', models }
 }
@@ -94,7 +102,11 @@ async function ofOllama(server: ModelServer): Promise<Inventory | undefined> {
       ollamaVersion: about.version,
     }
   })
-  return { kind: 'ollama', models }
+  const unloads = loaded.models.map(({ name }) => ({
+    path: '/api/generate',
+    body: { model: name, keep_alive: 0 },
+  }))
+  return { kind: 'ollama', models, unloads }
 }
 
 async function ofStudio(server: ModelServer): Promise<Inventory | undefined> {
@@ -105,7 +117,10 @@ async function ofStudio(server: ModelServer): Promise<Inventory | undefined> {
     isLoaded: loaded_instances.length > 0,
     sizeBytes: size_bytes,
   }))
-  return { kind: 'LM Studio', models }
+  const unloads = list.models.flatMap(({ loaded_instances }) =>
+    loaded_instances.map(({ id }) => ({ path: '/api/v1/models/unload', body: { instance_id: id } })),
+  )
+  return { kind: 'LM Studio', models, unloads }
 }
 
 const read = async <Value>(

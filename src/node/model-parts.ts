@@ -8,11 +8,13 @@ import type { ModelsContext } from './models/context.ts'
 import { Models } from './models/models.ts'
 import type { OpenedNode } from './open-node.ts'
 
+const DRIVER_PATIENCE_MS = 1000
+
 export function createModels(
   opened: OpenedNode,
   node: MeshNode,
   network: MeshNetwork,
-  { gpus }: ExecutionParts,
+  { gpus, devices, guardian }: ExecutionParts,
   readConfig: () => WholeConfig,
 ): Models {
   const { rpc, rights, orders, membership, queue } = node
@@ -23,6 +25,8 @@ export function createModels(
     logger: opened.logger.child({ room: 'models' }),
     standing: (peer) => orders.standing(peer),
     nameOf: (peer) => orders.nameOf(peer) ?? peer,
+    ownerOf: (pid) => guardian.ownerOfProcess(pid),
+    lookAtGpus: () => devices.renew(DRIVER_PATIENCE_MS),
     nodes: () => queue.members(),
     versionAt: (peer) => {
       const record = membership.member(peer)?.record

@@ -72,6 +72,7 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
 const HOLDING: ReadonlySet<Reason> = new Set<Reason>([
   'gpu_leased',
   'gpu_foreign_use',
+  'gpu_serving',
   'gpu_memory_taken',
   'gpu_quarantined',
   'gpu_not_quiet',
@@ -111,6 +112,8 @@ function freeingOf(device: Device, vram: number): string {
   const { state, freeMib, heldBy } = device
   const name = nameOf(device)
   const holder = heldBy === undefined ? '' : ` by ${holderText(device, heldBy)}`
+  if (device.reason === 'gpu_serving')
+    return `the model on ${name} must finish its requests and be unloaded${holder}`
   if (state === 'quarantined') return `the quarantine of ${name} must end`
   if (state === 'withheld') return `${name} must be released${holder === '' ? ' by its driver' : holder}`
   if (state === 'leased' || state === 'shared') return `${name} must be given back${holder}`

@@ -14,7 +14,7 @@ export interface Device {
   /** Memory that a new task may use. */
   readonly freeMib: number
   readonly state: 'free' | 'probation' | 'leased' | 'shared' | 'foreign' | 'quarantined' | 'withheld'
-  /** The reason why the GPU is withheld. */
+  /** The reason why the GPU is withheld, or `gpu_serving` when a model holds it. */
   readonly reason: Reason | undefined
   /** The id of a task, or a process such as `4242 blender`. */
   readonly heldBy: string | undefined
@@ -63,6 +63,7 @@ function countOf(gpus: readonly Device[], has: (device: Device) => boolean): num
 
 /** The reason why a task cannot have this GPU now; `undefined` when it can. */
 function whyNot(device: Device, { min_vram_mib: vram = 0, share_gpu }: Resources): Reason | undefined {
+  if (device.reason === 'gpu_serving' && device.state !== 'free') return device.reason
   switch (device.state) {
     case 'leased':
       return 'gpu_leased'

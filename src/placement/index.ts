@@ -2,6 +2,7 @@
 export { type Device, deviceObjections, fitDevices } from './devices.ts'
 export { explain } from './explain.ts'
 export { type ModelCandidate, type ModelVerdict, mayAnswer, rankModels } from './model-choice.ts'
+export { gpusToClear, hasModelOnGpu } from './model-room.ts'
 export { canPass } from './passing.ts'
 export { choose, place } from './place.ts'
 export type { Candidate, Choice, Machine, PlacementPlan, PlacementPolicy, PlacementTask } from './plan.ts'

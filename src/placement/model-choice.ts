@@ -17,6 +17,8 @@ export interface ModelCandidate {
   readonly isNamed: boolean
   /** Why its own machine does not let the model answer now. */
   readonly objection: Reason | undefined
+  /** The server would disturb the owner of its machine. */
+  readonly isLastResort: boolean
   readonly fitsGpu: boolean
   /** 0 for a model that is loaded. */
   readonly loadMs: number
@@ -71,6 +73,7 @@ function objectionsTo({ node, objection, isNamed }: ModelCandidate, switches: Sw
 function compare(one: ModelCandidate, other: ModelCandidate): number {
   return (
     Number(one.hasFailed) - Number(other.hasFailed) ||
+    Number(one.isLastResort) - Number(other.isLastResort) ||
     one.preference - other.preference ||
     Number(one.node.lending === 'last') - Number(other.node.lending === 'last') ||
     waitMs(one) - waitMs(other) ||
@@ -89,7 +92,12 @@ function waitMs({ node, fitsGpu, loadMs, openRequests, knowsConversation }: Mode
 }
 
 /** A request does not wait for a machine that is off, because its sender would wait for hours. */
-const WORTH_WAITING: ReadonlySet<Reason> = new Set<Reason>(['worker_suspect'])
+const WORTH_WAITING: ReadonlySet<Reason> = new Set<Reason>([
+  'worker_suspect',
+  'gpu_wanted',
+  'gpu_leased',
+  'gpu_foreign_use',
+])
 
 /** Whether the server can answer now, or probably soon. */
 export const mayAnswer = ({ objections }: ModelVerdict<unknown>): boolean =>

@@ -15,6 +15,7 @@ const PASSING: ReadonlySet<Reason> = new Set<Reason>([
   'reserved_for_earlier',
   'gpu_leased',
   'gpu_foreign_use',
+  'gpu_serving',
   'gpu_memory_taken',
   'gpu_quarantined',
   'gpu_not_quiet',

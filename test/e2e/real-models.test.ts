@@ -1,7 +1,7 @@
 /** Real servers and real clients: ollama on a desk with a fake GPU driver, and llama-server on a laptop without a GPU. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import {
@@ -12,9 +12,11 @@ import {
   type ServerProcess,
   startOllama,
 } from '../../bootstrap/models/real-servers.ts'
-import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
+import { ControlClient } from '../../src/node/control/index.ts'
+import { compiler } from '../gpu/fake-nvml/fake-driver.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 import { answeredBy, askWithEveryClient } from './support/model-clients.ts'
+import { ModelGpu } from './support/model-gpu.ts'
 import { addressOf, answerer, chat, modelsEnv, placesOf } from './support/models.ts'
 
 const hasServers = isInstalled('ollama')
@@ -29,21 +31,27 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
   let ollama: ServerProcess
   let llama: ServerProcess
   let url: string
+  let gpu: ModelGpu
+  let router: ServerProcess
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'populi-models-'))
-    const fake = FakeDriver.buildIn(folder)
     llama = llamaServer(folder, '--model', modelIn(folder), '--alias', 'tiny')
     await llama.start()
     ollama = await startOllama(folder)
+    const other = join(folder, 'more', 'other.gguf')
+    await mkdir(dirname(other))
+    await copyFile(modelIn(folder), other)
+    router = llamaServer(folder, '--models-dir', dirname(other))
+    await router.start()
+    gpu = new ModelGpu(folder, [ollama.pid, router.pid])
     const ofDesk = {
-      ...modelsEnv(ollama.url),
+      ...modelsEnv(ollama.url, router.url),
       POPULI_MODELS_SHARE: 'on',
-      POPULI_NVML_LIBRARY: fake.library,
-      FAKE_NVML_SCENARIO: fake.scenario,
+      ...gpu.env,
     }
     mesh = await TestMesh.form(['laptop', 'desk'], (name) =>
-      name === 'desk' ? ofDesk : modelsEnv(llama.url),
+      name === 'desk' ? ofDesk : { ...modelsEnv(llama.url), POPULI_MODELS_WAIT_MS: '240000' },
     )
     desk = mesh.get('desk')
     laptop = mesh.get('laptop')
@@ -51,7 +59,7 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
   })
 
   afterAll(async () => {
-    await Promise.all([mesh?.end(), ollama?.end(), llama?.end()])
+    await Promise.all([mesh?.end(), router?.end(), ollama?.end(), llama?.end()])
     await rm(folder, { recursive: true, force: true })
   })
 
@@ -72,6 +80,47 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
     expect(await ollamaSays(folder, url, 'run', 'tiny', 'hello')).toMatch(/^[a-z]{8}\s*$/)
     for (const command of ['list', 'ps'])
       expect(await ollamaSays(folder, url, command)).toContain('tiny:latest')
+  })
+
+  /** Submits a task for desk's GPU, and returns its id. */
+  const submit = async (): Promise<string> =>
+    (await laptop.cli(['submit', '--min-vram', '20GiB', '--', 'sleep', '600'])).trim()
+  const tasksOf = ({ dataDir }: DemoNode) => new ControlClient(dataDir).tasks()
+  const expectRunning = (id: string) =>
+    expect
+      .poll(async () => (await tasksOf(laptop)).find(({ taskId }) => taskId === id)?.state, PATIENT)
+      .toBe('running')
+  const expectUnloaded = () => expect.poll(() => gpu.follow(), PATIENT).toBe(0)
+
+  it('idle models leave the GPU for a task; requests go elsewhere or wait, and the model returns', async () => {
+    expect(await answerer(chat(url, 'other'))).toBe('desk')
+    expect(gpu.follow()).toBe(2)
+    await expect.poll(() => laptop.cli(['gpus']), PATIENT).toMatch(/serving .* \d+ ollama/)
+    const id = await submit()
+    expect(await laptop.cli(['explain', id])).toMatch(
+      /must finish its requests and be unloaded by pid \d+ `ollama`/,
+    )
+    await expectUnloaded()
+    await expectRunning(id)
+    await expectDesk('gpu_leased')
+    expect(await answerer(chat(url, 'tiny'))).toBe('laptop')
+    const waiting = answerer(chat(url, 'tiny@desk'))
+    await expect
+      .poll(() => laptop.cli(['explain', 'tiny@desk']), PATIENT)
+      .toMatch(new RegExp(`^A request waits for desk.*task ${id} has the GPU.*1 request waits`, 's'))
+    await laptop.cli(['cancel', id])
+    expect(await waiting).toBe('desk')
+  })
+
+  it('when the owner of desk plays, the model leaves and the laptop answers', async () => {
+    gpu.isPlayedOn = true
+    expect(gpu.follow()).toBe(1)
+    await expectDesk('gpu_foreign_use')
+    await expectClientsAt('laptop')
+    await expectUnloaded()
+    gpu.isPlayedOn = false
+    gpu.follow()
+    expect(await answerer(chat(url, 'tiny@desk'))).toBe('desk')
   })
 
   it('while desk sleeps the laptop answers, and afterwards desk does again', async () => {

@@ -40,6 +40,7 @@ it('LM Studio tells which models are loaded', async () => {
   ]
   played.pages = { ...played.pages, '/api/ps': { error: 'unexpected' }, '/api/v1/models': { models } }
   const found = await inventoryOf(server)
+  expect(found?.unloads?.map(({ body }) => body)).toEqual([{ instance_id: 'a' }, { instance_id: 'a:2' }])
   expect(found).toMatchObject({
     kind: 'LM Studio',
     models: [

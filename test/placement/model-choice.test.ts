@@ -18,7 +18,7 @@ const on = (name: string, facts: Facts): ModelCandidate => ({
     ...facts,
   },
   ...{ preference: 0, isNamed: false, objection: undefined, fitsGpu: true, loadMs: 0, openRequests: 0 },
-  ...{ hasFailed: false, knowsConversation: false, ...facts },
+  ...{ hasFailed: false, isLastResort: false, knowsConversation: false, ...facts },
 })
 
 it.each<[string, Facts, Facts, string]>([
@@ -30,6 +30,7 @@ it.each<[string, Facts, Facts, string]>([
     'desk',
   ],
   ['a loaded model comes first', {}, { loadMs: 5000 }, 'desk'],
+  ['a GPU on which its owner plays is asked last', { fitsGpu: false }, { isLastResort: true }, 'desk'],
   ['an idle server comes first', {}, { openRequests: 1 }, 'desk'],
   ['a conversation stays', { knowsConversation: true, openRequests: 1 }, {}, 'desk'],
   [

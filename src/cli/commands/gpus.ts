@@ -76,7 +76,7 @@ const GPU: Column<Row> = { title: 'GPU', cell: ({ gpu }) => gpu.uuid.slice(0, 12
 const NAME: Column<Row> = { title: 'NAME', cell: ({ gpu }) => gpu.name }
 const STATE: Column<Row> = {
   title: 'STATE',
-  cell: ({ node, gpu }) => (node.isThere ? gpu.state : 'away'),
+  cell: ({ node, gpu }) => (!node.isThere ? 'away' : gpu.reason === 'gpu_serving' ? 'serving' : gpu.state),
   colour: ({ node, gpu }) => (node.isThere ? STATE_COLOURS[gpu.state] : 'dim'),
 }
 

@@ -20,7 +20,7 @@ import type { DeviceProcess } from '../../gpu/index.ts'
 import type { Gpu } from './inventory.ts'
 
 /** Three looks at the usual interval. */
-const QUIET_FOR_MS = 15_000
+export const QUIET_FOR_MS = 15_000
 
 /**
  * The driver's own part of the memory: a few hundred MiB on a desktop's GPU, up to 2 GiB on devices of 80 GiB and more.
@@ -29,6 +29,8 @@ const DRIVERS_SHARE = 1 / 32
 interface ForeignUseInit {
   readonly ownerOf: (pid: number) => ProcessOwner
   readonly desktopMib: number
+  /** Model servers that leave the device when a task waits do not count. */
+  readonly isModelServer: (process: DeviceProcess) => boolean
 }
 
 interface Use {
@@ -75,7 +77,7 @@ export class ForeignUse {
       return owner === 'foreign' || (owner === 'task' && !isLeased)
     }
     const [user] = [...computing, ...players]
-      .filter(isForeign)
+      .filter((process) => isForeign(process) && !this.init.isModelServer(process))
       .toSorted((one, other) => (other.usedBytes ?? 0) - (one.usedBytes ?? 0))
     if (user !== undefined) return nameOf(user)
     return !isLeased && unnamedMib(gpu) > desktopMib ? 'a program that the driver does not name' : undefined

@@ -30,7 +30,7 @@ import { GpuHours } from './gpu-hours.ts'
 import { type Gpu, inventoryOf } from './inventory.ts'
 import { LastXids } from './last-xids.ts'
 import type { MachineFacts } from './machine-record.ts'
-import { type OfferedGpu, offerOf } from './offered-gpus.ts'
+import { type ModelUse, type OfferedGpu, offerOf } from './offered-gpus.ts'
 import type { WithheldDevice } from './withheld-devices.ts'
 
 const KEY = 'gpu-health'
@@ -54,6 +54,8 @@ interface GpusInit {
 export class Gpus implements TaskDevices {
   readonly hours = new GpuHours()
   readonly lastXids = new LastXids()
+  /** Set while models are switched on. */
+  models: ModelUse | undefined
   private readonly init: GpusInit
   private readonly ledger = new DeviceLedger()
   private readonly health: GpuHealth
@@ -71,13 +73,20 @@ export class Gpus implements TaskDevices {
     this.init = init
     const entries = savedItems(init.meta, KEY, healthEntrySchema, 'health of a device', init.logger)
     this.health = new GpuHealth(init.quarantineMs, entries)
-    this.foreign = new ForeignUse(init)
+    this.foreign = new ForeignUse({
+      ...init,
+      isModelServer: (process) => this.models?.isServer(process) === true,
+    })
   }
 
   /** Looks once for GPUs that only the operating system knows. It lists them, but not their users. */
   async start(): Promise<void> {
     this.others = await findSystemGpus()
     this.onChange()
+  }
+
+  get inventory(): readonly Gpu[] {
+    return this.found
   }
 
   get facts(): MachineFacts {
@@ -173,13 +182,15 @@ export class Gpus implements TaskDevices {
       for (const { execution } of this.ledger.holdersOf(uuid)) this.onYield(execution)
   }
 
-  private refresh(): void {
+  /** Judges the devices again, without a new look. */
+  refresh(): void {
     const { clock, ownerOf, withheld } = this.init
     const before = new Map(this.offered.map((gpu) => [gpu.uuid, gpu]))
     const wall = clock.wall()
     const facts = {
       ledger: this.ledger,
       foreign: this.foreign,
+      models: this.models,
       ownerOf,
       withheld: withheld(),
       isSilent: this.look?.state === 'silent',
@@ -187,8 +198,10 @@ export class Gpus implements TaskDevices {
     }
     this.offered = this.found.map((gpu) => offerOf(gpu, facts))
     for (const gpu of this.offered) this.report(before.get(gpu.uuid), gpu)
-    const isOther = (gpu: OfferedGpu): boolean => before.get(gpu.uuid)?.state !== gpu.state
+    const isOther = (gpu: OfferedGpu): boolean =>
+      before.get(gpu.uuid)?.state !== gpu.state || before.get(gpu.uuid)?.reason !== gpu.reason
     if (before.size !== this.offered.length || this.offered.some(isOther)) this.onChange()
+    this.models?.changed()
   }
 
   /**
@@ -197,7 +210,7 @@ export class Gpus implements TaskDevices {
    */
   private report(before: OfferedGpu | undefined, now: OfferedGpu): void {
     const isBarred = (gpu: OfferedGpu | undefined): boolean =>
-      gpu?.state === 'foreign' || gpu?.state === 'quarantined'
+      gpu?.reason === 'gpu_foreign_use' || gpu?.state === 'quarantined'
     if (isBarred(before) === isBarred(now) && before?.reason === now.reason) return
     if (!isBarred(before) && !isBarred(now)) return
     const type = isBarred(now) ? 'gpu:withheld' : 'gpu:released'

@@ -25,6 +25,15 @@ export interface OfferedGpu extends Device {
   readonly evidence: readonly Evidence[]
 }
 
+/** The model servers of this machine that can leave a device. */
+export interface ModelUse {
+  isServer(process: DeviceProcess): boolean
+  /** The server that has a model on the device, for people. */
+  holderOf(gpu: Gpu): string | undefined
+  /** Called whenever the facts about the devices were renewed. */
+  changed(): void
+}
+
 /** Everything that is known besides the look itself. */
 interface GpuFacts {
   readonly ledger: DeviceLedger
@@ -32,6 +41,7 @@ interface GpuFacts {
   /** The driver does not answer, so the facts are old. */
   readonly isSilent: boolean
   readonly foreign: ForeignUse
+  readonly models: ModelUse | undefined
   readonly ownerOf: (pid: number) => ProcessOwner
   /** By the uuid of the whole device. */
   readonly healthOf: (
@@ -74,6 +84,8 @@ function verdictOn(gpu: Gpu, facts: GpuFacts): Verdict {
   const user = facts.foreign.of(uuid)
   if (user !== undefined) return verdict('foreign', 'gpu_foreign_use', user)
   if (holders.length > 0) return verdict('shared', 'gpu_leased', tasks)
+  const server = facts.models?.holderOf(gpu)
+  if (server !== undefined) return verdict('foreign', 'gpu_serving', server)
   const ghost = gpu.computing?.find(({ pid }) => facts.ownerOf(pid) === 'gone')
   if (ghost !== undefined) return verdict('withheld', 'gpu_not_quiet', nameOf(ghost))
   return verdict(health?.state ?? 'free')

@@ -104,7 +104,7 @@ export class Catalogue {
     { preference, isNamed }: Pick<Place, 'preference' | 'isNamed'>,
   ): Place {
     const key = `${node.nodeId} ${offer.server} ${offer.name}`
-    const { fitsGpu, loadMs, othersRequests } = offer
+    const { fitsGpu, isLastResort, loadMs, othersRequests } = offer
     const objection = path === undefined || runsModel(path) ? offer.objection : undefined
     return {
       key,
@@ -113,6 +113,7 @@ export class Catalogue {
       preference,
       isNamed,
       fitsGpu,
+      isLastResort,
       loadMs,
       objection: objection && (knownReason(objection.reason) ?? 'worker_refuses_remote'),
       openRequests: othersRequests + (this.open.get(key) ?? 0),

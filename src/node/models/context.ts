@@ -1,4 +1,5 @@
 import type { Logger, NodeId, PeerId } from '../../base/index.ts'
+import type { ProcessOwner } from '../../exec/index.ts'
 import type { Candidate } from '../../placement/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { Gpus } from '../devices/gpus.ts'
@@ -13,6 +14,8 @@ export interface ModelsContext extends Omit<ForwardContext, 'remote'> {
   readonly logger: Logger
   readonly rights: Rights
   readonly gpus: Gpus
+  readonly lookAtGpus: () => Promise<void>
+  readonly ownerOf: (pid: number) => ProcessOwner
   /** All nodes of the mesh, this one included. */
   readonly nodes: () => readonly Candidate[]
   /** The field `models_version` of a node's record; `undefined` when it shares no models. */

@@ -19,6 +19,7 @@ const offerSchema = z.object({
   state: name,
   sizeBytes: amount.optional(),
   fitsGpu: z.boolean(),
+  isLastResort: z.boolean(),
   /** 0 for a model that is loaded. */
   loadMs: amount,
   /** Open requests of machines other than the one that gets the offer. */
@@ -33,6 +34,9 @@ export type Offer = Readonly<z.output<typeof offerSchema>>
 /** With `looks`, the node asks its servers before it answers. */
 export const listRequest = z.object({ looks: z.boolean() })
 export const listAnswer = z.object({ offers: z.array(offerSchema).max(LIMITS.modelsMax).readonly() })
+
+/** The GPUs that a waiting task would get. */
+export const clearRequest = z.object({ uuids: z.array(name).max(LIMITS.gpuDevicesMax) })
 
 export const callFrame = z.object({
   server: name,

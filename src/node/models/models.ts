@@ -3,6 +3,7 @@ import type { Duplex } from 'node:stream'
 import { CodedError, encode, type PeerId } from '../../base/index.ts'
 import { loadModelsToken, type ModelsConfig, SETTINGS, writeSettings } from '../config/index.ts'
 import type { ModelsRequest, ModelsView } from '../control/views/models-view.ts'
+import { barred } from '../forward/forward-rules.ts'
 import type { ModelsContext } from './context.ts'
 import type { RunningModels } from './running-models.ts'
 
@@ -24,6 +25,14 @@ export class Models {
   constructor(context: ModelsContext, init: ModelsInit) {
     this.context = context
     this.init = init
+    context.rpc.handle('models.clear', async (user, body) => {
+      const owner = context.transport.self
+      const mayRunHere =
+        user === owner ||
+        (context.config.remote.lends && barred(context, 'models', { user, owner }, false) === undefined)
+      if (mayRunHere) this.running?.clear(body)
+      return encode({})
+    })
     context.rpc.handle(
       'models.list',
       async (from, body) => this.shared?.listFor(from, body) ?? encode({ offers: [] }),

@@ -1,10 +1,17 @@
 /** The model servers of this machine: what they offer, and the last word on each request to them. */
 import { CodedError, LIMITS, MiB, type PeerId } from '../../base/index.ts'
-import type { AnswerSink, Cancel, ModelCall, ServerModel } from '../../models/index.ts'
+import {
+  type AnswerSink,
+  type Cancel,
+  type ModelCall,
+  runsModel,
+  type ServerModel,
+} from '../../models/index.ts'
 import type { ModelsConfig } from '../config/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { type ModelsContext, pause } from './context.ts'
 import { FoundServer } from './found-server.ts'
+import { GpuSharing } from './gpu-sharing.ts'
 import type { Offer } from './messages.ts'
 import type { OwnServer } from './own-server.ts'
 
@@ -21,6 +28,7 @@ const BUILT_IN_GPU_MIB = 2048
 export class OwnModels {
   /** Changes with the offers, so that other nodes see in the record when to ask for them. */
   version: number
+  readonly sharing: GpuSharing
   private readonly context: ModelsContext
   private readonly areNamed: boolean
   private readonly found: readonly FoundServer[]
@@ -29,7 +37,10 @@ export class OwnModels {
   private told = ''
 
   constructor(context: ModelsContext, config: ModelsConfig) {
-    const changed = (): void => this.changed()
+    // The GPUs tell `sharing`, which tells this object.
+    const changed = (): void => {
+      if (context.gpus.models === this.sharing) context.gpus.refresh()
+    }
     this.context = context
     this.version = context.clock.wall()
     this.areNamed = config.servers !== undefined
@@ -37,6 +48,8 @@ export class OwnModels {
       (address) => new FoundServer(context, address, changed),
     )
     this.servers = this.found
+    this.sharing = new GpuSharing(context, this.servers, () => this.changed())
+    context.gpus.models = this.sharing
     this.stopLooks = context.scheduler.every(LOOK_EVERY_MS, () => {
       // A web server at a usual port is left alone.
       for (const server of this.found)
@@ -67,7 +80,9 @@ export class OwnModels {
     const model = server?.models.find(({ name }) => name === call.name)
     if (server === undefined || model === undefined)
       throw this.refusal('its server does not have the model any more')
-    await server.ask(from, model, call, sink, cancel)
+    const objection = runsModel(call.path) ? this.offerOf(server, model, from).objection : undefined
+    if (objection !== undefined) throw this.refusal(objection.text)
+    await server.ask(from, model, call, sink, cancel).finally(() => this.sharing.giveWay(server))
   }
 
   warnings(): readonly string[] {
@@ -86,17 +101,24 @@ export class OwnModels {
 
   stop(): void {
     this.stopLooks()
+    this.context.gpus.models = undefined
+    this.sharing.stop()
     for (const server of this.servers) server.close()
   }
 
   private offerOf(server: OwnServer, model: ServerModel, to: PeerId): Offer {
     const { name, sizeBytes, entry, running, ollamaVersion } = model
+    const against = this.sharing.objectionTo(server, model)
+    const isLastResort = against?.sparesOwner === true && to === this.context.transport.self
     return {
       name,
       sizeBytes,
       entry,
       running,
       ollamaVersion,
+      isLastResort,
+      objection:
+        against === undefined || isLastResort ? undefined : { reason: against.reason, text: against.text },
       server: server.id,
       kind: server.kind,
       state: server.stateOf(model),
@@ -116,7 +138,15 @@ export class OwnModels {
 
   private changed(): void {
     const offers = this.offers(this.context.transport.self)
-    const text = JSON.stringify(offers, ['name', 'server', 'state', 'fitsGpu', 'objection', 'text'])
+    const text = JSON.stringify(offers, [
+      'name',
+      'server',
+      'state',
+      'fitsGpu',
+      'isLastResort',
+      'objection',
+      'text',
+    ])
     if (text === this.told) return
     this.told = text
     this.version += 1

@@ -1,5 +1,6 @@
 /** A model server of this machine. It counts its requests, because ollama does not tell them, and measures loading times. */
 import type { PeerId } from '../../base/index.ts'
+import type { DeviceProcess } from '../../gpu/index.ts'
 import {
   type AnswerSink,
   type Cancel,
@@ -17,15 +18,30 @@ export abstract class OwnServer {
   readonly id: string
   abstract readonly kind: string
   abstract readonly models: readonly ServerModel[]
+  abstract readonly canUnload: boolean
   protected readonly context: ModelsContext
   protected readonly onChange: () => void
   private readonly open = new Set<{ readonly from: PeerId; readonly name: string }>()
   private readonly loadTimes = new Map<string, number>()
+  private loads = 0
 
   constructor(context: ModelsContext, id: string, onChange: () => void) {
     this.context = context
     this.id = id
     this.onChange = onChange
+  }
+
+  get isIdle(): boolean {
+    return this.open.size === 0
+  }
+
+  /** Whether a model may be on its way to a GPU on which the driver does not show it yet. */
+  get isLoading(): boolean {
+    return this.loads > 0
+  }
+
+  get hasModel(): boolean {
+    return this.isLoading || this.models.some(({ isLoaded }) => isLoaded)
   }
 
   stateOf({ isLoaded }: ServerModel): string {
@@ -53,14 +69,17 @@ export abstract class OwnServer {
     const request = { from, name }
     const begin = scheduler.now()
     const loads = !isLoaded && runsModel(call.path)
+    const answered = Promise.withResolvers<void>()
     const head: AnswerSink['head'] = (status, contentType) => {
       // The head of an answer that is no stream comes only after its last token.
       if (loads && status === 200 && !contentType.startsWith('application/json'))
         this.loadTimes.set(name, scheduler.now() - begin)
-      if (loads || status === 404) void this.renew()
+      if (status === 404) void this.renew()
+      answered.resolve()
       sink.head(status, contentType)
     }
     this.open.add(request)
+    if (loads) void this.loadUntil(answered.promise)
     try {
       await (await this.reach(cancel)).ask(call, { head, data: sink.data }, cancel)
     } catch (thrown) {
@@ -68,8 +87,15 @@ export abstract class OwnServer {
       throw thrown
     } finally {
       this.open.delete(request)
+      answered.resolve()
     }
   }
+
+  /** Whether a process on a GPU belongs to this server. */
+  abstract owns(process: DeviceProcess): boolean
+
+  /** Unloads all models. Never rejects. */
+  abstract unload(): Promise<void>
 
   abstract close(): void
 
@@ -77,5 +103,14 @@ export abstract class OwnServer {
   protected abstract reach(cancel: Cancel): ModelServer | Promise<ModelServer>
 
   /** Brings `models` up to date. Never rejects. */
-  protected abstract renew(): Promise<void>
+  abstract renew(): Promise<void>
+
+  private async loadUntil(answered: Promise<void>): Promise<void> {
+    this.loads += 1
+    this.onChange()
+    await answered
+    await Promise.all([this.renew(), this.context.lookAtGpus()])
+    this.loads -= 1
+    this.onChange()
+  }
 }

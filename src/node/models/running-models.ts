@@ -6,7 +6,7 @@ import type { ModelsConfig } from '../config/index.ts'
 import type { ModelsView, ModelView } from '../control/views/models-view.ts'
 import { Catalogue, type Verdict, whyNot } from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
-import { listRequest } from './messages.ts'
+import { clearRequest, listRequest } from './messages.ts'
 import { OwnModels } from './own-models.ts'
 import { Router } from './router.ts'
 import { ServedCalls } from './served-calls.ts'
@@ -50,6 +50,11 @@ export class RunningModels {
   async listFor(peer: PeerId, request: Uint8Array): Promise<Uint8Array> {
     if (decode(listRequest, request, 'request for models').looks) await this.own.look()
     return encode({ offers: this.own.offers(peer) })
+  }
+
+  /** Answers `models.clear`. */
+  clear(request: Uint8Array): void {
+    this.own.sharing.clear(decode(clearRequest, request, 'request for GPUs').uuids)
   }
 
   /** @throws CodedError `models.unknown` */

@@ -65,6 +65,7 @@ const request = {
   'forward.open': GIVES,
   'identity.root-key': ADMIN,
   'metrics.read': ADMIN,
+  'models.clear': GIVES,
   'models.list': GIVES,
   'orders.compare': ALL,
   'orders.fetch': ALL,

@@ -6,7 +6,7 @@
  * something about the mesh or a task has changed (`look-basis.ts`). Changes that no event announces, such as the end of
  * a maintenance, are noticed within a second. A task that has a place is not looked at again.
  */
-import { type Clock, LIMITS, type PeerId, REASONS, type TaskId } from '../../base/index.ts'
+import { type Clock, encode, LIMITS, type PeerId, REASONS, type TaskId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
@@ -14,6 +14,8 @@ import {
   choose,
   type Device,
   explain,
+  gpusToClear,
+  hasModelOnGpu,
   missingSwitches,
   type PlacementPlan,
   place,
@@ -32,6 +34,7 @@ import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { RosterBook } from '../members/roster-book.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
+import type { Rpc } from '../transport/rpc.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
 import { candidatesOf } from './candidates.ts'
@@ -71,6 +74,7 @@ interface PlacementParts {
   readonly worker: Worker
   readonly orders: OrdersDriver
   readonly features: FeatureGate
+  readonly rpc: Rpc
   canReach(peer: PeerId): boolean
 }
 
@@ -83,6 +87,8 @@ export class PlacementQueue {
   private readonly basis = new LookBasis()
   private readonly lastTurns = new Map<string, number>()
   private turn = 0
+  /** GPUs that waiting tasks would get if the models left them. */
+  private toClear: ReadonlyMap<PeerId, readonly string[]> = new Map()
   /** The next look; `undefined` while no task waits. */
   private next: { readonly at: number; readonly cancel: StopTimer } | undefined
   private restsUntil = 0
@@ -105,7 +111,7 @@ export class PlacementQueue {
     }
     if (choice.surface === 'none') {
       this.remember(record.taskId, exclude)
-      this.lookIn(LOOK_MS)
+      this.lookIn(candidates.some(hasModelOnGpu) ? SOON_MS : LOOK_MS)
     }
     // Turns matter only while other tasks wait.
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
@@ -179,7 +185,7 @@ export class PlacementQueue {
       return
     }
     if (!this.basis.isNew(records, this.members(), this.init.clock.wall()) && !isAnyLifted)
-      return this.lookIn(LOOK_MS)
+      return this.goOnWaiting()
     this.reserved = new Map()
     const waiting = queued.map((record) => this.waitingOf(record))
     const nodes = this.candidates(true)
@@ -189,8 +195,19 @@ export class PlacementQueue {
       if (choice.surface !== 'none') this.tookTurn(one.session)
       this.node.submitter.find(one.task.id).handle(eventOf(choice))
     }
+    const unplaced = turns.flatMap((turn) => (turn.choice.surface === 'none' ? [turn.waiting] : []))
+    this.toClear = nodes.some(hasModelOnGpu)
+      ? gpusToClear(unplaced, this.candidates(true), policyOf(config))
+      : new Map()
     const now = scheduler.now()
     this.restsUntil = now + REST_FACTOR * (now - from)
+    this.goOnWaiting()
+  }
+
+  /** A node keeps its models off a GPU only while it is asked again and again, so a lost request does no harm. */
+  private goOnWaiting(): void {
+    for (const [peer, uuids] of this.toClear)
+      this.node.rpc.request(peer, 'models.clear', encode({ uuids }), LOOK_MS).catch(() => undefined)
     this.lookIn(LOOK_MS)
   }
 
