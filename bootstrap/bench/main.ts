@@ -3,6 +3,7 @@ import { rm } from 'node:fs/promises'
 import type { Bench, Report } from './bench.ts'
 import { reportFacade } from './facade.ts'
 import { reportFiles } from './files.ts'
+import { reportInterrupt } from './interrupt.ts'
 import { reportFailover, reportHistory, reportLeases } from './lock-benches.ts'
 import { benchFolder, describeMachine } from './machine.ts'
 import { reportDetect, reportIdle } from './mesh-benches.ts'
@@ -26,6 +27,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   detect: reportDetect,
   tasks: reportTasks,
   cancel: reportCancel,
+  interrupt: reportInterrupt,
   placement: reportPlacement,
   shell: reportShell,
   page: reportPage,

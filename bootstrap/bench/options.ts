@@ -2,7 +2,7 @@ import { tmpdir } from 'node:os'
 import { parseArgs } from 'node:util'
 import { BenchFailure } from './bench-failure.ts'
 
-export const USAGE = `npm run bench -- leases|facade|failover|history|start|idle|detect|tasks|cancel|placement|shell|files|page|scrape|tracing|models [options]
+export const USAGE = `npm run bench -- NAME [options]
 
   leases    grants per second, and how long a grant takes
   facade    the same for old clients over HTTP, and their other writes
@@ -16,6 +16,7 @@ export const USAGE = `npm run bench -- leases|facade|failover|history|start|idle
   placement time to place 100 waiting tasks again in a mesh of many nodes
   shell     time from a key to its echo on another node, time of a short command, and speed of standard input
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
+  interrupt time until a task is quiet that a newer one of its session has replaced
   page      time until Chromium shows the first rows of the dashboard, beside a static page
   scrape    time in which a node gives Prometheus its figures, and those of another node
   tracing   grants and tasks per second of a mesh that sends traces, compared with one that does not
@@ -55,6 +56,7 @@ const BENCHES = [
   'placement',
   'shell',
   'files',
+  'interrupt',
   'page',
   'scrape',
   'tracing',
@@ -104,6 +106,7 @@ const SHAPES: Record<BenchName, Shape> = {
   cancel: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 1, rounds: 5 },
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
+  interrupt: { size: 'nodes', nodes: 3, nodesMin: 2, peer: undefined, clients: 0, rounds: 1000 },
   page: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },
   tracing: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 48, rounds: 5 },
   scrape: { size: 'nodes', nodes: 2, nodesMin: 2, peer: undefined, clients: 0, rounds: 500 },

@@ -3,6 +3,8 @@ import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { DemoNode } from '../demo/demo-node.ts'
+import { formMesh } from '../demo/scenario.ts'
+import type { Bench } from './bench.ts'
 import { PopuliCluster } from './populi-cluster.ts'
 
 const ROOT = new URL('../../', import.meta.url)
@@ -25,4 +27,16 @@ export class PackagedCluster extends PopuliCluster {
   protected override newNode(init: ConstructorParameters<typeof DemoNode>): DemoNode {
     return new PackagedNode(...init)
   }
+}
+
+/** Starts the nodes `n1`, `n2` and so on, which end with the bench. @returns the first one. */
+export async function packagedMesh({ options, folder, started }: Bench): Promise<DemoNode> {
+  await buildProgram()
+  const first = new PackagedNode(folder, 'n1')
+  const others = Array.from({ length: options.nodes - 1 }, (_, at) => new PackagedNode(folder, `n${at + 2}`))
+  await started({
+    start: async () => void (await formMesh(first, others, () => undefined)),
+    end: async () => void (await Promise.all([first, ...others].map((node) => node.end('SIGTERM')))),
+  })
+  return first
 }

@@ -7,10 +7,9 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Browser } from 'playwright-core'
 import { ControlClient } from '../../src/node/control/index.ts'
-import { formMesh } from '../demo/scenario.ts'
 import type { Bench, Report } from './bench.ts'
 import { startChromium } from './chromium.ts'
-import { buildProgram, PackagedNode } from './packaged-cluster.ts'
+import { packagedMesh } from './packaged-cluster.ts'
 import { median, rounded } from './stats.ts'
 
 interface Visit {
@@ -18,14 +17,9 @@ interface Visit {
   readonly bytes: number
 }
 
-export async function reportPage({ options, folder, say, started }: Bench): Promise<Report> {
-  await buildProgram()
-  const first = new PackagedNode(folder, 'n1')
-  const others = Array.from({ length: options.nodes - 1 }, (_, at) => new PackagedNode(folder, `n${at + 2}`))
-  await started({
-    start: async () => void (await formMesh(first, others, () => undefined)),
-    end: async () => void (await Promise.all([first, ...others].map((node) => node.end('SIGTERM')))),
-  })
+export async function reportPage(bench: Bench): Promise<Report> {
+  const { options, say } = bench
+  const first = await packagedMesh(bench)
   await using browser = await startChromium()
   const plain = createServer((_, response) => response.end('<!doctype html><p class="machine">n1')).unref()
   await once(plain.listen(0, '127.0.0.1'), 'listening')

@@ -29,6 +29,7 @@ export { REASONS, type Reason } from './reasons.ts'
 export {
   type Demand,
   demandSchema,
+  QUEUE_MODES,
   type Resources,
   resourcesSchema,
   WORK_TYPES,

@@ -286,6 +286,11 @@ export const REASONS = {
     'the task was ended because the deadline for draining its node had passed',
     'give the next drain a later `--deadline`',
   ),
+  session_busy: reason(
+    'the task waits for earlier tasks of its session',
+    '`populi tasks` lists them, and `populi cancel` ends one',
+  ),
+  replaced: reason('a newer task of its session has replaced the task', NOTHING_TO_DO),
   cancelled_by_user: reason('the task was cancelled by its owner', NOTHING_TO_DO),
   local_execution_ended: reason(
     'the task had to be ended on the node where it was submitted',

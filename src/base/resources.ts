@@ -42,6 +42,8 @@ export const WORK_TYPES = {
 } as const
 export type WorkType = keyof typeof WORK_TYPES
 
+export const QUEUE_MODES = ['parallel', 'interrupt', 'collect'] as const
+
 export const demandSchema = z.object({
   resources: resourcesSchema.optional(),
   /** The default is `inference` for a task with GPUs, and `agent` for any other. */
@@ -50,6 +52,8 @@ export const demandSchema = z.object({
   priority: z.number().int().min(0).max(LIMITS.taskPriorityMax).optional(),
   /** Waiting tasks of different sessions take turns. All tasks without a session belong to the same one. */
   session: z.string().min(1).max(LIMITS.sessionCharsMax).optional(),
+  /** What the task means for the unfinished tasks of its session. The default is `parallel`. */
+  queue: z.enum(QUEUE_MODES).optional(),
   /** The task fails if no node has room now, instead of waiting. */
   noWait: z.boolean().optional(),
 })

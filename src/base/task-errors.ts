@@ -100,4 +100,10 @@ export const TASK_ERRORS = {
     1,
     'run the command again: the node has ended the old processes and started a new guardian',
   ),
+  'task.no_session': entry(
+    'the queue mode {mode} needs a session',
+    400,
+    2,
+    'add `--session NAME`, with the same name for the tasks that belong together',
+  ),
 } as const satisfies Record<string, ErrorEntry>

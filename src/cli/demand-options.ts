@@ -1,6 +1,6 @@
 /** Options of `run` and `submit` for the machine that a task needs and for how it waits for one. */
 import type { Command } from 'commander'
-import { type Demand, LIMITS, WORK_TYPES, type WorkType } from '../base/index.ts'
+import { type Demand, LIMITS, QUEUE_MODES, WORK_TYPES, type WorkType } from '../base/index.ts'
 import { labelsKind, Refused, textKind, valueFrom, wordKind } from '../base/values/index.ts'
 import { choiceOption, memoryOption, numberOption, optionOf } from './options.ts'
 
@@ -17,6 +17,7 @@ export interface DemandOptions {
   readonly workType?: WorkType
   readonly priority?: number
   readonly session?: string
+  readonly queue?: Demand['queue']
   /** `--no-wait` sets it to `false`. */
   readonly wait?: boolean
 }
@@ -72,11 +73,16 @@ export function addDemandOptions(command: Command): Command {
       'name of a group of tasks; waiting tasks of different groups take turns',
       sessionOption,
     )
+    .option(
+      '--queue <mode>',
+      '`interrupt` ends the earlier tasks of the session; `collect` waits for them, and replaces an equal command that still waits (default: parallel)',
+      choiceOption('--queue', QUEUE_MODES),
+    )
     .option('--no-wait', 'fail instead of waiting if no node has room now')
 }
 
 export function demandOf(options: DemandOptions): Demand {
-  const { workType, priority, session, wait } = options
+  const { workType, priority, session, queue, wait } = options
   const resources = given({
     gpus: options.gpus,
     min_vram_mib: options.minVram,
@@ -92,6 +98,7 @@ export function demandOf(options: DemandOptions): Demand {
     workType,
     priority,
     session,
+    queue,
     noWait: wait === false ? true : undefined,
   })
 }

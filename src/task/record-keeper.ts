@@ -98,7 +98,11 @@ export class RecordKeeper {
 
   /** Ends the task as cancelled. Without `error`, the worker has proven that nothing is left. */
   cancelled(error?: string): void {
-    this.finish('cancelled', { reason: 'cancelled_by_user', error })
+    this.finish('cancelled', { reason: this.cancelReason, error })
+  }
+
+  get cancelReason(): Reason {
+    return this.current.replacedBy === undefined ? 'cancelled_by_user' : 'replaced'
   }
 
   /** Fails a task whose deadline has passed. Called only when no node executes the task. */

@@ -100,7 +100,7 @@ export class SubmittedTask {
       case 'span-over':
         return this.fallback.spanOver()
       case 'cancel-requested':
-        return this.onCancel()
+        return this.onCancel(event.replacedBy)
       case 'files-home':
         return undefined
       case 'recovered':
@@ -317,16 +317,16 @@ export class SubmittedTask {
 
   // Cancel, restart, end
 
-  private onCancel(): void {
+  private onCancel(replacedBy: TaskId | undefined): void {
     if (this.record.cancelRequested) return
-    this.book.update({ cancelRequested: true })
+    this.book.update({ cancelRequested: true, ...(replacedBy && { replacedBy }) })
     this.book.addRunState('cancel_requested')
     this.book.do({ type: 'cancelling' })
     if (!this.attempt.mayExecute) return this.book.cancelled()
     const { nodeId } = this.attempt.current
     this.book.mustWrite()
     this.book.note({
-      reason: 'cancelled_by_user',
+      reason: this.book.cancelReason,
       detail: `waiting for ${nodeId} to end the task, or for its lease to expire`,
     })
     this.attempt.awaitSpan()

@@ -42,7 +42,7 @@ export type SubmitterEvent =
   | { readonly type: 'offer-unsent'; readonly leaseId: LeaseId | undefined }
   /** The time of a `wake-at` effect has come. */
   | { readonly type: 'span-over' }
-  | { readonly type: 'cancel-requested' }
+  | { readonly type: 'cancel-requested'; readonly replacedBy?: TaskRecord['taskId'] }
   /** The results of the ended task are home, or it is known why they are not. */
   | { readonly type: 'files-home'; readonly home: ComeHome }
   /** The submitting node was restarted. `outputEnd`: where the log of the task ends on disk. */

@@ -132,6 +132,8 @@ const recordSchema = z.object({
   inputRead: z.number().optional(),
   refusedBy: z.array(branded<PeerId>()),
   cancelRequested: z.boolean(),
+  /** The newer task of its session for which it is cancelled. */
+  replacedBy: branded<TaskId>().optional(),
   /** The first change and the newest ones, `LIMITS.taskHistoryMax` in all. */
   history: z.array(changeSchema),
   runs: z.array(runChangeSchema).default([]),

@@ -40,6 +40,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['work type', task.demand.workType],
       ['priority', task.demand.priority],
       ['session', task.demand.session],
+      ['queue', task.demand.queue],
       ['created', since(task.createdUnixMs)],
       ['ended', endedUnixMs === undefined ? undefined : since(endedUnixMs)],
       ['timeout', timeoutMs === undefined ? undefined : duration(timeoutMs)],

@@ -11,6 +11,8 @@ export function stateText(record: TaskRecord): string {
   const why = record.reason === undefined ? '' : `: ${REASONS[record.reason]?.sentence ?? record.reason}`
   switch (state) {
     case 'queued':
+      if (record.reason === 'session_busy')
+        return `waits until the earlier tasks of the session "${record.demand.session}" have ended`
       return `waits until a node has room for it (${history.at(-1)?.detail ?? 'it was submitted just now'})`
     case 'placing':
       return 'is being placed: the submitter is choosing a node'
@@ -33,7 +35,9 @@ export function stateText(record: TaskRecord): string {
     case 'failed':
       return failureText(record, why)
     case 'cancelled':
-      return 'was cancelled by its owner'
+      return record.replacedBy === undefined
+        ? 'was cancelled by its owner'
+        : 'was replaced by a newer task of its session'
     default:
       return unreachable(state)
   }

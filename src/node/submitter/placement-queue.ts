@@ -26,7 +26,7 @@ import {
   weightOf,
   withTask,
 } from '../../placement/index.ts'
-import type { SubmitterEvent, TaskRecord } from '../../task/index.ts'
+import { hasPlace, heldBack, type SubmitterEvent, type TaskRecord, takesTurns } from '../../task/index.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { LinkWatch } from '../members/link-watch.ts'
@@ -104,10 +104,17 @@ export class PlacementQueue {
     const candidates = this.candidates((task.resources.gpus ?? 0) > 0)
     const policy = { ...policyOf(this.init.config), exclude: new Set(exclude) }
     const choice = choose(task, candidates, policy)
-    if (choice.surface === 'none' && (choice.nearest === undefined || record.demand.noWait === true)) {
+    const before = takesTurns(record) ? heldBack(this.records()).get(record.taskId) : undefined
+    const mayWait = record.demand.noWait !== true || before !== undefined
+    if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
       const missing = missingSwitches(task, candidates, policy)
       const detail = [explain(place(task, candidates, policy)), missing ?? []].flat().join('\n')
       return { type: 'unplaceable', reason: choice.reason, detail }
+    }
+    if (before !== undefined) {
+      void this.node.submitter.find(before).ended.then(() => this.changed())
+      this.lookIn(LOOK_MS)
+      return behind(before)
     }
     if (choice.surface === 'none') {
       this.remember(record.taskId, exclude)
@@ -125,8 +132,8 @@ export class PlacementQueue {
   explain(about: AboutTask): { readonly plan: PlacementPlan; readonly ahead: number | undefined } {
     const candidates = this.candidates(true, about.taskId)
     const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
-    const records = this.node.submitter.unfinished().map(({ task }) => task.record)
-    const waiting = records.filter(({ state }) => state === 'queued').map((record) => this.waitingOf(record))
+    const records = this.records()
+    const waiting = waitingForRoom(records).map((record) => this.waitingOf(record))
     const { turns } = placeWaiting(waiting, candidates, policy, this.shares(records))
     const at = turns.findIndex((turn) => turn.waiting.task.id === about.taskId)
     return { plan: place(placementTaskOf(about), candidates, policy), ahead: at < 0 ? undefined : at }
@@ -134,8 +141,8 @@ export class PlacementQueue {
 
   /** What placement says of the first tasks that wait, in the order of their turns. */
   waiting(max: number): readonly { readonly taskId: TaskId; readonly plan: PlacementPlan }[] {
-    const records = this.node.submitter.unfinished().map(({ task }) => task.record)
-    const queued = records.filter(({ state }) => state === 'queued')
+    const records = this.records()
+    const queued = waitingForRoom(records)
     if (queued.length === 0) return []
     const candidates = this.candidates(true)
     const policy = policyOf(this.init.config)
@@ -177,7 +184,7 @@ export class PlacementQueue {
   private look(): void {
     const { scheduler, config } = this.init
     const from = scheduler.now()
-    const records = this.node.submitter.unfinished().map(({ task }) => task.record)
+    const records = this.records()
     const queued = records.filter(({ state }) => state === 'queued')
     const isAnyLifted = this.dropRefusals()
     if (queued.length === 0) {
@@ -187,7 +194,9 @@ export class PlacementQueue {
     if (!this.basis.isNew(records, this.members(), this.init.clock.wall()) && !isAnyLifted)
       return this.goOnWaiting()
     this.reserved = new Map()
-    const waiting = queued.map((record) => this.waitingOf(record))
+    // A task that waits for its session may have reached its deadline.
+    for (const [held, before] of heldBack(records)) this.node.submitter.find(held).handle(behind(before))
+    const waiting = waitingForRoom(records).map((record) => this.waitingOf(record))
     const nodes = this.candidates(true)
     const { turns, reserved } = placeWaiting(waiting, nodes, policyOf(config), this.shares(records))
     this.reserved = reserved
@@ -209,6 +218,10 @@ export class PlacementQueue {
     for (const [peer, uuids] of this.toClear)
       this.node.rpc.request(peer, 'models.clear', encode({ uuids }), LOOK_MS).catch(() => undefined)
     this.lookIn(LOOK_MS)
+  }
+
+  private records(): readonly TaskRecord[] {
+    return this.node.submitter.unfinished().map(({ task }) => task.record)
   }
 
   private waitingOf(record: TaskRecord): Waiting {
@@ -322,7 +335,17 @@ function freedOf<Node extends Candidate>(node: Node, taskId: TaskId): Node {
   return { ...node, machine: machine && { ...machine, gpus: gpus ?? [] } }
 }
 
-const hasPlace = ({ state }: TaskRecord): boolean => state !== 'queued' && state !== 'placing'
+const behind = (before: TaskId): SubmitterEvent => ({
+  type: 'must-wait',
+  reason: 'session_busy',
+  detail: `task ${before} of its session comes first`,
+})
+
+/** The tasks that wait for nothing but room on a node. */
+function waitingForRoom(records: readonly TaskRecord[]): readonly TaskRecord[] {
+  const held = heldBack(records)
+  return records.filter(({ state, taskId }) => state === 'queued' && !held.has(taskId))
+}
 
 function eventOf(choice: Choice): SubmitterEvent {
   const { reason } = choice

@@ -19,6 +19,7 @@ import {
   decodeTaskRecord,
   type Fallback,
   hasTerminal,
+  isReplaced,
   knownOutputEndOf,
   newTaskRecord,
   newTraceparent,
@@ -26,6 +27,7 @@ import {
   SubmittedTask,
   type TaskMessage,
   type TaskRecord,
+  takesTurns,
   traceIdOf,
   type Work,
 } from '../../task/index.ts'
@@ -160,6 +162,7 @@ export class Submitter {
         : { traceparent: newTraceparent(random) }),
       createdUnixMs: clock.wall(),
     })
+    if (takesTurns(record)) this.makeWayFor(record)
     const submission = this.adopt(record, reader)
     submission.handle({ type: 'submitted' })
     return submission
@@ -242,6 +245,15 @@ export class Submitter {
     const what = 'the task, together with the other unfinished tasks,'
     const got = this.commandBytes + workBytes(work)
     throw new CodedError('task.too_large', { what, got, max: LIMITS.commandsKeptBytesMax })
+  }
+
+  /** Cancels the tasks that the new one replaces. @throws CodedError `task.no_session` */
+  private makeWayFor(newer: TaskRecord): void {
+    const { session, queue } = newer.demand
+    if (session === undefined) throw new CodedError('task.no_session', { mode: `${queue}` })
+    for (const older of this.unfinished())
+      if (isReplaced(older.task.record, newer))
+        older.handle({ type: 'cancel-requested', replacedBy: newer.taskId })
   }
 
   private adopt(record: TaskRecord, reader: Report | undefined): Submission {

@@ -1,0 +1,38 @@
+/** The queue modes: what a new task means for the unfinished tasks of its session, and which of them it has to wait for. */
+import type { TaskId } from '../base/index.ts'
+import type { TaskRecord } from './task-record.ts'
+
+/** Whether the task runs only when the earlier ones of its session have ended. */
+export const takesTurns = ({ demand }: Pick<TaskRecord, 'demand'>): boolean =>
+  demand.queue === 'interrupt' || demand.queue === 'collect'
+
+export const hasPlace = ({ state }: TaskRecord): boolean => state !== 'queued' && state !== 'placing'
+
+/** When two equal commands wait, the newer one stays, because it may bring newer files along. */
+export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
+  if (older.demand.session !== newer.demand.session) return false
+  if (newer.demand.queue === 'interrupt') return true
+  const isWaiting = !hasPlace(older) && older.starts === 0
+  return newer.demand.queue === 'collect' && isWaiting && wishOf(older) === wishOf(newer)
+}
+
+function wishOf({ work, on, folder }: TaskRecord): string {
+  const does = 'command' in work ? [work.command.argv, work.command.cwd, work.command.env] : work.function
+  return JSON.stringify([does, on, folder?.path])
+}
+
+/**
+ * For each task that has to wait for its session, the task before it.
+ * @param unfinished in the order of their creation. A restart can change that order, so a task that has its turn comes first anyway.
+ */
+export function heldBack(unfinished: readonly TaskRecord[]): ReadonlyMap<TaskId, TaskId> {
+  const hasTurn = (record: TaskRecord): boolean => takesTurns(record) && hasPlace(record)
+  const last = new Map(unfinished.filter(hasTurn).map(({ demand, taskId }) => [demand.session, taskId]))
+  const held = new Map<TaskId, TaskId>()
+  for (const record of unfinished.filter((one) => !hasTurn(one))) {
+    const before = last.get(record.demand.session)
+    if (before !== undefined && takesTurns(record)) held.set(record.taskId, before)
+    last.set(record.demand.session, record.taskId)
+  }
+  return held
+}
