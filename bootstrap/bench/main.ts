@@ -1,6 +1,7 @@
 /** `npm run bench`: see `options.ts` for the options, and docs/benchmarks.md for what is measured and why. */
 import { rm } from 'node:fs/promises'
 import type { Bench, Report } from './bench.ts'
+import { reportCompanion } from './companion.ts'
 import { reportFacade } from './facade.ts'
 import { reportFiles } from './files.ts'
 import { reportInterrupt } from './interrupt.ts'
@@ -31,6 +32,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   placement: reportPlacement,
   shell: reportShell,
   page: reportPage,
+  companion: reportCompanion,
   files: reportFiles,
   scrape: reportScrape,
   models: reportModels,

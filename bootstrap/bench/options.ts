@@ -17,6 +17,7 @@ export const USAGE = `npm run bench -- NAME [options]
   shell     time from a key to its echo on another node, time of a short command, and speed of standard input
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
   interrupt time until a task is quiet that a newer one of its session has replaced
+  companion time until the dashboard is live again after its link was broken
   page      time until Chromium shows the first rows of the dashboard, beside a static page
   scrape    time in which a node gives Prometheus its figures, and those of another node
   tracing   grants and tasks per second of a mesh that sends traces, compared with one that does not
@@ -25,7 +26,7 @@ export const USAGE = `npm run bench -- NAME [options]
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000
   --clients N   concurrent clients (leases, facade, history 64, tasks, tracing 48, failover, models 16)
-  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel 5, failover 25, start, detect, shell, page 10, files 3, placement 50, scrape 500, models 300)
+  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel 5, failover 25, start, detect, shell, page, companion 10, files 3, placement 50, interrupt 1000, scrape 500, models 300)
   --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60)
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10)
@@ -57,6 +58,7 @@ const BENCHES = [
   'shell',
   'files',
   'interrupt',
+  'companion',
   'page',
   'scrape',
   'tracing',
@@ -107,6 +109,7 @@ const SHAPES: Record<BenchName, Shape> = {
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   interrupt: { size: 'nodes', nodes: 3, nodesMin: 2, peer: undefined, clients: 0, rounds: 1000 },
+  companion: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },
   page: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },
   tracing: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 48, rounds: 5 },
   scrape: { size: 'nodes', nodes: 2, nodesMin: 2, peer: undefined, clients: 0, rounds: 500 },

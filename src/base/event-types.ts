@@ -28,6 +28,8 @@ export const EVENT_TYPES = {
   'node:stopping': 'was told to stop',
   'node:stopped': 'has stopped',
   'node:slept': 'was suspended or stood still for `ms` milliseconds, and received nothing from other nodes',
+  'node:companion_back':
+    'is seen again by a browser on another device, at most `tookMs` milliseconds after its link was back',
   'node:failed': 'has stopped because of an error',
 
   'member:joined': 'has joined the mesh',
@@ -90,6 +92,8 @@ export const EVENT_TYPES = {
   'task:completed': 'has completed the task',
   'task:failed': 'had the task when it failed',
   'task:cancelled': 'had the task when it was cancelled',
+  'task:artifacts_lost':
+    'sent an artifact above a limit, or did not take its artifacts for too long, so they are not kept',
   'task:accepted': 'offered a task, and this node accepted it',
   'task:refused': 'offered a task, and this node refused it',
   'task:started': 'has a task that was started on this node',

@@ -12,6 +12,7 @@ export const FEATURES = {
   terminals: 'The node gives terminals to commands of other nodes.',
   expulsions: 'The node refuses machines that were expelled.',
   files: 'The node takes files along with commands of other nodes, and keeps what the commands make of them.',
+  artifacts: 'The node sends and keeps the files that commands write into `$POPULI_ARTIFACTS`.',
   call_backs:
     'The node tries the addresses of another node and reports whether they work, for `populi doctor`.',
   own_keys: 'The node accepts machines that another node admitted with its own key, for a role and a time.',

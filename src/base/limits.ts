@@ -2,6 +2,7 @@
  * Every bound of the system, with its reason and with what happens above it. Names end in a unit and `Max` or `Min`.
  * `npm run rewrite` writes `docs/reference/limits.md` from these comments.
  */
+import { ARTIFACT_LIMITS } from './artifact-limits.ts'
 import { DOCTOR_LIMITS } from './doctor-limits.ts'
 import { EXEC_LIMITS } from './exec-limits.ts'
 import { FACADE_LIMITS } from './facade-limits.ts'
@@ -287,6 +288,9 @@ export const LIMITS = {
 
   // facade
   ...FACADE_LIMITS,
+
+  // artifacts
+  ...ARTIFACT_LIMITS,
 
   // page
   ...PAGE_LIMITS,

@@ -8,6 +8,12 @@ export const PAGE_ERRORS = {
     4,
     'type `populi dashboard` on the machine that serves this page',
   ),
+  'page.no_right': entry(
+    'this browser lacks the right {right}',
+    403,
+    4,
+    'sign it in again, and name all its rights with `populi dashboard --may`',
+  ),
   'page.link_used': entry(
     'this link was used already, or it is older than two minutes',
     401,

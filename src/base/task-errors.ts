@@ -100,6 +100,12 @@ export const TASK_ERRORS = {
     1,
     'run the command again: the node has ended the old processes and started a new guardian',
   ),
+  'task.no_artifact': entry(
+    'task {taskId} has no artifact "{name}"',
+    404,
+    3,
+    '`populi artifacts {taskId}` lists those that it has',
+  ),
   'task.no_session': entry(
     'the queue mode {mode} needs a session',
     400,

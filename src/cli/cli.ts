@@ -3,6 +3,7 @@ import { Command, CommanderError } from 'commander'
 import { checkArguments } from './argument-bytes.ts'
 import { Cli } from './command.ts'
 import { addAdmin } from './commands/admin.ts'
+import { addArtifacts } from './commands/artifacts.ts'
 import { addAttach } from './commands/attach.ts'
 import { addAudit } from './commands/audit.ts'
 import { addCancel } from './commands/cancel.ts'
@@ -130,6 +131,7 @@ const COMMANDS = [
   addTask,
   addExplain,
   addLogs,
+  addArtifacts,
   addWait,
   addCancel,
   addDrain,

@@ -29,6 +29,7 @@ interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger
   readonly stores: Pick<OpenedNode['stores'], 'meta'>
   readonly identity: Pick<OpenedNode['identity'], 'nodeId'>
   readonly rights: Guard
+  readonly events: Pick<OpenedNode['events'], 'record'>
   readonly control: () => NodeControl
   readonly interfaces?: () => readonly OwnInterface[]
 }
@@ -95,10 +96,11 @@ export class Dashboard {
       return { key: await this.browsers.signIn(visitor) }
     }
     const browser = this.browsers.use(key)
-    const { audit, rights, identity } = this.init
+    const { audit, events, rights, identity } = this.init
     const who = `browser ${browser.id} (${browser.name})`
     const control = audited(this.init.control(), audit, who)
-    if (call !== 'sign-out') return answerCall(call, { control, rights, self: identity.nodeId, body })
+    if (call !== 'sign-out')
+      return answerCall(call, { control, rights, events, browser, self: identity.nodeId, body })
     await this.browsers.signOut(browser.id)
     audit.record({ who, action: 'page.sign_out', subject: `${browser.id}` })
     // The answer has to leave before its listener closes.

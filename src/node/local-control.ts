@@ -2,6 +2,7 @@
 
 import { CodedError, LIMITS, nodeId, type TaskId, taskId } from '../base/index.ts'
 import { nameAmong } from '../base/values/index.ts'
+import type { Artifacts } from './artifacts/artifacts.ts'
 import { changeLend, type WholeConfig } from './config/index.ts'
 import type { NodeControl } from './control/node-control.ts'
 import type { EventNotice, EventQuery } from './control/views/event-view.ts'
@@ -52,6 +53,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly gpus: Pick<Gpus, 'facts' | 'release'>
   readonly overview: MeshOverview
   readonly dashboard: Dashboard
+  readonly artifacts: Artifacts
   readonly forwards: Pick<Forwards, 'run'>
   readonly models: { readonly control: NodeControl['models'] }
   readonly folders: Pick<HomeFiles, 'look' | 'measure'>
@@ -187,6 +189,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly importHub: NodeControl['importHub'] = (request) => this.init.hub.take(request)
   readonly overview: NodeControl['overview'] = () => this.init.overview.look(this)
   readonly cancelAt: NodeControl['cancelAt'] = (request) => this.init.overview.cancel(request)
+  readonly artifacts: NodeControl['artifacts'] = (id, request) => this.init.artifacts.of(taskId(id), request)
   readonly pageLink: NodeControl['pageLink'] = (request) => this.init.dashboard.link(request)
   readonly browsers: NodeControl['browsers'] = (request) => this.init.dashboard.signedIn(request)
   readonly expulsionPlan: NodeControl['expulsionPlan'] = (request) => this.init.expelling.plan(request)

@@ -13,7 +13,7 @@ import type { OrderKeys } from './members/order-judge.ts'
 import type { RosterBook } from './members/roster-book.ts'
 import type { TaskIds } from './submitter/task-ids.ts'
 import type { ByteStreams, Scheduler, Transport } from './transport/ports.ts'
-import type { Executor, FunctionExecutor, TaskDevices } from './worker/worker-context.ts'
+import type { ArtifactFolders, Executor, FunctionExecutor, TaskDevices } from './worker/worker-context.ts'
 
 export interface MeshNodeInit {
   /** The folder of the node's files, for messages to its owner. Absent in a simulation. */
@@ -33,6 +33,7 @@ export interface MeshNodeInit {
   readonly devices?: TaskDevices
   /** Absent in a simulation, whose tasks have no files. */
   readonly filesClient?: FilesClient
+  readonly artifacts?: ArtifactFolders
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly random: Random

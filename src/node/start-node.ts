@@ -10,6 +10,7 @@ import { FilesClient } from '../files/index.ts'
 import type { Facade } from '../http/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
 import type { MeshNetwork } from '../net/index.ts'
+import { Artifacts } from './artifacts/artifacts.ts'
 import { audited } from './audit/audited-control.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
 import { createControlServer, type NodeControl, type StatusView } from './control/index.ts'
@@ -100,6 +101,7 @@ interface Composed extends ExecutionParts {
   readonly models: Models
   readonly listening: Listening
   readonly dashboard: Dashboard
+  readonly artifacts: Artifacts
   readonly control: LocalControl
 }
 
@@ -126,6 +128,8 @@ async function bringUp(
   await listening.add(peerDoor(network, config), { host: config.peerHost })
   await node.start(await executor.proveLeftovers(leftovers))
   lifecycle.onStop(() => node.stop(lifecycle.patience()))
+  await composed.artifacts.start()
+  lifecycle.onStop(async () => composed.artifacts.outbox.stop())
   lifecycle.onStop(async () => composed.forwards.stop())
   // A change of the GPUs is announced at once, and not at the next look at the record.
   gpus.onChanged(() => node.membership.refreshRecord())
@@ -162,7 +166,7 @@ async function compose(
   const { dataDir, config, clock, random, identity, stores, events, book } = opened
   const network = createNetwork(opened)
   const execution = createExecutionParts(opened)
-  const filesClient = createFilesClient(opened, lifecycle)
+  const artifacts: Artifacts = new Artifacts(opened, () => node)
   const facadeUrls = (): readonly string[] => [...config.announceUrls, ...facade.urls()]
   const peerAddresses = (): readonly string[] => network.addresses()
   const node = new MeshNode({
@@ -174,7 +178,7 @@ async function compose(
     executor: new LegacyExecutor(execution.executor, () => handOverParts({ ...opened, node })),
     functions: execution.functions,
     devices: execution.gpus,
-    filesClient,
+    ...{ filesClient: createFilesClient(opened, lifecycle), artifacts: artifacts.outbox },
     random: random.fork(),
     taskIds: unpredictableTaskIds,
     keepLife: (life) => keepLife(stores.meta, life),
@@ -212,7 +216,7 @@ async function compose(
       ...(otel?.warnings() ?? []),
     ],
     overview: new MeshOverview({ ...opened, self: identity, gpus: execution.gpus, node }),
-    ...{ forwards, dashboard, models },
+    ...{ forwards, artifacts, dashboard, models },
     folders: node.files.folders,
     enrolment,
     words,
@@ -231,7 +235,7 @@ async function compose(
     peerAddresses,
     stop: () => void lifecycle.stop(),
   })
-  return { ...execution, network, facade, node, forwards, listening, dashboard, models, control }
+  return { ...execution, network, facade, node, forwards, listening, artifacts, dashboard, models, control }
 }
 
 function createFilesClient({ dataDir, logger }: OpenedNode, lifecycle: Lifecycle): FilesClient {

@@ -8,12 +8,12 @@ export interface Failure {
   readonly hint: string
 }
 
-type Answer<Name extends keyof PageCalls> =
+export type Answer<Name extends keyof PageCalls> =
   | { readonly value: PageCalls[Name]['gets']; readonly failure?: undefined }
   | { readonly value?: undefined; readonly failure: Failure }
 
 const KEY_NAME = 'populi-key'
-/** A phone that changes its network never hears that a connection is dead. */
+/** Long enough to stop a task that ignores its first signal. */
 const PATIENCE_MS = 15_000
 const NO_ANSWER: Failure = {
   message: 'the node behind this page does not answer',
@@ -35,13 +35,14 @@ function storedKey(): string {
 export async function call<Name extends keyof PageCalls>(
   name: Name,
   asks: PageCalls[Name]['asks'],
+  patienceMs = PATIENCE_MS,
 ): Promise<Answer<Name>> {
   try {
     const response = await fetch(`api/${name}`, {
       method: 'POST',
       headers: { 'x-populi-key': storedKey() },
       body: JSON.stringify(asks),
-      signal: AbortSignal.timeout(PATIENCE_MS),
+      signal: AbortSignal.timeout(patienceMs),
     })
     const body: unknown = await response.json()
     if (response.ok) return { value: body as PageCalls[Name]['gets'] }

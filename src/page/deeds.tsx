@@ -1,4 +1,4 @@
-/** The buttons that change something. A button is missing where the role of this machine does not allow it. */
+/** The buttons that change something. A button is missing where the rights of the browser or the role of its machine do not allow it. */
 import type { VNode } from 'preact'
 import { orderText, sentencesOf } from '../cli/render/index.ts'
 import type { MeshMachineView, MeshTaskView, PageCalls } from '../node/control/index.ts'
@@ -30,7 +30,7 @@ function DeedButton({
 export function Stop({ task, scene }: { task: MeshTaskView; scene: Scene }): VNode | null {
   const { taskId, name, node, submitter } = task
   const isOwn = submitter === scene.view.node
-  if (!scene.view.tasks.includes(task) || !(isOwn || scene.may.stopAny)) return null
+  if (!scene.view.tasks.includes(task) || !(isOwn ? scene.may.stop : scene.may.stopAny)) return null
   const question = `Stop "${name}"${node === undefined ? '' : ` on ${node}`}?`
   const done = (): string => `"${name}" ${isOwn ? 'was stopped' : 'is being stopped'}.`
   const run = (): Promise<string> => told('stop', { taskId, node: submitter }, done)
@@ -48,7 +48,7 @@ export function Drain({ machine, scene }: { machine: MeshMachineView; scene: Sce
 
 export function StopLending({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode | null {
   const { nodeId, self, remoteExecute } = machine
-  if (!self || !remoteExecute) return null
+  if (!self || !remoteExecute || !scene.may.stopLending) return null
   const question = `Should ${nodeId} take no more tasks of other machines? Only \`populi lend on\` switches that on again.`
   const run = (): Promise<string> =>
     told('stop-lending', {}, ({ lends, because }) =>

@@ -6,6 +6,8 @@ import { call, type Failure } from './calls.ts'
 const ASK_MS = 2000
 const PAUSE_MS_MIN = 500
 const TICK_MS = 1000
+/** A phone that changes its network never hears that a connection is dead. A node without a leader answers in two seconds. */
+const PATIENCE_MS = 6000
 const CHANGED = 'populi-changed'
 
 interface Live<Name extends keyof PageCalls> {
@@ -24,17 +26,22 @@ export function useLive<Name extends keyof PageCalls>(name: Name, asks: PageCall
   useLayoutEffect(() => {
     let timer = 0
     let newest = 0
+    let failedFrom: number | undefined
+    let report: PageCalls['look']['asks'] = {}
     const ask = async (): Promise<void> => {
       const [turn, from] = [++newest, Date.now()]
-      const { value, failure } = await call(name, asks)
+      const { value, failure } = await call(name, { ...asks, ...report }, PATIENCE_MS)
       if (turn !== newest) return
+      report = value !== undefined && failedFrom !== undefined ? { backAfterMs: Date.now() - failedFrom } : {}
+      failedFrom = value === undefined ? from : undefined
       setLive((last) => (value === undefined ? { ...last, failure } : { value, heardAt: Date.now() }))
       const pauseMs = Math.min(ASK_MS, ASK_MS - (Date.now() - from))
       timer = window.setTimeout(askIfSeen, Math.max(PAUSE_MS_MIN, pauseMs))
     }
     const askIfSeen = (): void => {
       clearTimeout(timer)
-      if (!document.hidden) void ask()
+      if (document.hidden) failedFrom = undefined
+      else void ask()
     }
     const left = new AbortController()
     for (const event of ['visibilitychange', CHANGED]) document.addEventListener(event, askIfSeen, left)

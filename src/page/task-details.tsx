@@ -1,26 +1,27 @@
 /** An opened task. Only the machine on which it was submitted has its command, history and output. */
 import type { VNode } from 'preact'
-import { useLayoutEffect, useRef } from 'preact/hooks'
 import { commandLine } from '../base/index.ts'
 import { ago, named, sentenceOf, waitingReasons } from '../cli/render/index.ts'
 import type { MeshTaskView, PageCalls } from '../node/control/index.ts'
+import { Artifacts } from './artifacts.tsx'
 import { Trouble } from './banners.tsx'
 import { Stop } from './deeds.tsx'
 import { useLive } from './live.ts'
+import { Output } from './output.tsx'
 import { Facts, Heading, History, Sentence } from './parts.tsx'
 import type { Scene } from './scene.ts'
 import { Reasons } from './tasks.tsx'
-
-/** A reader who is this near to the end of the output wants to follow it. */
-const AT_END_PIXELS = 24
 
 export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene }): VNode {
   const { view } = scene
   const task = [...view.tasks, ...view.ended].find((one) => one.taskId === taskId)
   // The overview drops an ended task after a while, and the node still knows it.
-  if (task === undefined || task.submitter === view.node)
+  const isOwn = task === undefined || task.submitter === view.node
+  if (task === undefined || (isOwn && scene.may.output))
     return <OwnTask taskId={taskId} task={task} scene={scene} />
-  const more = `\`populi logs ${taskId}\` on ${task.submitter} shows it`
+  const more = isOwn
+    ? 'this browser may not read it; `populi dashboard --may` gives the right `output`'
+    : `\`populi logs ${taskId}\` on ${task.submitter} shows it`
   return (
     <>
       <Heading title={task.name}>
@@ -28,6 +29,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene })
       </Heading>
       <Facts of={{ ...factsOf(task, scene), Task: taskId, Output: <Sentence text={more} /> }} />
       {task.state === 'queued' && <Reasons of={waitingReasons(task, view)} />}
+      {isOwn && scene.may.artifacts && <Artifacts taskId={taskId} />}
     </>
   )
 }
@@ -62,6 +64,7 @@ function OwnTask({
       </Heading>
       {failure?.code !== undefined && <Trouble failure={failure} />}
       <Facts of={facts} />
+      {scene.may.artifacts && <Artifacts taskId={taskId} />}
       {value && <Course {...value} scene={scene} />}
     </>
   )
@@ -102,20 +105,4 @@ function Course({ detail, explanation, output, scene }: PageCalls['task']['gets'
       </section>
     </>
   )
-}
-
-/** Follows the end. The text stands still while a person has scrolled up or has selected a part of it. */
-function Output({ text }: { text: string }): VNode {
-  const element = useRef<HTMLPreElement>(null)
-  useLayoutEffect(() => {
-    const pre = element.current
-    if (pre === null || pre.textContent === text) return
-    const selection = getSelection()
-    const isSelected = selection?.isCollapsed === false && pre.contains(selection.anchorNode)
-    if (isSelected || pre.scrollHeight - pre.scrollTop - pre.clientHeight > AT_END_PIXELS) return
-    pre.textContent = text
-    pre.scrollTop = pre.scrollHeight
-  })
-  // biome-ignore lint/a11y/noNoninteractiveTabindex: The keyboard must be able to scroll it.
-  return <pre ref={element} tabIndex={0} />
 }

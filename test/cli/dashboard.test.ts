@@ -27,6 +27,13 @@ test('a link for a phone comes with a code to scan, on a terminal only', async (
   expect((await cli(argv, { columns: 80 })).out).toContain('▄▄▄▄▄')
 })
 
+test('another device gets few rights, unless more are named', async () => {
+  const control = new FakeControl()
+  await cli(['dashboard', '--on', 'wg0'], { control })
+  await cli(['dashboard', '--on', 'wg0', '--may', 'See, output'], { control })
+  expect(control.linksAsked.map(({ may }) => may?.join())).toEqual(['see,artifacts,stop', 'see,output'])
+})
+
 test('browsers are listed and signed out', async () => {
   expect((await cli(['dashboard', '--list'])).out).toMatch(/1 +Firefox on Android +now +now +wg0/)
   expect((await cli(['dashboard', '--sign-out', 'ALL'])).out).toBe('No browser is signed in.\n')
@@ -34,6 +41,7 @@ test('browsers are listed and signed out', async () => {
 
 test.each([
   ['--via http://desk', 'an address with TLS'],
+  ['--may run', 'see, artifacts'],
   ['--port 70000', '65535'],
   ['--sign-out phone', 'all'],
   ['--list --on wg0', '--on'],

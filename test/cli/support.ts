@@ -167,6 +167,7 @@ function clientOf(control: NodeControl): NodeControlClient {
     doctor: (request) => control.doctor(request),
     overview: () => control.overview(),
     cancelAt: (request) => control.cancelAt(request),
+    artifacts: (id, request) => control.artifacts(id, request),
     pageLink: (request) => control.pageLink(request),
     browsers: (request) => control.browsers(request),
     leases: () => control.leases(),

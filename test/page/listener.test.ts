@@ -23,7 +23,17 @@ function signIn(link: string, key = '') {
 
 test('no call is answered without a key, and none starts a command or invites a machine', async () => {
   const { url, link } = await served()
-  for (const name of ['look', 'machine', 'task', 'stop', 'drain', 'stop-lending', 'sign-out'])
+  for (const name of [
+    'look',
+    'machine',
+    'task',
+    'artifacts',
+    'artifact',
+    'stop',
+    'drain',
+    'stop-lending',
+    'sign-out',
+  ])
     expect(await call(url, name, 'guessed')).toMatchObject({ code: 'page.signed_out' })
   const { key } = await signIn(link)
   for (const name of ['run', 'submit', 'invite', 'constructor'])
@@ -103,7 +113,7 @@ test('cookies of other programs do no harm, and a wrong body gets an error', asy
 test('the page of a submitter may stop its own tasks, and change nothing else', async () => {
   const { url, link, control } = await served({}, 'submitter')
   const { key } = await signIn(link)
-  expect((await call(url, 'look', key)).may).toEqual({ stopAny: false, drain: false })
+  expect((await call(url, 'look', key)).may).toMatchObject({ stopAny: false, drain: false })
   for (const name of ['stop', 'drain', 'stop-lending'])
     expect(await call(url, name, key, { taskId: '83', node: 'laptop', on: true })).toMatchObject({
       code: 'role.not_allowed',
@@ -150,4 +160,16 @@ test('a port that is taken gives way to a free one, unless it was asked for', as
   expect(moved.port).not.toBe(port)
   await expect(again.link({ port })).rejects.toMatchObject({ code: 'net.port_in_use' })
   expect(await signIn(moved.link)).toHaveProperty('key')
+})
+
+test('a browser has the rights of its newest link, and no others', async () => {
+  const { url, dashboard } = await served()
+  const { key } = await signIn((await dashboard.link({ may: ['see'] })).link)
+  const asks = { taskId: '81', node: 'desk', name: 'loss.png', on: true }
+  expect(Object.values((await call(url, 'look', key)).may)).not.toContain(true)
+  for (const name of ['task', 'artifacts', 'artifact', 'stop', 'drain', 'stop-lending'])
+    expect(await call(url, name, key, asks)).toMatchObject({ code: 'page.no_right' })
+  await signIn((await dashboard.link({ may: ['stop'] })).link, key)
+  expect(await call(url, 'stop', key, asks)).toEqual({})
+  expect(await call(url, 'drain', key, asks)).toMatchObject({ code: 'page.no_right' })
 })

@@ -2,7 +2,8 @@
 import { join } from 'node:path'
 import axe from 'axe-core'
 import type { Page } from 'playwright-core'
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
+import { BreakableLink } from '../../bootstrap/bench/breakable-link.ts'
 import { DETAIL } from '../node/control/fake-control.ts'
 import { busyGpu, machine, meshTask, OVERVIEW } from '../node/control/fake-overview.ts'
 import { HOUSEHOLD } from './support/household.ts'
@@ -115,6 +116,21 @@ test('a node that hangs makes the page look old, and a banner goes with its reas
   await shows(page.locator('header'), /not live: .* old/)
   resolve({ ...OVERVIEW, banners: [] })
   await shows(page.locator('main:not(.old)'), /^Machines/)
+})
+
+test('a phone whose link fell silent comes back by itself, and has only the buttons of its rights', async () => {
+  const { url, port, dashboard, events } = await served()
+  const { link } = await dashboard.link({ on: 'wg0', may: ['see', 'stop'] })
+  const way = new BreakableLink(port)
+  onTestFinished(() => way.close())
+  const page = await tab(await way.open(url + new URL(link).hash))
+  await shows(page, 'train llama')
+  expect(new Set(await page.getByRole('button').allInnerTexts())).toEqual(new Set(['Stop', 'Sign out']))
+  way.set('silent')
+  await shows(page, 'does not answer')
+  way.set('whole')
+  await shows(page.locator('main:not(.old)'), 'train llama')
+  await expect.poll(() => events.record.mock.lastCall).toMatchObject([{ type: 'node:companion_back' }])
 })
 
 test('memory is flat after 50,000 updates, in each of which a task comes and one goes', async () => {

@@ -1,5 +1,5 @@
 /** The page in front of real nodes. Attic has the only GPU, behind the fake driver. */
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
@@ -59,6 +59,36 @@ test('3 machines: a task waits for the GPU and is explained, and gets it when a 
   await button(page, 'Stop').click()
   await shows(page.getByRole('dialog'), /History[\s\S]*cancelled/)
   expect(await mesh.get('desk').cli(['audit'])).toContain('browser 1 (Chrome on Linux)')
+})
+
+test('3 machines: artifacts show while their task runs, wait for a submitter that is off, and outlive restarts of both', async () => {
+  const [desk, attic] = [mesh.get('desk'), mesh.get('attic')]
+  const [gate, done] = [join(folder, 'gate'), join(folder, 'done')]
+  const script = `cd "$POPULI_ARTIFACTS"; mkdir plots
+    echo '<svg xmlns="http://www.w3.org/2000/svg" width="90" height="40"><path d="M0 0 30 30 90 40H0"/></svg>' > plots/loss.svg
+    echo '<b>half</b>' > report.html
+    until [ -e ${gate} ]; do sleep 0.1; done
+    echo whole > report.html; touch ${done}`
+  const id = (await desk.cli(['submit', '--name', 'plot', '--on', 'attic', '--', 'sh', '-c', script])).trim()
+  const page = await open()
+  await page.getByRole('link', { name: 'plot' }).click()
+  await shows(region(page, 'Artifacts'), '<b>half</b>')
+  const picture = page.getByAltText('plots/loss.svg')
+  await expect.poll(() => picture.evaluate((img: HTMLImageElement) => img.naturalWidth)).toBe(90)
+  const [saved] = await Promise.all([page.waitForEvent('download'), button(page, 'Save report.html').click()])
+  expect(await readFile(await saved.path(), 'utf8')).toBe('<b>half</b>\n')
+
+  await desk.end('SIGKILL')
+  await writeFile(gate, '')
+  await expect.poll(() => readFile(done, 'utf8'), PATIENT).toBe('')
+  await expect.poll(async () => (await attic.status()).runningHere, PATIENT).toBe(0)
+  await attic.end('SIGTERM')
+  await attic.up()
+  await desk.up()
+  await shows(region(page, 'Artifacts'), 'whole')
+  expect(await desk.cli(['artifacts', id, 'report.html'])).toBe('whole\n')
+  expect(await desk.cli(['artifacts', id, '--add', gate])).toMatch(/plots\/loss.svg[\s\S]*gate/)
+  await expect(desk.cli(['artifacts', id, 'other'])).rejects.toThrow('has no artifact "other"')
 })
 
 test('3 machines: one is drained, two are killed, and the page outlives a restart of its own node', async () => {

@@ -47,7 +47,7 @@ test('a page of another port and a rebound name can neither read, post, delete n
         const body = '{"taskId":"81","node":"desk"}'
         return Promise.all([
           ask('', {}),
-          ask('api/look', { method: 'POST' }),
+          ask('api/look', { method: 'POST', body: '{}' }),
           ask('api/stop', { method: 'POST', body }),
           ask('api/stop', { method: 'POST', body, mode: 'no-cors' }),
           ask('api/stop', { method: 'DELETE', body }),

@@ -35,6 +35,7 @@ const NODE_FOLDERS = [
   'worker',
   'devices',
   'submitter',
+  'artifacts',
   'forward',
   'files',
   'models',

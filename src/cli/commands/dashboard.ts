@@ -1,7 +1,20 @@
 import { type Command, Option } from 'commander'
 import { LIMITS } from '../../base/index.ts'
-import { choiceKind, eitherKind, Refused, valueFrom, wholeKind, wordKind } from '../../base/values/index.ts'
-import type { BrowserView, PageLinkRequest, PageLinkView } from '../../node/control/index.ts'
+import {
+  choiceKind,
+  eitherKind,
+  listKind,
+  Refused,
+  valueFrom,
+  wholeKind,
+  wordKind,
+} from '../../base/values/index.ts'
+import {
+  type BrowserView,
+  PAGE_RIGHTS,
+  type PageLinkRequest,
+  type PageLinkView,
+} from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { ago, duration } from '../render/time.ts'
@@ -10,12 +23,15 @@ interface Options {
   readonly link?: boolean
   readonly on?: string
   readonly via?: string
+  readonly may?: string
   readonly port?: string
   readonly list?: boolean
   readonly signOut?: string
 }
 
-const LINK_OPTIONS = ['link', 'on', 'via', 'port']
+const LINK_OPTIONS = ['link', 'on', 'via', 'may', 'port']
+/** A phone is easily lost, and commands and output can contain secrets. */
+const COMPANION_RIGHTS = 'see,artifacts,stop'
 
 export function addDashboard(cli: Cli, program: Command): void {
   addCommand<Options>(
@@ -34,6 +50,10 @@ export function addDashboard(cli: Cli, program: Command): void {
     .option('--link', 'print the link instead of opening a browser')
     .option('--on <interface>', 'make a link for another device in this WireGuard or Tailscale network')
     .addOption(new Option('--via <url>', 'make a link through your own proxy with TLS').conflicts('on'))
+    .option(
+      '--may <rights>',
+      `some of ${PAGE_RIGHTS.join()} (default: ${COMPANION_RIGHTS} with --on and --via, otherwise all)`,
+    )
     .option('--port <number>', 'serve the page on this port from now on (at first 9848; 0: any free one)')
     .addOption(new Option('--list', 'list the browsers that are signed in').conflicts(LINK_OPTIONS))
     .addOption(new Option('--sign-out <id|all>', 'take back the key of a browser').conflicts(LINK_OPTIONS))
@@ -44,21 +64,29 @@ const proxyKind = wordKind('an address with TLS, such as https://desk.example.ts
   return url?.protocol === 'https:' ? `${url.origin}${url.pathname.replace(/\/?$/, '/')}` : new Refused()
 })
 
-async function open(cli: Cli, { link, on, via, port }: Options): Promise<void> {
+const rightsKind = listKind(choiceKind(PAGE_RIGHTS), {
+  accepts: `some of ${PAGE_RIGHTS.join(', ')}`,
+  max: PAGE_RIGHTS.length,
+  splitsAtSpaces: true,
+})
+
+async function open(cli: Cli, { link, on, via, may, port }: Options): Promise<void> {
   const { io, client } = cli
+  const isForHere = on === undefined && via === undefined
+  const rights = may ?? (isForHere ? undefined : COMPANION_RIGHTS)
   let request: PageLinkRequest = {
+    may: rights === undefined ? undefined : valueFrom(rightsKind, '--may', rights),
     on: on?.trim(),
     via: via === undefined ? undefined : valueFrom(proxyKind, '--via', via),
     port: port === undefined ? undefined : valueFrom(wholeKind(0, 65_535), '--port', port),
   }
-  const isForHere = on === undefined && via === undefined
   const hasDesktop = Boolean(io.env['DISPLAY'] || io.env['WAYLAND_DISPLAY'])
   if (isForHere && hasDesktop && link !== true && !cli.json) {
     // Every account can read the arguments of a process, so this link works for our account only.
     const made = await client.pageLink({ ...request, account: io.account })
     if (await io.openInBrowser(made.link))
       return io.stdout.write(`${made.url} is open in your browser. You can bookmark it.\n`)
-    request = {}
+    request = { may: request.may }
   }
   const made = await client.pageLink(request)
   const picture = isForHere || !io.stdout.isTerminal ? '' : await codeToScan(made.link)
@@ -91,6 +119,7 @@ async function list(cli: Cli, { signOut }: Options): Promise<void> {
     { title: 'SIGNED IN', cell: ({ signedInUnixMs }) => ago(now - signedInUnixMs) },
     { title: 'USED', cell: ({ usedUnixMs }) => ago(now - usedUnixMs) },
     { title: 'OVER', cell: ({ on, via }) => on ?? via ?? 'loopback' },
+    { title: 'MAY', cell: ({ may }) => may.join() },
   ]
   await cli.answer(await cli.client.browsers({ signOut: which }), (browsers) =>
     browsers.length === 0 ? 'No browser is signed in.\n' : renderTable(columns, browsers, cli.look),

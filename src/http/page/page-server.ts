@@ -90,6 +90,8 @@ export class PageServer {
       ...PROTECTING_HEADERS,
       'content-type': `${type}; charset=utf-8`,
       'content-length': sent.length,
+      // A phone that changes its network would try each kept connection, and wait for each in vain.
+      connection: 'close',
       ...(isCompressed && { 'content-encoding': 'gzip' }),
     })
     response.end(sent)

@@ -40,6 +40,10 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
     stop: () => change('node.stop', '', () => control.stop()),
     releaseGpu: (uuid) => change('gpu.release', uuid, () => control.releaseGpu(uuid)),
     invite: (asked) => change('invite.create', asked.role ?? 'admin', () => control.invite(asked)),
+    artifacts: (id, asked) =>
+      asked.add === undefined
+        ? control.artifacts(id, asked)
+        : change('artifact.add', id, () => control.artifacts(id, asked)),
     pageLink: (asked) => change('page.link', asked.on ?? asked.via ?? '', () => control.pageLink(asked)),
     browsers: (asked) =>
       asked.signOut === undefined

@@ -10,6 +10,7 @@ import type { FrameStream } from './frame-stream.ts'
 import { firstIssue, toJson } from './json.ts'
 import type { NodeControl } from './node-control.ts'
 import { reportEvent } from './run-stream.ts'
+import { artifactsRequestSchema } from './views/artifact-view.ts'
 import { copyRequestSchema } from './views/copy-view.ts'
 import { doctorRequestSchema } from './views/doctor-view.ts'
 import { eventQuerySchema } from './views/event-view.ts'
@@ -86,6 +87,8 @@ export const CALLS: Readonly<Record<ControlCall, Call>> = {
   'POST /v1/files': (control, { body }) => control.kept(checked(keptRequestSchema, body)),
   'POST /v1/tasks/:id/files': (control, { id, body }) =>
     control.results(taskId(id), checked(resultsRequestSchema, body)),
+  'POST /v1/tasks/:id/artifacts': (control, { id, body }) =>
+    control.artifacts(taskId(id), checked(artifactsRequestSchema, body)),
   'POST /v1/run': run,
   'POST /v1/stop': stop,
   'POST /v1/tasks/:id/logs': logs,

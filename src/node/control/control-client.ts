@@ -11,6 +11,7 @@ import { controlSocketPath, findControlSocket, systemCode } from './control-sock
 import { doneSchema, errorSchema, fromJson, toJson } from './json.ts'
 import type { NodeControlClient } from './node-control.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
+import { type ArtifactsRequest, artifactsSchema } from './views/artifact-view.ts'
 import { type CopyNotice, type CopyRequestView, copyNoticeSchema } from './views/copy-view.ts'
 import { type DoctorRequest, doctorSchema } from './views/doctor-view.ts'
 import type { EventNotice, EventQuery } from './views/event-view.ts'
@@ -117,6 +118,8 @@ export class ControlClient implements NodeControlClient {
   }
   kept = (body: KeptRequest) =>
     this.ask(keptSchema, { method: 'POST', path: '/v1/files', body, patient: true })
+  artifacts = (id: TaskId, body: ArtifactsRequest) =>
+    this.ask(artifactsSchema, { method: 'POST', path: `/v1/tasks/${id}/artifacts`, body, patient: true })
   results = (id: TaskId, body: ResultsRequest) =>
     this.ask(taskSchema, { method: 'POST', path: `/v1/tasks/${id}/files`, body, patient: true })
   importHub = (body: HubImportRequest) =>

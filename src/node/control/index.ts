@@ -9,6 +9,8 @@ export { controlSocketPath } from './control-socket.ts'
 export { toJson } from './json.ts'
 export type { NodeControl, NodeControlClient } from './node-control.ts'
 export { OutputLines } from './output-lines.ts'
+export { readArtifact } from './read-artifact.ts'
+export type { ArtifactView } from './views/artifact-view.ts'
 export type { CopyNotice, CopyRequestView } from './views/copy-view.ts'
 export type {
   AddressTrialView,
@@ -37,6 +39,7 @@ export type {
   OverviewView,
 } from './views/overview-view.ts'
 export type { BrowserView, PageCalls, PageLinkRequest, PageLinkView } from './views/page-view.ts'
+export { PAGE_RIGHTS } from './views/page-view.ts'
 export {
   type ComeHomeView,
   type FilesMoved,

@@ -1,4 +1,5 @@
 import type { TaskId } from '../../base/index.ts'
+import type { ArtifactsRequest, ArtifactsView } from './views/artifact-view.ts'
 import type { CopyNotice, CopyRequestView } from './views/copy-view.ts'
 import type { DoctorRequest, DoctorView } from './views/doctor-view.ts'
 import type { EventNotice, EventQuery, NodeEvent } from './views/event-view.ts'
@@ -121,6 +122,8 @@ export interface NodeControl {
    * @throws CodedError `task.unknown`, `limit.exceeded`; `node.stopping` when `signal` aborted before the end
    */
   logs(request: LogRequest, report: (event: LogEvent) => Promise<void>, signal: AbortSignal): Promise<void>
+  /** What the task has written into `$POPULI_ARTIFACTS`. @throws CodedError `task.unknown`, `limit.exceeded`, `input.invalid` */
+  artifacts(id: TaskId, request: ArtifactsRequest): Promise<ArtifactsView>
   /** The newest events that fit, in order. */
   events(query: EventQuery): readonly NodeEvent[]
   /**

@@ -11,6 +11,7 @@ import { count, text } from '../control/views/fields.ts'
 import {
   type BrowserView,
   browserSchema,
+  PAGE_RIGHTS,
   type PageLinkRequest,
   type PageWay,
 } from '../control/views/page-view.ts'
@@ -91,16 +92,18 @@ export class Browsers {
     // Another request may have used the code meanwhile.
     if (code === undefined || !this.codes.includes(code)) throw new CodedError('page.link_used')
     this.codes = this.codes.filter((other) => other !== code)
-    if (this.find(visitor.key) !== undefined) return visitor.key
-    const key = newSecret()
+    // A browser that comes again keeps its key, which its other tabs use, and gets the rights of the new link.
+    const known = this.find(visitor.key)
+    const key = known === undefined ? newSecret() : visitor.key
+    const { on, via, may = PAGE_RIGHTS } = code
     const now = this.clock.wall()
-    this.saved.lastId += 1
-    const kept = this.saved.browsers
-      .toSorted((one, other) => one.usedUnixMs - other.usedUnixMs)
+    const others = this.saved.browsers
+      .filter((other) => other !== known)
+      .sort((one, other) => one.usedUnixMs - other.usedUnixMs)
       .slice(1 - LIMITS.pageKeysMax)
-    const browser = { id: this.saved.lastId, name: visitor.name, on: code.on, via: code.via }
+    const browser = { id: known?.id ?? ++this.saved.lastId, name: visitor.name, on, via, may }
     this.saved.browsers = [
-      ...kept,
+      ...others,
       { ...browser, signedInUnixMs: now, usedUnixMs: now, keyHash: hashOf(key) },
     ]
     await this.save()

@@ -1,14 +1,16 @@
 /**
  * Everything that a signed-in browser can do: look, stop a task, drain a machine, and stop lending this one. It cannot start a command or
- * invite a machine. Each call needs the same role as the command that does the same.
+ * invite a machine. Each call needs a right of the browser, and the same role as the command that does the same.
  */
 import { z } from 'zod'
 import { CodedError, LIMITS, type NodeId, type TaskId, taskId } from '../../base/index.ts'
 import { fromJson } from '../control/json.ts'
 import type { NodeControl } from '../control/node-control.ts'
 import { OutputLines } from '../control/output-lines.ts'
+import { readArtifact } from '../control/read-artifact.ts'
 import { cancelRequestSchema } from '../control/views/overview-view.ts'
-import type { PageCalls } from '../control/views/page-view.ts'
+import type { BrowserView, PageCalls, PageRight } from '../control/views/page-view.ts'
+import type { EventSink } from '../events/node-events.ts'
 import type { Guard } from '../roles/rights.ts'
 import type { NameOf } from '../roles/role-table.ts'
 
@@ -16,20 +18,42 @@ interface Asked {
   readonly control: NodeControl
   readonly rights: Guard
   readonly self: NodeId
+  readonly events: EventSink
+  readonly browser: BrowserView
   readonly body: string
 }
 
 type Name = Exclude<keyof PageCalls, 'sign-in' | 'sign-out'>
 
+const NEEDED: Readonly<Record<Name, PageRight>> = {
+  look: 'see',
+  machine: 'see',
+  task: 'output',
+  artifacts: 'artifacts',
+  artifact: 'artifacts',
+  stop: 'stop',
+  drain: 'drain',
+  'stop-lending': 'drain',
+}
+
+const lookSchema = z.object({ backAfterMs: z.number().optional() })
 const machineSchema = z.object({ node: z.string() })
 const drainSchema = machineSchema.extend({ on: z.boolean() })
 const taskSchema = z.object({ taskId: z.string() })
+const artifactSchema = taskSchema.extend({ name: z.string() })
 
 const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call]['gets']> } = {
   look: async (asked) => {
-    const may = (call: NameOf<'control'>): boolean => asked.rights.refusalHere('control', call) === undefined
-    const view = await allowed(asked, 'GET /v1/overview').overview()
-    return { view, may: { stopAny: may('POST /v1/cancel'), drain: may('POST /v1/orders') } }
+    noteReturn(asked)
+    return { view: await allowed(asked, 'GET /v1/overview').overview(), may: abilitiesOf(asked) }
+  },
+  artifacts: async (asked) => {
+    const id = taskId(fromJson(taskSchema, asked.body, 'request').taskId)
+    return allowed(asked, 'POST /v1/tasks/:id/artifacts').artifacts(id, { fetches: false })
+  },
+  artifact: async (asked) => {
+    const { taskId: id, name } = fromJson(artifactSchema, asked.body, 'request')
+    return { base64: (await readArtifact(taskId(id), await CALLS.artifacts(asked), name)).toString('base64') }
   },
   machine: async (asked) => {
     const { node } = fromJson(machineSchema, asked.body, 'request')
@@ -62,10 +86,32 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
 /** Tasks and leases are so many that they would hide what happened to the machine itself. */
 const MACHINE_EVENTS = ['node', 'member', 'link', 'admin', 'gpu'] as const
 
-/** @throws CodedError `page.unknown_path`, `wire.malformed`, `role.not_allowed`, and the errors of the call. */
+/** @throws CodedError `page.unknown_path`, `page.no_right`, `wire.malformed`, `role.not_allowed`, and the errors of the call. */
 export function answerCall(name: string, asked: Asked): Promise<object> {
   if (!Object.hasOwn(CALLS, name)) throw new CodedError('page.unknown_path')
+  const right = NEEDED[name as Name]
+  if (right !== 'see' && !asked.browser.may.includes(right)) throw new CodedError('page.no_right', { right })
   return CALLS[name as Name](asked)
+}
+
+function abilitiesOf({ browser, rights }: Asked): PageCalls['look']['gets']['may'] {
+  const may = (right: PageRight, call: NameOf<'control'>): boolean =>
+    browser.may.includes(right) && rights.refusalHere('control', call) === undefined
+  return {
+    output: may('output', 'POST /v1/tasks/:id/logs'),
+    artifacts: may('artifacts', 'POST /v1/tasks/:id/artifacts'),
+    stop: may('stop', 'POST /v1/tasks/:id/cancel'),
+    stopAny: may('stop', 'POST /v1/cancel'),
+    drain: may('drain', 'POST /v1/orders'),
+    stopLending: may('drain', 'POST /v1/lend'),
+  }
+}
+
+function noteReturn({ body, browser, events, self: node }: Asked): void {
+  const { backAfterMs: tookMs } = fromJson(lookSchema, body, 'request')
+  if (tookMs === undefined || (browser.on ?? browser.via) === undefined) return
+  const detail = { tookMs, browser: browser.id }
+  events.record({ kind: 'node', type: 'node:companion_back', node, detail, isFrequent: true })
 }
 
 function allowed({ rights, control }: Asked, call: NameOf<'control'>): NodeControl {

@@ -47,6 +47,8 @@ const stream = {
 
 /** Requests between two nodes. */
 const request = {
+  'artifacts.fetch': GIVES,
+  'artifacts.put': RUNS,
   'authority.read': ADMIN,
   'authority.rejoin': ALL,
   'authority.request': ALL,
@@ -172,6 +174,7 @@ const control = {
   'POST /v1/tasks/:id/keys': GIVES,
   'POST /v1/tasks/:id/window': GIVES,
   'POST /v1/tasks/:id/leave': GIVES,
+  'POST /v1/tasks/:id/artifacts': GIVES,
   'POST /v1/tasks/:id/files': GIVES,
   'POST /v1/tasks/:id/logs': GIVES,
   'POST /v1/tasks/:id/wait': GIVES,

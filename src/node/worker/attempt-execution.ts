@@ -77,6 +77,8 @@ export class AttemptExecution {
       if (!(thrown instanceof CodedError)) throw thrown
       this.notStarted('spawn-failed', thrown.message)
     }
+    const close = (): void => this.init.context.artifacts?.close(executionIdOf(record))
+    void Promise.resolve(this.execution?.ended).then(close)
   }
 
   extend(deadline: ExecutionDeadline): void {
@@ -102,7 +104,9 @@ export class AttemptExecution {
       return functions.run(functionSpec(record, call, leases?.deadline, devices), reader)
     const inFolder = context.files.inFolder(record, around, present(commandOf(work), 'a command'))
     const command = within(around, inFolder)
-    return executor.run(commandSpec(record, command, leases?.deadline, devices, this.init.input), reader)
+    const folder = context.artifacts?.open(executionIdOf(record), record.submitter)
+    const given = folder === undefined ? devices : { ...devices, POPULI_ARTIFACTS: folder }
+    return executor.run(commandSpec(record, command, leases?.deadline, given, this.init.input), reader)
   }
 
   /** The task inside which the command runs. @throws CodedError `task.ended` */

@@ -18,19 +18,22 @@ import {
 } from '../../task/index.ts'
 
 /** The id of the single execution that an attempt can have. */
-export function executionIdOf({ taskId, leaseId }: Pick<OfferRecord, 'taskId' | 'leaseId'>): ExecutionId {
+export function executionIdOf({
+  taskId,
+  leaseId,
+}: Pick<OfferRecord, 'leaseId'> & { taskId: number | string }): ExecutionId {
   return `${taskId}-${leaseId ?? 'local'}` as ExecutionId
 }
 
 /**
  * @param deadline `undefined`: the task runs on the node that it was submitted to, until that node ends it.
- * @param devices variables that select the GPUs which the command sees. The task's own variables cannot override them.
+ * @param given variables of the node, such as those that select GPUs. The task's own variables cannot override them.
  */
 export function commandSpec(
   record: OfferRecord,
   command: Command,
   deadline: ExecutionDeadline | undefined,
-  devices: Readonly<Record<string, string>>,
+  given: Readonly<Record<string, string>>,
   input: InputSource | undefined,
 ): ExecutionSpec {
   const traceparent = runTraceparent(record)
@@ -41,7 +44,7 @@ export function commandSpec(
     startsAtHome: command.at_home === true,
     env: {
       ...command.env,
-      ...devices,
+      ...given,
       POPULI_TASK_ID: String(record.taskId),
       // A command can use the token to fence its writes to storage that it shares with other attempts.
       ...(record.leaseId === undefined ? {} : { POPULI_FENCING_TOKEN: String(record.leaseId) }),

@@ -75,6 +75,12 @@ export interface TaskFiles {
   leave(record: OfferRecord): Promise<void>
 }
 
+/** Gives each command its folder `$POPULI_ARTIFACTS`. */
+export interface ArtifactFolders {
+  open(execution: ExecutionId, submitter: PeerId): string
+  close(execution: ExecutionId): void
+}
+
 /** For a simulation, which has no files. */
 export const NO_FILES: TaskFiles = {
   bring: async () => undefined,
@@ -89,6 +95,7 @@ export interface WorkerContext {
   readonly functions: FunctionExecutor
   readonly devices: TaskDevices
   readonly files: TaskFiles
+  readonly artifacts?: ArtifactFolders
   readonly authority: AuthorityClient
   readonly journal: OfferJournal
   /** Output of detached attempts, by execution id. */

@@ -1,5 +1,10 @@
 import { type LeaseId, nodeId, type PeerId, taskId, unixMs } from '../../../src/base/index.ts'
-import type { MeshMachineView, MeshTaskView, OverviewView } from '../../../src/node/control/index.ts'
+import type {
+  MeshMachineView,
+  MeshTaskView,
+  NodeControl,
+  OverviewView,
+} from '../../../src/node/control/index.ts'
 import type { CancelRequest } from '../../../src/node/control/views/overview-view.ts'
 import type {
   BrowsersRequest,
@@ -144,6 +149,8 @@ export class FakeOverview {
   readonly cancelledAt: CancelRequest[] = []
   readonly linksAsked: PageLinkRequest[] = []
 
+  artifacts: NodeControl['artifacts'] = async () => ({ artifacts: [], trouble: undefined })
+
   async pageLink(request: PageLinkRequest) {
     const url = request.via ?? 'http://127.0.0.1:9848/'
     return { url, link: `${url}#code=${this.linksAsked.push(request)}`, port: 9848 }
@@ -151,7 +158,9 @@ export class FakeOverview {
 
   async browsers({ signOut }: BrowsersRequest): Promise<readonly BrowserView[]> {
     const times = { signedInUnixMs: unixMs(NOW), usedUnixMs: unixMs(NOW) }
-    return signOut === undefined ? [{ id: 1, name: 'Firefox on Android', on: 'wg0', ...times }] : []
+    return signOut === undefined
+      ? [{ id: 1, name: 'Firefox on Android', on: 'wg0', may: ['see'], ...times }]
+      : []
   }
 
   async overview(): Promise<OverviewView> {

@@ -1,5 +1,5 @@
 /** The real listener of the page, in front of a made-up mesh. */
-import { onTestFinished } from 'vitest'
+import { onTestFinished, vi } from 'vitest'
 import { type Role, silentLogger } from '../../../src/base/index.ts'
 import type { OwnInterface } from '../../../src/net/interfaces/index.ts'
 import { Audit } from '../../../src/node/audit/audit.ts'
@@ -19,12 +19,14 @@ export async function served(view: Partial<OverviewView> = {}, role: Role = 'adm
     { name: 'wg0', kind: 'overlay', isDefault: false, addresses: ['127.0.0.2'] },
     { name: 'eth0', kind: 'hardware', isDefault: true, addresses: ['127.0.0.3'] },
   ]
+  const events = { record: vi.fn() }
   const start = async () => {
     const dashboard = new Dashboard({
       ...{ clock: time, scheduler: time, logger: silentLogger, identity: { nodeId: DESK } },
       stores: { meta: { get: (key) => disk.get(key), put: async (key, value) => void disk.set(key, value) } },
       audit: new Audit({ record: () => undefined, listen: () => () => undefined }, DESK),
       rights: new Rights({ self: STATUS.peerId, roleOf: () => role, nameOf: () => DESK }),
+      events,
       control: () => control,
       interfaces: () => interfaces,
     })
@@ -33,5 +35,5 @@ export async function served(view: Partial<OverviewView> = {}, role: Role = 'adm
     return dashboard
   }
   const dashboard = await start()
-  return { ...(await dashboard.link({ port: 0 })), dashboard, control, time, disk, interfaces, start }
+  return { ...(await dashboard.link({ port: 0 })), dashboard, control, time, disk, events, interfaces, start }
 }

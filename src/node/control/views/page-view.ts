@@ -1,12 +1,18 @@
 /** What `populi dashboard` asks of the node, and what the page in the browser asks of it. */
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
+import type { ArtifactsView } from './artifact-view.ts'
 import type { NodeEvent } from './event-view.ts'
 import type { ExplanationView } from './explanation-view.ts'
 import { absent, count, list, optional, text, unixMsField } from './fields.ts'
 import type { OrderView } from './order-view.ts'
 import type { OverviewView } from './overview-view.ts'
 import type { TaskDetailView } from './task-view.ts'
+
+/** Every browser may `see` the overview. `output` includes the command and history of a task, and `drain` the end of lending. */
+export const PAGE_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain'] as const
+export type PageRight = (typeof PAGE_RIGHTS)[number]
+const rights = list(z.enum(PAGE_RIGHTS))
 
 /** How a browser reaches the page. Without both fields it uses loopback. */
 const waySchema = z.object({
@@ -18,6 +24,8 @@ const waySchema = z.object({
 export type PageWay = z.infer<typeof waySchema>
 
 export const pageLinkRequestSchema = waySchema.extend({
+  /** Absent: all rights. */
+  may: optional(rights),
   /** Absent: the port of the last time. */
   port: optional(count.max(65_535)),
   /** The link works only in a browser of this account, so other accounts gain nothing if they see it. */
@@ -38,6 +46,7 @@ export const browserSchema = waySchema.extend({
   id: count,
   /** Such as `Firefox on Android`. */
   name: text,
+  may: rights,
   signedInUnixMs: unixMsField,
   usedUnixMs: unixMsField,
 })
@@ -51,7 +60,13 @@ export type BrowsersRequest = z.infer<typeof browsersRequestSchema>
 export interface PageCalls {
   'sign-in': { asks: { code: string }; gets: { key: string } }
   'sign-out': { asks: object; gets: object }
-  look: { asks: object; gets: { view: OverviewView; may: { stopAny: boolean; drain: boolean } } }
+  look: {
+    /** After a failed call: the time from its start to the next answer. The link has come back within this time. */
+    asks: { backAfterMs?: number }
+    gets: { view: OverviewView; may: Record<Exclude<PageRight, 'see'> | 'stopAny' | 'stopLending', boolean> }
+  }
+  artifacts: { asks: { taskId: string }; gets: ArtifactsView }
+  artifact: { asks: { taskId: string; name: string }; gets: { base64: string } }
   machine: { asks: { node: string }; gets: { events: readonly NodeEvent[] } }
   task: {
     asks: { taskId: string }

@@ -1,0 +1,147 @@
+/** Connects the folders of running commands at a worker with the artifacts that their submitter keeps (ADR 0060). */
+import { realpath } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import {
+  type Clock,
+  CodedError,
+  decode,
+  type ExecutionId,
+  encode,
+  fileTrouble,
+  type Logger,
+  type PeerId,
+  type TaskId,
+  taskId,
+  toCodedError,
+} from '../../base/index.ts'
+import type { TaskRecord } from '../../task/index.ts'
+import type { FeatureGate } from '../authority/feature-gate.ts'
+import type { ArtifactsRequest, ArtifactsView } from '../control/views/artifact-view.ts'
+import type { EventSink } from '../events/node-events.ts'
+import type { OrdersDriver } from '../members/orders-driver.ts'
+import type { Submitter } from '../submitter/submitter.ts'
+import type { Scheduler } from '../transport/ports.ts'
+import type { Rpc } from '../transport/rpc.ts'
+import { executionIdOf } from '../worker/execution-spec.ts'
+import { KeptArtifacts } from './kept-artifacts.ts'
+import { Outbox } from './outbox.ts'
+import { type Piece, pieceSchema, piecesOf } from './piece.ts'
+
+interface ArtifactsInit {
+  readonly dataDir: string
+  readonly identity: { readonly peerId: PeerId }
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  readonly events: EventSink
+}
+
+interface NodeParts {
+  readonly rpc: Rpc
+  readonly submitter: Submitter
+  readonly features: FeatureGate
+  readonly orders: Pick<OrdersDriver, 'nameOf'>
+  canReach(peer: PeerId): boolean
+}
+
+const PIECE_MS_MAX = 30_000
+/** A person waits for this. The files go on travelling afterwards. */
+const FETCH_MS_MAX = 5000
+
+const taskOf = (execution: string): string => execution.replace(/-.*/, '')
+
+export class Artifacts {
+  readonly outbox: Outbox
+  private readonly events: EventSink
+  private readonly node: () => NodeParts
+  private readonly kept: KeptArtifacts
+
+  /** @param node is made afterwards, because its worker needs the outbox. */
+  constructor(init: ArtifactsInit, node: () => NodeParts) {
+    this.events = init.events
+    this.node = node
+    const known = (): ReadonlySet<string> =>
+      new Set(
+        node()
+          .submitter.records()
+          .map((task) => task.taskId),
+      )
+    this.kept = new KeptArtifacts(join(init.dataDir, 'artifacts'), known)
+    this.outbox = new Outbox({
+      ...init,
+      folder: join(init.dataDir, 'artifacts-out'),
+      canReach: (peer) =>
+        peer === init.identity.peerId || (node().canReach(peer) && node().features.knows(peer, 'artifacts')),
+      send: (to, execution, piece) => this.send(to, execution, piece),
+      lost: (submitter, execution) => this.lost(submitter, execution, 'net.peer_unreachable'),
+    })
+  }
+
+  /** Call this when the submitter has read its journal. Before that, it would tell a worker that its task is unknown. */
+  start(): Promise<void> {
+    const { rpc } = this.node()
+    rpc.handle('artifacts.put', (from, body) => this.receive(from, body))
+    rpc.handle('artifacts.fetch', async (from, body) =>
+      Uint8Array.of(Number(await this.outbox.flush(Buffer.from(body).toString(), from))),
+    )
+    return this.outbox.start()
+  }
+
+  /** @throws CodedError `task.unknown`, `limit.exceeded`, `input.invalid`, `store.write_failed` */
+  async of(id: TaskId, { add, fetches }: ArtifactsRequest): Promise<ArtifactsView> {
+    const { record } = this.node().submitter.find(id).task
+    const missing = fetches ? await this.fetch(record) : undefined
+    if (add !== undefined) await this.kept.put(id, await piecesToAdd(add))
+    const { artifacts, trouble = missing } = await this.kept.list(id)
+    return { artifacts, trouble }
+  }
+
+  /** @returns why artifacts may be missing. */
+  private async fetch({ taskId: id, attempt }: TaskRecord): Promise<string | undefined> {
+    if (attempt?.started !== true) return undefined
+    const { rpc, features } = this.node()
+    const { peer, nodeId, leaseId } = attempt
+    if (features.lacks(peer, 'artifacts')) return `populi on ${nodeId} needs an update to send artifacts`
+    const execution = Buffer.from(executionIdOf({ taskId: id, leaseId }))
+    const [isAll] = await rpc.request(peer, 'artifacts.fetch', execution, FETCH_MS_MAX).catch(() => [])
+    return isAll === 1 ? undefined : `${nodeId} may have more artifacts, and sends them as soon as it can`
+  }
+
+  private async send(to: PeerId, execution: ExecutionId, piece: Piece): Promise<void> {
+    await this.node().rpc.request(to, 'artifacts.put', encode({ execution, ...piece }), PIECE_MS_MAX)
+  }
+
+  /** Fencing: only the worker of the newest attempt changes the artifacts of a task. */
+  private async receive(from: PeerId, body: Uint8Array): Promise<Uint8Array> {
+    const { execution, ...piece } = decode(pieceSchema, body, 'piece of an artifact')
+    const id = taskId(taskOf(execution))
+    const { attempt } = this.node().submitter.find(id).task.record
+    if (attempt?.peer !== from || executionIdOf({ taskId: id, leaseId: attempt.leaseId }) !== execution)
+      throw new CodedError('task.unknown', { taskId: id })
+    await this.kept.put(id, [piece]).catch((thrown: unknown) => {
+      if (toCodedError(thrown).code === 'limit.exceeded') this.lost(from, execution, 'limit.exceeded')
+      throw thrown
+    })
+    return new Uint8Array()
+  }
+
+  private lost(other: PeerId, execution: string, reason: string): void {
+    const node = this.node().orders.nameOf(other)
+    this.events.record({
+      kind: 'task',
+      type: 'task:artifacts_lost',
+      node,
+      reason,
+      detail: { taskId: taskOf(execution) },
+    })
+  }
+}
+
+async function piecesToAdd(path: string): Promise<readonly Piece[]> {
+  try {
+    return await piecesOf(await realpath(path), basename(path))
+  } catch (cause) {
+    const accepts = `a file that the node can read (${fileTrouble(cause)})`
+    throw new CodedError('input.invalid', { field: '--add', got: path, accepts }, { cause })
+  }
+}
