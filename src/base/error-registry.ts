@@ -7,6 +7,7 @@ import { LEGACY_ERRORS } from './legacy-errors.ts'
 import { MODELS_ERRORS } from './models-errors.ts'
 import { PAGE_ERRORS } from './page-errors.ts'
 import { PROJECT_ERRORS } from './project-errors.ts'
+import { REACTION_ERRORS } from './reaction-errors.ts'
 import { SERVICE_ERRORS } from './service-errors.ts'
 import { STORE_ERRORS } from './store-errors.ts'
 import { TASK_ERRORS } from './task-errors.ts'
@@ -219,6 +220,7 @@ export const ERRORS = {
   ...FILES_ERRORS,
   ...PROJECT_ERRORS,
   // node/forward
+  ...REACTION_ERRORS,
   ...FORWARD_ERRORS,
   ...PAGE_ERRORS,
   ...MODELS_ERRORS,

@@ -14,7 +14,7 @@ export const EVENT_KINDS = {
   lease:
     'Leases in the replicated log. `node` is the holder. Every node records these events when it applies the log, so a node that was away records them later. A node that caught up with a snapshot does not see the events before it.',
   mail: 'Messages between legacy clients. `detail` tells how many messages an event is about.',
-  task: 'Tasks that were submitted on this node, and tasks of other nodes that it runs. For the former `node` is the worker. For the latter `node` is the submitter, and `detail` has `at: worker`. `reason` is a code from [reasons](reasons.md), or tells how an execution ended. `runState` in `detail` is the run state that the task reached.',
+  task: 'Tasks that were submitted on this node, and tasks of other nodes that it runs. For the former `node` is the worker. For the latter `node` is the submitter, and `detail` has `at: worker`. `reason` is a code from [reasons](reasons.md), or tells how an execution ended. `runState` in `detail` is the run state that the task reached. At the end of a task, `detail` has its `name`, its `exitCode` and how long it ran (`ranMs`). `causedBy` names the [rules](../reactions.md) that led to it.',
   gpu: 'The GPUs of this node. `node` is this node. `reason` is a code from [reasons](reasons.md). `detail` names the GPU by its `uuid`.',
   control:
     'The audit log, which `populi audit` shows. `node` is this node. `detail` has `who`, `action` and `subject`. `reason` of a failure is the code of the error.',

@@ -12,6 +12,7 @@ import { METRICS_LIMITS } from './metrics-limits.ts'
 import { MODELS_LIMITS } from './models-limits.ts'
 import { NET_LIMITS } from './net-limits.ts'
 import { PAGE_LIMITS } from './page-limits.ts'
+import { REACTION_LIMITS } from './reaction-limits.ts'
 import { STORE_LIMITS } from './store-limits.ts'
 import { KiB, MiB } from './units.ts'
 import { WORDS_LIMITS } from './words-limits.ts'
@@ -78,6 +79,7 @@ export const LIMITS = {
   ...DOCTOR_LIMITS,
 
   // node/metrics
+  ...REACTION_LIMITS,
   ...METRICS_LIMITS,
   ...MODELS_LIMITS,
 

@@ -29,6 +29,7 @@ import { addLend } from './commands/lend.ts'
 import { addLogs } from './commands/logs.ts'
 import { addModels } from './commands/models.ts'
 import { addNodes } from './commands/nodes.ts'
+import { addReactions, addReload } from './commands/reactions.ts'
 import { addRevoke } from './commands/revoke.ts'
 import { addRun } from './commands/run.ts'
 import { addService } from './commands/service.ts'
@@ -140,6 +141,8 @@ const COMMANDS = [
   addLeave,
   addEvents,
   addAudit,
+  addReactions,
+  addReload,
   addService,
   addStore,
   addImportHub,

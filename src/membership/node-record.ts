@@ -175,6 +175,10 @@ export const nodeRecordSchema = z
      * it back.
      */
     rejoining: text,
+    /** The machine sleeps and travels, so its absence is no news. */
+    laptop: flag,
+    /** The owner has rules. `hear` lists the types of events that they need, each with the time in ms that a task must have run. */
+    rules: z.looseObject({ hear: z.record(z.string(), z.number()), muted: flag }).nullish(),
     /** The node votes, but never executes tasks. */
     witness: flag,
     /** Names of the functions that a program registered at the owner, which runs only these. Missing means none. */

@@ -36,6 +36,7 @@ import { type OldWorker, oldWorkerOf, variablesFor } from './legacy/legacy-work-
 import { LocalStatus, type LocalStatusInit, VIEW_DEADLINE_MS } from './local-status.ts'
 import { newOrder, orderView } from './members/order-views.ts'
 import type { MeshOverview } from './overview/mesh-overview.ts'
+import type { RuleControl } from './reactions/rule-control.ts'
 import { explanationView, stateText } from './submitter/explaining.ts'
 import { checkRequestedNode, noSuchNode, usualFallback } from './submitter/placing.ts'
 import { dependenceOf } from './submitter/task-dependence.ts'
@@ -61,6 +62,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly words: ShownInvite
   readonly expelling: Expelling
   readonly events: EventLog
+  readonly rules: Pick<RuleControl, 'ask' | 'replay'>
   readonly hub: HubImport
   readonly examination: Examination
   /** Loads the configuration as at the start. Only `remote` of it counts while the node runs. */
@@ -186,6 +188,8 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly window: NodeControl['window'] = (id, size) =>
     this.init.node.submitter.find(taskId(id)).resize(size)
   readonly words: NodeControl['words'] = (request) => this.init.words.show(request)
+  readonly reactions: NodeControl['reactions'] = (request) => this.init.rules.ask(request)
+  readonly replayRules: NodeControl['replayRules'] = (request) => this.init.rules.replay(request)
   readonly importHub: NodeControl['importHub'] = (request) => this.init.hub.take(request)
   readonly overview: NodeControl['overview'] = () => this.init.overview.look(this)
   readonly cancelAt: NodeControl['cancelAt'] = (request) => this.init.overview.cancel(request)

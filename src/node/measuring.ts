@@ -6,6 +6,7 @@ import { MeshMetrics } from './metrics/mesh-metrics.ts'
 import type { MeshFigures } from './metrics/mesh-series.ts'
 import type { OpenedNode } from './open-node.ts'
 import type { OtelExport } from './otel/otel-export.ts'
+import type { RuleControl } from './reactions/rule-control.ts'
 import { VERSION } from './version.ts'
 import { countMembers } from './views.ts'
 
@@ -15,6 +16,7 @@ export function createMetrics(
   network: MeshNetwork,
   { gpus }: ExecutionParts,
   otel: OtelExport | undefined,
+  rules: Pick<RuleControl, 'view'>,
 ): MeshMetrics {
   const { rpc, rights, membership, orders, features } = node
   return new MeshMetrics({
@@ -22,6 +24,7 @@ export function createMetrics(
     version: VERSION,
     config: config.metrics,
     ...{ rpc, rights, gpus },
+    rules: () => rules.view(),
     members: () => membership.members(),
     standing: (peer) => orders.standing(peer),
     isTooOld: (peer) => features.lacks(peer, 'metrics'),

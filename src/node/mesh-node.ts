@@ -65,6 +65,7 @@ export class MeshNode {
   readonly queue: PlacementQueue
   readonly rootKeys: RootKeySharing
   readonly orders: OrdersDriver
+  readonly absences: Absences
   readonly wallClocks: WallClocks
   readonly disks: DiskHistory
   readonly expulsions: ExpulsionDuties
@@ -76,7 +77,6 @@ export class MeshNode {
   private readonly wishes: LinkWishes
   private readonly link: TaskLink
   private readonly clocks: WorkerClocks
-  private readonly absences: Absences
   private cancelAutopilot: StopTimer | undefined
   private stopping = false
 

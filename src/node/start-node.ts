@@ -37,6 +37,8 @@ import type { Models } from './models/models.ts'
 import { createNetwork, facadeDoor, keepConnected, peerDoor } from './networking.ts'
 import { keepLife, type OpenedNode, openNode } from './open-node.ts'
 import { MeshOverview } from './overview/mesh-overview.ts'
+import { createRules } from './reacting.ts'
+import type { RuleControl } from './reactions/rule-control.ts'
 import { noSuchNode } from './submitter/placing.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
 import { startTracing } from './tracing.ts'
@@ -102,6 +104,7 @@ interface Composed extends ExecutionParts {
   readonly listening: Listening
   readonly dashboard: Dashboard
   readonly artifacts: Artifacts
+  readonly rules: RuleControl
   readonly control: LocalControl
 }
 
@@ -143,6 +146,8 @@ async function bringUp(
   lifecycle.onStop(() => composed.dashboard.stop())
   lifecycle.onStop(() => composed.models.stop())
   await composed.models.follow(config.models)
+  composed.rules.reactions.start()
+  lifecycle.onStop(() => composed.rules.reactions.stop())
   const { logger, fatal } = opened
   const onFatal = (error: Error): void => fatal(toCodedError(error))
   const typed = audited(control, opened.audit, 'command line')
@@ -190,7 +195,11 @@ async function compose(
         functions: execution.functions.names,
         runningTasks,
         withheld: execution.devices.withheld(),
-        machine: { ...execution.machineFields(), models_version: models.version },
+        machine: {
+          ...execution.machineFields(),
+          models_version: models.version,
+          ...rules.reactions.recordFields,
+        },
       }),
     keepRootKey: (rootKey) => keepRootKey(dataDir, rootKey),
   })
@@ -201,7 +210,8 @@ async function compose(
   const words = createShownInvite(opened, node, facadeUrls)
   lifecycle.onStop(async () => words.stop())
   const otel = await startTracing(opened, node, lifecycle)
-  const metrics = createMetrics(opened, node, network, execution, otel)
+  const rules: RuleControl = createRules(opened, node, readConfig, () => control)
+  const metrics = createMetrics(opened, node, network, execution, otel, rules)
   const facade = createNodeFacade({ ...opened, node, enrolment, words, metrics })
   keepConnected(network, node, opened)
   const models: Models = createModels(opened, node, network, execution, readConfig)
@@ -214,28 +224,24 @@ async function compose(
       ...warningsOf(node, listening).map(({ text }) => text),
       ...models.warnings,
       ...(otel?.warnings() ?? []),
+      ...rules.warnings(),
     ],
     overview: new MeshOverview({ ...opened, self: identity, gpus: execution.gpus, node }),
     ...{ forwards, artifacts, dashboard, models },
     folders: node.files.folders,
-    enrolment,
-    words,
+    ...{ enrolment, words, rules },
     expelling: new Expelling({ ...opened, node }),
     ...examiningParts({ ...opened, node, network, listening, lifecycle }),
-    book,
-    events,
+    ...{ book, events },
     hub: new HubImport({ ...opened, node, ...config, messagesMax: config.facade.messagesMax }),
     ...{ devices: execution.devices, gpus: execution.gpus },
-    config,
-    readConfig,
-    clock,
+    ...{ config, readConfig, clock },
     self: identity,
-    ...{ version: VERSION, dataDir },
-    facadeUrls,
-    peerAddresses,
+    ...{ version: VERSION, dataDir, facadeUrls, peerAddresses },
     stop: () => void lifecycle.stop(),
   })
-  return { ...execution, network, facade, node, forwards, listening, artifacts, dashboard, models, control }
+  const services = { forwards, artifacts, dashboard, models, rules }
+  return { ...execution, ...services, network, facade, node, listening, control }
 }
 
 function createFilesClient({ dataDir, logger }: OpenedNode, lifecycle: Lifecycle): FilesClient {

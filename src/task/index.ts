@@ -22,7 +22,7 @@ export { attemptKey, decodeOfferRecord, encodeOfferRecord, type OfferRecord } fr
 export { OfferedTask } from './offered-task.ts'
 export type { OutputLog, OutputLogs, OutputPiece } from './output-log.ts'
 export { readableRecords } from './record-codec.ts'
-export { cancelLatencyMs, type RunChange } from './run-states.ts'
+export { cancelLatencyMs, type RunChange, ranMsOf } from './run-states.ts'
 export { hasPlace, heldBack, isReplaced, takesTurns } from './session-order.ts'
 export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'

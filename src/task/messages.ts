@@ -196,6 +196,8 @@ export const outcomeSchema = z.object({
   outputBytes: z.number().int().nonnegative(),
   /** Additive: how much of its standard input the command has read. */
   inputBytes: z.number().int().positive().optional(),
+  /** Additive: how long the execution ran, by the clock of the worker. */
+  ranMs: count.optional(),
   /** Additive: how long the worker slept or stood still shortly before this end. */
   sleptMs: z.number().int().positive().optional(),
   /** Additive: what the command made or changed in the folder that went along. The worker keeps it for the submitter. */

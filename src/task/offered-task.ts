@@ -36,7 +36,7 @@ import { type LeaseId, LIMITS, type PeerId, type UnixMs, unreachable } from '../
 import { isAboutTheTask, type Outcome, type TaskMessage } from './messages.ts'
 import type { Result, WorkerEffect, WorkerEvent } from './offer-events.ts'
 import type { OfferRecord } from './offer-record.ts'
-import { cancelLatencyMs, type RunState } from './run-states.ts'
+import { cancelLatencyMs, type RunState, ranMsOf } from './run-states.ts'
 import { STOPS, type StopCause } from './stop-causes.ts'
 
 export class OfferedTask {
@@ -181,8 +181,10 @@ export class OfferedTask {
     })
   }
 
-  private conclude(outcome: Outcome): void {
-    const { leaseId } = this.current
+  private conclude(end: Outcome): void {
+    const { leaseId, runs } = this.current
+    const ranMs = ranMsOf(runs, this.now)
+    const outcome = ranMs === undefined ? end : { ...end, ranMs }
     this.current = {
       ...this.current,
       outcome: outcome.quiet ? outcome : withWarning(outcome),

@@ -26,3 +26,9 @@ export function cancelLatencyMs(changes: readonly RunChange[]): number | undefin
   // The wall clock may have been set back in between.
   return Math.max(0, ended.atUnixMs - asked.atUnixMs)
 }
+
+/** The time from the last start to `end`, in milliseconds. `undefined` when nothing was started. */
+export function ranMsOf(changes: readonly RunChange[], end: UnixMs): number | undefined {
+  const start = changes.findLast(({ state }) => state === 'start')
+  return start && Math.max(0, Math.round(end - start.atUnixMs))
+}

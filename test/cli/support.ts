@@ -192,6 +192,8 @@ function clientOf(control: NodeControl): NodeControlClient {
     results: (id, request) => control.results(id, request),
     gpus: () => control.gpus(),
     models: (request) => control.models(request),
+    reactions: (request) => control.reactions(request),
+    replayRules: async (request) => control.replayRules(request),
     releaseGpu: async (uuid) => control.releaseGpu(uuid),
     invite: (request) => control.invite(request),
     words: (request) => control.words(request),

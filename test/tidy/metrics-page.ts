@@ -5,6 +5,7 @@ import { EventCounts } from '../../src/node/events/event-counts.ts'
 import { dcgmFamilies } from '../../src/node/metrics/dcgm-series.ts'
 import { gpuFamilies } from '../../src/node/metrics/gpu-series.ts'
 import { meshFamilies, nodeInfo } from '../../src/node/metrics/mesh-series.ts'
+import { ruleFamilies } from '../../src/node/metrics/rule-series.ts'
 import type { Family } from '../../src/node/metrics/text-format.ts'
 import type { TaskRecord } from '../../src/task/index.ts'
 import { played, ready } from '../node/devices/played-look.ts'
@@ -23,6 +24,11 @@ function populiFamilies(): readonly Family[] {
       exported: new Map([['traces', { sent: 1 }]]),
       changes: new Map([['task.cancel', { done: 1, failed: 0 }]]),
       traffic: { rpc: { messagesSent: 0, bytesSent: 0 } },
+    }),
+    ...ruleFamilies({
+      rules: [{ name: '', when: '', does: '', counts: { fired: 0 } }],
+      channels: [{ name: '', type: '', waiting: 0, counts: { sent: 0 } }],
+      mutedUntilUnixMs: undefined,
     }),
     ...gpuFamilies([gpu], () => ['1']),
   ]

@@ -174,7 +174,7 @@ export function configurationPage(settings: readonly Setting<unknown>[] = Object
     'that is set but blank counts as not set. The node does not start with an invalid value or with an unknown setting in the file. The error names the',
     'setting, its value, its source and the accepted values. The log warns of unknown `POPULI_…` variables.',
     '',
-    'Durations, sizes, times, switches and lists are written [as on the command line](cli.md#values). In the file and in programs, a list is an array. The encoding of the file is UTF-8.',
+    'Durations, sizes, times, switches and lists are written [as on the command line](cli.md#values). In the file and in programs, a list is an array. The encoding of the file is UTF-8. It may also have the tables `[[notify]]` and `[[reaction]]` for [notifications](../reactions.md).',
     '',
     '```toml',
     '# populi.toml',

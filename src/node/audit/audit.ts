@@ -3,6 +3,7 @@
  * only, so that no token, invite or argument of a command can get into them.
  */
 import { type NodeId, toCodedError } from '../../base/index.ts'
+import { durationText } from '../../base/values/index.ts'
 import type { NodeEvent } from '../control/views/event-view.ts'
 import type { EventLog } from '../events/event-log.ts'
 
@@ -19,6 +20,11 @@ interface Change {
 type ChangeCounts = ReadonlyMap<string, Readonly<Record<'done' | 'failed', number>>>
 
 export const orderAction = (field: string, on: boolean): string => `node.${field}${on ? '' : '_off'}`
+
+export const mutingChange = (forMs: number): Pick<Change, 'action' | 'subject'> =>
+  forMs === 0
+    ? { action: 'rules.unmute', subject: '' }
+    : { action: 'rules.mute', subject: durationText(forMs) }
 
 export class Audit {
   private readonly events: Pick<EventLog, 'record'>

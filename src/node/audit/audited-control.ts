@@ -3,7 +3,7 @@ import { toCodedError } from '../../base/index.ts'
 import type { NodeControl } from '../control/node-control.ts'
 import type { CopyRequestView } from '../control/views/copy-view.ts'
 import type { RunEvent } from '../control/views/task-view.ts'
-import { type Audit, orderAction } from './audit.ts'
+import { type Audit, mutingChange, orderAction } from './audit.ts'
 
 /** @param who the caller, such as `command line`, `browser 1` or `rule nightly`. */
 export function audited(control: NodeControl, audit: Audit, who: string): NodeControl {
@@ -36,6 +36,11 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
       return change('models.set', set.map((name) => `${name}=${asked[name]}`).join(' '), () =>
         control.models(asked),
       )
+    },
+    reactions(asked) {
+      const make = () => control.reactions(asked)
+      if (asked.does === 'mute') return audit.attempt({ who, ...mutingChange(asked.forMs) }, make)
+      return asked.does === 'reload' ? change('rules.reload', '', make) : make()
     },
     stop: () => change('node.stop', '', () => control.stop()),
     releaseGpu: (uuid) => change('gpu.release', uuid, () => control.releaseGpu(uuid)),

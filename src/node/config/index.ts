@@ -6,6 +6,8 @@ export {
   loadConfig,
   type MetricsConfig,
   type NodeConfig,
+  RULE_TABLES,
+  readConfigFile,
   type WholeConfig,
 } from './load-config.ts'
 export type { ModelsConfig } from './models-settings.ts'
@@ -13,6 +15,7 @@ export type { OtelConfig } from './otel-settings.ts'
 export { loadModelsToken, loadSecrets } from './secrets.ts'
 export { SETTINGS } from './settings.ts'
 export { PRESETS } from './timings.ts'
+export type { TomlFile } from './toml-file.ts'
 export { flagsOf, type NodeSettings } from './typed-settings.ts'
 export { unknownKey } from './unknown-key.ts'
 export { tellIdleVariables } from './variables.ts'

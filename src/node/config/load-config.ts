@@ -10,7 +10,7 @@ import { type RemoteUse, readRemoteUse } from './remote-use.ts'
 import type { Setting } from './setting.ts'
 import { type Lending, SETTINGS, STOP_GRACE_PART_MAX, type VoterPolicy } from './settings.ts'
 import { PRESETS, type Preset, type Timings } from './timings.ts'
-import { readTomlFile } from './toml-file.ts'
+import { readTomlFile, type TomlFile } from './toml-file.ts'
 
 export interface NodeConfig {
   /** The interfaces to which the owner agreed; empty: `peerHost` and `facadeHost` say where the node listens. */
@@ -82,6 +82,19 @@ export type ConfigFlags = Readonly<Partial<Record<SettingName, unknown>>>
 
 export const CONFIG_FILE = 'populi.toml'
 
+/** Tables of the file that are no settings. `node/reactions` reads them. */
+export const RULE_TABLES = ['notify', 'reaction']
+
+/** @throws CodedError `config.invalid`, `config.unknown_key` */
+export function readConfigFile(dataDir: string): TomlFile {
+  const keys = new Set([...Object.values(SETTINGS).map((setting) => setting.key), ...RULE_TABLES])
+  return readTomlFile(
+    join(dataDir, CONFIG_FILE),
+    keys,
+    new Set([SETTINGS.commandsEnv.key, ...MODELS_TABLES, ...RULE_TABLES]),
+  )
+}
+
 const DEFAULT_STOP_GRACE_MS = 2000
 
 /** @throws CodedError `config.invalid`, `config.unknown_key` */
@@ -93,12 +106,11 @@ export function loadConfig(init: {
   /** `command line` when absent. */
   readonly flagsFrom?: Layers['flagsFrom']
 }): WholeConfig {
-  const filePath = join(init.dataDir, CONFIG_FILE)
-  const keys = new Set(Object.values(SETTINGS).map((setting) => setting.key))
+  const { path: filePath, values } = readConfigFile(init.dataDir)
   const layers: Layers = {
     flagsFrom: init.flagsFrom ?? 'command line',
     env: init.env,
-    file: readTomlFile(filePath, keys, new Set([SETTINGS.commandsEnv.key, ...MODELS_TABLES])),
+    file: values,
     filePath,
   }
   const { flags } = init

@@ -4,6 +4,16 @@ import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
 import { isTable, parseToml, readTextFile } from '../text-files/index.ts'
 import { unknownKey } from './unknown-key.ts'
 
+export interface TomlFile {
+  readonly path: string
+  readonly text: string
+  /** By their dotted keys. */
+  readonly values: ReadonlyMap<string, unknown>
+}
+
+/** The address or the topic of a channel is enough to use it, so errors do not repeat them. */
+const MAY_BE_SECRET = /(https?:\/\/|\b(?:topic|token)\s*[=:]\s*).*/
+
 /**
  * The settings in the file at `path`; none when there is no file.
  * @throws CodedError `config.invalid` when it cannot be read or is not TOML, `input.not_text`, `config.unknown_key` for a key that is not in `known`.
@@ -12,10 +22,11 @@ export function readTomlFile(
   path: string,
   known: ReadonlySet<string>,
   tables: ReadonlySet<string>,
-): ReadonlyMap<string, unknown> {
-  const values = parsed(path, tables)
+): TomlFile {
+  const text = fileText(path)
+  const values = parsed(path, text, tables)
   for (const key of values.keys()) if (!known.has(key)) throw unknownKey(key, path, known)
-  return values
+  return { path, text, values }
 }
 
 /**
@@ -30,14 +41,15 @@ export const tomlValues = (
 const valuesOf = (table: TomlTable, tables: ReadonlySet<string>): ReadonlyMap<string, unknown> =>
   new Map(leaves(table, '', tables))
 
-function parsed(path: string, tables: ReadonlySet<string>): ReadonlyMap<string, unknown> {
-  const table = parseToml(fileText(path), ({ line, got, why, cause }) => {
+function parsed(path: string, text: string, tables: ReadonlySet<string>): ReadonlyMap<string, unknown> {
+  const table = parseToml(text, ({ line, got, why }) => {
     const accepts = 'TOML 1.0 with straight quotes around texts, such as: peer.host = "192.168.1.5"'
-    return new CodedError(
-      'config.invalid',
-      { key: `line ${line} of ${path}`, got, source: why, accepts },
-      { cause },
-    )
+    return new CodedError('config.invalid', {
+      key: `line ${line} of ${path}`,
+      got: got.replace(MAY_BE_SECRET, '$1…'),
+      source: why,
+      accepts,
+    })
   })
   return valuesOf(table, tables)
 }

@@ -16,16 +16,23 @@ export const REPLACED_VARIABLES: Readonly<Record<string, string>> = {
 
 /** Variables that are not settings: the data directory, secrets, and those that tell commands and functions about their task. */
 const OTHER_VARIABLES: readonly string[] = [
+  'POPULI_CAUSED_BY',
   'POPULI_DATA_DIR',
   'POPULI_ENVELOPE',
+  'POPULI_EVENT',
+  'POPULI_EVENT_JSON',
+  'POPULI_EVENT_NODE',
+  'POPULI_EVENT_TASK',
   'POPULI_EXECUTION_ID',
   'POPULI_EXECUTION_OWNER',
   'POPULI_ARTIFACTS',
   'POPULI_FENCING_TOKEN',
   'POPULI_MODELS_TOKEN',
   'POPULI_MODELS_TOKEN_FILE',
+  'POPULI_MESSAGE',
   'POPULI_OLD_WORKER',
   'POPULI_ONLY_OLD_WORKER',
+  'POPULI_RULE',
   'POPULI_SETUP',
   'POPULI_SETUP_FILE',
   'POPULI_SETUP_FOLDER',

@@ -26,6 +26,7 @@ import { modelsRequestSchema } from './views/models-view.ts'
 import { orderRequestSchema } from './views/order-view.ts'
 import { cancelRequestSchema } from './views/overview-view.ts'
 import { browsersRequestSchema, pageLinkRequestSchema } from './views/page-view.ts'
+import { reactionsRequestSchema, replayRequestSchema } from './views/reaction-view.ts'
 import { logRequestSchema, runRequestSchema, windowSchema } from './views/task-view.ts'
 import { wordsRequestSchema } from './views/words-view.ts'
 
@@ -77,6 +78,8 @@ export const CALLS: Readonly<Record<ControlCall, Call>> = {
   'POST /v1/expulsions': (control, { body }) => control.expel(checked(expulsionRequestSchema, body)),
   'POST /v1/lend': (control, { body }) => control.lend(checked(lendRequestSchema, body)),
   'POST /v1/models': (control, { body }) => control.models(checked(modelsRequestSchema, body)),
+  'POST /v1/reactions': (control, { body }) => control.reactions(checked(reactionsRequestSchema, body)),
+  'POST /v1/reactions/test': (control, { body }) => control.replayRules(checked(replayRequestSchema, body)),
   'POST /v1/hub': (control, { body }) => control.importHub(checked(hubImportSchema, body)),
   'POST /v1/invites': (control, { body }) => control.invite(checked(inviteRequestSchema, body)),
   'POST /v1/words': (control, { body }) => control.words(checked(wordsRequestSchema, body)),

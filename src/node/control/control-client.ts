@@ -40,6 +40,12 @@ import {
   type PageLinkRequest,
   pageLinkSchema,
 } from './views/page-view.ts'
+import {
+  type ReactionsRequest,
+  type ReplayRequest,
+  reactionsSchema,
+  replaySchema,
+} from './views/reaction-view.ts'
 import type { LogEvent, LogRequest, RunEvent, RunRequest, TaskView, WindowSize } from './views/task-view.ts'
 import {
   logEventSchema,
@@ -130,6 +136,10 @@ export class ControlClient implements NodeControlClient {
   expel = (body: ExpulsionRequest) =>
     this.ask(expulsionSchema, { method: 'POST', path: '/v1/expulsions', body, patient: true })
   lend = (body: LendRequest) => this.ask(lendSchema, { method: 'POST', path: '/v1/lend', body })
+  reactions = (body: ReactionsRequest) =>
+    this.ask(reactionsSchema, { method: 'POST', path: '/v1/reactions', body, patient: body.does === 'send' })
+  replayRules = (body: ReplayRequest) =>
+    this.ask(replaySchema, { method: 'POST', path: '/v1/reactions/test', body })
   orders = () => this.ask(ordersSchema, { method: 'GET', path: '/v1/orders' })
   events = (body: EventQuery) => this.ask(eventsSchema, { method: 'POST', path: '/v1/events', body })
   explain = (id: TaskId) =>

@@ -40,6 +40,7 @@ export type {
 } from './views/overview-view.ts'
 export type { BrowserView, PageCalls, PageLinkRequest, PageLinkView } from './views/page-view.ts'
 export { PAGE_RIGHTS } from './views/page-view.ts'
+export type { ReactionsView, ReplayView } from './views/reaction-view.ts'
 export {
   type ComeHomeView,
   type FilesMoved,

@@ -17,6 +17,7 @@ import type { NodeView, StatusView } from './views/node-view.ts'
 import type { OrderRequest, OrderView } from './views/order-view.ts'
 import type { CancelRequest, OverviewView } from './views/overview-view.ts'
 import type { BrowsersRequest, BrowserView, PageLinkRequest, PageLinkView } from './views/page-view.ts'
+import type { ReactionsRequest, ReactionsView, ReplayRequest, ReplayView } from './views/reaction-view.ts'
 import type {
   LogEvent,
   LogRequest,
@@ -82,6 +83,10 @@ export interface NodeControl {
    * @throws CodedError `config.*`
    */
   lend(request: LendRequest): LendView
+  /** Shows, reloads or mutes the rules, or sends a trial message. @throws CodedError `reaction.invalid`, `config.*`, `notify.*` */
+  reactions(request: ReactionsRequest): Promise<ReactionsView>
+  /** What the rules in the file would have done with past events. @throws CodedError `reaction.invalid`, `config.*` */
+  replayRules(request: ReplayRequest): ReplayView
   /**
    * Passes standard input to the command of a task that was started by `run` with `input`. Resolves when the node has taken everything, or when
    * the task has ended.

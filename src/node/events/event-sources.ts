@@ -20,6 +20,7 @@ import type { Scheduler } from '../transport/ports.ts'
 import { EventCounts } from './event-counts.ts'
 import { LeaseTurnover } from './lease-turnover.ts'
 import type { EventSink } from './node-events.ts'
+import { causeOf, nameOfWork, taskFacts } from './task-facts.ts'
 
 type TypeOf<Kind> = { [Type in EventType]: KindOf<Type> extends Kind ? Type : never }[EventType]
 
@@ -58,6 +59,7 @@ interface AttemptAt {
   readonly submitter: PeerId
   readonly taskId: number
   readonly leaseId?: LeaseId | undefined
+  readonly work?: OfferRecord['work']
 }
 
 interface TookOver {
@@ -218,7 +220,7 @@ export class EventSources {
       type: TASK_STATES[state],
       node,
       reason,
-      detail: { taskId, leaseId, detail, runState, cancelLatencyMs: cancelMs },
+      detail: { taskId, leaseId, detail, runState, cancelLatencyMs: cancelMs, ...taskFacts(record, change) },
     })
   }
 
@@ -245,11 +247,13 @@ export class EventSources {
 
   executionEnded(attempt: OfferRecord, runState: RunChange['state'], cancelMs: number | undefined): void {
     this.tracer?.executionEnded(attempt)
-    const { cause, exitCode, signal, quiet } = attempt.outcome ?? {}
+    const { cause, exitCode, signal, quiet, ranMs } = attempt.outcome ?? {}
     this.atWorker('task:ended', attempt, cause, {
       exitCode,
       signal,
       quiet,
+      name: attempt.work && nameOfWork(attempt.work),
+      ranMs,
       runState,
       cancelLatencyMs: cancelMs,
     })
@@ -262,11 +266,11 @@ export class EventSources {
 
   private atWorker(
     type: TypeOf<'task'>,
-    { submitter, taskId, leaseId }: AttemptAt,
+    { submitter, taskId, leaseId, work }: AttemptAt,
     reason?: string,
     more: Readonly<Record<string, string | number | boolean | undefined>> = {},
   ): void {
-    const detail = { taskId: String(taskId), leaseId, at: 'worker', ...more }
+    const detail = { taskId: String(taskId), leaseId, at: 'worker', causedBy: causeOf(work), ...more }
     this.sink.record({ kind: 'task', type, node: this.name(submitter), reason, detail })
   }
 

@@ -16,6 +16,7 @@ import type { Rpc } from '../transport/rpc.ts'
 import { dcgmFamilies } from './dcgm-series.ts'
 import { gpuFamilies } from './gpu-series.ts'
 import { type MeshFigures, meshFamilies, nodeInfo } from './mesh-series.ts'
+import { type RuleFigures, ruleFamilies } from './rule-series.ts'
 import { textOf } from './text-format.ts'
 
 const METHOD = 'metrics.read'
@@ -33,6 +34,7 @@ interface MeshMetricsInit {
   /** Whether the node has a version that cannot answer. */
   readonly isTooOld: (peer: PeerId) => boolean
   readonly figures: () => MeshFigures
+  readonly rules: () => RuleFigures
   readonly gpus: Pick<Gpus, 'facts' | 'tasksOn' | 'lastXids'>
 }
 
@@ -84,6 +86,7 @@ export class MeshMetrics implements MetricsHandler {
     const families = [
       nodeInfo(info),
       ...meshFamilies(figures()),
+      ...ruleFamilies(this.init.rules()),
       ...gpuFamilies(offered, (uuid) => gpus.tasksOn(uuid)),
     ]
     const text = textOf(families, { node: self.nodeId })

@@ -2,13 +2,13 @@
  * What this machine tells of itself for the overview of the mesh: its GPUs with their last hour, the tasks that were submitted
  * here, and those that it runs for others. Other machines learn the name of a task, and never its arguments, environment or output.
  */
-import { basename } from 'node:path'
 import { LIMITS, type PeerId, type UnixMs } from '../../base/index.ts'
 import { canPass, type PlacementPlan } from '../../placement/index.ts'
-import { isFinal, type OfferRecord, type TaskRecord, type Work } from '../../task/index.ts'
+import { isFinal, type OfferRecord, type TaskRecord } from '../../task/index.ts'
 import { toJson } from '../control/json.ts'
 import type { NodeGpusView } from '../control/views/gpu-view.ts'
 import type { GpuHour, OverviewPart } from '../control/views/overview-view.ts'
+import { nameOfWork } from '../events/task-facts.ts'
 import { stateText } from '../submitter/explaining.ts'
 
 type ToldTask = OverviewPart['tasks'][number]
@@ -60,12 +60,6 @@ const endedOf = ({ tasks, now }: OwnFacts): readonly TaskRecord[] =>
     .filter(({ endedUnixMs = 0 }) => now - endedUnixMs < LIMITS.overviewEndedMsMax)
     .toSorted((one, other) => (other.endedUnixMs ?? 0) - (one.endedUnixMs ?? 0))
     .slice(0, LIMITS.overviewEndedMax)
-
-/** The program without its folder, or the function. */
-function nameOfWork(work: Work): string {
-  const name = 'command' in work ? basename(work.command.argv[0]) : work.function.name
-  return name.slice(0, LIMITS.taskNameCharsMax)
-}
 
 function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
   const { taskId, name, work, state, attempt, reason, createdUnixMs, history, outcome } = record

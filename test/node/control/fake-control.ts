@@ -41,6 +41,7 @@ import type {
 } from '../../../src/node/control/index.ts'
 import type { HubImportRequest, HubOutcome } from '../../../src/node/control/views/hub-item.ts'
 import type { LendRequest, LendView } from '../../../src/node/control/views/lend-view.ts'
+import { NO_REACTIONS } from '../reactions/support.ts'
 import { SOUND_EXAMINATION } from './fake-examination.ts'
 import { FakeExpulsion } from './fake-expulsion.ts'
 import { KEPT } from './fake-kept.ts'
@@ -428,6 +429,8 @@ export class FakeControl extends FakeOverview implements NodeControl {
   orders: NodeControl['orders'] = () => ORDERS
   models: NodeControl['models'] = () => Promise.reject(new CodedError('models.off'))
   gpus: NodeControl['gpus'] = async () => GPUS
+  reactions: NodeControl['reactions'] = async () => NO_REACTIONS
+  replayRules: NodeControl['replayRules'] = () => ({ rules: 0, events: 0, matches: [] })
   releaseGpu: NodeControl['releaseGpu'] = (uuid) => ({
     ...present(GPUS[0]?.gpus[1], 'a GPU'),
     uuid,

@@ -182,6 +182,8 @@ describe('composed nodes over a virtual network', () => {
         exitCode: 0,
         signal: undefined,
         quiet: true,
+        name: 'sleep',
+        ranMs: 4000,
         runState: 'complete',
         cancelLatencyMs: undefined,
       },

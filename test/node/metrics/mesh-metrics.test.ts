@@ -6,6 +6,7 @@ import { MeshMetrics } from '../../../src/node/metrics/mesh-metrics.ts'
 import type { MeshFigures } from '../../../src/node/metrics/mesh-series.ts'
 import type { RpcMethod } from '../../../src/node/transport/rpc.ts'
 import type { TaskChange, TaskRecord } from '../../../src/task/index.ts'
+import { NO_REACTIONS } from '../reactions/support.ts'
 import { parseStrictly } from './strict-parser.ts'
 
 type Handler = (from: PeerId, body: Uint8Array) => Promise<Uint8Array>
@@ -27,6 +28,7 @@ class Mesh {
   node(name: string, members: readonly MemberView[], more: Partial<MeshFigures> = {}, isAdmin = true) {
     const refusal = new CodedError('role.not_allowed', { node: name, role: 'worker', needed: 'admin' })
     return new MeshMetrics({
+      rules: () => NO_REACTIONS,
       self: { peerId: name as PeerId, nodeId: nodeId(name) },
       version: '0.3.0',
       config: { dcgm: true, hostLabel: 'Hostname' },

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { hasBattery } from '../../src/cli/battery.ts'
+import { hasBattery } from '../../src/node/battery/index.ts'
 
 test('a laptop has a battery; a desktop with a mouse of its own battery has none', () => {
   const folder = mkdtempSync(join(tmpdir(), 'populi-battery-'))

@@ -1,3 +1,4 @@
+/** node/battery: tells a laptop from other machines. The command line uses it too, so it loads nothing else of the node. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 

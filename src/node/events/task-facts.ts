@@ -1,0 +1,26 @@
+/** What events tell of a task beyond its id. Other machines may learn these facts, so they contain no argument of its command. */
+import { basename } from 'node:path'
+import { LIMITS } from '../../base/index.ts'
+import { commandOf, isFinal, ranMsOf, type TaskChange, type TaskRecord, type Work } from '../../task/index.ts'
+import type { NewEvent } from './node-events.ts'
+
+/** The variable of a command that a rule has started. It names the rules that led to it, with spaces between them. */
+export const CAUSED_BY_VARIABLE = 'POPULI_CAUSED_BY'
+
+/** The program without its folder, or the function. */
+export function nameOfWork(work: Work): string {
+  const name = 'command' in work ? basename(work.command.argv[0]) : work.function.name
+  return name.slice(0, LIMITS.taskNameCharsMax)
+}
+
+export const causeOf = (work: Work | undefined): string | undefined =>
+  work && commandOf(work)?.env[CAUSED_BY_VARIABLE]
+
+/** The worker knows how long a task ran. A submitter that slept has seen its end too late. */
+export function taskFacts(record: TaskRecord, { state, atUnixMs }: TaskChange): NewEvent['detail'] {
+  const { work, outcome, runs } = record
+  const causedBy = causeOf(work)
+  if (!isFinal(state) && state !== 'fallback') return { causedBy }
+  const ranMs = outcome?.ranMs ?? ranMsOf(runs, atUnixMs)
+  return { name: record.name ?? nameOfWork(work), ranMs, exitCode: outcome?.exitCode, causedBy }
+}

@@ -1,0 +1,34 @@
+/** Connects the rules of `populi.toml` with the parts of the node that they watch and use. */
+import { audited } from './audit/audited-control.ts'
+import { hasBattery } from './battery/index.ts'
+import type { WholeConfig } from './config/index.ts'
+import type { NodeControl } from './control/index.ts'
+import type { MeshNode } from './mesh-node.ts'
+import type { OpenedNode } from './open-node.ts'
+import { Reactions, type ReactionsInit } from './reactions/reactions.ts'
+import { RuleControl } from './reactions/rule-control.ts'
+
+export function createRules(
+  opened: OpenedNode,
+  node: MeshNode,
+  readConfig: () => WholeConfig,
+  control: () => NodeControl,
+): RuleControl {
+  const { deviceClass } = opened.config
+  const init: ReactionsInit = {
+    ...opened,
+    logger: opened.logger.child({ room: 'reactions' }),
+    meta: opened.stores.meta,
+    rpc: node.rpc,
+    isLaptop: deviceClass === undefined ? hasBattery() : deviceClass.toLowerCase() === 'laptop',
+    members: () => node.membership.members(),
+    refreshRecord: () => node.membership.refreshRecord(),
+    noticeSleep: () => void node.absences.recentMs(),
+    isUnfetched: (id) => [...node.worker.book.ended].some(({ task }) => String(task.record.taskId) === id),
+    controlFor: (who) => audited(control(), opened.audit, who),
+  }
+  return new RuleControl(
+    { ...opened, ...init, role: node.rights.role ?? 'admin', readConfig },
+    new Reactions(init),
+  )
+}
