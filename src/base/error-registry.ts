@@ -8,6 +8,7 @@ import { MODELS_ERRORS } from './models-errors.ts'
 import { PAGE_ERRORS } from './page-errors.ts'
 import { PROJECT_ERRORS } from './project-errors.ts'
 import { REACTION_ERRORS } from './reaction-errors.ts'
+import { ROLLOUT_ERRORS } from './rollout-errors.ts'
 import { SERVICE_ERRORS } from './service-errors.ts'
 import { STORE_ERRORS } from './store-errors.ts'
 import { TASK_ERRORS } from './task-errors.ts'
@@ -222,6 +223,7 @@ export const ERRORS = {
   // node/forward
   ...REACTION_ERRORS,
   ...FORWARD_ERRORS,
+  ...ROLLOUT_ERRORS,
   ...PAGE_ERRORS,
   ...MODELS_ERRORS,
   // node and cli

@@ -17,6 +17,7 @@ export const FEATURES = {
     'The node tries the addresses of another node and reports whether they work, for `populi doctor`.',
   own_keys: 'The node accepts machines that another node admitted with its own key, for a role and a time.',
   overview: 'The node tells the others its load and the names of its tasks, for the overview of the mesh.',
+  switch_orders: 'The node switches remote work off when an admin orders that for all machines.',
   metrics: 'The node sends its figures for Prometheus to other nodes.',
   models: 'The node can answer requests of other nodes with its model servers.',
 } as const satisfies Record<string, string>

@@ -18,7 +18,7 @@ const RESTART_DRIVER =
   '`populi gpus` on that node shows which GPU it is; restart its driver or the machine to free it'
 const CHECK_EVIDENCE =
   '`populi gpus` on that node shows the evidence; `populi gpus release` ends the quarantine early'
-const SWITCHED_OFF = '`populi lend` on that node says which setting turns it off'
+const SWITCHED_OFF = '`populi switch` on that node says what turns it off'
 
 export const REASONS = {
   // The older orchestrator already used these codes, so they are kept letter by letter.

@@ -31,12 +31,14 @@ import { addModels } from './commands/models.ts'
 import { addNodes } from './commands/nodes.ts'
 import { addReactions, addReload } from './commands/reactions.ts'
 import { addRevoke } from './commands/revoke.ts'
+import { addRollout } from './commands/rollout.ts'
 import { addRun } from './commands/run.ts'
 import { addService } from './commands/service.ts'
 import { addShell } from './commands/shell.ts'
 import { addStatus } from './commands/status.ts'
 import { addStore } from './commands/store.ts'
 import { addSubmit } from './commands/submit.ts'
+import { addSwitch } from './commands/switch.ts'
 import { addTask } from './commands/task.ts'
 import { addTasks } from './commands/tasks.ts'
 import { addTop } from './commands/top.ts'
@@ -137,6 +139,8 @@ const COMMANDS = [
   addCancel,
   addDrain,
   addAdmin,
+  addSwitch,
+  addRollout,
   addExpel,
   addLeave,
   addEvents,

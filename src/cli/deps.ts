@@ -1,6 +1,12 @@
 import type { CodedError, UnixMs } from '../base/index.ts'
 import type { ConfigFlags } from '../node/config/index.ts'
-import type { LendView, NodeControlClient, StatusView } from '../node/control/index.ts'
+import type {
+  LendView,
+  NodeControlClient,
+  StatusView,
+  SwitchesView,
+  SwitchRequest,
+} from '../node/control/index.ts'
 import type { AsideFolder, HubContents, RebuildReport, StoreReport } from '../node/index.ts'
 import type { Membership } from './render/role.ts'
 import type { ServiceManager } from './service/service-manager.ts'
@@ -22,6 +28,8 @@ export interface CliDeps {
   start(options: { dataDir: string; flags: ConfigFlags }): Promise<CliNode>
   /** `populi lend` while no node runs. @throws CodedError `store.absent`, `config.…` */
   lendAtRest(options: { dataDir: string; on: boolean | undefined }): Promise<LendView>
+  /** `populi switch` while no node runs. @throws CodedError `store.absent`, `config.…`, `switch.…` */
+  switchAtRest(dataDir: string, request: SwitchRequest): Promise<SwitchesView>
   /** @throws CodedError `store.absent`, `store.in_use` */
   checkStore(dataDir: string): Promise<StoreReport>
   /** What keeps the node of this folder from running; `undefined`: nothing does, as far as one can see. */

@@ -36,6 +36,7 @@ const deps: CliDeps = {
     return node
   },
   lendAtRest: async (options) => (await import('../node/index.ts')).lendAtRest(options),
+  switchAtRest: async (...asked) => (await import('../node/index.ts')).switchAtRest(...asked),
   checkStore: async (dataDir) => (await import('../node/index.ts')).checkStore(dataDir),
   obstacleAtRest: async (dataDir) => (await import('../node/index.ts')).obstacleAtRest(dataDir),
   machineAtRest: async (dataDir) => (await import('../node/index.ts')).machineAtRest(dataDir),

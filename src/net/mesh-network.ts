@@ -208,6 +208,11 @@ export class MeshNetwork {
     this.links.expel()
   }
 
+  /** Dials the missing neighbours at once, however often that has failed. */
+  dialAgain(): void {
+    this.connector.startOver()
+  }
+
   /**
    * Ends the connection to a peer that does not answer, which is then dialled again at once. After a power failure, a broken cable or a
    * change of address, a connection would otherwise look alive until TCP gives up, which takes minutes.

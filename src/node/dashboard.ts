@@ -30,6 +30,8 @@ interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger
   readonly identity: Pick<OpenedNode['identity'], 'nodeId'>
   readonly rights: Guard
   readonly events: Pick<OpenedNode['events'], 'record'>
+  /** While the switch `mesh` is off, the page is served on loopback only. */
+  readonly switches?: OpenedNode['switches']
   readonly control: () => NodeControl
   readonly interfaces?: () => readonly OwnInterface[]
 }
@@ -151,7 +153,10 @@ export class Dashboard {
       interfaces: () => this.overlayInterfaces(),
     })
     const open = async (host: string): Promise<void> => void (await server.listen(host, port))
-    await listening.add({ open, close: (host) => server.leave(host) }, { host: LOOPBACK })
+    await listening.add(
+      { open, close: (host) => server.leave(host), isForThisMachineToo: true },
+      { host: LOOPBACK },
+    )
     listening.start()
     this.overlays = { wanted, listening }
   }

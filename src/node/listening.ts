@@ -10,6 +10,7 @@ import { CodedError, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback, isWildcard } from '../base/values/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
 import type { NodeConfig } from './config/index.ts'
+import type { Switches } from './rollout/switches.ts'
 import type { Scheduler, StopTimer } from './transport/ports.ts'
 
 /** Something that can listen on several addresses of this machine. */
@@ -17,12 +18,15 @@ export interface Door {
   /** @throws CodedError `net.address_absent` */
   open(host: string): Promise<void>
   close(host: string): void | Promise<void>
+  /** It stays open on loopback while the switch `mesh` is off. */
+  readonly isForThisMachineToo?: boolean
 }
 
 interface ListeningInit {
   readonly config: Pick<NodeConfig, 'peerOn' | 'peerHost' | 'facadeHost'>
   readonly scheduler: Scheduler
   readonly logger: Logger
+  readonly switches?: Pick<Switches, 'isOn' | 'warnings'>
   readonly interfaces?: () => readonly OwnInterface[]
 }
 
@@ -66,9 +70,12 @@ export class Listening {
   }
 
   start(): void {
-    this.stopLooking = this.init.scheduler.every(LOOK_EVERY_MS, () => {
-      this.looking = this.looking.then(() => this.look())
-    })
+    this.stopLooking = this.init.scheduler.every(LOOK_EVERY_MS, () => void this.lookNow())
+  }
+
+  lookNow(): Promise<void> {
+    this.looking = this.looking.then(() => this.look())
+    return this.looking
   }
 
   async stop(): Promise<void> {
@@ -76,7 +83,7 @@ export class Listening {
     await this.looking
   }
 
-  /** Where the node should listen and does not. */
+  /** Where the node should listen and does not, and the switches that keep others out. */
   warnings(): readonly CodedError[] {
     const { peerOn, peerHost, facadeHost } = this.init.config
     const own = this.interfaces()
@@ -87,7 +94,7 @@ export class Listening {
     const gone = [...new Set(peerOn.length > 0 ? [] : [peerHost, facadeHost])]
       .filter((host) => !isWildcard(host) && !isLoopback(host) && !present.has(host))
       .map((address) => new CodedError('net.address_absent', { address }))
-    return [...absent, ...gone, ...this.failures.values()]
+    return [...absent, ...gone, ...this.failures.values(), ...(this.init.switches?.warnings() ?? [])]
   }
 
   private interfaces(): readonly OwnInterface[] {
@@ -112,12 +119,13 @@ export class Listening {
   }
 
   private async follow({ door, open, ownHosts }: (typeof this.doors)[number]): Promise<void> {
-    const wanted = new Set([...ownHosts, ...this.missedLooks.keys()])
+    const agreed = [...ownHosts, ...this.missedLooks.keys()]
+    const wanted = new Set(this.init.switches?.isOn('mesh') === false ? withoutMesh(door, agreed) : agreed)
     for (const host of open) {
       if (wanted.has(host)) continue
       open.delete(host)
       await door.close(host)
-      this.init.logger.info({ address: host }, 'the node has left an address that this machine lost')
+      this.init.logger.info({ address: host }, 'the node has stopped listening on an address')
     }
     for (const host of wanted) {
       if (open.has(host)) continue
@@ -132,4 +140,9 @@ export class Listening {
       }
     }
   }
+}
+
+function withoutMesh({ isForThisMachineToo }: Door, hosts: readonly string[]): readonly string[] {
+  if (isForThisMachineToo !== true) return []
+  return hosts.map((host) => (isWildcard(host) ? '127.0.0.1' : host)).filter(isLoopback)
 }

@@ -37,6 +37,8 @@ import { LocalStatus, type LocalStatusInit, VIEW_DEADLINE_MS } from './local-sta
 import { newOrder, orderView } from './members/order-views.ts'
 import type { MeshOverview } from './overview/mesh-overview.ts'
 import type { RuleControl } from './reactions/rule-control.ts'
+import type { SwitchControl } from './rollout/switch-control.ts'
+import type { Switches } from './rollout/switches.ts'
 import { explanationView, stateText } from './submitter/explaining.ts'
 import { checkRequestedNode, noSuchNode, usualFallback } from './submitter/placing.ts'
 import { dependenceOf } from './submitter/task-dependence.ts'
@@ -61,6 +63,8 @@ interface LocalControlInit extends LocalStatusInit {
   readonly enrolment: Enrolment
   readonly words: ShownInvite
   readonly expelling: Expelling
+  readonly switches: Switches
+  readonly switchControl: SwitchControl
   readonly events: EventLog
   readonly rules: Pick<RuleControl, 'ask' | 'replay'>
   readonly hub: HubImport
@@ -158,8 +162,8 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
 
   lend({ on }: LendRequest): LendView {
     const { node, config, dataDir, readConfig } = this.init
-    const remote = changeLend(dataDir, on, readConfig)
-    Object.assign(config.remote, remote)
+    const { remote } = config
+    this.init.switches.useRemote(changeLend(dataDir, on, readConfig))
     node.membership.refreshRecord()
     node.queue.changed()
     if (!remote.lends) node.worker.lendingEnded()
@@ -187,6 +191,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly releaseGpu: NodeControl['releaseGpu'] = (uuid) => ownGpu(this.init.gpus.release(uuid))
   readonly window: NodeControl['window'] = (id, size) =>
     this.init.node.submitter.find(taskId(id)).resize(size)
+  readonly switches: NodeControl['switches'] = (request) => this.init.switchControl.ask(request)
   readonly words: NodeControl['words'] = (request) => this.init.words.show(request)
   readonly reactions: NodeControl['reactions'] = (request) => this.init.rules.ask(request)
   readonly replayRules: NodeControl['replayRules'] = (request) => this.init.rules.replay(request)

@@ -337,6 +337,7 @@ export class MeshNode {
       rights: this.rights,
       place: (record, exclude) => this.queue.place(record, exclude),
       homecomings: this.files.atHome,
+      isRemoteOff: () => !config.remote.remoteExecute,
       takesInput: (peer) => this.features.knows(peer, 'command_input'),
       fatal,
     })

@@ -4,18 +4,26 @@ import type { Facade } from '../http/index.ts'
 import { MeshNetwork } from '../net/index.ts'
 import type { NodeConfig } from './config/index.ts'
 import { GOODBYE_MS } from './expulsion-effects.ts'
-import type { Door } from './listening.ts'
+import type { Door, Listening } from './listening.ts'
 import type { MeshNode } from './mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 
 /** `Listening` opens its listeners when it has started. */
-export function createNetwork({ config, clock, random, logger, identity, book }: OpenedNode): MeshNetwork {
+export function createNetwork({
+  config,
+  clock,
+  random,
+  logger,
+  identity,
+  book,
+  switches,
+}: OpenedNode): MeshNetwork {
   return new MeshNetwork({
     privateKeySeed: identity.key.exportSeed(),
     scopeId: identity.scopeId,
     listen: [],
     announce: config.announce,
-    isAdmitted: (peer) => book.isAdmitted(peer),
+    isAdmitted: (peer) => switches.isOn('mesh') && book.isAdmitted(peer),
     logger,
     random: random.fork(),
     clock,
@@ -41,6 +49,13 @@ export function keepConnected(
   tell()
 }
 
+/** Ends or resumes all connections after the switch `mesh` was turned. */
+export async function followMeshSwitch(network: MeshNetwork, listening: Listening): Promise<void> {
+  network.enforceGate()
+  await listening.lookNow()
+  network.dialAgain()
+}
+
 export function peerDoor(network: MeshNetwork, { peerPort }: NodeConfig): Door {
   const addressOf = (host: string): string => `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${peerPort}`
   return {
@@ -53,5 +68,6 @@ export function facadeDoor(facade: Facade, { facadePort, peerOn }: NodeConfig): 
   return {
     open: (host) => facade.listen({ host, port: facadePort, isLegacyOptional: peerOn.length > 0 }),
     close: (host) => facade.leave(host),
+    isForThisMachineToo: true,
   }
 }

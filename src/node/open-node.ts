@@ -13,6 +13,7 @@ import { rosterFacts } from './joining/roster-facts.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import { RosterBook } from './members/roster-book.ts'
 import { loadRoster, saveRoster } from './members/roster-store.ts'
+import { Switches } from './rollout/switches.ts'
 import { type Scheduler, SystemScheduler } from './transport/ports.ts'
 
 /** The key of the number of runs, from which the node's incarnations are made. */
@@ -22,6 +23,7 @@ const LIFE_KEY = 'incarnation'
 export interface OpenedNode {
   readonly dataDir: string
   readonly config: WholeConfig
+  readonly switches: Switches
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly random: Random
@@ -80,6 +82,7 @@ export async function openNode(
   return {
     dataDir,
     config,
+    switches: new Switches(dataDir, config),
     clock,
     scheduler,
     random: new Random(randomBytes(4).readUInt32LE()),

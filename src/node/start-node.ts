@@ -34,13 +34,14 @@ import type { RosterBook } from './members/roster-book.ts'
 import { MeshNode } from './mesh-node.ts'
 import { createModels } from './model-parts.ts'
 import type { Models } from './models/models.ts'
-import { createNetwork, facadeDoor, keepConnected, peerDoor } from './networking.ts'
+import { createNetwork, facadeDoor, followMeshSwitch, keepConnected, peerDoor } from './networking.ts'
 import { keepLife, type OpenedNode, openNode } from './open-node.ts'
 import { MeshOverview } from './overview/mesh-overview.ts'
 import { createRules } from './reacting.ts'
 import type { RuleControl } from './reactions/rule-control.ts'
 import { noSuchNode } from './submitter/placing.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
+import { switchingParts } from './switching.ts'
 import { startTracing } from './tracing.ts'
 import { VERSION } from './version.ts'
 import { warningsOf } from './warnings.ts'
@@ -204,7 +205,7 @@ async function compose(
     keepRootKey: (rootKey) => keepRootKey(dataDir, rootKey),
   })
   // Whatever the settings say, a submitter runs nothing for the others.
-  if (node.rights.role === 'submitter') config.remote.lends = false
+  if (node.rights.role === 'submitter') opened.switches.useRemote({ lends: false })
   if (node.orders.isOut(identity.peerId)) throw new CodedError('node.left', { path: dataDir })
   const enrolment = createEnrolment(opened, node, { ownAddresses: peerAddresses, urls: facadeUrls })
   const words = createShownInvite(opened, node, facadeUrls)
@@ -231,11 +232,11 @@ async function compose(
     folders: node.files.folders,
     ...{ enrolment, words, rules },
     expelling: new Expelling({ ...opened, node }),
+    ...switchingParts(opened, node, network, () => followMeshSwitch(network, listening)),
     ...examiningParts({ ...opened, node, network, listening, lifecycle }),
-    ...{ book, events },
     hub: new HubImport({ ...opened, node, ...config, messagesMax: config.facade.messagesMax }),
     ...{ devices: execution.devices, gpus: execution.gpus },
-    ...{ config, readConfig, clock },
+    ...{ config, readConfig, clock, book, events },
     self: identity,
     ...{ version: VERSION, dataDir, facadeUrls, peerAddresses },
     stop: () => void lifecycle.stop(),

@@ -23,6 +23,8 @@ export const STOPS = {
     cause: 'drain-deadline',
     error: 'the node was drained, and the deadline had passed',
   },
+  /** Submitters of every version know this cause, and let the task begin elsewhere. */
+  'switched-off': { cause: 'drain-deadline', error: 'remote work was switched off on the node' },
   /** The task can run on other nodes, so this counts as the deadline of a drain for the one device. */
   'gpu-yielded': {
     cause: 'drain-deadline',

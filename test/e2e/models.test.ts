@@ -116,6 +116,18 @@ it('a quarantine ends an answer, and keeps requests away', async () => {
   await laptop.cli(['admin', 'quarantine', 'desk', '--off'])
 })
 
+it('the switch `remote` keeps requests away at either end', async () => {
+  for (const node of [desk, laptop]) {
+    await deskAnswers()
+    const before = far.asked.length
+    await node.cli(['switch', 'remote', 'off'])
+    expect(await answerer(chat(url, 'big'))).toMatch(/^50\d .*remote \w+ is off/)
+    expect(await answerer(chat(url, 'chat'))).toBe('laptop')
+    expect(far.asked.length).toBe(before)
+    await node.cli(['switch', 'remote', 'on'])
+  }
+})
+
 it('when the owner stops sharing, answers end and no request arrives any more', async () => {
   const { answer } = await begun('big')
   const before = far.asked.length

@@ -45,6 +45,7 @@ const NODE_FOLDERS = [
   'doctor',
   'reactions',
   'overview',
+  'rollout',
   'page',
   '',
   'embedding',

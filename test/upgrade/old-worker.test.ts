@@ -60,4 +60,10 @@ describe.each(RELEASES)('a worker of version $version', (release) => {
     },
     STEP_MS,
   )
+
+  it('2 real nodes: the way back names it, because it cannot follow', async () => {
+    const change = { name: 'remote', on: false, everywhere: true } as const
+    const { told } = await new ControlClient(desk.dataDir).switches({ change })
+    expect(told?.machines).toMatchObject([{ node: 'attic', outcome: 'too_old' }])
+  })
 })

@@ -43,6 +43,12 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
       return asked.does === 'reload' ? change('rules.reload', '', make) : make()
     },
     stop: () => change('node.stop', '', () => control.stop()),
+    switches(asked) {
+      if (asked.change === undefined) return control.switches(asked)
+      const { name, on, everywhere } = asked.change
+      const subject = everywhere ? `${name} everywhere` : name
+      return change(on ? 'switch.on' : 'switch.off', subject, () => control.switches(asked))
+    },
     releaseGpu: (uuid) => change('gpu.release', uuid, () => control.releaseGpu(uuid)),
     invite: (asked) => change('invite.create', asked.role ?? 'admin', () => control.invite(asked)),
     artifacts: (id, asked) =>

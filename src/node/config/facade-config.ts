@@ -6,6 +6,8 @@ import { FACADE_SETTINGS } from './facade-settings.ts'
 export interface FacadeConfig {
   /** Whether clients of the older contract are served. */
   readonly legacy: boolean
+  /** Whether they may join and send heartbeats. */
+  readonly join: boolean
   readonly scopeId: string | undefined
   readonly bodyBytesMax: number
   readonly staleAfterMs: number
@@ -33,6 +35,7 @@ export function facadeConfig(
   const perSecond = read('facadeRatePerSecond')
   return {
     legacy: read('facadeLegacy'),
+    join: read('facadeJoin'),
     scopeId: read('facadeScopeId'),
     bodyBytesMax: read('facadeBodyBytesMax'),
     staleAfterMs: read('facadeStaleAfterMs'),

@@ -1,4 +1,5 @@
 /** Settings of the façade. Its secrets are not settings: see `secrets.ts`. */
+
 import { LIMITS } from '../../base/index.ts'
 import {
   choiceKind,
@@ -9,7 +10,7 @@ import {
   textKind,
   wholeKind,
 } from '../../base/values/index.ts'
-import { olderNumber, olderText, olderTrimmedNumber, setting } from './setting.ts'
+import { olderNumber, olderOff, olderText, olderTrimmedNumber, setting } from './setting.ts'
 import { ed25519KeysKind, ed25519Kind, httpUrlsKind, portKind, spanKind } from './value-kinds.ts'
 
 const TLS_VERSIONS = ['1.2', '1.3'] as const
@@ -47,6 +48,15 @@ export const FACADE_SETTINGS = {
     kind: switchKind,
     default: true,
     doc: 'Whether clients of the older `populi` may use the HTTP interface. If this is off, machines can still join, and no secret is needed to listen beyond loopback.',
+  }),
+  facadeJoin: setting({
+    key: 'facade.join',
+    env: ['POPULI_FACADE_JOIN', 'VOX_MESH_HTTP_JOIN'],
+    flag: 'facade-join',
+    kind: switchKind,
+    default: true,
+    older: olderOff,
+    doc: 'Whether clients of the older `populi` may join and send heartbeats here. Machines with an invite can join either way.',
   }),
   facadeScopeId: setting<string | undefined>({
     key: 'facade.scopeId',

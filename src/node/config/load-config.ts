@@ -40,7 +40,8 @@ export interface NodeConfig {
   /** The provider of a rented machine; `undefined`: the machine belongs to the owner. */
   readonly provider: string | undefined
   readonly gatesOpen: boolean
-  readonly isScored: boolean
+  /** `populi switch` changes it while the node runs. */
+  isScored: boolean
   /** `undefined`: the system's own library, if the kernel has a driver. */
   readonly nvmlLibrary: string | undefined
   readonly gpuLookEveryMs: number
@@ -70,6 +71,7 @@ export interface MetricsConfig {
 /** The configuration of a real node, with the parts that a simulation does not need. */
 export interface WholeConfig extends NodeConfig {
   readonly otel: OtelConfig
+  readonly meshEnabled: boolean
   readonly metrics: MetricsConfig
   readonly models: ModelsConfig
   readonly facade: FacadeConfig
@@ -134,6 +136,7 @@ export function loadConfig(init: {
     stopGraceMs: fittingGrace(readSetting(SETTINGS.stopGraceMs, flags.stopGraceMs, layers), leaseTtlMs),
     voterPolicy: witness ? 'always' : voterPolicy,
     witness,
+    meshEnabled: readSetting(SETTINGS.meshEnabled, flags.meshEnabled, layers),
     remote: readRemoteUse(flags, layers, witness),
     lending: readSetting(SETTINGS.lending, flags.lending, layers),
     labels: readSetting(SETTINGS.labels, flags.labels, layers),

@@ -3,7 +3,7 @@ import { CodedError } from '../../base/index.ts'
 import { type Layers, readSetting, sourceOf } from './read-setting.ts'
 import { SETTINGS } from './settings.ts'
 
-/** The only part of the configuration that changes while the node runs: `populi lend` replaces its fields. */
+/** `populi lend` and `populi switch` replace these fields while the node runs. */
 export interface RemoteUse {
   /** Whether this switch and the next one let tasks leave this node. */
   remoteExecute: boolean

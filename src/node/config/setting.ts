@@ -33,3 +33,7 @@ export const olderNumber = (raw: string): string | undefined =>
 export const olderTrimmedNumber = (raw: string): string | undefined => olderNumber(raw.trim())
 
 export const olderText = (raw: string): string => raw
+
+/** The older `populi` had other defaults for some switches, so only an explicit 0 or false in their variables counts. */
+export const olderOff = (raw: string): string | undefined =>
+  /^(0|false)$/i.test(raw.trim()) ? 'off' : undefined

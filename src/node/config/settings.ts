@@ -2,6 +2,7 @@
  * The table of settings: the only place to add one. The configuration (load-config.ts), the flags of `populi up` and
  * docs/reference/configuration.md all follow from it, and a test compares the page.
  */
+
 import { LIMITS, MiB } from '../../base/index.ts'
 import {
   choiceKind,
@@ -17,7 +18,7 @@ import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
 import { MODELS_SETTINGS } from './models-settings.ts'
 import { OTEL_SETTINGS } from './otel-settings.ts'
-import { olderTrimmedNumber, setting } from './setting.ts'
+import { olderOff, olderTrimmedNumber, setting } from './setting.ts'
 import { PRESETS, type Preset } from './timings.ts'
 import {
   folderKind,
@@ -136,6 +137,15 @@ export const SETTINGS = {
     kind: switchKind,
     default: false,
     doc: 'Makes this node a witness. It votes like a node with `authority.voter` = `always`, but neither submits nor runs tasks. Even a very small machine can be the witness that a mesh of two machines needs as its third voter.',
+  }),
+  meshEnabled: setting({
+    key: 'mesh.enabled',
+    env: ['POPULI_MESH_ENABLED', 'VOX_MESH_ENABLED'],
+    flag: 'mesh-enabled',
+    kind: switchKind,
+    default: true,
+    older: olderOff,
+    doc: 'If this is off, the node neither connects to other machines nor listens for them. `populi switch mesh off` does the same at once.',
   }),
   lend: setting({
     key: 'remote.lend',

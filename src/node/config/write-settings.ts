@@ -37,7 +37,7 @@ export function writeSettings(dataDir: string, settings: Readonly<Record<string,
     )
     if (changed === undefined || !encodeText(text, old.bytes).equals(old.bytes))
       throw refused('no place in it is safe')
-    if (changed !== text) replace(old, encodeText(changed, old.bytes))
+    if (changed !== text) replaceFile(old, encodeText(changed, old.bytes))
   } catch (cause) {
     throw cause instanceof CodedError ? cause : refused(fileTrouble(cause), cause)
   }
@@ -58,7 +58,7 @@ function existing(named: string): Existing {
 }
 
 /** A crash leaves the old file or the new one, and never a part. */
-function replace({ path, mode }: Existing, bytes: Uint8Array): void {
+export function replaceFile({ path, mode }: Omit<Existing, 'bytes'>, bytes: Uint8Array): void {
   const draft = `${path}.new-${process.pid}`
   try {
     const file = openSync(draft, 'w', mode)

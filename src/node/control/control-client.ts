@@ -46,6 +46,7 @@ import {
   reactionsSchema,
   replaySchema,
 } from './views/reaction-view.ts'
+import { type SwitchRequest, switchesSchema } from './views/switch-view.ts'
 import type { LogEvent, LogRequest, RunEvent, RunRequest, TaskView, WindowSize } from './views/task-view.ts'
 import {
   logEventSchema,
@@ -149,6 +150,7 @@ export class ControlClient implements NodeControlClient {
   models = (body: ModelsRequest) => this.ask(modelsSchema, { method: 'POST', path: '/v1/models', body })
   releaseGpu = (uuid: string) =>
     this.ask(gpuSchema, { method: 'POST', path: '/v1/gpus/release', body: { uuid } })
+  switches = (body: SwitchRequest) => this.ask(switchesSchema, { method: 'POST', path: '/v1/switches', body })
   invite = (body: InviteRequest) => this.ask(inviteSchema, { method: 'POST', path: '/v1/invites', body })
   words = (body: WordsRequest) => this.ask(wordsSchema, { method: 'POST', path: '/v1/words', body })
 

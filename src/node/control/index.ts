@@ -42,6 +42,16 @@ export type { BrowserView, PageCalls, PageLinkRequest, PageLinkView } from './vi
 export { PAGE_RIGHTS } from './views/page-view.ts'
 export type { ReactionsView, ReplayView } from './views/reaction-view.ts'
 export {
+  DRILL_FILE,
+  type DrillView,
+  SWITCH_NAMES,
+  type SwitchChange,
+  type SwitchesView,
+  type SwitchName,
+  type SwitchRequest,
+  type TrialView,
+} from './views/switch-view.ts'
+export {
   type ComeHomeView,
   type FilesMoved,
   type LeftOutView,

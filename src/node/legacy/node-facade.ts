@@ -1,4 +1,5 @@
-import { type Clock, type Logger, unixMs } from '../../base/index.ts'
+import { type Clock, CodedError, type Logger, unixMs } from '../../base/index.ts'
+import { LEGACY_ROUTES, type RouteName } from '../../contract/index.ts'
 import {
   auditedEnrol,
   createFacade,
@@ -26,6 +27,7 @@ interface NodeFacadeInit {
   readonly metrics: MetricsHandler
   readonly book: RosterBook
   readonly audit: Audit
+  readonly switches: { isOn(name: 'clients' | 'join'): boolean }
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly logger: Logger
@@ -51,8 +53,20 @@ export function createNodeFacade(init: NodeFacadeInit): Facade {
     ...{ enrol, words, legacy: legacy ? parts : undefined, rate, tls, clock, logger },
     ownAddresses: reachableAddresses,
     metrics: { ...credentials, mesh, handler: metrics },
-    refusal: (route) => node.rights.refusalHere('route', route),
+    refusal: (route) => node.rights.refusalHere('route', route) ?? switchedOff(init, route),
   })
+}
+
+const routeName = ({ method, path }: { readonly method: string; readonly path: string }): string =>
+  `${method} ${path}`
+const OF_CLIENTS = new Set(Object.values(LEGACY_ROUTES).map(routeName))
+const OF_JOIN = new Set([LEGACY_ROUTES.join, LEGACY_ROUTES.heartbeat].map(routeName))
+
+/** Older clients get status 503, after which they try again. */
+function switchedOff({ switches }: NodeFacadeInit, route: RouteName): CodedError | undefined {
+  if (!OF_CLIENTS.has(route)) return undefined
+  const name = OF_JOIN.has(route) ? 'join' : 'clients'
+  return switches.isOn(name) ? undefined : new CodedError('switch.off', { name })
 }
 
 /**

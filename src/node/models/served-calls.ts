@@ -53,6 +53,8 @@ export class ServedCalls {
     const obeyOrders = (isOpen: boolean): void => {
       const refusal = barred(this.context, 'models', { user: from, owner: transport.self }, isOpen)
       if (refusal !== undefined) cancel.fire(refusal)
+      else if (!this.context.config.remote.remoteExecute)
+        cancel.fire(new CodedError('switch.remote_off', { node: this.context.self }))
     }
     obeyOrders(false)
     this.room.take(1, bytes)

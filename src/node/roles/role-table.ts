@@ -82,6 +82,7 @@ const request = {
   'roster.list': ALL,
   'roster.tell': ADMIN,
   'tasks.cancel': ADMIN,
+  'switch.order': ADMIN,
   'takeover.begin': ADMIN,
   'takeover.is_new': ADMIN,
   'takeover.look': ADMIN,
@@ -199,6 +200,8 @@ const control = {
   'POST /v1/reactions': ALL,
   'POST /v1/reactions/test': ALL,
   'POST /v1/hub': ADMIN,
+  /** `--everywhere` needs the role of `switch.order`. */
+  'POST /v1/switches': ALL,
   'POST /v1/invites': ADMIN,
   'POST /v1/words': ADMIN,
   'POST /v1/events': ALL,

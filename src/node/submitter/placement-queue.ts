@@ -84,7 +84,7 @@ export class PlacementQueue {
   private readonly refusals = new Map<TaskId, ReadonlyMap<PeerId, Refusal>>()
   /** Nodes that are reserved for a task that has waited for long. */
   private reserved: ReadonlyMap<PeerId, TaskId> = new Map()
-  private readonly basis = new LookBasis()
+  private basis = new LookBasis()
   private readonly lastTurns = new Map<string, number>()
   private turn = 0
   /** GPUs that waiting tasks would get if the models left them. */
@@ -161,6 +161,12 @@ export class PlacementQueue {
   /** Something about the mesh has changed. */
   changed(): void {
     if (this.next !== undefined) this.lookIn(SOON_MS)
+  }
+
+  /** The same nodes may be judged differently from now on. */
+  policyChanged(): void {
+    this.basis = new LookBasis()
+    this.changed()
   }
 
   stop(): void {

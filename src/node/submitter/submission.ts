@@ -30,7 +30,7 @@ import {
 } from '../../task/index.ts'
 import type { FilesMoved, WindowSize } from '../control/views/task-view.ts'
 import type { StopTimer } from '../transport/ports.ts'
-import type { SubmitterContext } from './submitter-context.ts'
+import { canSend, type SubmitterContext } from './submitter-context.ts'
 import { TaskHomecoming } from './task-homecoming.ts'
 import { TaskInput } from './task-input.ts'
 import { TaskLease } from './task-lease.ts'
@@ -330,13 +330,13 @@ export class Submission {
   }
 
   private send(to: PeerId, message: TaskMessage): void {
-    const { transport, link } = this.context
+    const { link } = this.context
     if (message.type === 'remote_task_result_ack') return link.sendSoon(to, message)
     const lost = (): void => {
       const { type, exec_lease_id: leaseId } = message
       if (type === 'remote_task_envelope') this.handle({ type: 'offer-unsent', leaseId })
     }
-    if (to === transport.self || transport.canReach(to)) link.send(to, message, lost)
+    if (canSend(this.context, this.task.record, to, message)) link.send(to, message, lost)
     else lost()
   }
 

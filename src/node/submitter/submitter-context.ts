@@ -6,6 +6,7 @@ import type {
   OutputLogs,
   RefusedFiles,
   SubmitterEvent,
+  TaskMessage,
   TaskRecord,
 } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
@@ -48,10 +49,23 @@ export interface SubmitterContext {
   readonly returns: LeaseReturns
   /** Asks placement where the task should run. */
   readonly place: (record: TaskRecord, exclude: readonly PeerId[]) => SubmitterEvent
+  readonly isRemoteOff: () => boolean
   /** Whether the node passes standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean
   readonly homecomings: Homecomings
   readonly fatal: (error: CodedError) => void
   /** The stores are about to be closed, so nothing new may begin. */
   readonly isStopped: () => boolean
+}
+
+/** Remote work can be switched off while a task that has a place waits for its lease. Its offer then stays here. */
+export function canSend(
+  { transport, isRemoteOff }: SubmitterContext,
+  { attempt }: TaskRecord,
+  to: PeerId,
+  { type }: TaskMessage,
+): boolean {
+  if (to === transport.self) return true
+  const isHeldBack = type === 'remote_task_envelope' && attempt?.started !== true && isRemoteOff()
+  return !isHeldBack && transport.canReach(to)
 }

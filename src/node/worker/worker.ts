@@ -142,6 +142,11 @@ export class Worker {
         void attempt.stop('not-lent')
   }
 
+  endTasksOfOthers(): void {
+    for (const attempt of this.book.live)
+      if (attempt.task.submitter !== this.init.transport.self) void attempt.stop('switched-off')
+  }
+
   /** The machine was expelled: its tasks end here, and results that wait for it are deleted. */
   submitterExpelled(peer: PeerId): void {
     for (const attempt of this.book.of(peer))

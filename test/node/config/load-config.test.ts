@@ -59,6 +59,7 @@ describe('layers', () => {
       labels: [],
       gatesOpen: false,
       isScored: true,
+      meshEnabled: true,
       gpuLookEveryMs: 5000,
       gpuDesktopMib: 1536,
       gpuQuarantineMs: 3_600_000,

@@ -163,6 +163,10 @@ export class FakeOverview {
       : []
   }
 
+  async switches() {
+    return { switches: [], isOffEverywhere: false, told: undefined }
+  }
+
   async overview(): Promise<OverviewView> {
     return this.currentOverview
   }

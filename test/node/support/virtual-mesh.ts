@@ -28,7 +28,7 @@ import type {
 } from '../../../src/exec/index.ts'
 import type { NodeRecord } from '../../../src/membership/index.ts'
 import type { NodeConfig } from '../../../src/node/config/index.ts'
-import type { NewEvent } from '../../../src/node/events/node-events.ts'
+import type { EventSink, NewEvent } from '../../../src/node/events/node-events.ts'
 import { type Identity, SigningKey } from '../../../src/node/identity/index.ts'
 import { RosterBook } from '../../../src/node/members/roster-book.ts'
 import { MeshNode } from '../../../src/node/mesh-node.ts'
@@ -132,6 +132,8 @@ export interface VirtualNode {
   readonly gpus: VirtualGpus
   /** The events of all runs of this node. */
   readonly events: NewEvent[]
+  /** Gets the events instead of `events`. */
+  log?: EventSink | undefined
   node: MeshNode
   transport: VirtualTransport
   book: RosterBook
@@ -286,7 +288,7 @@ export class VirtualMesh {
       taskIds: unpredictableTaskIds,
       features,
       logger: silentLogger,
-      events: { record: (event) => entry.events.push(event) },
+      events: { record: (event) => (entry.log ? entry.log.record(event) : entry.events.push(event)) },
       life: entry.life,
       keepLife: (later) => {
         entry.life = later

@@ -1,0 +1,97 @@
+import type {
+  DrillView,
+  SwitchChange,
+  SwitchesView,
+  SwitchName,
+  TrialView,
+} from '../../node/control/index.ts'
+import type { Paint } from './paint.ts'
+import { type Column, renderTable } from './table.ts'
+import { listed, printable } from './text.ts'
+import { milliseconds } from './time.ts'
+
+const WHILE_OFF: Readonly<Record<SwitchName, string>> = {
+  remote: 'this machine neither uses other machines nor works for them',
+  scoring: 'a task goes to the suitable machine with the fewest tasks',
+  clients: 'older clients cannot use the HTTP interface of this machine',
+  join: 'older clients cannot join or send heartbeats here',
+  mesh: 'this machine has no connection to the others, and they do not have its vote',
+}
+
+/** One line for each text that is there. */
+const lines = (...texts: readonly (string | false | undefined)[]): string =>
+  texts.map((text) => (text ? `${printable(text)}\n` : '')).join('')
+
+export function switchesTable(switches: SwitchesView['switches'], paint: Paint): string {
+  const columns: readonly Column<(typeof switches)[number]>[] = [
+    { title: 'SWITCH', cell: ({ name }) => name },
+    { title: 'STATE', cell: ({ on }) => (on ? 'on' : 'off'), colour: ({ on }) => (on ? 'green' : 'yellow') },
+    { title: 'WHEN IT IS OFF', cell: ({ name }) => WHILE_OFF[name] },
+  ]
+  const off = switches.filter(({ on }) => !on)
+  const causes = off.map(({ name, because }) => `\`${name}\` is off, because ${listed(because)}.`)
+  const how = off.length > 0 && '`populi switch NAME on` turns a switch on, unless a setting keeps it off.'
+  return renderTable(columns, switches, { paint, width: undefined }) + lines(...causes, how)
+}
+
+export function changeText(
+  { name, on, now, everywhere }: SwitchChange,
+  { switches, told, isOffEverywhere, nodeRuns }: SwitchesView & { readonly nodeRuns: boolean },
+): string {
+  const because = switches.find((one) => one.name === name)?.because ?? []
+  const afterOn = because.length === 0 ? 'is on' : `stays off, because ${listed(because)}`
+  const tasks = now
+    ? 'Remote tasks that run are being ended.'
+    : 'Remote tasks that run may finish; --now ends them.'
+  return lines(
+    `The switch \`${name}\` ${on ? afterOn : `is off: ${WHILE_OFF[name]}`}.`,
+    !nodeRuns && 'The node is not running, so this counts from its next start.',
+    ...(told === undefined ? [] : toldLines(told, on)),
+    name === 'remote' && !on && nodeRuns && tasks,
+    name === 'remote' &&
+      on &&
+      isOffEverywhere &&
+      'The other machines are still ordered off, and so are new ones. To end that: populi switch remote on --everywhere',
+    !on && `To turn it on again: populi switch ${name} on${everywhere ? ' --everywhere' : ''}`,
+  )
+}
+
+function toldLines({ machines, tookMs }: NonNullable<SwitchesView['told']>, on: boolean): readonly string[] {
+  const obeyed = machines.filter(({ outcome }) => outcome === 'obeyed').map(({ node }) => node)
+  const done = on
+    ? `The order is lifted on ${listed(obeyed)}. A switch that was turned off on a machine itself stays off.`
+    : `It is off on ${listed(obeyed)} as well, after ${milliseconds(tookMs)}.`
+  const others = machines.flatMap(({ node, outcome, error }) => {
+    if (outcome === 'away') return [`${node} is away, and will follow when it is back.`]
+    if (outcome === 'too_old') return [`${node} cannot follow until populi is updated there.`]
+    return outcome === 'failed' ? [`${node} has not confirmed: ${error}.`] : []
+  })
+  return obeyed.length === 0 ? others : [done, ...others]
+}
+
+export function drillText({ trials }: DrillView, paint: Paint): string {
+  const result: Column<TrialView> = {
+    title: 'RESULT',
+    cell: ({ passed }) => (passed ? 'passed' : 'FAILED'),
+    colour: ({ passed }) => (passed ? 'green' : 'red'),
+  }
+  const column = (title: string, field: 'name' | 'whileOn' | 'seen'): Column<TrialView> => ({
+    title,
+    cell: (trial) => trial[field],
+  })
+  const look = { paint, width: undefined }
+  const switches = trials.filter(({ whileOn }) => whileOn !== undefined)
+  const others = trials.filter(({ whileOn }) => whileOn === undefined)
+  const failed = trials
+    .filter(({ passed }) => !passed)
+    .map(({ name, whileOn }) => `the ${whileOn === undefined ? 'trial' : 'switch'} \`${name}\``)
+  return [
+    renderTable(
+      [column('SWITCH', 'name'), result, column('WHILE ON', 'whileOn'), column('WHILE OFF', 'seen')],
+      switches,
+      look,
+    ),
+    renderTable([column('TRIAL', 'name'), result, column('SEEN', 'seen')], others, look),
+    failed.length === 0 ? 'The drill has passed.\n' : `The drill has FAILED at ${listed(failed)}.\n`,
+  ].join('\n')
+}

@@ -1,0 +1,98 @@
+/**
+ * Carries the order that switches remote work everywhere. It needs no leader: every admin tells the newest order that it knows to each
+ * machine that it meets. The connection proves who speaks, and the table of roles lets only admins do so.
+ */
+import { type Clock, decode, encode, type PeerId, toCodedError } from '../../base/index.ts'
+import type { SwitchesView } from '../control/views/switch-view.ts'
+import type { RosterBook } from '../members/roster-book.ts'
+import type { Transport } from '../transport/ports.ts'
+import type { Rpc } from '../transport/rpc.ts'
+import { type SwitchOrder, switchOrderSchema } from './switches.ts'
+
+/** A machine that is slower counts as away. It still obeys when it reads the order. */
+const PATIENCE_MS = 5000
+
+type Told = NonNullable<SwitchesView['told']>
+type Answer = Omit<Told['machines'][number], 'node'> & { readonly newerSerial?: number }
+
+export interface SwitchOrdersInit {
+  readonly rpc: Pick<Rpc, 'handle' | 'request'>
+  readonly transport: Pick<Transport, 'self' | 'onPeer' | 'connectedPeers'>
+  readonly book: Pick<RosterBook, 'list' | 'isAdmin'>
+  readonly clock: Clock
+  readonly isTooOld: (peer: PeerId) => boolean
+  readonly known: () => SwitchOrder | undefined
+  /** Makes it the known order at once. @throws CodedError when it cannot be saved. */
+  readonly obey: (order: SwitchOrder) => Promise<void>
+}
+
+export class SwitchOrders {
+  private readonly init: SwitchOrdersInit
+
+  constructor(init: SwitchOrdersInit) {
+    this.init = init
+    init.rpc.handle('switch.order', async (_, body) => {
+      const order = decode(switchOrderSchema, body, 'order')
+      if (isNewer(order, init.known()))
+        await init.obey(order).finally(() => this.passOn(init.transport.connectedPeers()))
+      return encode(init.known())
+    })
+    init.transport.onPeer(({ type, peer }) => {
+      if (type === 'connected') this.passOn([peer])
+    })
+  }
+
+  /** Resolves when every machine has answered or counts as away. */
+  async give(wish: Omit<SwitchOrder, 'serial'>): Promise<Told> {
+    const { clock } = this.init
+    const from = clock.now()
+    const first = await this.round(wish, 0)
+    // Another admin may know an order that has not arrived here, from a clock that is ahead.
+    const newest = Math.max(0, ...first.map(({ newerSerial = 0 }) => newerSerial))
+    const answers = newest === 0 ? first : await this.round(wish, newest)
+    const machines = answers.map(({ node, outcome, error }) => ({ node, outcome, error }))
+    return { tookMs: Math.round(clock.now() - from), machines }
+  }
+
+  private async round(
+    wish: Omit<SwitchOrder, 'serial'>,
+    above: number,
+  ): Promise<readonly (Answer & { readonly node: string })[]> {
+    const { clock, known, obey, book, transport } = this.init
+    const order = { ...wish, serial: Math.max(Math.floor(clock.wall()), above, known()?.serial ?? 0) + 1 }
+    const answers = book
+      .list()
+      .filter(({ peer }) => peer !== transport.self)
+      .map(async ({ peer, nodeId }) => ({ node: nodeId, ...(await this.tell(peer, order)) }))
+    await obey(order)
+    return Promise.all(answers)
+  }
+
+  private passOn(peers: readonly PeerId[]): void {
+    const order = this.init.known()
+    if (order !== undefined) for (const peer of peers) void this.tell(peer, order)
+  }
+
+  /** Never rejects. A machine that seems too old is told as well, because its record may be from before its update. */
+  private async tell(peer: PeerId, order: SwitchOrder): Promise<Answer> {
+    const { rpc, book, isTooOld } = this.init
+    try {
+      const answer = await rpc.request(peer, 'switch.order', encode(order), PATIENCE_MS)
+      const theirs = decode(switchOrderSchema, answer, 'order')
+      if (!isNewer(theirs, order)) return { outcome: 'obeyed', error: undefined }
+      const error = `it follows a newer order of ${theirs.by}`
+      return { outcome: 'failed', error, newerSerial: book.isAdmin(peer) ? theirs.serial : 0 }
+    } catch (thrown) {
+      const { code, message } = toCodedError(thrown)
+      if (code === 'wire.unknown_type' || isTooOld(peer)) return { outcome: 'too_old', error: undefined }
+      const isAway = code.startsWith('net.') || code === 'operation.timeout'
+      return isAway ? { outcome: 'away', error: undefined } : { outcome: 'failed', error: message }
+    }
+  }
+}
+
+/** An order that switches off wins against another one with the same number. */
+function isNewer(order: SwitchOrder, known: SwitchOrder | undefined): boolean {
+  if (known === undefined) return true
+  return order.serial === known.serial ? known.on && !order.on : order.serial > known.serial
+}

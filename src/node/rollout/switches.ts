@@ -1,0 +1,153 @@
+/**
+ * The kill switches of one machine. A switch can only take away: it is on if its setting allows that and no command has turned it off.
+ * They have a file of their own, so that they work while `populi.toml` has a mistake or the node is stopped.
+ */
+import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { z } from 'zod'
+import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
+import { replaceFile, SETTINGS, type WholeConfig } from '../config/index.ts'
+import { fromJson } from '../control/json.ts'
+import { SWITCH_NAMES, type SwitchesView, type SwitchName } from '../control/views/switch-view.ts'
+
+/** Switches remote work off on all machines, or takes that back. */
+export const switchOrderSchema = z.object({
+  /** Higher than that of every order that its issuer knew. */
+  serial: z.int().positive(),
+  by: z.string().max(LIMITS.idBytesMax),
+  on: z.boolean(),
+  now: z.boolean(),
+})
+export type SwitchOrder = z.infer<typeof switchOrderSchema>
+
+const stateSchema = z.object({
+  /** The causes of the switches that were turned off on this machine. */
+  off: z.record(z.string(), z.string().optional()),
+  order: switchOrderSchema.optional(),
+  /** The owner has switched remote work on here after that order. */
+  isExempt: z.boolean().optional(),
+})
+type State = z.infer<typeof stateSchema>
+
+type SwitchedConfig = Pick<WholeConfig, 'remote' | 'isScored' | 'meshEnabled'> & {
+  readonly facade: Pick<WholeConfig['facade'], 'legacy' | 'join'>
+}
+
+/** A switch is off while the wider one is. */
+const PART_OF: Readonly<Partial<Record<SwitchName, SwitchName>>> = { remote: 'mesh', join: 'clients' }
+
+export class Switches {
+  private readonly path: string
+  /** The node reads `remote` and `isScored` from here, so these follow the switches. */
+  private readonly config: SwitchedConfig
+  /** The configuration without the switches. */
+  private readonly settings: SwitchedConfig
+  private state: State
+  private on: ReadonlySet<SwitchName> = new Set()
+
+  /** @throws CodedError `switch.unreadable`, because a damaged file must not turn a switch on. */
+  constructor(dataDir: string, config: SwitchedConfig) {
+    this.path = join(dataDir, 'switches.json')
+    this.config = config
+    this.settings = { ...config, remote: { ...config.remote } }
+    this.state = readState(this.path)
+    this.apply()
+  }
+
+  isOn(name: SwitchName): boolean {
+    return this.on.has(name)
+  }
+
+  /** The newest order that this machine knows. */
+  get order(): SwitchOrder | undefined {
+    return this.state.order
+  }
+
+  get view(): SwitchesView {
+    const switches = SWITCH_NAMES.map((name) => ({ name, on: this.isOn(name), because: this.causes(name) }))
+    return { switches, isOffEverywhere: this.order?.on === false, told: undefined }
+  }
+
+  /** A switch that was forgotten looks like a fault, so `populi status` and `populi doctor` name it. */
+  warnings(): readonly CodedError[] {
+    const isUnusual = (name: SwitchName): boolean =>
+      name === 'mesh' ? !this.isOn(name) : this.commands(name).length > 0
+    return SWITCH_NAMES.filter(isUnusual).map((name) => new CodedError('switch.off', { name }))
+  }
+
+  /** The settings about remote work have changed. */
+  useRemote(remote: Partial<WholeConfig['remote']>): void {
+    Object.assign(this.settings.remote, remote)
+    this.apply()
+  }
+
+  turn(name: SwitchName, on: boolean, cause = `\`populi switch ${name} off\` is in force`): void {
+    const off = { ...this.state.off, [name]: on ? undefined : cause }
+    this.state = { ...this.state, off, ...(on && name === 'remote' && { isExempt: true }) }
+    this.apply()
+  }
+
+  /** An order that switches on ends only an earlier order, and never a choice that was made on this machine. */
+  obey(order: SwitchOrder): void {
+    this.state = { off: this.state.off, order }
+    this.apply()
+  }
+
+  /** A change counts before this call, so that a full disk cannot keep a switch on. @throws CodedError `switch.not_kept` */
+  save(): void {
+    const { path } = this
+    try {
+      replaceFile({ path, mode: 0o600 }, Buffer.from(JSON.stringify(this.state)))
+    } catch (cause) {
+      throw new CodedError('switch.not_kept', { path, reason: fileTrouble(cause) }, { cause })
+    }
+  }
+
+  private apply(): void {
+    const { config, settings } = this
+    this.on = new Set(SWITCH_NAMES.filter((name) => this.causes(name).length === 0))
+    config.isScored = this.isOn('scoring')
+    Object.assign(config.remote, settings.remote)
+    if (this.commands('remote').length > 0 || !this.isOn('mesh'))
+      Object.assign(config.remote, { remoteExecute: false, lends: false, because: this.causes('remote') })
+  }
+
+  private causes(name: SwitchName): readonly string[] {
+    const wider = PART_OF[name]
+    return [
+      ...this.commands(name),
+      ...settingsAgainst(name, this.settings),
+      ...(wider ? this.causes(wider) : []),
+    ]
+  }
+
+  private commands(name: SwitchName): readonly string[] {
+    const { off, order, isExempt } = this.state
+    const isOrdered = name === 'remote' && order?.on === false && isExempt !== true
+    return [off[name] ?? [], isOrdered ? `${order.by} has switched remote work off everywhere` : []].flat()
+  }
+}
+
+function settingsAgainst(
+  name: SwitchName,
+  { remote, isScored, meshEnabled, facade }: SwitchedConfig,
+): readonly string[] {
+  if (name === 'remote') return remote.remoteExecute && remote.leaseGating ? [] : remote.because
+  const { isOn, key } = {
+    scoring: { isOn: isScored, key: SETTINGS.isScored.key },
+    clients: { isOn: facade.legacy, key: SETTINGS.facadeLegacy.key },
+    join: { isOn: facade.join, key: SETTINGS.facadeJoin.key },
+    mesh: { isOn: meshEnabled, key: SETTINGS.meshEnabled.key },
+  }[name]
+  return isOn ? [] : [`the setting \`${key}\` is off`]
+}
+
+function readState(path: string): State {
+  if (!existsSync(path)) return { off: {} }
+  try {
+    return fromJson(stateSchema, readFileSync(path, 'utf8'), 'file')
+  } catch (cause) {
+    const reason = cause instanceof CodedError ? 'the file is damaged' : fileTrouble(cause)
+    throw new CodedError('switch.unreadable', { path, reason }, { cause })
+  }
+}
