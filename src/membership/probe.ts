@@ -18,8 +18,8 @@ export class Probe {
   isHurried = false
   /** The ping told the member of an accusation, so its answer should have refuted it. */
   isAccusing = false
-  /** The number of other nodes that were asked, and of those that reported no answer. */
-  asked = 0
+  /** The number of other nodes that were asked and can answer in time, and of those that reported no answer. */
+  nacksDue = 0
   nacks = 0
   /** The member answered another node. `true`: it had also heard this node's ping. */
   relayed: boolean | undefined

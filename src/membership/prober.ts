@@ -11,7 +11,7 @@
  *
  * A late answer to a failed probe still counts as a sign of life, through `Hearing.directly`.
  */
-import { bootMs, type PeerId } from '../base/index.ts'
+import { bootMs } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
 import type { Member } from './member.ts'
@@ -80,7 +80,7 @@ export class Prober {
     probe.sentAt = context.now
     probe.endsAt = bootMs(context.now + lengthMs)
     probe.isIndirect = false
-    probe.asked = 0
+    probe.nacksDue = 0
     probe.nacks = 0
     probe.relayed = undefined
     probe.isAccusing = isAccused(member)
@@ -146,19 +146,23 @@ export class Prober {
     if (member.probe?.isUnderWay === true) this.end(member.probe)
   }
 
+  /** A member far away shares its turn with a near one, so that it does not make the probes of near members rarer. */
   private takeTurn(): void {
     const { context } = this
     context.after(this.turn, context.options.probePeriodMs * context.health.factor)
+    let isShared = false
     for (let looks = this.rotation.length; looks > 0; looks -= 1) {
       if (this.next >= this.rotation.length) {
         shuffle(this.rotation, context)
         this.next = 0
       }
       const member = this.rotation[this.next]
+      if (isShared && member?.isFar === true && member.probe?.isUnderWay !== true) return
       this.next += 1
       if (member === undefined || !member.isThere || member.probe?.isUnderWay === true) continue
       this.start(member)
-      return
+      if (!member.isFar) return
+      isShared = true
     }
   }
 
@@ -193,9 +197,9 @@ export class Prober {
    * Lifeguard §IV.A: a missing nack is a sign that this node itself is slow. If there was no other node to ask, the failed probe
    * itself is that sign. Counts once per suspicion.
    */
-  private doubtOneself({ suspicion }: Member, { asked, nacks }: Probe): void {
+  private doubtOneself({ suspicion }: Member, { nacksDue, nacks }: Probe): void {
     if (suspicion?.evidence !== undefined) return
-    this.context.health.worsen(asked === 0 ? 1 : Math.max(0, asked - nacks))
+    this.context.health.worsen(Math.max(0, Math.max(1, nacksDue) - nacks))
   }
 
   private askOthers(member: Member, probe: Probe): void {
@@ -208,25 +212,26 @@ export class Prober {
       patienceMs: leftMs * NACK_PART,
       ...(probe.isAccusing ? { accused: member.incarnation } : {}),
     }
-    for (const peer of this.others(member)) {
-      probe.asked += 1
+    for (const { peer, isFar } of this.others(member)) {
+      // The probe of a near member may end before a nack from far away can arrive.
+      if (member.isFar || !isFar) probe.nacksDue += 1
       context.emit({ type: 'send', peer, message, patienceMs: 0 })
     }
   }
 
   /** Chooses some neighbours at random that seem healthy. */
-  private others(than: Member): PeerId[] {
+  private others(than: Member): Member[] {
     const { random, options } = this.context
     const able = this.table.neighbours.filter(
       (member) => member !== than && member.status === 'alive' && member.isConnected,
     )
-    const chosen: PeerId[] = []
+    const chosen: Member[] = []
     // A suspected member is probed by all of its witnesses in each period, so one indirect probe each is enough.
     const count =
       than.suspicion?.evidence === undefined ? options.indirectProbes : Math.min(1, options.indirectProbes)
     while (chosen.length < count && able.length > 0) {
       const [one] = able.splice(random.integer(0, able.length - 1), 1)
-      if (one !== undefined) chosen.push(one.peer)
+      if (one !== undefined) chosen.push(one)
     }
     return chosen
   }

@@ -56,19 +56,26 @@ describe('5 members', () => {
     )
   })
 
-  test('3 members at home and one 40 ms away: a killed one at home is noticed there within a second', () => {
-    const mesh = new Mesh({ size: 4, farMs: 40 })
-    mesh.run(30_000)
-    const { now } = mesh
-    mesh.kill(2)
-    mesh.run(1000)
-    expect(mesh.deaths(now).map(({ by, of }) => [by, of])).toEqual(
-      expect.arrayContaining([
-        [0, 2],
-        [1, 2],
-      ]),
-    )
-  })
+  test.each(['kill', 'stop'] as const)(
+    '3 members at home notice a %s as soon with a member 40 ms away as without it',
+    (fault) => {
+      const totalMs = (size: number, farMs: number): number => {
+        let sum = 0
+        for (let seed = 1; seed <= 60; seed += 1) {
+          const mesh = new Mesh({ size, seed, farMs })
+          mesh.run(15_000)
+          const { now } = mesh
+          mesh[fault](2)
+          mesh.run(8000)
+          const deaths = mesh.deaths(now).filter(({ by }) => by < 2)
+          expect(deaths.map(({ of }) => of)).toEqual([2, 2])
+          sum += Math.max(...deaths.map(({ at }) => at - now))
+        }
+        return sum
+      }
+      expect(totalMs(4, 40) / totalMs(3, 0)).toBeLessThan(1.03)
+    },
+  )
 
   test('a node that was stopped for 20 s is back without a restart, and accuses no member', () => {
     const mesh = grown(5)
