@@ -120,10 +120,12 @@ export interface MemberView {
   /**
    * Smoothed round trip of this node's own probes, and its variation (RFC 6298); `undefined` before the first answer.
    */
-  /** Its answers take longer than within a LAN. */
-  readonly isFar: boolean
   readonly rttMs: number | undefined
   readonly rttVariationMs: number | undefined
+  /** The shortest of the last few round trips. */
+  readonly rttLeastMs: number | undefined
+  /** Its answers take longer than within a LAN. */
+  readonly isFar: boolean
   readonly linkFault: LinkFault | undefined
 }
 

@@ -111,6 +111,7 @@ export class Member {
       isFar: this.isFar,
       rttMs: this.roundTrip?.smoothedMs,
       rttVariationMs: this.roundTrip?.variationMs,
+      rttLeastMs: this.roundTrip?.leastMs,
       linkFault: this.linkFault,
     }
   }

@@ -16,13 +16,7 @@ const LOOKS = 3
 
 const answerSchema = z.object({ roundTripsMs: z.array(z.number().nonnegative()).max(LIMITS.raftVotersMax) })
 
-/**
- * A busy machine sometimes answers late although it is near. The mean minus this many variations is the least that a
- * path takes.
- */
-const VARIATIONS = 2
-
-type Member = Pick<MemberView, 'self' | 'status' | 'isFar' | 'rttMs' | 'rttVariationMs'>
+type Member = Pick<MemberView, 'self' | 'status' | 'isFar' | 'rttLeastMs'>
 
 export interface LeaderPlaceInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
@@ -40,7 +34,7 @@ export class LeaderPlace {
 
   constructor(init: LeaderPlaceInit) {
     this.init = init
-    init.rpc.handle(METHOD, async () => encode({ roundTripsMs: this.roundTripsMs(0) }))
+    init.rpc.handle(METHOD, async () => encode({ roundTripsMs: this.roundTripsMs() }))
   }
 
   /**
@@ -62,7 +56,7 @@ export class LeaderPlace {
 
   private async ask(mayLead: (peer: PeerId) => boolean): Promise<void> {
     const voters = this.init.voters()
-    const distanceMs = majorityDistanceMs(this.roundTripsMs(VARIATIONS), voters.length)
+    const distanceMs = majorityDistanceMs(this.roundTripsMs(), voters.length)
     const others = isFarOff(distanceMs) ? voters.filter(mayLead) : []
     const answers = await Promise.all(others.map((peer) => this.askOne(peer)))
     const nearer = nearerVoter(distanceMs, new Map(answers.flat()), voters.length)
@@ -82,12 +76,14 @@ export class LeaderPlace {
     }
   }
 
-  /** The round trips from this node to the other voters that answer it. */
-  private roundTripsMs(variationsLess: number): readonly number[] {
+  /**
+   * The round trips from this node to the other voters that answer it. The shortest recent one counts: a machine that has
+   * just started answers late, and a mean would remember that for a minute.
+   */
+  private roundTripsMs(): readonly number[] {
     return this.init.voters().flatMap((peer) => {
-      const { self = true, status, rttMs, rttVariationMs = 0 } = this.init.member(peer) ?? {}
-      if (self || status !== 'alive' || rttMs === undefined) return []
-      return [Math.max(0, rttMs - variationsLess * rttVariationMs)]
+      const { self = true, status, rttLeastMs } = this.init.member(peer) ?? {}
+      return self || status !== 'alive' || rttLeastMs === undefined ? [] : [rttLeastMs]
     })
   }
 }

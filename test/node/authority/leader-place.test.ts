@@ -41,6 +41,16 @@ it('3 voters, the far one leads: a near one that is in maintenance gets nothing,
   await mesh.time.until('nas leads', leads('nas'), 60_000)
 })
 
+it('3 voters, the far one leads: it hands over within 20 s after the near ones have stopped answering each other late', async () => {
+  await start(['box', 'desk', 'nas'], BOX_IS_FAR)
+  const [desk, nas] = [mesh.get('desk').peer, mesh.get('nas').peer]
+  mesh.net.setLatency(desk, nas, 200)
+  await mesh.time.run(30_000)
+  expect(mesh.leader()?.name).toBe('box')
+  mesh.net.setLatency(desk, nas, 1)
+  await mesh.time.until('a near machine leads', isNear, 20_000)
+})
+
 it('3 voters, each far from the others: the leader stays', async () => {
   await start(['box', 'desk', 'nas'], [...BOX_IS_FAR, ['desk', 'nas']])
   const { term } = mesh.leader()?.node.core.status ?? {}

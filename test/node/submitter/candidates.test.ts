@@ -33,6 +33,7 @@ const member = (fields: Partial<MemberView> = {}): MemberView => ({
   record: RECORD,
   lastSeen: undefined,
   isFar: false,
+  rttLeastMs: undefined,
   rttMs: 3,
   rttVariationMs: 1,
   linkFault: undefined,
