@@ -6,6 +6,8 @@ export const NET_LIMITS = {
   peerMessageBytesMax: MiB + 64 * KiB,
   /** Unhandled messages that a receiver holds for one peer and protocol. Three quarters of it must hold the largest message. Above the limit, the sender waits for credit. */
   peerWindowBytesMax: 2 * MiB,
+  /** The same for messages about tasks, which carry output: as much as `outputWindowBytesMax`, so that credit does not slow a long line. */
+  taskWindowBytesMax: 8 * MiB,
   /** Unsent bytes for one peer and protocol: two full windows. Above the limit, `send` returns `full`. */
   peerQueueBytesMax: 4 * MiB,
   /** Unsent messages for one peer and protocol, which bounds the overhead of small ones. Above the limit, `send` returns `full`. */

@@ -10,10 +10,10 @@ import { ByteStream, type StreamShares } from './byte-stream.ts'
 import type { Traffic } from './counters.ts'
 import type { Host } from './host.ts'
 import { peerIdOf } from './identity.ts'
+import type { Link } from './link.ts'
 import type { LinkTable } from './link-table.ts'
 import { byteStreamProtocol } from './protocols.ts'
 import { WindowPool } from './window-pool.ts'
-import { WriteTurns } from './write-turns.ts'
 
 type StreamHandler = (from: PeerId, stream: Duplex) => void
 
@@ -53,7 +53,7 @@ export class ByteStreams {
     try {
       const { maxOutboundStreams } = MAX_STREAMS
       const stream = await link.connection.newStream(this.protocol, { signal, maxOutboundStreams })
-      return this.wrap(stream, link.connection)
+      return this.wrap(stream, link)
     } catch (cause) {
       this.pool.give(LIMITS.streamWindowBytesMin)
       throw new CodedError('net.peer_unreachable', { peer }, { cause })
@@ -66,19 +66,15 @@ export class ByteStreams {
 
   private accept(stream: Stream, connection: Connection): void {
     const peer = peerIdOf(connection.remotePeer)
-    const isLinked = peer !== undefined && this.links.connectedTo(peer)?.connection === connection
-    if (isLinked && this.handler !== undefined && this.pool.take())
-      this.handler(peer, this.wrap(stream, connection))
+    const link = peer === undefined ? undefined : this.links.connectedTo(peer)
+    if (link?.connection === connection && this.handler !== undefined && this.pool.take())
+      this.handler(link.peer, this.wrap(stream, link))
     else stream.abort(new CodedError('operation.cancelled', { what: 'the stream' }))
   }
 
-  private wrap(stream: Stream, connection: Connection): Duplex {
+  private wrap(stream: Stream, { connection, turns }: Link): Duplex {
     const { pool, traffic } = this
-    const shares = this.shares.get(connection) ?? {
-      ...{ pool, traffic },
-      turns: new WriteTurns(),
-      active: new ActiveStreams(),
-    }
+    const shares = this.shares.get(connection) ?? { pool, traffic, turns, active: new ActiveStreams() }
     this.shares.set(connection, shares)
     return new ByteStream(stream, shares)
   }

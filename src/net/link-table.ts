@@ -320,7 +320,9 @@ export class LinkTable {
 
   private windowOf(peer: PeerId, protocol: Protocol): ReceiveWindow {
     const key = windowKey(peer, protocol)
-    const window = this.windows.get(key) ?? new ReceiveWindow(this.init.settings.windowBytesMax)
+    const { windowBytesMax, taskWindowBytesMax } = this.init.settings
+    const bytesMax = protocol === 'task' ? taskWindowBytesMax : windowBytesMax
+    const window = this.windows.get(key) ?? new ReceiveWindow(bytesMax)
     this.windows.set(key, window)
     return window
   }

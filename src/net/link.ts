@@ -15,6 +15,7 @@ import { OutboundStream } from './outbound-stream.ts'
 import { PROTOCOLS, type Protocol, protocolName } from './protocols.ts'
 import type { ReceiveWindow } from './receive-window.ts'
 import type { NetSettings } from './settings.ts'
+import { WriteTurns } from './write-turns.ts'
 
 export type Violation = InboundViolation | CreditViolation
 
@@ -36,6 +37,7 @@ export interface LinkDeps {
 export class Link {
   readonly peer: PeerId
   readonly connection: Connection
+  readonly turns = new WriteTurns()
   /** Checks of the keeper since the last message of our protocols in either direction. */
   idleLooks = 0
   private readonly deps: LinkDeps
@@ -109,6 +111,7 @@ export class Link {
       random,
       counters,
       traffic: counters.traffic[protocol],
+      turns: protocol === 'task' ? this.turns : undefined,
       logger: logger.child({ peer: this.peer, protocol }),
       onReady: () => this.onAnswered(protocol),
       onViolation: (violation) => this.deps.onViolation(this, protocol, violation),

@@ -16,6 +16,7 @@ import type { Counters, Traffic } from './counters.ts'
 import { reasonOf } from './failure.ts'
 import { CreditAccount, type CreditViolation, encodeFrames } from './frame.ts'
 import type { NetSettings } from './settings.ts'
+import type { Writer, WriteTurns } from './write-turns.ts'
 
 interface OutboundStreamInit {
   /** Opens a negotiated stream on the connection. */
@@ -24,6 +25,8 @@ interface OutboundStreamInit {
   readonly random: Random
   readonly counters: Counters
   readonly traffic: Traffic
+  /** For a protocol with bulk data: a queue of more than one write is sent in these turns. */
+  readonly turns: WriteTurns | undefined
   readonly logger: Logger
   /** The receiver has answered on the current stream, so it admits this node and reads. */
   readonly onReady: () => void
@@ -33,7 +36,7 @@ interface OutboundStreamInit {
   readonly onHopeless: (reason: string) => void
 }
 
-export class OutboundStream {
+export class OutboundStream implements Writer {
   private readonly init: OutboundStreamInit
   private readonly queue: Uint8Array[] = []
   private queuedBytes = 0
@@ -66,6 +69,18 @@ export class OutboundStream {
     this.queuedBytes += message.byteLength
     this.flushSoon()
     return 'queued'
+  }
+
+  get isBlocked(): boolean {
+    const { stream, account } = this
+    const next = this.queue[0]
+    if (next === undefined || stream === undefined || stream.writableNeedsDrain) return true
+    return !account.isOpen || !account.canPay(next.byteLength)
+  }
+
+  writePart(): void {
+    this.write()
+    this.flush()
   }
 
   close(): void {
@@ -147,20 +162,23 @@ export class OutboundStream {
   }
 
   private flush(): void {
-    while (this.stream !== undefined && this.account.isOpen && !this.stream.writableNeedsDrain) {
-      const messages = this.takeAffordable()
-      if (messages.length === 0) return
-      try {
-        const frames = encodeFrames(messages)
-        countPassingBytes(frames.byteLength)
-        this.stream.send(frames)
-        this.init.counters.count('messagesSent', messages.length)
-        this.init.traffic.messagesSent += messages.length
-        this.init.traffic.bytesSent += frames.byteLength
-      } catch (failure) {
-        this.init.counters.count('messagesDropped', messages.length)
-        this.retry(reasonOf(failure))
-      }
+    const { turns } = this.init
+    if (turns !== undefined && this.queuedBytes > LIMITS.peerWriteBytesMax) turns.ask(this)
+    else while (!this.isBlocked) this.write()
+  }
+
+  private write(): void {
+    const messages = this.takeAffordable()
+    try {
+      const frames = encodeFrames(messages)
+      countPassingBytes(frames.byteLength)
+      this.stream?.send(frames)
+      this.init.counters.count('messagesSent', messages.length)
+      this.init.traffic.messagesSent += messages.length
+      this.init.traffic.bytesSent += frames.byteLength
+    } catch (failure) {
+      this.init.counters.count('messagesDropped', messages.length)
+      this.retry(reasonOf(failure))
     }
   }
 

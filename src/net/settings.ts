@@ -7,6 +7,7 @@ import { LIMITS } from '../base/index.ts'
 export interface NetSettings {
   readonly messageBytesMax: number
   readonly windowBytesMax: number
+  readonly taskWindowBytesMax: number
   readonly queueBytesMax: number
   readonly queueMessagesMax: number
   readonly gossipBytesMax: number
@@ -75,6 +76,7 @@ export interface NetSettings {
 export const DEFAULT_SETTINGS: NetSettings = {
   messageBytesMax: LIMITS.peerMessageBytesMax,
   windowBytesMax: LIMITS.peerWindowBytesMax,
+  taskWindowBytesMax: LIMITS.taskWindowBytesMax,
   queueBytesMax: LIMITS.peerQueueBytesMax,
   queueMessagesMax: LIMITS.peerQueueMessagesMax,
   gossipBytesMax: LIMITS.gossipMessageBytesMax,

@@ -1,7 +1,7 @@
 /**
- * Lets the byte streams of one connection write one part each in turn, and nothing while the connection is full. When
- * it has room again, libp2p tells every stream so. If each of them wrote at once, heartbeats would wait behind megabytes
- * on a slow line. The streams for messages are older, and write first.
+ * Lets the byte streams and the output of tasks on one connection write one part each in turn, and nothing while the
+ * connection is full. When it has room again, libp2p tells every stream so. If each of them wrote at once, heartbeats
+ * would wait behind megabytes on a slow line.
  */
 export interface Writer {
   readonly isBlocked: boolean
@@ -23,10 +23,8 @@ export class WriteTurns {
   goOn(): void {
     if (this.isDue) return
     this.isDue = true
-    queueMicrotask(() => {
-      this.isDue = false
-      this.run()
-    })
+    // The streams that take no turns write in the first microtask, and so before these.
+    queueMicrotask(() => queueMicrotask(() => this.run()))
   }
 
   leave(writer: Writer): void {
@@ -34,6 +32,7 @@ export class WriteTurns {
   }
 
   private run(): void {
+    this.isDue = false
     // A writer that asks again during the loop is added at the end, and has its next turn there.
     for (const writer of this.waiting) {
       if (writer.isBlocked) continue

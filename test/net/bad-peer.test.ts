@@ -55,7 +55,9 @@ describe.each(PROTOCOLS)('on %s', (protocol) => {
   test.each(broken)(
     '%s: the stream is reset, the connection and the other streams go on',
     async (_, sent, counter) => {
-      const { node, rawPeer, connection, streamOf } = await setUp()
+      const { node, rawPeer, connection, streamOf } = await setUp({
+        taskWindowBytesMax: LIMITS.peerWindowBytesMax,
+      })
       const { stream } = streamOf(protocol)
       if (counter === 'creditViolations') {
         // Handlers that never settle return no credit, so the second message of 1.5 MB has none.

@@ -51,7 +51,7 @@ test('2 nodes: a message of the largest size arrives, one byte more is refused a
 })
 
 test('a slow handler: the sender is told "full", the receiver holds one window, and all goes on afterwards', async () => {
-  const { a, b } = await startPair()
+  const { a, b } = await startPair({ settings: { taskWindowBytesMax: LIMITS.peerWindowBytesMax } })
   const settled: (() => void)[] = []
   b.onMessage = (protocol) =>
     protocol === 'task' ? new Promise<void>((resolve) => settled.push(resolve)) : undefined
@@ -71,6 +71,21 @@ test('a slow handler: the sender is told "full", the receiver holds one window, 
   for (const settle of settled) settle()
   await vi.waitFor(() => expect(b.messages.task).toHaveLength(sent), WAIT)
   expect(b.messages.task.every(({ text }, index) => Number(text) === index)).toBe(true)
+})
+
+test('2 nodes: a whole window of output needs no new credit, and a probe does not wait behind it', async () => {
+  const { a, b } = await startPair({ settings: { queueBytesMax: LIMITS.outputWindowBytesMax } })
+  const arrived: string[] = []
+  b.onMessage = (protocol) => {
+    arrived.push(protocol)
+    return new Promise<void>(() => undefined)
+  }
+  const piece = new Uint8Array(64 * 1024)
+  const pieces = Math.floor(LIMITS.outputWindowBytesMax / frameCost(piece.length))
+  for (let sent = 0; sent < pieces; sent += 1) a.network.send(b.peer, 'task', piece)
+  a.network.send(b.peer, 'membership', bytes('ping'))
+  await vi.waitFor(() => expect(arrived).toHaveLength(pieces + 1), WAIT)
+  expect(arrived[0]).toBe('membership')
 })
 
 test('handlers that throw or reject are counted and the stream goes on', async () => {

@@ -21,12 +21,12 @@ it('streams write in turn while the connection has room, and continue where they
     },
   })
   for (const name of ['a', 'b', 'c']) turns.ask(writer(name))
-  await Promise.resolve()
+  await new Promise((resolve) => setImmediate(resolve))
   expect(written.join('')).toBe('abcab')
   room = 4
   // Each stream hears that there is room again.
   for (let count = 0; count < 3; count++) turns.goOn()
-  await Promise.resolve()
+  await new Promise((resolve) => setImmediate(resolve))
   expect(written.join('')).toBe('abcabcabc')
 })
 

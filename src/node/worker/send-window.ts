@@ -5,6 +5,11 @@ import { type Clock, LIMITS } from '../../base/index.ts'
  * the output slowly needs more, and then a larger window would only fill its memory.
  */
 const PATIENCE = 4
+/**
+ * The best of this many measurements counts. A lost packet holds back all acknowledgements for some round trips,
+ * although the line is as fast as before.
+ */
+const MEASUREMENTS = 8
 
 /**
  * How much output may be under way. An acknowledgement takes a round trip and a write to disk, so the window that is
@@ -14,6 +19,7 @@ export class SendWindow {
   private readonly clock: Pick<Clock, 'now'>
   private size: number = LIMITS.outputWindowBytesMin
   private shortestMs = Number.POSITIVE_INFINITY
+  private bytesPerMs: readonly number[] = []
   private acknowledged = 0
   private measured: { readonly end: number; readonly sentAt: number; readonly before: number } | undefined
 
@@ -28,6 +34,7 @@ export class SendWindow {
   /** The submitter has reconnected, perhaps over another path. */
   startOver(): void {
     this.shortestMs = Number.POSITIVE_INFINITY
+    this.bytesPerMs = []
     this.measured = undefined
   }
 
@@ -44,7 +51,8 @@ export class SendWindow {
     this.measured = undefined
     const tookMs = Math.max(1, this.clock.now() - measured.sentAt)
     this.shortestMs = Math.min(tookMs, this.shortestMs)
-    const wanted = ((total - measured.before) / tookMs) * this.shortestMs * PATIENCE
+    this.bytesPerMs = [...this.bytesPerMs, (total - measured.before) / tookMs].slice(-MEASUREMENTS)
+    const wanted = Math.max(...this.bytesPerMs) * this.shortestMs * PATIENCE
     this.size = Math.min(Math.max(wanted, LIMITS.outputWindowBytesMin), LIMITS.outputWindowBytesMax)
   }
 }

@@ -10,6 +10,7 @@ function send({
   roundTripMs,
   lineBytesPerMs,
   readerBytesPerMs = lineBytesPerMs,
+  lossEvery = Number.POSITIVE_INFINITY,
 }: Readonly<Record<string, number>>) {
   let now = 0
   const window = new SendWindow({ now: () => bootMs(now) })
@@ -25,7 +26,9 @@ function send({
     while (sent - acknowledged + 32_768 <= window.bytes) {
       sent += 32_768
       lineFreeAt = Math.max(lineFreeAt, now) + 32_768 / speed
-      underWay.push({ total: sent, at: lineFreeAt + (roundTripMs ?? 0) })
+      // A piece that is lost repeatedly holds back the acknowledgements of all later ones.
+      const trips = (sent / 32_768) % lossEvery === 0 ? 4 : 1
+      underWay.push({ total: sent, at: lineFreeAt + trips * (roundTripMs ?? 0) })
       window.sent(sent)
     }
   }
@@ -42,4 +45,9 @@ test('a long line with a fast reader gets a larger window, and is used almost fu
 test('a slow reader gets no more than the least, however long the line is', () => {
   const slow = send({ roundTripMs: 150, lineBytesPerMs: 20_000, readerBytesPerMs: 300 })
   expect(slow.window).toBe(LIMITS.outputWindowBytesMin)
+})
+
+test('a long line that loses packets is used almost fully, too', () => {
+  const lossy = send({ roundTripMs: 80, lineBytesPerMs: 20_000, lossEvery: 200 })
+  expect(lossy.perSecond).toBeGreaterThan(18_000_000)
 })
