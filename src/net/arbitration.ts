@@ -16,7 +16,7 @@ export const isChooser = (self: PeerId, peer: PeerId): boolean => self < peer
 interface Candidate {
   /** The side that dialled, seen from the chooser. */
   readonly direction: 'inbound' | 'outbound'
-  /** False when the connection is known to be closing or closed. */
+  /** False when the connection is known to be closing or closed, or has become silent. */
   readonly isOpen: boolean
   readonly ageMs: number
   /** The new connection has a nearer path than this one. */
@@ -26,7 +26,7 @@ interface Candidate {
 /**
  * Whether a new connection replaces the one in use.
  *
- * A peer dials only when it has no connection, or for a nearer path. So a new dial from the other side means that it has lost the one in use,
+ * A peer dials only when it has no working connection, or for a nearer path. So a new dial from the other side means that it has lost the one in use,
  * unless both sides dialled at the same time. A second connection that this side dialled only means that the other
  * side's dial was faster.
  */

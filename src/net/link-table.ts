@@ -191,7 +191,7 @@ export class LinkTable {
     const { connection } = entry.link
     const inUse = {
       direction: connection.direction,
-      isOpen: connection.status === 'open',
+      isOpen: connection.status === 'open' && !entry.link.isSilent,
       ageMs: this.init.clock.now() - entry.openedAt,
       isFarther: rankOfConnection(candidate) < rankOfConnection(connection),
     }

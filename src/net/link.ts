@@ -40,6 +40,8 @@ export class Link {
   readonly turns = new WriteTurns()
   /** Checks of the keeper since the last message of our protocols in either direction. */
   idleLooks = 0
+  /** The peer is suspected, and no message has arrived since. */
+  isSilent = false
   private readonly deps: LinkDeps
   private readonly outbound = new Map<Protocol, OutboundStream>()
   private readonly inbound = new Map<Protocol, InboundStream>()
@@ -82,6 +84,7 @@ export class Link {
       messageBytesMax: this.deps.settings.messageBytesMax,
       deliver: (message) => {
         this.idleLooks = 0
+        this.isSilent = false
         return this.deps.deliver(this.peer, protocol, message)
       },
       onViolation: (violation) => this.deps.onViolation(this, protocol, violation),

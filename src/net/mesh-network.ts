@@ -221,6 +221,11 @@ export class MeshNetwork {
     this.links.giveUp(peer)
   }
 
+  /** Replaces the connection to a suspected neighbour, if it stays silent and a new one can be made. */
+  doubt(peer: PeerId): void {
+    if (this.connector.isNeighbour(peer)) this.nearerPaths.doubt(this.links.connectedTo(peer))
+  }
+
   connectedPeers(): PeerId[] {
     return this.links.connected().map(({ peer }) => peer)
   }

@@ -3,6 +3,9 @@
  * VPN was away. When a nearer address is known, it is dialled while the connection works, and a new connection takes
  * over (`link-table.ts`). Both sides do this, so it is enough when one can reach the other.
  *
+ * Every address is better than a connection that has become silent, which a firewall or a router may have cut. That
+ * connection is not closed first, because it works again by itself after a short outage.
+ *
  * An address that does not answer is tried less and less often. A change of the addresses at either end starts over.
  */
 import type { BootMs, Clock, Logger, PeerId, Random } from '../base/index.ts'
@@ -12,6 +15,8 @@ import { isLost } from './nearness.ts'
 
 /** A new connection may still be one of several, of which one is chosen. */
 const FIRST_LOOK_MS = 5000
+/** Within this time after a suspicion, a busy peer has answered, and a router has reconnected. */
+const SILENT_MS = 7000
 const PAUSE_MS_MIN = 15_000
 const PAUSE_MS_MAX = 3_600_000
 
@@ -49,6 +54,13 @@ export class NearerPaths {
     for (const link of this.init.links()) this.tries.set(link, { count: 0, nextAt: this.init.clock.now() })
   }
 
+  /** The peer is suspected. Unless a message arrives soon, all its addresses are dialled. */
+  doubt(link: Link | undefined): void {
+    if (link === undefined || link.isSilent) return
+    link.isSilent = true
+    this.tries.set(link, { count: 0, nextAt: (this.init.clock.now() + SILENT_MS) as BootMs })
+  }
+
   /** Called every few seconds. */
   look(): void {
     const now = this.init.clock.now()
@@ -67,14 +79,16 @@ export class NearerPaths {
     tries.count += 1
     tries.nextAt = (init.clock.now() + pauseMs * (1 + init.random.float() / 4)) as BootMs
     const { peer } = link
-    const nearer = init.addressesOf(peer).filter((address) => init.rankOfAddress(address) < rank)
+    const nearer = init
+      .addressesOf(peer)
+      .filter((address) => link.isSilent || init.rankOfAddress(address) < rank)
     if (nearer.length === 0) return
     this.dialling.add(peer)
     try {
       await init.dial(nearer)
-      init.logger.info({ peer }, 'a nearer path to a peer was found')
+      init.logger.info({ peer }, 'a better path to a peer was found')
     } catch (failure) {
-      init.logger.debug({ peer, reason: reasonOf(failure) }, 'no nearer path to a peer')
+      init.logger.debug({ peer, reason: reasonOf(failure) }, 'no better path to a peer')
     } finally {
       this.dialling.delete(peer)
     }

@@ -105,3 +105,30 @@ test.each(['lower', 'higher'])(
     await vi.waitFor(() => expect(b.messages.raft.map(({ text }) => text)).toEqual(['hello']), WAIT)
   },
 )
+
+test.each(['lower', 'higher'])(
+  'the %s peer suspects the other and hears nothing: it replaces the connection',
+  async (who) => {
+    const clock = new TestClock()
+    const { a, b } = await startPair({
+      settings: { addressCheckMs: 20, simultaneousMs: 0, gossipHangUpMs: Number.POSITIVE_INFINITY },
+      init: { clock },
+    })
+    const [one, other] = who === 'lower' ? [a, b] : [b, a]
+    one.events.splice(0)
+    one.network.doubt(other.peer)
+    await vi.waitFor(() => {
+      clock.bootMs += 100
+      expect(one.events.map(({ type }) => type)).toContain('connected')
+    }, WAIT)
+  },
+)
+
+test('a message of a suspected peer ends the doubt about its connection', async () => {
+  const { a, b } = await startPair()
+  const link = a.network['links'].connectedTo(b.peer)
+  a.network.doubt(b.peer)
+  expect(link?.isSilent).toBe(true)
+  b.network.send(a.peer, 'membership', bytes('ack'))
+  await vi.waitFor(() => expect(link?.isSilent).toBe(false), WAIT)
+})

@@ -278,6 +278,7 @@ export class MembershipDriver {
       case 'changed': {
         const { nodeId: member, from, to, cause, incarnation } = effect
         logger.info({ member, from, to, cause, incarnation }, 'member changed')
+        if (to === 'suspect') transport.doubt?.(effect.peer)
         this.init.onChanged(effect)
         return
       }

@@ -24,6 +24,7 @@ export function guardedTransport(transport: Transport, rights: Guard, logger: Lo
     setNeighbours: (peers) => transport.setNeighbours(peers),
     want: (peer, forMs) => transport.want(peer, forMs),
     hangUp: (peer) => transport.hangUp(peer),
+    doubt: (peer) => transport.doubt?.(peer),
     onPeer: (handler) => transport.onPeer(handler),
     linkOf: (peer) => transport.linkOf(peer),
     publish: (message) => transport.publish(message),

@@ -30,6 +30,8 @@ export interface Transport {
   want(peer: PeerId, forMs: number): boolean
   /** Ends the connection to a silent peer. A neighbour is dialled again. */
   hangUp(peer: PeerId): void
+  /** Tries to replace the connection to a suspected neighbour. Absent in simulated networks. */
+  doubt?(peer: PeerId): void
   onPeer(handler: (event: PeerEvent) => void): void
   /** `undefined` without a connection, or where the network knows no addresses. */
   linkOf(peer: PeerId): LinkFacts | undefined
