@@ -49,6 +49,12 @@ const COLLATZ_ANSWER = '230631'
 /** Prints its process id, works for five seconds in steps, and ends with an answer. */
 const LONG = `console.log('pid '+process.pid);let s=0;const t=setInterval(()=>{s++;console.log('step '+s);if(s===10){clearInterval(t);console.log('answer 42')}},500)`
 
+export async function enrol(member: DemoNode, node: DemoNode): Promise<void> {
+  const made = await member.json(invite, ['invite'])
+  // The invite is passed on standard input, because it is a secret, and other users of a machine can see arguments.
+  await node.cli(['join', '-', '--node-id', node.name], made.invite)
+}
+
 /**
  * Enrols `others` with real invites, starts all nodes, and waits until they know each other and enough of them vote.
  *
@@ -64,9 +70,7 @@ export async function formMesh(
   await founder.up()
   say(`${founder.name} founded a mesh and is up`)
   for (const node of others) {
-    const made = await founder.json(invite, ['invite'])
-    // The invite is passed on standard input, because it is a secret, and other users of a machine can see arguments.
-    await node.cli(['join', '-', '--node-id', node.name], made.invite)
+    await enrol(founder, node)
     signal?.throwIfAborted()
     await node.up()
     say(`${node.name} joined with an invite of its own and is up`)

@@ -23,7 +23,7 @@ facade: old clients send requests to three nodes, while the leader is killed eve
   --seed N      seed for the behaviour of the clients (random)
   --json        as above
 
-overlay: the WireGuard network between a household and a rented machine comes late, changes its address, or works in one direction only
+overlay: the WireGuard network between a household and a rented machine comes late, changes its address, loses long packets, or works in one direction only
 
-  --measure N   measures instead what the rented machine costs the others, in N rounds with it and N without it
+  --measure N   measures instead the speed of output, and in N rounds what the rented machine costs the others
 `

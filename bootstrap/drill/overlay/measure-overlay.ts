@@ -1,16 +1,19 @@
 /**
  * `drill overlay --measure`: what a rented machine 80 ms away costs the machines at home, and how soon a command starts
- * on it. Rounds with and without it take turns, so that other load on this machine slows both alike.
+ * on it. Rounds with it, without it and with a fourth machine at home take turns, so that other load slows all alike.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { present } from '../../../src/base/index.ts'
 import { median, rounded } from '../../bench/stats.ts'
+import { enrol } from '../../demo/scenario.ts'
 import { DrillFailure } from '../drill-failure.ts'
+import { measureOutput } from './measure-output.ts'
 import { type HostName, ROUND_TRIP_MS } from './overlay-network.ts'
 import type { OverlayWorld } from './overlay-world.ts'
 
 const HOME = ['desk', 'nas', 'attic'] as const
 type HomeName = (typeof HOME)[number]
+const FOURTH = ['cellar', 'box'] as const
 
 /**
  * Pause after all machines see each other again. A node that was stopped distrusts itself for some seconds, and then
@@ -18,6 +21,8 @@ type HomeName = (typeof HOME)[number]
  */
 const SETTLE_MS = 15_000
 const COMMANDS = 15
+/** Rounds in which box itself is lost, which takes a minute. */
+const BOX_LOSSES = 2
 
 /** Times in milliseconds from the fault until all machines at home knew of it. */
 interface Loss {
@@ -35,23 +40,26 @@ export async function measureOverlay(
   say: (text: string) => void,
 ): Promise<void> {
   await measureCommands(world, say)
-  const alone: Round[] = []
-  const together: Round[] = []
+  await measureOutput(world, say)
+  await enrol(world.nodes.desk, world.nodes.cellar)
+  await world.nodes.box.end('SIGTERM')
+  const played = { alone: [] as Round[], cellar: [] as Round[], box: [] as Round[] }
   const far: Loss[] = []
   for (let round = 1; round <= rounds; round += 1) {
-    await world.nodes.box.end('SIGTERM')
-    alone.push(await play(world, round))
-    say(`round ${round} without box: ${textOf(alone.slice(-1))}`)
-    await world.nodes.box.up()
-    await world.reaches('desk', 'box')
-    together.push(await play(world, round))
-    say(`round ${round} with box:    ${textOf(together.slice(-1))}`)
-    far.push(await loseBox(world))
-    say(`round ${round} box itself:  ${lossText(far.slice(-1))}`)
+    played.alone.push(await play(world, round))
+    say(`round ${round} alone: ${textOf(played.alone.slice(-1))}`)
+    for (const name of FOURTH) {
+      await world.nodes[name].up()
+      await world.reaches('desk', name)
+      played[name].push(await play(world, round))
+      say(`round ${round} with ${name}: ${textOf(played[name].slice(-1))}`)
+      if (name === 'box' && round <= BOX_LOSSES) far.push(await loseBox(world))
+      await world.nodes[name].end('SIGTERM')
+    }
   }
-  say(`median without box:  ${textOf(alone)}`)
-  say(`median with box:     ${textOf(together)}`)
-  say(`median box itself:   ${lossText(far)}`)
+  say(`median alone: ${textOf(played.alone)}`)
+  for (const name of FOURTH) say(`median with ${name}: ${textOf(played[name])}`)
+  say(`median box itself: ${lossText(far)}`)
 }
 
 const textOf = (rounds: readonly Round[]): string =>

@@ -1,6 +1,7 @@
-/** Faults that overlay networks have in practice. The nodes must recover from each of them without help. */
+/** Faults that overlay networks have in practice. The nodes must recover from each of them. */
+import { text } from 'node:stream/consumers'
 import { DrillFailure } from '../drill-failure.ts'
-import { on, tunnelOf } from './overlay-network.ts'
+import { HOST_NAMES, type HostName, on, tunnelOf } from './overlay-network.ts'
 import type { OverlayWorld } from './overlay-world.ts'
 
 interface OverlayCell {
@@ -9,7 +10,48 @@ interface OverlayCell {
   readonly play: (world: OverlayWorld) => Promise<void>
 }
 
+const smallerMtu = (name: HostName): string => `ip link set ${tunnelOf(name)} mtu 1280`
+
 export const OVERLAY_CELLS: readonly OverlayCell[] = [
+  {
+    name: 'box becomes the leader, and hands the leadership back',
+    play: async (world) => {
+      await world.until(
+        'all three vote',
+        async () => (await world.status('nas')).authority.voters.length === 3,
+      )
+      // Only box can win, because nas has missed the lease of this command.
+      await world.nodes.nas.end('SIGKILL')
+      await world.prints('desk', 'box', 1)
+      await world.nodes.desk.end('SIGKILL')
+      await world.nodes.nas.up()
+      await world.leads(['box'])
+      await world.nodes.desk.up()
+      await world.leads(['desk', 'nas'])
+    },
+  },
+  {
+    name: 'a new firewall on desk cuts its connections and lets no new one in',
+    play: async (world) => {
+      // With this setting, a connection that began before the firewall counts as invalid.
+      await on('desk', 'sysctl -qw net.netfilter.nf_conntrack_tcp_loose=0')
+      await on('desk', 'iptables -A INPUT -p tcp -m conntrack --ctstate INVALID,NEW -j DROP')
+      for (const name of ['nas', 'box'] as const) await world.prints('desk', name, 1)
+      await on('desk', 'iptables -F INPUT')
+    },
+  },
+  {
+    name: 'the path carries less than the MTU, until the remedy of populi doctor is applied',
+    play: async (world) => {
+      await on('router', 'iptables -A FORWARD -p udp -m length --length 1401:65535 -j DROP')
+      await world.until('populi doctor names a smaller MTU', async () =>
+        (await text(world.nodes.desk.start(['doctor', 'box', '--json']).stdout)).includes(smallerMtu('desk')),
+      )
+      for (const name of HOST_NAMES) await on(name, smallerMtu(name))
+      await world.prints('desk', 'box', 1_000_000)
+      await on('router', 'iptables -F FORWARD')
+    },
+  },
   {
     name: 'the node starts before its overlay',
     play: async (world) => {

@@ -4,8 +4,8 @@
  *     desk 192.168.1.10 ─┐
  *                        ├─ router (NAT) ── 40 ms each way ── box 198.51.100.3
  *     nas  192.168.1.11 ─┤
- *     attic 192.168.1.12 ┘
- *     overlay: desk 10.8.0.1, nas 10.8.0.2, box 10.8.0.3, attic 10.8.0.4. All its traffic passes box, which has the public address.
+ *     attic and cellar  ─┘
+ *     overlay: desk 10.8.0.1, nas 10.8.0.2, box 10.8.0.3. All its traffic passes box, which has the public address.
  */
 import { spawn } from 'node:child_process'
 import { generateKeyPairSync } from 'node:crypto'
@@ -26,6 +26,7 @@ const HOSTS = {
   desk: { bridge: 'lan', address: '192.168.1.10/24', gateway: '192.168.1.1', overlay: '10.8.0.1' },
   nas: { bridge: 'lan', address: '192.168.1.11/24', gateway: '192.168.1.1', overlay: '10.8.0.2' },
   attic: { bridge: 'lan', address: '192.168.1.12/24', gateway: '192.168.1.1', overlay: '10.8.0.4' },
+  cellar: { bridge: 'lan', address: '192.168.1.13/24', gateway: '192.168.1.1', overlay: '10.8.0.5' },
   box: { bridge: 'far', address: `${BOX}/24`, gateway: undefined, overlay: '10.8.0.3' },
 } as const
 
@@ -45,6 +46,8 @@ export const on = (name: string, line: string): Promise<void> => say([...prefixO
 
 /** One name for each host, because the sockets of all WireGuard processes are in one folder. */
 export const tunnelOf = (name: HostName): string => `wg-${name}`
+
+export const overlayOf = (name: HostName): string => HOSTS[name].overlay
 
 export class OverlayNetwork {
   private readonly folder: string

@@ -32,10 +32,18 @@ export class OverlayWorld {
   ): Promise<OverlayWorld> {
     const nodeOf = (name: HostName): DemoNode => {
       const interfaces = name === 'box' ? tunnelOf(name) : `eth0,${tunnelOf(name)}`
-      const env = { POPULI_PEER_ON: interfaces, POPULI_FACADE_LEGACY: 'false' }
+      // Cellar is compared with box, which has no vote either while three machines are at home.
+      const voter = name === 'cellar' ? 'never' : 'auto'
+      const env = { POPULI_VOTER: voter, POPULI_PEER_ON: interfaces, POPULI_FACADE_LEGACY: 'false' }
       return new DemoNode(folder, name, env, PORTS, prefixOf(name))
     }
-    const nodes = { desk: nodeOf('desk'), nas: nodeOf('nas'), attic: nodeOf('attic'), box: nodeOf('box') }
+    const nodes = {
+      desk: nodeOf('desk'),
+      nas: nodeOf('nas'),
+      attic: nodeOf('attic'),
+      cellar: nodeOf('cellar'),
+      box: nodeOf('box'),
+    }
     await formMesh(
       nodes.desk,
       others.map((name) => nodes[name]),
@@ -82,6 +90,22 @@ export class OverlayWorld {
     const request = { argv, on, env: {}, cwd: undefined, timeoutMs: undefined }
     await this.client(from).run(request, report, new AbortController().signal)
     return printed
+  }
+
+  /** Repeats a command with that much output until all of it arrives. */
+  prints(from: HostName, on: HostName, bytes: number): Promise<void> {
+    return this.until(`${bytes} bytes of output from ${on} arrive at ${from}`, async () => {
+      const printed = await this.run(from, on, ['head', '-c', `${bytes}`, '/dev/zero'])
+      return printed.length === bytes
+    })
+  }
+
+  /** Waits until nas knows one of these machines as the leader. */
+  leads(names: readonly HostName[]): Promise<void> {
+    return this.until(`${names.join(' or ')} leads`, async () => {
+      const { leader } = (await this.status('nas')).authority
+      return names.some((name) => name === leader)
+    })
   }
 
   private async seen(from: HostName, member: HostName): Promise<NodeView | undefined> {
