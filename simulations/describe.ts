@@ -1,4 +1,5 @@
 /** Describes observations as sentences, one line each. Node and time are shown beside them. */
+
 import { unreachable } from '../src/base/index.ts'
 import { describeExpulsion, isExpulsion } from './describe-expulsions.ts'
 import { describeMail, isMail } from './describe-mail.ts'
@@ -14,6 +15,7 @@ import type {
   Observation,
   VotersFact,
 } from './observation.ts'
+import { describeSchedule } from './schedule-facts.ts'
 import type { WorkFact } from './work-facts.ts'
 
 /** Describes facts of machines, disks and the run itself. `describeConsensus` and `describeWork` handle the others. */
@@ -96,13 +98,14 @@ function describeConsensus(observation: Exclude<Observation, { type: MachineType
     case 'acknowledged':
       return `answers a client for entry ${observation.index}`
     default:
+      if (observation.type === 'schedule-changed') return describeSchedule(observation)
       if (isMail(observation)) return describeMail(observation)
       if (isExpulsion(observation)) return describeExpulsion(observation)
       return isWork(observation) ? describeWork(observation) : describeLeases(observation)
   }
 }
 
-type WorkType = WorkFact['type'] | MailFact['type'] | ExpulsionFact['type']
+type WorkType = WorkFact['type'] | MailFact['type'] | ExpulsionFact['type'] | 'schedule-changed'
 function describeLeases(
   observation: Exclude<Observation, { type: MachineType | ConsensusType | WorkType }>,
 ): string {

@@ -18,10 +18,12 @@
  * Rejected: letting the checkers look into the nodes (a checker could then change what it judges, and a crashed node
  * cannot be inspected), and one observation per network packet.
  */
+
 import type { LeaseId, LogIndex, PeerId, ScopeKey, Term } from '../src/base/index.ts'
 import type { Entry, RaftStatus } from '../src/raft/index.ts'
 import type { ExpulsionFact } from './expulsion-facts.ts'
 import type { MailFact } from './mail-facts.ts'
+import type { ScheduleFact } from './schedule-facts.ts'
 import type { WorkFact } from './work-facts.ts'
 
 /**
@@ -344,6 +346,7 @@ export type ObservedFact =
   | WorkFact
   | MailFact
   | ExpulsionFact
+  | ScheduleFact
   | Phase
   | Fault
 

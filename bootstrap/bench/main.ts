@@ -1,4 +1,5 @@
 /** `npm run bench`: see `options.ts` for the options, and docs/benchmarks.md for what is measured and why. */
+
 import { rm } from 'node:fs/promises'
 import type { Bench, Report } from './bench.ts'
 import { reportCompanion } from './companion.ts'
@@ -12,6 +13,7 @@ import { reportModels } from './models.ts'
 import { type BenchName, type BenchOptions, readOptions } from './options.ts'
 import { reportPage } from './page.ts'
 import { reportPlacement } from './placement.ts'
+import { reportSchedules } from './schedules.ts'
 import { reportScrape } from './scrape.ts'
 import { reportShell } from './shell.ts'
 import { reportStart } from './start.ts'
@@ -34,6 +36,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   page: reportPage,
   companion: reportCompanion,
   files: reportFiles,
+  schedules: reportSchedules,
   scrape: reportScrape,
   models: reportModels,
   tracing: reportTracing,

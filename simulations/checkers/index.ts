@@ -4,6 +4,7 @@
  * seen an observation.
  * P1 to P9 in the comments are the promises in `docs/promises.md`.
  */
+
 import type { Observation, Observer } from '../observation.ts'
 import { AcknowledgedDurable } from './acknowledged-durable.ts'
 import { AppliedLeases } from './applied-leases.ts'
@@ -12,6 +13,7 @@ import type { Checker, Sink } from './checker.ts'
 import { Clocks } from './clocks.ts'
 import { Commitments } from './commitments.ts'
 import { ConfigurationSafety } from './configuration-safety.ts'
+import { DueTimes } from './due-times.ts'
 import { ElectionSafety } from './election-safety.ts'
 import { ExpelledLeases } from './expelled-leases.ts'
 import { ExpelledSilent } from './expelled-silent.ts'
@@ -78,6 +80,7 @@ export class CheckerSuite implements Observer {
       new ToldTasks(sink),
       new OutputKept(sink),
       new KeptMail(sink),
+      new DueTimes(sink),
       new ExpelledSilent(sink),
       new ExpelledLeases(sink, leases, takeovers),
       new OneMesh(sink),

@@ -2,11 +2,13 @@
  * All mutations. To add one, write an entry in the file of its room. The test in `test/simulations/mutations` reports
  * mutations that no longer fit the source.
  */
+
 import { CONSENSUS_MUTATIONS } from './consensus-mutations.ts'
 import { EXPULSION_MUTATIONS } from './expulsion-mutations.ts'
 import { LEASE_MUTATIONS } from './lease-mutations.ts'
 import { LEGACY_MUTATIONS } from './legacy-mutations.ts'
 import type { Mutation } from './mutation.ts'
+import { SCHEDULE_MUTATIONS } from './schedule-mutations.ts'
 import { STORAGE_MUTATIONS } from './storage-mutations.ts'
 import { TASK_MUTATIONS } from './task-mutations.ts'
 
@@ -15,6 +17,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...EXPULSION_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...LEGACY_MUTATIONS,
+  ...SCHEDULE_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...TASK_MUTATIONS,
 ]

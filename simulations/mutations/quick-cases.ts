@@ -44,5 +44,6 @@ export const QUICK_CASES: readonly QuickCase[] = [
     ['true-result', 'every-exit-is-a-success', 2],
     ['told-tasks', 'fallback-without-a-reason', 2],
   ]),
+  ...cases('schedules', [['due-times', 'last-due-time-forgotten', 1]]),
   ...cases('legacy', [['kept-mail', 'mail-key-forgotten', 2]]),
 ]

@@ -1,4 +1,5 @@
 /** scenarios: the scenarios that can be run. To add one, write a file with a plan and add a line here. */
+
 import { present } from '../../src/base/index.ts'
 import { authority } from './authority.ts'
 import { clocks } from './clocks.ts'
@@ -10,6 +11,7 @@ import { membershipChanges } from './membership-changes.ts'
 import { olderDisks } from './older-disks.ts'
 import { partitions } from './partitions.ts'
 import type { Scenario } from './scenario.ts'
+import { schedules } from './schedules.ts'
 import { tasks } from './tasks.ts'
 
 export type { Plan, Scenario } from './scenario.ts'
@@ -25,6 +27,7 @@ export const SCENARIOS: readonly Scenario[] = [
   laptop,
   tasks,
   legacy,
+  schedules,
 ]
 
 export const isScenario = (name: string): boolean => SCENARIOS.some((scenario) => scenario.name === name)

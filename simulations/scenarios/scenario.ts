@@ -28,6 +28,8 @@ export interface Plan {
   readonly leases: LeaseWorkload | undefined
   readonly tasks: TaskWorkload | undefined
   readonly legacy: LegacyWorkload | undefined
+  /** The number of schedules. */
+  readonly schedules?: number
   /** Indexes of the machines that a thief has. The owner expels them. */
   readonly stolen: readonly number[]
   readonly faults: readonly TimedFault[]

@@ -1,6 +1,7 @@
 /**
  * The users of one run: they ask for leases, submit tasks and add machines. Also tells whether all their work is done.
  */
+
 import type { Random } from '../../src/base/index.ts'
 import type { Plan } from '../scenarios/scenario.ts'
 import { inviteFor, rosterEntryOf } from '../world/foundation.ts'
@@ -8,6 +9,7 @@ import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
 import { LeaseClient } from './lease-client.ts'
 import { LegacyClient } from './legacy-client.ts'
+import { ScheduleClient } from './schedule-client.ts'
 import { TaskClient } from './task-client.ts'
 
 const INVITE_DEADLINE_MS = 3000
@@ -23,6 +25,7 @@ export class Household {
   private readonly leases: LeaseClient[] = []
   private readonly tasks: TaskClient[] = []
   private readonly legacy: LegacyClient[] = []
+  private schedules: ScheduleClient | undefined
   /** Number of clients that were asked to probe and have no lease yet. */
   private probing = 0
   private guests = 0
@@ -38,6 +41,9 @@ export class Household {
 
   start(): void {
     const { world, plan, random } = this
+    if (plan.schedules !== undefined)
+      this.schedules = new ScheduleClient(world, plan.schedules, random.fork())
+    this.schedules?.start()
     for (const machine of world.machines) this.movesIn(machine)
     const { legacy: workload, config } = plan
     for (let at = 1; workload !== undefined && at <= workload.clients; at++) {
@@ -55,12 +61,13 @@ export class Household {
 
   stop(): void {
     this.isStopped = true
+    this.schedules?.stop()
     for (const client of [...this.leases, ...this.tasks, ...this.legacy]) client.stop()
   }
 
-  /** Number of accepted tasks. */
+  /** Number of accepted tasks. Each due time of a schedule counts as one. */
   get lives(): number {
-    return this.tasks.reduce((sum, client) => sum + client.lives, 0)
+    return this.tasks.reduce((sum, client) => sum + client.lives, this.schedules?.dueTimes ?? 0)
   }
 
   /** Whether no operation, lease or task of the workload is left, and every node knows that. */
@@ -72,6 +79,7 @@ export class Household {
       this.ownedOf(this.leases).every((client) => client.isAtRest) &&
       this.ownedOf(this.tasks).every((client) => client.isAtRest) &&
       this.legacy.every((client) => client.isAtRest) &&
+      this.schedules?.isAtRest !== false &&
       this.agree
     )
   }

@@ -3,6 +3,7 @@
  * interface shows (role, commit index, Raft messages, applied entries, answers to clients) are taken from the core's
  * status and by wrapping methods of this one node object, so production code needs no hooks.
  */
+
 import {
   type AuthorityEvent,
   type AuthorityStateMachine,
@@ -24,6 +25,7 @@ import type { MeshNode } from '../../src/node/index.ts'
 import type { Entry, LogWrite, RaftMessage, SavedLog } from '../../src/raft/index.ts'
 import type { NodeStores } from '../../src/store/index.ts'
 import type { LeaseCall, LeaseOutcome, ObservedFact } from '../observation.ts'
+import { scheduleFact } from '../schedule-facts.ts'
 import { baseFact, entryFact, hardStateFact, savedLogFact, stateDigest } from './facts.ts'
 
 type SnapshotWrite = Parameters<NodeStores['installSnapshot']>[0]
@@ -235,6 +237,13 @@ export class NodeTap {
     switch (command.type) {
       case 'lease.grant':
         return { kind: 'grant', key: command.scopeKey, holder: command.holder, ttlMs: command.ttlMs }
+      case 'schedule.lease':
+        return {
+          kind: 'grant',
+          key: `task:${command.taskId}` as ScopeKey,
+          holder: this.node,
+          ttlMs: command.ttlMs,
+        }
       case 'lease.renew':
       case 'lease.release': {
         const { leaseId } = command
@@ -262,6 +271,11 @@ export class NodeTap {
       case 'exec.renew':
       case 'exec.release':
       case 'once.use':
+      case 'schedule.put':
+      case 'schedule.remove':
+      case 'schedule.pause':
+      case 'schedule.run':
+      case 'schedule.cancel':
         return undefined
       default:
         return unreachable(command)
@@ -367,6 +381,11 @@ export class NodeTap {
         const { scopeKey: key, leaseId } = event.lease
         // If an end was not observed here, the nodes that applied it report it.
         if (event.how !== 'unseen') this.tell({ type: 'lease-ended', ...at, key, leaseId, how: event.how })
+        return
+      }
+      case 'schedule-changed': {
+        const row = present(this.mesh?.authority.machine.schedule(event.name), 'the changed schedule')
+        this.tell(scheduleFact(this.node, index, row))
         return
       }
       case 'peer-admitted':

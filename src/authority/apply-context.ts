@@ -22,6 +22,8 @@ export type AuthorityEvent =
   | { readonly type: 'lease-revoked'; readonly lease: Lease }
   | { readonly type: 'lease-ended'; readonly lease: Lease; readonly how: LeaseEnd }
   | { readonly type: 'peer-admitted'; readonly entry: RosterEntry }
+  /** Only the leader needs this event, so a snapshot causes none. */
+  | { readonly type: 'schedule-changed'; readonly name: string }
   | { readonly type: 'legacy-joined'; readonly node: LegacyNode }
   /** `forgotten`: the node was silent for a long time, and another one needed its place. `unseen`: see `LeaseEnd`. */
   | {

@@ -2,6 +2,7 @@
  * The commands of the authority, as log entries. The leader proposes a command on behalf of a requester. It takes the
  * requester's peer id from the authenticated connection, never from the message.
  */
+
 import { z } from 'zod'
 import { decode, encode, LIMITS } from '../base/index.ts'
 import {
@@ -18,6 +19,7 @@ import {
   unixMs,
 } from './fields.ts'
 import { LEGACY_COMMANDS } from './legacy-commands.ts'
+import { SCHEDULE_COMMANDS, SCHEDULE_STEPS } from './schedule-rows.ts'
 
 /** Opens a session. The entry's index becomes the client id by which repeated requests are recognized. */
 const openSession = z.object({ type: z.literal('session.open') })
@@ -101,6 +103,7 @@ export const clientCommandSchema = z.discriminatedUnion('type', [
   createInvite,
   admit,
   ...LEGACY_COMMANDS,
+  ...SCHEDULE_COMMANDS,
 ])
 
 export const commandSchema = z.discriminatedUnion('type', [
@@ -108,6 +111,7 @@ export const commandSchema = z.discriminatedUnion('type', [
   expireLeases,
   found,
   enableFeature,
+  ...SCHEDULE_STEPS,
 ])
 
 /** The commands that a node may request. */

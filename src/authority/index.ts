@@ -29,6 +29,20 @@ export type { LegacyNode, Letter } from './legacy-rows.ts'
 export { LOG_FEATURES, type LogFeatures, neededByEntry } from './log-features.ts'
 export { PeerHealth } from './peer-health.ts'
 export type { Lease } from './rows.ts'
+export {
+  type EndedRun,
+  isInDoubt,
+  keyOfPlace,
+  type OpenRun,
+  type RunPlace,
+  type RunResult,
+  runResultSchema,
+  type Schedule,
+  type ScheduleStep,
+  type ScheduleText,
+  type ScheduleVersion,
+  scheduleTextSchema,
+} from './schedule-rows.ts'
 export { decodeSnapshot } from './snapshot.ts'
 export { type Applied, AuthorityStateMachine } from './state-machine.ts'
 export type { RecordChange, SavedState, StateStore } from './state-store.ts'

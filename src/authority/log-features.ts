@@ -4,9 +4,11 @@
  * Every replica has to apply every entry, so a command that version 0.1 does not know may be in the log only when all machines know
  * it. The entry `feature.enable` marks that point: a feature is never used before it, and always allowed after it.
  */
+
 import { CodedError, FEATURES } from '../base/index.ts'
 import { decodeProposal } from './command-codec.ts'
 import type { AuthorityCommand } from './commands.ts'
+import { isAboutSchedule } from './schedule-rows.ts'
 
 /** The features that one version of the program knows. Tests pass their own to simulate other versions. */
 export interface LogFeatures {
@@ -25,7 +27,7 @@ export const LOG_FEATURES: LogFeatures = {
         return command.admits === undefined ? undefined : 'own_keys'
       // Add a case for each new kind of command, and for a known one whose field holds more than version 0.1 accepts.
       default:
-        return undefined
+        return isAboutSchedule(command) ? 'schedules' : undefined
     }
   },
 }

@@ -12,6 +12,7 @@
  * cannot be renewed, so that it ends within its span (ADR 0008). Only a forced revocation ends a lease whose holder may
  * still execute; its event says so.
  */
+
 import {
   assert,
   CodedError,
@@ -22,6 +23,7 @@ import {
   type ScopeKey,
   type Term,
   toCodedError,
+  type UnixMs,
 } from '../base/index.ts'
 import { type Answer, accepted, refused } from './answers.ts'
 import type { ApplyContext, AuthorityEvent } from './apply-context.ts'
@@ -34,6 +36,8 @@ import type { LegacyView } from './legacy-state.ts'
 import { LOG_FEATURES, type LogFeatures, unknownFeatureIn, unknownNameIn } from './log-features.ts'
 import { admitPeer, createInvite, foundScope } from './roster-commands.ts'
 import type { Invite, Lease } from './rows.ts'
+import { executeSchedule, noteTakeover } from './schedule-commands.ts'
+import { isAboutSchedule, type Schedule } from './schedule-rows.ts'
 import { openSession, recallAnswer, rememberAnswer } from './sessions.ts'
 import { encodeSnapshot } from './snapshot.ts'
 import type { RecordChange, SavedState } from './state-store.ts'
@@ -142,9 +146,10 @@ export class AuthorityStateMachine {
   }
 
   /** The state with which the log of a takeover begins at `index`. `wait`: see `takeover-wait.ts`. */
-  snapshotForTakeover(index: LogIndex, wait: TakeoverWait | undefined): Uint8Array {
+  snapshotForTakeover(index: LogIndex, wait: TakeoverWait | undefined, now: UnixMs): Uint8Array {
     const { tables } = this.copy()
     if (wait !== undefined) beginTakeoverWait(tables, index, wait)
+    noteTakeover(tables, now)
     return encodeSnapshot(tables)
   }
 
@@ -203,6 +208,14 @@ export class AuthorityStateMachine {
     return [...this.tables.roster.values()]
   }
 
+  schedules(): Iterable<Schedule> {
+    return this.tables.schedules.values()
+  }
+
+  schedule(name: string): Schedule | undefined {
+    return this.tables.schedules.get(name)
+  }
+
   invites(): readonly Invite[] {
     return [...this.tables.invites.values()]
   }
@@ -255,6 +268,6 @@ function execute(context: ApplyContext, command: AuthorityCommand): Answer {
       context.tables.features.put(command.feature, true)
       return accepted()
     default:
-      return executeLegacy(context, command)
+      return isAboutSchedule(command) ? executeSchedule(context, command) : executeLegacy(context, command)
   }
 }

@@ -3,6 +3,7 @@
  * the driver can commit the effects of entries in one batch with the applied index. No other object may hold state,
  * because it would be lost at a restart, and replicas would then differ.
  */
+
 import { CodedError, type LeaseId, type PeerId, type ScopeKey } from '../base/index.ts'
 import type { RosterEntry } from './commands.ts'
 import { LegacyState } from './legacy-state.ts'
@@ -22,6 +23,7 @@ import {
   type Session,
   sessionFormat,
 } from './rows.ts'
+import { type Schedule, scheduleFormat } from './schedule-rows.ts'
 import type { RecordChange } from './state-store.ts'
 import { Table } from './table.ts'
 
@@ -35,6 +37,7 @@ export class Tables {
   readonly roster = new Table<RosterEntry>('roster', rosterFormat)
   /** Features that entries of the log may use, by name. */
   readonly features = new Table<true>('feature', featureFormat)
+  readonly schedules = new Table<Schedule>('schedule', scheduleFormat)
   readonly legacy = new LegacyState()
   private readonly all = [
     this.leases,
@@ -43,6 +46,7 @@ export class Tables {
     this.invites,
     this.roster,
     this.features,
+    this.schedules,
     ...this.legacy.tables,
   ] as const
 

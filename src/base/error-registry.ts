@@ -9,6 +9,7 @@ import { PAGE_ERRORS } from './page-errors.ts'
 import { PROJECT_ERRORS } from './project-errors.ts'
 import { REACTION_ERRORS } from './reaction-errors.ts'
 import { ROLLOUT_ERRORS } from './rollout-errors.ts'
+import { SCHEDULE_ERRORS } from './schedule-errors.ts'
 import { SERVICE_ERRORS } from './service-errors.ts'
 import { STORE_ERRORS } from './store-errors.ts'
 import { TASK_ERRORS } from './task-errors.ts'
@@ -222,6 +223,7 @@ export const ERRORS = {
   ...PROJECT_ERRORS,
   // node/forward
   ...REACTION_ERRORS,
+  ...SCHEDULE_ERRORS,
   ...FORWARD_ERRORS,
   ...ROLLOUT_ERRORS,
   ...PAGE_ERRORS,

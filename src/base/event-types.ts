@@ -104,6 +104,8 @@ export const EVENT_TYPES = {
     'had a task on this node that has ended; `quiet` tells whether all of its processes are proven to be gone',
   'task:result_given_up':
     'did not fetch the result of its task, which was deleted to make room for newer ones',
+  'task:schedule_ended': 'has recorded, as the leader, how a run of a schedule ended',
+  'task:schedule_missed': 'has recorded, as the leader, that a schedule missed due times',
   'task:files_deleted':
     'has deleted the files that a task made, because its submitter has not fetched them in time',
 

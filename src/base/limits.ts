@@ -13,6 +13,7 @@ import { MODELS_LIMITS } from './models-limits.ts'
 import { NET_LIMITS } from './net-limits.ts'
 import { PAGE_LIMITS } from './page-limits.ts'
 import { REACTION_LIMITS } from './reaction-limits.ts'
+import { SCHEDULE_LIMITS } from './schedule-limits.ts'
 import { STORE_LIMITS } from './store-limits.ts'
 import { KiB, MiB } from './units.ts'
 import { WORDS_LIMITS } from './words-limits.ts'
@@ -77,6 +78,9 @@ export const LIMITS = {
 
   // node/doctor
   ...DOCTOR_LIMITS,
+
+  // node/schedules
+  ...SCHEDULE_LIMITS,
 
   // node/metrics
   ...REACTION_LIMITS,

@@ -308,6 +308,10 @@ export const REASONS = {
     'the function that the task called has failed',
     'the error contains its message, and the log of the worker has the stack trace',
   ),
+  run_withdrawn: reason(
+    'the run of the schedule was moved or ended, or this machine may not run it any more',
+    '`populi schedule show NAME` shows what became of the run',
+  ),
   submitter_restarted: reason(
     'the node where the task was submitted was restarted, and tasks of `populi run` do not survive that',
     'submit it again with `populi submit`, whose tasks continue after a restart',

@@ -1,4 +1,5 @@
 /** The program `populi`, from its arguments to an exit code. It uses the process only through `CliIo`, so that tests can run it. */
+
 import { Command, CommanderError } from 'commander'
 import { checkArguments } from './argument-bytes.ts'
 import { Cli } from './command.ts'
@@ -33,6 +34,7 @@ import { addReactions, addReload } from './commands/reactions.ts'
 import { addRevoke } from './commands/revoke.ts'
 import { addRollout } from './commands/rollout.ts'
 import { addRun } from './commands/run.ts'
+import { addSchedule } from './commands/schedule.ts'
 import { addService } from './commands/service.ts'
 import { addShell } from './commands/shell.ts'
 import { addStatus } from './commands/status.ts'
@@ -118,6 +120,7 @@ const COMMANDS = [
   addAttach,
   addExec,
   addSubmit,
+  addSchedule,
   addCp,
   addFiles,
   addForward,

@@ -24,7 +24,7 @@ export interface DemandOptions {
 
 const WORK_TYPE_NAMES = Object.keys(WORK_TYPES) as WorkType[]
 
-export function addDemandOptions(command: Command): Command {
+export function addHardwareOptions(command: Command): Command {
   return command
     .option(
       '--gpus <n>',
@@ -63,6 +63,10 @@ export function addDemandOptions(command: Command): Command {
       `kind of work: ${WORK_TYPE_NAMES.join(', ')} (default: inference if the task needs GPUs, otherwise agent)`,
       choiceOption('--work-type', WORK_TYPE_NAMES),
     )
+}
+
+export function addDemandOptions(command: Command): Command {
+  return addHardwareOptions(command)
     .option(
       '--priority <n>',
       `priority from 0 to ${LIMITS.taskPriorityMax}; of the waiting tasks, the highest starts first (default: ${LIMITS.taskPriorityDefault})`,

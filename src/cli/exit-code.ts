@@ -13,11 +13,13 @@ export function exitCodeOfSignal(signal: string): number {
   return EXIT_SIGNAL_BASE + (constants.signals[signal as NodeJS.Signals] ?? 0)
 }
 
+type End = Pick<TaskView, 'state' | 'reason' | 'exitCode' | 'signal' | 'errorCode' | 'folder'>
+
 /**
  * The exit code for a task that has ended. It is 0 only for a completed task, because a cancelled command may exit with 0 although its work
  * is not done.
  */
-export function exitCodeOf({ state, reason, exitCode, signal, errorCode, folder }: TaskView): number {
+export function exitCodeOf({ state, reason, exitCode, signal, errorCode, folder }: End): number {
   // The command has done its work, but a script that needs the results must not go on.
   const missing = folder?.home?.state === 'waiting' ? folder.home.error?.code : undefined
   if (state === 'completed' && missing !== undefined)

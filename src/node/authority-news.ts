@@ -45,6 +45,7 @@ export function spreadNews(event: AuthorityEvent, { machine, book, orders, submi
     case 'lease-renewed':
     case 'legacy-joined':
     case 'mail-dropped':
+    case 'schedule-changed':
       return
     default:
       unreachable(event)

@@ -10,6 +10,7 @@ import type { ExpulsionDuties } from './joining/expulsion-duties.ts'
 import type { MembershipDriver } from './members/membership-driver.ts'
 import type { OrdersDriver } from './members/orders-driver.ts'
 import type { MeshNodeInit } from './mesh-node-init.ts'
+import type { NodeSchedules } from './schedules/node-schedules.ts'
 import type { Rpc } from './transport/rpc.ts'
 
 /** The parts of the node that the autopilot uses. */
@@ -21,6 +22,7 @@ interface Parts {
   readonly features: FeatureGate
   readonly orders: OrdersDriver
   readonly expulsions: ExpulsionDuties
+  readonly schedules: NodeSchedules
 }
 
 /** @param node some of its parts are made later than the autopilot. */
@@ -49,10 +51,12 @@ export function createAutopilot(
     // A peer without a record, such as a client of the authority, is no machine that can keep the log.
     isConnected: (peer) => node.membership.isThere(peer) && node.features.canReadState(peer),
     wishOf,
-    isBarred: (peer) => obstacleOf(node.orders.standing(peer)) !== undefined,
+    isBarred: (peer) =>
+      obstacleOf(node.orders.standing(peer)) !== undefined || node.schedules.leader.isUnfit(peer),
     mayFollow: (peer) => book.isAdmin(peer) && !node.orders.isOut(peer),
     duties: () => {
       node.expulsions.tick()
+      node.schedules.leader.tick()
       node.authority.enableIfKnown('own_keys')
     },
     rpc: node.rpc,

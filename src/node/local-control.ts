@@ -206,6 +206,9 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly forward: NodeControl['forward'] = (request, ...reader) =>
     this.init.forwards.run({ ...request, to: this.existing(request.to) }, ...reader)
   readonly models: NodeControl['models'] = (request) => this.init.models.control(request)
+  readonly schedules: NodeControl['schedules'] = (request) => this.init.node.schedules.requests.ask(request)
+  readonly scheduleLogs: NodeControl['scheduleLogs'] = (...all) =>
+    this.init.node.schedules.output.read(...all)
   readonly copy: NodeControl['copy'] = (...asked) => this.init.node.files.copies.run(...asked)
   readonly kept: NodeControl['kept'] = (request) => this.init.node.files.kept.ask(request)
 

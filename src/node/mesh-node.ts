@@ -3,6 +3,7 @@
  * composition runs on libp2p and LevelDB and in a simulation. Constructors start nothing. `start` begins with the
  * lowest layer, and `stop` ends with it.
  */
+
 import { type AuthorityEvent, AuthorityStateMachine, expirySpanMs } from '../authority/index.ts'
 import type { PeerId, UnixMs } from '../base/index.ts'
 import type { Leftover } from '../exec/index.ts'
@@ -37,6 +38,7 @@ import type { OrdersDriver } from './members/orders-driver.ts'
 import { RosterExchange } from './members/roster-exchange.ts'
 import type { MeshNodeInit } from './mesh-node-init.ts'
 import type { Rights } from './roles/rights.ts'
+import { NodeSchedules } from './schedules/node-schedules.ts'
 import { PlacementQueue } from './submitter/placement-queue.ts'
 import { Submitter } from './submitter/submitter.ts'
 import { groupOf, LinkWishes } from './transport/link-wishes.ts'
@@ -63,6 +65,7 @@ export class MeshNode {
   readonly worker: Worker
   readonly submitter: Submitter
   readonly queue: PlacementQueue
+  readonly schedules: NodeSchedules
   readonly rootKeys: RootKeySharing
   readonly orders: OrdersDriver
   readonly absences: Absences
@@ -132,6 +135,7 @@ export class MeshNode {
     this.queue = new PlacementQueue(init, this)
     this.submitter = this.createSubmitter()
     this.files.serve(this)
+    this.schedules = new NodeSchedules(init, this)
     this.links = new LinkWatch({
       transport,
       nameOf: (peer) => book.nodeIdOf(peer),
@@ -169,6 +173,7 @@ export class MeshNode {
   /** Ends the work first, while leases can still be returned and results sent. */
   async stop(patience: Promise<void>): Promise<void> {
     this.stopping = true
+    this.schedules.observe(false)
     this.disks.stop()
     this.files.stop()
     await this.submitter.stop(patience)
@@ -211,6 +216,7 @@ export class MeshNode {
     this.events.authorityObserved(this.core.status)
     this.disks.lives.heard()
     const steers = this.authority.governs && !this.stopping
+    this.schedules.observe(steers)
     if (steers === (this.cancelAutopilot !== undefined)) return
     this.cancelAutopilot?.()
     this.cancelAutopilot = steers
@@ -245,6 +251,7 @@ export class MeshNode {
     this.events.authorityEvent(event)
     const { orders, submitter, worker } = this
     spreadNews(event, { machine: this.authority.machine, book: this.init.book, orders, submitter, worker })
+    this.schedules.leader.heard(event)
     // Another node may have room now.
     if (event.type === 'lease-ended') this.queue.changed()
   }
@@ -336,6 +343,7 @@ export class MeshNode {
       spanMs: (ttlMs) => expirySpanMs(ttlMs, config.driftRatio),
       rights: this.rights,
       place: (record, exclude) => this.queue.place(record, exclude),
+      runsSchedulesOf: (author) => this.schedules.host.runsFor(author),
       homecomings: this.files.atHome,
       isRemoteOff: () => !config.remote.remoteExecute,
       takesInput: (peer) => this.features.knows(peer, 'command_input'),

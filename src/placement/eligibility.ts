@@ -19,9 +19,11 @@ export function objections(
   if (policy.exclude.has(candidate.peer)) found.push('worker_tried_before')
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)
   if (candidate.isSubmitter) found.push('worker_is_submitter')
+  const isOwn = policy.author === undefined ? candidate.self : candidate.peer === policy.author
+  if (!isOwn) objectToWay(found, task, candidate, policy)
+  if (!candidate.self) objectToWorker(found, candidate)
+  if (!isOwn && refusesOthers(candidate)) found.push('worker_refuses_remote')
   if (!candidate.self) {
-    objectToWay(found, task, candidate, policy)
-    objectToWorker(found, candidate)
     if (task.commandBytes > candidate.commandBytesMax) found.push('command_too_large')
     if (task.isForNow && candidate.machine !== undefined && !candidate.hasTerminals)
       found.push('terminals_missing')
@@ -48,16 +50,15 @@ function objectToWay(
   if (!isMet && otherwise !== undefined) found.push(otherwise)
 }
 
-function objectToWorker(
-  found: Reason[],
-  { status, connected, machine, remoteExecute, isOutdated, isSubmitter }: Candidate,
-): void {
+function objectToWorker(found: Reason[], { status, connected, isOutdated }: Candidate): void {
   if (status === 'suspect') found.push('worker_suspect')
   else if (status !== 'alive') found.push('worker_not_alive')
   if (!connected) found.push('worker_not_connected')
   if (isOutdated) found.push('worker_outdated')
-  if (machine !== undefined && !remoteExecute && !isSubmitter) found.push('worker_refuses_remote')
 }
+
+const refusesOthers = ({ machine, remoteExecute, isSubmitter }: Candidate): boolean =>
+  machine !== undefined && !remoteExecute && !isSubmitter
 
 function objectToMachine(
   found: Reason[],

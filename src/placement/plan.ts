@@ -72,6 +72,8 @@ export interface Candidate {
 }
 
 export interface PlacementPolicy {
+  /** The machine whose task it is, when this node chooses for it. Only that one need not lend itself. Absent: this node. */
+  readonly author?: PeerId
   /** The setting `remote.execute` of this node. */
   readonly remoteExecuteEnabled: boolean
   /** The setting `remote.leaseGating` of this node. Without it, no task may run on another node. */

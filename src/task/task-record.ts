@@ -102,6 +102,8 @@ const recordSchema = z.object({
   work: workSchema,
   /** What the user calls the task. */
   name: z.string().optional(),
+  /** The task is a run of this schedule, and gets a lease only while this machine has that run. */
+  schedule: z.object({ name: z.string(), author: branded<PeerId>() }).optional(),
   /** The node that the user asked for. */
   on: z.string().optional(),
   demand: demandSchema.default({}),
@@ -205,6 +207,7 @@ export function newTaskRecord(init: {
   deadlineUnixMs: UnixMs | undefined
   createdUnixMs: UnixMs
   folder?: TaskRecord['folder']
+  schedule?: TaskRecord['schedule']
 }): TaskRecord {
   return {
     ...init,

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
 
-/** The limits that decide how replicas apply an entry, with their values of version 0.1. */
+/** The limits that decide how replicas apply an entry, with the values of the version that introduced them. */
 const SHARED = {
   addressBytesMax: 512,
   addressesMax: 16,
@@ -26,6 +26,12 @@ const SHARED = {
   nodeRecordDepthMax: 8,
   revokeReasonBytesMax: 512,
   rosterMax: 1000,
+  scheduleBytesMax: 16_384,
+  scheduleNameBytesMax: 512,
+  scheduleRunsKeptMax: 14,
+  scheduleVersionsMax: 5,
+  scheduleWhyCharsMax: 300,
+  schedulesMax: 200,
   scopeKeyBytesMax: 2048,
   sessionInFlightMax: 256,
   sessionsMax: 1024,

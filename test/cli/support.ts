@@ -167,6 +167,8 @@ function clientOf(control: NodeControl): NodeControlClient {
     nodes: async () => control.nodes(),
     doctor: (request) => control.doctor(request),
     overview: () => control.overview(),
+    schedules: (request) => control.schedules(request),
+    scheduleLogs: (...all) => control.scheduleLogs(...all),
     cancelAt: (request) => control.cancelAt(request),
     artifacts: (id, request) => control.artifacts(id, request),
     switches: (request) => control.switches(request),

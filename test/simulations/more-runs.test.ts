@@ -18,6 +18,7 @@ const LAST_SEED_OF = {
   expulsions: 12,
   tasks: 3,
   legacy: 3,
+  schedules: 3,
 } as const
 
 const runs = new Map<string, ReturnType<typeof runSeed>>()

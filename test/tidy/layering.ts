@@ -37,6 +37,7 @@ const NODE_FOLDERS = [
   'devices',
   'submitter',
   'artifacts',
+  'schedules',
   'forward',
   'files',
   'models',

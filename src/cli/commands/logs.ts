@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type TaskId, taskId, unreachable } from '../../base/index.ts'
+import { taskId, unreachable } from '../../base/index.ts'
 import { type LogEvent, type LogRequest, toJson } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { jsonOutput } from '../json-output.ts'
@@ -23,7 +23,7 @@ export function addLogs(cli: Cli, program: Command): void {
     },
     async ({ follow = false, tail }, [id = '']) => {
       const request = { taskId: taskId(id), follow, tail }
-      await cli.client.logs(request, (event) => tell(cli, request.taskId, event), cli.untilEnd)
+      await cli.client.logs(request, (event) => printLog(cli, `task ${request.taskId}`, event), cli.untilEnd)
     },
   )
     .argument('<id>', 'id of the task, from `populi tasks`')
@@ -35,7 +35,7 @@ export function addLogs(cli: Cli, program: Command): void {
     )
 }
 
-async function tell(cli: Cli, id: TaskId, event: LogEvent): Promise<void> {
+export async function printLog(cli: Cli, of: string, event: LogEvent): Promise<void> {
   switch (event.type) {
     case 'output':
       if (cli.json) return cli.io.stdout.write(`${toJson(jsonOutput(event))}\n`)
@@ -43,7 +43,7 @@ async function tell(cli: Cli, id: TaskId, event: LogEvent): Promise<void> {
     case 'missing':
       if (cli.json) return cli.io.stdout.write(`${toJson(event)}\n`)
       return cli.say(
-        `populi: ${event.bytes} bytes of the output of task ${id} are missing here, because they were deleted\n`,
+        `populi: ${event.bytes} bytes of the output of ${of} are missing here, because they were deleted\n`,
       )
     default:
       return unreachable(event)

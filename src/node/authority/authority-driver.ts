@@ -13,6 +13,7 @@ import {
   LeaseExpiry,
   type Proposal,
   type RequestId,
+  type ScheduleStep,
   type StateStore,
 } from '../../authority/index.ts'
 import {
@@ -139,6 +140,12 @@ export class AuthorityDriver {
       atUnixMs: this.init.clock.wall(),
       command: this.inOwnTime(requester, command),
     })
+  }
+
+  /** Proposes a command in this leader's own name, once. @throws as `propose` */
+  proposeOwn(command: ScheduleStep): Promise<Answer> {
+    const { core, clock } = this.init
+    return this.append({ requester: core.status.self, atUnixMs: clock.wall(), command })
   }
 
   /** The first command that needs a feature enables it. Commands that arrive before this is applied enable it again, which has no effect. */

@@ -32,7 +32,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlaceInit, 'rpc' | 'member'> {
   /** Whether this node has a connection to the peer, or gets one when it needs it. */
   readonly isConnected: (peer: PeerId) => boolean
   readonly wishOf: (peer: PeerId) => VoterWish
-  /** An admin order keeps new work from this node, so it should not lead if another one can. */
+  /** An admin order keeps new work from this node, or its clock is too wrong for schedules, so it should not lead if another one can. */
   readonly isBarred: (peer: PeerId) => boolean
   /** Only admins that are not expelled have a place in the configuration. */
   readonly mayFollow: (peer: PeerId) => boolean
@@ -122,7 +122,7 @@ export class AutopilotDriver {
   }
 
   /**
-   * A leader that is being drained or was quarantined transfers leadership, if another voter is free of such orders.
+   * A leader that is being drained, was quarantined or has a wrong clock transfers leadership to a voter that is fit to lead.
    */
   private standAside(): void {
     const { core, clock, isBarred } = this.init
@@ -131,7 +131,7 @@ export class AutopilotDriver {
     // Nothing can be proposed during a transfer, so a failed one must not be repeated at once.
     this.standAsideFrom = now + STAND_ASIDE_EVERY_MS
     const heirs = this.heirs().filter((peer) => !isBarred(peer))
-    this.transfer(heirs, 'an admin order keeps new work from this node')
+    this.transfer(heirs, 'an admin order keeps new work from this node, or its clock is wrong')
   }
 
   /** A leader that is far from most voters transfers leadership to one that is near them. */

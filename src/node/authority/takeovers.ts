@@ -239,7 +239,7 @@ export class Takeovers {
     const { voters, votersOutgoing, learners } = configuration
     const isOut = this.isOutWith([])
     const others = [...new Set([...voters, ...votersOutgoing, ...learners])].filter((peer) => !isOut(peer))
-    core.takeOver({ index, learners: others, data: copy.snapshotForTakeover(index, wait) })
+    core.takeOver({ index, learners: others, data: copy.snapshotForTakeover(index, wait, now) })
     this.kick()
     return index
   }

@@ -27,6 +27,7 @@ import { orderRequestSchema } from './views/order-view.ts'
 import { cancelRequestSchema } from './views/overview-view.ts'
 import { browsersRequestSchema, pageLinkRequestSchema } from './views/page-view.ts'
 import { reactionsRequestSchema, replayRequestSchema } from './views/reaction-view.ts'
+import { scheduleLogRequestSchema, scheduleRequestSchema } from './views/schedule-view.ts'
 import { switchRequestSchema } from './views/switch-view.ts'
 import { logRequestSchema, runRequestSchema, windowSchema } from './views/task-view.ts'
 import { wordsRequestSchema } from './views/words-view.ts'
@@ -81,6 +82,8 @@ export const CALLS: Readonly<Record<ControlCall, Call>> = {
   'POST /v1/models': (control, { body }) => control.models(checked(modelsRequestSchema, body)),
   'POST /v1/reactions': (control, { body }) => control.reactions(checked(reactionsRequestSchema, body)),
   'POST /v1/reactions/test': (control, { body }) => control.replayRules(checked(replayRequestSchema, body)),
+  'POST /v1/schedules': (control, { body }) => control.schedules(checked(scheduleRequestSchema, body)),
+  'POST /v1/schedules/logs': scheduleLogs,
   'POST /v1/hub': (control, { body }) => control.importHub(checked(hubImportSchema, body)),
   'POST /v1/switches': (control, { body }) => control.switches(checked(switchRequestSchema, body)),
   'POST /v1/invites': (control, { body }) => control.invite(checked(inviteRequestSchema, body)),
@@ -180,6 +183,11 @@ function run(control: NodeControl, { body, stream }: Asked): Promise<void> {
 function logs(control: NodeControl, { id, body, stream }: Asked): Promise<void> {
   const request = { taskId: taskId(id), ...checked(logRequestSchema, body) }
   return stream((to) => control.logs(request, (event) => reportEvent(to, event), to.signal))
+}
+
+function scheduleLogs(control: NodeControl, { body, stream }: Asked): Promise<void> {
+  const request = checked(scheduleLogRequestSchema, body)
+  return stream((to) => control.scheduleLogs(request, (event) => reportEvent(to, event), to.signal))
 }
 
 function wait(control: NodeControl, { id, stream }: Asked): Promise<void> {

@@ -46,6 +46,7 @@ import {
   reactionsSchema,
   replaySchema,
 } from './views/reaction-view.ts'
+import { type ScheduleLogRequest, type ScheduleRequest, schedulesSchema } from './views/schedule-view.ts'
 import { type SwitchRequest, switchesSchema } from './views/switch-view.ts'
 import type { LogEvent, LogRequest, RunEvent, RunRequest, TaskView, WindowSize } from './views/task-view.ts'
 import {
@@ -129,6 +130,8 @@ export class ControlClient implements NodeControlClient {
     this.ask(artifactsSchema, { method: 'POST', path: `/v1/tasks/${id}/artifacts`, body, patient: true })
   results = (id: TaskId, body: ResultsRequest) =>
     this.ask(taskSchema, { method: 'POST', path: `/v1/tasks/${id}/files`, body, patient: true })
+  schedules = (body: ScheduleRequest) =>
+    this.ask(schedulesSchema, { method: 'POST', path: '/v1/schedules', body })
   importHub = (body: HubImportRequest) =>
     this.ask(hubOutcomesSchema, { method: 'POST', path: '/v1/hub', body })
   order = (body: OrderRequest) => this.ask(orderSchema, { method: 'POST', path: '/v1/orders', body })
@@ -223,12 +226,27 @@ export class ControlClient implements NodeControlClient {
     signal: AbortSignal,
   ): Promise<void> {
     const path = `/v1/tasks/${taskId}/logs`
+    const about = { what: `the output of task ${taskId}`, look: `populi logs ${taskId}` }
+    await this.readLog({ path, body, signal }, about, report)
+  }
+
+  scheduleLogs(
+    body: ScheduleLogRequest,
+    report: (event: LogEvent) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const about = { what: 'the output of the run', look: `populi schedule logs ${body.name}` }
+    return this.readLog({ path: '/v1/schedules/logs', body, signal }, about, report)
+  }
+
+  private async readLog(
+    { path, body, signal }: Required<Pick<Call, 'path' | 'body' | 'signal'>>,
+    about: { readonly what: string; readonly look: string },
+    report: (event: LogEvent) => Promise<void>,
+  ): Promise<void> {
     const response = await this.open({ method: 'POST', path, body, signal })
-    const look = `populi logs ${taskId}`
     const chunks = readable(response, (cause) =>
-      signal.aborted
-        ? aborted()
-        : new CodedError('control.interrupted', { what: `the output of task ${taskId}`, look }, { cause }),
+      signal.aborted ? aborted() : new CodedError('control.interrupted', about, { cause }),
     )
     for await (const frame of decodeFrames(chunks))
       await report(outputOf(frame) ?? told(logEventSchema, frame))

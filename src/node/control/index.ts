@@ -41,6 +41,14 @@ export type {
 export type { BrowserView, PageCalls, PageLinkRequest, PageLinkView } from './views/page-view.ts'
 export { PAGE_RIGHTS } from './views/page-view.ts'
 export type { ReactionsView, ReplayView } from './views/reaction-view.ts'
+export type {
+  ScheduleLogRequest,
+  ScheduleRequest,
+  ScheduleRunView,
+  SchedulesView,
+  ScheduleVersionView,
+  ScheduleView,
+} from './views/schedule-view.ts'
 export {
   DRILL_FILE,
   type DrillView,

@@ -18,6 +18,7 @@ import type { OrderRequest, OrderView } from './views/order-view.ts'
 import type { CancelRequest, OverviewView } from './views/overview-view.ts'
 import type { BrowsersRequest, BrowserView, PageLinkRequest, PageLinkView } from './views/page-view.ts'
 import type { ReactionsRequest, ReactionsView, ReplayRequest, ReplayView } from './views/reaction-view.ts'
+import type { ScheduleLogRequest, ScheduleRequest, SchedulesView } from './views/schedule-view.ts'
 import type { SwitchesView, SwitchRequest } from './views/switch-view.ts'
 import type {
   LogEvent,
@@ -173,6 +174,17 @@ export interface NodeControl {
    * after them.
    */
   importHub(request: HubImportRequest): Promise<readonly HubOutcome[]>
+  /**
+   * Lists the schedules, or shows or changes one, which is then the only one in the answer.
+   * @throws CodedError `schedule.*`, `input.invalid`; for a change also `authority.no_leader`, `authority.feature_off`
+   */
+  schedules(request: ScheduleRequest): Promise<SchedulesView>
+  /** As `logs`, for a run on any machine. @throws CodedError `schedule.*` */
+  scheduleLogs(
+    request: ScheduleLogRequest,
+    report: (event: LogEvent) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void>
   /** How a task stands, and what placement says of every node for it now. @throws CodedError `task.unknown` */
   explain(id: TaskId): ExplanationView
   /** The same for a command that is not submitted. @throws as `run` */

@@ -36,6 +36,8 @@ export function refuseBarredHolder(from: PeerId, command: ClientCommand, orders:
   switch (command.type) {
     case 'lease.grant':
       return refuse(orders.nameOf(command.holder), obstacleOf(orders.standing(command.holder)))
+    case 'schedule.lease':
+      return refuse(orders.nameOf(from), obstacleOf(orders.standing(from)))
     case 'lease.renew':
       return refuse(orders.nameOf(from), endOf(orders.standing(from), orders.now))
     // The older HTTP contract has no drain: a node in maintenance cannot renew either.

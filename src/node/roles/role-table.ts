@@ -81,6 +81,8 @@ const request = {
   'reactions.mute': ADMIN,
   'roster.list': ALL,
   'roster.tell': ADMIN,
+  'schedules.output': ADMIN,
+  'schedules.run': ADMIN,
   'tasks.cancel': ADMIN,
   'switch.order': ADMIN,
   'takeover.begin': ADMIN,
@@ -143,6 +145,13 @@ const command = {
   'exec.renew': ADMIN,
   'exec.release': ADMIN,
   'once.use': ADMIN,
+  'schedule.put': ADMIN,
+  'schedule.remove': ADMIN,
+  'schedule.pause': ADMIN,
+  'schedule.run': ADMIN,
+  'schedule.cancel': ADMIN,
+  /** Only for the run that the leader has given to the machine. */
+  'schedule.lease': RUNS,
 } as const satisfies Record<ClientCommand['type'], Roles>
 
 /** Admin orders, by their issuer. `own …`: about the machine that gives the order, which leaves the mesh with it. */
@@ -199,6 +208,8 @@ const control = {
   'POST /v1/models': ALL,
   'POST /v1/reactions': ALL,
   'POST /v1/reactions/test': ALL,
+  'POST /v1/schedules': ADMIN,
+  'POST /v1/schedules/logs': ADMIN,
   'POST /v1/hub': ADMIN,
   /** `--everywhere` needs the role of `switch.order`. */
   'POST /v1/switches': ALL,

@@ -39,7 +39,8 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       rttMs,
       barredBy: obstacleOf(mesh.standing(peer)),
       connected: self || mesh.canReach(peer),
-      isOutdated: mesh.isOutdated(peer),
+      // A machine that was off since this node started has not told its version, so tasks may wait for it.
+      isOutdated: record !== undefined && mesh.isOutdated(peer),
       isSubmitter: mesh.isSubmitter(peer),
       remoteExecute: record?.remote_execute === true,
       runningTasks: self ? mesh.runningHere : (record?.running_tasks ?? 0),

@@ -89,7 +89,7 @@ export class Submission {
     this.reader = new TaskReader(reader, this.logger)
     this.lease = new TaskLease({
       context,
-      scopeKey: this.scopeKey,
+      task: task.record,
       // A terminal outlives almost an hour without the authority, such as the sleep of the only voter.
       ttlMs: hasTerminal(task.record.work) ? LIMITS.leaseTtlMsMax : context.leaseTtlMs,
       logger: this.logger,

@@ -52,6 +52,7 @@ export interface SubmitterContext {
   readonly isRemoteOff: () => boolean
   /** Whether the node passes standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean
+  readonly runsSchedulesOf: (author: PeerId) => boolean
   readonly homecomings: Homecomings
   readonly fatal: (error: CodedError) => void
   /** The stores are about to be closed, so nothing new may begin. */

@@ -63,6 +63,7 @@ export interface NewTask {
   readonly fallback: Fallback
   /** From the caller. Anything but a valid W3C traceparent is ignored, and a new trace begins here. */
   readonly traceparent: string | undefined
+  readonly schedule?: TaskRecord['schedule']
   readonly deadlineUnixMs: UnixMs | undefined
   /** Given when the task must have the same names at whichever node it is submitted. Otherwise the names are random. */
   readonly folder?: TaskRecord['folder']
@@ -170,6 +171,10 @@ export class Submitter {
 
   records(): readonly TaskRecord[] {
     return Array.from(this.submissions.values(), ({ task }) => task.record)
+  }
+
+  get(id: TaskId): Submission | undefined {
+    return this.submissions.get(id)
   }
 
   /** @throws CodedError `task.unknown` */
@@ -301,11 +306,21 @@ export class Submitter {
   private ended(submission: Submission): void {
     this.open.delete(submission.task.taskId)
     this.over.add(submission)
+    const { schedule } = submission.task.record
+    if (schedule !== undefined) this.forgetOldRuns(schedule.name)
     if (this.over.size >= LIMITS.endedTasksKeptMax + FORGOTTEN_AT_ONCE) this.forgetOldest()
   }
 
+  private forgetOldRuns(name: string): void {
+    const runs = [...this.over].filter(({ task }) => task.record.schedule?.name === name)
+    if (runs.length > LIMITS.scheduleRunsKeptMax) this.forget(runs.slice(0, -LIMITS.scheduleRunsKeptMax))
+  }
+
   private forgetOldest(): void {
-    const oldest = [...this.over.keys()].slice(0, FORGOTTEN_AT_ONCE)
+    this.forget([...this.over].slice(0, FORGOTTEN_AT_ONCE))
+  }
+
+  private forget(oldest: readonly Submission[]): void {
     for (const submission of oldest) {
       this.over.delete(submission)
       this.submissions.delete(submission.task.taskId)

@@ -8,10 +8,11 @@ import {
   LIMITS,
   type Logger,
   type PeerId,
+  REASONS,
   type ScopeKey,
   toCodedError,
 } from '../../base/index.ts'
-import type { ClockReading, SubmitterEvent } from '../../task/index.ts'
+import type { ClockReading, SubmitterEvent, TaskRecord } from '../../task/index.ts'
 import { obstacleOfRefusal } from '../members/order-bars.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
@@ -30,9 +31,15 @@ const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 8000
 const TAKE_BACK_DEADLINE_MS = 2000
 
+const WITHDRAWN: SubmitterEvent = {
+  type: 'holder-barred',
+  reason: 'run_withdrawn',
+  detail: REASONS.run_withdrawn.sentence,
+}
+
 interface TaskLeaseInit {
   readonly context: SubmitterContext
-  readonly scopeKey: ScopeKey
+  readonly task: Pick<TaskRecord, 'taskId' | 'schedule'>
   readonly ttlMs: number
   readonly logger: Logger
   readonly tell: (event: SubmitterEvent) => void
@@ -91,14 +98,20 @@ export class TaskLease {
   }
 
   private async grant(holder: PeerId): Promise<SubmitterEvent | undefined> {
-    const { context, scopeKey, ttlMs: leaseTtlMs } = this.init
+    const { context, ttlMs: leaseTtlMs } = this.init
+    const { taskId, schedule } = this.init.task
+    const scopeKey = `task:${taskId}` as ScopeKey
+    if (schedule !== undefined && !context.runsSchedulesOf(schedule.author)) return WITHDRAWN
     const ttlMs = Math.min(leaseTtlMs, LIMITS.firstLeaseTtlMsMax)
     const reading = await this.readClock(holder, ttlMs * READING_AGE_PART)
     if ('type' in reading) return reading
     try {
       context.returns.flush()
       // The request may be applied from this point on, so the clock reading must be older.
-      const command = { type: 'lease.grant', scopeKey, holder, ttlMs } as const
+      const command =
+        schedule === undefined
+          ? ({ type: 'lease.grant', scopeKey, holder, ttlMs } as const)
+          : ({ type: 'schedule.lease', name: schedule.name, taskId, ttlMs } as const)
       const askedAt = context.scheduler.now()
       const { answer } = await context.authority.execute(command, FIRST_LEASE_DEADLINE_MS)
       context.events.counts.leaseGrant.observe((context.scheduler.now() - askedAt) / 1000)
@@ -108,6 +121,7 @@ export class TaskLease {
       const { code, message: detail } = toCodedError(thrown)
       if (code === 'node.stopping') return undefined
       if (code === 'lease.held' || code === 'lease.cooling') return { type: 'lease-held' }
+      if (code === 'schedule.changed' || code === 'schedule.unknown') return WITHDRAWN
       const reason = obstacleOfRefusal(code)
       if (reason !== undefined) return { type: 'holder-barred', reason, detail }
       return { type: 'lease-unavailable', detail }

@@ -49,7 +49,7 @@ export async function readTaskLog(
 }
 
 /** Reports a part of the output between `at` and `end`. @returns the position after that part */
-async function readOn(
+export async function readOn(
   log: OutputLog,
   at: number,
   end: number,
@@ -75,7 +75,7 @@ async function readOn(
  * The position to read from. If the tail reaches further back than the log does, this is a position that was removed,
  * so that the reader is told about the gap.
  */
-async function beginning(log: OutputLog, end: number, tail: LogRequest['tail']): Promise<number> {
+export async function beginning(log: OutputLog, end: number, tail: LogRequest['tail']): Promise<number> {
   if (tail === undefined) return 0
   if ('from' in tail) return tail.from
   if ('bytes' in tail) return Math.max(0, end - tail.bytes)

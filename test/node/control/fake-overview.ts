@@ -11,6 +11,7 @@ import type {
   BrowserView,
   PageLinkRequest,
 } from '../../../src/node/control/views/page-view.ts'
+import { FakeSchedules } from './fake-schedules.ts'
 
 const NOW = 1_795_000_000_000
 const MINUTES = 60
@@ -144,7 +145,7 @@ export const OVERVIEW: OverviewView = {
 }
 
 /** The calls about the whole mesh. */
-export class FakeOverview {
+export class FakeOverview extends FakeSchedules {
   currentOverview: OverviewView = OVERVIEW
   readonly cancelledAt: CancelRequest[] = []
   readonly linksAsked: PageLinkRequest[] = []

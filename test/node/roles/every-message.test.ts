@@ -2,9 +2,11 @@
  * Every row of the table, tried over the wire by a machine of each role. Its program was changed, so it does not refuse anything itself. What is allowed
  * reaches the handler of the other node, and the rest is refused.
  */
+
 import { describe, expect, it } from 'vitest'
 import { clientCommandSchema } from '../../../src/authority/commands.ts'
 import { type ClientCommand, encodeClientRequest } from '../../../src/authority/index.ts'
+import type { TaskId } from '../../../src/base/index.ts'
 import {
   CodedError,
   encode,
@@ -126,6 +128,12 @@ const COMMANDS: {
   'exec.renew': { leaseId, claimer },
   'exec.release': { leaseId, claimer },
   'once.use': { key: 'k', untilUnixMs: expiresUnixMs },
+  'schedule.put': { name: 's', replaces: 0, signed: { json: '{}', signature: chunk } },
+  'schedule.remove': { name: 's' },
+  'schedule.pause': { name: 's', on: true },
+  'schedule.run': { name: 's', version: 1, signed: { json: '{}', signature: chunk } },
+  'schedule.cancel': { name: 's' },
+  'schedule.lease': { name: 's', taskId: '1' as TaskId, ttlMs },
 }
 
 const withType = ([type, fields]: [string, object]) => ({ type, ...fields })

@@ -6,8 +6,8 @@ import {
   encode,
   LIMITS,
   type PeerId,
-  type ScopeKey,
   silentLogger,
+  taskId,
 } from '../../../src/base/index.ts'
 import { LeaseReturns } from '../../../src/node/submitter/lease-returns.ts'
 import type { SubmitterContext } from '../../../src/node/submitter/submitter-context.ts'
@@ -97,7 +97,7 @@ describe('a lease for a task', () => {
       }
       const lease = new TaskLease({
         context: context as unknown as SubmitterContext,
-        scopeKey: 'task:1' as ScopeKey,
+        task: { taskId: taskId('1') },
         ttlMs: 120_000,
         logger: silentLogger,
         tell,

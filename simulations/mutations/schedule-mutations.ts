@@ -1,0 +1,34 @@
+/** Mistakes that make a schedule run twice, or not at all. */
+import type { Mutation } from './mutation.ts'
+
+const scenarios = ['schedules']
+const file = 'src/authority/schedule-commands.ts'
+
+export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'last-due-time-forgotten',
+    why: 'A schedule does not remember the due time that began its last run.',
+    edits: [{ file, find: '{ ...before, doneUntilUnixMs: dueUnixMs }', replace: 'before' }],
+    scenarios,
+  },
+  {
+    name: 'missed-times-not-listed',
+    why: 'The newest due time is made up for, and those before it vanish.',
+    edits: [
+      {
+        file: 'src/node/schedules/due-times.ts',
+        find: 'if (older !== undefined) return miss(older, obstacle)',
+        replace: '',
+      },
+    ],
+    scenarios,
+  },
+  {
+    name: 'run-moves-under-its-lease',
+    why: 'A run moves to another machine although its first one has got a lease while the leader waited for an answer.',
+    edits: [
+      { file, find: 'run.leases !== command.leases || isLeased(context.tables, row)', replace: 'false' },
+    ],
+    scenarios,
+  },
+]

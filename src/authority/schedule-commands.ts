@@ -1,0 +1,161 @@
+/**
+ * Applies the commands about schedules (ADR 0062). Three rules hold whichever node leads, and whatever its clock says:
+ *
+ * - A due time begins a run only if it is later than every earlier one, and no run is open.
+ * - Only the machine that has the open run gets a lease for it.
+ * - A run moves or ends only while it has no lease, and has had none since the leader looked.
+ */
+import { LIMITS, type UnixMs, unixMs, unreachable } from '../base/index.ts'
+import { type Answer, accepted, refused } from './answers.ts'
+import type { ApplyContext } from './apply-context.ts'
+import type { CommandOf } from './commands.ts'
+import { grantLease } from './lease-commands.ts'
+import {
+  type EndedRun,
+  isInDoubt,
+  keyOfPlace,
+  type OpenRun,
+  type Schedule,
+  type ScheduleCommand,
+} from './schedule-rows.ts'
+import type { Tables } from './tables.ts'
+
+export function executeSchedule(context: ApplyContext, command: ScheduleCommand): Answer {
+  const { tables, proposal } = context
+  const { name } = command
+  const row = tables.schedules.get(name)
+  if (command.type === 'schedule.put') return put(context, row, command)
+  if (row === undefined) return refused('schedule.unknown', { name })
+  switch (command.type) {
+    case 'schedule.remove':
+      if (isLeased(tables, row)) return running(row)
+      tables.schedules.delete(name)
+      return accepted()
+    case 'schedule.pause':
+      if (row.isPaused === command.on) return accepted()
+      return store(context, { ...fromNowOn(context, row), isPaused: command.on })
+    case 'schedule.run':
+      if (command.version !== row.versions[0].number) return changed(row)
+      return open(context, row, { text: { ...command.signed, author: proposal.requester } })
+    case 'schedule.cancel':
+      if (row.open === undefined) return refused('schedule.lacks', { name, what: 'unfinished run' })
+      return store(context, { ...row, open: { ...row.open, isCancelled: true } })
+    case 'schedule.lease':
+      return lease(context, row, command)
+    case 'schedule.begin':
+    case 'schedule.miss':
+      return passDueTime(context, row, command)
+    case 'schedule.move':
+    case 'schedule.end':
+      return leavePlace(context, row, command)
+    default:
+      return unreachable(command)
+  }
+}
+
+export function noteTakeover({ schedules }: Tables, takenOverUnixMs: UnixMs): void {
+  for (const row of schedules.values()) schedules.put(row.name, { ...row, takenOverUnixMs })
+}
+
+function put(context: ApplyContext, row: Schedule | undefined, command: CommandOf<'schedule.put'>): Answer {
+  const { name, replaces, signed } = command
+  const { atUnixMs, requester: author } = context.proposal
+  if (replaces !== (row?.versions[0].number ?? 0)) return changed(command)
+  const version = { number: replaces + 1, atUnixMs, text: { ...signed, author } }
+  if (row !== undefined) {
+    const older = row.versions.slice(0, LIMITS.scheduleVersionsMax - 1)
+    return store(context, { ...fromNowOn(context, row), versions: [version, ...older] })
+  }
+  const max = LIMITS.schedulesMax
+  if (context.tables.schedules.size >= max) return refused('schedule.too_many', { max })
+  const unused = { isPaused: false, doneUntilUnixMs: atUnixMs, runs: 0, ended: [] }
+  return store(context, { name, versions: [version], ...unused })
+}
+
+/** Due times before a new version, and those during a pause, are not made up for. */
+const fromNowOn = ({ proposal }: ApplyContext, row: Schedule): Schedule => ({
+  ...row,
+  doneUntilUnixMs: unixMs(Math.max(row.doneUntilUnixMs, proposal.atUnixMs)),
+})
+
+function passDueTime(
+  context: ApplyContext,
+  before: Schedule,
+  command: CommandOf<'schedule.begin' | 'schedule.miss'>,
+): Answer {
+  const { dueUnixMs } = command
+  const [{ number, text }] = before.versions
+  if (dueUnixMs <= before.doneUntilUnixMs || command.version !== number) return changed(before)
+  if (before.isPaused || before.open !== undefined) return changed(before)
+  const row = { ...before, doneUntilUnixMs: dueUnixMs }
+  if (command.type === 'schedule.begin') return open(context, row, { text, dueUnixMs, place: command.place })
+  const result = { state: 'missed', why: command.why } as const
+  const [last, ...older] = row.ended
+  // A machine that is off for a week must not push all real runs out of the list.
+  if (last?.times !== undefined)
+    return store(context, {
+      ...row,
+      ended: [{ ...last, dueUnixMs, result, times: last.times + command.times }, ...older],
+    })
+  const missed = { ...nextRun(context, row), dueUnixMs, result, times: command.times }
+  return store(context, withEnded({ ...row, runs: missed.number }, missed))
+}
+
+function open(
+  context: ApplyContext,
+  row: Schedule,
+  run: Pick<OpenRun, 'text' | 'dueUnixMs' | 'place'>,
+): Answer {
+  if (row.open !== undefined) return running(row)
+  const next = nextRun(context, row)
+  return store(context, { ...row, runs: next.number, open: { ...next, ...run, isCancelled: false } })
+}
+
+const nextRun = ({ proposal }: ApplyContext, { runs, versions }: Schedule): Omit<EndedRun, 'result'> => ({
+  number: runs + 1,
+  version: versions[0].number,
+  beganUnixMs: proposal.atUnixMs,
+  leases: 0,
+})
+
+function lease(context: ApplyContext, row: Schedule, { taskId, ttlMs }: CommandOf<'schedule.lease'>): Answer {
+  const { open: run } = row
+  const holder = context.proposal.requester
+  if (run?.place?.peer !== holder || run.place.taskId !== taskId) return changed(row)
+  if (run.isCancelled || isInDoubt(row)) return changed(row)
+  const answer = grantLease(context, { type: 'lease.grant', scopeKey: keyOfPlace(run.place), holder, ttlMs })
+  if (answer.ok) context.tables.schedules.put(row.name, { ...row, open: { ...run, leases: run.leases + 1 } })
+  return answer
+}
+
+function leavePlace(
+  context: ApplyContext,
+  row: Schedule,
+  command: CommandOf<'schedule.move' | 'schedule.end'>,
+): Answer {
+  const { open: run, ...closed } = row
+  if (run?.number !== command.run) return changed(row)
+  if (run.leases !== command.leases || isLeased(context.tables, row)) return changed(row)
+  if (command.type === 'schedule.move')
+    return store(context, { ...row, open: { ...run, place: command.place } })
+  const { text: _text, isCancelled: _isCancelled, ...kept } = run
+  return store(context, withEnded(closed, { ...kept, result: command.result }))
+}
+
+const withEnded = (row: Schedule, run: EndedRun): Schedule => ({
+  ...row,
+  ended: [run, ...row.ended].slice(0, LIMITS.scheduleRunsKeptMax),
+})
+
+const isLeased = (tables: Tables, { open: run }: Schedule): boolean =>
+  run?.place !== undefined && tables.leaseOfKey.has(keyOfPlace(run.place))
+
+/** The answer has the number of the newest run. */
+function store({ tables, events }: ApplyContext, row: Schedule): Answer {
+  tables.schedules.put(row.name, row)
+  events.push({ type: 'schedule-changed', name: row.name })
+  return accepted(row.runs)
+}
+
+const changed = ({ name }: { readonly name: string }): Answer => refused('schedule.changed', { name })
+const running = ({ name, runs }: Schedule): Answer => refused('schedule.running', { name, run: runs })

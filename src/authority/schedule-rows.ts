@@ -1,0 +1,113 @@
+/** Schedules in the replicated state, and the commands that change them. */
+import { z } from 'zod'
+import { decode, encode, LIMITS, type ScopeKey, type TaskId } from '../base/index.ts'
+import { bytes, count, peer, positive, text, ttlMs, unixMs } from './fields.ts'
+
+const name = text(LIMITS.scheduleNameBytesMax)
+const word = text(LIMITS.idBytesMax)
+const taskId = word.transform((value) => value as TaskId)
+const why = z.string().max(LIMITS.scheduleWhyCharsMax)
+
+/** What runs when. Replicas do not read `json`, so none of them needs a clock or a table of time zones. */
+const signed = z.object({ json: text(LIMITS.scheduleBytesMax), signature: bytes(LIMITS.credentialBytesMax) })
+
+/** The author is the machine that asked for the entry. */
+export const scheduleTextSchema = signed.extend({ author: peer })
+export type ScheduleText = z.output<typeof scheduleTextSchema>
+
+const version = z.object({ number: positive, atUnixMs: unixMs, text: scheduleTextSchema })
+export type ScheduleVersion = z.output<typeof version>
+
+/** The machine that has a run, and the task that the run is there. */
+const place = z.object({ peer, taskId })
+export type RunPlace = z.output<typeof place>
+
+export const runResultSchema = z.object({
+  state: z.enum(['completed', 'failed', 'cancelled', 'missed']),
+  exitCode: z.int().optional(),
+  signal: word.optional(),
+  /** A code of the reasons, and one of the errors. */
+  reason: word.optional(),
+  errorCode: word.optional(),
+  why: why.optional(),
+  /** By the clock of its machine. */
+  tookMs: count.optional(),
+})
+export type RunResult = z.output<typeof runResultSchema>
+
+const run = z.object({
+  number: positive,
+  version: positive,
+  /** Absent for a run by hand. */
+  dueUnixMs: unixMs.optional(),
+  beganUnixMs: unixMs,
+  place: place.optional(),
+  /** The number of leases that it has got. Nothing of a run without any has started. */
+  leases: count,
+})
+
+const openRun = run.extend({ text: scheduleTextSchema, isCancelled: z.boolean() })
+export type OpenRun = z.output<typeof openRun>
+
+/** With `times`, it stands for that many missed due times, of which it names the newest. */
+const endedRun = run.extend({ result: runResultSchema, times: positive.optional() })
+export type EndedRun = z.output<typeof endedRun>
+
+const schedule = z.object({
+  name,
+  /** The newest first. */
+  versions: z.tuple([version], version),
+  isPaused: z.boolean(),
+  /** Every due time up to this one has begun a run, was missed, or does not count. */
+  doneUntilUnixMs: unixMs,
+  /** The log may lack what another leader did before this time (ADR 0050). */
+  takenOverUnixMs: unixMs.optional(),
+  /** The number of the newest run. */
+  runs: count,
+  open: openRun.optional(),
+  /** The newest first. */
+  ended: z.array(endedRun),
+})
+export type Schedule = z.output<typeof schedule>
+
+export const scheduleFormat = {
+  encode: (row: Schedule): Uint8Array => encode(row),
+  decode: (value: Uint8Array): Schedule => decode(schedule, value, 'schedule record'),
+}
+
+export const keyOfPlace = (at: RunPlace): ScopeKey => `task:${at.taskId}` as ScopeKey
+
+/** The run began before a takeover, so a lost part of the log may have moved it or ended it. */
+export const isInDoubt = ({ open, takenOverUnixMs }: Schedule): boolean =>
+  open !== undefined && takenOverUnixMs !== undefined && open.beganUnixMs <= takenOverUnixMs
+
+export const SCHEDULE_COMMANDS = [
+  /** `replaces`: the number of the present version, or 0 for a new schedule. */
+  z.object({ type: z.literal('schedule.put'), name, replaces: count, signed }),
+  z.object({ type: z.literal('schedule.remove'), name }),
+  z.object({ type: z.literal('schedule.pause'), name, on: z.boolean() }),
+  /** Begins a run by hand. */
+  z.object({ type: z.literal('schedule.run'), name, version: positive, signed }),
+  z.object({ type: z.literal('schedule.cancel'), name }),
+  /** Grants the requester a lease for the task, if that is the open run and the requester has it. */
+  z.object({ type: z.literal('schedule.lease'), name, taskId, ttlMs }),
+] as const
+
+/** A due time of this version. */
+const due = { name, version: positive, dueUnixMs: unixMs }
+/** The open run as the leader saw it when it decided. */
+const seen = { name, run: positive, leases: count }
+
+/** Only the leader proposes these. */
+export const SCHEDULE_STEPS = [
+  z.object({ type: z.literal('schedule.begin'), ...due, place }),
+  z.object({ type: z.literal('schedule.miss'), ...due, times: positive, why }),
+  z.object({ type: z.literal('schedule.move'), ...seen, place }),
+  z.object({ type: z.literal('schedule.end'), ...seen, result: runResultSchema }),
+] as const
+
+export type ScheduleStep = z.output<(typeof SCHEDULE_STEPS)[number]>
+export type ScheduleCommand = z.output<(typeof SCHEDULE_COMMANDS)[number]> | ScheduleStep
+
+export const isAboutSchedule = (command: { readonly type: string }): command is ScheduleCommand =>
+  command.type.startsWith('schedule.')

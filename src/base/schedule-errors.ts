@@ -1,0 +1,71 @@
+import { type ErrorEntry, entry } from './error-entry.ts'
+
+/** The part of the error registry about schedules. */
+export const SCHEDULE_ERRORS = {
+  'schedule.unknown': entry(
+    'there is no schedule "{name}" in this mesh',
+    404,
+    3,
+    '`populi schedules` lists the schedules',
+  ),
+  'schedule.exists': entry(
+    'the schedule {name} exists already, with other settings',
+    409,
+    4,
+    'add `--replace` to make this its next version, or choose another name',
+  ),
+  'schedule.too_many': entry(
+    'the mesh has {max} schedules, which is the limit',
+    413,
+    4,
+    'remove one with `populi schedule remove NAME`',
+  ),
+  'schedule.changed': entry(
+    'the schedule {name} or its run has changed in the meantime',
+    409,
+    5,
+    'look at it with `populi schedule show {name}`, and try again',
+  ),
+  'schedule.running': entry(
+    'run {run} of the schedule {name} has not ended',
+    409,
+    4,
+    'wait for it with `populi schedule logs -f {name}`, or end it with `populi schedule cancel {name}`',
+  ),
+  'schedule.lacks': entry(
+    'the schedule {name} has no {what}',
+    404,
+    3,
+    '`populi schedule show {name}` lists its runs and versions',
+  ),
+  'schedule.no_machine': entry(
+    'no machine can run the schedule {name} for {author} ({why})',
+    409,
+    4,
+    'a machine runs what was typed on another one only after `populi lend on`; `populi nodes` and `populi gpus` show what the machines have',
+  ),
+  'schedule.author_gone': entry(
+    'version {version} of the schedule {name} was written on {author}, which does not belong to the mesh any more',
+    403,
+    4,
+    'check it with `populi schedule show {name}`, and write it again with `populi schedule add {name} --replace …`',
+  ),
+  'schedule.wrong_clock': entry(
+    'the clock of the leader, {node}, differs from those of most voters by a minute or more',
+    409,
+    5,
+    '`populi nodes` shows the clocks; `sudo timedatectl set-ntp true` corrects one',
+  ),
+  'schedule.not_lent': entry(
+    '{node} does not run schedules of other machines',
+    403,
+    4,
+    'run `populi lend on` on {node}, or add the schedule there',
+  ),
+  'schedule.output_away': entry(
+    'the output of run {run} of the schedule {name} is on {node}, which cannot be reached',
+    503,
+    5,
+    'try again when {node} is on; `populi schedule show {name}` shows the result without it',
+  ),
+} as const satisfies Record<string, ErrorEntry>

@@ -1,0 +1,242 @@
+import type { Command } from 'commander'
+import { CodedError, LIMITS, present } from '../../base/index.ts'
+import { durationKind } from '../../base/values/index.ts'
+import type {
+  LogRequest,
+  ScheduleLogRequest,
+  ScheduleRequest,
+  SchedulesView,
+  ScheduleView,
+} from '../../node/control/index.ts'
+import { addCommand, type Cli } from '../command.ts'
+import { addHardwareOptions } from '../demand-options.ts'
+import { EXIT_FAILED, exitCodeOf } from '../exit-code.ts'
+import { durationOption, envOption, numberOption, optionOf, tailOption } from '../options.ts'
+import { outlookText, renderSchedule, renderSchedules, resultText } from '../render/schedule.ts'
+import { printable } from '../render/text.ts'
+import { ago, moment } from '../render/time.ts'
+import { requestOf, type WorkOptions } from '../work-options.ts'
+import { printLog } from './logs.ts'
+
+/** A nightly run is made up for on the following day. */
+const LATE_MS_DEFAULT = 86_400_000
+const NUMBER_MAX = 2 ** 32
+
+export function addSchedule(cli: Cli, program: Command): void {
+  const group = program
+    .command('schedule')
+    .description('run a command at given times, once in the whole mesh')
+  addAdd(cli, group)
+  addList(cli, group, 'list')
+  addRuns(cli, group)
+  addChanges(cli, group)
+  addList(cli, program, 'schedules')
+}
+
+interface AddOptions extends WorkOptions {
+  readonly cron: string
+  readonly zone?: string
+  readonly late?: number
+  readonly replace?: boolean
+}
+
+function addAdd(cli: Cli, group: Command): void {
+  const command = addCommand<AddOptions>(
+    cli,
+    group,
+    'add',
+    {
+      summary: 'add a schedule, or with --replace its next version',
+      description:
+        'Each due time begins one run, on a machine that lends itself or on this one. Runs of one schedule never overlap. This machine need not be on, as long as most voters are. The command must be installed where it runs; no folder goes along. Every admin machine stores the command and its variables.',
+      examples: [
+        "populi schedule add photos --cron '30 2 * * *' --on attic -- restic backup /srv/photos",
+        "populi schedule add report --cron '0 8 * * mon-fri' --zone Europe/Berlin --late 2h -- sh -c 'report | mail me'",
+      ],
+    },
+    async (options, [name = '', ...words]) => {
+      const { argv, env, cwd, on, demand, timeoutMs } = requestOf(cli.io, options, words)
+      const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT, replace: replaces = false } = options
+      const settings = { argv, env, cwd, on, demand, timeoutMs, cron, zone, lateMs }
+      await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
+    },
+  )
+    .argument('<name>', 'name of the schedule')
+    .argument('<command...>', 'program and its arguments; put -- before them')
+    .requiredOption(
+      '--cron <pattern>',
+      "minute, hour, day, month and weekday as in a crontab, such as '30 2 * * *' or @daily; a sixth field in front means seconds",
+    )
+    .option(
+      '--zone <zone>',
+      'time zone of the pattern, such as Europe/Berlin (default: that of this machine)',
+    )
+    .option(
+      '--late <duration>',
+      'make up for the newest missed time if it is not older than this; 0 never does (default: 24h)',
+      optionOf('--late', durationKind({ minMs: 0, maxMs: LIMITS.scheduleLateMsMax })),
+    )
+    .option('--replace', 'replace the schedule of this name; its last versions are kept')
+    .option('--on <node>', 'run the command only on this node (default: the best one at the time)')
+    .option('--env <name=value>', 'set an environment variable for the command; can be repeated', envOption)
+    .option(
+      '--cwd <folder>',
+      'working directory on the node that runs the command (default: the home folder there)',
+    )
+    .option(
+      '--timeout <duration>',
+      'end a run after this time',
+      durationOption('--timeout', LIMITS.commandTimeoutMsMax),
+    )
+  addHardwareOptions(command)
+}
+
+function zoneHere(): string {
+  // There is no name when `TZ` has rules of its own.
+  const zone: string | undefined = Intl.DateTimeFormat().resolvedOptions().timeZone
+  if (zone !== undefined && zone !== 'Etc/Unknown') return zone
+  throw new CodedError('input.invalid', {
+    field: '--zone',
+    got: '',
+    accepts: 'a time zone such as Europe/Berlin, because that of this machine has no name',
+  })
+}
+
+function addList(cli: Cli, parent: Command, name: string): void {
+  const text = {
+    summary: 'list the schedules of the mesh with their next and last runs',
+    examples: [`populi ${name === 'list' ? 'schedule list' : name}`],
+  }
+  addCommand(cli, parent, name, text, async () => {
+    const view = await cli.client.schedules({ does: 'list' })
+    await cli.answer(view, ({ schedules }) => renderSchedules(schedules, cli.look))
+    await sayObstacles(cli, view)
+  })
+}
+
+/** Adds a command whose only argument is the name of a schedule. */
+function addNamed<Options>(
+  cli: Cli,
+  group: Command,
+  [verb, summary, example = '']: readonly [string, string, string?],
+  action: (name: string, options: Options) => Promise<unknown>,
+): Command {
+  const examples = [`populi schedule ${verb} photos ${example}`.trim()]
+  return addCommand<Options>(cli, group, verb, { summary, examples }, async (options, [name = '']) => {
+    await action(name, options)
+  }).argument('<name>', 'name of the schedule, from `populi schedules`')
+}
+
+function addRuns(cli: Cli, group: Command): void {
+  addNamed(cli, group, ['show', 'show a schedule with its last runs and versions'], (name) =>
+    ask(cli, { does: 'show', name }, (one) => renderSchedule(one, cli.look)),
+  )
+  addNamed<{ follow?: boolean; tail?: LogRequest['tail']; run?: number }>(
+    cli,
+    group,
+    ['logs', 'print the output of the newest run, from the machine that has it', '--tail 20'],
+    (name, { follow = false, tail, run }) => printRun(cli, { name, follow, tail, run }),
+  )
+    .option(
+      '--run <number>',
+      'an earlier run, from `populi schedule show`',
+      numberOption('--run', NUMBER_MAX, 1),
+    )
+    .option('-f, --follow', 'follow the output until the run has ended')
+    .option(
+      '--tail <amount>',
+      'print only the end of the output: 100 means lines, 64KiB means bytes',
+      tailOption,
+    )
+  addNamed<{ follow?: boolean; env?: Record<string, string> }>(
+    cli,
+    group,
+    ['run', 'begin a run now, also while the schedule is paused', '-f --env DAY=2026-12-01'],
+    async (name, { follow = false, env = {} }) => {
+      const begun = await ask(cli, { does: 'run', name, env }, (one) =>
+        follow
+          ? ''
+          : `${newestRun(one)} has begun. \`populi schedule logs -f ${one.name}\` shows its output.\n`,
+      )
+      if (follow) await followRun(cli, begun)
+    },
+  )
+    .option('--env <name=value>', 'set an environment variable for this run; can be repeated', envOption)
+    .option(
+      '-f, --follow',
+      'print the output and return the exit code of the command; Ctrl-C does not end the run',
+    )
+  addNamed(cli, group, ['cancel', 'end the unfinished run; later ones take place as usual'], (name) =>
+    ask(cli, { does: 'cancel', name }, (one) => `${newestRun(one)} was told to end.\n`),
+  )
+}
+
+function addChanges(cli: Cli, group: Command): void {
+  addNamed(cli, group, ['pause', 'begin no runs until the schedule is resumed'], (name) =>
+    ask(cli, { does: 'pause', name }, outlookText),
+  )
+  addNamed(cli, group, ['resume', 'end a pause; its due times are not made up for'], (name) =>
+    ask(cli, { does: 'resume', name }, outlookText),
+  )
+  addNamed<{ to?: number }>(
+    cli,
+    group,
+    ['rollback', 'make the version before the present one the next version'],
+    (name, { to: version }) => ask(cli, { does: 'rollback', name, version }, outlookText),
+  ).option(
+    '--to <version>',
+    'an older version, from `populi schedule show`',
+    numberOption('--to', NUMBER_MAX, 1),
+  )
+  addNamed(
+    cli,
+    group,
+    ['remove', 'delete a schedule with its versions and its list of runs'],
+    async (name) => {
+      await cli.client.schedules({ does: 'remove', name })
+      await cli.answer({ name, removed: true }, () => `${printable(name)} was removed.\n`)
+    },
+  )
+}
+
+const newestRun = ({ name, runs }: ScheduleView): string => `Run ${runs[0]?.run} of ${name}`
+
+async function ask(
+  cli: Cli,
+  request: ScheduleRequest,
+  render: (schedule: ScheduleView) => string,
+): Promise<ScheduleView> {
+  const view = await cli.client.schedules(request)
+  const schedule = present(view.schedules[0], 'the schedule in the answer')
+  await cli.answer({ ...schedule, noLeaderSinceUnixMs: view.noLeaderSinceUnixMs }, render)
+  await sayObstacles(cli, view)
+  return schedule
+}
+
+async function sayObstacles(
+  cli: Cli,
+  { schedules, noLeaderSinceUnixMs: since }: SchedulesView,
+): Promise<void> {
+  if (cli.json) return
+  if (since !== undefined)
+    return cli.say(
+      `populi: this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. No run begins without a majority of the voters; \`populi status\` names them.\n`,
+    )
+  for (const { name, obstacle } of schedules)
+    if (obstacle !== undefined) await cli.say(`populi: ${printable(`${name} cannot run now: ${obstacle}`)}\n`)
+}
+
+const printRun = (cli: Cli, request: ScheduleLogRequest): Promise<void> =>
+  cli.client.scheduleLogs(request, (event) => printLog(cli, 'this run', event), cli.untilEnd)
+
+async function followRun(cli: Cli, { name, runs }: ScheduleView): Promise<void> {
+  const run = runs.find(({ dueUnixMs }) => dueUnixMs === undefined)?.run
+  await printRun(cli, { name, run, follow: true, tail: undefined })
+  const { schedules } = await cli.client.schedules({ does: 'show', name })
+  const ended = schedules[0]?.runs.find((one) => one.run === run)
+  if (ended === undefined) throw new CodedError('schedule.lacks', { name, what: `run ${run} any more` })
+  const { state, node = 'no machine' } = ended
+  cli.exitCode = state === 'missed' || state === 'waiting' ? EXIT_FAILED : exitCodeOf({ ...ended, state })
+  if (cli.json) await cli.answer(ended, () => '')
+  else await cli.say(`populi: run ${run} of ${name} on ${node} ${resultText(ended)}\n`)
+}

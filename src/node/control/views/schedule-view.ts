@@ -1,0 +1,96 @@
+/** Schedules and their runs as people see them, and what a caller asks of them. */
+import { z } from 'zod'
+import { demandSchema, LIMITS } from '../../../base/index.ts'
+import { absent, count, list, number, optional, taskIdField, text, unixMsField } from './fields.ts'
+import { logRequestSchema, runRequestSchema } from './task-view.ts'
+
+const runSchema = z.object({
+  run: count,
+  version: count,
+  /** `waiting`: no machine has a lease for it at the moment. */
+  state: z.enum(['waiting', 'running', 'completed', 'failed', 'cancelled', 'missed']),
+  /** Absent for a run by hand. */
+  dueUnixMs: absent(unixMsField),
+  /** The number of missed due times that this entry stands for. `dueUnixMs` is the newest of them. */
+  times: absent(count),
+  beganUnixMs: unixMsField,
+  tookMs: absent(count),
+  node: absent(text),
+  /** The run is this task on its node. */
+  taskId: absent(taskIdField),
+  /** More than 1 when it had to begin again. */
+  attempts: count,
+  exitCode: absent(number),
+  signal: absent(text),
+  reason: absent(text),
+  errorCode: absent(text),
+  /** Why it failed or was missed, for people. */
+  error: absent(text),
+})
+export type ScheduleRunView = z.infer<typeof runSchema>
+
+const settingsSchema = z.object({
+  cron: text,
+  zone: text,
+  lateMs: count,
+  argv: list(text),
+  /** Only the names, because values may be secret. */
+  variables: list(text),
+  cwd: absent(text),
+  on: absent(text),
+  demand: demandSchema,
+  timeoutMs: absent(count),
+})
+
+const versionSchema = z.object({
+  version: count,
+  /** The machine on which it was typed. */
+  author: text,
+  atUnixMs: unixMsField,
+  /** Absent when this node cannot read them. */
+  settings: absent(settingsSchema),
+})
+export type ScheduleVersionView = z.infer<typeof versionSchema>
+
+const scheduleSchema = versionSchema.extend({
+  name: text,
+  paused: z.boolean(),
+  nextUnixMs: absent(unixMsField),
+  /** The oldest due time that has passed and is neither a run nor missed yet. */
+  dueSinceUnixMs: absent(unixMsField),
+  /** The machines that can run it, now or when they are back. */
+  machines: list(text),
+  /** Why no run can start now, for people. */
+  obstacle: absent(text),
+  /** Both lists begin with the newest. */
+  runs: list(runSchema),
+  olderVersions: list(versionSchema),
+})
+export type ScheduleView = z.infer<typeof scheduleSchema>
+
+export const schedulesSchema = z.object({
+  schedules: list(scheduleSchema),
+  /** Present while this node reaches no leader. The schedules are then those of its own copy. */
+  noLeaderSinceUnixMs: absent(unixMsField),
+})
+export type SchedulesView = z.infer<typeof schedulesSchema>
+
+export const givenScheduleSchema = runRequestSchema
+  .pick({ argv: true, env: true, cwd: true, on: true, demand: true, timeoutMs: true })
+  .extend({ cron: text, zone: text, lateMs: count.max(LIMITS.scheduleLateMsMax) })
+
+const name = text
+
+export const scheduleRequestSchema = z.discriminatedUnion('does', [
+  z.object({ does: z.literal('list') }),
+  z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel']), name }),
+  z.object({ does: z.literal('add'), name, settings: givenScheduleSchema, replaces: z.boolean() }),
+  /** Without `version`: to the one before the present one. */
+  z.object({ does: z.literal('rollback'), name, version: optional(count) }),
+  z.object({ does: z.literal('run'), name, env: runRequestSchema.shape.env }),
+])
+export type ScheduleRequest = z.infer<typeof scheduleRequestSchema>
+
+/** Without `run`: the newest one that has started, or with `follow` also one that waits. */
+export const scheduleLogRequestSchema = logRequestSchema.extend({ name, run: optional(count) })
+export type ScheduleLogRequest = z.infer<typeof scheduleLogRequestSchema>

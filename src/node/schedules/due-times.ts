@@ -1,0 +1,55 @@
+/** Decides what becomes of the due times of a schedule that has no open run. Only the newest one can begin a run. */
+import type { RunPlace, Schedule, ScheduleStep } from '../../authority/index.ts'
+import { LIMITS, type UnixMs } from '../../base/index.ts'
+import type { Reading, Settings } from './schedule-text.ts'
+
+/** A run within this time counts as punctual, so that an election never makes a schedule miss one. */
+const PUNCTUAL_MS = 60_000
+/** A run that is made up for waits for the end of the one before, but not for longer than this. */
+const STAGGER_MS = 60_000
+
+export const lastChanceOf = (dueUnixMs: UnixMs, { lateMs }: Settings): number =>
+  dueUnixMs + Math.max(lateMs, PUNCTUAL_MS)
+
+export const shortWhy = (text: string): string => text.slice(0, LIMITS.scheduleWhyCharsMax).toWellFormed()
+
+/** Whether a run keeps those of other schedules waiting that are late, too. */
+export const holdsOthersUp = (
+  { dueUnixMs, beganUnixMs }: { dueUnixMs?: UnixMs | undefined; beganUnixMs: UnixMs },
+  now: UnixMs,
+): boolean =>
+  dueUnixMs !== undefined && beganUnixMs - dueUnixMs > PUNCTUAL_MS && now - beganUnixMs < STAGGER_MS
+
+interface Situation {
+  readonly now: UnixMs
+  /** What has kept the schedule from running, if this leader has seen it. */
+  readonly obstacle: string | undefined
+  /** Whether a run of another schedule is being made up for. */
+  readonly isHeldUp: () => boolean
+  readonly findPlace: () => RunPlace | undefined
+}
+
+export function stepWhenDue(
+  row: Schedule,
+  { settings, timetable }: Reading,
+  situation: Situation,
+): ScheduleStep | undefined {
+  const { now, obstacle = 'the mesh had no leader that could begin it' } = situation
+  const { name, doneUntilUnixMs: done, takenOverUnixMs = 0 } = row
+  const version = row.versions[0].number
+  const miss = (dueUnixMs: UnixMs, why: string): ScheduleStep => {
+    const times = timetable.count(done, dueUnixMs)
+    return { type: 'schedule.miss', name, version, dueUnixMs, times, why: shortWhy(why) }
+  }
+  const dueUnixMs = timetable.newest(done, now)
+  if (dueUnixMs === undefined) return undefined
+  if (dueUnixMs <= takenOverUnixMs)
+    return miss(dueUnixMs, 'it was due before a takeover, so the former leader may have run it')
+  const leftMs = lastChanceOf(dueUnixMs, settings) - now
+  if (leftMs < 0) return miss(dueUnixMs, obstacle)
+  const older = timetable.newest(done, dueUnixMs - 1)
+  if (older !== undefined) return miss(older, obstacle)
+  if (now - dueUnixMs > PUNCTUAL_MS && leftMs > STAGGER_MS && situation.isHeldUp()) return undefined
+  const place = situation.findPlace()
+  return place && { type: 'schedule.begin', name, version, dueUnixMs, place }
+}

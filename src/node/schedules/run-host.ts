@@ -1,0 +1,104 @@
+/**
+ * The machine that has a run submits it to itself, as a detached task. So the run needs no other machine but a majority of the
+ * voters, and its result and output are on this disk. The leader asks about a run until it has ended, and its first question starts it.
+ */
+import { z } from 'zod'
+import { runResultSchema, scheduleTextSchema } from '../../authority/index.ts'
+import { CodedError, decode, encode, LIMITS, type PeerId, taskId } from '../../base/index.ts'
+import type { TaskRecord } from '../../task/index.ts'
+import type { Submission } from '../submitter/submission.ts'
+import { workOf } from '../submitter/task-work.ts'
+import { shortWhy } from './due-times.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import { isGenuine, settingsOf } from './schedule-text.ts'
+
+/** The latest time that a `Date` can have. */
+const DATE_MS_MAX = 8.64e15
+
+const questionSchema = z.object({
+  name: z.string().max(LIMITS.taskNameCharsMax),
+  taskId: z.string(),
+  dueUnixMs: z.int().min(0).max(DATE_MS_MAX),
+  text: scheduleTextSchema,
+  cancels: z.boolean(),
+})
+export type RunQuestion = z.output<typeof questionSchema>
+
+export const runAnswerSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('unfinished') }),
+  z.object({ type: z.literal('ended'), result: runResultSchema }),
+  /** The task has ended for a reason that concerns this machine, so another one may finish the run. */
+  z.object({ type: z.literal('given-up'), why: z.string().max(LIMITS.scheduleWhyCharsMax) }),
+])
+export type RunAnswer = z.output<typeof runAnswerSchema>
+
+export class RunHost {
+  private readonly context: ScheduleContext
+
+  constructor(context: ScheduleContext) {
+    this.context = context
+    context.node.rpc.handle('schedules.run', async (_, body) =>
+      encode(await this.answer(decode(questionSchema, body, 'question about a run'))),
+    )
+    // An expulsion counts without a leader.
+    context.book.onGone((gone) => {
+      for (const submission of context.node.submitter.unfinished())
+        if (gone.some((peer) => peer === submission.task.record.schedule?.author)) submission.cancel()
+    })
+  }
+
+  /** Promise P7. It is checked before every attempt, also after a restart. */
+  runsFor(author: PeerId): boolean {
+    const { self, config, book } = this.context
+    return author === self || (config.remote.lends && book.isAdmitted(author))
+  }
+
+  private async answer(question: RunQuestion): Promise<RunAnswer> {
+    const { name, cancels } = question
+    const known = this.context.node.submitter.get(taskId(question.taskId))
+    if (known === undefined && cancels) return { type: 'ended', result: { state: 'cancelled' } }
+    const submission = known ?? this.submit(question)
+    if (submission.task.record.schedule?.name !== name) throw new CodedError('schedule.changed', { name })
+    if (cancels) submission.cancel()
+    if (!submission.isEnded) return { type: 'unfinished' }
+    await submission.ended
+    return answerOf(submission.task.record)
+  }
+
+  private submit({ name, text, dueUnixMs, taskId: id }: RunQuestion): Submission {
+    const { node, self, keys, taskIds } = this.context
+    const on = nameOf(this.context, self)
+    // Without the signature, another admin could pass its own command off as one of this machine.
+    if (!this.runsFor(text.author) || !isGenuine(keys, name, text))
+      throw new CodedError('schedule.not_lent', { node: on })
+    const settings = settingsOf(text)
+    const due = new Date(dueUnixMs).toISOString().replace(/\.\d+/, '')
+    return node.submitter.submitWork({
+      work: workOf({ ...settings, env: { ...settings.env, POPULI_SCHEDULE: name, POPULI_DUE_TIME: due } }),
+      // A run waits at the leader, where every machine can get it.
+      demand: { ...settings.demand, noWait: true },
+      ...{ name, on, attached: false, fallback: 'local', traceparent: undefined, deadlineUnixMs: undefined },
+      names: { taskId: taskId(id), idempotencyKey: taskIds.newIdempotencyKey() },
+      schedule: { name, author: text.author },
+    })
+  }
+}
+
+function answerOf({ state, outcome, reason, error, runs, endedUnixMs }: TaskRecord): RunAnswer {
+  if (outcome === undefined && state !== 'cancelled')
+    return { type: 'given-up', why: shortWhy(error ?? state) }
+  const { exitCode, signal, errorCode } = outcome ?? {}
+  const start = runs.findLast((run) => run.state === 'start')
+  const tookMs = start && endedUnixMs && Math.max(0, Math.round(endedUnixMs - start.atUnixMs))
+  const facts = {
+    state,
+    exitCode,
+    signal,
+    errorCode,
+    tookMs,
+    why: error && shortWhy(error),
+    reason: outcome?.cause === 'exited' ? undefined : reason,
+  }
+  const given = Object.entries(facts).filter(([, value]) => value !== undefined)
+  return { type: 'ended', result: runResultSchema.parse(Object.fromEntries(given)) }
+}

@@ -1,0 +1,175 @@
+/** Carries out `populi schedule` and `populi schedules`: changes go to the leader, and answers come from this node's copy of the state. */
+import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../../authority/index.ts'
+import { CodedError, LIMITS, type UnixMs } from '../../base/index.ts'
+import { nameAmong, nearest, Refused, valueFrom, wordKind } from '../../base/values/index.ts'
+import type { ScheduleRequest, SchedulesView } from '../control/views/schedule-view.ts'
+import { noSuchNode, policyOf } from '../submitter/placing.ts'
+import { authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import { type Settings, settingsOf, signSettings } from './schedule-text.ts'
+import { scheduleView } from './schedule-views.ts'
+import { CRON, ZONE } from './timetable.ts'
+
+/** Longer than an election, and short enough for a person who waits. */
+const READ_MS = 2000
+const CHANGE_MS = 4000
+
+const NAME = wordKind(
+  `1 to ${LIMITS.taskNameCharsMax} letters, digits, dots, hyphens and underscores, such as nightly-backup`,
+  (text) =>
+    /^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]*$/u.test(text) && text.length <= LIMITS.taskNameCharsMax
+      ? text
+      : new Refused(),
+)
+
+type Change = Exclude<ScheduleRequest, { does: 'list' }>
+
+export class ScheduleRequests {
+  private readonly context: ScheduleContext
+  private noLeaderSince: UnixMs | undefined
+
+  constructor(context: ScheduleContext) {
+    this.context = context
+    this.noLeaderSince = context.clock.wall()
+  }
+
+  /** The leader may have changed. */
+  observe(): void {
+    const { node, clock } = this.context
+    this.noLeaderSince =
+      node.authority.leader === undefined ? (this.noLeaderSince ?? clock.wall()) : undefined
+  }
+
+  /** As `NodeControl.schedules`. */
+  async ask(request: ScheduleRequest): Promise<SchedulesView> {
+    const { client, authority } = this.context.node
+    const isCurrent = await this.catchUp()
+    if (request.does === 'list') return this.view([...authority.machine.schedules()], isCurrent)
+    if (request.does !== 'show' && !isCurrent) throw new CodedError('authority.no_leader')
+    const command = this.commandOf(request)
+    if (command === undefined) return this.view([this.find(request.name)], isCurrent)
+    // Due times count from the leader's clock, so one that is ahead would silence the schedule.
+    const wrong = wrongClockOfLeader(this.context)
+    if (wrong !== undefined && (command.type === 'schedule.put' || command.type === 'schedule.pause'))
+      throw wrong
+    await client.execute(command, CHANGE_MS)
+    if (request.does === 'remove') return this.view([], true)
+    if (!(await this.catchUp())) throw new CodedError('authority.no_leader')
+    return this.view([this.find(request.name)], true)
+  }
+
+  /** @returns whether this node's copy has everything that was acknowledged before the call. Without a leader it cannot know. */
+  async catchUp(): Promise<boolean> {
+    const { client, authority } = this.context.node
+    try {
+      await authority.applied(await client.readIndex(READ_MS), READ_MS)
+      return true
+    } catch (thrown) {
+      if (thrown instanceof CodedError && thrown.code === 'authority.no_leader') return false
+      throw thrown
+    }
+  }
+
+  /** @throws CodedError `schedule.unknown` */
+  find(name: string): Schedule {
+    const row = this.named(name)
+    if (row !== undefined) return row
+    const meant = nearest(name, this.names())
+    throw new CodedError('schedule.unknown', { name, ...(meant === undefined ? {} : { meant }) })
+  }
+
+  private named(typed: string): Schedule | undefined {
+    return this.context.node.authority.machine.schedule(nameAmong(typed, this.names()) ?? typed)
+  }
+
+  private names(): readonly string[] {
+    return Array.from(this.context.node.authority.machine.schedules(), ({ name }) => name)
+  }
+
+  private view(rows: readonly Schedule[], isCurrent: boolean): SchedulesView {
+    return {
+      schedules: rows
+        .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+        .map((row) => scheduleView(this.context, row)),
+      noLeaderSinceUnixMs: isCurrent ? undefined : (this.noLeaderSince ?? this.context.clock.wall()),
+    }
+  }
+
+  /** `undefined`: there is nothing to change. */
+  private commandOf(request: Change): ClientCommand | undefined {
+    if (request.does === 'add') return this.add(request)
+    const { name, versions } = this.find(request.name)
+    const [present] = versions
+    switch (request.does) {
+      case 'show':
+        return undefined
+      case 'remove':
+        return { type: 'schedule.remove', name }
+      case 'cancel':
+        return { type: 'schedule.cancel', name }
+      case 'pause':
+      case 'resume':
+        return { type: 'schedule.pause', name, on: request.does === 'pause' }
+      case 'run':
+        return {
+          type: 'schedule.run',
+          name,
+          version: present.number,
+          signed: this.adopt(name, present, request.env),
+        }
+      case 'rollback': {
+        const wanted = versions.find(({ number }) => number === (request.version ?? present.number - 1))
+        const what = request.version === undefined ? 'earlier version' : `version ${request.version}`
+        if (wanted === undefined) throw new CodedError('schedule.lacks', { name, what })
+        return { type: 'schedule.put', name, replaces: present.number, signed: this.adopt(name, wanted, {}) }
+      }
+    }
+  }
+
+  private add(request: Extract<Change, { does: 'add' }>): ClientCommand | undefined {
+    const { settings } = request
+    const row = this.named(request.name)
+    const name = row?.name ?? valueFrom(NAME, 'name of a schedule', request.name)
+    const signed = this.sign(name, {
+      ...settings,
+      cron: valueFrom(CRON, '--cron', settings.cron),
+      zone: valueFrom(ZONE, '--zone', settings.zone),
+      on: settings.on === undefined ? undefined : this.machineNamed(settings.on),
+    })
+    const present = row?.versions[0]
+    // A script that sets a machine up can be run again.
+    if (
+      present?.text.json === signed.json &&
+      (present.text.author === this.context.self || !request.replaces)
+    )
+      return undefined
+    if (present !== undefined && !request.replaces) throw new CodedError('schedule.exists', { name })
+    return { type: 'schedule.put', name, replaces: present?.number ?? 0, signed }
+  }
+
+  private machineNamed(typed: string): string {
+    const known = this.context.book.list().map(({ nodeId }) => nodeId)
+    const found = nameAmong(typed, known)
+    if (found === undefined) throw noSuchNode(typed, known)
+    return found
+  }
+
+  /** This machine becomes the author, because a variable or an older version can make a command do something else. */
+  private adopt(name: string, version: ScheduleVersion, env: Settings['env']): Omit<ScheduleText, 'author'> {
+    const gone = authorGone(this.context, name, version)
+    if (gone !== undefined) throw gone
+    const settings = settingsOf(version.text)
+    return this.sign(name, { ...settings, env: { ...settings.env, ...env } })
+  }
+
+  /** A command that no machine will ever take is refused now, and not missed at night. */
+  private sign(name: string, given: Omit<Settings, 'policy'>): Omit<ScheduleText, 'author'> {
+    const { config, self, keys } = this.context
+    if (config.witness) throw new CodedError('node.witness')
+    const settings = { ...given, policy: policyOf(config) }
+    const signed = signSettings(keys, name, settings)
+    const { machines, obstacle: why = '' } = prospectsOf(this.context, { settings, author: self })
+    if (machines.length > 0) return signed
+    throw new CodedError('schedule.no_machine', { name, author: nameOf(this.context, self), why })
+  }
+}

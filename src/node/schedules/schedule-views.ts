@@ -1,0 +1,88 @@
+/** A row of the replicated state as people see it. */
+import {
+  type EndedRun,
+  keyOfPlace,
+  type OpenRun,
+  type Schedule,
+  type ScheduleVersion,
+} from '../../authority/index.ts'
+import { CodedError, type UnixMs, unixMs } from '../../base/index.ts'
+import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../control/views/schedule-view.ts'
+import { authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import { readingOf } from './schedule-text.ts'
+
+export const runsOf = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
+  open === undefined ? ended : [open, ...ended]
+
+export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleView {
+  const [version, ...older] = row.versions
+  return {
+    name: row.name,
+    ...versionView(context, version),
+    paused: row.isPaused,
+    ...outlookOf(context, row),
+    runs: runsOf(row).map((run) => runView(context, run)),
+    olderVersions: older.map((one) => versionView(context, one)),
+  }
+}
+
+type Outlook = Pick<ScheduleView, 'nextUnixMs' | 'dueSinceUnixMs' | 'machines' | 'obstacle'>
+
+function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
+  const [version] = row.versions
+  const never = { nextUnixMs: undefined, dueSinceUnixMs: undefined }
+  const reading = authorGone(context, row.name, version) ?? readingOf(version.text)
+  if (reading instanceof CodedError)
+    return { ...never, machines: [], obstacle: `${reading.message}; ${reading.hint}` }
+  const { settings, timetable } = reading
+  const { machines, obstacle } = prospectsOf(context, { settings, author: version.text.author })
+  if (row.isPaused) return { ...never, machines, obstacle: undefined }
+  const { wallClocks, authority } = context.node
+  const now = wallClocks.nowAt(authority.leader)
+  const oldest = timetable.next(row.doneUntilUnixMs)
+  // A run may use the GPU that the next one needs.
+  const isRunning = row.open !== undefined && isLeased(context, row.open)
+  return {
+    nextUnixMs: timeOf(oldest > now ? oldest : timetable.next(now)),
+    dueSinceUnixMs: oldest > now ? undefined : timeOf(oldest),
+    machines,
+    obstacle: obstacleAtLeader(context) ?? (isRunning ? undefined : obstacle),
+  }
+}
+
+const timeOf = (time: number): UnixMs | undefined => (Number.isFinite(time) ? unixMs(time) : undefined)
+
+function obstacleAtLeader(context: ScheduleContext): string | undefined {
+  const { machine } = context.node.authority
+  if (machine.takeoverWait !== undefined) return 'the leader waits for the leases from before its takeover'
+  const wrong = wrongClockOfLeader(context)
+  return wrong && `${wrong.message}; ${wrong.hint}`
+}
+
+function versionView(
+  context: ScheduleContext,
+  { number, atUnixMs, text }: ScheduleVersion,
+): ScheduleVersionView {
+  const about = { version: number, author: nameOf(context, text.author), atUnixMs }
+  const reading = readingOf(text)
+  if (reading instanceof CodedError) return { ...about, settings: undefined }
+  const { env, policy: _policy, demand = {}, ...shown } = reading.settings
+  return { ...about, settings: { ...shown, demand, variables: Object.keys(env) } }
+}
+
+const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>
+  place !== undefined && node.authority.machine.leaseOf(keyOfPlace(place)) !== undefined
+
+function runView(context: ScheduleContext, run: OpenRun | EndedRun): ScheduleRunView {
+  const { number, version, dueUnixMs, beganUnixMs, place, leases } = run
+  const ended = 'result' in run ? run : undefined
+  const { state, tookMs, exitCode, signal, reason, errorCode, why } = ended?.result ?? {}
+  return {
+    run: number,
+    state: state ?? (isLeased(context, run) ? 'running' : 'waiting'),
+    ...{ version, dueUnixMs, times: ended?.times, beganUnixMs, tookMs },
+    ...{ node: place && nameOf(context, place.peer), taskId: place?.taskId, attempts: leases },
+    ...{ exitCode, signal, reason, errorCode, error: why },
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * The due times of a cron pattern in a time zone. `croner` reads the pattern and finds the next reading of a clock that matches it.
+ * This file decides which instant such a reading is when the clocks are changed:
+ *
+ * - A time that is skipped is due when it would have been without the change: 02:30 becomes 03:30.
+ * - A time that is repeated is due the first time.
+ * - A pattern for all hours of the day follows real time, so it has neither a gap nor a double run.
+ */
+import { Cron, CronPattern } from 'croner'
+import { LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
+import { nearest, Refused, valueFrom, wordKind } from '../../base/values/index.ts'
+
+const SECOND_MS = 1000
+/** No zone changes its clocks twice within two days. */
+const DAY_MS = 86_400_000
+const NEVER = Number.POSITIVE_INFINITY
+const SYNTAX = { mode: '5-or-6-parts', sloppyRanges: true } as const
+
+export const CRON = wordKind(
+  "minute, hour, day, month and weekday in quotes, such as '30 2 * * *', or @hourly, @daily, @weekly, @monthly or @yearly",
+  (text) => {
+    const fields = text.split(' ').length
+    if (!text.startsWith('@') && fields !== 5 && fields !== 6) return new Refused()
+    try {
+      // `Cron` alone would also take a date.
+      new CronPattern(text, undefined, SYNTAX)
+      return readingsOf(text).nextRun(new Date(0)) === null ? new Refused('there is no such day') : text
+    } catch (thrown) {
+      return new Refused((thrown as Error).message.replace(/^\w+: |\.$/g, ''))
+    }
+  },
+)
+
+export const ZONE = wordKind('a time zone such as Europe/Berlin or UTC', (text) => {
+  try {
+    const { timeZone } = offsetFormat(text).resolvedOptions()
+    // ICU answers with the former names of some cities, such as Calcutta for Kolkata.
+    return timeZone.toLowerCase() === text.toLowerCase() ? timeZone : text
+  } catch {
+    const zones = Intl.supportedValuesOf('timeZone')
+    const city = `/${text.toLowerCase().replaceAll(' ', '_')}`
+    const meant = zones.find((zone) => zone.toLowerCase().endsWith(city)) ?? nearest(text, zones)
+    return new Refused(meant && `did you mean ${meant}?`)
+  }
+})
+
+const readingsOf = (cron: string): Cron => new Cron(cron, { ...SYNTAX, utcOffset: 0 })
+
+const offsetFormat = (timeZone: string): Intl.DateTimeFormat =>
+  new Intl.DateTimeFormat('en', { timeZone, year: 'numeric', timeZoneName: 'longOffset' })
+
+/** The offset of a zone changes at `at`. Where it does not change, both offsets are the same. */
+interface Change {
+  readonly at: number
+  readonly beforeMs: number
+  readonly afterMs: number
+}
+
+export class Timetable {
+  private readonly readings: Cron
+  private readonly format: Intl.DateTimeFormat
+  private readonly isHourly: boolean
+  private known: { readonly day: number; readonly change: Change } | undefined
+
+  /** @throws CodedError `input.invalid` */
+  constructor(cron: string, zone: string) {
+    const pattern = valueFrom(CRON, '--cron', cron)
+    this.readings = readingsOf(pattern)
+    this.isHourly = new CronPattern(pattern, undefined, SYNTAX).hour.every(Boolean)
+    this.format = offsetFormat(valueFrom(ZONE, '--zone', zone))
+  }
+
+  /** The first due time later than `after`; infinite when there is none. */
+  next(after: number): number {
+    for (let from = after; ; ) {
+      const day = Math.floor(from / DAY_MS)
+      const due = this.nextAround(this.changeAround(day), from)
+      const dayEnd = (day + 1) * DAY_MS
+      if (due <= dayEnd || due === NEVER) return due
+      // The offset may be another one by then.
+      from = Math.max(dayEnd, due - DAY_MS)
+    }
+  }
+
+  /** The newest due time later than `after` and not later than `until`. The effort hardly depends on how many there are. */
+  newest(after: number, until: number): UnixMs | undefined {
+    let found = this.next(after)
+    if (found > until) return undefined
+    for (let end = until; this.next(found) <= end; ) {
+      const middle = Math.floor((found + end) / 2)
+      const later = this.next(middle)
+      if (later <= end) found = later
+      else end = middle
+    }
+    return unixMs(found)
+  }
+
+  /** The number of such due times, up to `LIMITS.scheduleMissedCountedMax`. */
+  count(after: number, until: number): number {
+    let times = 0
+    for (let due = this.next(after); due <= until && times < LIMITS.scheduleMissedCountedMax; times++)
+      due = this.next(due)
+    return times
+  }
+
+  private nextAround({ at, beforeMs, afterMs }: Change, from: number): number {
+    const byOldClock = this.nextWith(beforeMs, from)
+    if (beforeMs === afterMs) return byOldClock
+    const skippedMs = this.isHourly ? 0 : Math.max(0, afterMs - beforeMs)
+    const repeatedMs = this.isHourly ? 0 : Math.max(0, beforeMs - afterMs)
+    const byNewClock = this.nextWith(afterMs, Math.max(from, at + repeatedMs - 1))
+    return Math.min(byOldClock < at + skippedMs ? byOldClock : NEVER, byNewClock)
+  }
+
+  private nextWith(offsetMs: number, from: number): number {
+    const reading = Math.floor((from + offsetMs) / SECOND_MS) * SECOND_MS
+    return (this.readings.nextRun(new Date(reading))?.getTime() ?? NEVER) - offsetMs
+  }
+
+  /** Looks at the day before, too, because a change has effects for as long as the clocks were moved. */
+  private changeAround(day: number): Change {
+    if (this.known?.day === day) return this.known.change
+    let [early, at] = [(day - 1) * DAY_MS, (day + 1) * DAY_MS]
+    const [beforeMs, afterMs] = [this.offsetAt(early), this.offsetAt(at)]
+    while (beforeMs !== afterMs && at - early > 1) {
+      const middle = Math.floor((early + at) / 2)
+      if (this.offsetAt(middle) === beforeMs) early = middle
+      else at = middle
+    }
+    this.known = { day, change: { at, beforeMs, afterMs } }
+    return this.known.change
+  }
+
+  private offsetAt(instant: number): number {
+    const [, sign, hours = 0, minutes = 0] = /GMT([+-])(\d+):(\d+)/.exec(this.format.format(instant)) ?? []
+    return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60 * SECOND_MS
+  }
+}
