@@ -3,6 +3,7 @@
  * same server take turns, so that a busy moment hits all of them.
  */
 import { execFile } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
 import { request } from 'node:http'
 import { join } from 'node:path'
@@ -19,6 +20,8 @@ import { median, rounded } from './stats.ts'
 
 const INSTALLER = fileURLToPath(new URL('../models/install.sh', import.meta.url))
 const PACED = fileURLToPath(new URL('paced-model-main.ts', import.meta.url))
+/** LiteLLM needs a key. All ways get it, so that their requests are equal. */
+const KEY = `sk-${randomBytes(32).toString('hex')}`
 const STREAM_ROUNDS = 3
 const STREAM_TOKENS = 128
 
@@ -52,6 +55,7 @@ export async function reportModels(bench: Bench): Promise<Report> {
   const proxy = hasPeer ? await started(liteLlm(folder, { tiny, paced })) : undefined
   const straight = wayTo((model) => (model === 'tiny' ? tiny : paced).url)
   const [here, other, peer] = [wayTo(() => deskUrl), wayTo(() => laptopUrl), proxy && wayTo(() => proxy.url)]
+  say(`${options.clients} streams, and ${options.rounds} first tokens for each way`)
   await measure([straight, here, other, ...(peer === undefined ? [] : [peer])], options)
 
   const server = {
@@ -98,19 +102,19 @@ async function measure(ways: readonly Way[], { rounds, clients }: Bench['options
 }
 
 /** Reads a whole stream, and checks that every token arrives. @returns the time until the first one. */
-function chat({ urlOf }: Way, model: string, tokens: number): Promise<number> {
+function chat(way: Way, model: string, tokens: number): Promise<number> {
   const body = JSON.stringify({
     model,
     messages: [{ role: 'user', content: 'hello' }],
     max_tokens: tokens,
     stream: true,
   })
-  const url = `${urlOf(model)}/v1/chat/completions`
+  const url = `${way.urlOf(model)}/v1/chat/completions`
   const begin = performance.now()
   return new Promise((resolve, reject) => {
     const asked = request(
       url,
-      { method: 'POST', headers: { 'content-type': 'application/json' } },
+      { method: 'POST', headers: { 'content-type': 'application/json', authorization: `Bearer ${KEY}` } },
       (response) => {
         let [text, firstMs] = ['', 0]
         const count = (): number => text.match(/"content": ?"[a-z]"/g)?.length ?? 0
@@ -125,7 +129,10 @@ function chat({ urlOf }: Way, model: string, tokens: number): Promise<number> {
         )
       },
     )
-    asked.on('error', reject).end(body)
+    // A server may close a connection at the moment when it is used again.
+    asked
+      .on('error', (error) => (asked.reusedSocket ? resolve(chat(way, model, tokens)) : reject(error)))
+      .end(body)
   })
 }
 
@@ -165,8 +172,14 @@ function liteLlm(folder: string, servers: Readonly<Record<string, ServerProcess>
   }))
   writeFileSync(config, JSON.stringify({ model_list: list }))
   return new ServerProcess((port) => ({
+    readyAt: '/health/liveliness',
     argv: [toolPath('litellm'), '--config', config, '--host', '127.0.0.1', '--port', `${port}`],
     // Without the first variable, it downloads a list of prices.
-    env: { LITELLM_LOCAL_MODEL_COST_MAP: 'True', LITELLM_LOG: 'ERROR', LITELLM_MODE: 'PRODUCTION' },
+    env: {
+      LITELLM_LOCAL_MODEL_COST_MAP: 'True',
+      LITELLM_LOG: 'ERROR',
+      LITELLM_MODE: 'PRODUCTION',
+      LITELLM_MASTER_KEY: KEY,
+    },
   }))
 }

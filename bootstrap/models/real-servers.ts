@@ -26,6 +26,7 @@ export function modelIn(folder: string): string {
 
 interface Launch {
   readonly argv: readonly string[]
+  readonly readyAt?: string
   readonly env?: Readonly<Record<string, string>>
 }
 
@@ -52,11 +53,12 @@ export class ServerProcess {
     const {
       argv: [program = '', ...args],
       env,
+      readyAt = '/v1/models',
     } = this.launch(this.port)
     // In a process group of its own, so that its end takes the processes of its models along.
     const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: 'ignore', detached: true })
     this.child = child
-    while (!(await fetch(`${this.url}/v1/models`).catch(() => undefined))?.ok) {
+    while (!(await fetch(`${this.url}${readyAt}`).catch(() => undefined))?.ok) {
       assert(child.exitCode === null && child.signalCode === null, `${program} runs until it is ready`)
       await setTimeout(50)
     }

@@ -39,6 +39,12 @@ export const MODELS_ERRORS = {
     5,
     'send the request again; the log of that server may tell the cause',
   ),
+  'models.not_started': entry(
+    'the server for {model} has not started on {node}: {why}',
+    502,
+    1,
+    '`populi logs {taskId}` on {node} shows its output, and `[models.start]` in populi.toml there has its command',
+  ),
   'models.machine_lost': entry(
     '{node} was lost before its answer was complete',
     502,

@@ -26,6 +26,8 @@ export const MODELS_LIMITS = {
   modelMemoriesMax: 1024,
   /** Time after which a server or machine that shows no sign of life has failed. A model may load or think for any time while its server answers health checks. */
   modelSilenceMsMax: 10_000,
+  /** Time for a server of `models.start` to become ready: 100 GiB from a hard disk take a quarter of an hour. After it, the server is stopped with `models.not_started`. */
+  modelStartMsMax: 30 * 60_000,
   /** Streams to one machine that stay open for further requests. Above the limit, a stream is closed after its answer. */
   modelIdleStreamsMax: 16,
 } as const

@@ -85,6 +85,17 @@ export class ModelServer {
     }
   }
 
+  /** Whether a server that has just been started takes requests. */
+  async isReady(): Promise<boolean> {
+    const statusOf = (path: string): Promise<number> =>
+      this.json(path).then(
+        ({ status }) => status,
+        () => 0,
+      )
+    const status = await statusOf('/health')
+    return (status === 404 ? await statusOf('/v1/models') : status) === 200
+  }
+
   close(): void {
     this.isClosed = true
     this.target.agent.destroy()

@@ -2,6 +2,7 @@
 import { knowsFeature } from '../membership/index.ts'
 import type { MeshNetwork } from '../net/index.ts'
 import type { WholeConfig } from './config/index.ts'
+import type { NodeControl } from './control/index.ts'
 import type { ExecutionParts } from './execution-parts.ts'
 import type { MeshNode } from './mesh-node.ts'
 import type { ModelsContext } from './models/context.ts'
@@ -16,6 +17,7 @@ export function createModels(
   network: MeshNetwork,
   { gpus, devices, guardian }: ExecutionParts,
   readConfig: () => WholeConfig,
+  control: () => NodeControl,
 ): Models {
   const { rpc, rights, orders, membership, queue } = node
   const context: ModelsContext = {
@@ -32,6 +34,7 @@ export function createModels(
       const record = membership.member(peer)?.record
       return knowsFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
     },
+    runTask: (...task) => control().run(...task),
     refreshRecord: () => membership.refreshRecord(),
   }
   return new Models(context, { dataDir: opened.dataDir, readConfig: () => readConfig().models })

@@ -215,7 +215,7 @@ async function compose(
   const metrics = createMetrics(opened, node, network, execution, otel, rules)
   const facade = createNodeFacade({ ...opened, node, enrolment, words, metrics })
   keepConnected(network, node, opened)
-  const models: Models = createModels(opened, node, network, execution, readConfig)
+  const models: Models = createModels(opened, node, network, execution, readConfig, () => control)
   const forwards = createForwards(opened, network, node, facadeUrls, models)
   const listening = new Listening(opened)
   const dashboard = new Dashboard({ ...opened, rights: node.rights, control: () => control })

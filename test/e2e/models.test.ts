@@ -19,6 +19,7 @@ beforeAll(async () => {
   near = await PlayedServer.start('small')
   mesh = await TestMesh.form(['laptop', 'desk'], (name) => ({
     ...modelsEnv((name === 'desk' ? far : near).address),
+    ...(name === 'desk' ? { POPULI_MODELS: '' } : {}),
     POPULI_MODELS_ALIASES: 'chat=big,small',
   }))
   desk = mesh.get('desk')
@@ -137,6 +138,15 @@ it('when the owner stops sharing, answers end and no request arrives any more', 
   await expect.poll(() => placesOf(laptop, 'big'), PATIENT).toEqual({})
   expect(far.asked.length).toBe(before)
   await desk.cli(['models', 'share', 'on'])
+})
+
+it('a request whose stream is lost before the first byte is sent to its only server again', async () => {
+  await deskAnswers()
+  const [arrived, asked] = [far.next(), chat(url, 'big')]
+  await arrived
+  // A change of the settings closes the streams.
+  await desk.cli(['models', 'on'])
+  expect(await answerer(asked)).toBe('desk')
 })
 
 it('when desk is killed, a stream ends with an error, and a request without a first byte moves', async () => {

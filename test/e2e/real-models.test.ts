@@ -6,6 +6,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import {
   isInstalled,
+  llamaCommand,
   llamaServer,
   modelIn,
   ollamaSays,
@@ -14,7 +15,7 @@ import {
 } from '../../bootstrap/models/real-servers.ts'
 import { ControlClient } from '../../src/node/control/index.ts'
 import { compiler } from '../gpu/fake-nvml/fake-driver.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { PATIENT, processesOf, TestMesh } from './support/mesh.ts'
 import { answeredBy, askWithEveryClient } from './support/model-clients.ts'
 import { ModelGpu } from './support/model-gpu.ts'
 import { addressOf, answerer, chat, modelsEnv, placesOf } from './support/models.ts'
@@ -45,13 +46,25 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
     router = llamaServer(folder, '--models-dir', dirname(other))
     await router.start()
     gpu = new ModelGpu(folder, [ollama.pid, router.pid])
+    const command = llamaCommand('--model', modelIn(folder), '--port', '$PORT')
+    const start = {
+      large: { command, min_vram: '20GiB' },
+      brief: { command, gpus: 0, idle: '1s' },
+      broken: { command: ['sh', '-c', 'exit 3', '$PORT'], gpus: 0 },
+    }
     const ofDesk = {
       ...modelsEnv(ollama.url, router.url),
       POPULI_MODELS_SHARE: 'on',
       ...gpu.env,
+      POPULI_LEASE_TTL_MS: '120000',
+      POPULI_MODELS_START: Object.entries(start)
+        .map(([name, table]) => `${name}=${JSON.stringify(table)}`)
+        .join('\n'),
     }
     mesh = await TestMesh.form(['laptop', 'desk'], (name) =>
-      name === 'desk' ? ofDesk : { ...modelsEnv(llama.url), POPULI_MODELS_WAIT_MS: '240000' },
+      name === 'desk'
+        ? ofDesk
+        : { ...modelsEnv(llama.url), POPULI_LEASE_TTL_MS: '120000', POPULI_MODELS_WAIT_MS: '240000' },
     )
     desk = mesh.get('desk')
     laptop = mesh.get('laptop')
@@ -123,14 +136,43 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
     expect(await answerer(chat(url, 'tiny@desk'))).toBe('desk')
   })
 
+  const startsOf = async (model: string) =>
+    (await tasksOf(desk)).filter(({ name }) => name === `model ${model}`)
+
+  it('a server starts once as a leased task, and takes turns on the GPU with ollama and with tasks', async () => {
+    gpu.follow()
+    await expect.poll(() => desk.cli(['gpus']), PATIENT).toMatch(/serving .* \d+ ollama/)
+    const both = Promise.all([answerer(chat(url, 'large')), answerer(chat(url, 'large'))])
+    await expectUnloaded()
+    expect(await both).toEqual(['desk', 'desk'])
+    const running = async () => (await startsOf('large')).filter(({ state }) => state === 'running')
+    expect(await running()).toMatchObject([{ leaseId: expect.any(Number) }])
+    const id = await submit()
+    await expectRunning(id)
+    for (const { taskId } of await startsOf('large')) expect(await processesOf(taskId)).toEqual([])
+    await laptop.cli(['cancel', id])
+    expect(await answerer(chat(url, 'large'))).toBe('desk')
+    expect(await answerer(chat(url, 'tiny@desk'))).toBe('desk')
+    await expect.poll(running, PATIENT).toEqual([])
+  })
+
+  it('an idle server is stopped, and one that cannot start says why', async () => {
+    expect(await answerer(chat(url, 'brief'))).toBe('desk')
+    await expect.poll(() => startsOf('brief'), PATIENT).toMatchObject([{ state: 'cancelled' }])
+    expect(await answerer(chat(url, 'broken'))).toMatch(/^502 .*exit code 3; `populi logs \d+` on desk/)
+  })
+
   it('while desk sleeps the laptop answers, and afterwards desk does again', async () => {
     process.kill(desk.pid, 'SIGSTOP')
     await expectClientsAt('laptop').finally(() => process.kill(desk.pid, 'SIGCONT'))
     await expect.poll(() => answerer(chat(url, 'tiny@desk')), PATIENT).toBe('desk')
   })
 
-  it('when desk is killed the laptop answers', async () => {
+  it('when desk is killed the laptop answers, and no started server is left', async () => {
+    expect(await answerer(chat(url, 'large'))).toBe('desk')
+    const starts = await startsOf('large')
     await desk.end('SIGKILL')
+    for (const { taskId } of starts) await expect.poll(() => processesOf(taskId), PATIENT).toEqual([])
     await expectClientsAt('laptop')
   })
 })

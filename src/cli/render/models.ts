@@ -5,7 +5,7 @@ import { printable } from './text.ts'
 
 type Look = Parameters<typeof renderTable>[2]
 
-const STATES: Readonly<Record<string, string>> = { on_disk: 'on disk' }
+const STATES: Readonly<Record<string, string>> = { on_disk: 'on disk', stopped: 'starts when asked for' }
 
 const COLUMNS: readonly Column<ModelView>[] = [
   { title: 'MODEL', cell: ({ name }) => name },

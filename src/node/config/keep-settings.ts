@@ -24,6 +24,9 @@ function valueInFile(value: unknown): TomlValue {
   const isTable = typeof value === 'object' && value !== null && !Array.isArray(value)
   if (!isTable) return value as TomlValue
   return Object.entries(value)
-    .map(([name, text]) => `${name}=${text}`)
+    .map(
+      ([name, one]) =>
+        `${name}=${typeof one === 'object' && !Array.isArray(one) ? JSON.stringify(one) : one}`,
+    )
     .join('\n')
 }

@@ -14,6 +14,7 @@ import {
   wordKind,
 } from '../../base/values/index.ts'
 import { type Setting, setting } from './setting.ts'
+import { type StartedModel, type StartTable, startedModel, startTableKind } from './started-model.ts'
 import { namedLines, spanKind } from './value-kinds.ts'
 
 /** `8000`, `localhost:8000` and `http://127.0.0.1:8000/v1` all become `127.0.0.1:8000`. */
@@ -127,6 +128,18 @@ export const MODELS_SETTINGS = {
     defaultText: 'none',
     doc: 'Further names for models at the address of this machine. The first model of a list that can answer gets the request. In the file this is a table `[models.aliases]`.',
   }),
+  modelsStart: setting<Readonly<Record<string, StartTable>>>({
+    key: 'models.start',
+    env: ['POPULI_MODELS_START'],
+    flag: 'models-start',
+    kind: byModel(
+      startTableKind,
+      'a table `[models.start.NAME]` for each model, or a text with a line `NAME=JSON` for each',
+    ),
+    default: {},
+    defaultText: 'none',
+    doc: 'Model servers that this node [starts when their model is asked for](../models.md#servers-that-the-node-starts), and stops when they are idle.',
+  }),
   modelsWaitMs: setting({
     key: 'models.waitMs',
     env: ['POPULI_MODELS_WAIT_MS'],
@@ -148,11 +161,12 @@ export interface ModelsConfig {
   readonly servers: readonly string[] | undefined
   readonly origins: readonly string[]
   readonly aliases: ValueOf<'modelsAliases'>
+  readonly start: readonly StartedModel[]
   readonly waitMs: number
 }
 
 /** The keys of the settings whose value is a table. */
-export const MODELS_TABLES = [MODELS_SETTINGS.modelsAliases.key]
+export const MODELS_TABLES = [MODELS_SETTINGS.modelsAliases.key, MODELS_SETTINGS.modelsStart.key]
 
 export const modelsConfig = (read: <Of extends Name>(name: Of) => ValueOf<Of>): ModelsConfig => ({
   enabled: read('modelsEnabled'),
@@ -161,5 +175,6 @@ export const modelsConfig = (read: <Of extends Name>(name: Of) => ValueOf<Of>): 
   servers: read('modelsServers'),
   origins: read('modelsOrigins'),
   aliases: read('modelsAliases'),
+  start: Object.entries(read('modelsStart')).map(([name, table]) => startedModel(name, table)),
   waitMs: read('modelsWaitMs'),
 })

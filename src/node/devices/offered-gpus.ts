@@ -28,6 +28,7 @@ export interface OfferedGpu extends Device {
 /** The model servers of this machine that can leave a device. */
 export interface ModelUse {
   isServer(process: DeviceProcess): boolean
+  isServerTask(taskId: string): boolean
   /** The server that has a model on the device, for people. */
   holderOf(gpu: Gpu): string | undefined
   /** Called whenever the facts about the devices were renewed. */
@@ -80,6 +81,9 @@ function verdictOn(gpu: Gpu, facts: GpuFacts): Verdict {
   if (health?.state === 'quarantined') return verdict('quarantined', health.evidence.at(-1)?.reason)
   const holders = facts.ledger.holdersOf(uuid)
   const tasks = holders.map(({ taskId }) => taskId).join(' ')
+  // With the owner's program beside the model, no task could have the device after the model has left.
+  if (facts.models?.isServerTask(tasks) === true && facts.foreign.of(uuid) === undefined)
+    return verdict('leased', 'gpu_serving', tasks)
   if (holders.some(({ isShared }) => !isShared)) return verdict('leased', 'gpu_leased', tasks)
   const user = facts.foreign.of(uuid)
   if (user !== undefined) return verdict('foreign', 'gpu_foreign_use', user)

@@ -2,6 +2,7 @@ import type { Logger, NodeId, PeerId } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
 import type { Candidate } from '../../placement/index.ts'
 import type { NodeConfig } from '../config/index.ts'
+import type { NodeControl } from '../control/node-control.ts'
 import type { Gpus } from '../devices/gpus.ts'
 import type { ForwardContext } from '../forward/forward-rules.ts'
 import type { Rights } from '../roles/rights.ts'
@@ -20,6 +21,7 @@ export interface ModelsContext extends Omit<ForwardContext, 'remote'> {
   readonly nodes: () => readonly Candidate[]
   /** The field `models_version` of a node's record; `undefined` when it shares no models. */
   readonly versionAt: (peer: PeerId) => number | undefined
+  readonly runTask: NodeControl['run']
   readonly refreshRecord: () => void
 }
 

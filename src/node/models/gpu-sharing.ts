@@ -2,9 +2,10 @@
  * Shares the GPUs of this machine among its owner, tasks and models, in this order. A server that has to leave gets no
  * new requests, finishes its open ones, and unloads. The driver then shows when the GPU is free.
  */
-import { MiB, type Reason } from '../../base/index.ts'
+import { MiB, REASONS, type Reason, type Resources } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import type { ServerModel } from '../../models/index.ts'
+import { deviceObjections } from '../../placement/index.ts'
 import { nameOf } from '../devices/foreign-use.ts'
 import type { Gpu } from '../devices/inventory.ts'
 import type { ModelUse } from '../devices/offered-gpus.ts'
@@ -50,6 +51,10 @@ export class GpuSharing implements ModelUse {
     return this.servers.some((server) => server.canUnload && server.owns(process))
   }
 
+  isServerTask(taskId: string): boolean {
+    return this.servers.some(({ task }) => task?.id === taskId)
+  }
+
   holderOf(gpu: Gpu): string | undefined {
     for (const server of this.servers.filter(({ canUnload }) => canUnload)) {
       const process = this.processOf(server, gpu)
@@ -91,14 +96,34 @@ export class GpuSharing implements ModelUse {
     this.changed()
   }
 
+  /**
+   * A server that is no task cannot wait in the queue for a GPU, so a started server is asked to leave here.
+   * @returns whether the server has to wait for that.
+   */
+  clearFor(server: OwnServer): boolean {
+    const { gpus } = this.context
+    const usable = gpus.inventory.filter((gpu) => !this.isTaken(gpu))
+    const [first] = usable
+    if (
+      server.task !== undefined ||
+      first === undefined ||
+      usable.some(({ uuid }) => gpus.tasksOn(uuid).length === 0)
+    )
+      return false
+    this.clear([first.uuid])
+    return true
+  }
+
   /** Why the model may not answer now. */
   objectionTo(server: OwnServer, { isLoaded }: ServerModel): Objection | undefined {
     const { inventory } = this.context.gpus
+    if (server.task?.needs.gpus === 0) return undefined
     const isLeaving =
       !isLoaded || this.unloading.has(server)
         ? this.wanted.size > 0
         : server.canUnload && this.isWanted(server)
     if (isLeaving) return { reason: 'gpu_wanted', text: 'the GPU is being cleared for other work' }
+    if (server.task !== undefined && !server.hasModel) return this.objectionToStart(server.task.needs)
     // A server chooses the GPU with the most free memory, so one free GPU is enough.
     const [task] = isLoaded ? [] : inventory.flatMap((gpu) => this.tasksOn(gpu))
     if (task !== undefined && inventory.every((gpu) => this.isTaken(gpu)))
@@ -125,6 +150,13 @@ export class GpuSharing implements ModelUse {
   stop(): void {
     for (const uuid of this.wanted.keys()) this.unwant(uuid)
     this.unloading.clear()
+  }
+
+  /** Other models are no objection, because they leave for the task of the server. */
+  private objectionToStart(needs: Resources): Objection | undefined {
+    const reasons = deviceObjections(needs, this.context.gpus.facts.gpus)
+    const [reason] = reasons.includes('gpu_serving') ? [] : reasons
+    return reason && { reason, text: REASONS[reason].sentence }
   }
 
   private async unload(server: OwnServer, reason: Reason): Promise<void> {
@@ -168,6 +200,7 @@ export class GpuSharing implements ModelUse {
     const { inventory } = this.context.gpus
     const own = inventory.filter((gpu) => this.isSeenOn(server, gpu))
     if (own.length > 0) return own.flatMap((gpu) => this.owner.programOn(gpu) ?? [])[0]
+    if (server.task !== undefined) return undefined
     // Any program that computes could be this server under another name.
     const programs = inventory.map((gpu) => this.owner.programOn(gpu, { onlyDrawing: server.hasModel }))
     return programs.includes(undefined) ? undefined : programs[0]
@@ -191,7 +224,10 @@ export class GpuSharing implements ModelUse {
   }
 
   private isSeenOn(server: OwnServer, gpu: Gpu): boolean {
-    return this.processOf(server, gpu) !== undefined
+    const id = server.task?.id
+    return id === undefined
+      ? this.processOf(server, gpu) !== undefined
+      : this.context.gpus.tasksOn(gpu.uuid).includes(id)
   }
 
   /** A server without a model may keep a little memory, as a desktop does. */
@@ -204,7 +240,8 @@ export class GpuSharing implements ModelUse {
     )
   }
 
+  /** Without the tasks that are model servers. */
   private tasksOn({ uuid }: Gpu): readonly string[] {
-    return this.context.gpus.tasksOn(uuid)
+    return this.context.gpus.tasksOn(uuid).filter((task) => !this.isServerTask(task))
   }
 }

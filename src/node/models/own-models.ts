@@ -14,6 +14,7 @@ import { FoundServer } from './found-server.ts'
 import { GpuSharing } from './gpu-sharing.ts'
 import type { Offer } from './messages.ts'
 import type { OwnServer } from './own-server.ts'
+import { StartedServer } from './started-server.ts'
 
 export type AddressedCall = ModelCall & Pick<Offer, 'server' | 'name'>
 
@@ -47,7 +48,7 @@ export class OwnModels {
     this.found = (config.servers ?? USUAL_SERVERS).map(
       (address) => new FoundServer(context, address, changed),
     )
-    this.servers = this.found
+    this.servers = [...config.start.map((model) => new StartedServer(context, model, changed)), ...this.found]
     this.sharing = new GpuSharing(context, this.servers, () => this.changed())
     context.gpus.models = this.sharing
     this.stopLooks = context.scheduler.every(LOOK_EVERY_MS, () => {
@@ -82,6 +83,8 @@ export class OwnModels {
       throw this.refusal('its server does not have the model any more')
     const objection = runsModel(call.path) ? this.offerOf(server, model, from).objection : undefined
     if (objection !== undefined) throw this.refusal(objection.text)
+    if (runsModel(call.path) && !model.isLoaded && this.sharing.clearFor(server))
+      throw this.refusal('another model has to leave the GPU first')
     await server.ask(from, model, call, sink, cancel).finally(() => this.sharing.giveWay(server))
   }
 
@@ -122,17 +125,20 @@ export class OwnModels {
       server: server.id,
       kind: server.kind,
       state: server.stateOf(model),
-      fitsGpu: this.fitsGpu(model),
+      fitsGpu: this.fitsGpu(server, model),
       loadMs: server.loadMsOf(model),
       othersRequests: server.requestsFor(name, to),
     }
   }
 
   /** A model that is half on a GPU is still faster than one on a processor. */
-  private fitsGpu({ sizeBytes = 0 }: ServerModel): boolean {
+  private fitsGpu({ task }: OwnServer, { sizeBytes = 0 }: ServerModel): boolean {
     const { gpus, others } = this.context.gpus.facts
     if (others.some(({ layer }) => layer === 'metal')) return true
-    const mib = [...gpus, ...others].reduce((sum, { memoryMib = 0 }) => sum + memoryMib, 0)
+    const mib = [...(task?.needs.gpus === 0 ? [] : gpus), ...others].reduce(
+      (sum, { memoryMib = 0 }) => sum + memoryMib,
+      0,
+    )
     return mib > BUILT_IN_GPU_MIB && mib * MiB >= sizeBytes / 2
   }
 

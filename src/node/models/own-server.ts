@@ -1,5 +1,5 @@
 /** A model server of this machine. It counts its requests, because ollama does not tell them, and measures loading times. */
-import type { PeerId } from '../../base/index.ts'
+import type { PeerId, Resources, TaskId } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import {
   type AnswerSink,
@@ -29,6 +29,11 @@ export abstract class OwnServer {
     this.context = context
     this.id = id
     this.onChange = onChange
+  }
+
+  /** For a server that runs as a task: what it needs, and the task while there is one. */
+  get task(): { readonly id: TaskId | undefined; readonly needs: Resources } | undefined {
+    return undefined
   }
 
   get isIdle(): boolean {

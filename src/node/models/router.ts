@@ -51,6 +51,7 @@ export class Router implements ModelService {
     /** A server that has refused is asked again after a pause. */
     const refused = new Set<string>()
     let [lastError, hasLooked]: [CodedError | undefined, boolean] = [undefined, false]
+    let losses = 0
     for (;;) {
       const nodes = this.context.nodes()
       await catalogue.peers.update(nodes)
@@ -66,7 +67,9 @@ export class Router implements ModelService {
         lastError = await this.attempt(next, question, reply, cancel)
         if (lastError === undefined) return
         if (reply.hasBegun || cancel.reason !== undefined) throw lastError
-        const tried = lastError.code === 'models.refused' ? refused : failed
+        // A connection that was lost once may have been replaced already, as after a sleep of this machine.
+        const isFirstLoss = lastError.code === 'models.machine_lost' && losses++ === 0
+        const tried = lastError.code === 'models.refused' || isFirstLoss ? refused : failed
         tried.add(next.key)
       } else if (!hasLooked) {
         // The model may have been downloaded a moment ago.

@@ -4,6 +4,8 @@ import { ControlClient } from '../../../src/node/control/index.ts'
 
 /** The node asks these servers and no usual port. A comma alone is an empty list. */
 export const modelsEnv = (...servers: readonly string[]) => ({
+  // A busy machine must not look like one that sleeps.
+  POPULI_TIMING_PRESET: 'wan',
   POPULI_MODELS: 'on',
   POPULI_MODELS_LISTEN: '0',
   POPULI_MODELS_SERVERS: `${servers.join()},`,

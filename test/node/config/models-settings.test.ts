@@ -18,6 +18,10 @@ it.each([
     'servers = [1, "localhost:1", "http://0.0.0.0:2/v1/", "[::1]:3"]',
     { servers: ['127.0.0.1:1', '127.0.0.1:2', '[::1]:3'] },
   ],
+  [
+    'start.a = { command = ["x", 99, "--port=$PORT"], min_vram = "2GiB" }',
+    { start: [{ name: 'a', command: ['x', '99', '--port=$PORT'], minVramMib: 2048, idleMs: 600_000 }] },
+  ],
   ['listen = 4', { listen: ['127.0.0.1:4'] }],
   ['origins = "HTTP://localhost:3000/"', { origins: ['http://localhost:3000'] }],
   ['aliases = { "gpt-4.1" = "a", chat = ["b", "c"] }', { aliases: { 'gpt-4.1': ['a'], chat: ['b', 'c'] } }],
@@ -27,6 +31,9 @@ it.each([
 
 it.each([
   ['servers = "192.0.2.1:1"', 'is not on loopback'],
+  ['start.a.command = ["x"]', 'in which $PORT stands for the port'],
+  ['start.a = { command = ["x", "$PORT"], vram = "1GiB" }', 'vram is none of them'],
+  ['start.a = { command = ["x", "$PORT"], idle = "soon" }', 'idle must be'],
   ['listen = 70000', 'invalid models.listen "70000"'],
   ['origins = "*"', 'without a path or a wildcard'],
   ['aliases.gpt-4.1 = "a"', 'write a name with a dot in quotes'],

@@ -17,7 +17,7 @@ const modelSchema = z.object({
   node: nodeIdField,
   /** The program, such as `ollama`. */
   server: text,
-  /** `loaded` or `on_disk`. */
+  /** `loaded` or `on_disk`, and for a server that its node starts also `stopped` or `starting`. */
   state: text,
   sizeBytes: absent(number),
   fitsGpu: z.boolean(),

@@ -1,0 +1,45 @@
+import { PassThrough } from 'node:stream'
+import { expect, it } from 'vitest'
+import { CodedError, type PeerId } from '../../../src/base/index.ts'
+import type { ModelsConfig } from '../../../src/node/config/index.ts'
+import type { ModelsContext } from '../../../src/node/models/context.ts'
+import { Models } from '../../../src/node/models/models.ts'
+import { VirtualTime } from '../support/virtual-time.ts'
+
+const CONFIG: ModelsConfig = {
+  enabled: true,
+  share: true,
+  listen: [],
+  servers: [],
+  origins: [],
+  aliases: {},
+  start: [],
+  waitMs: 0,
+}
+
+it.each([
+  { share: true, mayLend: true, serves: true },
+  { share: false, mayLend: true, serves: false },
+  { share: true, mayLend: false, serves: false },
+])(
+  'the node with the servers decides about a stream, whatever the asking node believes: %j',
+  async ({ share, mayLend, serves }) => {
+    const time = new VirtualTime()
+    const context = {
+      ...{
+        clock: time,
+        scheduler: time,
+        gpus: {},
+        rpc: { handle: () => undefined },
+        refreshRecord: () => undefined,
+      },
+      rights: { refusalHere: () => (mayLend ? undefined : new CodedError('role.not_allowed')) },
+    }
+    const models = new Models(context as unknown as ModelsContext, { dataDir: '', readConfig: () => CONFIG })
+    await models.follow({ ...CONFIG, share })
+    const stream = new PassThrough()
+    models.serve('laptop' as PeerId, stream)
+    expect([!stream.destroyed, models.version !== undefined]).toEqual([serves, serves])
+    await models.stop()
+  },
+)
