@@ -27,8 +27,9 @@ export const EVENT_TYPES = {
   'node:started': 'has started',
   'node:stopping': 'was told to stop',
   'node:stopped': 'has stopped',
-  'node:switched_off': 'has turned off the kill switch `name`',
-  'node:switched_on': 'has turned on the kill switch `name`',
+  'node:switched_off': 'has turned off one of its kill switches',
+  'node:switched_on': 'has turned on one of its kill switches',
+  'node:rolled_back': 'has switched remote work off, because a gate of its rollout has failed',
   'node:slept': 'was suspended or stood still for `ms` milliseconds, and received nothing from other nodes',
   'node:companion_back':
     'is seen again by a browser on another device, at most `tookMs` milliseconds after its link was back',

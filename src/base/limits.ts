@@ -13,6 +13,7 @@ import { MODELS_LIMITS } from './models-limits.ts'
 import { NET_LIMITS } from './net-limits.ts'
 import { PAGE_LIMITS } from './page-limits.ts'
 import { REACTION_LIMITS } from './reaction-limits.ts'
+import { ROLLOUT_LIMITS } from './rollout-limits.ts'
 import { SCHEDULE_LIMITS } from './schedule-limits.ts'
 import { STORE_LIMITS } from './store-limits.ts'
 import { KiB, MiB } from './units.ts'
@@ -299,6 +300,7 @@ export const LIMITS = {
   ...ARTIFACT_LIMITS,
 
   // page
+  ...ROLLOUT_LIMITS,
   ...PAGE_LIMITS,
 
   // legacy clients

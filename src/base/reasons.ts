@@ -41,6 +41,10 @@ export const REASONS = {
     'remote execution is off on the node where the task was submitted',
     SWITCHED_OFF,
   ),
+  outside_canary: reason(
+    'the present stage of the rollout does not let this task go to other nodes',
+    '`populi rollout check` shows the stage, and `populi rollout end` ends the rollout',
+  ),
   lease_gating_disabled: reason(
     'lease gating is off on the node where the task was submitted, and other nodes only run tasks under a lease',
     SWITCHED_OFF,

@@ -130,7 +130,7 @@ function labelOption(text: string, before: readonly string[] = []): readonly str
   return valueFrom(labelsKind, '--label', [...before, ...(labels.length === 0 ? [''] : labels)])
 }
 
-const sessionOption = optionOf(
+export const sessionOption = optionOf(
   '--session',
   textKind(`1 to ${LIMITS.sessionCharsMax} characters`, LIMITS.sessionCharsMax),
 )

@@ -37,6 +37,7 @@ import { LocalStatus, type LocalStatusInit, VIEW_DEADLINE_MS } from './local-sta
 import { newOrder, orderView } from './members/order-views.ts'
 import type { MeshOverview } from './overview/mesh-overview.ts'
 import type { RuleControl } from './reactions/rule-control.ts'
+import type { Rollout } from './rollout/rollout.ts'
 import type { SwitchControl } from './rollout/switch-control.ts'
 import type { Switches } from './rollout/switches.ts'
 import { explanationView, stateText } from './submitter/explaining.ts'
@@ -65,6 +66,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly expelling: Expelling
   readonly switches: Switches
   readonly switchControl: SwitchControl
+  readonly rollout: Rollout
   readonly events: EventLog
   readonly rules: Pick<RuleControl, 'ask' | 'replay'>
   readonly hub: HubImport
@@ -192,6 +194,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly window: NodeControl['window'] = (id, size) =>
     this.init.node.submitter.find(taskId(id)).resize(size)
   readonly switches: NodeControl['switches'] = (request) => this.init.switchControl.ask(request)
+  readonly rollout: NodeControl['rollout'] = (request) => this.init.rollout.ask(request)
   readonly words: NodeControl['words'] = (request) => this.init.words.show(request)
   readonly reactions: NodeControl['reactions'] = (request) => this.init.rules.ask(request)
   readonly replayRules: NodeControl['replayRules'] = (request) => this.init.rules.replay(request)
@@ -276,6 +279,8 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     const known = book.list().map((entry) => nodeId(entry.nodeId))
     const old = on === undefined || known.some((name) => name === on) ? undefined : this.oldWorker(on)
     const fallback = request.fallback ?? usualFallback({ on, demand }, self.nodeId)
+    if (old !== undefined && this.init.node.queue.isOutsideCanary({ demand }))
+      throw new CodedError('rollout.outside', { node: old.nodeId })
     if (old !== undefined)
       return { ...request, fallback, on: self.nodeId, env: { ...env, ...variablesFor(old, fallback) } }
     checkRequestedNode(on, known)

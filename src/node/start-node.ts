@@ -34,14 +34,14 @@ import type { RosterBook } from './members/roster-book.ts'
 import { MeshNode } from './mesh-node.ts'
 import { createModels } from './model-parts.ts'
 import type { Models } from './models/models.ts'
-import { createNetwork, facadeDoor, followMeshSwitch, keepConnected, peerDoor } from './networking.ts'
+import { createNetwork, facadeDoor, keepConnected, peerDoor } from './networking.ts'
 import { keepLife, type OpenedNode, openNode } from './open-node.ts'
 import { MeshOverview } from './overview/mesh-overview.ts'
 import { createRules } from './reacting.ts'
 import type { RuleControl } from './reactions/rule-control.ts'
+import { rolloutParts } from './rolling-out.ts'
 import { noSuchNode } from './submitter/placing.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
-import { switchingParts } from './switching.ts'
 import { startTracing } from './tracing.ts'
 import { VERSION } from './version.ts'
 import { warningsOf } from './warnings.ts'
@@ -232,7 +232,7 @@ async function compose(
     folders: node.files.folders,
     ...{ enrolment, words, rules },
     expelling: new Expelling({ ...opened, node }),
-    ...switchingParts(opened, node, network, () => followMeshSwitch(network, listening)),
+    ...rolloutParts(opened, { node, network, listening, facade, otel, rules, artifacts, lifecycle }),
     ...examiningParts({ ...opened, node, network, listening, lifecycle }),
     hub: new HubImport({ ...opened, node, ...config, messagesMax: config.facade.messagesMax }),
     ...{ devices: execution.devices, gpus: execution.gpus },
@@ -324,6 +324,7 @@ function describe(
     addresses: now.addresses.slice(0, LIMITS.addressesMax),
     facade_urls: now.facadeUrls.slice(0, LIMITS.addressesMax),
     remote_execute: config.remote.lends,
+    ...(!config.remote.remoteExecute && { remote_off: true }),
     lending: config.lending === 'normal' ? undefined : config.lending,
     provider: config.provider,
     functions: now.functions,

@@ -51,6 +51,7 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
   maintenance: `the maintenance of ${node} must end`,
   retired: `the retirement of ${node} must be taken back`,
   remote_execute_disabled: '`remote.execute` must be switched on here',
+  outside_canary: 'the rollout must include the session and the channel of the task',
   lease_gating_disabled: '`remote.leaseGating` must be switched on here',
   work_type_gated: '`placement.openGates` must be switched on here',
   work_type_by_name_only: `the task must be submitted with \`--on ${node}\``,

@@ -3,7 +3,7 @@ import { deviceObjections } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, Machine, PlacementPolicy, PlacementTask } from './plan.ts'
 import { isAtLeast } from './version.ts'
-import { RULES, WORK_TYPE_MATRIX } from './work-types.ts'
+import { fitsMatrix, RULES, WORK_TYPE_MATRIX } from './work-types.ts'
 
 /**
  * All reasons against running `task` on `candidate`; empty when the node is eligible. The list is complete, so that a person sees everything that must
@@ -38,15 +38,15 @@ export function objections(
 /** Checks the settings of this node, and whether this kind of work may use the connection. */
 function objectToWay(
   found: Reason[],
-  { workType, on }: PlacementTask,
+  { workType, on, isOutsideCanary }: PlacementTask,
   { surface, nodeId }: Candidate,
   { remoteExecuteEnabled, leaseGatingEnabled, gatesOpen }: PlacementPolicy,
 ): void {
   if (!remoteExecuteEnabled) found.push('remote_execute_disabled')
   if (!leaseGatingEnabled) found.push('lease_gating_disabled')
-  const rule = WORK_TYPE_MATRIX[workType][surface]
-  const isMet = rule === 'gated' ? gatesOpen : rule === 'pilot' ? on === nodeId : rule !== 'out_of_scope'
-  const { otherwise } = RULES[rule]
+  if (isOutsideCanary === true) found.push('outside_canary')
+  const isMet = fitsMatrix(workType, surface, { gatesOpen, isNamed: on === nodeId })
+  const { otherwise } = RULES[WORK_TYPE_MATRIX[workType][surface]]
   if (!isMet && otherwise !== undefined) found.push(otherwise)
 }
 

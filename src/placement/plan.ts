@@ -15,6 +15,8 @@ export interface PlacementTask {
   readonly commandBytes: number
   /** Whether the command gets a terminal, or runs inside another task. */
   readonly isForNow: boolean
+  /** A rollout is under way, and its stage does not include the task. */
+  readonly isOutsideCanary?: boolean
   /** A folder goes along with the command. */
   readonly hasFiles: boolean
   /** Size of this folder; 0 when it is not known. */

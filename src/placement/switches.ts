@@ -5,7 +5,7 @@ import type { Candidate, PlacementPolicy, PlacementTask } from './plan.ts'
  * default, so this is the first obstacle in a new mesh.
  */
 export function missingSwitches(
-  { on }: Pick<PlacementTask, 'on'>,
+  { on, isOutsideCanary }: Pick<PlacementTask, 'on' | 'isOutsideCanary'>,
   candidates: readonly Candidate[],
   { remoteExecuteEnabled, leaseGatingEnabled }: PlacementPolicy,
 ): string | undefined {
@@ -21,6 +21,8 @@ export function missingSwitches(
   ]
   if (here !== undefined && off.length > 0)
     return `${off.join(' and ')} ${off.length === 1 ? 'is' : 'are'} off on ${here.nodeId}; \`populi lend\` there says where that is set`
+  if (isOutsideCanary === true)
+    return 'the rollout does not include it yet; `populi rollout check` shows the stage'
   const closed = others.filter(({ machine, remoteExecute }) => machine !== undefined && !remoteExecute)
   if (closed.length < others.length) return undefined
   const names = closed.map(({ nodeId }) => nodeId).join(' and ')

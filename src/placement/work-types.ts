@@ -39,3 +39,12 @@ export const WORK_TYPE_MATRIX: Readonly<Record<WorkType, Readonly<Record<Surface
   training: { local: 'allowed', lan: 'lease_gated', overlay: 'gated', cloud: 'pilot' },
   collectives: { local: 'allowed', lan: 'pilot', overlay: 'out_of_scope', cloud: 'out_of_scope' },
 }
+
+export function fitsMatrix(
+  workType: WorkType,
+  surface: Surface,
+  { gatesOpen, isNamed }: { readonly gatesOpen: boolean; readonly isNamed: boolean },
+): boolean {
+  const rule = WORK_TYPE_MATRIX[workType][surface]
+  return rule === 'gated' ? gatesOpen : rule === 'pilot' ? isNamed : rule !== 'out_of_scope'
+}

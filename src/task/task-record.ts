@@ -104,6 +104,8 @@ const recordSchema = z.object({
   name: z.string().optional(),
   /** The task is a run of this schedule, and gets a lease only while this machine has that run. */
   schedule: z.object({ name: z.string(), author: branded<PeerId>() }).optional(),
+  /** Set for a task of the program that embeds the node. */
+  channel: z.enum(['cli', 'program']).optional(),
   /** The node that the user asked for. */
   on: z.string().optional(),
   demand: demandSchema.default({}),
@@ -198,6 +200,7 @@ export function newTaskRecord(init: {
   scope: string
   work: TaskRecord['work']
   name?: string | undefined
+  channel?: TaskRecord['channel']
   on: string | undefined
   demand: Demand
   attached: boolean

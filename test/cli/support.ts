@@ -172,6 +172,7 @@ function clientOf(control: NodeControl): NodeControlClient {
     cancelAt: (request) => control.cancelAt(request),
     artifacts: (id, request) => control.artifacts(id, request),
     switches: (request) => control.switches(request),
+    rollout: (request) => control.rollout(request),
     pageLink: (request) => control.pageLink(request),
     browsers: (request) => control.browsers(request),
     leases: () => control.leases(),

@@ -5,11 +5,13 @@ import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { ControlClient } from '../../src/node/control/index.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 
+const TOKEN = 'the-token-of-this-mesh'
+
 let mesh: TestMesh
 let desk: DemoNode
 
 beforeAll(async () => {
-  mesh = await TestMesh.form(['desk', 'attic'], { POPULI_LEASE_TTL_MS: '60000' })
+  mesh = await TestMesh.form(['desk', 'attic'], { POPULI_LEASE_TTL_MS: '60000', VOX_MESH_TOKEN: TOKEN })
   desk = mesh.get('desk')
 })
 
@@ -23,14 +25,29 @@ async function typed(node: DemoNode, line: string): Promise<string> {
 }
 
 it('the drill fails and names the switch when the program ignores it', async () => {
+  expect(await typed(desk, 'rollout check')).toMatch(/^drill +not yet .*exit 5/ms)
   const NODE_OPTIONS = `--import=${new URL('./support/leak.ts', import.meta.url)}`
   const said = await typed(new DemoNode(mesh.folder, 'desk', { NODE_OPTIONS }), 'rollout drill')
   expect(said).toMatch(/^remote +FAILED .* {2}tasks: 1, bytes sent: [1-9]\d+, arrived: [1-9]\d+$/m)
   expect(said).toContain('The drill has FAILED at the switch `remote`.\nexit 1')
+  expect(await typed(desk, 'rollout check remote')).toMatch(/^drill +no-go .* failed at: remote\n.*exit 4/ms)
 }, 400_000)
 
 it('the drill passes', async () => {
   expect(await typed(desk, 'rollout drill')).toContain('The drill has passed.\nexit 0')
+  expect(await typed(desk, 'rollout check')).toMatch(/^drill +go /m)
+}, 400_000)
+
+it('2 machines: only the canary leaves, and a token in an event takes the rollout back', async () => {
+  expect(await typed(desk, 'rollout start --session nightly')).toContain('get the tasks of "nightly"')
+  expect(await typed(desk, 'run --on attic true')).toMatch(/stage of the rollout.*exit [1-9]/s)
+  expect(await typed(desk, `run --on attic --session nightly --name ${TOKEN} true`)).toContain('exit 0')
+  const said = await typed(desk, 'rollout check')
+  expect(said).toMatch(/^traces +go .*^secrets † +no-go .*the rollout was taken back/ms)
+  expect(said).not.toContain(TOKEN)
+  expect(await typed(desk, 'rollout next --share 25%')).toMatch(/no-go: .*secrets.*exit 4/s)
+  expect(await typed(desk, 'rollout compare')).toMatch(/0 of 1 .*"nightly"; event \d+/)
+  await desk.cli(['switch', 'remote', 'on'])
 }, 400_000)
 
 it('3 machines, the only voter away: the way back reaches the other one, and the voter when it returns', async ({

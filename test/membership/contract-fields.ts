@@ -122,6 +122,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'addresses',
   'facade_urls',
   'remote_execute',
+  'remote_off',
   'running_tasks',
   'voter_policy',
   'witness',

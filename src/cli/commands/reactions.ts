@@ -5,6 +5,7 @@ import { durationOption, sinceOption } from '../options.ts'
 import { counted, renderReactions, renderReplay, warningLines } from '../render/reactions.ts'
 import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'
+import { addWrongReaction } from './wrong-reaction.ts'
 
 const WEEK_MS = 7 * 24 * 3_600_000
 
@@ -43,6 +44,7 @@ export function addReactions(cli: Cli, program: Command): void {
   )
   addTrials(cli, reactions)
   addMuting(cli, reactions)
+  addWrongReaction(cli, reactions)
 }
 
 function addTrials(cli: Cli, reactions: Command): void {

@@ -19,7 +19,7 @@ const WHILE_OFF: Readonly<Record<SwitchName, string>> = {
 }
 
 /** One line for each text that is there. */
-const lines = (...texts: readonly (string | false | undefined)[]): string =>
+export const lines = (...texts: readonly (string | false | undefined)[]): string =>
   texts.map((text) => (text ? `${printable(text)}\n` : '')).join('')
 
 export function switchesTable(switches: SwitchesView['switches'], paint: Paint): string {

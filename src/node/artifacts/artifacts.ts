@@ -96,6 +96,11 @@ export class Artifacts {
     return { artifacts, trouble }
   }
 
+  /** The number of tasks whose artifacts are kept here. */
+  countTasks(): Promise<number> {
+    return this.kept.countTasks()
+  }
+
   /** @returns why artifacts may be missing. */
   private async fetch({ taskId: id, attempt }: TaskRecord): Promise<string | undefined> {
     if (attempt?.started !== true) return undefined

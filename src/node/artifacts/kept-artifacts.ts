@@ -32,6 +32,10 @@ export class KeptArtifacts {
     this.knownTasks = knownTasks
   }
 
+  countTasks(): Promise<number> {
+    return this.inTurn(async (tasks) => tasks.size)
+  }
+
   list(task: TaskId): Promise<ArtifactsView> {
     return this.inTurn(async (tasks) => ({
       artifacts: [...(tasks.get(task)?.files.values() ?? [])].sort(

@@ -49,6 +49,12 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
       const subject = everywhere ? `${name} everywhere` : name
       return change(on ? 'switch.on' : 'switch.off', subject, () => control.switches(asked))
     },
+    rollout(asked) {
+      const make = () => control.rollout(asked)
+      if (asked.does === 'wrong') return change('reaction.wrong', `${asked.id}`, make)
+      const subject = asked.does === 'next' && asked.anyway ? `remote, anyway: ${asked.anyway}` : 'remote'
+      return asked.does === 'check' ? make() : change(`rollout.${asked.does}`, subject, make)
+    },
     releaseGpu: (uuid) => change('gpu.release', uuid, () => control.releaseGpu(uuid)),
     invite: (asked) => change('invite.create', asked.role ?? 'admin', () => control.invite(asked)),
     artifacts: (id, asked) =>

@@ -65,6 +65,10 @@ export function loadSecrets(env: Readonly<Record<string, string | undefined>>): 
 export const loadModelsToken = (env: Readonly<Record<string, string | undefined>>): string | undefined =>
   filled(env['POPULI_MODELS_TOKEN']) ?? fromFile('POPULI_MODELS_TOKEN_FILE', env)
 
+/** The files from which the secrets come. */
+export const secretFiles = (env: Readonly<Record<string, string | undefined>>): readonly string[] =>
+  Object.keys(SECRETS).flatMap((name) => filled(env[`${name}_FILE`]) ?? [])
+
 function filled(text: string | undefined): string | undefined {
   const trimmed = text?.trim()
   return trimmed === '' ? undefined : trimmed

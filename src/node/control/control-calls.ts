@@ -27,6 +27,7 @@ import { orderRequestSchema } from './views/order-view.ts'
 import { cancelRequestSchema } from './views/overview-view.ts'
 import { browsersRequestSchema, pageLinkRequestSchema } from './views/page-view.ts'
 import { reactionsRequestSchema, replayRequestSchema } from './views/reaction-view.ts'
+import { rolloutRequestSchema } from './views/rollout-view.ts'
 import { scheduleLogRequestSchema, scheduleRequestSchema } from './views/schedule-view.ts'
 import { switchRequestSchema } from './views/switch-view.ts'
 import { logRequestSchema, runRequestSchema, windowSchema } from './views/task-view.ts'
@@ -86,6 +87,7 @@ export const CALLS: Readonly<Record<ControlCall, Call>> = {
   'POST /v1/schedules/logs': scheduleLogs,
   'POST /v1/hub': (control, { body }) => control.importHub(checked(hubImportSchema, body)),
   'POST /v1/switches': (control, { body }) => control.switches(checked(switchRequestSchema, body)),
+  'POST /v1/rollout': (control, { body }) => control.rollout(checked(rolloutRequestSchema, body)),
   'POST /v1/invites': (control, { body }) => control.invite(checked(inviteRequestSchema, body)),
   'POST /v1/words': (control, { body }) => control.words(checked(wordsRequestSchema, body)),
   'POST /v1/events': (control, { body }) => control.events(checked(eventQuerySchema, body)),

@@ -46,6 +46,7 @@ import {
   reactionsSchema,
   replaySchema,
 } from './views/reaction-view.ts'
+import { type RolloutRequest, rolloutSchema } from './views/rollout-view.ts'
 import { type ScheduleLogRequest, type ScheduleRequest, schedulesSchema } from './views/schedule-view.ts'
 import { type SwitchRequest, switchesSchema } from './views/switch-view.ts'
 import type { LogEvent, LogRequest, RunEvent, RunRequest, TaskView, WindowSize } from './views/task-view.ts'
@@ -154,6 +155,7 @@ export class ControlClient implements NodeControlClient {
   releaseGpu = (uuid: string) =>
     this.ask(gpuSchema, { method: 'POST', path: '/v1/gpus/release', body: { uuid } })
   switches = (body: SwitchRequest) => this.ask(switchesSchema, { method: 'POST', path: '/v1/switches', body })
+  rollout = (body: RolloutRequest) => this.ask(rolloutSchema, { method: 'POST', path: '/v1/rollout', body })
   invite = (body: InviteRequest) => this.ask(inviteSchema, { method: 'POST', path: '/v1/invites', body })
   words = (body: WordsRequest) => this.ask(wordsSchema, { method: 'POST', path: '/v1/words', body })
 

@@ -41,6 +41,19 @@ export type {
 export type { BrowserView, PageCalls, PageLinkRequest, PageLinkView } from './views/page-view.ts'
 export { PAGE_RIGHTS } from './views/page-view.ts'
 export type { ReactionsView, ReplayView } from './views/reaction-view.ts'
+export {
+  type Canary,
+  type CanaryWish,
+  GATED_FEATURES,
+  type GateView,
+  isReaction,
+  type RolloutRequest,
+  type RolloutView,
+  type StageView,
+  TASK_CHANNELS,
+  type Verdict,
+  wrongIds,
+} from './views/rollout-view.ts'
 export type {
   ScheduleLogRequest,
   ScheduleRequest,

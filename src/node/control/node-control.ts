@@ -18,6 +18,7 @@ import type { OrderRequest, OrderView } from './views/order-view.ts'
 import type { CancelRequest, OverviewView } from './views/overview-view.ts'
 import type { BrowsersRequest, BrowserView, PageLinkRequest, PageLinkView } from './views/page-view.ts'
 import type { ReactionsRequest, ReactionsView, ReplayRequest, ReplayView } from './views/reaction-view.ts'
+import type { RolloutRequest, RolloutView } from './views/rollout-view.ts'
 import type { ScheduleLogRequest, ScheduleRequest, SchedulesView } from './views/schedule-view.ts'
 import type { SwitchesView, SwitchRequest } from './views/switch-view.ts'
 import type {
@@ -197,6 +198,8 @@ export interface NodeControl {
   releaseGpu(uuid: string): GpuView
   /** The kill switches, after the change that the request names. @throws CodedError `role.not_allowed`, `switch.not_kept` */
   switches(request: SwitchRequest): Promise<SwitchesView>
+  /** The gates and stages of a rollout, after the step that the request names. @throws CodedError `rollout.*` */
+  rollout(request: RolloutRequest): Promise<RolloutView>
   /** @throws CodedError `authority.no_leader`, `enrol.no_root_key` */
   invite(request: InviteRequest): Promise<InviteView>
   /** Three words that stand for an invite of this node. Those of an earlier invite end. @throws CodedError `enrol.invite_malformed` */

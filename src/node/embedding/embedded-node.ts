@@ -284,6 +284,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
       work: 'command' in call ? commandWork(call) : functionWork(call),
       name: call.name === undefined ? undefined : valueFrom(NAME, 'name', call.name),
       on: call.on,
+      channel: 'program',
       demand,
       attached: call.attached ?? true,
       fallback: call.fallback ?? (mayRunHere ? usualFallback({ on: call.on, demand }, this.nodeId) : 'none'),

@@ -20,7 +20,7 @@ export { type Identity, loadIdentity, refuseIfEnrolled } from './identity-file.t
 export { initScope, type Prepare } from './init-scope.ts'
 export { createInvite, type InviteRecord, parseInvite } from './invite.ts'
 export { joinScope } from './join-scope.ts'
-export { keepRootKey } from './key-file.ts'
+export { keepRootKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
 export { orderKeysOf } from './order-keys.ts'
 export { type RecordSigner, recordSigner } from './record-signer.ts'
 export { ResultKey } from './result-key.ts'

@@ -213,6 +213,7 @@ const control = {
   'POST /v1/hub': ADMIN,
   /** `--everywhere` needs the role of `switch.order`. */
   'POST /v1/switches': ALL,
+  'POST /v1/rollout': ALL,
   'POST /v1/invites': ADMIN,
   'POST /v1/words': ADMIN,
   'POST /v1/events': ALL,

@@ -13,7 +13,10 @@ import { type SwitchOrder, switchOrderSchema } from './switches.ts'
 const PATIENCE_MS = 5000
 
 type Told = NonNullable<SwitchesView['told']>
-type Answer = Omit<Told['machines'][number], 'node'> & { readonly newerSerial?: number }
+type Answer = Omit<Told['machines'][number], 'node'> & {
+  readonly obeyedAt?: number
+  readonly newerSerial?: number
+}
 
 export interface SwitchOrdersInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
@@ -51,7 +54,8 @@ export class SwitchOrders {
     const newest = Math.max(0, ...first.map(({ newerSerial = 0 }) => newerSerial))
     const answers = newest === 0 ? first : await this.round(wish, newest)
     const machines = answers.map(({ node, outcome, error }) => ({ node, outcome, error }))
-    return { tookMs: Math.round(clock.now() - from), machines }
+    const last = Math.max(from, ...answers.map(({ obeyedAt = from }) => obeyedAt))
+    return { tookMs: Math.round(last - from), machines }
   }
 
   private async round(
@@ -75,11 +79,11 @@ export class SwitchOrders {
 
   /** Never rejects. A machine that seems too old is told as well, because its record may be from before its update. */
   private async tell(peer: PeerId, order: SwitchOrder): Promise<Answer> {
-    const { rpc, book, isTooOld } = this.init
+    const { rpc, book, clock, isTooOld } = this.init
     try {
       const answer = await rpc.request(peer, 'switch.order', encode(order), PATIENCE_MS)
       const theirs = decode(switchOrderSchema, answer, 'order')
-      if (!isNewer(theirs, order)) return { outcome: 'obeyed', error: undefined }
+      if (!isNewer(theirs, order)) return { outcome: 'obeyed', error: undefined, obeyedAt: clock.now() }
       const error = `it follows a newer order of ${theirs.by}`
       return { outcome: 'failed', error, newerSerial: book.isAdmin(peer) ? theirs.serial : 0 }
     } catch (thrown) {

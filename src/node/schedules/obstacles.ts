@@ -22,7 +22,9 @@ function questionOf(
   // For the author, this machine is a remote one like any other.
   const surface = config.provider === undefined ? 'lan' : 'cloud'
   const candidates = node.queue.members().map((one): Candidate => (one.self ? { ...one, surface } : one))
-  return [task, candidates, { ...policy, author, exclude: new Set(exclude) }]
+  const remoteExecuteEnabled =
+    policy.remoteExecuteEnabled && node.membership.member(author)?.record?.remote_off !== true
+  return [task, candidates, { ...policy, remoteExecuteEnabled, author, exclude: new Set(exclude) }]
 }
 
 /**

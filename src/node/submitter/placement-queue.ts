@@ -18,6 +18,7 @@ import {
   hasModelOnGpu,
   missingSwitches,
   type PlacementPlan,
+  type PlacementTask,
   place,
   placeWaiting,
   type Share,
@@ -79,6 +80,8 @@ interface PlacementParts {
 }
 
 export class PlacementQueue {
+  /** A rollout replaces this. */
+  isOutsideCanary: (task: Pick<AboutTask, 'demand' | 'channel'>) => boolean = () => false
   private readonly init: PlacementQueueInit
   private readonly node: PlacementParts
   private readonly refusals = new Map<TaskId, ReadonlyMap<PeerId, Refusal>>()
@@ -100,7 +103,7 @@ export class PlacementQueue {
 
   /** Finds a place for a task that has none, and returns it as the event that the task's core waits for. */
   place(record: TaskRecord, exclude: readonly PeerId[]): SubmitterEvent {
-    const task = placementTaskOf(record)
+    const task = this.taskOf(record)
     const candidates = this.candidates((task.resources.gpus ?? 0) > 0)
     const policy = { ...policyOf(this.init.config), exclude: new Set(exclude) }
     const choice = choose(task, candidates, policy)
@@ -136,7 +139,7 @@ export class PlacementQueue {
     const waiting = waitingForRoom(records).map((record) => this.waitingOf(record))
     const { turns } = placeWaiting(waiting, candidates, policy, this.shares(records))
     const at = turns.findIndex((turn) => turn.waiting.task.id === about.taskId)
-    return { plan: place(placementTaskOf(about), candidates, policy), ahead: at < 0 ? undefined : at }
+    return { plan: place(this.taskOf(about), candidates, policy), ahead: at < 0 ? undefined : at }
   }
 
   /** What placement says of the first tasks that wait, in the order of their turns. */
@@ -230,11 +233,16 @@ export class PlacementQueue {
     return this.node.submitter.unfinished().map(({ task }) => task.record)
   }
 
+  private taskOf(about: AboutTask): PlacementTask {
+    const task = placementTaskOf(about)
+    return this.isOutsideCanary(about) ? { ...task, isOutsideCanary: true } : task
+  }
+
   private waitingOf(record: TaskRecord): Waiting {
     const { taskId, demand, createdUnixMs } = record
     const refusals = [...(this.refusals.get(taskId) ?? [])].filter((one) => this.isInForce(one))
     return {
-      task: placementTaskOf(record),
+      task: this.taskOf(record),
       priority: demand.priority ?? LIMITS.taskPriorityDefault,
       session: demand.session ?? COMMON_SESSION,
       waitedMs: this.init.clock.wall() - createdUnixMs,

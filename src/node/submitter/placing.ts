@@ -14,7 +14,7 @@ import type { NodeConfig } from '../config/index.ts'
 import { workBytes } from './task-work.ts'
 
 /** The part of the record that placement needs. */
-export type AboutTask = Pick<TaskRecord, 'taskId' | 'on' | 'work' | 'demand'>
+export type AboutTask = Pick<TaskRecord, 'taskId' | 'on' | 'work' | 'demand' | 'channel'>
 
 export function placementTaskOf({ taskId, on, work, demand }: AboutTask): PlacementTask {
   const { resources = {} } = demand

@@ -56,6 +56,7 @@ export interface NewTask {
   readonly work: Work
   /** What people call it. */
   readonly name?: string | undefined
+  readonly channel?: TaskRecord['channel']
   /** The name of a node; `undefined`: any node. */
   readonly on: string | undefined
   readonly demand: Demand

@@ -168,6 +168,17 @@ export class FakeOverview extends FakeSchedules {
     return { switches: [], isOffEverywhere: false, told: undefined }
   }
 
+  async rollout() {
+    return {
+      verdict: 'not_yet',
+      gates: [],
+      canary: undefined,
+      sessions: [],
+      stages: [],
+      offBecause: [],
+    } as const
+  }
+
   async overview(): Promise<OverviewView> {
     return this.currentOverview
   }

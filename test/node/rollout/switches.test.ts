@@ -48,6 +48,15 @@ it('3 machines, one away: it gets the order from another one after a restart, wh
   expect(whereOn()).toBe('')
 })
 
+it('3 machines, one stands still: it does not count for the time, and follows when it goes on', async () => {
+  const { mesh, turn, whereOn } = await switchScene()
+  mesh.stop('c')
+  expect((await turn('a', BACK)).told?.tookMs).toBeLessThan(100)
+  expect(whereOn()).toBe('c')
+  mesh.goOn('c')
+  await mesh.time.until('c has followed', () => whereOn() === '')
+})
+
 it('3 machines: an owner may switch on against an order, and a lifted order leaves a choice of an owner', async () => {
   const { turn, restart, whereOn } = await switchScene()
   await turn('c', { on: false })

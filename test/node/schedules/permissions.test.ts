@@ -21,6 +21,18 @@ it.each([true, false])(
   },
 )
 
+it('a schedule goes to no other machine while its author has switched remote work off', async () => {
+  const scene = await Scene.start(['desk', 'attic'])
+  await scene.add('attic', '--on desk -- sleep 10')
+  scene.mesh.facts.set('attic', { remote_off: true })
+  await scene.mesh.time.run(3000)
+  const before = scene.starts.length
+  await scene.mesh.time.run(25_000)
+  expect(scene.starts).toHaveLength(before)
+  scene.mesh.facts.delete('attic')
+  await scene.untilStarts(before + 1)
+})
+
 it('a machine that does not lend itself runs its own schedule, but nothing that another one has made of it', async () => {
   const scene = await Scene.start(['desk', 'attic'])
   await scene.stopLending('attic')

@@ -34,7 +34,7 @@ import { RosterBook } from '../../../src/node/members/roster-book.ts'
 import { MeshNode } from '../../../src/node/mesh-node.ts'
 import { unpredictableTaskIds } from '../../../src/node/submitter/task-ids.ts'
 import { bootstrapLog } from '../../../src/raft/index.ts'
-import { MemoryDisk, openMemoryStores } from '../../../src/store/index.ts'
+import { MemoryDisk, type MetaStore, openMemoryStores } from '../../../src/store/index.ts'
 import { standInKeys } from './order-keys.ts'
 import { VirtualGpus } from './virtual-gpus.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
@@ -135,6 +135,7 @@ export interface VirtualNode {
   /** Gets the events instead of `events`. */
   log?: EventSink | undefined
   node: MeshNode
+  meta: MetaStore
   transport: VirtualTransport
   book: RosterBook
   up: boolean
@@ -267,6 +268,7 @@ export class VirtualMesh {
     })
     book.add(this.names.map(entryOf))
     entry.book = book
+    entry.meta = stores.meta
     transport.mayConnect = (peer) => book.isAdmitted(peer)
     entry.time = life
     entry.executor.tell = (work) => life.take(work)

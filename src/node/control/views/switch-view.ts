@@ -26,6 +26,7 @@ export const switchesSchema = z.object({
   /** How the other machines have answered a change with `everywhere`. */
   told: absent(
     z.object({
+      /** Until the last machine that obeyed had answered. */
       tookMs: number,
       machines: list(
         z.object({
@@ -52,7 +53,7 @@ const trialSchema = z.object({
 })
 export type TrialView = z.infer<typeof trialSchema>
 
-const drillSchema = z.object({
+export const drillSchema = z.object({
   version: text,
   atUnixMs: number,
   trials: list(trialSchema),
