@@ -291,7 +291,7 @@ export const REASONS = {
     'give the next drain a later `--deadline`',
   ),
   session_busy: reason(
-    'the task waits for earlier tasks of its session',
+    'the task has to wait for earlier tasks of its session',
     '`populi tasks` lists them, and `populi cancel` ends one',
   ),
   replaced: reason('a newer task of its session has replaced the task', NOTHING_TO_DO),

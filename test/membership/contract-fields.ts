@@ -134,5 +134,8 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'lending',
   'features',
   'rejoining',
+  'laptop',
+  'rules',
+  'models_version',
   'record_version',
 ]
