@@ -22,6 +22,8 @@ export class SingleOwner implements Checker {
   private readonly ofKey = new Map<ScopeKey, Execution[]>()
   /** Leases that were revoked by force. Executions under them are not checked. */
   private readonly waived = new RecentMap<number, true>(REMEMBERED_ENDED_MAX)
+  /** The latest log in which a lease was renewed. Its holder can ask a new leader before that leader's log has reached it. */
+  private readonly renewedIn = new RecentMap<number, number>(REMEMBERED_ENDED_MAX)
   /** Judgements that wait until a node that takes over has recorded for which machines P1 is waived. */
   private readonly waiting: (() => void)[] = []
 
@@ -39,6 +41,8 @@ export class SingleOwner implements Checker {
         return this.starts({ ...observation, log: this.takeovers.logAt(observation.node) })
       case 'execution-ended':
         return this.ends(observation)
+      case 'lease-renewed':
+        return this.renewed(observation)
       case 'lease-ended':
         if (this.leases.isNews(observation)) this.leaseEnds(observation)
         return
@@ -85,12 +89,18 @@ export class SingleOwner implements Checker {
     else this.ofKey.set(started.key, others)
   }
 
+  private renewed({ leaseId, index }: Observed<'lease-renewed'>): void {
+    const log = this.takeovers.logOf(index)
+    if (log > (this.renewedIn.get(leaseId) ?? 0)) this.renewedIn.set(leaseId, log)
+  }
+
   private leaseEnds({ leaseId, key, how, index, atMs }: Observed<'lease-ended'>): void {
     const log = this.takeovers.logOf(index)
     if (how === 'forced') {
       this.waived.set(leaseId, true)
       return
     }
+    if (log < (this.renewedIn.get(leaseId) ?? 0)) return
     for (const running of this.ofKey.get(key) ?? []) {
       const { node, execution, leaseId: under } = running
       // In a later log, the lease may go on.
