@@ -17,7 +17,12 @@ const RECONNECT_MS = 15_000
 /** Two events that look alike count as one within this time. */
 const ALIKE_MS = 60_000
 
-export const claimSchema = z.object({ key: z.string().max(DIGEST_CHARS), isUnique: z.boolean() })
+export const claimSchema = z.object({
+  key: z.string().max(DIGEST_CHARS),
+  isUnique: z.boolean(),
+  /** The name of a machine that is not asked, because it has just fallen silent. It still asks this one, so only one of them wins. */
+  silent: z.string().nullish(),
+})
 export type Claim = z.infer<typeof claimSchema>
 
 const grantSchema = z.object({ to: z.string(), atUnixMs: z.number() })
@@ -30,7 +35,7 @@ interface ClaimsInit {
   readonly scheduler: Scheduler
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   /** The other machines that have rules, or may have some. */
-  readonly rivals: () => readonly PeerId[]
+  readonly rivals: (except?: Claim['silent']) => readonly PeerId[]
   readonly isAlive: (peer: PeerId) => boolean
   readonly onChanged: () => void
 }
@@ -56,18 +61,19 @@ export class Claims {
   /** Never rejects. */
   readonly wins = async (claim: Claim): Promise<boolean> => {
     const { self, rivals } = this.init
-    for (const peer of [self, ...rivals()].sort())
+    for (const peer of [self, ...rivals(claim.silent)].sort())
       if (!(peer === self ? this.grant(self, claim) : await this.ask(peer, claim))) return false
     return true
   }
 
   /** A machine that cannot answer does not object, because two messages are better than none. */
   private async ask(peer: PeerId, claim: Claim): Promise<boolean> {
+    const { key, isUnique } = claim
     const { rpc, scheduler, isAlive, rivals } = this.init
     while (rivals().includes(peer)) {
       const answer = isAlive(peer)
         ? await rpc
-            .request(peer, 'reactions.claim', encode(claim), ANSWER_MS_MAX)
+            .request(peer, 'reactions.claim', encode({ key, isUnique }), ANSWER_MS_MAX)
             .then((body) => decode(answerSchema, body, 'answer to a claim'))
             .catch(() => undefined)
         : undefined

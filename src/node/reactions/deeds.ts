@@ -54,7 +54,11 @@ export class Deeds {
     const id = digestOf(rule.id, key, isUnique ? 0 : news.atUnixMs)
     const message = { id, text: textOf(news), rule: rule.name, event: publicPart(news) }
     // `lasts` is a part of the key, so that a second rule can remind of a fault later.
-    const claim = { key: digestOf(key, rule.lastsMs), isUnique }
+    const claim = {
+      key: digestOf(key, rule.lastsMs),
+      isUnique,
+      silent: news.detail['silentSubmitter']?.toString(),
+    }
     const waitedMs = Object.hasOwn(FAULTS, news.type) ? rule.lastsMs : 0
     const posted = this.post(
       channels.filter(({ name }) => rule.notify.includes(name)),
@@ -63,7 +67,7 @@ export class Deeds {
     if (rule.speak !== undefined) this.speak(rule.speak, message, posted)
     for (const act of rule.acts)
       this.acting = this.acting
-        .then(() => this.init.wins({ key: digestOf(claim.key, act), isUnique }))
+        .then(() => this.init.wins({ ...claim, key: digestOf(claim.key, act) }))
         .then((wins) => (wins ? this.act(act, verdict, message) : undefined))
         .catch((thrown: unknown) => void this.failure(rule.name, thrown))
   }

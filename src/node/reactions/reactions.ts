@@ -91,8 +91,10 @@ export class Reactions {
         ...parts,
         self: init.identity.peerId,
         // A node that has just started does not know the records of the others yet.
-        rivals: () =>
-          this.trusted().flatMap(({ peer, record }) => (record === undefined || record.rules ? [peer] : [])),
+        rivals: (except) =>
+          this.trusted().flatMap(({ peer, nodeId, record }) =>
+            nodeId !== except && (record === undefined || record.rules) ? [peer] : [],
+          ),
         isAlive: (peer) => this.alive().some((member) => member.peer === peer),
         onChanged: () => this.state.saveLater(),
       },

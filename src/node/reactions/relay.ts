@@ -25,7 +25,16 @@ import type { Rule } from './rule.ts'
 const SUBMITTER_MS = 400
 const AGAIN_MS = 5000
 /** The details that leave a machine. The others may quote a command, or name a program of the machine's owner. */
-const PUBLIC_DETAILS = ['taskId', 'leaseId', 'name', 'ranMs', 'exitCode', 'causedBy', 'uuid']
+const PUBLIC_DETAILS = [
+  'taskId',
+  'leaseId',
+  'name',
+  'ranMs',
+  'exitCode',
+  'causedBy',
+  'uuid',
+  'silentSubmitter',
+]
 
 /** Ends of an execution that also end its task, with the reason that the submitter will give. */
 const FINAL_CAUSES = new Map<string | undefined, Reason | undefined>([
@@ -108,7 +117,8 @@ export class Relay {
     const { self, scheduler, ownWishes, isUnfetched, hear } = this.init
     if (event.node === self || !FINAL_CAUSES.has(event.reason)) return
     const type = event.detail['runState'] === 'complete' ? 'task:completed' : 'task:failed'
-    const news = { ...event, type, node: self, reason: FINAL_CAUSES.get(event.reason) }
+    const detail = { ...event.detail, silentSubmitter: event.node ?? '' }
+    const news = { ...event, type, node: self, detail, reason: FINAL_CAUSES.get(event.reason) }
     if (!isWished(ownWishes(), news) && this.wanting(news).length === 0) return
     scheduler.after(SUBMITTER_MS, () => {
       if (!isUnfetched(String(event.detail['taskId']))) return

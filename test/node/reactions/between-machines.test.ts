@@ -20,7 +20,7 @@ function claiming() {
       rpc,
       clock: time,
       scheduler: time,
-      rivals: () => [other],
+      rivals: (except) => (except === other ? [] : [other]),
       isAlive: () => true,
       onChanged: () => undefined,
     })
@@ -43,6 +43,13 @@ test('2 machines: one acts without the other, which waits for its answer when it
   left.answer = right.answer = 'queued'
   await time.run(1000)
   expect(await late).toBe(false)
+})
+
+test('2 machines: a submitter that has fallen silent is not waited for, and loses if it was only slow', async () => {
+  const { right, a, b } = claiming()
+  expect(await b.wins({ ...CLAIM, silent: A })).toBe(true)
+  expect(right.sent).toEqual([])
+  expect(await a.wins(CLAIM)).toBe(false)
 })
 
 /** A rented worker, and a machine with a rule. */
@@ -88,6 +95,12 @@ test('2 machines: a worker tells of a final result that was not fetched, within 
     relay.pass({ ...news(0, 'task:ended', 'laptop', { taskId, ranMs: MINUTE, runState: 'error' }), reason })
   await time.run(900)
   expect(heard).toMatchObject([
-    { type: 'task:failed', node: 'rented', reason: 'timed_out', isHearsay: false },
+    {
+      type: 'task:failed',
+      node: 'rented',
+      reason: 'timed_out',
+      detail: { silentSubmitter: 'laptop' },
+      isHearsay: false,
+    },
   ])
 })
