@@ -24,6 +24,8 @@ export function modelIn(folder: string): string {
   return path
 }
 
+const STOP_MS = 15_000
+
 interface Launch {
   readonly argv: readonly string[]
   readonly readyAt?: string
@@ -55,8 +57,7 @@ export class ServerProcess {
       env,
       readyAt = '/v1/models',
     } = this.launch(this.port)
-    // In a process group of its own, so that its end takes the processes of its models along.
-    const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: 'ignore', detached: true })
+    const child = spawn(program, args, { env: { ...process.env, ...env }, stdio: 'ignore' })
     this.child = child
     while (!(await fetch(`${this.url}${readyAt}`).catch(() => undefined))?.ok) {
       assert(child.exitCode === null && child.signalCode === null, `${program} runs until it is ready`)
@@ -67,7 +68,9 @@ export class ServerProcess {
   async end(): Promise<void> {
     const { child } = this
     if (child?.pid === undefined || child.exitCode !== null || child.signalCode !== null) return
-    process.kill(-child.pid, 'SIGKILL')
+    // After TERM a server ends the processes of its models too.
+    child.kill('SIGTERM')
+    void setTimeout(STOP_MS, undefined, { ref: false }).then(() => child.kill('SIGKILL'))
     await once(child, 'exit')
   }
 }

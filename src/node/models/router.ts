@@ -5,6 +5,7 @@ import {
   type Cancel,
   type ListedModel,
   type ModelService,
+  modelKey,
   needsOllama,
   type Question,
   type Reply,
@@ -99,9 +100,16 @@ export class Router implements ModelService {
     const { catalogue, own } = this.init
     const {
       node,
-      offer: { server, name },
+      offer: { server, name, ollamaVersion },
     } = place
-    const call = { server, name, path: question.path, body: bodyFor(question, name) }
+    // ollama reads names as the mesh does, so a long body need not be written again for it.
+    const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(question.model)
+    const call = {
+      server,
+      name,
+      path: question.path,
+      body: isSameName ? question.body : bodyFor(question, name),
+    }
     let error: CodedError | undefined
     catalogue.began(place, question)
     try {
