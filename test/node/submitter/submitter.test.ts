@@ -81,6 +81,7 @@ async function start(disk = new MemoryDisk(), create = true) {
     events: { counts: new EventCounts(), taskChanged: () => undefined, taskCancelling: () => undefined },
     leaseTtlMs: 3000,
     sleptMs: () => undefined,
+    isRemoteOff: () => false,
     taskIds: unpredictableTaskIds,
     random: new Random(1),
     spanMs: (ttlMs: number) => ttlMs * 1.01,
