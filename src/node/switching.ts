@@ -10,7 +10,7 @@ type Opened = Pick<OpenedNode, 'switches' | 'book' | 'clock' | 'events' | 'audit
 
 export function switchingParts(
   opened: Opened,
-  { rpc, rights, features, membership, queue, worker, submitter }: MeshNode,
+  { rpc, rights, features, membership, queue, worker, submitter, schedules }: MeshNode,
   transport: Transport,
   followMesh: () => Promise<void>,
 ): Pick<Opened, 'switches'> & { readonly switchControl: SwitchControl } {
@@ -25,6 +25,7 @@ export function switchingParts(
     },
     endRemoteTasks: () => {
       worker.endTasksOfOthers()
+      schedules.host.endRunsOfOthers()
       for (const submission of submitter.unfinished()) {
         const { attempt } = submission.task.record
         if (attempt?.mayExecute === true && attempt.peer !== transport.self) submission.cancel()

@@ -41,10 +41,19 @@ export class RunHost {
       encode(await this.answer(decode(questionSchema, body, 'question about a run'))),
     )
     // An expulsion counts without a leader.
-    context.book.onGone((gone) => {
-      for (const submission of context.node.submitter.unfinished())
-        if (gone.some((peer) => peer === submission.task.record.schedule?.author)) submission.cancel()
-    })
+    context.book.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
+  }
+
+  /** Remote work was switched off, also for tasks that run. */
+  endRunsOfOthers(): void {
+    this.cancelRunsOf((author) => author !== this.context.self)
+  }
+
+  private cancelRunsOf(isMeant: (author: PeerId) => boolean): void {
+    for (const submission of this.context.node.submitter.unfinished()) {
+      const { schedule } = submission.task.record
+      if (schedule !== undefined && isMeant(schedule.author)) submission.cancel()
+    }
   }
 
   /** Promise P7. It is checked before every attempt, also after a restart. */

@@ -58,6 +58,16 @@ it('a machine that stops lending itself does not take an interrupted run up agai
   expect(scene.starts).toMatchObject([{ on: 'attic' }, { on: 'desk' }])
 })
 
+it('a machine that ends its remote work ends the runs of others, and not its own', async () => {
+  const scene = await Scene.start(['desk', 'attic'])
+  await scene.add('desk', '--on attic -- forever')
+  await scene.add('attic', '--on attic -- forever', undefined, 'own')
+  await scene.untilStarts(2)
+  scene.mesh.get('attic').node.schedules.host.endRunsOfOthers()
+  await scene.untilResults(1)
+  expect((await scene.type('desk', 'list')).out).toMatch(/job .*cancelled.*\nown .*running/)
+})
+
 it('a worker runs schedules and gets no other lease that way, and a submitter runs none', async () => {
   const scene = await Scene.start(THREE, {}, {}, {}, { attic: 'submitter', box: 'worker' })
   expect(await scene.type('desk', 'add job --cron @daily --on attic -- x')).toMatchObject({ code: 4 })
