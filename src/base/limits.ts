@@ -3,6 +3,7 @@
  * `npm run rewrite` writes `docs/reference/limits.md` from these comments.
  */
 import { ARTIFACT_LIMITS } from './artifact-limits.ts'
+import { BATCH_LIMITS } from './batch-limits.ts'
 import { DOCTOR_LIMITS } from './doctor-limits.ts'
 import { EXEC_LIMITS } from './exec-limits.ts'
 import { FACADE_LIMITS } from './facade-limits.ts'
@@ -79,6 +80,9 @@ export const LIMITS = {
 
   // node/doctor
   ...DOCTOR_LIMITS,
+
+  // node/submitter
+  ...BATCH_LIMITS,
 
   // node/schedules
   ...SCHEDULE_LIMITS,

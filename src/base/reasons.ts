@@ -290,6 +290,26 @@ export const REASONS = {
     'the task was ended because the deadline for draining its node had passed',
     'give the next drain a later `--deadline`',
   ),
+  retry_pause: reason(
+    'the command has failed, and is repeated after a pause',
+    '`populi logs` shows its output, and `populi cancel` ends the retries',
+  ),
+  dependency_unfinished: reason(
+    'the task has to wait for the tasks that `--after` names',
+    '`populi tasks` lists them',
+  ),
+  dependency_failed: reason(
+    'a task that `--after` names did not complete',
+    'submit both again; `--after ID:any` accepts every end',
+  ),
+  array_at_work: reason(
+    'the task is an array, and ends with its last member',
+    '`populi tasks` lists its members, and `populi logs` those that have ended',
+  ),
+  array_ended: reason(
+    'the task is an array whose members have all ended',
+    '`populi logs` lists their results',
+  ),
   session_busy: reason(
     'the task has to wait for earlier tasks of its session',
     '`populi tasks` lists them, and `populi cancel` ends one',

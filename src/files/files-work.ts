@@ -98,7 +98,10 @@ export class FilesWork {
     }
   }
 
-  private look({ task, folder, also }: LookRequest): LookSummary {
+  private async look({ task, folder, also }: LookRequest): Promise<LookSummary> {
+    // A worker that was lost has not said that it needs the earlier look no more.
+    const earlier = await this.served.get(JSON.stringify({ kind: 'sent', task }))
+    if (earlier !== undefined) await this.stopServing(earlier.id)
     const { entries, leftOut } = lookAt(folder, also)
     const results = this.results.unchangedIn(folder)
     this.sent.keep(task, { folder, entries, deleted: [], hashes: new Map(), results })

@@ -1,12 +1,14 @@
 /**
  * Decides what the end of an attempt means for its task. An outcome about the task itself (its exit code, a deadline
- * that its user set) is final. An outcome about a machine leads to another attempt, unless no attempt is left or the
+ * that its user set) is final, unless the task has a retry left.
+ * An outcome about a machine leads to another attempt, unless no attempt is left or the
  * program that reads the output is gone. An attempt that was given up before changes nothing.
  */
 import type { Reason } from '../base/index.ts'
 import { sleepBehind } from './after-sleep.ts'
 import { countStop, mayBeginAgain, whyNotAgain } from './beginning-again.ts'
 import type { FallbackWait } from './fallback-wait.ts'
+import { nextRetry } from './holds.ts'
 import { type EndCause, isAboutTheTask, type Outcome } from './messages.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
 import type { Result } from './offer-events.ts'
@@ -57,6 +59,10 @@ export class AttemptOutcome {
 
   private complete(outcome: Outcome): void {
     const { book } = this.parts
+    if (this.beginsRetry(outcome)) return
+    const isOutdated = outcome.errorCode === 'files.changed' && book.record.folder?.followsChanges === true
+    if (isOutdated && !book.record.cancelRequested && mayBeginAgain(book.record))
+      return this.placeAgain('its folder has changed before it arrived')
     book.update({ outcome })
     const { cause, error, exitCode } = outcome
     const unproven = outcome.quiet ? undefined : error
@@ -64,6 +70,26 @@ export class AttemptOutcome {
     if (cause === 'timeout') return book.finish('failed', { reason: 'timed_out', error })
     if (cause === 'spawn-failed') return book.finish('failed', { reason: 'cannot_start', error })
     book.finish(exitCode === 0 ? 'completed' : 'failed', { error: unproven })
+  }
+
+  private beginsRetry(outcome: Outcome): boolean {
+    const { book, attempt } = this.parts
+    const retries = nextRetry(book.record, outcome, book.now.wall)
+    if (retries === undefined) return false
+    const { peer: worker, nodeId, leaseId } = attempt.current
+    const { exitCode, signal, files } = outcome
+    book.update({ retries, error: undefined })
+    if (files !== undefined) book.do({ type: 'files-recorded', refused: { worker, leaseId } })
+    this.placeAgain(`it failed on ${nodeId} with ${signal ?? `exit code ${exitCode}`}`)
+    return true
+  }
+
+  /** The worker takes the outcome for final, and leaves a lease that it has not renewed to this node. */
+  private placeAgain(detail: string): void {
+    const { book, attempt, place } = this.parts
+    const { leaseId } = attempt.current
+    if (leaseId !== undefined) book.do({ type: 'take-back-lease', leaseId })
+    place({ detail })
   }
 
   private goOnAfter(outcome: Outcome): void {

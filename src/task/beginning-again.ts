@@ -17,9 +17,10 @@ const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
   'files-missing',
 ])
 
-export function mayBeginAgain({ work, attempts, stops, inputRead = 0 }: TaskRecord): boolean {
+export function mayBeginAgain({ work, attempts, stops, retries, inputRead = 0 }: TaskRecord): boolean {
   if (isForNow(work) || inputRead > 0) return false
-  return attempts < LIMITS.taskAttemptsMax && stops.every((cause) => !isTooOften(stops, cause))
+  const losses = attempts - (retries?.failedOn.length ?? 0)
+  return losses < LIMITS.taskAttemptsMax && stops.every((cause) => !isTooOften(stops, cause))
 }
 
 /**

@@ -3,6 +3,7 @@
  * records of their journals are here too.
  */
 export { deadlineLeftMs, offerFromCancel, offerFromEnvelope } from './envelope.ts'
+export { holdOf, isHeld } from './holds.ts'
 export type { JournalRecord, JournalStore, JournalWrite } from './journal-store.ts'
 export {
   type ClockReading,
@@ -27,6 +28,7 @@ export { hasPlace, heldBack, isReplaced, takesTurns } from './session-order.ts'
 export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'
 export type { OrderedEffect, RefusedFiles, SubmitterEffect, SubmitterEvent } from './submitter-events.ts'
+export { indexAt, isArrayAtWork, memberId, newArray } from './task-array.ts'
 export {
   type Attempt,
   asksForResources,

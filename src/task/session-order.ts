@@ -1,5 +1,6 @@
 /** The queue modes: what a new task means for the unfinished tasks of its session, and which of them it has to wait for. */
 import type { TaskId } from '../base/index.ts'
+import { isHeld } from './holds.ts'
 import type { TaskRecord } from './task-record.ts'
 
 /** Whether the task runs only when the earlier ones of its session have ended. */
@@ -12,7 +13,7 @@ export const hasPlace = ({ state }: TaskRecord): boolean => state !== 'queued' &
 export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
   if (older.demand.session !== newer.demand.session) return false
   if (newer.demand.queue === 'interrupt') return true
-  const isWaiting = !hasPlace(older) && older.starts === 0
+  const isWaiting = !hasPlace(older) && older.starts === 0 && !isHeld(older)
   return newer.demand.queue === 'collect' && isWaiting && wishOf(older) === wishOf(newer)
 }
 
@@ -31,7 +32,7 @@ export function heldBack(unfinished: readonly TaskRecord[]): ReadonlyMap<TaskId,
   const held = new Map<TaskId, TaskId>()
   for (const record of unfinished.filter((one) => !hasTurn(one))) {
     const before = last.get(record.demand.session)
-    if (before !== undefined && takesTurns(record)) held.set(record.taskId, before)
+    if (before !== undefined && takesTurns(record) && !isHeld(record)) held.set(record.taskId, before)
     last.set(record.demand.session, record.taskId)
   }
   return held

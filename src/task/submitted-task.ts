@@ -20,12 +20,14 @@ import { lossSeen } from './after-sleep.ts'
 import { AttemptOutcome } from './attempt-outcome.ts'
 import { mayBeginAgain } from './beginning-again.ts'
 import { FallbackWait } from './fallback-wait.ts'
+import { endsHold } from './holds.ts'
 import type { GrantedLease } from './lease-start.ts'
 import type { TaskMessage } from './messages.ts'
 import { type Home, isPlacedAnew, NewestAttempt } from './newest-attempt.ts'
 import { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
 import { cancelMessage, resultAckMessage } from './submitter-messages.ts'
+import { isArrayAtWork, memberEnded } from './task-array.ts'
 import type { TaskRecord } from './task-record.ts'
 
 /** After this many refusals by workers the task runs at home. */
@@ -101,10 +103,15 @@ export class SubmittedTask {
         return this.fallback.spanOver()
       case 'cancel-requested':
         return this.onCancel(event.replacedBy)
+      case 'hold-checked':
+      case 'dependency-ended':
+        return endsHold(this.book, event) ? this.place({}) : undefined
+      case 'member-ended':
+        return memberEnded(this.book, event)
       case 'files-home':
         return undefined
       case 'recovered':
-        return this.onRecovered(event.outputEnd)
+        return isArrayAtWork(this.record) ? undefined : this.onRecovered(event.outputEnd)
       default:
         return unreachable(event)
     }
@@ -322,9 +329,10 @@ export class SubmittedTask {
     this.book.update({ cancelRequested: true, ...(replacedBy && { replacedBy }) })
     this.book.addRunState('cancel_requested')
     this.book.do({ type: 'cancelling' })
+    this.book.mustWrite()
+    if (isArrayAtWork(this.record)) return this.book.note({ detail: 'waiting for its members to end' })
     if (!this.attempt.mayExecute) return this.book.cancelled()
     const { nodeId } = this.attempt.current
-    this.book.mustWrite()
     this.book.note({
       reason: this.book.cancelReason,
       detail: `waiting for ${nodeId} to end the task, or for its lease to expire`,

@@ -43,6 +43,20 @@ export type SubmitterEvent =
   /** The time of a `wake-at` effect has come. */
   | { readonly type: 'span-over' }
   | { readonly type: 'cancel-requested'; readonly replacedBy?: TaskRecord['taskId'] }
+  /** Repeated while the task is held (`holds.ts`), because its pause or its deadline may have passed. */
+  | { readonly type: 'hold-checked' }
+  /** `failure` says why this task cannot start any more. */
+  | {
+      readonly type: 'dependency-ended'
+      readonly taskId: TaskRecord['taskId']
+      readonly failure: string | undefined
+    }
+  | {
+      readonly type: 'member-ended'
+      readonly position: number
+      readonly isCompleted: boolean
+      readonly how: string
+    }
   /** The results of the ended task are home, or it is known why they are not. */
   | { readonly type: 'files-home'; readonly home: ComeHome }
   /** The submitting node was restarted. `outputEnd`: where the log of the task ends on disk. */

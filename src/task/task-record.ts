@@ -90,8 +90,21 @@ const folderSchema = z.object({
   path: z.string(),
   /** Whether files that the command deleted are deleted here as well. */
   deletes: z.boolean(),
+  /** Paths that go along although they are ignored, for another look at the folder. */
+  also: z.array(z.string()).readonly().optional(),
+  /** Each attempt takes the folder as it is then, because people and other tasks go on working in it. */
+  followsChanges: z.boolean().optional(),
   /** Absent until the results have been asked for. */
   home: comeHomeSchema.optional(),
+})
+
+const arraySchema = z.object({
+  indices: z.array(z.tuple([z.number(), z.number()]).readonly()).readonly(),
+  /** The positions of the unfinished members, and that of the first one that has had no turn. */
+  open: z.array(z.number()),
+  next: z.number(),
+  /** The indices of the members that have ended without success. */
+  failed: z.array(z.number()),
 })
 
 const recordSchema = z.object({
@@ -106,6 +119,16 @@ const recordSchema = z.object({
   schedule: z.object({ name: z.string(), author: branded<PeerId>() }).optional(),
   /** Set for a task of the program that embeds the node. */
   channel: z.enum(['cli', 'program']).optional(),
+  /** `failedOn`: the node of each failure so far. `atUnixMs`: the end of the pause, during one. */
+  retries: z
+    .object({ max: z.number(), failedOn: z.array(branded<PeerId>()), atUnixMs: unixMs.optional() })
+    .optional(),
+  /** The tasks that it still waits for. */
+  after: z
+    .array(z.object({ taskId: branded<TaskId>(), anyEnd: z.boolean() }))
+    .readonly()
+    .optional(),
+  array: arraySchema.optional(),
   /** The node that the user asked for. */
   on: z.string().optional(),
   demand: demandSchema.default({}),
@@ -211,6 +234,9 @@ export function newTaskRecord(init: {
   createdUnixMs: UnixMs
   folder?: TaskRecord['folder']
   schedule?: TaskRecord['schedule']
+  retries?: TaskRecord['retries']
+  after?: TaskRecord['after']
+  array?: TaskRecord['array']
 }): TaskRecord {
   return {
     ...init,

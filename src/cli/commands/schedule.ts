@@ -8,6 +8,7 @@ import type {
   SchedulesView,
   ScheduleView,
 } from '../../node/control/index.ts'
+import { addRetriesOption } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { addHardwareOptions } from '../demand-options.ts'
 import { EXIT_FAILED, exitCodeOf } from '../exit-code.ts'
@@ -37,6 +38,7 @@ interface AddOptions extends WorkOptions {
   readonly cron: string
   readonly zone?: string
   readonly late?: number
+  readonly retries?: number
   readonly replace?: boolean
 }
 
@@ -57,7 +59,7 @@ function addAdd(cli: Cli, group: Command): void {
     async (options, [name = '', ...words]) => {
       const { argv, env, cwd, on, demand, timeoutMs } = requestOf(cli.io, options, words)
       const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT, replace: replaces = false } = options
-      const settings = { argv, env, cwd, on, demand, timeoutMs, cron, zone, lateMs }
+      const settings = { argv, env, cwd, on, demand, timeoutMs, cron, zone, lateMs, retries: options.retries }
       await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
     },
   )
@@ -88,7 +90,7 @@ function addAdd(cli: Cli, group: Command): void {
       'end a run after this time',
       durationOption('--timeout', LIMITS.commandTimeoutMsMax),
     )
-  addHardwareOptions(command)
+  addHardwareOptions(addRetriesOption(command))
 }
 
 function zoneHere(): string {

@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import type { TaskId } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
+import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { FilesLine } from '../files-line.ts'
 import { withProject } from '../project/project-options.ts'
@@ -10,11 +11,13 @@ import { trainingRisk } from '../training-risk.ts'
 import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
 
 /** A warning for a task that stops when this machine is suspended or switched off. */
-function needText({ needsThisNode, node, endsWithinMs = 0 }: TaskView): string | undefined {
+function needText({ needsThisNode, node, waits, endsWithinMs = 0 }: TaskView): string | undefined {
   switch (needsThisNode) {
     case 'runs_here':
       return 'the task runs on this machine, so it stops while the machine is suspended or off'
     case 'waits_here':
+      if (waits !== undefined)
+        return 'this machine starts the work in its turn, so nothing starts while it is suspended or off'
       return 'the task waits on this machine for a free node, so it does not start while the machine is suspended or off'
     case 'only_voter':
       return `this machine alone decides about leases: when it sleeps, ${node} has to end this task within ${duration(endsWithinMs)}\n  hint: \`populi up --voter never\` on this machine lets another one decide`
@@ -24,7 +27,7 @@ function needText({ needsThisNode, node, endsWithinMs = 0 }: TaskView): string |
 }
 
 export function addSubmit(cli: Cli, program: Command): void {
-  const command: Command = addCommand<WorkOptions>(
+  const command: Command = addCommand<WorkOptions & BatchOptions>(
     cli,
     program,
     'submit',
@@ -39,7 +42,7 @@ export function addSubmit(cli: Cli, program: Command): void {
     },
     async (options, argv) => {
       const request = requestOf(cli.io, await withProject(cli, command, options), argv)
-      const task = await cli.client.submit(request)
+      const task = await cli.client.submit({ ...request, ...batchOf(options) })
       await cli.answer(task, ({ taskId }) => `${taskId}\n`)
       if (cli.json) return
       const { sent } = task.folder ?? {}
@@ -54,7 +57,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       if (sent !== undefined && cli.io.stderr.isTerminal) await followFiles(cli, task.taskId)
     },
   )
-  addWorkOptions(command)
+  addBatchOptions(addWorkOptions(command))
 }
 
 const LOOK_EVERY_MS = 250

@@ -30,7 +30,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['name', task.name],
       ['command', commandLine(task.argv)],
       ['state', task.state, stateColour(task.state)],
-      ['outcome', outcome(task)],
+      ['outcome', task.waits ?? outcome(task)],
       ['left', leftText(task)],
       ['node', task.node],
       ['lease', task.leaseId],

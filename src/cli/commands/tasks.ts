@@ -60,7 +60,7 @@ const columns = (now: number): readonly Column<TaskView>[] => [
   { title: 'LEASE', align: 'right', cell: (task) => task.leaseId },
   { title: 'CREATED', cell: (task) => ago(now - task.createdUnixMs) },
   // Only the first line fits into a table. `populi task` shows all of them.
-  { title: 'OUTCOME', cell: (task) => outcome(task)?.split('\n')[0] },
+  { title: 'OUTCOME', cell: (task) => task.waits ?? outcome(task)?.split('\n')[0] },
   {
     title: 'COMMAND',
     cell: ({ name, argv }) => `${name === undefined ? '' : `${name}: `}${commandLine(argv)}`,

@@ -103,6 +103,7 @@ export function renderSchedule(schedule: ScheduleView, look: Look): string {
     ['needs', needsText(demand)],
     ['folder', cwd],
     ['variables', variables.join(', ') || undefined],
+    ['retries', settings?.retries],
     ['timeout', timeoutMs && duration(timeoutMs)],
     ['version', `${version}, written on ${author} on ${timeText(schedule, atUnixMs)}`],
   ] as const

@@ -86,6 +86,11 @@ export class HomeFiles implements Homecomings {
     throw new CodedError('files.no_room_there', { node, room: sizeText(room), needed: sizeText(bytes) })
   }
 
+  async lookAgain({ taskId: task, folder }: TaskRecord): Promise<void> {
+    if (folder !== undefined)
+      await this.init.client.look({ task, folder: folder.path, also: folder.also ?? [] })
+  }
+
   later(callback: () => void): void {
     this.init.scheduler.after(HOME_AGAIN_MS, callback)
   }

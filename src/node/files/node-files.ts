@@ -145,6 +145,7 @@ const WITHOUT_FILES: NodeFiles = {
     drop: async () => undefined,
     refuse: () => undefined,
     later: () => undefined,
+    lookAgain: async () => undefined,
     forget: () => undefined,
   },
   folders: {

@@ -6,6 +6,7 @@ import { z } from 'zod'
 import { runResultSchema, scheduleTextSchema } from '../../authority/index.ts'
 import { CodedError, decode, encode, LIMITS, type PeerId, taskId } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
+import { batchFields } from '../submitter/new-task.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { workOf } from '../submitter/task-work.ts'
 import { shortWhy } from './due-times.ts'
@@ -75,7 +76,7 @@ export class RunHost {
   }
 
   private submit({ name, text, dueUnixMs, taskId: id }: RunQuestion): Submission {
-    const { node, self, keys, taskIds } = this.context
+    const { node, self, keys } = this.context
     const on = nameOf(this.context, self)
     // Without the signature, another admin could pass its own command off as one of this machine.
     if (!this.runsFor(text.author) || !isGenuine(keys, name, text))
@@ -87,7 +88,8 @@ export class RunHost {
       // A run waits at the leader, where every machine can get it.
       demand: { ...settings.demand, noWait: true },
       ...{ name, on, attached: false, fallback: 'local', traceparent: undefined, deadlineUnixMs: undefined },
-      names: { taskId: taskId(id), idempotencyKey: taskIds.newIdempotencyKey() },
+      names: { taskId: taskId(id) },
+      ...batchFields(settings),
       schedule: { name, author: text.author },
     })
   }

@@ -2,7 +2,7 @@
 
 import { REASONS, type Reason, unreachable } from '../../base/index.ts'
 import type { PlacementPlan } from '../../placement/index.ts'
-import type { TaskRecord } from '../../task/index.ts'
+import { holdOf, type TaskRecord } from '../../task/index.ts'
 import type { ExplanationView } from '../control/views/explanation-view.ts'
 
 export function stateText(record: TaskRecord): string {
@@ -13,7 +13,10 @@ export function stateText(record: TaskRecord): string {
     case 'queued':
       if (record.reason === 'session_busy')
         return `waits until the earlier tasks of the session "${record.demand.session}" have ended`
-      return `waits until a node has room for it (${history.at(-1)?.detail ?? 'it was submitted just now'})`
+      return (
+        holdOf(record)?.detail ??
+        `waits until a node has room for it (${history.at(-1)?.detail ?? 'it was submitted just now'})`
+      )
     case 'placing':
       return 'is being placed: the submitter is choosing a node'
     case 'leasing':
@@ -31,10 +34,11 @@ export function stateText(record: TaskRecord): string {
       return `was lost on ${node} (${error ?? record.reason ?? 'unknown reason'}); as soon as it is certain that it does not run there any more, ${next}`
     }
     case 'completed':
-      return `has completed on ${node}`
+      return record.array !== undefined ? 'has completed with all its members' : `has completed on ${node}`
     case 'failed':
       return failureText(record, why)
     case 'cancelled':
+      if (record.reason === 'dependency_failed') return `was cancelled${why}`
       return record.replacedBy === undefined
         ? 'was cancelled by its owner'
         : 'was replaced by a newer task of its session'

@@ -11,7 +11,6 @@ import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
   type Choice,
-  choose,
   type Device,
   explain,
   gpusToClear,
@@ -27,7 +26,15 @@ import {
   weightOf,
   withTask,
 } from '../../placement/index.ts'
-import { hasPlace, heldBack, type SubmitterEvent, type TaskRecord, takesTurns } from '../../task/index.ts'
+import {
+  hasPlace,
+  heldBack,
+  holdOf,
+  isHeld,
+  type SubmitterEvent,
+  type TaskRecord,
+  takesTurns,
+} from '../../task/index.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { LinkWatch } from '../members/link-watch.ts'
@@ -40,7 +47,7 @@ import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
 import { candidatesOf } from './candidates.ts'
 import { LookBasis } from './look-basis.ts'
-import { type AboutTask, placementTaskOf, policyOf } from './placing.ts'
+import { type AboutTask, chooseFor, placementTaskOf, policyOf } from './placing.ts'
 import type { Submitter } from './submitter.ts'
 
 const LOOK_MS = 1000
@@ -106,13 +113,18 @@ export class PlacementQueue {
     const task = this.taskOf(record)
     const candidates = this.candidates((task.resources.gpus ?? 0) > 0)
     const policy = { ...policyOf(this.init.config), exclude: new Set(exclude) }
-    const choice = choose(task, candidates, policy)
+    const choice = chooseFor(record, task, candidates, policy)
+    const hold = holdOf(record)
     const before = takesTurns(record) ? heldBack(this.records()).get(record.taskId) : undefined
-    const mayWait = record.demand.noWait !== true || before !== undefined
+    const mayWait = record.demand.noWait !== true || before !== undefined || hold !== undefined
     if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
       const missing = missingSwitches(task, candidates, policy)
       const detail = [explain(place(task, candidates, policy)), missing ?? []].flat().join('\n')
       return { type: 'unplaceable', reason: choice.reason, detail }
+    }
+    if (hold !== undefined) {
+      this.lookIn(LOOK_MS)
+      return { type: 'must-wait', ...hold }
     }
     if (before !== undefined) {
       void this.node.submitter.find(before).ended.then(() => this.changed())
@@ -193,6 +205,8 @@ export class PlacementQueue {
   private look(): void {
     const { scheduler, config } = this.init
     const from = scheduler.now()
+    for (const one of this.node.submitter.unfinished())
+      if (isHeld(one.task.record)) one.handle({ type: 'hold-checked' })
     const records = this.records()
     const queued = records.filter(({ state }) => state === 'queued')
     const isAnyLifted = this.dropRefusals()
@@ -358,7 +372,7 @@ const behind = (before: TaskId): SubmitterEvent => ({
 /** The tasks that wait for nothing but room on a node. */
 function waitingForRoom(records: readonly TaskRecord[]): readonly TaskRecord[] {
   const held = heldBack(records)
-  return records.filter(({ state, taskId }) => state === 'queued' && !held.has(taskId))
+  return records.filter((one) => one.state === 'queued' && !held.has(one.taskId) && !isHeld(one))
 }
 
 function eventOf(choice: Choice): SubmitterEvent {

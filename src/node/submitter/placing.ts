@@ -1,7 +1,13 @@
 /** Translates a task's record into the question that placement answers. */
 import { CodedError, type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
 import { nearest } from '../../base/values/index.ts'
-import type { PlacementPolicy, PlacementTask } from '../../placement/index.ts'
+import {
+  type Candidate,
+  type Choice,
+  choose,
+  type PlacementPolicy,
+  type PlacementTask,
+} from '../../placement/index.ts'
 import {
   asksForResources,
   type Fallback,
@@ -29,6 +35,23 @@ export function placementTaskOf({ taskId, on, work, demand }: AboutTask): Placem
     hasFiles: filesOf(work) !== undefined,
     filesBytes: filesOf(work)?.bytes ?? 0,
   }
+}
+
+/** A retry goes to another node that has room and has not failed, because the fault may be that of the machine. */
+export function chooseFor(
+  { retries }: TaskRecord,
+  task: PlacementTask,
+  candidates: readonly Candidate[],
+  policy: PlacementPolicy,
+): Choice {
+  if (retries !== undefined && retries.failedOn.length > 0) {
+    const other = choose(task, candidates, {
+      ...policy,
+      exclude: new Set([...policy.exclude, ...retries.failedOn]),
+    })
+    if (other.surface !== 'none' && other.surface !== 'local') return other
+  }
+  return choose(task, candidates, policy)
 }
 
 export function policyOf(config: NodeConfig): Omit<PlacementPolicy, 'exclude'> {

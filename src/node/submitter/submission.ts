@@ -30,18 +30,13 @@ import {
 } from '../../task/index.ts'
 import type { FilesMoved, WindowSize } from '../control/views/task-view.ts'
 import type { StopTimer } from '../transport/ports.ts'
-import { canSend, type SubmitterContext } from './submitter-context.ts'
-import { TaskHomecoming } from './task-homecoming.ts'
+import { canSend, SETTLING_MS, type SubmitterContext } from './submitter-context.ts'
+import { needsNewLook, TaskHomecoming } from './task-homecoming.ts'
 import { TaskInput } from './task-input.ts'
 import { TaskLease } from './task-lease.ts'
 import { gapText, TaskOutput } from './task-output.ts'
 import { type Report, TaskReader } from './task-reader.ts'
 import { taskView } from './task-views.ts'
-
-/**
- * A node that has just started knows no other node yet. Connections and records arrive within this time, or not soon.
- */
-const SETTLING_MS = 3000
 
 /** The parts of the node that a submission uses, and a callback to its submitter. */
 export interface SubmissionContext extends SubmitterContext {
@@ -305,6 +300,9 @@ export class Submission {
   private place({ exclude, patient }: Extract<SubmitterEffect, { type: 'place' }>): void {
     const look = (): void => this.handle(this.context.place(this.task.record, exclude))
     if (patient) this.context.scheduler.after(SETTLING_MS, look)
+    // If the folder cannot be read, the attempt fails and says so.
+    else if (needsNewLook(this.task.record))
+      this.context.homecomings.lookAgain(this.task.record).then(look, look)
     else look()
   }
 

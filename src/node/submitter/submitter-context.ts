@@ -16,12 +16,19 @@ import type { TaskLink } from '../transport/task-link.ts'
 import type { WorkerClocks } from '../transport/worker-clocks.ts'
 import type { LeaseReturns } from './lease-returns.ts'
 
+/**
+ * A node that has just started knows no other node yet. Connections and records arrive within this time, or not soon.
+ */
+export const SETTLING_MS = 3000
+
 /** Brings the files home that tasks have made or changed. */
 export interface Homecomings {
   /** Calls back after a while, unless the node stops. */
   later(callback: () => void): void
   /** @throws CodedError */
   bringHome(record: TaskRecord, report: (progress: FilesProgress) => void): Promise<ComeHome>
+  /** The folder of a task that no node executes goes along as it is now. @throws CodedError */
+  lookAgain(record: TaskRecord): Promise<void>
   /** Deletes them at the worker. @throws CodedError */
   drop(record: TaskRecord): Promise<void>
   /** The task has the results of another attempt, so this worker need not keep its own. */

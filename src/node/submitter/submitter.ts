@@ -5,7 +5,6 @@
 
 import {
   CodedError,
-  type Demand,
   type LeaseId,
   LIMITS,
   type NodeId,
@@ -13,11 +12,9 @@ import {
   type Random,
   type ScopeKey,
   type TaskId,
-  type UnixMs,
 } from '../../base/index.ts'
 import {
   decodeTaskRecord,
-  type Fallback,
   hasTerminal,
   isReplaced,
   knownOutputEndOf,
@@ -33,8 +30,12 @@ import {
 } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import type { Rights } from '../roles/rights.ts'
+import { ArrayMembers } from './array-members.ts'
+import { followDependency } from './dependencies.ts'
 import { LeaseReturns } from './lease-returns.ts'
+import { batchFields, type NewTask } from './new-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
+import { SETTLING_MS } from './submitter-context.ts'
 import type { TaskIds } from './task-ids.ts'
 import type { Report } from './task-reader.ts'
 import { checkSize, workBytes, workOf } from './task-work.ts'
@@ -50,25 +51,6 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'i
   /** The authority's `expirySpanMs`, with this mesh's drift bound. */
   readonly spanMs: (ttlMs: number) => number
   readonly rights: Pick<Rights, 'role'>
-}
-
-export interface NewTask {
-  readonly work: Work
-  /** What people call it. */
-  readonly name?: string | undefined
-  readonly channel?: TaskRecord['channel']
-  /** The name of a node; `undefined`: any node. */
-  readonly on: string | undefined
-  readonly demand: Demand
-  readonly attached: boolean
-  readonly fallback: Fallback
-  /** From the caller. Anything but a valid W3C traceparent is ignored, and a new trace begins here. */
-  readonly traceparent: string | undefined
-  readonly schedule?: TaskRecord['schedule']
-  readonly deadlineUnixMs: UnixMs | undefined
-  /** Given when the task must have the same names at whichever node it is submitted. Otherwise the names are random. */
-  readonly folder?: TaskRecord['folder']
-  readonly names?: { readonly taskId: TaskId; readonly idempotencyKey: string } | undefined
 }
 
 export class Submitter {
@@ -126,6 +108,7 @@ export class Submitter {
       // Its window may be opened again.
       if (hasTerminal(record.work)) submission.endUnseen()
     }
+    for (const submission of this.unfinished()) this.awaitOthers(submission, SETTLING_MS)
     await Promise.all([...logs].map((key) => outputs.remove(key)))
   }
 
@@ -138,9 +121,15 @@ export class Submitter {
     const { on, demand = {}, attached = true, fallback = 'local', traceparent, deadlineUnixMs } = request
     const { name, names, folder } = request
     const work = workOf(request)
+    const batch = batchFields(request)
+    const followsChanges = Object.keys(batch).length > 0
     const task = { work, name, on, demand, attached, fallback, traceparent, deadlineUnixMs, names }
     return this.submitWork(
-      { ...task, folder: folder && { path: folder.path, deletes: folder.deletes } },
+      {
+        ...task,
+        ...batch,
+        folder: folder && { path: folder.path, also: folder.also, deletes: folder.deletes, followsChanges },
+      },
       reader,
     )
   }
@@ -148,8 +137,11 @@ export class Submitter {
   /** @throws as `submit`. */
   submitWork({ names, ...task }: NewTask, reader?: Report): Submission {
     if (this.stage !== 'running') throw new CodedError('node.stopping')
+    for (const { taskId } of task.after ?? []) this.find(taskId)
     const count = this.open.size
-    if (count >= LIMITS.submitterTasksMax)
+    // An array needs room for a member, or it and the tasks after it would wait for ever.
+    const isAwaiting = task.array !== undefined || task.after !== undefined
+    if (count + Number(isAwaiting) >= LIMITS.submitterTasksMax)
       throw new CodedError('task.too_many', { count, max: LIMITS.submitterTasksMax })
     checkSize(task.work)
     this.makeRoomFor(task.work)
@@ -167,6 +159,7 @@ export class Submitter {
     if (takesTurns(record)) this.makeWayFor(record)
     const submission = this.adopt(record, reader)
     submission.handle({ type: 'submitted' })
+    if (isAwaiting) void submission.accepted.then(() => this.awaitOthers(submission))
     return submission
   }
 
@@ -260,6 +253,14 @@ export class Submitter {
     for (const older of this.unfinished())
       if (isReplaced(older.task.record, newer))
         older.handle({ type: 'cancel-requested', replacedBy: newer.taskId })
+  }
+
+  /** Follows the tasks that it comes after, and its members. @param settlingMs a node that has just started knows no other one yet. */
+  private awaitOthers(submission: Submission, settlingMs = 0): void {
+    const { after = [], array } = submission.task.record
+    for (const one of after) void followDependency(this.context, submission, one, this.get(one.taskId))
+    if (array === undefined) return
+    this.init.scheduler.after(settlingMs, () => void new ArrayMembers(this.context, this, submission).drive())
   }
 
   private adopt(record: TaskRecord, reader: Report | undefined): Submission {

@@ -14,6 +14,10 @@ interface TaskHomecomingInit {
   readonly told: (home: ComeHome) => void
 }
 
+/** Whether the folder is looked at again before the task is placed. */
+export const needsNewLook = ({ folder, attempts }: TaskRecord): boolean =>
+  folder?.followsChanges === true && attempts > 0
+
 export class TaskHomecoming {
   private readonly init: TaskHomecomingInit
   private trying: Promise<void> | undefined

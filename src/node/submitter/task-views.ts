@@ -1,6 +1,7 @@
 import {
   cancelLatencyMs,
   hasTerminal,
+  holdOf,
   type OutputLog,
   type TaskRecord,
   timeoutMsOf,
@@ -10,6 +11,7 @@ import type { TaskDetailView, TaskView } from '../control/views/task-view.ts'
 /** A task as the owner sees it. */
 export function taskView(record: TaskRecord): TaskView {
   const { attempt, outcome } = record
+  const hold = record.state === 'queued' ? holdOf(record) : undefined
   return {
     taskId: record.taskId,
     argv: 'command' in record.work ? record.work.command.argv : [record.work.function.name],
@@ -17,6 +19,7 @@ export function taskView(record: TaskRecord): TaskView {
     attached: record.attached,
     ...(hasTerminal(record.work) ? { terminal: true } : {}),
     state: record.state,
+    ...(hold && { waits: hold.detail }),
     node: attempt?.nodeId,
     leaseId: attempt?.leaseId,
     reason: record.reason,

@@ -62,6 +62,16 @@ it('a run by hand waits for its machine, and meanwhile the logs are those of the
   expect(scene.results()).toEqual(['completed', 'completed'])
 })
 
+it('a run with --retries stays one run', async () => {
+  const scene = await Scene.start(['desk'])
+  await scene.add('desk', '--retries 1 -- fail 10', '@daily')
+  expect(await scene.type('desk', 'run -f job')).toMatchObject({
+    code: 3,
+    err: expect.stringContaining('in attempt 2'),
+  })
+  expect(scene.results()).toEqual(['failed'])
+})
+
 it('runs never overlap: the newest time follows the end of a long run', async () => {
   const scene = await Scene.start(TWO)
   await scene.add('desk', '-- forever')

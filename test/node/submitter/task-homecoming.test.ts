@@ -15,6 +15,7 @@ function ended(tries: (ComeHome | CodedError)[], cause: 'exited' | 'cancelled' =
   const homecoming = new TaskHomecoming({
     context: {
       homecomings: {
+        lookAgain: async () => undefined,
         bringHome: async () => {
           const next = tries.shift()
           if (next === undefined || next instanceof CodedError)

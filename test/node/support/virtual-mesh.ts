@@ -40,7 +40,7 @@ import { VirtualGpus } from './virtual-gpus.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
 import { Life, VirtualTime } from './virtual-time.ts'
 
-/** Commands are functions of virtual time: `sleep MS`, `forever`, `print N CHUNK_BYTES`, `lines N EVERY_MS`. */
+/** Commands are functions of virtual time: `sleep MS`, `fail MS`, `forever`, `print N CHUNK_BYTES`, `lines N EVERY_MS`. */
 export class VirtualExecutor {
   /** Spans in which something was executed, by the clock of this machine, for the check that a task has one owner. */
   readonly spans: { key: string; from: number; to: number | undefined }[] = []
@@ -77,6 +77,7 @@ export class VirtualExecutor {
     this.stops.add(stop)
     const [name, amount = '0', size = '0'] = spec.argv
     if (name === 'sleep') this.time.after(Number(amount), () => finish('exited', 0))
+    if (name === 'fail') this.time.after(Number(amount), () => finish('exited', 3))
     if (name === 'print')
       void this.print(Number(amount), Number(size), onOutput).then(() => finish('exited', 0))
     if (name === 'lines') {

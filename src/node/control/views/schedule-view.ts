@@ -40,6 +40,7 @@ const settingsSchema = z.object({
   on: absent(text),
   demand: demandSchema,
   timeoutMs: absent(count),
+  retries: optional(count),
 })
 
 const versionSchema = z.object({
@@ -76,7 +77,7 @@ export const schedulesSchema = z.object({
 export type SchedulesView = z.infer<typeof schedulesSchema>
 
 export const givenScheduleSchema = runRequestSchema
-  .pick({ argv: true, env: true, cwd: true, on: true, demand: true, timeoutMs: true })
+  .pick({ argv: true, env: true, cwd: true, on: true, demand: true, timeoutMs: true, retries: true })
   .extend({ cron: text, zone: text, lateMs: count.max(LIMITS.scheduleLateMsMax) })
 
 const name = text

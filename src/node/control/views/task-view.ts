@@ -1,6 +1,7 @@
 /** Tasks as their owner sees them, and what a caller asks of them. */
 import { z } from 'zod'
 import { demandSchema, LIMITS, type TaskId } from '../../../base/index.ts'
+import { sizeOfRanges } from '../../../base/values/index.ts'
 import {
   absent,
   count,
@@ -85,6 +86,8 @@ export const taskSchema = z.object({
   state: taskState,
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
+  /** For people: the task, the retry or the members that it waits for. */
+  waits: optional(text),
   /** Whether the command has a terminal. */
   terminal: optional(z.boolean()),
   /** A code of the reason vocabulary: why the task is where it is. */
@@ -198,6 +201,17 @@ const side = count.max(LIMITS.terminalSideMax)
 export const windowSchema = z.object({ columns: side, rows: side })
 export type WindowSize = z.infer<typeof windowSchema>
 
+const indicesSchema = z
+  .array(
+    z
+      .tuple([count, count])
+      .refine(([first, last]) => first <= last, 'must rise')
+      .readonly(),
+  )
+  .min(1)
+  .refine((ranges) => sizeOfRanges(ranges) <= LIMITS.arrayMembersMax, 'has too many members')
+  .readonly()
+
 export const runRequestSchema = z.object({
   /** What the owner calls the task, for lists. Other machines see it. Absent: they see the name of its program. */
   name: optional(withoutNul.min(1).max(LIMITS.taskNameCharsMax)),
@@ -223,6 +237,16 @@ export const runRequestSchema = z.object({
   traceparent: optional(text.max(LIMITS.traceparentCharsMax)),
   /** The task is not started after this time, and is ended when it comes. */
   deadlineUnixMs: optional(requestedUnixMs),
+  /** How often a command that fails is repeated. This field and the next two are only for `submit`. */
+  retries: optional(count.max(LIMITS.retriesMax)),
+  /** Tasks of this node that must have completed first, or with `anyEnd` have ended. */
+  after: optional(
+    z
+      .array(z.object({ taskId: taskIdField, anyEnd: z.boolean() }))
+      .max(LIMITS.dependenciesMax)
+      .readonly(),
+  ),
+  array: optional(z.object({ indices: indicesSchema, atOnce: count.min(1).max(LIMITS.arrayAtOnceMax) })),
   /** Standard input follows in a call of its own. Only for `run`. */
   input: optional(z.boolean()),
   /** The execution of another task, in whose folder and environment the command runs: `TASK-LEASE`, or `TASK-local` without a lease. */

@@ -1,0 +1,41 @@
+import { Refused, type ValueKind, wordKind } from './value.ts'
+
+/** Whole numbers in rising order, as the first and last of each run of them. */
+export type Ranges = readonly (readonly [first: number, last: number])[]
+
+export const sizeOfRanges = (ranges: Ranges): number =>
+  ranges.reduce((sum, [first, last]) => sum + last - first + 1, 0)
+
+export const numbersOf = (ranges: Ranges): readonly number[] =>
+  ranges.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, at) => first + at))
+
+function rangesOf(numbers: readonly number[]): Ranges {
+  const ranges: [number, number][] = []
+  for (const number of numbers.toSorted((a, b) => a - b)) {
+    const open = ranges.at(-1)
+    if (open !== undefined && number <= open[1] + 1) open[1] = number
+    else ranges.push([number, number])
+  }
+  return ranges
+}
+
+/** Such as `3,7-9`. */
+export const rangesText = (numbers: readonly number[]): string =>
+  rangesOf(numbers)
+    .map(([first, last]) => (first === last ? first : `${first}-${last}`))
+    .join(',')
+
+/** Reads `1-100`, `1..100` and `3,7-9`. A number that is named twice counts once. */
+export function rangesKind(sizeMax: number): ValueKind<Ranges> {
+  return wordKind(`at most ${sizeMax} whole numbers, such as 1-100 or 3,7-9`, (text) => {
+    const given: [number, number][] = []
+    for (const part of text.split(/ ?, ?/)) {
+      const [, first, last = first] = /^(\d{1,15})(?: ?(?:[-–]|\.\.) ?(\d{1,15}))?$/.exec(part) ?? []
+      if (first === undefined) return new Refused()
+      if (Number(last) < Number(first)) return new Refused(`write ${last}-${first}`)
+      given.push([Number(first), Number(last)])
+    }
+    const size = sizeOfRanges(given)
+    return size > sizeMax ? new Refused(`these are ${size}`) : rangesOf(numbersOf(given))
+  })
+}

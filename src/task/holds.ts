@@ -1,0 +1,72 @@
+/** What keeps a task in the queue although a node may have room: tasks that it comes after, the pause before a retry, or the members of an array. */
+import { LIMITS, type Reason, type UnixMs, unixMs } from '../base/index.ts'
+import { durationText } from '../base/values/index.ts'
+import type { Outcome } from './messages.ts'
+import type { RecordKeeper } from './record-keeper.ts'
+import type { SubmitterEvent } from './submitter-events.ts'
+import { isArrayAtWork, progressText } from './task-array.ts'
+import type { TaskRecord } from './task-record.ts'
+
+export const isHeld = ({ after = [], retries, array }: TaskRecord): boolean =>
+  after.length > 0 || retries?.atUnixMs !== undefined || array !== undefined
+
+export function holdOf({
+  after = [],
+  retries,
+  array,
+}: TaskRecord): { readonly reason: Reason; readonly detail: string } | undefined {
+  const [first] = after
+  if (first !== undefined) {
+    const more = after.length === 1 ? '' : ` and ${after.length - 1} more`
+    return { reason: 'dependency_unfinished', detail: `waits for task ${first.taskId}${more}` }
+  }
+  if (array !== undefined) return { reason: 'array_at_work', detail: progressText(array) }
+  if (retries?.atUnixMs === undefined) return undefined
+  const retry = retries.failedOn.length
+  return {
+    reason: 'retry_pause',
+    detail: `waits ${durationText(pauseMsBefore(retry))} for retry ${retry} of ${retries.max}`,
+  }
+}
+
+const pauseMsBefore = (retry: number): number =>
+  Math.min(LIMITS.retryPauseMsMin * 2 ** (retry - 1), LIMITS.retryPauseMsMax)
+
+/** @returns the retries of the task with one more, or `undefined` when the outcome is final. */
+export function nextRetry(
+  record: TaskRecord,
+  { cause, exitCode, quiet }: Outcome,
+  now: UnixMs,
+): TaskRecord['retries'] {
+  const { retries, attempt, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = record
+  // A second execution must not start beside what may be left of the first.
+  if (cause !== 'exited' || exitCode === 0 || !quiet || cancelRequested) return undefined
+  if (retries === undefined || attempt === undefined || retries.failedOn.length >= retries.max)
+    return undefined
+  const failedOn = [...retries.failedOn, attempt.peer]
+  const atUnixMs = unixMs(now + pauseMsBefore(failedOn.length))
+  return atUnixMs < deadlineUnixMs ? { max: retries.max, failedOn, atUnixMs } : undefined
+}
+
+/** @returns whether a hold has ended, so that the task is to be placed. */
+export function endsHold(
+  book: RecordKeeper,
+  event: Extract<SubmitterEvent, { type: 'hold-checked' | 'dependency-ended' }>,
+): boolean {
+  const { state, retries, after = [] } = book.record
+  if (event.type === 'hold-checked') {
+    if (state !== 'queued' || isArrayAtWork(book.record) || book.endsAtDeadline()) return false
+    if (retries?.atUnixMs === undefined || book.now.wall < retries.atUnixMs) return false
+    book.update({ retries: { max: retries.max, failedOn: retries.failedOn } })
+    return true
+  }
+  if (event.failure !== undefined) {
+    book.finish('cancelled', { reason: 'dependency_failed', error: event.failure })
+    return false
+  }
+  const left = after.filter(({ taskId }) => taskId !== event.taskId)
+  book.update({ after: left })
+  // The node may have forgotten that task by its next start.
+  book.mustWrite()
+  return state === 'queued' && left.length === 0
+}

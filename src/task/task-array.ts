@@ -1,0 +1,70 @@
+/**
+ * An array is a task that executes nothing itself. Its record says which members are to exist, and its output has a line for each
+ * one that has ended. Members are named by their position, which counts from 0.
+ */
+import { present, type TaskId, taskId } from '../base/index.ts'
+import { numbersOf, type Ranges, rangesText, sizeOfRanges } from '../base/values/index.ts'
+import type { RecordKeeper } from './record-keeper.ts'
+import type { SubmitterEvent } from './submitter-events.ts'
+import type { TaskRecord } from './task-record.ts'
+
+type TaskArray = NonNullable<TaskRecord['array']>
+
+export function newArray(indices: Ranges, atOnce: number): TaskArray {
+  const next = Math.min(atOnce, sizeOfRanges(indices))
+  return { indices, next, open: Array.from({ length: next }, (_, position) => position), failed: [] }
+}
+
+/** From then on the array ends only with its last member. */
+export const isArrayAtWork = ({ state, reason }: TaskRecord): boolean =>
+  state === 'queued' && reason === 'array_at_work'
+
+/** The id follows from that of the array, so that a restarted node finds a member again and does not make a second one. */
+export const memberId = (array: TaskId, position: number): TaskId =>
+  taskId(String(Number(array) + 1 + position))
+
+export function indexAt({ indices }: TaskArray, position: number): number {
+  let left = position
+  for (const [first, last] of indices) {
+    if (first + left <= last) return first + left
+    left -= last - first + 1
+  }
+  return present<number>(undefined, `member ${position} of an array`)
+}
+
+export function progressText({ indices, next, open, failed }: TaskArray): string {
+  const failures = failed.length === 0 ? '' : `, and ${failed.length} without success`
+  return `has ${next - open.length - failed.length} of ${sizeOfRanges(indices)} members completed${failures}`
+}
+
+export function memberEnded(
+  book: RecordKeeper,
+  { position, isCompleted, how }: Extract<SubmitterEvent, { type: 'member-ended' }>,
+): void {
+  const { array: before, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = book.record
+  if (before?.open.includes(position) !== true) return
+  const { indices, next } = before
+  const index = indexAt(before, position)
+  const isLate = book.now.wall >= deadlineUnixMs
+  const made = next < sizeOfRanges(indices) && !cancelRequested && !isLate ? [next] : []
+  const open = [...before.open.filter((one) => one !== position), ...made]
+  const failed = isCompleted ? before.failed : [...before.failed, index]
+  book.update({ array: { indices, next: next + made.length, open, failed } })
+  book.mustWrite()
+  print(book, `${index}: ${how}`)
+  if (open.length > 0) return
+  const missing = [...failed, ...numbersOf(indices).slice(next)]
+  if (missing.length === 0) return book.finish('completed', { reason: 'array_ended' })
+  print(
+    book,
+    `To repeat the members that did not complete, submit the command with --array ${rangesText(missing)}`,
+  )
+  const error = `${missing.length} of ${sizeOfRanges(indices)} members did not complete; \`populi logs ${book.record.taskId}\` names them`
+  if (cancelRequested) book.cancelled(error)
+  else book.finish('failed', { reason: isLate ? 'timed_out' : 'array_ended', error })
+}
+
+function print(book: RecordKeeper, line: string): void {
+  const chunk = new TextEncoder().encode(`${line}\n`)
+  book.do({ type: 'output', stream: 'stdout', chunk, acknowledgement: undefined })
+}
