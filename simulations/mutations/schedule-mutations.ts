@@ -23,12 +23,4 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
     ],
     scenarios,
   },
-  {
-    name: 'run-moves-under-its-lease',
-    why: 'A run moves to another machine although its first one has got a lease while the leader waited for an answer.',
-    edits: [
-      { file, find: 'run.leases !== command.leases || isLeased(context.tables, row)', replace: 'false' },
-    ],
-    scenarios,
-  },
 ]

@@ -1,6 +1,7 @@
 /** What becomes of runs when machines and clocks fail. The virtual wall clock shows 22:13:25 UTC when a test begins. */
 import { expect, it } from 'vitest'
-import { expel } from '../support/expelling.ts'
+import { present, taskId } from '../../../src/base/index.ts'
+import { done, expel } from '../support/expelling.ts'
 import { Scene, THREE } from './scene.ts'
 
 const HOUR = 3_600_000
@@ -53,6 +54,21 @@ it('3 voters: a run that ends while its only machine is cut off is not repeated'
   for (const other of ['desk', 'attic']) scene.mesh.restore('box', other)
   await scene.untilResults(1)
   expect([scene.results(), scene.starts.length]).toEqual([['completed'], 1])
+})
+
+it('3 voters: a run does not move while it has a lease, or on a decision from before that lease', async () => {
+  const scene = await Scene.start(THREE)
+  const { mesh } = scene
+  await scene.add('desk', '--on box -- forever')
+  await scene.untilStarts(1)
+  const { node, peer } = present(mesh.leader(), 'the leader')
+  const move = { type: 'schedule.move', name: 'job', run: 1, place: { peer, taskId: taskId('7') } } as const
+  const moves = async (leases: number) =>
+    (await done(mesh, node.authority.proposeOwn({ ...move, leases }))).ok
+  expect(await moves(1)).toBe(false)
+  mesh.kill('box')
+  await mesh.time.until('the lease has ended', () => node.authority.machine.leaseCount === 0)
+  expect([await moves(0), await moves(1)]).toEqual([false, true])
 })
 
 it('3 voters: without a majority nothing begins, the list says since when, and one run is made up for', async () => {
