@@ -23,7 +23,7 @@ const baseFile = (name: string) => readFileSync(join(ROOT, 'src/base', name), 'u
 
 /** With each part of the limits where `limits.ts` spreads it. */
 const limitsSource = baseFile('limits.ts').replace(/^ {2}\.\.\.(\w+)_LIMITS,$/gm, (_, part: string) => {
-  const source = baseFile(`${part.toLowerCase()}-limits.ts`)
+  const source = baseFile(`limits-of/${part.toLowerCase()}.ts`)
   return source.slice(source.indexOf('= {') + 4, source.lastIndexOf('} as const'))
 })
 

@@ -16,7 +16,7 @@ const read = (path: string) => readFileSync(join(ROOT, path), 'utf8')
 
 test('every error code is used', () => {
   const codes = errorEntries().map(([code]) => code)
-  const files = repositoryFiles().filter(({ path }) => !/^src\/base\/\w+-errors\.ts$/.test(path))
+  const files = repositoryFiles().filter(({ path }) => !path.startsWith('src/base/errors-of/'))
   expect(checkCodesUsed(codes, 'src/base/error-registry.ts', files)).toEqual([])
 })
 

@@ -1,4 +1,4 @@
-import { KiB, MiB } from './units.ts'
+import { KiB, MiB } from '../units.ts'
 
 /** The part of the limits about the files that tasks write into `$POPULI_ARTIFACTS`. */
 export const ARTIFACT_LIMITS = {

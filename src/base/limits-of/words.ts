@@ -1,4 +1,4 @@
-import { KiB } from './units.ts'
+import { KiB } from '../units.ts'
 
 /** The part of the limits about the three words with which a machine joins. */
 export const WORDS_LIMITS = {

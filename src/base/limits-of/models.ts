@@ -1,4 +1,4 @@
-import { KiB, MiB } from './units.ts'
+import { KiB, MiB } from '../units.ts'
 
 /** The part of the limits about models. */
 export const MODELS_LIMITS = {

@@ -1,4 +1,4 @@
-import { MiB } from './units.ts'
+import { MiB } from '../units.ts'
 
 /** The part of the limits about files that travel with tasks. */
 export const FILES_LIMITS = {

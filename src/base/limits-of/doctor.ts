@@ -1,4 +1,4 @@
-import { MiB } from './units.ts'
+import { MiB } from '../units.ts'
 
 /** The part of the limits about `populi doctor`. */
 export const DOCTOR_LIMITS = {

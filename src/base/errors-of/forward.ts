@@ -1,4 +1,4 @@
-import { type ErrorEntry, entry } from './error-entry.ts'
+import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about forwarded ports. */
 export const FORWARD_ERRORS = {

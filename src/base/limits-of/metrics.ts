@@ -1,4 +1,4 @@
-import { KiB } from './units.ts'
+import { KiB } from '../units.ts'
 
 /** The part of the limits about `/metrics` and OpenTelemetry. */
 export const METRICS_LIMITS = {

@@ -1,4 +1,4 @@
-import { KiB } from './units.ts'
+import { KiB } from '../units.ts'
 
 /** The part of the limits about the page of `populi dashboard`. */
 export const PAGE_LIMITS = {

@@ -1,4 +1,4 @@
-import { KiB } from './units.ts'
+import { KiB } from '../units.ts'
 
 /** The part of the limits about schedules. Replicas decide by the first six, so a change of one needs a feature. */
 export const SCHEDULE_LIMITS = {

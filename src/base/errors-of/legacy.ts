@@ -1,4 +1,4 @@
-import { entry } from './error-entry.ts'
+import { entry } from '../error-entry.ts'
 
 /** The part of the error registry about requests of legacy clients. */
 export const LEGACY_ERRORS = {

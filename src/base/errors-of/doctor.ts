@@ -1,4 +1,4 @@
-import { type ErrorEntry, entry } from './error-entry.ts'
+import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry that only `populi doctor` reports: nothing fails because of them at once. */
 export const DOCTOR_ERRORS = {

@@ -1,4 +1,4 @@
-import { KiB, MiB } from './units.ts'
+import { KiB, MiB } from '../units.ts'
 
 /** The part of the limits about the HTTP façade. */
 export const FACADE_LIMITS = {

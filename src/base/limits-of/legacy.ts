@@ -1,4 +1,4 @@
-import { KiB, MiB } from './units.ts'
+import { KiB, MiB } from '../units.ts'
 
 /** The part of the limits about data that the mesh keeps for legacy clients. */
 export const LEGACY_LIMITS = {

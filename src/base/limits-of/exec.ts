@@ -1,4 +1,4 @@
-import { KiB, MiB } from './units.ts'
+import { KiB, MiB } from '../units.ts'
 
 /** The part of the limits about commands, functions and GPUs of one machine. */
 export const EXEC_LIMITS = {
