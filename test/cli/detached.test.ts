@@ -154,3 +154,9 @@ test('wait --json: one task per line', async () => {
       .map((line) => JSON.parse(line).taskId),
   ).toStrictEqual(['81', '82'])
 })
+
+test('submit: a task that waits for its session is not said to wait for a free node', async () => {
+  const control = new FakeControl()
+  control.submit = async () => ({ ...QUEUED, needsThisNode: 'waits_here', reason: 'session_busy' })
+  expect((await cli(['submit', 'x'], { control })).err).toContain('starts the work in its turn')
+})

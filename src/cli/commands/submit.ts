@@ -11,12 +11,12 @@ import { trainingRisk } from '../training-risk.ts'
 import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
 
 /** A warning for a task that stops when this machine is suspended or switched off. */
-function needText({ needsThisNode, node, waits, endsWithinMs = 0 }: TaskView): string | undefined {
+function needText({ needsThisNode, node, reason, waits, endsWithinMs = 0 }: TaskView): string | undefined {
   switch (needsThisNode) {
     case 'runs_here':
       return 'the task runs on this machine, so it stops while the machine is suspended or off'
     case 'waits_here':
-      if (waits !== undefined)
+      if (waits !== undefined || reason === 'session_busy')
         return 'this machine starts the work in its turn, so nothing starts while it is suspended or off'
       return 'the task waits on this machine for a free node, so it does not start while the machine is suspended or off'
     case 'only_voter':
