@@ -96,7 +96,7 @@ async function measure(ways: readonly Way[], { rounds, clients }: Bench['options
   for (let round = 0; round < rounds; round++)
     for (const way of [...ways.slice(round % ways.length), ...ways.slice(0, round % ways.length)]) {
       way.firstMs.push(await chat(way, 'tiny', 1))
-      // What a proxy does after its answer must not delay the next way.
+      // The work of a proxy after its answer must not delay the next way.
       await setTimeout(10)
     }
 }

@@ -18,7 +18,7 @@ export const METRICS_LIMITS = {
   otlpRetriesMax: 10,
   /** The longest pause between two tries, and the longest timeout that can be set for one. */
   otlpWaitMsMax: 60_000,
-  /** Time that a stopping node gives the collector. What still waits then is lost. */
+  /** Time that a stopping node gives the collector. Spans and records that still wait then are lost. */
   otlpStopMsMax: 2000,
   /** The part of a collector's answer that is read. It is usually empty. */
   otlpAnswerCharsMax: 64 * KiB,
