@@ -175,6 +175,8 @@ export const nodeRecordSchema = z
      * it back.
      */
     rejoining: text,
+    /** A copy of the owner's data directory was started lately, at this address if it has one. */
+    copy_at: texts,
     /** The switch `remote` is off, so the schedules of this machine may run only on itself. */
     remote_off: flag,
     /** The machine sleeps and travels, so its absence is no news. */

@@ -375,6 +375,7 @@ export class MeshNode {
         ...this.init.ownRecord(this.worker.running),
         ...ownOrderFields(this.orders.standing(transport.self)),
         ...{ rejoining: this.disks.reason, files_room_bytes: this.files.kept.roomBytes },
+        copy_at: this.disks.copyAddress,
       }),
       onOrders: (from, message) => this.orders.hear(from, message),
       onRecord: (peer, record) => {

@@ -134,6 +134,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'lending',
   'features',
   'rejoining',
+  'copy_at',
   'laptop',
   'rules',
   'models_version',

@@ -132,5 +132,10 @@ it('3 voters, one of which is copied and runs twice: the copy takes no part and 
     await mesh.boot(peer)
     await mesh.time.run(3000)
   }
+  // These processes have never met the copy. They hear of it from the original, for ten minutes.
+  const told = () => mesh.get(leader).node.disks.warnings(() => undefined)
+  await mesh.time.until('it has heard of the copy', () => told()[0]?.code === 'node.doubled')
+  await mesh.time.run(600_000)
+  expect(told()).toEqual([])
   expect(mesh.failures).toEqual([])
 })

@@ -5,7 +5,7 @@
  */
 import type { Clock, Logger } from '../../base/index.ts'
 import { CodedError, type NodeId, type PeerId, type Random } from '../../base/index.ts'
-import type { NodeRecord } from '../../membership/index.ts'
+import type { MemberView, NodeRecord } from '../../membership/index.ts'
 import type { RaftCore, SavedLog } from '../../raft/index.ts'
 import type { NodeStores, RejoinReason } from '../../store/index.ts'
 import type { NodeView } from '../control/index.ts'
@@ -20,7 +20,7 @@ import type { AuthorityDriver } from './authority-driver.ts'
 import { type DiskOfMember, type DiskWarning, diskWarnings, rejoinReasonOf } from './disk-warnings.ts'
 import type { FeatureGate } from './feature-gate.ts'
 import { type Double, Introductions } from './introductions.ts'
-import { PeerLives } from './peer-lives.ts'
+import { DOUBLE_SHOWN_MS, type DoubledPeer, PeerLives } from './peer-lives.ts'
 import type { RaftDriver } from './raft-driver.ts'
 import { Rejoining } from './rejoining.ts'
 
@@ -64,6 +64,7 @@ export class DiskHistory {
   private isCopy = false
   /** A copy of this node's folder, which had to stop. */
   private copy: Double | undefined
+  private copyToldUntil = 0
 
   constructor(init: DiskHistoryInit, parts: DiskHistoryParts) {
     this.init = init
@@ -109,6 +110,11 @@ export class DiskHistory {
     return this.rejoining.reason
   }
 
+  /** For this node's record. The copy stops as soon as one peer has met both processes, so the others may never see it. */
+  get copyAddress(): readonly string[] | undefined {
+    return this.init.clock.now() < this.copyToldUntil ? this.copy?.addresses.slice(0, 1) : undefined
+  }
+
   /** `peer` says that its own disk has lost something. The owner of this node should hear of it, too. */
   heardRecord(peer: PeerId, { rejoining }: NodeRecord): void {
     const { events } = this.parts
@@ -143,16 +149,30 @@ export class DiskHistory {
   }
 
   warnings(nameOf: (peer: PeerId) => NodeId | undefined): readonly DiskWarning[] {
-    const { rejoining, copy, lives, init } = this
+    const { rejoining, copy, init } = this
+    const doubled = this.doubledPeers(this.parts.membership().members())
     return diskWarnings({
-      ...{ self: init.identity.peerId, nameOf, copy, doubled: lives.doubled(), members: this.members() },
+      ...{ self: init.identity.peerId, nameOf, copy, doubled, members: this.members() },
       isOldAndAlone: rejoining.isOldAndAlone,
     })
   }
 
   private isDoubled(peer: PeerId): boolean {
     if (peer === this.init.identity.peerId) return this.copy !== undefined
-    return this.lives.doubled().some((doubled) => doubled.peer === peer)
+    return this.doubledPeers([this.parts.membership().member(peer) ?? []].flat()).some(
+      (doubled) => doubled.peer === peer,
+    )
+  }
+
+  /** Peers that this node has met twice, and those of `members` whose record tells of a copy. */
+  private doubledPeers(members: readonly MemberView[]): readonly DoubledPeer[] {
+    const met = this.lives.doubled()
+    const told = members.flatMap(({ peer, self, status, record }): DoubledPeer[] =>
+      record?.copy_at && status === 'alive' && !self && !met.some((one) => one.peer === peer)
+        ? [{ peer, addresses: [record.addresses ?? [], record.copy_at] }]
+        : [],
+    )
+    return [...met, ...told]
   }
 
   private members(): readonly DiskOfMember[] {
@@ -176,7 +196,10 @@ export class DiskHistory {
       return fatal(new CodedError('node.doubled', { node, at, path: dataDir }))
     }
     const own = this.init.ownRecord(0).addresses ?? []
-    if (this.copy === undefined) this.parts.events.doubled(peerId, [own, double.addresses])
+    if (this.copy === undefined) {
+      this.parts.events.doubled(peerId, [own, double.addresses])
+      this.copyToldUntil = this.init.clock.now() + DOUBLE_SHOWN_MS
+    }
     this.copy = double
   }
 }

@@ -46,7 +46,7 @@ const SUCCESSION_MS = 3000
 /** Two processes that started within this time count as started together. Then their names decide. */
 const TOGETHER_MS = 1000
 /** A machine that exists twice is reported until this long after the last proof. */
-const DOUBLE_SHOWN_MS = 600_000
+export const DOUBLE_SHOWN_MS = 600_000
 
 interface PeerLife {
   readonly process: ProcessName
