@@ -1,14 +1,9 @@
-/**
- * The caller's side of the control socket. Each call has its own connection, because a caller is a short command. A
- * failed connection becomes an error that says what it means: no node runs, the node hangs, or the node has stopped.
- */
+/** Every call of `NodeControl` as a request on the control socket. */
 
-import type { IncomingMessage } from 'node:http'
-import { Readable } from 'node:stream'
 import type { z } from 'zod'
-import { CodedError, LIMITS, type TaskId } from '../../base/index.ts'
-import { controlSocketPath, findControlSocket, systemCode } from './control-socket.ts'
-import { doneSchema, errorSchema, fromJson, toJson } from './json.ts'
+import { CodedError, type TaskId } from '../../base/index.ts'
+import { ANSWER, aborted, type Call, ControlRequests, readable } from './control-requests.ts'
+import { doneSchema, errorSchema, fromJson } from './json.ts'
 import type { NodeControlClient } from './node-control.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
 import { type ArtifactsRequest, artifactsSchema } from './views/artifact-view.ts'
@@ -59,35 +54,11 @@ import {
 } from './views/task-view.ts'
 import { type WordsRequest, wordsSchema } from './views/words-view.ts'
 
-const ANSWER = 'answer of the node'
-
-/** Without it, Node.js computes the name of a TLS server for each request, which takes 8 ms the first time. A unix socket has none. */
-const NO_SERVER_NAME = { servername: '' }
-
-interface Call {
-  readonly method: 'GET' | 'POST'
-  readonly path: string
-  readonly body?: unknown
-  /** Sent as they are, instead of `body`. */
-  readonly pieces?: AsyncIterable<Uint8Array>
-  readonly signal?: AbortSignal
-  /** The answer comes when the task has ended, however long that takes. */
-  readonly patient?: boolean
-}
-
 /**
  * Every call can throw CodedError `store.absent`, `node.not_running`, `control.socket_unusable`, `net.disconnected`,
  * `operation.timeout`, or the node's own error.
  */
-export class ControlClient implements NodeControlClient {
-  private readonly dataDir: string
-  private readonly silenceMsMax: number
-
-  constructor(dataDir: string, init: { readonly silenceMsMax?: number } = {}) {
-    this.dataDir = dataDir
-    this.silenceMsMax = init.silenceMsMax ?? LIMITS.controlSilenceMsMax
-  }
-
+export class ControlClient extends ControlRequests implements NodeControlClient {
   status = () => this.ask(statusSchema, { method: 'GET', path: '/v1/status' })
   nodes = () => this.ask(nodesSchema, { method: 'GET', path: '/v1/nodes' })
   doctor = (body: DoctorRequest) => this.ask(doctorSchema, { method: 'POST', path: '/v1/doctor', body })
@@ -277,77 +248,6 @@ export class ControlClient implements NodeControlClient {
     )
     for await (const frame of decodeFrames(chunks)) await report(told(schema, frame))
   }
-
-  private async ask<Schema extends z.ZodType>(schema: Schema, call: Call): Promise<z.output<Schema>> {
-    return fromJson(schema, await this.text(await this.open(call)), ANSWER)
-  }
-
-  /** The response, unless it is a refusal. */
-  private async open(call: Call): Promise<IncomingMessage> {
-    const response = await this.send(call, await findControlSocket(this.dataDir))
-    if (response.statusCode === 200) return response
-    throw CodedError.fromShape(fromJson(errorSchema, await this.text(response), ANSWER))
-  }
-
-  private send(call: Call, socketPath: string): Promise<IncomingMessage> {
-    const body = call.body === undefined ? undefined : Buffer.from(toJson(call.body))
-    if (body !== undefined) assertWithin('the request', body.length, LIMITS.controlRequestBytesMax)
-    return new Promise((resolve, reject) => {
-      const request = process.getBuiltinModule('node:http').request({
-        socketPath,
-        method: call.method,
-        path: call.path,
-        agent: false,
-        ...NO_SERVER_NAME,
-        headers:
-          body === undefined ? {} : { 'content-type': 'application/json', 'content-length': body.length },
-        ...(call.signal === undefined ? {} : { signal: call.signal }),
-      })
-      if (call.patient !== true)
-        request.setTimeout(this.silenceMsMax, () =>
-          request.destroy(
-            new CodedError('operation.timeout', { what: `the ${ANSWER}`, ms: this.silenceMsMax }),
-          ),
-        )
-      request.once('response', (response) => {
-        request.setTimeout(0)
-        resolve(response)
-      })
-      request.on('error', (cause) => reject(call.signal?.aborted === true ? aborted() : this.failure(cause)))
-      if (call.pieces === undefined) request.end(body)
-      else
-        Readable.from(call.pieces)
-          .on('error', (cause) => request.destroy(cause))
-          .pipe(request)
-    })
-  }
-
-  private async text(response: IncomingMessage): Promise<string> {
-    const chunks: Uint8Array[] = []
-    let bytes = 0
-    for await (const chunk of readable(response, (cause) => this.failure(cause))) {
-      bytes += chunk.length
-      assertWithin(`the ${ANSWER}`, bytes, LIMITS.controlAnswerBytesMax)
-      chunks.push(chunk)
-    }
-    return Buffer.concat(chunks).toString()
-  }
-
-  private failure(cause: unknown): CodedError {
-    if (cause instanceof CodedError) return cause
-    const code = systemCode(cause)
-    if (code === 'ENOENT' || code === 'ECONNREFUSED')
-      return new CodedError('node.not_running', { path: this.dataDir }, { cause })
-    if (code === 'EACCES' || code === 'EPERM')
-      return new CodedError(
-        'control.socket_unusable',
-        { path: controlSocketPath(this.dataDir), reason: 'it belongs to another user' },
-        { cause },
-      )
-    if (code.startsWith('HPE_'))
-      return new CodedError('wire.malformed', { what: ANSWER, reason: 'not HTTP' }, { cause })
-    return new CodedError('net.disconnected', { peer: `the node on ${this.dataDir}` }, { cause })
-  }
 }
 
 /** `undefined` for a frame of JSON. */
@@ -360,27 +260,6 @@ function told<Schema extends z.ZodType>(schema: Schema, { kind, payload }: Frame
   const text = Buffer.from(payload).toString()
   if (kind === 'error') throw CodedError.fromShape(fromJson(errorSchema, text, ANSWER))
   return fromJson(schema, text, ANSWER)
-}
-
-/** The stream. `failure` translates errors of the stream, but not those of its reader; `undefined`: not an error. */
-async function* readable(
-  response: IncomingMessage,
-  failure: (cause: unknown) => CodedError | undefined,
-): AsyncGenerator<Uint8Array> {
-  try {
-    for await (const chunk of response) yield chunk
-  } catch (cause) {
-    const told = failure(cause)
-    if (told !== undefined) throw told
-  }
-}
-
-function assertWithin(what: string, got: number, max: number): void {
-  if (got > max) throw new CodedError('limit.exceeded', { what, got: `${got} bytes`, max: `${max} bytes` })
-}
-
-function aborted(): CodedError {
-  return new CodedError('operation.cancelled', { what: 'the command' })
 }
 
 function interrupted(seen: TaskId | undefined, cause?: unknown): CodedError {
