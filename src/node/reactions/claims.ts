@@ -36,7 +36,8 @@ interface ClaimsInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   /** The other machines that have rules, or may have some. */
   readonly rivals: (except?: Claim['silent']) => readonly PeerId[]
-  readonly isAlive: (peer: PeerId) => boolean
+  /** Alive or suspect. */
+  readonly mayAnswer: (peer: PeerId) => boolean
   readonly onChanged: () => void
 }
 
@@ -66,19 +67,24 @@ export class Claims {
     return true
   }
 
-  /** A machine that cannot answer does not object, because two messages are better than none. */
+  /**
+   * A machine that cannot answer does not object, because two messages are better than none. One failed request does not show that: after
+   * a stall that is too short to count as sleep, the connections come back one after the other.
+   */
   private async ask(peer: PeerId, claim: Claim): Promise<boolean> {
     const { key, isUnique } = claim
-    const { rpc, scheduler, isAlive, rivals } = this.init
+    const { rpc, scheduler, mayAnswer, rivals } = this.init
+    const askUntil = scheduler.now() + RECONNECT_MS
     while (rivals().includes(peer)) {
-      const answer = isAlive(peer)
+      const answer = mayAnswer(peer)
         ? await rpc
             .request(peer, 'reactions.claim', encode({ key, isUnique }), ANSWER_MS_MAX)
             .then((body) => decode(answerSchema, body, 'answer to a claim'))
             .catch(() => undefined)
         : undefined
       if (answer !== undefined) return answer.isGranted
-      if (scheduler.now() >= this.patientUntil) break
+      const now = scheduler.now()
+      if (now >= this.patientUntil && (now >= askUntil || !mayAnswer(peer))) break
       await new Promise<void>((resolve) => scheduler.after(ASK_AGAIN_MS, resolve))
     }
     return true

@@ -95,7 +95,10 @@ export class Reactions {
           this.trusted().flatMap(({ peer, nodeId, record }) =>
             nodeId !== except && (record === undefined || record.rules) ? [peer] : [],
           ),
-        isAlive: (peer) => this.alive().some((member) => member.peer === peer),
+        mayAnswer: (rival) =>
+          init
+            .members()
+            .some(({ peer, status }) => peer === rival && (status === 'alive' || status === 'suspect')),
         onChanged: () => this.state.saveLater(),
       },
       saved?.grants,

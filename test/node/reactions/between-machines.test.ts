@@ -11,7 +11,7 @@ import { MINUTE, news, rulesOf } from './support.ts'
 
 const CLAIM = { key: 'event', isUnique: true }
 
-function claiming() {
+function claiming(mayAnswer = () => true) {
   const time = new VirtualTime()
   const { asking, serving, left, right } = pair()
   const at = (self: PeerId, other: PeerId, rpc: Rpc): Claims =>
@@ -21,7 +21,7 @@ function claiming() {
       clock: time,
       scheduler: time,
       rivals: (except) => (except === other ? [] : [other]),
-      isAlive: () => true,
+      mayAnswer,
       onChanged: () => undefined,
     })
   return { time, left, right, a: at(A, B, asking), b: at(B, A, serving) }
@@ -33,16 +33,35 @@ test('2 machines that claim at the same moment: one wins', async () => {
 })
 
 test('2 machines: one acts without the other, which waits for its answer when it wakes days later', async () => {
-  const { time, left, right, a, b } = claiming()
-  left.answer = right.answer = 'full'
+  let isAwake = false
+  const { time, a, b } = claiming(() => isAwake)
   expect(await b.wins(CLAIM)).toBe(true)
   await time.run(5000 * MINUTE)
   a.cameBack()
   const late = a.wins(CLAIM)
   await time.run(5000)
-  left.answer = right.answer = 'queued'
+  isAwake = true
   await time.run(1000)
   expect(await late).toBe(false)
+})
+
+test('2 machines: after a short stall, one waits for its connection to the other, which has acted meanwhile', async () => {
+  const { time, left, a, b } = claiming()
+  await b.wins({ ...CLAIM, silent: A })
+  left.answer = 'disconnected'
+  const late = a.wins(CLAIM)
+  await time.run(100)
+  left.answer = 'queued'
+  await time.run(1000)
+  expect(await late).toBe(false)
+})
+
+test('2 machines: one that is alive but never answers does not hold a message back for ever', async () => {
+  const { time, left, a } = claiming()
+  left.answer = 'disconnected'
+  const wins = a.wins(CLAIM)
+  await time.run(MINUTE)
+  expect(await wins).toBe(true)
 })
 
 test('2 machines: a submitter that has fallen silent is not waited for, and loses if it was only slow', async () => {
