@@ -2,6 +2,7 @@ import { type ErrorEntry, entry } from './error-entry.ts'
 import { DOCTOR_ERRORS } from './errors-of/doctor.ts'
 import { ENROLMENT_ERRORS } from './errors-of/enrolment.ts'
 import { FILES_ERRORS } from './errors-of/files.ts'
+import { FLEET_ERRORS } from './errors-of/fleet.ts'
 import { FORWARD_ERRORS } from './errors-of/forward.ts'
 import { LEGACY_ERRORS } from './errors-of/legacy.ts'
 import { MODELS_ERRORS } from './errors-of/models.ts'
@@ -224,6 +225,7 @@ export const ERRORS = {
   // node/forward
   ...REACTION_ERRORS,
   ...SCHEDULE_ERRORS,
+  ...FLEET_ERRORS,
   ...FORWARD_ERRORS,
   ...ROLLOUT_ERRORS,
   ...PAGE_ERRORS,

@@ -19,7 +19,7 @@ export const EVENT_KINDS = {
   control:
     'The audit log, which `populi audit` shows. `node` is this node. `detail` has `who`, `action` and `subject`. `reason` of a failure is the code of the error.',
   admin:
-    'Signed orders of administrators: quarantine, maintenance, retire, expel. `node` is the node that the order is about. `reason` is the kind of order, or tells why it was refused. `detail` names the node that gave it.',
+    'Signed orders of administrators: quarantine, maintenance, freeze, retire, expel. `node` is the node that the order is about. `reason` is the kind of order, or tells why it was refused. `detail` names the node that gave it.',
 } as const
 
 /** Each phrase follows the name of `node`. In an event without `node` it is about this node. */

@@ -17,6 +17,8 @@ export const FEATURES = {
     'The node tries the addresses of another node and reports whether they work, for `populi doctor`.',
   own_keys: 'The node accepts machines that another node admitted with its own key, for a role and a time.',
   schedules: 'The node keeps schedules in the replicated state, and runs them.',
+  fleet:
+    'The node gives work to a frozen machine only by name, and takes part in `populi depends` and `populi absence`.',
   overview: 'The node tells the others its load and the names of its tasks, for the overview of the mesh.',
   switch_orders: 'The node switches remote work off when an admin orders that for all machines.',
   metrics: 'The node sends its figures for Prometheus to other nodes.',

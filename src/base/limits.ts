@@ -164,7 +164,7 @@ export const LIMITS = {
   /** Length of a label: two or three words. A longer one is refused with `input.invalid`. */
   labelCharsMax: 64,
   // admin orders
-  /** Admin orders in force: three for each machine of the roster, two for each legacy node, and the expulsions. Above the limit, new orders are refused and counted. */
+  /** Admin orders in force: about three for each machine of the roster, two for each legacy node, and the expulsions. Above the limit, new orders are refused and counted. */
   ordersMax: 4000,
   /** An admin order: ids and times take about 300 bytes, and a reason of maximum length 600. A larger one is refused with `limit.exceeded` where it is given, and with `wire.malformed` elsewhere. */
   orderBytesMax: KiB,

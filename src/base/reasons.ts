@@ -65,6 +65,14 @@ export const REASONS = {
     'the node runs a version of populi that is too old for this mesh',
     'update populi on that node and start it again',
   ),
+  frozen: reason(
+    'the node is frozen, so it gets only new work that names it with `--on`',
+    '`populi admin freeze NODE --off` ends that, unless the setting `node.role` of the node is legacy',
+  ),
+  workstation: reason(
+    'the node is a workstation, so it runs only schedules that name it with `--on`',
+    'add `--on NODE`, or use `populi lend on` on a machine that stays on',
+  ),
   worker_is_submitter: reason(
     'the node has the role submitter, so it gives commands to other nodes and runs none',
     '`populi nodes` shows the role of each node; start or add one that may run commands',

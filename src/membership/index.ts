@@ -32,5 +32,5 @@ export {
 } from './order.ts'
 export { OrderBook, type OrderRow } from './order-book.ts'
 export type { OrdersGossip } from './order-gossip.ts'
-export { endOf, isDrainOver, type Obstacle, obstacleOf, type Standing } from './order-standing.ts'
+export { endOf, isDrainOver, isFrozen, type Obstacle, obstacleOf, type Standing } from './order-standing.ts'
 export { decodeStreamMessage, encodeStreamMessage, type StreamMessage } from './stream-messages.ts'

@@ -166,6 +166,8 @@ export const nodeRecordSchema = z
     remote_execute: flag,
     /** How readily the owner lends the machine: `first`, `normal` or `last`. Missing means `normal`. */
     lending: text,
+    /** The setting `node.role`: `production`, `workstation` or `legacy`. */
+    fleet_role: text,
     /** Executions under the owner's guardian when the record was made. */
     running_tasks: count,
     /** `auto`, `always` or `never`: whether the owner is willing to vote in the authority. Missing means `auto`. */

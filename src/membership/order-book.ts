@@ -4,7 +4,7 @@
  * So anti-entropy only has to find out which orders the other side lacks, and may repeat itself.
  *
  * An order that lifts another one is kept as long as the node belongs to the mesh. Otherwise a machine that was away
- * would bring the old order back. There are at most three orders per machine of the roster and few expulsions, so none is ever dropped.
+ * would bring the old order back. There are at most four orders per machine of the roster and few expulsions, so none is ever dropped.
  *
  * Expulsions are kept for each issuer, because it depends on all of them who belongs to the mesh. The other orders of an
  * expelled machine are removed, and not accepted again. An order that such an order had replaced comes back with the next
@@ -132,6 +132,7 @@ export class OrderBook {
       isQuarantined: quarantine?.on === true,
       // Everything that a retired machine may not do, an expelled one may not do either.
       isRetired: retire?.on === true || this.isOut(subject),
+      ...(this.says(subject, 'freeze')?.on === true && { hasFreezeOrder: true }),
       maintenance:
         isUnderWay && now < (maintenance.untilUnixMs ?? Number.POSITIVE_INFINITY) ? maintenance : undefined,
     }

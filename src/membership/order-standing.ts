@@ -5,6 +5,7 @@ import type { MaintenanceStatement } from './order.ts'
 export interface Standing {
   readonly isQuarantined: boolean
   readonly isRetired: boolean
+  readonly hasFreezeOrder?: boolean
   /** The maintenance that is in force and has not ended. */
   readonly maintenance: MaintenanceStatement | undefined
 }
@@ -18,6 +19,10 @@ export function obstacleOf({ isQuarantined, isRetired, maintenance }: Standing):
   if (isRetired) return 'retired'
   return maintenance === undefined ? undefined : 'maintenance'
 }
+
+/** Whether the node gets new work only by name. The fleet role `legacy` freezes it without an order. */
+export const isFrozen = ({ hasFreezeOrder }: Standing, fleetRole: string | null | undefined): boolean =>
+  hasFreezeOrder === true || fleetRole === 'legacy'
 
 /** The reason why running work must end with its present lease. `undefined` when it may continue. */
 export function endOf(standing: Standing, now: UnixMs): Obstacle | undefined {

@@ -8,6 +8,7 @@
  * | `maintenance` | no new work; running work may continue, until `drainDeadlineUnixMs` if set. Ends at `untilUnixMs` |
  * | `retire`      | like `quarantine`, but permanent, and the node has no vote                                        |
  * | `expel`       | the machine does not belong to the mesh (`expulsions.ts`). Never lifted                           |
+ * | `freeze`      | new work only if it names the node; running work continues                                        |
  */
 import { z } from 'zod'
 import {
@@ -22,7 +23,7 @@ import {
 } from '../base/index.ts'
 import { compareTimes } from './hybrid-clock.ts'
 
-export const ORDER_FIELDS = ['quarantine', 'maintenance', 'retire', 'expel'] as const
+export const ORDER_FIELDS = ['quarantine', 'maintenance', 'retire', 'expel', 'freeze'] as const
 export type OrderField = (typeof ORDER_FIELDS)[number]
 export const isOrderField = (text: string): text is OrderField => ORDER_FIELDS.some((field) => field === text)
 
@@ -62,9 +63,10 @@ const maintenance = z.object({
   drainDeadlineUnixMs: unixMs.optional(),
 })
 const retire = z.object({ field: z.literal('retire'), ...about })
+const freeze = z.object({ field: z.literal('freeze'), ...about })
 const expel = z.object({ field: z.literal('expel'), ...about, on: z.literal(true) })
 
-const statementSchema = z.discriminatedUnion('field', [quarantine, maintenance, retire, expel])
+const statementSchema = z.discriminatedUnion('field', [quarantine, maintenance, retire, expel, freeze])
 export type OrderStatement = Readonly<z.output<typeof statementSchema>>
 export type MaintenanceStatement = Extract<OrderStatement, { field: 'maintenance' }>
 

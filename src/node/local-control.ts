@@ -159,6 +159,10 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
         request.node,
         book.list().map(({ nodeId }) => nodeId),
       )
+    if (request.field === 'freeze') {
+      if (!book.isKnown(subject)) throw new CodedError('fleet.no_machine', { node: request.node })
+      if (request.on || !node.orders.standing(subject).hasFreezeOrder) node.features.refuseIfLacked('fleet')
+    }
     return orderView(await node.orders.give(newOrder(subject, request, clock.wall())), this.nameOf)
   }
 

@@ -7,7 +7,7 @@
 import { type AuthorityEvent, AuthorityStateMachine, expirySpanMs } from '../authority/index.ts'
 import type { PeerId, UnixMs } from '../base/index.ts'
 import type { Leftover } from '../exec/index.ts'
-import { membershipTimings } from '../membership/index.ts'
+import { isFrozen, membershipTimings } from '../membership/index.ts'
 import type { RaftCore } from '../raft/index.ts'
 import { AuthorityClient } from './authority/authority-client.ts'
 import { AuthorityDriver } from './authority/authority-driver.ts'
@@ -316,6 +316,9 @@ export class MeshNode {
       stopBudget: { graceMs: config.stopGraceMs, proofMs: PROOF_MS },
       leaseTtlMs: config.leaseTtlMs,
       standing: () => this.orders.standing(identity.peerId),
+      ignoresFreeze: (peer) =>
+        isFrozen(this.orders.standing(identity.peerId), config.fleetRole) &&
+        this.features.lacks(peer, 'fleet'),
       scope: identity.scopeId,
       remote: config.remote,
     })

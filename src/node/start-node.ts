@@ -326,6 +326,7 @@ function describe(
     remote_execute: config.remote.lends,
     ...(!config.remote.remoteExecute && { remote_off: true }),
     lending: config.lending === 'normal' ? undefined : config.lending,
+    fleet_role: config.fleetRole,
     provider: config.provider,
     functions: now.functions,
     running_tasks: now.runningTasks,

@@ -139,6 +139,7 @@ export function nodeView(
     lastSeenAgoMs: self ? 0 : lastSeen === undefined ? undefined : Math.max(0, mesh.now - lastSeen),
     authority: partOf(nodeId, { leader, voters, learners }),
     ...lesserRole(mesh.book.roleOf(peer)),
+    fleetRole: record?.fleet_role ?? undefined,
     untilUnixMs: mesh.book.endOf(peer),
     remoteExecute: record?.remote_execute === true,
     runningTasks: self ? mesh.runningHere : isThere ? (record?.running_tasks ?? 0) : 0,

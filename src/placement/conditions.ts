@@ -49,6 +49,7 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
   worker_tried_before: `${node} must report a change, or half a minute must pass`,
   quarantined: `the quarantine of ${node} must be lifted`,
   maintenance: `the maintenance of ${node} must end`,
+  frozen: `the task must be submitted with \`--on ${node}\`, because ${node} is frozen`,
   retired: `the retirement of ${node} must be taken back`,
   remote_execute_disabled: '`remote.execute` must be switched on here',
   outside_canary: 'the rollout must include the session and the channel of the task',

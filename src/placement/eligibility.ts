@@ -18,6 +18,9 @@ export function objections(
   if (task.on !== undefined && candidate.nodeId !== task.on) found.push('not_requested_node')
   if (policy.exclude.has(candidate.peer)) found.push('worker_tried_before')
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)
+  const isAtHome = candidate.self && policy.author === undefined
+  if (candidate.onlyByName !== undefined && task.on === undefined && !isAtHome)
+    found.push(candidate.onlyByName)
   if (candidate.isSubmitter) found.push('worker_is_submitter')
   const isOwn = policy.author === undefined ? candidate.self : candidate.peer === policy.author
   if (!isOwn) objectToWay(found, task, candidate, policy)

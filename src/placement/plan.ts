@@ -45,6 +45,8 @@ export interface Candidate {
   readonly connected: boolean
   /** The admin order that keeps new tasks from the node; `undefined` when there is none. */
   readonly barredBy: 'quarantined' | 'retired' | 'maintenance' | undefined
+  /** Why the node takes only tasks that name it, besides those that it places itself. */
+  readonly onlyByName?: 'frozen' | 'workstation' | undefined
   /** Whether the node's version is too old for the mesh, so that it gets no leases. */
   readonly isOutdated: boolean
   /** Its role lets it give commands, and run none. */

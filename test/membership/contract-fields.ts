@@ -132,6 +132,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'gpus',
   'gpu_free_mib',
   'lending',
+  'fleet_role',
   'features',
   'rejoining',
   'copy_at',

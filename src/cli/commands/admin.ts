@@ -23,6 +23,7 @@ export function addAdmin(cli: Cli, program: Command): void {
   const admin = program.command('admin').description('give orders to the nodes of the mesh')
   addQuarantine(cli, admin)
   addMaintenance(cli, admin)
+  addFreeze(cli, admin)
   addRetire(cli, admin)
   addOrders(cli, admin)
 }
@@ -90,6 +91,28 @@ function addMaintenance(cli: Cli, admin: Command): void {
       'end the tasks that still run after this time, such as 30m (default: let them finish)',
       durationOption('--deadline', span),
     )
+}
+
+function addFreeze(cli: Cli, admin: Command): void {
+  const command = addCommand<OrderOptions>(
+    cli,
+    admin,
+    'freeze',
+    {
+      summary: 'give a node only the new tasks that name it',
+      description: `${REACH}\n\nThe node keeps its running tasks, its vote, and the schedules that no other node takes. \`populi depends\` shows what still needs it.`,
+      examples: ['populi admin freeze attic --reason "to be sold"', 'populi admin freeze attic --off'],
+    },
+    async (options, [node = '']) => {
+      const order = await cli.client.order({ ...orderOf(node, options), field: 'freeze' })
+      const nodes = order.on ? [] : await cli.client.nodes()
+      const text = nodes.some(({ nodeId, fleetRole }) => nodeId === order.node && fleetRole === 'legacy')
+        ? `The order is lifted, but ${order.node} stays frozen while its setting \`node.role\` is legacy`
+        : orderText(order)
+      await cli.answer(order, () => `${text}.\n`)
+    },
+  )
+  orderOptions(command)
 }
 
 function addRetire(cli: Cli, admin: Command): void {

@@ -39,6 +39,7 @@ const DISKS: Readonly<Record<NonNullable<NodeView['disk']>, string>> = {
 /** Columns that are shown only when one of the nodes has a value for them. */
 const SELDOM: readonly Column<NodeView>[] = [
   { title: 'ROLE', cell: roleOf },
+  { title: 'FLEET', cell: ({ fleetRole }) => fleetRole },
   { title: 'DISK', cell: ({ disk }) => disk && DISKS[disk], colour: () => 'red' },
   { title: 'UPDATE', cell: updateOf, colour: ({ update }) => (update?.isNeeded ? 'red' : 'yellow') },
   { title: 'LABELS', cell: ({ labels }) => (labels.length === 0 ? undefined : labels.join(',')) },

@@ -9,6 +9,7 @@ export function ordersOf({ orders }: NodeView): string | undefined {
   const held = [
     ...(quarantined ? ['quarantined'] : []),
     ...(retired ? ['retired'] : []),
+    ...(orders.frozen === true ? ['frozen'] : []),
     ...(maintenance ? [`maintenance${end}`] : []),
   ]
   if (held.length === 0) return undefined

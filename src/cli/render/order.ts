@@ -10,6 +10,10 @@ export function orderText(order: OrderView): string {
       : `${node} is not in quarantine any more`
   if (field === 'retire')
     return on ? `${node} is retired: it gets no tasks and has no vote` : `${node} is in service again`
+  if (field === 'freeze')
+    return on
+      ? `${node} is frozen: it keeps its running tasks, and gets new ones only with \`--on ${node}\``
+      : `${node} is not frozen any more`
   if (field === 'expel') return `${node} is expelled`
   if (!on) return `${node} is not in maintenance any more`
   const until = untilUnixMs === undefined ? '' : ` until ${moment(untilUnixMs)}`

@@ -89,6 +89,12 @@ export class FeatureGate {
     if (lacking.length > 0) throw this.featureOff(feature, lacking)
   }
 
+  /** Like `refuseUnlessKnown`, but a machine that has not told its version is no obstacle. */
+  refuseIfLacked(feature: string, among: readonly PeerId[] = this.machines()): void {
+    const lacking = among.filter((peer) => this.lacks(peer, feature))
+    if (lacking.length > 0) throw this.featureOff(feature, lacking)
+  }
+
   /** An older leader could not decode the request, so this node refuses it. @throws CodedError `authority.feature_off` */
   refuseForOldLeader(leader: PeerId, command: ClientCommand): void {
     const feature = this.features.neededBy(command)

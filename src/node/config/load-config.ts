@@ -3,6 +3,7 @@ import { join } from 'node:path'
 import { CodedError } from '../../base/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
+import { FLEET_DEFAULTS, type FleetRole } from './fleet-role.ts'
 import { MODELS_TABLES, type ModelsConfig, modelsConfig } from './models-settings.ts'
 import type { OtelConfig } from './otel-settings.ts'
 import { type Layers, readSetting } from './read-setting.ts'
@@ -36,6 +37,7 @@ export interface NodeConfig {
   readonly witness: boolean
   readonly remote: RemoteUse
   readonly lending: Lending
+  readonly fleetRole?: FleetRole | undefined
   readonly labels: readonly string[]
   /** The provider of a rented machine; `undefined`: the machine belongs to the owner. */
   readonly provider: string | undefined
@@ -119,8 +121,7 @@ export function loadConfig(init: {
   const leaseTtlMs = readSetting(SETTINGS.leaseTtlMs, flags.leaseTtlMs, layers)
   const preset = readSetting(SETTINGS.preset, flags.preset, layers)
   const witness = readSetting(SETTINGS.witness, flags.witness, layers)
-  const voterPolicy = readSetting(SETTINGS.voterPolicy, flags.voterPolicy, layers)
-  if (witness) checkWitness(voterPolicy)
+  if (witness) checkWitness(readSetting(SETTINGS.voterPolicy, flags.voterPolicy, layers))
   return {
     peerOn: interfacesOf(flags, layers),
     peerHost: readSetting(SETTINGS.peerHost, flags.peerHost, layers),
@@ -134,11 +135,10 @@ export function loadConfig(init: {
     leaseTtlMs,
     driftRatio: readSetting(SETTINGS.driftRatio, flags.driftRatio, layers),
     stopGraceMs: fittingGrace(readSetting(SETTINGS.stopGraceMs, flags.stopGraceMs, layers), leaseTtlMs),
-    voterPolicy: witness ? 'always' : voterPolicy,
+    ...partInFleet(flags, layers, witness),
     witness,
     meshEnabled: readSetting(SETTINGS.meshEnabled, flags.meshEnabled, layers),
     remote: readRemoteUse(flags, layers, witness),
-    lending: readSetting(SETTINGS.lending, flags.lending, layers),
     labels: readSetting(SETTINGS.labels, flags.labels, layers),
     provider: readSetting(SETTINGS.provider, flags.provider, layers),
     gatesOpen: readSetting(SETTINGS.gatesOpen, flags.gatesOpen, layers),
@@ -163,6 +163,23 @@ export function loadConfig(init: {
     },
     models: modelsConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
     facade: facadeConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
+  }
+}
+
+/** The fleet role replaces only defaults, so a setting that was given wins. */
+function partInFleet(
+  flags: ConfigFlags,
+  layers: Layers,
+  isWitness: boolean,
+): Pick<NodeConfig, 'fleetRole' | 'voterPolicy' | 'lending'> {
+  const fleetRole = readSetting(SETTINGS.fleetRole, flags.fleetRole, layers)
+  const usual = fleetRole && FLEET_DEFAULTS[fleetRole]
+  const read = <Value>(setting: Setting<Value>, flag: unknown, ofRole: Value | undefined): Value =>
+    readSetting({ ...setting, default: ofRole ?? setting.default }, flag, layers)
+  return {
+    fleetRole,
+    voterPolicy: isWitness ? 'always' : read(SETTINGS.voterPolicy, flags.voterPolicy, usual?.voterPolicy),
+    lending: read(SETTINGS.lending, flags.lending, usual?.lending),
   }
 }
 

@@ -16,6 +16,7 @@ import {
 } from '../../base/values/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
+import { FLEET_ROLE } from './fleet-role.ts'
 import { MODELS_SETTINGS } from './models-settings.ts'
 import { OTEL_SETTINGS } from './otel-settings.ts'
 import { olderOff, olderTrimmedNumber, setting } from './setting.ts'
@@ -181,6 +182,7 @@ export const SETTINGS = {
     default: 'normal',
     doc: 'When other nodes use this node for their tasks. With `first` it is preferred to nodes with `normal`, unless it runs many more tasks. With `last` it is used only when no other node can run a task.',
   }),
+  fleetRole: FLEET_ROLE,
   labels: setting<readonly string[]>({
     key: 'node.labels',
     env: ['VOX_MESH_LABELS'],

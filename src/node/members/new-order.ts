@@ -4,7 +4,7 @@ import type { OrderStatement } from '../../membership/index.ts'
 /** An order that this node is asked to give in its own name. */
 export type NewOrder = Pick<OrderStatement, 'subject' | 'on' | 'reason'> &
   (
-    | { readonly field: 'quarantine' | 'retire' | 'expel' }
+    | { readonly field: 'quarantine' | 'retire' | 'expel' | 'freeze' }
     | {
         readonly field: 'maintenance'
         readonly untilUnixMs?: number | undefined

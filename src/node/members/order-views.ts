@@ -1,7 +1,7 @@
 /** Admin orders as they appear in a node's record and to people. */
 
 import type { NodeId, PeerId, UnixMs } from '../../base/index.ts'
-import type { NodeRecord, Order, Standing } from '../../membership/index.ts'
+import { isFrozen, type NodeRecord, type Order, type Standing } from '../../membership/index.ts'
 import type { NodeOrdersView } from '../control/views/node-view.ts'
 import type { OrderRequest, OrderView } from '../control/views/order-view.ts'
 import type { NewOrder } from './new-order.ts'
@@ -29,6 +29,7 @@ export function nodeOrdersView(standing: Standing, record: NodeRecord | undefine
   return {
     quarantined,
     retired,
+    ...(isFrozen(standing, record?.fleet_role) && { frozen: true }),
     maintenance: maintenance !== undefined,
     maintenanceUntilUnixMs: maintenance?.untilUnixMs,
     drainDeadlineUnixMs: maintenance?.drainDeadlineUnixMs,

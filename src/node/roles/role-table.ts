@@ -160,8 +160,10 @@ const order = {
   maintenance: ADMIN,
   retire: ADMIN,
   expel: ADMIN,
+  freeze: ADMIN,
   'own quarantine': ADMIN,
   'own maintenance': ADMIN,
+  'own freeze': ADMIN,
   'own retire': ALL,
   'own expel': ALL,
 } as const satisfies Record<OrderField | `own ${OrderField}`, Roles>

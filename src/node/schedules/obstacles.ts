@@ -8,6 +8,7 @@ import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import type { Settings } from './schedule-text.ts'
 
 interface Wish {
+  readonly name: string
   readonly settings: Settings
   readonly author: PeerId
   readonly exclude?: readonly PeerId[]
@@ -15,16 +16,30 @@ interface Wish {
 
 function questionOf(
   { node, taskIds, config }: ScheduleContext,
-  { settings, author, exclude }: Wish,
+  { name, settings, author, exclude }: Wish,
 ): Parameters<typeof place> {
   const { on, demand = {}, policy } = settings
   const task = placementTaskOf({ taskId: taskIds.newTaskId(), on, demand, work: workOf(settings) })
   // For the author, this machine is a remote one like any other.
   const surface = config.provider === undefined ? 'lan' : 'cloud'
-  const candidates = node.queue.members().map((one): Candidate => (one.self ? { ...one, surface } : one))
+  const candidates = node.queue.members().map(
+    (one): Candidate => ({
+      ...one,
+      ...(one.self && { surface }),
+      onlyByName: onlyByName(node, name, one),
+    }),
+  )
   const remoteExecuteEnabled =
     policy.remoteExecuteEnabled && node.membership.member(author)?.record?.remote_off !== true
   return [task, candidates, { ...policy, remoteExecuteEnabled, author, exclude: new Set(exclude) }]
+}
+
+/** A frozen machine keeps a schedule until a run of it has ended on another machine. */
+function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate): Candidate['onlyByName'] {
+  if (node.membership.member(one.peer)?.record?.fleet_role === 'workstation') return 'workstation'
+  const row = node.authority.machine.schedule(name)
+  const last = row?.ended.find((run) => run.place !== undefined) ?? row?.open
+  return last?.place?.peer === one.peer ? undefined : one.onlyByName
 }
 
 /**

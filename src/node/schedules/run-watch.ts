@@ -75,7 +75,7 @@ export class RunWatch {
   private move(name: string, run: OpenRun): ScheduleStep | undefined {
     const reading = readingOf(run.text)
     if (reading instanceof CodedError) return failed(name, run, reading.message)
-    const wish = { settings: reading.settings, author: run.text.author }
+    const wish = { name, settings: reading.settings, author: run.text.author }
     const place = placeFor(this.context, { ...wish, exclude: this.avoided(run.place) })
     if (place !== undefined) {
       this.silentSince = undefined

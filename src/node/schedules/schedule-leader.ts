@@ -147,7 +147,7 @@ export class ScheduleLeader {
     { settings }: Reading,
     care: Care,
   ): RunPlace | undefined {
-    const wish = { settings, author: version.text.author }
+    const wish = { name, settings, author: version.text.author }
     const gone = authorGone(this.context, name, version)
     const place = gone === undefined ? placeFor(this.context, wish) : undefined
     if (place === undefined) care.obstacle = gone?.message ?? prospectsOf(this.context, wish).obstacle

@@ -168,7 +168,7 @@ export class ScheduleRequests {
     if (config.witness) throw new CodedError('node.witness')
     const settings = { ...given, policy: policyOf(config) }
     const signed = signSettings(keys, name, settings)
-    const { machines, obstacle: why = '' } = prospectsOf(this.context, { settings, author: self })
+    const { machines, obstacle: why = '' } = prospectsOf(this.context, { name, settings, author: self })
     if (machines.length > 0) return signed
     throw new CodedError('schedule.no_machine', { name, author: nameOf(this.context, self), why })
   }

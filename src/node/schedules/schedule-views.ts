@@ -36,7 +36,11 @@ function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
   if (reading instanceof CodedError)
     return { ...never, machines: [], obstacle: `${reading.message}; ${reading.hint}` }
   const { settings, timetable } = reading
-  const { machines, obstacle } = prospectsOf(context, { settings, author: version.text.author })
+  const { machines, obstacle } = prospectsOf(context, {
+    name: row.name,
+    settings,
+    author: version.text.author,
+  })
   if (row.isPaused) return { ...never, machines, obstacle: undefined }
   const { wallClocks, authority } = context.node
   const now = wallClocks.nowAt(authority.leader)

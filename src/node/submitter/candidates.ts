@@ -3,6 +3,7 @@
  */
 import { LIMITS, type PeerId, REASONS, type Reason } from '../../base/index.ts'
 import {
+  isFrozen,
   knowsFeature,
   type MemberView,
   type NodeRecord,
@@ -31,13 +32,14 @@ export interface MeshFacts {
 export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
   return mesh.members.map((member): Candidate => {
     const { peer, nodeId, self, status, record, rttMs } = member
+    const standing = mesh.standing(peer)
     return {
       peer,
       nodeId,
       self,
       status,
       rttMs,
-      barredBy: obstacleOf(mesh.standing(peer)),
+      barredBy: obstacleOf(standing),
       connected: self || mesh.canReach(peer),
       // A machine that was off since this node started has not told its version, so tasks may wait for it.
       isOutdated: record !== undefined && mesh.isOutdated(peer),
@@ -52,6 +54,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       functions: self ? mesh.functionsHere : (record?.functions ?? []),
       surface: self ? 'local' : surfaceOf(record, mesh.linkOf(peer)),
       lending: record?.lending === 'first' || record?.lending === 'last' ? record.lending : 'normal',
+      ...(isFrozen(standing, record?.fleet_role) && { onlyByName: 'frozen', lending: 'last' }),
       reservedFor: undefined,
       machine: record === undefined ? (self ? NO_MACHINE : undefined) : machineOf(record),
     }

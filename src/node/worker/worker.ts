@@ -49,6 +49,8 @@ interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget'
   readonly scope: string
   /** Tells with each offer whether this node takes work of other nodes at all (promise P7). */
   readonly remote: { readonly lends: boolean }
+  /** This node is frozen, and the submitter is too old to know what that means. */
+  readonly ignoresFreeze?: (submitter: PeerId) => boolean
 }
 
 export class Worker {
@@ -301,7 +303,7 @@ export class Worker {
     if (envelope.populi_scope_id !== this.init.scope) return 'wrong_scope'
     const obstacle = obstacleOf(this.init.standing())
     if (obstacle !== undefined) return obstacle
-    if (remote && !this.init.remote.lends) return 'worker_refuses_remote'
+    if (remote && (!this.init.remote.lends || this.init.ignoresFreeze?.(from))) return 'worker_refuses_remote'
     if (remote && leaseId === undefined) return 'lease_unavailable'
     if (leaseId !== undefined && this.isOfThePast(envelope)) return 'lease_expired'
     // There is one attempt per lease, whatever another message says.

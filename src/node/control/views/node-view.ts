@@ -96,6 +96,8 @@ const linkSchema = z.object({
 const nodeOrdersSchema = z.object({
   quarantined: z.boolean(),
   retired: z.boolean(),
+  /** By an order, or by the fleet role `legacy`. Absent when it is not. */
+  frozen: optional(z.boolean()),
   maintenance: z.boolean(),
   maintenanceUntilUnixMs: absent(unixMsField),
   drainDeadlineUnixMs: absent(unixMsField),
@@ -116,6 +118,8 @@ export const nodeSchema = z.object({
   authority: z.enum(['leader', 'voter', 'learner', 'none']),
   /** Absent for an admin, which may do everything. */
   role: optional(z.enum(['worker', 'submitter'])),
+  /** Its setting `node.role`. */
+  fleetRole: optional(text),
   /** Until when it belongs to the mesh. Absent when its invite has set no end. */
   untilUnixMs: optional(unixMsField),
   remoteExecute: z.boolean(),

@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { absent, list, nodeIdField, text, unixMsField } from './fields.ts'
 
-const field = z.enum(['quarantine', 'maintenance', 'retire'])
+const field = z.enum(['quarantine', 'maintenance', 'retire', 'freeze'])
 
 export const orderSchema = z.object({
   node: nodeIdField,
