@@ -8,6 +8,7 @@ import { DOCTOR_LIMITS } from './limits-of/doctor.ts'
 import { EXEC_LIMITS } from './limits-of/exec.ts'
 import { FACADE_LIMITS } from './limits-of/facade.ts'
 import { FILES_LIMITS } from './limits-of/files.ts'
+import { FLEET_LIMITS } from './limits-of/fleet.ts'
 import { LEGACY_LIMITS } from './limits-of/legacy.ts'
 import { METRICS_LIMITS } from './limits-of/metrics.ts'
 import { MODELS_LIMITS } from './limits-of/models.ts'
@@ -302,6 +303,9 @@ export const LIMITS = {
 
   // artifacts
   ...ARTIFACT_LIMITS,
+
+  // node/fleet
+  ...FLEET_LIMITS,
 
   // page
   ...ROLLOUT_LIMITS,

@@ -10,6 +10,7 @@ import { addAudit } from './commands/audit.ts'
 import { addCancel } from './commands/cancel.ts'
 import { addCp } from './commands/cp.ts'
 import { addDashboard } from './commands/dashboard.ts'
+import { addDepends } from './commands/depends.ts'
 import { addDoctor } from './commands/doctor.ts'
 import { addDown } from './commands/down.ts'
 import { addDrain } from './commands/drain.ts'
@@ -141,6 +142,7 @@ const COMMANDS = [
   addWait,
   addCancel,
   addDrain,
+  addDepends,
   addAdmin,
   addSwitch,
   addRollout,

@@ -53,6 +53,8 @@ interface FacadeParts {
   readonly tls?: TlsFiles | undefined
   /** Why this machine does not serve the route. When absent, it serves all. */
   readonly refusal?: (route: RouteName) => CodedError | undefined
+  /** Hears of each request to a route that needs credentials, after they were accepted. */
+  readonly onRequest?: (route: RouteName, address: string) => void
   /** The addresses at which other machines could reach this one, the best first. When absent, only loopback has URLs. */
   readonly ownAddresses?: () => readonly string[]
   readonly clock: Clock
@@ -97,6 +99,7 @@ class HttpFacade implements Facade {
       ...this.shared,
       ...(isOpen && { authentication: undefined }),
       refusal: this.parts.refusal ?? (() => undefined),
+      onRequest: this.parts.onRequest,
       endpoints: endpointsOf(isOpen ? { ...this.parts, legacy: undefined } : this.parts),
       logger,
     })

@@ -29,6 +29,7 @@ export interface ListenerParts {
   readonly connections: Connections
   /** Why this machine does not serve the route. */
   readonly refusal: (route: RouteName) => CodedError | undefined
+  readonly onRequest?: ((route: RouteName, address: string) => void) | undefined
   readonly logger: Logger
 }
 
@@ -86,8 +87,10 @@ export class Listener {
         const allow = endpoint.method === 'GET' ? 'GET,HEAD' : endpoint.method
         return { ...refusalReply(REFUSALS.wrongMethod), headers: ['allow', allow] }
       }
-      const refusal = this.parts.refusal(`${endpoint.method} ${endpoint.path}` as RouteName)
+      const route = `${endpoint.method} ${endpoint.path}` as RouteName
+      const refusal = this.parts.refusal(route)
       if (refusal !== undefined) return endpoint.failure(refusal)
+      if (!endpoint.open) this.parts.onRequest?.(route, call.remoteAddress)
       return await endpoint.answer(call)
     } catch (thrown) {
       if (HttpCall.isGone(thrown)) return undefined

@@ -10,6 +10,7 @@ import { FolderWatch } from './data-dir/folder-watch.ts'
 import { EventLog } from './events/event-log.ts'
 import { type Identity, loadIdentity } from './identity/index.ts'
 import { rosterFacts } from './joining/roster-facts.ts'
+import { RecentClients } from './legacy/recent-clients.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import { RosterBook } from './members/roster-book.ts'
 import { loadRoster, saveRoster } from './members/roster-store.ts'
@@ -32,6 +33,7 @@ export interface OpenedNode {
   readonly stores: NodeStores
   readonly events: EventLog
   readonly audit: Audit
+  readonly clients: RecentClients
   /** See `nextLife`. */
   readonly life: number
   readonly book: RosterBook
@@ -91,6 +93,7 @@ export async function openNode(
     stores,
     events,
     audit: new Audit(events, identity.nodeId),
+    clients: new RecentClients(clock),
     life: await nextLife(stores, clock),
     book,
     fatal,

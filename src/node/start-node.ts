@@ -21,6 +21,7 @@ import { createEnrolment, createShownInvite } from './enrolling.ts'
 import { examiningParts } from './examining.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import { Expelling } from './expelling.ts'
+import { fleetParts } from './fleet-parts.ts'
 import { Forwards } from './forward/forwards.ts'
 import { keepRootKey, recordSigner } from './identity/index.ts'
 import { HubImport } from './legacy/hub-import.ts'
@@ -228,8 +229,8 @@ async function compose(
       ...rules.warnings(),
     ],
     overview: new MeshOverview({ ...opened, self: identity, gpus: execution.gpus, node }),
-    ...{ forwards, artifacts, dashboard, models },
-    folders: node.files.folders,
+    ...{ forwards, artifacts, dashboard, models, folders: node.files.folders },
+    ...fleetParts(opened, { node, models }),
     ...{ enrolment, words, rules },
     expelling: new Expelling({ ...opened, node }),
     ...rolloutParts(opened, { node, network, listening, facade, otel, rules, artifacts, lifecycle }),

@@ -38,6 +38,7 @@ const NODE_FOLDERS = [
   'submitter',
   'artifacts',
   'schedules',
+  'fleet',
   'forward',
   'files',
   'models',

@@ -12,6 +12,7 @@ import type { NodeControl } from './node-control.ts'
 import { reportEvent } from './run-stream.ts'
 import { artifactsRequestSchema } from './views/artifact-view.ts'
 import { copyRequestSchema } from './views/copy-view.ts'
+import { dependsRequestSchema } from './views/depends-view.ts'
 import { doctorRequestSchema } from './views/doctor-view.ts'
 import { eventQuerySchema } from './views/event-view.ts'
 import { expulsionRequestSchema } from './views/expulsion-view.ts'
@@ -54,6 +55,7 @@ type Call = (control: NodeControl, asked: Asked) => unknown
 export const CALLS: Readonly<Record<ControlCall, Call>> = {
   'GET /v1/status': (control) => control.status(),
   'GET /v1/nodes': (control) => control.nodes(),
+  'POST /v1/depends': (control, { body }) => control.depends(checked(dependsRequestSchema, body)),
   'POST /v1/doctor': (control, { body }) => control.doctor(checked(doctorRequestSchema, body)),
   'GET /v1/leases': (control) => control.leases(),
   'GET /v1/gpus': (control) => control.gpus(),

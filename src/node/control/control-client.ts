@@ -8,6 +8,7 @@ import type { NodeControlClient } from './node-control.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
 import { type ArtifactsRequest, artifactsSchema } from './views/artifact-view.ts'
 import { type CopyNotice, type CopyRequestView, copyNoticeSchema } from './views/copy-view.ts'
+import { type DependsRequest, dependsSchema } from './views/depends-view.ts'
 import { type DoctorRequest, doctorSchema } from './views/doctor-view.ts'
 import type { EventNotice, EventQuery } from './views/event-view.ts'
 import { eventNoticeSchema, eventsSchema } from './views/event-view.ts'
@@ -61,6 +62,8 @@ import { type WordsRequest, wordsSchema } from './views/words-view.ts'
 export class ControlClient extends ControlRequests implements NodeControlClient {
   status = () => this.ask(statusSchema, { method: 'GET', path: '/v1/status' })
   nodes = () => this.ask(nodesSchema, { method: 'GET', path: '/v1/nodes' })
+  depends = (body: DependsRequest) =>
+    this.ask(dependsSchema, { method: 'POST', path: '/v1/depends', body, patient: true })
   doctor = (body: DoctorRequest) => this.ask(doctorSchema, { method: 'POST', path: '/v1/doctor', body })
   overview = () => this.ask(overviewSchema, { method: 'GET', path: '/v1/overview' })
   pageLink = (body: PageLinkRequest) =>

@@ -12,6 +12,7 @@ export { OutputLines } from './output-lines.ts'
 export { readArtifact } from './read-artifact.ts'
 export type { ArtifactView } from './views/artifact-view.ts'
 export type { CopyNotice, CopyRequestView } from './views/copy-view.ts'
+export type { DependsView, Need } from './views/depends-view.ts'
 export type {
   AddressTrialView,
   CallBackView,

@@ -1,6 +1,7 @@
 import type { TaskId } from '../../base/index.ts'
 import type { ArtifactsRequest, ArtifactsView } from './views/artifact-view.ts'
 import type { CopyNotice, CopyRequestView } from './views/copy-view.ts'
+import type { DependsRequest, DependsView } from './views/depends-view.ts'
 import type { DoctorRequest, DoctorView } from './views/doctor-view.ts'
 import type { EventNotice, EventQuery, NodeEvent } from './views/event-view.ts'
 import type { ExplanationView } from './views/explanation-view.ts'
@@ -196,6 +197,8 @@ export interface NodeControl {
   models(request: ModelsRequest): Promise<ModelsView>
   /** Ends quarantine and probation of a GPU of this node. @throws CodedError `input.invalid` */
   releaseGpu(uuid: string): GpuView
+  /** What needs a machine. It works without a leader, and for a machine that is off. @throws CodedError `task.no_such_node` */
+  depends(request: DependsRequest): Promise<DependsView>
   /** The kill switches, after the change that the request names. @throws CodedError `role.not_allowed`, `switch.not_kept` */
   switches(request: SwitchRequest): Promise<SwitchesView>
   /** The gates and stages of a rollout, after the step that the request names. @throws CodedError `rollout.*` */

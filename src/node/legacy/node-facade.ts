@@ -18,6 +18,7 @@ import type { Scheduler } from '../transport/ports.ts'
 import type { LegacyNodeParts } from './legacy-authority.ts'
 import { createLegacyMesh } from './legacy-mesh.ts'
 import { createLegacyWork, type LegacyWorkParts } from './legacy-work-parts.ts'
+import type { RecentClients } from './recent-clients.ts'
 
 interface NodeFacadeInit {
   readonly config: WholeConfig
@@ -27,6 +28,7 @@ interface NodeFacadeInit {
   readonly metrics: MetricsHandler
   readonly book: RosterBook
   readonly audit: Audit
+  readonly clients: RecentClients
   readonly switches: { isOn(name: 'clients' | 'join'): boolean }
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -54,6 +56,9 @@ export function createNodeFacade(init: NodeFacadeInit): Facade {
     ownAddresses: reachableAddresses,
     metrics: { ...credentials, mesh, handler: metrics },
     refusal: (route) => node.rights.refusalHere('route', route) ?? switchedOff(init, route),
+    onRequest: (route, address) => {
+      if (OF_CLIENTS.has(route)) init.clients.heard(address)
+    },
   })
 }
 

@@ -62,6 +62,7 @@ const request = {
   'files.kept': ADMIN,
   'files.release': ALL,
   'files.serve': ALL,
+  'fleet.needs': ADMIN,
   'forward.close': GIVES,
   'forward.closed': RUNS,
   'forward.open': GIVES,
@@ -202,6 +203,7 @@ const control = {
   'POST /v1/leases/revoke': ADMIN,
   'POST /v1/gpus/release': ALL,
   'POST /v1/orders': ADMIN,
+  'POST /v1/depends': ADMIN,
   'POST /v1/doctor': ALL,
   'POST /v1/expulsions/plan': ADMIN,
   /** Every machine may leave. The rows of the orders decide the rest. */

@@ -168,6 +168,11 @@ export class PlacementQueue {
     })
   }
 
+  /** What placement says of a task without a look at the queue. */
+  planFor(about: AboutTask): PlacementPlan {
+    return place(this.taskOf(about), this.members(), { ...policyOf(this.init.config), exclude: new Set() })
+  }
+
   /** The kind of connection to the node of a task. */
   surfaceOf({ attempt }: Pick<TaskRecord, 'attempt'>): Surface | undefined {
     return this.members().find(({ peer }) => peer === attempt?.peer)?.surface

@@ -1,0 +1,12 @@
+import { nodeId } from '../../../src/base/index.ts'
+import type { NodeControl } from '../../../src/node/control/index.ts'
+
+/** A mesh in which nothing needs any machine. Tests of the fleet put the calls of a node here. */
+export class FakeFleet {
+  depends: NodeControl['depends'] = async ({ node }) => ({
+    node: nodeId(node),
+    needs: [],
+    more: 0,
+    unasked: [],
+  })
+}

@@ -1,0 +1,54 @@
+/** A virtual mesh on whose machines the commands about the fleet are typed. */
+import { nodeId, present } from '../../../src/base/index.ts'
+import type { ModelView } from '../../../src/node/control/views/models-view.ts'
+import { Dependents } from '../../../src/node/fleet/dependents.ts'
+import { RecentClients } from '../../../src/node/legacy/recent-clients.ts'
+import type { Submission } from '../../../src/node/submitter/submission.ts'
+import { cli, type Ended } from '../../cli/support.ts'
+import { FakeControl } from '../control/fake-control.ts'
+import { Scene } from '../schedules/scene.ts'
+import { done } from '../support/expelling.ts'
+import type { Options } from '../support/task-scene.ts'
+import type { VirtualMesh } from '../support/virtual-mesh.ts'
+
+interface Parts {
+  readonly control: FakeControl
+  readonly clients: RecentClients
+}
+
+export class Fleet {
+  readonly schedules: Scene
+  readonly mesh: VirtualMesh
+  models: readonly ModelView[] = []
+  private readonly parts = new Map<string, Parts>()
+
+  private constructor(schedules: Scene) {
+    this.schedules = schedules
+    this.mesh = schedules.mesh
+    for (const { name } of this.mesh.nodes) this.compose(name)
+  }
+
+  static async start(...init: Parameters<typeof Scene.start>): Promise<Fleet> {
+    return new Fleet(await Scene.start(...init))
+  }
+
+  at = (name: string): Parts => present(this.parts.get(name), 'the machine')
+
+  type = (at: string, line: string): Promise<Ended> =>
+    done(this.mesh, cli(line.split(' '), { control: this.at(at).control }))
+
+  submit(at: string, line: string, options: Options = {}): Submission {
+    const request = { argv: line.split(' '), cwd: undefined, env: {}, on: undefined, timeoutMs: undefined }
+    return this.mesh.get(at).node.submitter.submit({ ...request, attached: false, ...options })
+  }
+
+  private compose(name: string): void {
+    const { node, book, peer, time } = this.mesh.get(name)
+    const context = { node, book, clock: time, self: { peer, nodeId: nodeId(name) } }
+    const clients = new RecentClients(time)
+    const dependents = new Dependents({ ...context, clients: clients.list, models: async () => this.models })
+    const control = new FakeControl()
+    control.depends = (request) => dependents.of(request)
+    this.parts.set(name, { control, clients })
+  }
+}
