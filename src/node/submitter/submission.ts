@@ -37,6 +37,7 @@ import { TaskLease } from './task-lease.ts'
 import { gapText, TaskOutput } from './task-output.ts'
 import { type Report, TaskReader } from './task-reader.ts'
 import { taskView } from './task-views.ts'
+import { reach, wakeAt } from './task-waits.ts'
 
 /** The parts of the node that a submission uses, and a callback to its submitter. */
 export interface SubmissionContext extends SubmitterContext {
@@ -214,9 +215,9 @@ export class Submission {
       case 'take-back-lease':
         return this.lease.takeBack(effect.leaseId)
       case 'wake-at':
-        return this.wakeAt(effect)
+        return wakeAt(this.context, effect.at, (event) => this.handle(event))
       case 'reach':
-        return this.reach(effect.peer)
+        return reach(this.context, effect.peer, (event) => this.handle(event))
       case 'files-going':
         return this.filesMoved({ way: 'out', ...effect.progress })
       case 'journal':
@@ -304,27 +305,6 @@ export class Submission {
     else if (needsNewLook(this.task.record))
       this.context.homecomings.lookAgain(this.task.record).then(look, look)
     else look()
-  }
-
-  private wakeAt({ at }: Extract<SubmitterEffect, { type: 'wake-at' }>): void {
-    const { clock, scheduler } = this.context
-    const look = (): void => {
-      const leftMs = at - clock.now()
-      // A timer may fire slightly early, and does not count the time that this machine slept.
-      if (leftMs > 0) scheduler.after(Math.ceil(leftMs), look)
-      else this.handle({ type: 'span-over' })
-    }
-    look()
-  }
-
-  private reach(peer: PeerId): void {
-    const { transport, scheduler } = this.context
-    const isThere = (): boolean => peer === transport.self || transport.isConnected(peer)
-    if (isThere()) return this.handle({ type: 'peer-connected', peer })
-    transport.want(peer, SETTLING_MS)
-    scheduler.after(SETTLING_MS, () => {
-      if (!isThere()) this.handle({ type: 'peer-lost', peer })
-    })
   }
 
   private send(to: PeerId, message: TaskMessage): void {
