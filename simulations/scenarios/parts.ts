@@ -52,6 +52,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     advertiseVulkan: false,
     advertiseWebgpu: false,
     advertiseNpu: false,
+    paths: {},
     commandsEnv: {},
     commandsCwd: undefined,
     logLevel: 'error',

@@ -5,6 +5,7 @@ import { FILES_ERRORS } from './errors-of/files.ts'
 import { FLEET_ERRORS } from './errors-of/fleet.ts'
 import { FORWARD_ERRORS } from './errors-of/forward.ts'
 import { LEGACY_ERRORS } from './errors-of/legacy.ts'
+import { MESH_FILE_ERRORS } from './errors-of/mesh-file.ts'
 import { MODELS_ERRORS } from './errors-of/models.ts'
 import { PAGE_ERRORS } from './errors-of/page.ts'
 import { PROJECT_ERRORS } from './errors-of/project.ts'
@@ -223,6 +224,7 @@ export const ERRORS = {
   ...FILES_ERRORS,
   ...PROJECT_ERRORS,
   // node/forward
+  ...MESH_FILE_ERRORS,
   ...REACTION_ERRORS,
   ...SCHEDULE_ERRORS,
   ...FLEET_ERRORS,

@@ -162,6 +162,10 @@ export const LIMITS = {
   nodeRecordDepthMax: 8,
   /** Labels of a node, or labels that a task asks for. Above the limit they are refused with `input.invalid`. */
   labelsMax: 32,
+  /** Names in `[paths]` of a node, or names that a task asks for. They must fit into the node's record beside its labels. More are refused. */
+  pathsMax: 24,
+  /** One of these names. A longer one is refused. */
+  pathNameCharsMax: 32,
   /** Length of a label: two or three words. A longer one is refused with `input.invalid`. */
   labelCharsMax: 64,
   // admin orders

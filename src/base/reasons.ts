@@ -159,6 +159,10 @@ export const REASONS = {
     'the node does not have all labels that the task asks for',
     'add the label to the settings of the node, or submit the task without `--label`',
   ),
+  path_missing: reason(
+    'the node does not have all named paths that the task asks for',
+    'add the name to `[paths]` in populi.toml of the node, and run `populi reload` there',
+  ),
   driver_too_old: reason(
     'the NVIDIA driver of the node is older than the task needs, or missing',
     'update the driver; `populi explain` shows both versions',

@@ -16,6 +16,8 @@ const neededSchema = z.object({
   cpus: z.number().int().positive().optional(),
   /** Labels that the node must have, all of them. */
   labels: z.array(z.string().min(1).max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly().optional(),
+  /** Names that the node must have in its `[paths]`. Only these are replaced in the command. Version 0.1 tells of none, so it gets no such task. */
+  paths: z.array(z.string().min(1).max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().optional(),
   min_driver: version.optional(),
   min_cuda: version.optional(),
   /** All of its GPUs must be connected by NVLink. */

@@ -1,7 +1,7 @@
 /** Options of `run` and `submit` for the machine that a task needs and for how it waits for one. */
 import type { Command } from 'commander'
 import { type Demand, LIMITS, QUEUE_MODES, WORK_TYPES, type WorkType } from '../base/index.ts'
-import { labelsKind, Refused, textKind, valueFrom, wordKind } from '../base/values/index.ts'
+import { labelsKind, pathNamesKind, Refused, textKind, valueFrom, wordKind } from '../base/values/index.ts'
 import { choiceOption, memoryOption, numberOption, optionOf } from './options.ts'
 
 export interface DemandOptions {
@@ -10,6 +10,7 @@ export interface DemandOptions {
   readonly minVram?: number
   readonly cpus?: number
   readonly label?: readonly string[]
+  readonly path?: readonly string[]
   readonly minDriver?: string
   readonly minCuda?: string
   readonly sameNvlink?: boolean
@@ -59,6 +60,11 @@ export function addHardwareOptions(command: Command): Command {
       labelOption,
     )
     .option(
+      '--path <name>',
+      'run on a node that has this name in its [paths], and replace @NAME in the command, --cwd and --env by the path there; can be repeated',
+      pathOption,
+    )
+    .option(
       '--work-type <type>',
       `kind of work: ${WORK_TYPE_NAMES.join(', ')} (default: inference if the task needs GPUs, otherwise agent)`,
       choiceOption('--work-type', WORK_TYPE_NAMES),
@@ -92,6 +98,7 @@ export function demandOf(options: DemandOptions): Demand {
     min_vram_mib: options.minVram,
     cpus: options.cpus,
     labels: options.label,
+    paths: options.path,
     min_driver: options.minDriver,
     min_cuda: options.minCuda,
     same_nvlink: options.sameNvlink,
@@ -128,6 +135,11 @@ function versionOption(flag: string): (text: string) => string {
 function labelOption(text: string, before: readonly string[] = []): readonly string[] {
   const labels = valueFrom(labelsKind, '--label', text)
   return valueFrom(labelsKind, '--label', [...before, ...(labels.length === 0 ? [''] : labels)])
+}
+
+function pathOption(text: string, before: readonly string[] = []): readonly string[] {
+  const names = valueFrom(pathNamesKind, '--path', text)
+  return valueFrom(pathNamesKind, '--path', [...new Set([...before, ...(names.length === 0 ? [''] : names)])])
 }
 
 export const sessionOption = optionOf(

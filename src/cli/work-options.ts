@@ -1,7 +1,7 @@
 /** The common options of `run` and `submit`. */
 import type { Command } from 'commander'
 import { CodedError, LIMITS, unixMs } from '../base/index.ts'
-import { textKind } from '../base/values/index.ts'
+import { pathNameIn, textKind } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { addDemandOptions, type DemandOptions, demandOf } from './demand-options.ts'
 import { addFolderOptions, type FolderOptions, folderOf } from './folder-options.ts'
@@ -74,7 +74,8 @@ export function requestOf(io: CliIo, options: WorkOptions, argv: readonly string
   const { deadline } = options
   return {
     argv,
-    cwd: options.cwd === undefined ? undefined : absolutePath(io, options.cwd),
+    cwd:
+      options.cwd === undefined || startsInNamedPath(options) ? options.cwd : absolutePath(io, options.cwd),
     env: options.env ?? {},
     ...(options.name === undefined ? {} : { name: options.name }),
     on: options.on,
@@ -89,6 +90,9 @@ export function requestOf(io: CliIo, options: WorkOptions, argv: readonly string
     ...folderOf(io, options),
   }
 }
+
+export const startsInNamedPath = ({ cwd = '', path = [] }: Pick<WorkOptions, 'cwd' | 'path'>): boolean =>
+  cwd.startsWith('@') && path.includes(pathNameIn(cwd) ?? '')
 
 /** The trace context of the caller. The node ignores a malformed one (W3C Trace Context §3.2). */
 function traceparentOf({ env }: CliIo): string | undefined {

@@ -193,6 +193,8 @@ export const nodeRecordSchema = z
       .max(LIMITS.functionsMax)
       .readonly()
       .nullish(),
+    /** The names in the owner's `[paths]`. The paths themselves stay there. */
+    path_names: z.array(z.string().max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().nullish(),
     /** GPUs that get no work, with a code of the reason vocabulary. */
     gpus_withheld: z
       .array(z.looseObject({ uuid: z.string(), reason: z.string(), since_unix_ms: z.number().int() }))

@@ -288,6 +288,9 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     const fallback = request.fallback ?? usualFallback({ on, demand }, self.nodeId)
     if (old !== undefined && this.init.node.queue.isOutsideCanary({ demand }))
       throw new CodedError('rollout.outside', { node: old.nodeId })
+    const [name] = demand.resources?.paths ?? []
+    if (old !== undefined && name !== undefined)
+      throw new CodedError('path.missing', { node: old.nodeId, name })
     if (old !== undefined)
       return { ...request, fallback, on: self.nodeId, env: { ...env, ...variablesFor(old, fallback) } }
     checkRequestedNode(on, known)

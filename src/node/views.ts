@@ -145,6 +145,7 @@ export function nodeView(
     runningTasks: self ? mesh.runningHere : isThere ? (record?.running_tasks ?? 0) : 0,
     addresses: record?.addresses ?? [],
     labels: record?.capabilities.labels ?? [],
+    ...(record?.path_names && { paths: record.path_names }),
     version: record?.version,
     disk: mesh.diskOf(peer),
     update: mesh.updateOf(peer),

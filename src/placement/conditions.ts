@@ -27,11 +27,13 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
   const largest = Math.max(0, ...gpus.map(({ memoryMib }) => memoryMib))
   const missing = labelsMissing(labels, resources.labels).map((label) => `\`${label}\``)
+  const unnamed = resources.paths?.filter((name) => !machine?.paths?.includes(name)) ?? []
   return {
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
     room_missing: `the task brings ${sizeText(task.filesBytes)} of files, but ${node} has room for ${sizeText(candidate.filesRoomBytes ?? 0)}`,
     cores_missing: `the task needs ${counted(resources.cpus ?? 0, 'core')}, but ${node} has ${cpus}`,
     label_missing: `${node} needs the ${missing.length === 1 ? 'label' : 'labels'} ${missing.join(', ')}`,
+    path_missing: `${node} needs ${unnamed.join(', ')} in \`[paths]\` of its populi.toml`,
     driver_too_old: `the task needs driver ${resources.min_driver}, but ${node} has ${driver ?? 'no known version'}`,
     cuda_too_old: `the task needs CUDA ${resources.min_cuda}, but ${node} supports ${cuda ?? 'no known version'}`,
     gpu_missing: `the task needs ${counted(count, 'GPU')}, but ${node} has ${gpus.length}`,

@@ -67,12 +67,13 @@ function objectToMachine(
   found: Reason[],
   { id, function: called, resources }: PlacementTask,
   { functions, runningTasks, reservedFor }: Candidate,
-  { gpus, driver, cuda, cpus = 0, labels, gpuTrouble }: Machine,
+  { gpus, driver, cuda, cpus = 0, labels, paths, gpuTrouble }: Machine,
 ): void {
   if (called !== undefined && !functions.includes(called)) found.push('function_not_registered')
   if (runningTasks >= LIMITS.workerTasksMax) found.push('worker_full')
   if (resources.cpus !== undefined && cpus < resources.cpus) found.push('cores_missing')
   if (labelsMissing(labels, resources.labels).length > 0) found.push('label_missing')
+  if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return
   // The GPUs are unknown while their driver has a problem, so the task can wait until that is solved.
   if (gpus.length === 0 && gpuTrouble !== undefined) return void found.push(gpuTrouble)

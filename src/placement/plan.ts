@@ -23,13 +23,15 @@ export interface PlacementTask {
   readonly filesBytes: number
 }
 
-/** The hardware of a machine, as the node itself has measured it. Only the labels come from its owner. */
+/** The hardware of a machine, as the node itself has measured it. Only the labels and paths come from its owner. */
 export interface Machine {
   readonly gpus: readonly Device[]
   readonly driver: string | undefined
   readonly cuda: string | undefined
   readonly cpus: number | undefined
   readonly labels: readonly string[]
+  /** The names in its `[paths]`. */
+  readonly paths?: readonly string[] | undefined
   /** The reason why the GPUs of the machine are unknown. */
   readonly gpuTrouble?: Reason | undefined
 }

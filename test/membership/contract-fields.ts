@@ -127,6 +127,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'voter_policy',
   'witness',
   'functions',
+  'path_names',
   'files_room_bytes',
   'gpus_withheld',
   'gpus',

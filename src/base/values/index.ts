@@ -7,6 +7,14 @@ export { listKind } from './list.ts'
 export { nameAmong } from './name.ts'
 export { nearest } from './nearest.ts'
 export { decimalKind, wholeKind } from './number.ts'
+export {
+  PATH_VARIABLE_PREFIX,
+  pathNameIn,
+  pathNameKind,
+  pathNamesKind,
+  pathVariable,
+  withPath,
+} from './path-names.ts'
 export { numbersOf, type Ranges, rangesKind, rangesText, sizeOfRanges } from './ranges.ts'
 export { sizeKind } from './size.ts'
 export { switchKind } from './switch.ts'

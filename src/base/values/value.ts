@@ -109,7 +109,7 @@ const SHOWN_CHARS_MAX = 200
 
 export function shownText(given: unknown): string {
   if (Array.isArray(given)) return cut(given.map(shownText).join(', '))
-  return cut(textOf(given) ?? Object.prototype.toString.call(given))
+  return cut(textOf(given) ?? Object.prototype.toString.call(given).replace('[object Object]', '{…}'))
 }
 
 function cut(text: string): string {

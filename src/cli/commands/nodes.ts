@@ -43,6 +43,7 @@ const SELDOM: readonly Column<NodeView>[] = [
   { title: 'DISK', cell: ({ disk }) => disk && DISKS[disk], colour: () => 'red' },
   { title: 'UPDATE', cell: updateOf, colour: ({ update }) => (update?.isNeeded ? 'red' : 'yellow') },
   { title: 'LABELS', cell: ({ labels }) => (labels.length === 0 ? undefined : labels.join(',')) },
+  { title: 'PATHS', cell: ({ paths }) => paths?.join(',') },
   { title: 'ORDERS', cell: ordersOf, colour: () => 'yellow' },
   { title: 'GPUS', cell: gpusOf, colour: () => 'yellow' },
   { title: 'CLOCK', cell: clockOf, colour: () => 'yellow' },

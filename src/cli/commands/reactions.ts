@@ -15,7 +15,7 @@ export function addReload(cli: Cli, program: Command): void {
     program,
     'reload',
     {
-      summary: 'put changed rules and channels of populi.toml in force',
+      summary: 'put changed rules, channels and paths of populi.toml in force',
       description:
         'If the file has a mistake, the old rules stay in force and the error names the line. Other settings count from the next start of the node, and the command lists those that have changed.',
       examples: ['populi reload'],

@@ -13,6 +13,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { addHardwareOptions } from '../demand-options.ts'
 import { EXIT_FAILED, exitCodeOf } from '../exit-code.ts'
 import { durationOption, envOption, numberOption, optionOf, tailOption } from '../options.ts'
+import { sayUnreplaced } from '../path-notes.ts'
 import { outlookText, renderSchedule, renderSchedules, resultText } from '../render/schedule.ts'
 import { printable } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
@@ -61,6 +62,7 @@ function addAdd(cli: Cli, group: Command): void {
       const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT, replace: replaces = false } = options
       const settings = { argv, env, cwd, on, demand, timeoutMs, cron, zone, lateMs, retries: options.retries }
       await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
+      await sayUnreplaced(cli, settings)
     },
   )
     .argument('<name>', 'name of the schedule')

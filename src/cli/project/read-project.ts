@@ -24,7 +24,7 @@ type Table = Readonly<Record<string, unknown>>
 const SETUP = 'setup'
 const SETUP_WHEN = 'setup-when'
 /** Options that can be repeated take a list. */
-const LISTS: readonly string[] = ['with', 'label']
+const LISTS: readonly string[] = ['with', 'label', 'path']
 
 export class ProjectReader {
   private readonly path: string
@@ -153,7 +153,7 @@ export class ProjectReader {
   /** Relative paths in the file begin at its folder. */
   private placed(key: string, text: string): string {
     if (key === 'with') return resolve(this.root, this.inside(key, text))
-    return key === 'cwd' ? resolve(this.root, text) : text
+    return key === 'cwd' && !text.startsWith('@') ? resolve(this.root, text) : text
   }
 
   private setup(run: unknown, when: unknown): Setup | undefined {

@@ -3,11 +3,12 @@ import type { Demand, Resources } from '../../base/index.ts'
 
 /** Such as `2 GPUs, 20 GiB free each, joined by NVLink; 8 cores`; `undefined` when the task has no special needs. */
 export function needsText({ resources = {} }: Demand): string | undefined {
-  const { cpus, labels = [] } = resources
+  const { cpus, labels = [], paths = [] } = resources
   const needs = [
     gpusText(resources),
     cpus === undefined ? undefined : `${cpus} ${cpus === 1 ? 'core' : 'cores'}`,
     labels.length === 0 ? undefined : `${labels.length === 1 ? 'label' : 'labels'} ${labels.join(', ')}`,
+    paths.length === 0 ? undefined : `${paths.length === 1 ? 'path' : 'paths'} ${paths.join(', ')}`,
   ].filter((need) => need !== undefined)
   return needs.length === 0 ? undefined : needs.join('; ')
 }

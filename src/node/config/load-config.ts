@@ -57,6 +57,8 @@ export interface NodeConfig {
   readonly advertiseVulkan: boolean
   readonly advertiseWebgpu: boolean
   readonly advertiseNpu: boolean
+  /** Full paths by their names. `populi reload` changes them while the node runs. */
+  paths: Readonly<Record<string, string>>
   /** Variables for all commands on this machine. */
   readonly commandsEnv: Readonly<Record<string, string>>
   /** `undefined`: commands start in the home folder. */
@@ -95,7 +97,7 @@ export function readConfigFile(dataDir: string): TomlFile {
   return readTomlFile(
     join(dataDir, CONFIG_FILE),
     keys,
-    new Set([SETTINGS.commandsEnv.key, ...MODELS_TABLES, ...RULE_TABLES]),
+    new Set([SETTINGS.commandsEnv.key, SETTINGS.paths.key, ...MODELS_TABLES, ...RULE_TABLES]),
   )
 }
 
@@ -153,6 +155,7 @@ export function loadConfig(init: {
     advertiseVulkan: readSetting(SETTINGS.advertiseVulkan, flags.advertiseVulkan, layers),
     advertiseWebgpu: readSetting(SETTINGS.advertiseWebgpu, flags.advertiseWebgpu, layers),
     advertiseNpu: readSetting(SETTINGS.advertiseNpu, flags.advertiseNpu, layers),
+    paths: readSetting(SETTINGS.paths, flags.paths, layers),
     commandsEnv: readSetting(SETTINGS.commandsEnv, flags.commandsEnv, layers),
     commandsCwd: readSetting(SETTINGS.commandsCwd, flags.commandsCwd, layers),
     logLevel: readSetting(SETTINGS.logLevel, flags.logLevel, layers),

@@ -19,6 +19,7 @@ import { FACADE_SETTINGS } from './facade-settings.ts'
 import { FLEET_ROLE } from './fleet-role.ts'
 import { MODELS_SETTINGS } from './models-settings.ts'
 import { OTEL_SETTINGS } from './otel-settings.ts'
+import { PATHS_SETTING } from './paths-setting.ts'
 import { olderOff, olderTrimmedNumber, setting } from './setting.ts'
 import { PRESETS, type Preset } from './timings.ts'
 import {
@@ -301,6 +302,7 @@ export const SETTINGS = {
     default: false,
     doc: 'Tells other nodes that this machine has a neural processor. The node does not check it.',
   }),
+  paths: PATHS_SETTING,
   commandsEnv: setting<Readonly<Record<string, string>>>({
     key: 'commands.env',
     env: ['POPULI_COMMANDS_ENV'],

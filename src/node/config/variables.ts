@@ -1,6 +1,6 @@
 /** Environment variables that are set but have no effect. The node logs them when it starts. */
 import type { Logger } from '../../base/index.ts'
-import { nearest } from '../../base/values/index.ts'
+import { nearest, PATH_VARIABLE_PREFIX } from '../../base/values/index.ts'
 import { SETTINGS } from './settings.ts'
 
 /** Variables of the older orchestrator, with their replacements. */
@@ -55,6 +55,7 @@ export function tellIdleVariables(env: Readonly<Record<string, string | undefine
   const known = new Set([...settings, ...OTHER_VARIABLES])
   for (const variable of Object.keys(env)) {
     if (!variable.startsWith('POPULI_') || known.has(variable) || !isSet(variable)) continue
+    if (variable.startsWith(PATH_VARIABLE_PREFIX)) continue
     const meant = nearest(variable, settings)
     logger.warn(
       { variable },

@@ -45,7 +45,12 @@ export class MachineRecord {
     const { config } = this
     const gpus = config.advertiseGpu === false ? [] : found
     const memory_free_bytes = this.coarse('memory', freemem() / MiB, MEMORY_STEP_MIB) * MiB
-    const machine = { host_triple: hostTriple(), memory_free_bytes }
+    const path_names = Object.keys(config.paths)
+    const machine = {
+      host_triple: hostTriple(),
+      memory_free_bytes,
+      ...(path_names.length > 0 && { path_names }),
+    }
     const capabilities = { ...this.claims, ...capabilitiesOf(gpus, others) }
     const isAskedFor = config.advertiseGpu === true || look?.state === 'outdated'
     if (gpus.length === 0 && others.length === 0 && !isAskedFor) return { ...machine, capabilities }

@@ -34,9 +34,9 @@ const muteSchema = z.object({ forMs: z.int().min(0).max(LIMITS.ruleSpanMsMax) })
 interface RuleControlInit extends ReactionsInit {
   readonly dataDir: string
   readonly role: Role
-  readonly config: Pick<WholeConfig, 'remote'>
+  readonly config: Pick<WholeConfig, 'remote' | 'paths'>
   /** Loads the configuration as at the start. */
-  readonly readConfig: () => Pick<WholeConfig, 'remote'>
+  readonly readConfig: () => Pick<WholeConfig, 'remote' | 'paths'>
 }
 
 export class RuleControl {
@@ -144,9 +144,9 @@ export class RuleControl {
   }
 
   /** The whole file is checked, so that a mistake in a setting shows now and not at the next start. */
-  private read(): { readonly file: TomlFile; readonly lends: boolean } {
+  private read(): { readonly file: TomlFile; readonly settings: RuleControlInit['config'] } {
     try {
-      return { file: readConfigFile(this.init.dataDir), lends: this.init.readConfig().remote.lends }
+      return { file: readConfigFile(this.init.dataDir), settings: this.init.readConfig() }
     } catch (thrown) {
       const { code, message } = toCodedError(thrown)
       if (code !== 'config.invalid') throw thrown
@@ -157,12 +157,14 @@ export class RuleControl {
   /** @returns notes about changed settings, which a running node does not take up. */
   private reload(): readonly string[] {
     const { role, config, refreshRecord } = this.init
-    const { file, lends } = this.read()
+    const { file, settings } = this.read()
     this.reactions.use(readRules(file, role))
     this.flaw = undefined
+    config.paths = settings.paths
     refreshRecord()
     const before = this.atStart.values
-    const inForce = [...RULE_TABLES, ...(lends === config.remote.lends ? [SETTINGS.lend.key] : [])]
+    const lend = settings.remote.lends === config.remote.lends ? [SETTINGS.lend.key] : []
+    const inForce = [...RULE_TABLES, SETTINGS.paths.key, ...lend]
     return [...new Set([...before.keys(), ...file.values.keys()])]
       .filter((key) => !inForce.includes(key) && !isDeepStrictEqual(before.get(key), file.values.get(key)))
       .map(

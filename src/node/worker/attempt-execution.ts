@@ -17,6 +17,7 @@ import type { AttemptLeases } from './attempt-leases.ts'
 import type { AttemptOutput } from './attempt-output.ts'
 import type { AttemptWatch } from './attempt-watch.ts'
 import { commandSpec, executionIdOf, functionSpec, outcomeOf } from './execution-spec.ts'
+import { withPaths } from './named-paths.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 interface AttemptExecutionInit {
@@ -103,7 +104,11 @@ export class AttemptExecution {
     if (call !== undefined)
       return functions.run(functionSpec(record, call, leases?.deadline, devices), reader)
     const inFolder = context.files.inFolder(record, around, present(commandOf(work), 'a command'))
-    const command = within(around, inFolder)
+    const command = withPaths(
+      within(around, inFolder),
+      (around ?? record).resources?.paths,
+      context.config.paths,
+    )
     const folder = context.artifacts?.open(executionIdOf(record), record.submitter)
     const given = folder === undefined ? devices : { ...devices, POPULI_ARTIFACTS: folder }
     return executor.run(commandSpec(record, command, leases?.deadline, given, this.init.input), reader)

@@ -12,6 +12,7 @@ import type { Execution, ExecutionSpec, FunctionSpec, OutputReader } from '../..
 import type { Standing } from '../../membership/index.ts'
 import type { Command, FilesProgress, OfferRecord, Outcome, OutputLogs } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
+import type { NodeConfig } from '../config/index.ts'
 import type { EventSources } from '../events/event-sources.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { TaskLink } from '../transport/task-link.ts'
@@ -96,6 +97,7 @@ export interface WorkerContext {
   readonly devices: TaskDevices
   readonly files: TaskFiles
   readonly artifacts?: ArtifactFolders
+  readonly config: Pick<NodeConfig, 'paths'>
   readonly authority: AuthorityClient
   readonly journal: OfferJournal
   /** Output of detached attempts, by execution id. */

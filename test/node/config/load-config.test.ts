@@ -66,6 +66,7 @@ describe('layers', () => {
       advertiseVulkan: false,
       advertiseWebgpu: false,
       advertiseNpu: false,
+      paths: {},
       commandsEnv: {},
       logLevel: 'info',
       otel: { audit: false },

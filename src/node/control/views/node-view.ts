@@ -125,6 +125,8 @@ export const nodeSchema = z.object({
   remoteExecute: z.boolean(),
   runningTasks: count,
   addresses: list(text),
+  /** The names in its `[paths]`. */
+  paths: optional(list(text)),
   labels,
   version: absent(text),
   /**

@@ -1,0 +1,35 @@
+/** Names such as `@photos`, for which each machine has a path of its own (docs/mesh-file.md). */
+import { LIMITS } from '../limits.ts'
+import { listKind } from './list.ts'
+import { Refused, wordKind } from './value.ts'
+
+export const pathNameKind = wordKind(
+  `1 to ${LIMITS.pathNameCharsMax} letters from a to z, digits, hyphens and underscores`,
+  (text) => {
+    const name = text.replace(/^@/, '')
+    return /^[a-z\d][\w-]*$/i.test(name) && name.length <= LIMITS.pathNameCharsMax ? name : new Refused()
+  },
+)
+
+export const pathNamesKind = listKind(pathNameKind, {
+  accepts: `up to ${LIMITS.pathsMax} names from [paths] in populi.toml, such as photos`,
+  max: LIMITS.pathsMax,
+  splitsAtSpaces: true,
+})
+
+export const PATH_VARIABLE_PREFIX = 'POPULI_PATH_'
+
+export const pathVariable = (name: string): string =>
+  PATH_VARIABLE_PREFIX + name.toUpperCase().replaceAll('-', '_')
+
+/** As in `@photos`, `@photos/2026`, `--from=@photos` and Docker's `@photos:/data`. */
+const REFERENCE = /^([\w.-]+=)?@([\w-]+)(?=$|[/:])/
+
+/** The name that an argument would refer to, if its task had asked for that path. */
+export const pathNameIn = (word: string): string | undefined => REFERENCE.exec(word)?.[2]
+
+export function withPath(word: string, paths: ReadonlyMap<string, string>): string {
+  return word.replace(REFERENCE, (whole, option: string | undefined, name: string) =>
+    paths.has(name) ? `${option ?? ''}${paths.get(name)}` : whole,
+  )
+}
