@@ -2,7 +2,7 @@
 
 import { Command, CommanderError } from 'commander'
 import { checkArguments } from './argument-bytes.ts'
-import { Cli } from './command.ts'
+import { addMeshOptions, Cli } from './command.ts'
 import { addAdmin } from './commands/admin.ts'
 import { addArtifacts } from './commands/artifacts.ts'
 import { addAttach } from './commands/attach.ts'
@@ -31,6 +31,7 @@ import { addLend } from './commands/lend.ts'
 import { addLogs } from './commands/logs.ts'
 import { addModels } from './commands/models.ts'
 import { addNodes } from './commands/nodes.ts'
+import { addProfiles } from './commands/profiles.ts'
 import { addReactions, addReload } from './commands/reactions.ts'
 import { addRevoke } from './commands/revoke.ts'
 import { addRollout } from './commands/rollout.ts'
@@ -53,8 +54,8 @@ import { calledName, reportError, reportUsage } from './errors.ts'
 import type { CliIo } from './io.ts'
 
 const EPILOGUE = `
-The data directory is the first of these that is set: --data-dir, $POPULI_DATA_DIR, $XDG_DATA_HOME/populi,
-~/.local/share/populi.
+The data directory is the first of these that is set: --data-dir or --profile, $POPULI_DATA_DIR or
+$POPULI_PROFILE, $XDG_DATA_HOME/populi, ~/.local/share/populi.
 
 Exit codes: 0 success, 1 failure, 2 wrong use, 3 not found, 4 refused, 5 not available now (try again), 6 damaged data.
 \`populi run\` and \`populi wait\` return the exit code of the command, 128 + signal number if a signal ended it, or 124
@@ -87,9 +88,8 @@ export async function main(argv: readonly string[], io: CliIo, deps: CliDeps): P
 }
 
 function buildProgram(cli: Cli, write: (sink: 'stdout' | 'stderr', text: string) => void): Command {
-  const program = new Command('populi')
+  const program = addMeshOptions(new Command('populi'))
     .description("A person's own machines as one GPU mesh with no hub.")
-    .option('--data-dir <folder>', 'folder in which the node keeps its data')
     .version(cli.deps.version)
     .helpCommand(false)
     .enablePositionalOptions()
@@ -152,6 +152,7 @@ const COMMANDS = [
   addAudit,
   addReactions,
   addReload,
+  addProfiles,
   addService,
   addStore,
   addImportHub,

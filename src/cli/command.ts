@@ -1,9 +1,10 @@
-/** The common parts of all commands: `--json`, `--data-dir`, examples, and how an answer is printed. */
+/** The common parts of all commands: `--json`, `--data-dir`, `--profile`, examples, and how an answer is printed. */
 import type { Command } from 'commander'
 import { type NodeControlClient, type RunEvent, toJson } from '../node/control/index.ts'
 import type { CliDeps } from './deps.ts'
 import type { CliIo } from './io.ts'
 import { dataDirectory } from './options.ts'
+import { chosenMesh, type MeshOptions, meshNote } from './profiles.ts'
 import { type Paint, paintFor } from './render/paint.ts'
 
 const LINE_FEED = 0x0a
@@ -14,10 +15,11 @@ type Printed = Extract<RunEvent, { type: 'output' }>
 export class Cli {
   readonly io: CliIo
   readonly deps: CliDeps
-  /** These three are set from the options before the action of the command starts. */
+  /** These four are set from the options before the action of the command starts. */
   json = false
   dataDir = ''
-  /** Whether an option named the data directory. */
+  profile: string | undefined
+  /** Whether an option or a profile named the data directory. */
   isDataDirGiven = false
   /** The exit code of the process, unless an error is thrown. */
   exitCode = 0
@@ -35,6 +37,12 @@ export class Cli {
 
   get client(): NodeControlClient {
     return this.deps.connect(this.dataDir)
+  }
+
+  /** The option that other commands need to find this node. */
+  get meshWords(): readonly string[] {
+    if (this.profile !== undefined) return ['--profile', this.profile]
+    return this.dataDir === dataDirectory(undefined, this.io) ? [] : ['--data-dir', this.dataDir]
   }
 
   /** Colours and width for tables on standard output. */
@@ -67,7 +75,14 @@ interface CommandText {
   readonly description?: string
   /** Command lines without the prompt. */
   readonly examples: readonly string[]
+  /** The command sets the data directory itself, whatever the environment says. */
+  readonly hasOwnMesh?: boolean
 }
+
+export const addMeshOptions = (command: Command): Command =>
+  command
+    .option('--data-dir <folder>', 'folder in which the node keeps its data')
+    .option('--profile <name>', 'use this one of your meshes, from `populi profiles`')
 
 /**
  * Adds a command to `program`. The caller adds its arguments and options to the result.
@@ -87,15 +102,20 @@ export function addCommand<Options>(
     .summary(text.summary)
     .description(description)
     .option('--json', 'print JSON instead of text')
-    .option('--data-dir <folder>', 'folder in which the node keeps its data')
     .addHelpText('after', `\nExample:\n${examples}`)
     .action(async () => {
-      const options = command.optsWithGlobals<{ json?: boolean; dataDir?: string }>()
+      const options = command.optsWithGlobals<MeshOptions & { json?: boolean; quiet?: boolean }>()
       cli.json = options.json === true
-      const given = command.opts<{ dataDir?: string }>().dataDir ?? options.dataDir
-      cli.isDataDirGiven = given !== undefined
-      cli.dataDir = dataDirectory(given, cli.io)
+      if (text.hasOwnMesh !== true) {
+        const typed = { ...options, ...command.opts<MeshOptions>() }
+        const mesh = chosenMesh(typed, cli.io)
+        cli.dataDir = mesh.dataDir
+        cli.profile = mesh.profile
+        cli.isDataDirGiven = (typed.dataDir ?? mesh.profile) !== undefined
+        const note = cli.json || options.quiet ? undefined : meshNote(command.name(), mesh, cli.io)
+        if (note !== undefined) await cli.say(note)
+      }
       await action(options as Options, command.args)
     })
-  return command
+  return text.hasOwnMesh === true ? command : addMeshOptions(command)
 }

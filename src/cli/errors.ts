@@ -24,7 +24,9 @@ export async function reportError(thrown: unknown, cli: Cli, called: string): Pr
     const help = `correct it and try again; \`${called} --help\` describes the options`
     const hint = error.code === 'input.invalid' ? help : error.hint
     const log = error.code === 'internal' ? logLine(cli.io) : ''
-    await cli.say(lines(cli.io, error.message, hint) + log + projectLine(cli, error))
+    await cli.say(
+      lines(cli.io, error.message, hint) + log + projectLine(cli, error) + profileLine(cli, error),
+    )
   } catch {
     // The output is closed, so only the exit code can report the error.
   }
@@ -40,6 +42,13 @@ function lines(io: CliIo, sentence: string, hint: string): string {
 function projectLine({ io, project }: Cli, { code, exitCode }: CodedError): string {
   if (project === undefined || code === 'store.absent' || ![2, 3, 4].includes(exitCode)) return ''
   return `  ${paintFor(io, io.stderr)('dim', 'project:')} ${printable(project)}\n`
+}
+
+/** Without the option, the command in a hint would act on another mesh. */
+function profileLine({ io, profile }: Cli, { code, hint }: CodedError): string {
+  if (profile === undefined || !hint.includes('`populi ')) return ''
+  const others = code === 'store.absent' ? '; `populi profiles` lists the existing ones' : ''
+  return `  ${paintFor(io, io.stderr)('dim', 'profile:')} on this machine, use \`--profile ${profile}\` with these commands${others}\n`
 }
 
 const logLine = (io: CliIo): string =>
@@ -76,7 +85,9 @@ const nameOf = (path: readonly Command[]): string => path.map((command) => comma
 /** The program, followed by the command and subcommand that were called. */
 function commandPath(program: Command, argv: readonly string[]): readonly Command[] {
   const path = [program]
-  for (const word of argv) {
+  for (const [at, word] of argv.entries()) {
+    // A profile can have the name of a command.
+    if (argv[at - 1] === '--profile') continue
     const next = path.at(-1)?.commands.find((command) => command.name() === word)
     if (next !== undefined) path.push(next)
   }

@@ -94,9 +94,9 @@ export function envOption(
 
 /** The data directory: the option, the environment, or the default of the XDG base directories. */
 export function dataDirectory(given: string | undefined, io: CliIo): string {
-  const set = (value: string | undefined): string | undefined => (value === '' ? undefined : value)
-  const chosen = set(given) ?? set(io.env['POPULI_DATA_DIR'])
-  if (chosen !== undefined) return absolutePath(io, chosen)
-  const share = set(io.env['XDG_DATA_HOME']) ?? join(set(io.env['HOME']) ?? homedir(), '.local', 'share')
-  return join(share, 'populi')
+  const chosen = given || io.env['POPULI_DATA_DIR']
+  return chosen ? absolutePath(io, chosen) : usualDataDirectory(io)
 }
+
+export const usualDataDirectory = ({ env }: CliIo): string =>
+  join(env['XDG_DATA_HOME'] || join(env['HOME'] || homedir(), '.local', 'share'), 'populi')

@@ -5,7 +5,7 @@ import { cli } from './support.ts'
 const PAGE = readFileSync(new URL('../../docs/reference/cli.md', import.meta.url), 'utf8')
 
 /** Every command has these; they are described once. */
-const COMMON = new Set(['--json', '--data-dir', '--help'])
+const COMMON = new Set(['--json', '--data-dir', '--profile', '--help'])
 
 test('docs/reference/cli.md describes every command with its options, and no other', async () => {
   const names = [...(await cli(['--help'])).out.matchAll(/^ {2}([\w-]+) \[options\]/gm)].map(

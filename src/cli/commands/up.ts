@@ -4,7 +4,6 @@ import type { ConfigFlags } from '../../node/config/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { logOf } from '../detached-node.ts'
-import { dataDirectory } from '../options.ts'
 import { remoteText } from '../render/remote.ts'
 import { renderFields } from '../render/table.ts'
 import { type SetupOptions, startOrSetUp } from '../setup/first-start.ts'
@@ -129,7 +128,7 @@ async function upDetached(cli: Cli, words: readonly string[], onReady?: () => Pr
     release()
   }
   const ready = await cli.client.status()
-  const down = commandLine(['populi', 'down', ...folderWords(cli)])
+  const down = commandLine(['populi', 'down', ...cli.meshWords])
   await cli.answer(
     { event: 'ready', log, ...ready },
     () =>
@@ -187,10 +186,6 @@ const NEXT_STEPS = [
   [['run', '--', 'hostname'], 'run a command in the mesh'],
 ] as const
 
-/** The option that other commands need to find this node. */
-const folderWords = (cli: Cli): readonly string[] =>
-  cli.dataDir === dataDirectory(undefined, cli.io) ? [] : ['--data-dir', cli.dataDir]
-
 async function announce(cli: Cli, ready: StatusView): Promise<void> {
   if (cli.json) return cli.answer({ event: 'ready', ...ready }, () => '')
   if (!cli.io.stdout.isTerminal) return
@@ -205,7 +200,7 @@ async function announce(cli: Cli, ready: StatusView): Promise<void> {
     ],
     cli.look,
   )
-  const where = folderWords(cli)
+  const where = cli.meshWords
   const next = NEXT_STEPS.map(([words, text]) => {
     const [name = '', ...rest] = words
     return [commandLine(['populi', name, ...where, ...rest]), text] as const

@@ -10,7 +10,7 @@ import { findProject } from './find-project.ts'
 import { ProjectReader, type Setup } from './read-project.ts'
 
 /** These say how one call is answered, and not how a project is run. */
-const NOT_IN_FILE = ['json', 'data-dir', 'dry-run', 'no-project']
+const NOT_IN_FILE = ['json', 'data-dir', 'profile', 'dry-run', 'no-project']
 
 /** Options on the command line add to these of the file. */
 const ADDED_TO = ['env', 'with']

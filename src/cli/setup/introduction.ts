@@ -1,7 +1,6 @@
 import { commandLine } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
 import { bootAdvice } from '../commands/service.ts'
-import { dataDirectory } from '../options.ts'
 import { asRole, endText, isUsual, type Membership } from '../render/role.ts'
 import type { InstalledService } from '../service/service-manager.ts'
 import { wordsFor, wordsText } from './shown-words.ts'
@@ -61,6 +60,5 @@ export async function nextMachine(cli: Cli, isAsked: boolean): Promise<string> {
 }
 
 function populi(cli: Cli, ...words: readonly string[]): string {
-  const where = cli.dataDir === dataDirectory(undefined, cli.io) ? [] : ['--data-dir', cli.dataDir]
-  return `\`${commandLine(['populi', ...words, ...where])}\``
+  return `\`${commandLine(['populi', ...words, ...cli.meshWords])}\``
 }

@@ -18,6 +18,7 @@ export const REPLACED_VARIABLES: Readonly<Record<string, string>> = {
 const OTHER_VARIABLES: readonly string[] = [
   'POPULI_CAUSED_BY',
   'POPULI_DATA_DIR',
+  'POPULI_PROFILE',
   'POPULI_ENVELOPE',
   'POPULI_EVENT',
   'POPULI_EVENT_JSON',

@@ -1,0 +1,38 @@
+import type { Command } from 'commander'
+import { addCommand, type Cli } from '../command.ts'
+import { profilesOf } from '../profiles.ts'
+import { type Column, renderTable } from '../render/table.ts'
+
+interface Row {
+  readonly profile: string
+  readonly dataDir: string
+  readonly chosen: boolean
+  readonly running: boolean
+}
+
+const COLUMNS: readonly Column<Row>[] = [
+  { title: 'PROFILE', cell: ({ profile, chosen }) => (chosen ? `${profile} (chosen)` : profile) },
+  { title: 'NODE', cell: ({ running }) => (running ? 'running' : 'no answer') },
+  { title: 'DATA', cell: ({ dataDir }) => dataDir },
+]
+
+export function addProfiles(cli: Cli, program: Command): void {
+  const text = {
+    summary: 'list the meshes of this account that --profile can choose',
+    examples: ['populi profiles'],
+  }
+  addCommand(cli, program, 'profiles', text, async () => {
+    const asked = profilesOf(cli.io).map(async ({ profile, dataDir }): Promise<Row> => {
+      const status = await cli.deps
+        .connect(dataDir)
+        .status()
+        .catch(() => undefined)
+      return { profile, dataDir, chosen: dataDir === cli.dataDir, running: status !== undefined }
+    })
+    await cli.answer(await Promise.all(asked), (rows) =>
+      rows.length === 0
+        ? 'No profiles. `populi up --profile NAME` sets one up.\n'
+        : renderTable(COLUMNS, rows, cli.look),
+    )
+  })
+}

@@ -1,0 +1,96 @@
+/** Profiles are names for data directories, so that one machine can belong to several meshes (docs/mesh-file.md). */
+import { lstatSync, readdirSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { CodedError } from '../base/index.ts'
+import { Refused, valueFrom, wordKind } from '../base/values/index.ts'
+import type { CliIo } from './io.ts'
+import { dataDirectory, usualDataDirectory } from './options.ts'
+
+export const DEFAULT_PROFILE = 'default'
+export const DEV_PROFILE = 'dev'
+
+/** Without dots, which the names of folders have that were set aside. */
+const NAME = wordKind('up to 40 letters, digits, hyphens and underscores, such as fleet', (text) =>
+  /^[\p{L}\p{N}][\p{L}\p{M}\p{N}_-]{0,39}$/u.test(text) ? text.toLowerCase() : new Refused(),
+)
+
+export interface MeshOptions {
+  readonly dataDir?: string | undefined
+  readonly profile?: string | undefined
+}
+
+interface Profile {
+  readonly profile: string
+  readonly dataDir: string
+}
+
+/** Beside the usual data directory, because that one is moved away when the machine leaves its mesh. */
+const profilesFolder = (io: CliIo): string => `${usualDataDirectory(io)}-profiles`
+
+/** A folder named `.populi` never goes along with a task. */
+export const devDataDirectory = (project: string): string => join(project, '.populi', DEV_PROFILE)
+
+/** Options win over variables. @throws CodedError `input.invalid`, `profile.no_dev` */
+export function chosenMesh(typed: MeshOptions, io: CliIo): MeshOptions & { readonly dataDir: string } {
+  const isTyped = Boolean(typed.dataDir) || typed.profile !== undefined
+  const set = { dataDir: io.env['POPULI_DATA_DIR'], profile: io.env['POPULI_PROFILE'] || undefined }
+  const { dataDir, profile: name } = isTyped ? typed : set
+  if (name === undefined) return { dataDir: dataDirectory(dataDir, io) }
+  const [field, other] = isTyped ? ['--profile', '--data-dir'] : ['POPULI_PROFILE', 'POPULI_DATA_DIR']
+  if (dataDir)
+    throw new CodedError('input.invalid', { field, got: name, accepts: `either ${field} or ${other}` })
+  const profile = valueFrom(NAME, field, name)
+  const found = folderOf(profile, io)
+  if (found === undefined) throw new CodedError('profile.no_dev', { folder: io.cwd })
+  return { profile, dataDir: found }
+}
+
+/** The profiles whose folders exist. */
+export function profilesOf(io: CliIo): readonly Profile[] {
+  const named = attempt(() => readdirSync(profilesFolder(io)))?.filter((name) => NAME.read(name) === name)
+  return [...new Set([DEFAULT_PROFILE, DEV_PROFILE, ...(named ?? []).sort()])].flatMap((profile) => {
+    const dataDir = folderOf(profile, io)
+    return dataDir !== undefined && attempt(() => lstatSync(dataDir)) ? [{ profile, dataDir }] : []
+  })
+}
+
+function folderOf(profile: string, io: CliIo): string | undefined {
+  if (profile === DEFAULT_PROFILE) return usualDataDirectory(io)
+  return profile === DEV_PROFILE ? attempt(() => devAround(io.cwd, io)) : join(profilesFolder(io), profile)
+}
+
+/** The node of another account, for example in /tmp, must not get the commands of this one. */
+function devAround(folder: string, io: CliIo): string | undefined {
+  const dataDir = devDataDirectory(folder)
+  const found = attempt(() => lstatSync(dataDir))
+  if (found?.isDirectory() && found.uid === (io.account ?? found.uid)) return dataDir
+  return dirname(folder) === folder ? undefined : devAround(dirname(folder), io)
+}
+
+/** A folder that is missing or closed has no profile. */
+function attempt<Found>(look: () => Found): Found | undefined {
+  try {
+    return look()
+  } catch {
+    return undefined
+  }
+}
+
+/** Every command that is not listed here counts as one that changes something. */
+const ONLY_LOOKING: ReadonlySet<string> = new Set([
+  ...['status', 'top', 'doctor', 'nodes', 'leases', 'tasks', 'task', 'explain', 'logs', 'wait', 'events'],
+  ...['audit', 'reactions', 'schedules', 'list', 'show', 'orders', 'check', 'profiles', 'version'],
+])
+
+/**
+ * The line with which a command says in which mesh it acts. The usual mistake is a forgotten `--profile`, so the default mesh is
+ * named too as soon as there is another one.
+ * @param verb the last word of the command's name.
+ */
+export function meshNote(verb: string, { profile, dataDir }: MeshOptions, io: CliIo): string | undefined {
+  if (ONLY_LOOKING.has(verb)) return undefined
+  const isOneOfSeveral = (): boolean =>
+    dataDir === usualDataDirectory(io) && profilesOf(io).some((one) => one.profile !== DEFAULT_PROFILE)
+  if (profile === undefined && !isOneOfSeveral()) return undefined
+  return `populi: using the mesh of the profile ${profile ?? DEFAULT_PROFILE}\n`
+}
