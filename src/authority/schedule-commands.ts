@@ -62,13 +62,14 @@ function put(context: ApplyContext, row: Schedule | undefined, command: CommandO
   const { atUnixMs, requester: author } = context.proposal
   if (replaces !== (row?.versions[0].number ?? 0)) return changed(command)
   const version = { number: replaces + 1, atUnixMs, text: { ...signed, author } }
+  const isPaused = command.pauses === true || row?.isPaused === true
   if (row !== undefined) {
     const older = row.versions.slice(0, LIMITS.scheduleVersionsMax - 1)
-    return store(context, { ...fromNowOn(context, row), versions: [version, ...older] })
+    return store(context, { ...fromNowOn(context, row), isPaused, versions: [version, ...older] })
   }
   const max = LIMITS.schedulesMax
   if (context.tables.schedules.size >= max) return refused('schedule.too_many', { max })
-  const unused = { isPaused: false, doneUntilUnixMs: atUnixMs, runs: 0, ended: [] }
+  const unused = { isPaused, doneUntilUnixMs: atUnixMs, runs: 0, ended: [] }
   return store(context, { name, versions: [version], ...unused })
 }
 

@@ -82,8 +82,14 @@ export const isInDoubt = ({ open, takenOverUnixMs }: Schedule): boolean =>
   open !== undefined && takenOverUnixMs !== undefined && open.beganUnixMs <= takenOverUnixMs
 
 export const SCHEDULE_COMMANDS = [
-  /** `replaces`: the number of the present version, or 0 for a new schedule. */
-  z.object({ type: z.literal('schedule.put'), name, replaces: count, signed }),
+  /** `replaces`: the number of the present version, or 0 for a new schedule. `pauses`: no due time can come between this version and its pause. */
+  z.object({
+    type: z.literal('schedule.put'),
+    name,
+    replaces: count,
+    signed,
+    pauses: z.boolean().optional(),
+  }),
   z.object({ type: z.literal('schedule.remove'), name }),
   z.object({ type: z.literal('schedule.pause'), name, on: z.boolean() }),
   /** Begins a run by hand. */

@@ -4,6 +4,7 @@ import { Command, CommanderError } from 'commander'
 import { checkArguments } from './argument-bytes.ts'
 import { addMeshOptions, Cli } from './command.ts'
 import { addAdmin } from './commands/admin.ts'
+import { addApply, addDev } from './commands/apply.ts'
 import { addArtifacts } from './commands/artifacts.ts'
 import { addAttach } from './commands/attach.ts'
 import { addAudit } from './commands/audit.ts'
@@ -122,6 +123,8 @@ const COMMANDS = [
   addExec,
   addSubmit,
   addSchedule,
+  addApply,
+  addDev,
   addCp,
   addFiles,
   addForward,

@@ -50,9 +50,15 @@ export interface CliDeps {
    * Starts `populi` with these arguments in the background, and resolves when its node is ready.
    * @param logPath the file to which its log is appended.
    * @param signal ends the node while it is starting.
+   * @param env replaces the environment of this process.
    * @throws CodedError the reason why it did not start
    */
-  startDetached(argv: readonly string[], logPath: string, signal: AbortSignal): Promise<void>
+  startDetached(
+    argv: readonly string[],
+    logPath: string,
+    signal: AbortSignal,
+    env?: NodeJS.ProcessEnv,
+  ): Promise<void>
   /** The node as a background service of this account. */
   readonly service: ServiceManager
 }

@@ -15,12 +15,14 @@ export async function startDetached(
   argv: readonly string[],
   logPath: string,
   signal: AbortSignal,
+  env: NodeJS.ProcessEnv = process.env,
 ): Promise<void> {
   if (!existsSync(dirname(logPath))) throw new CodedError('store.absent', { path: dirname(logPath) })
   const log = openSync(logPath, 'a', PRIVATE)
   const { spawn } = process.getBuiltinModule('node:child_process')
   const child = spawn(process.execPath, [...process.execArgv, process.argv[1] ?? '', ...argv], {
     detached: true,
+    env,
     stdio: ['ignore', 'pipe', log],
   })
   closeSync(log)

@@ -5,11 +5,11 @@ import type { Cli } from './command.ts'
 
 const MENTION = /(?<=^|[\s"'=,:<>(])@([\w-]+)(?![\w.-])/g
 
-/** @param subject such as `the schedule photos`. */
+/** @param schedule its name, if the command is in `mesh.toml`. */
 export async function sayUnreplaced(
   cli: Cli,
   { argv, env, demand }: Pick<RunRequest, 'argv' | 'env' | 'demand'>,
-  subject = 'the command',
+  schedule?: string,
 ): Promise<void> {
   const asked = demand?.resources?.paths ?? []
   const left = new Set(
@@ -21,11 +21,12 @@ export async function sayUnreplaced(
   if (cli.json || left.size === 0) return
   const known = (await cli.client.nodes()).flatMap(({ paths = [] }) => paths)
   for (const name of left) {
-    const stays = `populi: @${name} in ${subject} is not replaced, because`
+    const stays = `populi: @${name} in ${schedule === undefined ? 'the command' : `the schedule ${schedule}`} is not replaced, because`
+    const missing = schedule === undefined ? `--path ${name}` : `path = "${name}"`
     if (asked.includes(name))
       await cli.say(
-        `${stays} it is inside a longer text; a shell finds the path in "$${pathVariable(name)}"\n`,
+        `${stays} it is inside quotes or a longer text; a shell finds the path in "$${pathVariable(name)}"\n`,
       )
-    else if (known.includes(name)) await cli.say(`${stays} the option \`--path ${name}\` is missing\n`)
+    else if (known.includes(name)) await cli.say(`${stays} \`${missing}\` is missing\n`)
   }
 }

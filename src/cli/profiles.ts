@@ -79,7 +79,7 @@ function attempt<Found>(look: () => Found): Found | undefined {
 /** Every command that is not listed here counts as one that changes something. */
 const ONLY_LOOKING: ReadonlySet<string> = new Set([
   ...['status', 'top', 'doctor', 'nodes', 'leases', 'tasks', 'task', 'explain', 'logs', 'wait', 'events'],
-  ...['audit', 'reactions', 'schedules', 'list', 'show', 'orders', 'check', 'profiles', 'version'],
+  ...['audit', 'reactions', 'schedules', 'list', 'show', 'orders', 'check', 'profiles', 'depends', 'version'],
 ])
 
 /**

@@ -2,6 +2,24 @@ import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about `mesh.toml`, profiles and named paths. */
 export const MESH_FILE_ERRORS = {
+  'mesh_file.invalid': entry(
+    '{where}: {flaw}',
+    400,
+    2,
+    'correct the file and try again; nothing was changed',
+  ),
+  'mesh_file.unreadable': entry(
+    'cannot read {path}: {reason}',
+    404,
+    3,
+    'name the file after the command; `populi apply --help` shows what it contains',
+  ),
+  'dev.foreign_folder': entry(
+    '{path} is not the private folder that `populi dev` makes, so others may know its keys or have written its settings',
+    403,
+    4,
+    'delete it, also from the repository if it came from there, and run `populi dev` again',
+  ),
   'path.missing': entry(
     '{node} has no path named {name}',
     409,

@@ -1,6 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, LIMITS, present } from '../../base/index.ts'
-import { durationKind } from '../../base/values/index.ts'
+import { CodedError, present } from '../../base/index.ts'
 import type {
   LogRequest,
   ScheduleLogRequest,
@@ -8,20 +7,16 @@ import type {
   SchedulesView,
   ScheduleView,
 } from '../../node/control/index.ts'
-import { addRetriesOption } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { addHardwareOptions } from '../demand-options.ts'
 import { EXIT_FAILED, exitCodeOf } from '../exit-code.ts'
-import { durationOption, envOption, numberOption, optionOf, tailOption } from '../options.ts'
+import { envOption, numberOption, tailOption } from '../options.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { outlookText, renderSchedule, renderSchedules, resultText } from '../render/schedule.ts'
 import { printable } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
-import { requestOf, type WorkOptions } from '../work-options.ts'
+import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
 import { printLog } from './logs.ts'
 
-/** A nightly run is made up for on the following day. */
-const LATE_MS_DEFAULT = 86_400_000
 const NUMBER_MAX = 2 ** 32
 
 export function addSchedule(cli: Cli, program: Command): void {
@@ -35,16 +30,8 @@ export function addSchedule(cli: Cli, program: Command): void {
   addList(cli, program, 'schedules')
 }
 
-interface AddOptions extends WorkOptions {
-  readonly cron: string
-  readonly zone?: string
-  readonly late?: number
-  readonly retries?: number
-  readonly replace?: boolean
-}
-
 function addAdd(cli: Cli, group: Command): void {
-  const command = addCommand<AddOptions>(
+  const command = addCommand<ScheduleOptions & { replace?: boolean }>(
     cli,
     group,
     'add',
@@ -58,52 +45,16 @@ function addAdd(cli: Cli, group: Command): void {
       ],
     },
     async (options, [name = '', ...words]) => {
-      const { argv, env, cwd, on, demand, timeoutMs } = requestOf(cli.io, options, words)
-      const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT, replace: replaces = false } = options
-      const settings = { argv, env, cwd, on, demand, timeoutMs, cron, zone, lateMs, retries: options.retries }
+      const settings = scheduleOf(cli.io, options, words)
+      const replaces = options.replace === true
       await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
       await sayUnreplaced(cli, settings)
     },
   )
     .argument('<name>', 'name of the schedule')
     .argument('<command...>', 'program and its arguments; put -- before them')
-    .requiredOption(
-      '--cron <pattern>',
-      "minute, hour, day, month and weekday as in a crontab, such as '30 2 * * *' or @daily; a sixth field in front means seconds",
-    )
-    .option(
-      '--zone <zone>',
-      'time zone of the pattern, such as Europe/Berlin (default: that of this machine)',
-    )
-    .option(
-      '--late <duration>',
-      'make up for the newest missed time if it is not older than this; 0 never does (default: 24h)',
-      optionOf('--late', durationKind({ minMs: 0, maxMs: LIMITS.scheduleLateMsMax })),
-    )
     .option('--replace', 'replace the schedule of this name; its last versions are kept')
-    .option('--on <node>', 'run the command only on this node (default: the best one at the time)')
-    .option('--env <name=value>', 'set an environment variable for the command; can be repeated', envOption)
-    .option(
-      '--cwd <folder>',
-      'working directory on the node that runs the command (default: the home folder there)',
-    )
-    .option(
-      '--timeout <duration>',
-      'end a run after this time',
-      durationOption('--timeout', LIMITS.commandTimeoutMsMax),
-    )
-  addHardwareOptions(addRetriesOption(command))
-}
-
-function zoneHere(): string {
-  // There is no name when `TZ` has rules of its own.
-  const zone: string | undefined = Intl.DateTimeFormat().resolvedOptions().timeZone
-  if (zone !== undefined && zone !== 'Etc/Unknown') return zone
-  throw new CodedError('input.invalid', {
-    field: '--zone',
-    got: '',
-    accepts: 'a time zone such as Europe/Berlin, because that of this machine has no name',
-  })
+  addScheduleOptions(command)
 }
 
 function addList(cli: Cli, parent: Command, name: string): void {

@@ -2,8 +2,9 @@
 import { statSync } from 'node:fs'
 import { isAbsolute, relative, resolve, sep } from 'node:path'
 import type { Option } from 'commander'
-import { CodedError, fileTrouble, LIMITS, toCodedError } from '../../base/index.ts'
-import { nearest, shownText, switchKind, valueFrom } from '../../base/values/index.ts'
+import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
+import { nearest, shownText } from '../../base/values/index.ts'
+import { OptionValues } from './option-values.ts'
 
 /** The shell command that prepares the copy of the folder, and the files after whose change it runs again. */
 export interface Setup {
@@ -23,13 +24,12 @@ type Table = Readonly<Record<string, unknown>>
 
 const SETUP = 'setup'
 const SETUP_WHEN = 'setup-when'
-/** Options that can be repeated take a list. */
-const LISTS: readonly string[] = ['with', 'label', 'path']
 
 export class ProjectReader {
   private readonly path: string
   private readonly root: string
   private readonly known: ReadonlyMap<string, Option>
+  private readonly values = new OptionValues(this.invalid.bind(this), this.placed.bind(this))
 
   /** @param known the options that the file can contain, by their names. */
   constructor(path: string, root: string, known: ReadonlyMap<string, Option>) {
@@ -47,7 +47,7 @@ export class ProjectReader {
       const option = this.known.get(key)
       if (option === undefined) throw this.unknown(key)
       const name = option.attributeName()
-      options[name] = this.value(option, key, given)
+      options[name] = this.values.value(option, key, given)
       const names = Object.keys(Object(given)).map((variable) => `env.${variable}`)
       shown.set(name, key === 'env' ? names.join(', ') : `${key} = ${shownText(JSON.stringify(given))}`)
     }
@@ -81,75 +81,6 @@ export class ProjectReader {
     return isOption || !line.includes('=') ? line : `${line.slice(0, line.indexOf('='))}= …`
   }
 
-  private value(option: Option, key: string, given: unknown): unknown {
-    if (key === 'env') return this.variables(option, given)
-    if (!option.required) {
-      const isOn = this.accepted(key, () => valueFrom(switchKind, key, given))
-      return option.negate ? !isOn : isOn
-    }
-    const texts = LISTS.includes(key) ? this.texts(key, given) : [this.text(key, given)]
-    const value = this.parsed(
-      option,
-      key,
-      texts.map((one) => this.placed(key, one)),
-    )
-    // Only now, because the option may refuse the number for a better reason.
-    this.checkPoint(key, given)
-    return value
-  }
-
-  private variables(option: Option, given: unknown): unknown {
-    if (typeof given !== 'object' || given === null || Array.isArray(given) || given instanceof Date)
-      throw this.invalid('env', '…', 'a table such as env = { STEPS = "500" }')
-    const pairs = Object.entries(given).map(([name, value]) => {
-      if (!/^[^=\0]+$/.test(name)) throw this.invalid('env', name, 'names without "="')
-      this.checkPoint(`env.${name}`, value)
-      return `${name}=${this.text(`env.${name}`, value, true)}`
-    })
-    return this.parsed(option, 'env', pairs)
-  }
-
-  /** Gives the texts to the option one after another, as commander does when an option is repeated. */
-  private parsed(option: Option, key: string, texts: readonly string[]): unknown {
-    const { parseArg } = option
-    if (parseArg === undefined) return texts[0]
-    return this.accepted(key, () =>
-      texts.reduce<unknown>((before, text) => parseArg.call(option, text, before), undefined),
-    )
-  }
-
-  /** Names the file in the errors of `read`. */
-  private accepted<Value>(key: string, read: () => Value): Value {
-    try {
-      return read()
-    } catch (thrown) {
-      const { code, details } = toCodedError(thrown)
-      if (code !== 'input.invalid') throw thrown
-      throw this.invalid(key, String(details['got']), String(details['accepts']))
-    }
-  }
-
-  private texts(key: string, given: unknown): readonly string[] {
-    return Array.isArray(given) ? given.map((one) => this.text(key, one)) : [this.text(key, given)]
-  }
-
-  /** @param isSecret the value may be a secret, so the error does not repeat it. */
-  private text(key: string, given: unknown, isSecret = false): string {
-    const got = isSecret ? '…' : shownText(given)
-    if (['string', 'boolean', 'number'].includes(typeof given)) return String(given)
-    throw this.invalid(key, got, 'one text in quotes')
-  }
-
-  /** A version such as 3.10 would silently become another one. */
-  private checkPoint(key: string, given: unknown): void {
-    if (typeof given === 'number' && !Number.isSafeInteger(given))
-      throw this.invalid(
-        key,
-        '…',
-        'quotes around a number with a decimal point, because TOML reads 3.10 as 3.1',
-      )
-  }
-
   /** Relative paths in the file begin at its folder. */
   private placed(key: string, text: string): string {
     if (key === 'with') return resolve(this.root, this.inside(key, text))
@@ -165,7 +96,7 @@ export class ProjectReader {
       throw this.invalid(SETUP, shownText(run), 'a shell command, such as "uv sync"')
     return {
       run,
-      when: when === undefined ? [] : this.texts(SETUP_WHEN, when).map((one) => this.fileInside(one)),
+      when: when === undefined ? [] : this.values.texts(SETUP_WHEN, when).map((one) => this.fileInside(one)),
     }
   }
 

@@ -56,7 +56,9 @@ export {
   wrongIds,
 } from './views/rollout-view.ts'
 export type {
+  GivenSchedule,
   ScheduleLogRequest,
+  SchedulePlanView,
   ScheduleRequest,
   ScheduleRunView,
   SchedulesView,

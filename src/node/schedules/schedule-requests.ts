@@ -1,11 +1,13 @@
 /** Carries out `populi schedule` and `populi schedules`: changes go to the leader, and answers come from this node's copy of the state. */
 import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../../authority/index.ts'
-import { CodedError, LIMITS, type UnixMs } from '../../base/index.ts'
-import { nameAmong, nearest, Refused, valueFrom, wordKind } from '../../base/values/index.ts'
-import type { ScheduleRequest, SchedulesView } from '../control/views/schedule-view.ts'
+import { CodedError, type UnixMs } from '../../base/index.ts'
+import { nameAmong, nearest, valueFrom } from '../../base/values/index.ts'
+import type { GivenSchedule, ScheduleRequest, SchedulesView } from '../control/views/schedule-view.ts'
 import { noSuchNode, policyOf } from '../submitter/placing.ts'
 import { authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import { SCHEDULE_NAME } from './schedule-name.ts'
+import { planOf } from './schedule-plan.ts'
 import { type Settings, settingsOf, signSettings } from './schedule-text.ts'
 import { scheduleView } from './schedule-views.ts'
 import { CRON, ZONE } from './timetable.ts'
@@ -14,15 +16,8 @@ import { CRON, ZONE } from './timetable.ts'
 const READ_MS = 2000
 const CHANGE_MS = 4000
 
-const NAME = wordKind(
-  `1 to ${LIMITS.taskNameCharsMax} letters, digits, dots, hyphens and underscores, such as nightly-backup`,
-  (text) =>
-    /^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]*$/u.test(text) && text.length <= LIMITS.taskNameCharsMax
-      ? text
-      : new Refused(),
-)
-
-type Change = Exclude<ScheduleRequest, { does: 'list' }>
+type Change = Exclude<ScheduleRequest, { does: 'list' | 'plan' }>
+type Draft = Extract<ScheduleRequest, { does: 'add' | 'plan' }>
 
 export class ScheduleRequests {
   private readonly context: ScheduleContext
@@ -46,6 +41,7 @@ export class ScheduleRequests {
     const isCurrent = await this.catchUp()
     if (request.does === 'list') return this.view([...authority.machine.schedules()], isCurrent)
     if (request.does !== 'show' && !isCurrent) throw new CodedError('authority.no_leader')
+    if (request.does === 'plan') return this.plan(request)
     const command = this.commandOf(request)
     if (command === undefined) return this.view([this.find(request.name)], isCurrent)
     // Due times count from the leader's clock, so one that is ahead would silence the schedule.
@@ -126,16 +122,30 @@ export class ScheduleRequests {
     }
   }
 
-  private add(request: Extract<Change, { does: 'add' }>): ClientCommand | undefined {
+  private checked(request: Draft): { row: Schedule | undefined; name: string; settings: GivenSchedule } {
     const { settings } = request
     const row = this.named(request.name)
-    const name = row?.name ?? valueFrom(NAME, 'name of a schedule', request.name)
-    const signed = this.sign(name, {
+    const name = row?.name ?? valueFrom(SCHEDULE_NAME, 'name of a schedule', request.name)
+    const read = {
       ...settings,
       cron: valueFrom(CRON, '--cron', settings.cron),
       zone: valueFrom(ZONE, '--zone', settings.zone),
       on: settings.on === undefined ? undefined : this.machineNamed(settings.on),
-    })
+    }
+    return { row, name, settings: read }
+  }
+
+  private plan(request: Draft): SchedulesView {
+    const { row, name, settings } = this.checked(request)
+    const plan = planOf(this.context, name, settings)
+    // An unchanged schedule may run on a machine that does not lend itself to this one.
+    if (plan.effect !== 'none') this.sign(name, settings)
+    return { ...this.view(row === undefined ? [] : [row], true), plan }
+  }
+
+  private add(request: Extract<Change, { does: 'add' }>): ClientCommand | undefined {
+    const { row, name, settings } = this.checked(request)
+    const signed = this.sign(name, settings)
     const present = row?.versions[0]
     // A script that sets a machine up can be run again.
     if (
@@ -144,7 +154,13 @@ export class ScheduleRequests {
     )
       return undefined
     if (present !== undefined && !request.replaces) throw new CodedError('schedule.exists', { name })
-    return { type: 'schedule.put', name, replaces: present?.number ?? 0, signed }
+    return {
+      type: 'schedule.put',
+      name,
+      replaces: present?.number ?? 0,
+      signed,
+      ...(request.pauses && { pauses: true }),
+    }
   }
 
   private machineNamed(typed: string): string {

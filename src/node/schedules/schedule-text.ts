@@ -40,7 +40,8 @@ export const isGenuine = (
 ): boolean => keys.verify(author, statementOf(name, json), signature)
 
 /** @throws CodedError `wire.malformed` */
-export const settingsOf = ({ json }: ScheduleText): Settings => fromJson(settingsSchema, json, 'schedule')
+export const settingsOf = ({ json }: Pick<ScheduleText, 'json'>): Settings =>
+  fromJson(settingsSchema, json, 'schedule')
 
 export interface Reading {
   readonly settings: Settings

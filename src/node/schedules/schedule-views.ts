@@ -10,7 +10,7 @@ import { CodedError, type UnixMs, unixMs } from '../../base/index.ts'
 import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../control/views/schedule-view.ts'
 import { authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
-import { readingOf } from './schedule-text.ts'
+import { readingOf, type Settings } from './schedule-text.ts'
 
 export const runsOf = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
   open === undefined ? ended : [open, ...ended]
@@ -70,9 +70,12 @@ function versionView(
 ): ScheduleVersionView {
   const about = { version: number, author: nameOf(context, text.author), atUnixMs }
   const reading = readingOf(text)
-  if (reading instanceof CodedError) return { ...about, settings: undefined }
-  const { env, policy: _policy, demand = {}, ...shown } = reading.settings
-  return { ...about, settings: { ...shown, demand, variables: Object.keys(env) } }
+  return { ...about, settings: reading instanceof CodedError ? undefined : settingsView(reading.settings) }
+}
+
+export function settingsView(settings: Settings): NonNullable<ScheduleView['settings']> {
+  const { env, policy: _policy, demand = {}, ...shown } = settings
+  return { ...shown, demand, variables: Object.keys(env) }
 }
 
 const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>

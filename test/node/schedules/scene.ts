@@ -27,12 +27,26 @@ export class Scene {
 
   /** @param line what follows `populi schedule`. */
   type(at: string, line: string): Promise<Ended> {
+    return this.populi(at, `schedule ${line}`)
+  }
+
+  async populi(at: string, line: string): Promise<Ended> {
     const { requests, output } = this.mesh.get(at).node.schedules
     const control = new FakeControl()
-    control.schedules = (request) => requests.ask(request)
-    control.scheduleLogs = (...all) => output.read(...all)
+    const asked = Promise.withResolvers<void>()
+    control.schedules = (request) => {
+      asked.resolve()
+      return requests.ask(request)
+    }
+    control.scheduleLogs = (...all) => {
+      asked.resolve()
+      return output.read(...all)
+    }
     const words = Array.from(line.matchAll(/'([^']*)'|\S+/g), ([word, quoted]) => quoted ?? word)
-    return done(this.mesh, cli(['schedule', ...words], { control }))
+    const ended = cli(words, { control })
+    // A command may first load modules, and virtual time would not wait for that.
+    await Promise.race([ended, asked.promise])
+    return done(this.mesh, ended)
   }
 
   async add(at: string, rest: string, cron = EVERY_10_S, name = 'job'): Promise<void> {

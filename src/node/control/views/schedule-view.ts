@@ -69,8 +69,21 @@ const scheduleSchema = versionSchema.extend({
 })
 export type ScheduleView = z.infer<typeof scheduleSchema>
 
+/** What `add` would write. */
+const planSchema = z.object({
+  settings: settingsSchema,
+  machines: list(text),
+  /** `renews`: the settings are equal, but no machine runs them for their present author. */
+  effect: z.enum(['adds', 'changes', 'renews', 'none']),
+  /** The names of variables that get another value. */
+  changedVariables: list(text),
+})
+export type SchedulePlanView = z.infer<typeof planSchema>
+
 export const schedulesSchema = z.object({
   schedules: list(scheduleSchema),
+  /** In the answer to `plan`, beside the schedule as it is now. */
+  plan: optional(planSchema),
   /** Present while this node reaches no leader. The schedules are then those of its own copy. */
   noLeaderSinceUnixMs: absent(unixMsField),
 })
@@ -79,13 +92,22 @@ export type SchedulesView = z.infer<typeof schedulesSchema>
 export const givenScheduleSchema = runRequestSchema
   .pick({ argv: true, env: true, cwd: true, on: true, demand: true, timeoutMs: true, retries: true })
   .extend({ cron: text, zone: text, lateMs: count.max(LIMITS.scheduleLateMsMax) })
+export type GivenSchedule = z.infer<typeof givenScheduleSchema>
 
 const name = text
 
 export const scheduleRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.literal('list') }),
   z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel']), name }),
-  z.object({ does: z.literal('add'), name, settings: givenScheduleSchema, replaces: z.boolean() }),
+  z.object({
+    does: z.literal('add'),
+    name,
+    settings: givenScheduleSchema,
+    replaces: z.boolean(),
+    pauses: optional(z.boolean()),
+  }),
+  /** Is refused for the same reasons as `add`, and changes nothing. */
+  z.object({ does: z.literal('plan'), name, settings: givenScheduleSchema }),
   /** Without `version`: to the one before the present one. */
   z.object({ does: z.literal('rollback'), name, version: optional(count) }),
   z.object({ does: z.literal('run'), name, env: runRequestSchema.shape.env }),

@@ -1,0 +1,123 @@
+/** Reads `mesh.toml` (docs/mesh-file.md). The result depends neither on the machine that reads the file nor on its folder. */
+import { dirname } from 'node:path'
+import { Command } from 'commander'
+import { LIMITS } from '../../base/index.ts'
+import { pathNameKind, Refused, switchKind, textKind } from '../../base/values/index.ts'
+import type { GivenSchedule } from '../../node/control/index.ts'
+import { CRON, SCHEDULE_NAME, ZONE } from '../../node/schedules/index.ts'
+import { absolutePath, type CliIo } from '../io.ts'
+import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
+import { startsInNamedPath } from '../work-options.ts'
+import { absolutePathIn, shellLine } from './portable.ts'
+import { Section } from './section.ts'
+
+export interface WantedSchedule {
+  readonly name: string
+  readonly settings: GivenSchedule
+  /** `undefined`: a pause by hand stays. */
+  readonly paused: boolean | undefined
+  readonly section: Section
+}
+
+export interface MeshFile {
+  readonly folder: string
+  readonly schedules: readonly WantedSchedule[]
+  /** By their names, and as they are written. */
+  readonly devPaths: ReadonlyMap<string, string>
+}
+
+const OPTIONS = addScheduleOptions(new Command()).options
+const ABSOLUTE_PATHS = 'absolute-paths'
+const KEYS = ['command', ...OPTIONS.map((option) => option.name()), 'paused', ABSOLUTE_PATHS]
+const HEADER = '[schedules.NAME]'
+
+/** @throws CodedError `mesh_file.*`, `input.not_text`, `limit.exceeded` */
+export function readMeshFile(io: CliIo, file = 'mesh.toml'): MeshFile {
+  const path = absolutePath(io, file)
+  const top = Section.ofFile(path)
+  if ('paths' in top.table)
+    throw top.flaw(
+      '[paths] belongs in the populi.toml of each machine; `populi dev` uses [dev.paths]',
+      'paths',
+    )
+  const zone = top.allow(['zone', 'schedules', 'dev']).optional('zone', ZONE)
+  const all = top.inner('schedules', HEADER)
+  const seen = new Set<string>()
+  const schedules = Object.keys(all.table).map((key): WantedSchedule => {
+    const name = SCHEDULE_NAME.read(key)
+    if (name instanceof Refused)
+      throw all.flaw(`invalid name "${key}": expected ${SCHEDULE_NAME.accepts}`, key)
+    if (seen.has(name.toLowerCase())) throw all.flaw(`there is another schedule named ${name}`, key)
+    if (seen.add(name.toLowerCase()).size > LIMITS.schedulesMax)
+      throw all.flaw(`a mesh can have at most ${LIMITS.schedulesMax} schedules`, key)
+    const section = all.inner(key, HEADER).allow(KEYS)
+    return {
+      name,
+      settings: settingsIn(io, section, zone),
+      paused: section.optional('paused', switchKind),
+      section,
+    }
+  })
+  return { folder: dirname(path), schedules, devPaths: devPathsIn(top) }
+}
+
+function settingsIn(io: CliIo, section: Section, zoneOfFile: string | undefined): GivenSchedule {
+  const { table, values } = section
+  const cron = section.required('cron', CRON)
+  const zone = section.optional('zone', ZONE) ?? zoneOfFile
+  if (zone === undefined)
+    throw section.flaw(
+      'zone is missing: expected a line such as zone = "Europe/Berlin", here or at the top of the file',
+    )
+  const given = OPTIONS.flatMap((option) => {
+    const key = option.name()
+    const value = key in table && values.value(option, key, table[key])
+    // A switch that is off is the same as an option that is not typed.
+    return value === false ? [] : [[option.attributeName(), value]]
+  })
+  const options: ScheduleOptions = { ...Object.fromEntries(given), cron, zone }
+  const { cwd, path = [] } = options
+  if (cwd !== undefined && !cwd.startsWith('/') && !startsInNamedPath(options))
+    throw section.flaw(
+      `invalid cwd "${cwd}": expected @NAME or @NAME/folder, beside a line path = "NAME"`,
+      'cwd',
+    )
+  const settings = scheduleOf(io, options, commandIn(section, path))
+  if (section.optional(ABSOLUTE_PATHS, switchKind) !== true) refuseAbsolutePaths(section, settings)
+  return settings
+}
+
+function commandIn(section: Section, paths: readonly string[]): readonly string[] {
+  const { command = [] } = section.table
+  const words = section.values.texts('command', command)
+  for (const word of [command].flat()) section.values.checkPoint('command', word)
+  const [first = ''] = words
+  if (first.trim() === '')
+    throw section.flaw(
+      'command is missing: expected a line for the shell, or a list such as ["program", "argument"]',
+      'command',
+    )
+  return Array.isArray(command) ? words : ['sh', '-c', shellLine(first, paths)]
+}
+
+function refuseAbsolutePaths(section: Section, { argv, cwd = '', env }: GivenSchedule): void {
+  const advice = `is an absolute path, which other machines may not have: write @NAME and path = "NAME", or allow it with ${ABSOLUTE_PATHS} = true`
+  for (const [key, text] of Object.entries({ command: argv.join(' '), cwd })) {
+    const found = absolutePathIn(text)
+    if (found !== undefined) throw section.flaw(`${found} ${advice}`, key)
+  }
+  for (const [name, value] of Object.entries(env))
+    if (absolutePathIn(value) !== undefined) throw section.flaw(`the value of ${name} ${advice}`, 'env', name)
+}
+
+function devPathsIn(top: Section): MeshFile['devPaths'] {
+  const section = top.inner('dev', '[dev.paths]').allow(['paths']).inner('paths', '[dev.paths]')
+  return new Map(
+    Object.keys(section.table).map((key) => {
+      const name = pathNameKind.read(key)
+      if (name instanceof Refused)
+        throw section.flaw(`invalid name "${key}": expected ${pathNameKind.accepts}`, key)
+      return [name, section.required(key, textKind('a path from the folder of this file, such as "samples"'))]
+    }),
+  )
+}

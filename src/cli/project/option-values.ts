@@ -1,0 +1,87 @@
+/** Reads values of a TOML file with the definitions of options, so that the file and the command line accept the same. */
+import type { Option } from 'commander'
+import { type CodedError, toCodedError } from '../../base/index.ts'
+import { shownText, switchKind, valueFrom } from '../../base/values/index.ts'
+
+/** Options that can be repeated take a list. */
+const LISTS: readonly string[] = ['with', 'label', 'path']
+
+export class OptionValues {
+  private readonly invalid: (key: string, got: string, accepts: string) => CodedError
+  private readonly placed: (key: string, text: string) => string
+
+  /** @param placed changes a text before its option reads it. */
+  constructor(invalid: OptionValues['invalid'], placed: OptionValues['placed'] = (_, text) => text) {
+    this.invalid = invalid
+    this.placed = placed
+  }
+
+  value(option: Option, key: string, given: unknown): unknown {
+    if (key === 'env') return this.variables(option, given)
+    if (!option.required) {
+      const isOn = this.accepted(key, () => valueFrom(switchKind, key, given))
+      return option.negate ? !isOn : isOn
+    }
+    const texts = LISTS.includes(key) ? this.texts(key, given) : [this.text(key, given)]
+    const value = this.parsed(
+      option,
+      key,
+      texts.map((one) => this.placed(key, one)),
+    )
+    // Only now, because the option may refuse the number for a better reason.
+    this.checkPoint(key, given)
+    return value
+  }
+
+  private variables(option: Option, given: unknown): unknown {
+    if (typeof given !== 'object' || given === null || Array.isArray(given) || given instanceof Date)
+      throw this.invalid('env', '…', 'a table such as env = { STEPS = "500" }')
+    const pairs = Object.entries(given).map(([name, value]) => {
+      if (!/^[^=\0]+$/.test(name)) throw this.invalid('env', name, 'names without "="')
+      this.checkPoint(`env.${name}`, value)
+      return `${name}=${this.text(`env.${name}`, value, true)}`
+    })
+    return this.parsed(option, 'env', pairs)
+  }
+
+  /** Gives the texts to the option one after another, as commander does when an option is repeated. */
+  private parsed(option: Option, key: string, texts: readonly string[]): unknown {
+    const { parseArg } = option
+    if (parseArg === undefined) return texts[0]
+    return this.accepted(key, () =>
+      texts.reduce<unknown>((before, text) => parseArg.call(option, text, before), undefined),
+    )
+  }
+
+  /** Names the file in the errors of `read`. */
+  accepted<Value>(key: string, read: () => Value): Value {
+    try {
+      return read()
+    } catch (thrown) {
+      const { code, details } = toCodedError(thrown)
+      if (code !== 'input.invalid') throw thrown
+      throw this.invalid(key, String(details['got']), String(details['accepts']))
+    }
+  }
+
+  texts(key: string, given: unknown): readonly string[] {
+    return Array.isArray(given) ? given.map((one) => this.text(key, one)) : [this.text(key, given)]
+  }
+
+  /** @param isSecret the value may be a secret, so the error does not repeat it. */
+  private text(key: string, given: unknown, isSecret = false): string {
+    const got = isSecret ? '…' : shownText(given)
+    if (['string', 'boolean', 'number'].includes(typeof given)) return String(given)
+    throw this.invalid(key, got, 'one text in quotes')
+  }
+
+  /** A version such as 3.10 would silently become another one. */
+  checkPoint(key: string, given: unknown): void {
+    if (typeof given === 'number' && !Number.isSafeInteger(given))
+      throw this.invalid(
+        key,
+        '…',
+        'quotes around a number with a decimal point, because TOML reads 3.10 as 3.1',
+      )
+  }
+}
