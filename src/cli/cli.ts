@@ -42,7 +42,7 @@ import { addService } from './commands/service.ts'
 import { addShell } from './commands/shell.ts'
 import { addStatus } from './commands/status.ts'
 import { addStore } from './commands/store.ts'
-import { addSubmit } from './commands/submit.ts'
+import { addRetry, addSubmit } from './commands/submit.ts'
 import { addSwitch } from './commands/switch.ts'
 import { addTask } from './commands/task.ts'
 import { addTasks } from './commands/tasks.ts'
@@ -144,6 +144,7 @@ const COMMANDS = [
   addArtifacts,
   addWait,
   addCancel,
+  addRetry,
   addDrain,
   addDepends,
   addAdmin,

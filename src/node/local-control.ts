@@ -43,6 +43,7 @@ import type { SwitchControl } from './rollout/switch-control.ts'
 import type { Switches } from './rollout/switches.ts'
 import { explanationView, stateText } from './submitter/explaining.ts'
 import { checkRequestedNode, noSuchNode, usualFallback } from './submitter/placing.ts'
+import { repeatedArray } from './submitter/repeated-array.ts'
 import { dependenceOf } from './submitter/task-dependence.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
 import { readTaskLog } from './submitter/task-log-reader.ts'
@@ -276,6 +277,9 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     const folder = view.folder && { ...view.folder, sent }
     return { ...view, folder, ...dependenceOf(task.record, self.peerId, voters, config.leaseTtlMs) }
   }
+
+  readonly retry: NodeControl['retry'] = async (id, request) =>
+    this.submit(repeatedArray(this.init.node.submitter.find(taskId(id)).task.record, request))
 
   /** @returns the request as this node executes it: a task for an old worker runs here and is handed over. */
   private accepted(asked: RunRequest): RunRequest {

@@ -28,7 +28,7 @@ export { hasPlace, heldBack, isReplaced, takesTurns } from './session-order.ts'
 export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'
 export type { OrderedEffect, RefusedFiles, SubmitterEffect, SubmitterEvent } from './submitter-events.ts'
-export { indexAt, isArrayAtWork, memberId, newArray } from './task-array.ts'
+export { indexAt, isArrayAtWork, memberId, newArray, notCompleted } from './task-array.ts'
 export {
   type Attempt,
   asksForResources,

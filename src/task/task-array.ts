@@ -12,7 +12,7 @@ type TaskArray = NonNullable<TaskRecord['array']>
 
 export function newArray(indices: Ranges, atOnce: number): TaskArray {
   const next = Math.min(atOnce, sizeOfRanges(indices))
-  return { indices, next, open: Array.from({ length: next }, (_, position) => position), failed: [] }
+  return { indices, atOnce, next, open: Array.from({ length: next }, (_, position) => position), failed: [] }
 }
 
 /** From then on the array ends only with its last member. */
@@ -32,6 +32,13 @@ export function indexAt({ indices }: TaskArray, position: number): number {
   return present<number>(undefined, `member ${position} of an array`)
 }
 
+/** The numbers of the members that ended without success, are unfinished, or were never made. */
+export const notCompleted = (array: TaskArray): readonly number[] => [
+  ...array.failed,
+  ...array.open.map((position) => indexAt(array, position)),
+  ...numbersOf(array.indices).slice(array.next),
+]
+
 export function progressText({ indices, next, open, failed }: TaskArray): string {
   const failures = failed.length === 0 ? '' : `, and ${failed.length} without success`
   return `has ${next - open.length - failed.length} of ${sizeOfRanges(indices)} members completed${failures}`
@@ -49,15 +56,16 @@ export function memberEnded(
   const made = next < sizeOfRanges(indices) && !cancelRequested && !isLate ? [next] : []
   const open = [...before.open.filter((one) => one !== position), ...made]
   const failed = isCompleted ? before.failed : [...before.failed, index]
-  book.update({ array: { indices, next: next + made.length, open, failed } })
+  const array = { ...before, next: next + made.length, open, failed }
+  book.update({ array })
   book.mustWrite()
   print(book, `${index}: ${how}`)
   if (open.length > 0) return
-  const missing = [...failed, ...numbersOf(indices).slice(next)]
+  const missing = notCompleted(array)
   if (missing.length === 0) return book.finish('completed', { reason: 'array_ended' })
   print(
     book,
-    `To repeat the members that did not complete, submit the command with --array ${rangesText(missing)}`,
+    `To repeat the members that did not complete, run \`populi retry --failed ${book.record.taskId}\`, or submit another command with --array ${rangesText(missing)}`,
   )
   const error = `${missing.length} of ${sizeOfRanges(indices)} members did not complete; \`populi logs ${book.record.taskId}\` names them`
   if (cancelRequested) book.cancelled(error)

@@ -99,6 +99,7 @@ const folderSchema = z.object({
 })
 
 const arraySchema = z.object({
+  atOnce: z.number(),
   indices: z.array(z.tuple([z.number(), z.number()]).readonly()).readonly(),
   /** The positions of the unfinished members, and that of the first one that has had no turn. */
   open: z.array(z.number()),

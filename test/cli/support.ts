@@ -195,6 +195,7 @@ function clientOf(control: NodeControl): NodeControlClient {
     forward: (request, report, signal) => control.forward(request, report, signal),
     copy: (request, report, signal) => control.copy(request, report, signal),
     kept: (request) => control.kept(request),
+    retry: (id, request) => control.retry(id, request),
     results: (id, request) => control.results(id, request),
     gpus: () => control.gpus(),
     models: (request) => control.models(request),

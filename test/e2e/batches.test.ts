@@ -1,4 +1,4 @@
-import { mkdir, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
@@ -52,4 +52,17 @@ it('2 machines: a member that waits for a machine gets the folder as it is when 
   await writeFile(join(folder, 'word'), 'newer')
   await desk.cli(['admin', 'maintenance', 'attic', '--off'])
   expect(await desk.cli(['wait', array])).toContain('completed')
+})
+
+it('2 machines: retry --failed runs only the failed member again, with the corrected script', async () => {
+  const desk = mesh.get('desk')
+  const [folder, ran] = [join(mesh.folder, 'corrected'), join(mesh.folder, 'ran')]
+  await mkdir(folder)
+  await writeFile(join(folder, 'job'), 'test $POPULI_ARRAY_INDEX = 1')
+  const words = ['submit', '--files', '--array', '1-2', '--env', `RAN=${ran}`, '--', 'sh', 'job']
+  const array = (await text(desk.start(words, folder).stdout)).trim()
+  await expect(desk.cli(['wait', array])).rejects.toThrow('ended with 1')
+  await writeFile(join(folder, 'job'), 'echo $POPULI_ARRAY_INDEX >> "$RAN"')
+  await desk.cli(['wait', (await desk.cli(['retry', '--failed', array])).trim()])
+  expect(await readFile(ran, 'utf8')).toBe('2\n')
 })

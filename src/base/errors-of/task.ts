@@ -15,6 +15,12 @@ export const TASK_ERRORS = {
     '`populi files` lists what this machine keeps, and `populi files --on NODE` what another one does',
   ),
   'task.ended': entry('task {taskId} has already ended', 409, 4, 'nothing to do'),
+  'task.no_retry': entry(
+    'task {taskId} is not repeated, because {why}',
+    409,
+    4,
+    '`populi task {taskId}` shows its state and its command, which `populi submit` runs as a new task',
+  ),
   'task.elsewhere': entry(
     'task {taskId} was submitted on {node}, whose version of populi cancels tasks only for its own user',
     409,

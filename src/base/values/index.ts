@@ -15,7 +15,7 @@ export {
   pathVariable,
   withPath,
 } from './path-names.ts'
-export { numbersOf, type Ranges, rangesKind, rangesText, sizeOfRanges } from './ranges.ts'
+export { numbersOf, type Ranges, rangesKind, rangesOf, rangesText, sizeOfRanges } from './ranges.ts'
 export { sizeKind } from './size.ts'
 export { switchKind } from './switch.ts'
 export { datedTimeKind, momentText, timeKind } from './time.ts'

@@ -9,7 +9,7 @@ export const sizeOfRanges = (ranges: Ranges): number =>
 export const numbersOf = (ranges: Ranges): readonly number[] =>
   ranges.flatMap(([first, last]) => Array.from({ length: last - first + 1 }, (_, at) => first + at))
 
-function rangesOf(numbers: readonly number[]): Ranges {
+export function rangesOf(numbers: readonly number[]): Ranges {
   const ranges: [number, number][] = []
   for (const number of numbers.toSorted((a, b) => a - b)) {
     const open = ranges.at(-1)

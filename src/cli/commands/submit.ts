@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import type { TaskId } from '../../base/index.ts'
+import { type TaskId, taskId } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
@@ -27,6 +27,8 @@ function needText({ needsThisNode, node, reason, waits, endsWithinMs = 0 }: Task
   }
 }
 
+const idLine = (task: TaskView): string => `${task.taskId}\n`
+
 export function addSubmit(cli: Cli, program: Command): void {
   const command: Command = addCommand<WorkOptions & BatchOptions>(
     cli,
@@ -45,7 +47,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       const request = requestOf(cli.io, await withProject(cli, command, options), argv)
       await sayUnreplaced(cli, request)
       const task = await cli.client.submit({ ...request, ...batchOf(options) })
-      await cli.answer(task, ({ taskId }) => `${taskId}\n`)
+      await cli.answer(task, idLine)
       if (cli.json) return
       const { sent } = task.folder ?? {}
       const remarks = [
@@ -60,6 +62,20 @@ export function addSubmit(cli: Cli, program: Command): void {
     },
   )
   addBatchOptions(addWorkOptions(command))
+}
+
+export function addRetry(cli: Cli, program: Command): void {
+  const text = {
+    summary: 'submit an array again, or with --failed its members that did not complete',
+    description:
+      'Prints the id of a new array with the same command and options, except --after and --deadline. A folder goes along as it is now.',
+    examples: ['populi retry --failed 4711'],
+  }
+  addCommand<{ failed?: boolean }>(cli, program, 'retry', text, async ({ failed = false }, [id = '']) =>
+    cli.answer(await cli.client.retry(taskId(id), { onlyFailed: failed }), idLine),
+  )
+    .argument('<id>', 'id of an array that has ended, from `populi tasks`')
+    .option('--failed', 'only the members that failed, were cancelled or never started')
 }
 
 const LOOK_EVERY_MS = 250

@@ -94,6 +94,8 @@ function submissions(control: NodeControl, audit: Audit, who: string): Partial<N
   const record = (subject: string, failure?: string): void =>
     audit.record({ who, action: 'task.submit', subject, isFrequent: true }, failure)
   return {
+    retry: (id, asked) =>
+      audit.attempt({ who, action: 'task.retry', subject: id }, () => control.retry(id, asked)),
     async submit(request) {
       const task = await control.submit(request).catch((thrown: unknown) => {
         record('', toCodedError(thrown).code)

@@ -45,7 +45,15 @@ import {
 import { type RolloutRequest, rolloutSchema } from './views/rollout-view.ts'
 import { type ScheduleLogRequest, type ScheduleRequest, schedulesSchema } from './views/schedule-view.ts'
 import { type SwitchRequest, switchesSchema } from './views/switch-view.ts'
-import type { LogEvent, LogRequest, RunEvent, RunRequest, TaskView, WindowSize } from './views/task-view.ts'
+import type {
+  LogEvent,
+  LogRequest,
+  RetryRequest,
+  RunEvent,
+  RunRequest,
+  TaskView,
+  WindowSize,
+} from './views/task-view.ts'
 import {
   logEventSchema,
   runEventSchema,
@@ -103,6 +111,8 @@ export class ControlClient extends ControlRequests implements NodeControlClient 
     this.ask(keptSchema, { method: 'POST', path: '/v1/files', body, patient: true })
   artifacts = (id: TaskId, body: ArtifactsRequest) =>
     this.ask(artifactsSchema, { method: 'POST', path: `/v1/tasks/${id}/artifacts`, body, patient: true })
+  retry = (id: TaskId, body: RetryRequest) =>
+    this.ask(taskSchema, { method: 'POST', path: `/v1/tasks/${id}/retry`, body, patient: true })
   results = (id: TaskId, body: ResultsRequest) =>
     this.ask(taskSchema, { method: 'POST', path: `/v1/tasks/${id}/files`, body, patient: true })
   schedules = (body: ScheduleRequest) =>

@@ -25,6 +25,7 @@ import type { SwitchesView, SwitchRequest } from './views/switch-view.ts'
 import type {
   LogEvent,
   LogRequest,
+  RetryRequest,
   RunEvent,
   RunRequest,
   TaskDetailView,
@@ -170,6 +171,8 @@ export interface NodeControl {
    * @throws CodedError `task.unknown`, `files.none`, `net.*`
    */
   results(id: TaskId, request: ResultsRequest): Promise<TaskView>
+  /** Submits members of an ended array again, as a new one. @throws CodedError `task.unknown`, `task.no_retry`, and as `submit` */
+  retry(id: TaskId, request: RetryRequest): Promise<TaskView>
   /**
    * Takes over the content of a former hub. Returns one outcome for each item, in their order.
    * @throws CodedError `authority.no_leader`, `mail.full`: items before the error are taken, and a repetition continues

@@ -186,6 +186,7 @@ const control = {
   'POST /v1/plan': GIVES,
   'POST /v1/tasks': GIVES,
   'POST /v1/tasks/:id/cancel': GIVES,
+  'POST /v1/tasks/:id/retry': GIVES,
   'POST /v1/tasks/:id/input': GIVES,
   'POST /v1/tasks/:id/keys': GIVES,
   'POST /v1/tasks/:id/window': GIVES,

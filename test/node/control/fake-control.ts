@@ -122,6 +122,8 @@ export class FakeControl extends FakeOverview implements NodeControl {
     return KEPT
   }
 
+  retry: NodeControl['retry'] = async () => DONE
+
   onResults: NodeControl['results'] = async (id) => ({ ...DONE, taskId: id })
   results: NodeControl['results'] = (id, request) => this.onResults(id, request)
 

@@ -1,6 +1,7 @@
 /** Retries, dependencies and arrays, with three voters. Tasks are submitted at `a`. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LIMITS, taskId, unixMs } from '../../../src/base/index.ts'
+import { repeatedArray } from '../../../src/node/submitter/repeated-array.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { memberId } from '../../../src/task/index.ts'
 import { type Options, printed, TaskScene } from '../support/task-scene.ts'
@@ -129,6 +130,19 @@ describe('--array', () => {
       expect(await printed(task)).toContain('--array 1-10000\n')
     },
   )
+
+  it('is repeated after its end, with the members that never began and without its dependency', async () => {
+    const earlier = submit('fail 100')
+    const one = submit('sleep 1', { ...array(5, 2), retries: 3, after: [endOf(earlier)] })
+    const again = ({ task }: typeof one) => repeatedArray(task.record, { onlyFailed: true })
+    expect(() => again(earlier)).toThrow('not an array')
+    expect(() => again(one)).toThrow('has not ended')
+    await scene.finish(one)
+    expect(again(one)).toMatchObject({ ...array(5, 2), retries: 3 })
+    const second = submit('sleep 1', again(one))
+    await scene.finish(second)
+    expect(() => again(second)).toThrow('all its members have completed')
+  })
 
   it('makes no member when it fits nowhere or its dependency fails', async () => {
     await scene.finish(submit('sleep 1', { ...array(5, 2), demand: { resources: { gpus: 1 } } }))

@@ -279,6 +279,9 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   readonly folderBytes?: number | undefined
 }
 
+export const retryRequestSchema = z.object({ onlyFailed: z.boolean() })
+export type RetryRequest = z.infer<typeof retryRequestSchema>
+
 /** The address of the call names the task. */
 export const logRequestSchema = z.object({
   follow: z.boolean(),
