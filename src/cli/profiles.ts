@@ -6,7 +6,7 @@ import { Refused, valueFrom, wordKind } from '../base/values/index.ts'
 import type { CliIo } from './io.ts'
 import { dataDirectory, usualDataDirectory } from './options.ts'
 
-export const DEFAULT_PROFILE = 'default'
+const DEFAULT_PROFILE = 'default'
 export const DEV_PROFILE = 'dev'
 
 /** Without dots, which the names of folders have that were set aside. */

@@ -2,13 +2,8 @@ import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about `mesh.toml`, profiles and named paths. */
 export const MESH_FILE_ERRORS = {
-  'mesh_file.invalid': entry(
-    '{where}: {flaw}',
-    400,
-    2,
-    'correct the file and try again; nothing was changed',
-  ),
-  'mesh_file.unreadable': entry(
+  'apply.invalid': entry('{where}: {flaw}', 400, 2, 'correct the file and try again; nothing was changed'),
+  'apply.unreadable': entry(
     'cannot read {path}: {reason}',
     404,
     3,

@@ -31,7 +31,7 @@ const ABSOLUTE_PATHS = 'absolute-paths'
 const KEYS = ['command', ...OPTIONS.map((option) => option.name()), 'paused', ABSOLUTE_PATHS]
 const HEADER = '[schedules.NAME]'
 
-/** @throws CodedError `mesh_file.*`, `input.not_text`, `limit.exceeded` */
+/** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
 export function readMeshFile(io: CliIo, file = 'mesh.toml'): MeshFile {
   const path = absolutePath(io, file)
   const top = Section.ofFile(path)

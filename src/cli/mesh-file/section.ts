@@ -20,14 +20,14 @@ export class Section {
     this.table = table
   }
 
-  /** @throws CodedError `mesh_file.*`, `input.not_text`, `limit.exceeded` */
+  /** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
   static ofFile(path: string): Section {
     // A shell would take the carriage returns of Windows as a part of the last word.
     const text = textOf(path).replaceAll('\r\n', '\n')
     // The line is not repeated, because it may have the value of a variable.
     const table = parseToml(text, ({ line, why }) => {
       const flaw = `expected TOML with straight quotes around texts, such as cron = "@daily" (${why})`
-      return new CodedError('mesh_file.invalid', { where: `${path}:${line}`, flaw })
+      return new CodedError('apply.invalid', { where: `${path}:${line}`, flaw })
     })
     return new Section({ path, text }, [], table)
   }
@@ -38,7 +38,7 @@ export class Section {
   }
 
   flaw(flaw: string, ...keys: readonly string[]): CodedError {
-    return new CodedError('mesh_file.invalid', { where: this.where(...keys), flaw })
+    return new CodedError('apply.invalid', { where: this.where(...keys), flaw })
   }
 
   allow(known: readonly string[]): this {
@@ -72,6 +72,6 @@ function textOf(path: string): string {
     return readTextFile(path, LIMITS.writtenFileBytesMax)
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
-    throw new CodedError('mesh_file.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+    throw new CodedError('apply.unreadable', { path, reason: fileTrouble(cause) }, { cause })
   }
 }
