@@ -43,6 +43,7 @@ const LONG = [
   // More seeds, and runs that failed once; test/simulations/runs.test.ts has a seed of each scenario.
   'test/simulations/corpus.test.ts',
   'test/simulations/more-runs.test.ts',
+  'test/node/group-faults.test.ts',
   'test/simulations/membership/targets.test.ts',
   // For each checker a deliberate bug that it has to find.
   'test/simulations/mutations/quick.test.ts',

@@ -40,6 +40,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     lending: 'normal',
     labels: [],
     provider: undefined,
+    hasGroups: false,
     gatesOpen: false,
     isScored: true,
     nvmlLibrary: undefined,

@@ -19,6 +19,7 @@ export const FEATURES = {
   schedules: 'The node keeps schedules in the replicated state, and runs them.',
   fleet:
     'The node gives work to a frozen machine only by name, and takes part in `populi depends` and `populi absence`.',
+  groups: 'The node holds a command back until all machines of its task have agreed.',
   overview: 'The node tells the others its load and the names of its tasks, for the overview of the mesh.',
   switch_orders: 'The node switches remote work off when an admin orders that for all machines.',
   metrics: 'The node sends its figures for Prometheus to other nodes.',

@@ -2,6 +2,7 @@
  * Every bound of the system, with its reason and with what happens above it. Names end in a unit and `Max` or `Min`.
  * `npm run rewrite` writes `docs/reference/limits.md` from these comments.
  */
+
 import { ARTIFACT_LIMITS } from './limits-of/artifact.ts'
 import { BATCH_LIMITS } from './limits-of/batch.ts'
 import { DOCTOR_LIMITS } from './limits-of/doctor.ts'
@@ -9,6 +10,7 @@ import { EXEC_LIMITS } from './limits-of/exec.ts'
 import { FACADE_LIMITS } from './limits-of/facade.ts'
 import { FILES_LIMITS } from './limits-of/files.ts'
 import { FLEET_LIMITS } from './limits-of/fleet.ts'
+import { GROUP_LIMITS } from './limits-of/group.ts'
 import { LEGACY_LIMITS } from './limits-of/legacy.ts'
 import { METRICS_LIMITS } from './limits-of/metrics.ts'
 import { MODELS_LIMITS } from './limits-of/models.ts'
@@ -86,6 +88,7 @@ export const LIMITS = {
 
   // node/submitter
   ...BATCH_LIMITS,
+  ...GROUP_LIMITS,
 
   // node/schedules
   ...SCHEDULE_LIMITS,

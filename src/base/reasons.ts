@@ -105,6 +105,10 @@ export const REASONS = {
     'the node runs an older version of populi, which takes no files along with commands',
     'update populi on that node',
   ),
+  groups_missing: reason(
+    'the node runs an older version of populi, which takes no part in tasks on several machines',
+    'update populi on that node',
+  ),
   room_missing: reason(
     'the node has too little room for the files that go along with the task',
     '`populi files --on NODE` shows what the node keeps, and how much room it has',
@@ -321,6 +325,23 @@ export const REASONS = {
   array_ended: reason(
     'the task is an array whose members have all ended',
     '`populi logs` lists their results',
+  ),
+  fits_group: reason('the node is suitable as one of the machines of the task', NOTHING_TO_DO),
+  too_few_machines: reason(
+    'the task needs more machines than there are nodes that can run it',
+    '`populi explain` shows what must change',
+  ),
+  group_not_agreed: reason(
+    'the machines of the task did not all agree to start it',
+    '`populi task` names the machine, and `populi nodes` there shows its connections',
+  ),
+  member_failed: reason(
+    'the task has failed or was lost on one of its machines',
+    '`populi task` names the machine, and `populi logs` shows the output',
+  ),
+  ended_with_group: reason(
+    'the task is a member of a group, whose members end together',
+    '`populi tasks` lists the group with its result',
   ),
   session_busy: reason(
     'the task has to wait for earlier tasks of its session',

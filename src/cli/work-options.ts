@@ -6,11 +6,12 @@ import type { RunRequest } from '../node/control/index.ts'
 import { addDemandOptions, type DemandOptions, demandOf } from './demand-options.ts'
 import { addFolderOptions, type FolderOptions, folderOf } from './folder-options.ts'
 import { absolutePath, type CliIo } from './io.ts'
-import { choiceOption, deadlineOption, durationOption, envOption, optionOf } from './options.ts'
+import { choiceOption, deadlineOption, durationOption, envOption, numberOption, optionOf } from './options.ts'
 
 export interface WorkOptions extends DemandOptions, FolderOptions {
   readonly name?: string
   readonly on?: string
+  readonly machines?: number
   readonly env?: Readonly<Record<string, string>>
   readonly cwd?: string
   readonly timeout?: number
@@ -28,6 +29,11 @@ export function addWorkOptions(command: Command): Command {
     .option(
       '--on <node>',
       'run the command on this node (default: the best other node, or this one if no other can run it)',
+    )
+    .option(
+      '--machines <n>',
+      'run the command on this many machines of one local network at once, as `torchrun` needs it; `--on attic,desk` names them (a pilot: needs `placement.groups`)',
+      numberOption('--machines', LIMITS.groupMachinesMax, 1),
     )
     .option(
       '--name <text>',
@@ -71,7 +77,8 @@ export function requestOf(io: CliIo, options: WorkOptions, argv: readonly string
       got: '',
       accepts: 'a program and its arguments, such as `populi run -- ls -l`',
     })
-  const { deadline } = options
+  const { deadline, on = '' } = options
+  const { machines = Math.max(1, on.split(',').filter((name) => name.trim() !== '').length) } = options
   return {
     argv,
     cwd:
@@ -79,6 +86,7 @@ export function requestOf(io: CliIo, options: WorkOptions, argv: readonly string
     env: options.env ?? {},
     ...(options.name === undefined ? {} : { name: options.name }),
     on: options.on,
+    ...(machines === 1 ? {} : { machines }),
     demand: demandOf(options),
     timeoutMs: options.timeout,
     fallback: options.fallback,

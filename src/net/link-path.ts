@@ -53,6 +53,16 @@ export function pathOf(ends: LinkEnds, interfaces: InterfaceTable = networkInter
   return 'internet'
 }
 
+export function localEndOf({
+  remote,
+  local,
+}: LinkEnds): { address: string; interfaceName: string } | undefined {
+  if (local === undefined) return undefined
+  const address = plain(local)
+  const [interfaceName] = interfaceOf(plain(remote), address, networkInterfaces())
+  return interfaceName === undefined ? undefined : { address, interfaceName }
+}
+
 /** Whether this machine is attached to a network that contains the address. */
 export const sharesNetwork = (remote: string, interfaces: InterfaceTable): boolean =>
   interfaceOf(plain(remote), undefined, interfaces)[0] !== undefined

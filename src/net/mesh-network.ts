@@ -20,7 +20,7 @@ import { reachableAddresses } from './interfaces/index.ts'
 import type { Link } from './link.ts'
 import { endsOf } from './link-ends.ts'
 import { LinkKeeper } from './link-keeper.ts'
-import { pathOf } from './link-path.ts'
+import { localEndOf, pathOf } from './link-path.ts'
 import { LinkTable } from './link-table.ts'
 import { locate } from './locate.ts'
 import { LogThrottle } from './log-throttle.ts'
@@ -375,7 +375,8 @@ export class MeshNetwork {
 
   private onConnected(link: Link): void {
     const ends = endsOf(link.connection)
-    if (ends !== undefined) this.facts.set(link, { path: pathOf(ends), remoteAddress: ends.remote })
+    if (ends !== undefined)
+      this.facts.set(link, { path: pathOf(ends), remoteAddress: ends.remote, local: localEndOf(ends) })
     void this.identify(link)
     this.keeper.makeRoom()
     this.handlers.tellPeer({ type: 'connected', peer: link.peer })

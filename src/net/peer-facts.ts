@@ -15,4 +15,6 @@ export interface LinkFacts {
   readonly path: LinkPath
   /** IP address of the peer. */
   readonly remoteAddress: string
+  /** This machine's end of the connection, if the system has reported it. */
+  readonly local?: { readonly address: string; readonly interfaceName: string } | undefined
 }

@@ -42,6 +42,7 @@ import type { Rollout } from './rollout/rollout.ts'
 import type { SwitchControl } from './rollout/switch-control.ts'
 import type { Switches } from './rollout/switches.ts'
 import { explanationView, stateText } from './submitter/explaining.ts'
+import { acceptedGroup, groupFields } from './submitter/group-request.ts'
 import { checkRequestedNode, noSuchNode, usualFallback } from './submitter/placing.ts'
 import { repeatedArray } from './submitter/repeated-array.ts'
 import { dependenceOf } from './submitter/task-dependence.ts'
@@ -239,7 +240,11 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     const request = await this.init.folders.measure(this.accepted(asked))
     const { on, demand = {} } = request
     const about = { taskId: unpredictableTaskIds.newTaskId(), on, demand, work: workOf(request) }
-    return explanationView(this.init.node.queue.explain(about).plan, undefined, undefined)
+    return explanationView(
+      this.init.node.queue.explain({ ...about, ...groupFields(request) }).plan,
+      undefined,
+      undefined,
+    )
   }
 
   async gpus(): Promise<readonly NodeGpusView[]> {
@@ -288,6 +293,10 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     if (config.witness) throw new CodedError('node.witness')
     const { on, env, demand = {} } = request
     const known = book.list().map((entry) => nodeId(entry.nodeId))
+    if (asked.machines !== undefined) {
+      if (!config.hasGroups) throw new CodedError('task.groups_off')
+      return acceptedGroup(asked, known, (typed) => this.existing(typed))
+    }
     const old = on === undefined || known.some((name) => name === on) ? undefined : this.oldWorker(on)
     const fallback = request.fallback ?? usualFallback({ on, demand }, self.nodeId)
     if (old !== undefined && this.init.node.queue.isOutsideCanary({ demand }))

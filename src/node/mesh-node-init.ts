@@ -26,6 +26,8 @@ export interface MeshNodeInit {
   readonly transport: Transport
   /** Absent in a simulation. */
   readonly streams?: ByteStreams
+  /** Finds a TCP port for a command. Absent in a simulation. */
+  readonly freePort?: () => Promise<number>
   readonly executor: Executor
   /** Absent when no program embeds the node. */
   readonly functions?: FunctionExecutor

@@ -47,6 +47,7 @@ import { Rpc } from './transport/rpc.ts'
 import { TaskLink } from './transport/task-link.ts'
 import { WallClocks } from './transport/wall-clocks.ts'
 import { WorkerClocks } from './transport/worker-clocks.ts'
+import { GroupSeats } from './worker/group-seats.ts'
 import { Worker } from './worker/worker.ts'
 import { NO_DEVICES, NO_FUNCTIONS, PROOF_MS } from './worker/worker-context.ts'
 
@@ -305,6 +306,7 @@ export class MeshNode {
       functions: this.init.functions ?? NO_FUNCTIONS,
       devices: this.init.devices ?? NO_DEVICES,
       files: this.files.ofWorker,
+      groups: new GroupSeats({ ...this.init, rpc: this.rpc }),
       authority: this.client,
       journal: stores.workerJournal,
       outputs: stores.outputs.worker,
@@ -332,6 +334,7 @@ export class MeshNode {
       transport,
       clock,
       clocks: this.clocks,
+      rpc: this.rpc,
       sleptMs: this.absences.recentMs,
       scheduler,
       authority: this.client,

@@ -3,6 +3,7 @@
  * the guardian, and then accepts calls of its owner and of legacy clients. All started parts are stopped in reverse
  * order, also when a later step fails.
  */
+
 import { join, resolve } from 'node:path'
 import { CodedError, FEATURES, type Feature, LIMITS, type Logger, toCodedError } from '../base/index.ts'
 import type { FunctionHandler, FunctionRegistry } from '../exec/index.ts'
@@ -10,6 +11,7 @@ import { FilesClient } from '../files/index.ts'
 import type { Facade } from '../http/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
 import type { MeshNetwork } from '../net/index.ts'
+import { freePort } from '../net/index.ts'
 import { Artifacts } from './artifacts/artifacts.ts'
 import { audited } from './audit/audited-control.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
@@ -180,8 +182,7 @@ async function compose(
     ...opened,
     savedLog: await stores.log.load(),
     savedState: await stores.state.load(),
-    transport: network,
-    streams: network.streams,
+    ...{ transport: network, streams: network.streams, freePort },
     executor: new LegacyExecutor(execution.executor, () => handOverParts({ ...opened, node })),
     functions: execution.functions,
     devices: execution.gpus,

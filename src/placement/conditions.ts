@@ -29,6 +29,7 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
   const missing = labelsMissing(labels, resources.labels).map((label) => `\`${label}\``)
   const unnamed = resources.paths?.filter((name) => !machine?.paths?.includes(name)) ?? []
   return {
+    ...(task.group && { work_type_out_of_scope: `${node} must be in the same local network` }),
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
     room_missing: `the task brings ${sizeText(task.filesBytes)} of files, but ${node} has room for ${sizeText(candidate.filesRoomBytes ?? 0)}`,
     cores_missing: `the task needs ${counted(resources.cpus ?? 0, 'core')}, but ${node} has ${cpus}`,
@@ -65,6 +66,7 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
   worker_is_submitter: `${node} must join again with the role worker or admin`,
   worker_refuses_remote: `${node} must lend itself, with \`populi lend on\` there`,
   worker_unknown: `${node} must report its hardware`,
+  groups_missing: `populi must be updated on ${node}`,
   worker_outdated: `populi must be updated on ${node}`,
   terminals_missing: `populi must be updated on ${node}`,
   command_too_large: `populi must be updated on ${node}`,

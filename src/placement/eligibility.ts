@@ -16,10 +16,11 @@ export function objections(
 ): readonly Reason[] {
   const found: Reason[] = []
   if (task.on !== undefined && candidate.nodeId !== task.on) found.push('not_requested_node')
+  if (task.group !== undefined) objectToMember(found, task.group.on, candidate)
   if (policy.exclude.has(candidate.peer)) found.push('worker_tried_before')
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)
   const isAtHome = candidate.self && policy.author === undefined
-  if (candidate.onlyByName !== undefined && task.on === undefined && !isAtHome)
+  if (candidate.onlyByName !== undefined && (task.on ?? task.group?.on) === undefined && !isAtHome)
     found.push(candidate.onlyByName)
   if (candidate.isSubmitter) found.push('worker_is_submitter')
   const isOwn = policy.author === undefined ? candidate.self : candidate.peer === policy.author
@@ -38,17 +39,22 @@ export function objections(
   return found
 }
 
+function objectToMember(found: Reason[], on: readonly string[] | undefined, candidate: Candidate): void {
+  if (on?.includes(candidate.nodeId) === false) found.push('not_requested_node')
+  if (candidate.machine !== undefined && candidate.joinsGroups !== true) found.push('groups_missing')
+}
+
 /** Checks the settings of this node, and whether this kind of work may use the connection. */
 function objectToWay(
   found: Reason[],
-  { workType, on, isOutsideCanary }: PlacementTask,
+  { workType, on, group, isOutsideCanary }: PlacementTask,
   { surface, nodeId }: Candidate,
   { remoteExecuteEnabled, leaseGatingEnabled, gatesOpen }: PlacementPolicy,
 ): void {
   if (!remoteExecuteEnabled) found.push('remote_execute_disabled')
   if (!leaseGatingEnabled) found.push('lease_gating_disabled')
   if (isOutsideCanary === true) found.push('outside_canary')
-  const isMet = fitsMatrix(workType, surface, { gatesOpen, isNamed: on === nodeId })
+  const isMet = fitsMatrix(workType, surface, { gatesOpen, isNamed: on === nodeId || group !== undefined })
   const { otherwise } = RULES[WORK_TYPE_MATRIX[workType][surface]]
   if (!isMet && otherwise !== undefined) found.push(otherwise)
 }

@@ -5,9 +5,11 @@
  * the eligible ones. `choose` returns only the decision. `place` also returns a verdict on every candidate, which takes longer and is needed only to
  * explain the decision. The task core carries the decision out.
  */
+
 import { assert, type Reason } from '../base/index.ts'
 import { conditionsOf } from './conditions.ts'
 import { objections } from './eligibility.ts'
+import { chooseGroup } from './group-choice.ts'
 import { canPass } from './passing.ts'
 import type { Candidate, Choice, PlacementPlan, PlacementPolicy, PlacementTask, Verdict } from './plan.ts'
 import { comparePreference, pointsOf, type Ranked, scoreOf, WORSE } from './score.ts'
@@ -22,6 +24,7 @@ export function choose(
   candidates: readonly Candidate[],
   policy: PlacementPolicy,
 ): Choice {
+  if (task.group !== undefined) return chooseGroup(task, candidates, policy)
   let best: Ranked | undefined
   let nearest: Obstructed | undefined
   let selves = 0
@@ -56,8 +59,15 @@ export function place(
 ): PlacementPlan {
   const choice = choose(task, candidates, policy)
   const chosen = choice.surface === 'none' ? undefined : candidates.find(({ peer }) => peer === choice.peer)
+  // A node that fits a group stays eligible while another one is missing.
+  const isInGroup = ({ peer }: Candidate): boolean =>
+    task.group !== undefined && (choice.group?.some((one) => one.peer === peer) ?? true)
   const verdicts = candidates
-    .map((candidate) => verdictOn(task, candidate, chosen, choice.reason, policy))
+    .map((candidate) =>
+      isInGroup(candidate)
+        ? verdictOn(task, candidate, candidate, 'fits_group', policy)
+        : verdictOn(task, candidate, chosen, choice.reason, policy),
+    )
     .toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1))
   return { ...choice, verdicts }
 }

@@ -7,6 +7,8 @@ export interface PlacementTask {
   readonly id: TaskId
   /** The requested node; `undefined` when any node may run the task. */
   readonly on: NodeId | undefined
+  /** The task needs this many machines at once. `on`: the requested ones, in the order of their ranks. */
+  readonly group?: { readonly size: number; readonly on?: readonly NodeId[] | undefined } | undefined
   /** The function that the task calls, which only some nodes offer; `undefined` for a command. */
   readonly function: string | undefined
   readonly workType: WorkType
@@ -60,6 +62,8 @@ export interface Candidate {
   readonly commandBytesMax: number
   /** Whether the node can give terminals to commands. */
   readonly hasTerminals: boolean
+  /** Whether the node can be one of several machines of a task. */
+  readonly joinsGroups?: boolean
   /** Whether the node takes files along with commands. */
   readonly takesFiles: boolean
   /** The room that the node has for files, according to its record; `undefined` when it says nothing of that. */
@@ -117,6 +121,8 @@ export interface Verdict {
   readonly score: Score | undefined
 }
 
+type Machines = readonly Pick<Candidate, 'peer' | 'nodeId'>[]
+
 /** A decision without the verdicts. */
 export type Choice =
   | {
@@ -124,6 +130,8 @@ export type Choice =
       readonly peer: PeerId
       readonly nodeId: NodeId
       readonly reason: Reason
+      /** All machines of a task that needs several, by rank. */
+      readonly group?: Machines
     }
   /** No node can run the task as requested. The caller refuses with `reason` or waits, but never runs the task on a node that was not requested. */
   | {
@@ -131,6 +139,8 @@ export type Choice =
       readonly reason: Reason
       /** The node that is closest to being eligible, if all reasons against it can go away by themselves. Then the task can wait. */
       readonly nearest: { readonly nodeId: NodeId; readonly reasons: readonly Reason[] } | undefined
+      /** The machines for which a task waits that needs several. */
+      readonly group?: Machines
     }
 
 /** A decision with its verdicts. */

@@ -54,20 +54,28 @@ export function placeWaiting(
     const { task, session, exclude, waitedMs } = next
     const choice = choose(task, nodes, { ...policy, exclude })
     turns.push({ waiting: next, choice })
-    const name = choice.surface === 'none' ? choice.nearest?.nodeId : choice.nodeId
-    const at = nodes.findIndex(({ nodeId }) => nodeId === name)
-    const node = nodes[at]
-    if (node === undefined) continue
     if (choice.surface !== 'none') {
       const { atWork } = got.get(session) ?? NOTHING
-      got.set(session, { atWork: atWork + weightOf(task), lastTurn: ++turn })
-      nodes[at] = withTask(node, task)
-    } else if (waitedMs >= LIMITS.passedOverMsMax && weightOf(task) > 0 && !reserved.has(node.peer)) {
-      reserved.set(node.peer, task.id)
-      nodes[at] = { ...node, reservedFor: task.id }
+      got.set(session, { atWork: atWork + weightOf(task) * (task.group?.size ?? 1), lastTurn: ++turn })
+    }
+    for (const [at, node] of nodesOf(choice, nodes)) {
+      if (choice.surface !== 'none') nodes[at] = withTask(node, task)
+      else if (waitedMs >= LIMITS.passedOverMsMax && !reserved.has(node.peer)) {
+        reserved.set(node.peer, task.id)
+        nodes[at] = { ...node, reservedFor: task.id }
+      }
     }
   }
   return { turns, reserved }
+}
+
+/** The nodes that a task gets or waits for, with their positions. */
+function nodesOf(choice: Choice, nodes: readonly Candidate[]): readonly (readonly [number, Candidate])[] {
+  return (choice.group ?? [choice.surface === 'none' ? choice.nearest : choice]).flatMap((named) => {
+    const at = nodes.findIndex(({ nodeId }) => nodeId === named?.nodeId)
+    const node = nodes[at]
+    return node === undefined ? [] : [[at, node] as const]
+  })
 }
 
 /** How much a task adds to the share of its session. */

@@ -22,7 +22,8 @@ export const RULES = {
     otherwise: 'work_type_gated',
   },
   pilot: {
-    means: 'may run there under a lease if the node was requested by name',
+    means:
+      'may run there under a lease if the node was requested by name, or for `collectives` with `--machines`',
     otherwise: 'work_type_by_name_only',
   },
   out_of_scope: { means: 'may not run there', otherwise: 'work_type_out_of_scope' },

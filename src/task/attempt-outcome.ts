@@ -13,7 +13,7 @@ import { type EndCause, isAboutTheTask, type Outcome } from './messages.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
 import type { Result } from './offer-events.ts'
 import type { RecordKeeper } from './record-keeper.ts'
-import { filesOf } from './work.ts'
+import { filesOf, isMember } from './work.ts'
 
 interface OutcomeParts {
   readonly book: RecordKeeper
@@ -42,9 +42,10 @@ export class AttemptOutcome {
   take(result: Result): boolean {
     const { book, attempt } = this.parts
     const { outcome } = result
-    const { cancelRequested } = book.record
+    // The worker of a member cancels it when another member is gone.
+    const mayBeCancelled = book.record.cancelRequested || isMember(book.record.work)
     // A cancel because of a stale lease ends only the attempt, not the task.
-    const isFinal = isAboutTheTask(outcome.cause) && (outcome.cause !== 'cancelled' || cancelRequested)
+    const isFinal = isAboutTheTask(outcome.cause) && (outcome.cause !== 'cancelled' || mayBeCancelled)
     if (!isFinal && !attempt.mayExecute) return false
     if (result.starts > 0) attempt.started()
     if (result.starts > 0 && book.record.state === 'offered') book.enter('running', {})

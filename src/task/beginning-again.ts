@@ -6,7 +6,7 @@
 import { LIMITS } from '../base/index.ts'
 import type { EndCause, Outcome } from './messages.ts'
 import type { TaskRecord } from './task-record.ts'
-import { isForNow } from './work.ts'
+import { isForNow, isMember } from './work.ts'
 
 /** Causes that neither a person nor the task itself brought about. */
 const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
@@ -18,7 +18,7 @@ const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
 ])
 
 export function mayBeginAgain({ work, attempts, stops, retries, inputRead = 0 }: TaskRecord): boolean {
-  if (isForNow(work) || inputRead > 0) return false
+  if (isForNow(work) || isMember(work) || inputRead > 0) return false
   const losses = attempts - (retries?.failedOn.length ?? 0)
   return losses < LIMITS.taskAttemptsMax && stops.every((cause) => !isTooOften(stops, cause))
 }

@@ -3,6 +3,7 @@
  * records of their journals are here too.
  */
 export { deadlineLeftMs, offerFromCancel, offerFromEnvelope } from './envelope.ts'
+export { type Meeting, type SeatAnswer, seatAnswerSchema, seatRequestSchema } from './group-messages.ts'
 export { holdOf, isHeld } from './holds.ts'
 export type { JournalRecord, JournalStore, JournalWrite } from './journal-store.ts'
 export {
@@ -27,8 +28,15 @@ export { cancelLatencyMs, type RunChange, ranMsOf } from './run-states.ts'
 export { hasPlace, heldBack, isReplaced, takesTurns } from './session-order.ts'
 export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'
-export type { OrderedEffect, RefusedFiles, SubmitterEffect, SubmitterEvent } from './submitter-events.ts'
+export type {
+  OrderedEffect,
+  RefusedFiles,
+  RoundObstacle,
+  SubmitterEffect,
+  SubmitterEvent,
+} from './submitter-events.ts'
 export { indexAt, isArrayAtWork, memberId, newArray, notCompleted } from './task-array.ts'
+export { isInRound, machinesText, membersOf, obstacleOfMember } from './task-group.ts'
 export {
   type Attempt,
   asksForResources,
@@ -58,8 +66,12 @@ export {
   type FunctionCall,
   filesOf,
   functionOf,
+  type GroupMember,
   hasTerminal,
   isForNow,
+  isMember,
+  type Membership,
+  membershipOf,
   timeoutMsOf,
   type Work,
 } from './work.ts'

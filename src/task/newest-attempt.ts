@@ -22,7 +22,7 @@ import {
   resultAckMessage,
 } from './submitter-messages.ts'
 import { type Attempt, asksForResources, newAttempt, outputEndOf, type TaskRecord } from './task-record.ts'
-import { commandOf } from './work.ts'
+import { commandOf, isMember } from './work.ts'
 
 /** The node that a task was given to. */
 export interface Home {
@@ -36,7 +36,7 @@ export interface Home {
 
 /** Whether the node is only one candidate among others for its task, and none if it cannot run it. */
 export const isPlacedAnew = (record: TaskRecord, { runsNothing }: Home): boolean =>
-  runsNothing || asksForResources(record)
+  runsNothing || asksForResources(record) || isMember(record.work)
 
 export class NewestAttempt {
   private readonly book: RecordKeeper

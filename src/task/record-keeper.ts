@@ -5,10 +5,12 @@
  * the whole change, so one write is enough. A change on which nothing outside depends (a request for a lease, the
  * worker's report that it has started) causes no write of its own, because a restarted submitter finds it out again.
  */
+
 import { LIMITS, present, type Reason } from '../base/index.ts'
 import type { RunState } from './run-states.ts'
 import type { SubmitterEffect, TaskTime } from './submitter-events.ts'
 import { isFinal, type TaskChange, type TaskRecord, type TaskState } from './task-record.ts'
+import { isMember } from './work.ts'
 
 export interface Why {
   readonly reason?: Reason | undefined
@@ -102,6 +104,7 @@ export class RecordKeeper {
   }
 
   get cancelReason(): Reason {
+    if (isMember(this.current.work)) return 'ended_with_group'
     return this.current.replacedBy === undefined ? 'cancelled_by_user' : 'replaced'
   }
 

@@ -17,9 +17,9 @@ export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
   return newer.demand.queue === 'collect' && isWaiting && wishOf(older) === wishOf(newer)
 }
 
-function wishOf({ work, on, folder }: TaskRecord): string {
+function wishOf({ work, on, folder, group }: TaskRecord): string {
   const does = 'command' in work ? [work.command.argv, work.command.cwd, work.command.env] : work.function
-  return JSON.stringify([does, on, folder?.path])
+  return JSON.stringify([does, on, folder?.path, group?.size, group?.on])
 }
 
 /**

@@ -18,6 +18,8 @@ export const STOPS = {
   quarantined: { cause: 'quarantined', error: 'an admin order stopped all work on the node' },
   /** A terminal gives its user everything at once, so it ends with the permission. Other work may finish. */
   'not-lent': { cause: 'closed', error: 'the node does not run tasks of other nodes any more' },
+  'member-ended': { cause: 'cancelled', error: 'the task has ended on another of its machines' },
+  'member-silent': { cause: 'cancelled', error: 'another machine of the task did not answer for too long' },
   'task-ended': { cause: 'closed', error: 'the task in which the command ran has ended' },
   'drain-deadline': {
     cause: 'drain-deadline',

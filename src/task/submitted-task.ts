@@ -15,6 +15,7 @@
  *
  * Pure: an event goes in, and effects come out in the order in which they must be carried out.
  */
+
 import { type LeaseId, type PeerId, type Reason, type TaskId, unreachable } from '../base/index.ts'
 import { lossSeen } from './after-sleep.ts'
 import { AttemptOutcome } from './attempt-outcome.ts'
@@ -28,12 +29,17 @@ import { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
 import { cancelMessage, resultAckMessage } from './submitter-messages.ts'
 import { isArrayAtWork, memberEnded } from './task-array.ts'
+import { beginRound, isInRound, onRoundEvent } from './task-group.ts'
 import type { TaskRecord } from './task-record.ts'
+import { isMember, membershipOf } from './work.ts'
 
 /** After this many refusals by workers the task runs at home. */
 const PLACEMENTS_MAX = 3
 
+type PlacedEvent = Extract<SubmitterEvent, { type: 'placed' }>
 type TaskFilesMessage = Extract<TaskMessage, { type: 'remote_task_files' }>
+
+const hasMembers = (record: TaskRecord): boolean => isArrayAtWork(record) || isInRound(record)
 
 export class SubmittedTask {
   private readonly book: RecordKeeper
@@ -73,8 +79,7 @@ export class SubmittedTask {
   private dispatch(event: SubmitterEvent): void {
     switch (event.type) {
       case 'submitted':
-        this.book.enter('queued', {})
-        return this.place({})
+        return this.onSubmitted()
       case 'placed':
         return this.onPlaced(event)
       case 'unplaceable':
@@ -108,23 +113,38 @@ export class SubmittedTask {
         return endsHold(this.book, event) ? this.place({}) : undefined
       case 'member-ended':
         return memberEnded(this.book, event)
+      case 'round-agreed':
+      case 'round-noted':
+      case 'round-ended':
+        return onRoundEvent(this.book, event, (why) => this.place(why))
       case 'files-home':
         return undefined
       case 'recovered':
-        return isArrayAtWork(this.record) ? undefined : this.onRecovered(event.outputEnd)
+        return hasMembers(this.record) ? undefined : this.onRecovered(event.outputEnd)
       default:
         return unreachable(event)
     }
   }
 
+  /** A member of a group comes with its machine, and never gets another one. */
+  private onSubmitted(): void {
+    this.book.enter('queued', {})
+    const group = membershipOf(this.record.work)
+    const machine = group?.members[group.rank]
+    if (machine === undefined) this.place({})
+    else this.onPlaced({ type: 'placed', ...machine, reason: 'requested_node' })
+  }
+
   private place({ detail, patient = false }: { detail?: string; patient?: boolean }): void {
+    if (isMember(this.record.work)) return this.book.cancelled(detail)
     this.book.enter('placing', { detail })
     this.book.do({ type: 'place', exclude: this.record.refusedBy, patient })
   }
 
-  private onPlaced({ peer, nodeId, reason, detail }: Extract<SubmitterEvent, { type: 'placed' }>): void {
+  private onPlaced({ peer, nodeId, reason, detail, group }: PlacedEvent): void {
     const { state } = this.record
     if ((state !== 'placing' && state !== 'queued') || this.book.endsAtDeadline()) return
+    if (group !== undefined) return beginRound(this.book, group, reason)
     this.attempt.begin(peer, nodeId)
     this.book.enter('leasing', { reason, detail })
     this.requestLease(false)
@@ -163,7 +183,7 @@ export class SubmittedTask {
     const { state, attached, fallback } = this.record
     if (state !== 'leasing' || this.book.endsAtDeadline()) return
     const reason = 'lease_unavailable'
-    if (!attached || (this.isPlacedAnew && !this.attempt.isAtHome)) {
+    if (!attached || isMember(this.record.work) || (this.isPlacedAnew && !this.attempt.isAtHome)) {
       this.book.noteOnce('authority', { reason, detail: `waiting for the lease authority: ${detail}` })
       return this.requestLease(true)
     }
@@ -330,7 +350,7 @@ export class SubmittedTask {
     this.book.addRunState('cancel_requested')
     this.book.do({ type: 'cancelling' })
     this.book.mustWrite()
-    if (isArrayAtWork(this.record)) return this.book.note({ detail: 'waiting for its members to end' })
+    if (hasMembers(this.record)) return this.book.note({ detail: 'waiting for its members to end' })
     if (!this.attempt.mayExecute) return this.book.cancelled()
     const { nodeId } = this.attempt.current
     this.book.note({

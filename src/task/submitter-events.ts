@@ -1,5 +1,7 @@
 /** The events that a submitted task receives, and the effects that it asks for. */
+
 import type { BootMs, LeaseId, NodeId, PeerId, Reason, UnixMs } from '../base/index.ts'
+import type { Meeting } from './group-messages.ts'
 import type { GrantedLease } from './lease-start.ts'
 import type { FilesProgress, TaskMessage } from './messages.ts'
 import type { Attempt, ComeHome, TaskChange, TaskRecord } from './task-record.ts'
@@ -19,6 +21,8 @@ export type SubmitterEvent =
       readonly peer: PeerId
       readonly nodeId: NodeId
       readonly reason: Reason
+      /** All machines of a group, by rank. */
+      readonly group?: readonly { readonly peer: PeerId; readonly nodeId: NodeId }[] | undefined
       /** Additional text for people. */
       readonly detail?: string | undefined
     }
@@ -57,10 +61,28 @@ export type SubmitterEvent =
       readonly isCompleted: boolean
       readonly how: string
     }
+  /** All members of the group have their leases, GPUs and files, and reach each other. */
+  | { readonly type: 'round-agreed'; readonly meeting: Meeting }
+  | { readonly type: 'round-noted'; readonly detail: string }
+  /** All members that were made have ended. */
+  | {
+      readonly type: 'round-ended'
+      readonly members: readonly TaskRecord[]
+      readonly obstacle: RoundObstacle | undefined
+    }
   /** The results of the ended task are home, or it is known why they are not. */
   | { readonly type: 'files-home'; readonly home: ComeHome }
   /** The submitting node was restarted. `outputEnd`: where the log of the task ends on disk. */
   | { readonly type: 'recovered'; readonly outputEnd: number }
+
+/** Why the members of a group did not agree. */
+export interface RoundObstacle {
+  readonly text: string
+  /** The machine that the next round avoids. */
+  readonly peer?: PeerId | undefined
+  /** Another round would end in the same way. */
+  readonly isLasting: boolean
+}
 
 export interface RefusedFiles {
   readonly worker: PeerId

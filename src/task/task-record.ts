@@ -9,11 +9,12 @@ import {
   type TaskId,
   type UnixMs,
 } from '../base/index.ts'
+import { meetingSchema } from './group-messages.ts'
 import { leaseStartSchema } from './lease-start.ts'
 import { endCauseSchema, outcomeSchema } from './messages.ts'
 import { decodeRecord, encodeRecord } from './record-codec.ts'
 import { runChangeSchema } from './run-states.ts'
-import { workSchema } from './work.ts'
+import { groupMembersSchema, workSchema } from './work.ts'
 
 const TASK_STATES = [
   'queued',
@@ -108,6 +109,16 @@ const arraySchema = z.object({
   failed: z.array(z.number()),
 })
 
+const groupSchema = z.object({
+  size: z.number(),
+  /** The machines that the user asked for. */
+  on: z.array(branded<NodeId>()).optional(),
+  rounds: z.number(),
+  members: groupMembersSchema,
+  /** Set when all members have agreed. */
+  meeting: meetingSchema.optional(),
+})
+
 const recordSchema = z.object({
   taskId: branded<TaskId>(),
   /** Chosen once and kept over all attempts. */
@@ -130,6 +141,7 @@ const recordSchema = z.object({
     .readonly()
     .optional(),
   array: arraySchema.optional(),
+  group: groupSchema.optional(),
   /** The node that the user asked for. */
   on: z.string().optional(),
   demand: demandSchema.default({}),
@@ -238,6 +250,7 @@ export function newTaskRecord(init: {
   retries?: TaskRecord['retries']
   after?: TaskRecord['after']
   array?: TaskRecord['array']
+  group?: TaskRecord['group']
 }): TaskRecord {
   return {
     ...init,

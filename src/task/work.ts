@@ -1,6 +1,6 @@
 /** The work of a task: a command, or a call of a function that a program registered at its node. */
 import { z } from 'zod'
-import { LIMITS } from '../base/index.ts'
+import { LIMITS, type NodeId, type PeerId, type TaskId } from '../base/index.ts'
 
 const side = z.number().int().min(0).max(LIMITS.terminalSideMax)
 
@@ -21,6 +21,28 @@ const filesSchema = z.object({
 })
 export type FilesAlong = z.output<typeof filesSchema>
 
+const id = <Id extends string>() =>
+  z
+    .string()
+    .min(1)
+    .max(LIMITS.idBytesMax)
+    .transform((value) => value as Id)
+
+/** By rank. */
+export const groupMembersSchema = z
+  .array(z.object({ taskId: id<TaskId>(), peer: id<PeerId>(), nodeId: id<NodeId>() }))
+  .max(LIMITS.groupMachinesMax)
+  .readonly()
+export type GroupMember = z.output<typeof groupMembersSchema>[number]
+
+/** `taskId` is that of the group. */
+const membershipSchema = z.object({
+  taskId: id<TaskId>(),
+  rank: z.number().int().nonnegative(),
+  members: groupMembersSchema,
+})
+export type Membership = z.output<typeof membershipSchema>
+
 const commandSchema = z.object({
   argv: z.tuple([z.string().min(1)], z.string()),
   cwd: z.string().min(1).optional(),
@@ -32,6 +54,8 @@ const commandSchema = z.object({
   env: z.record(z.string(), z.string()),
   /** Wall time after which the command is ended. */
   timeout_ms: z.number().int().positive().optional(),
+  /** The command starts only when all members of its group have agreed. Older workers are never asked for this. */
+  group: membershipSchema.optional(),
   /** The submitter sends standard input. Without it, and on older workers, the command reads from `/dev/null`. */
   input: z.literal(true).optional(),
   /** The command gets a terminal of this size. Older workers are never asked for one. */
@@ -80,6 +104,10 @@ export const hasTerminal = (work: Work): boolean => commandOf(work)?.terminal !=
 export const isForNow = (work: Work): boolean => hasTerminal(work) || commandOf(work)?.inside !== undefined
 
 export const filesOf = (work: Work): FilesAlong | undefined => commandOf(work)?.files
+
+export const membershipOf = (work: Work): Membership | undefined => commandOf(work)?.group
+
+export const isMember = (work: Work): boolean => membershipOf(work) !== undefined
 
 export function functionOf(work: Work): FunctionCall | undefined {
   return 'function' in work ? work.function : undefined

@@ -260,5 +260,9 @@ test('the link of a peer has its address and its path; without a connection ther
     [a, b],
     [b, a],
   ] as const)
-    expect(one.network.linkOf(other.peer)).toEqual({ path: 'loopback', remoteAddress: '127.0.0.1' })
+    expect(one.network.linkOf(other.peer)).toEqual({
+      path: 'loopback',
+      remoteAddress: '127.0.0.1',
+      local: { address: '127.0.0.1', interfaceName: 'lo' },
+    })
 })

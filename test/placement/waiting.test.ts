@@ -124,3 +124,26 @@ test('no round gives a GPU to two tasks, and what it decides does not depend on 
     }),
   )
 })
+
+describe('a task that needs two machines', () => {
+  const group = (id: string, waitedMs: number): Waiting =>
+    waiting(id, { waitedMs, task: { ...needing({}, id), group: { size: 2 } } })
+  const free = (name: string): Candidate => withGpus(name, [gpu(name)], { joinsGroups: true })
+  const busy = withGpus('desk', [gpu('d', { state: 'leased' })], { joinsGroups: true })
+
+  test('takes the GPUs of both', () => {
+    expect(turns([group('1', 9), waiting('2')], [free('attic'), free('desk')])[1]).toBe('2 -')
+  })
+
+  test('takes a frozen machine only by name', () => {
+    const nodes = [free('attic'), { ...free('desk'), onlyByName: 'frozen' as const }]
+    const task = { ...needing(), group: { size: 2, on: nodes.map(({ nodeId }) => nodeId) } }
+    expect(turns([group('2', 9), waiting('1', { task })], nodes)).toEqual(['2 -', '1 attic'])
+  })
+
+  test('leaves a free machine to smaller tasks, until it has waited for long', () => {
+    const nodes = [free('attic'), busy]
+    expect(turns([group('1', 9), waiting('2')], nodes)).toEqual(['1 -', '2 attic'])
+    expect(turns([group('1', LIMITS.passedOverMsMax), waiting('2')], nodes)).toEqual(['1 -', '2 -'])
+  })
+})

@@ -33,6 +33,24 @@ export const TASK_ERRORS = {
     4,
     '`populi explain {taskId}` says what it waits for',
   ),
+  'task.groups_off': entry(
+    'tasks on several machines are a pilot, which is switched off on this node',
+    409,
+    4,
+    'set `groups = true` under `[placement]` in populi.toml and start the node again, or start it with `populi up --groups`',
+  ),
+  'task.not_for_groups': entry(
+    '`{option}` does not work together with `--machines`',
+    400,
+    2,
+    'leave one of the two out',
+  ),
+  'task.is_group': entry(
+    'task {taskId} has several machines, and this command is for one of them',
+    409,
+    4,
+    'use the id of one of its members: {members}',
+  ),
   'task.too_many': entry(
     'this node has {count} unfinished tasks, and the limit is {max}',
     503,

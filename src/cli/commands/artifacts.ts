@@ -4,6 +4,7 @@ import { type ArtifactView, readArtifact } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { absolutePath } from '../io.ts'
 import { type Column, renderTable } from '../render/table.ts'
+import { refuseGroup } from '../render/task.ts'
 import { printable } from '../render/text.ts'
 import { ago } from '../render/time.ts'
 
@@ -21,6 +22,7 @@ export function addArtifacts(cli: Cli, program: Command): void {
     async ({ add }, [typed = '', name]) => {
       const id = taskId(typed)
       const view = await cli.client.artifacts(id, { add: add && absolutePath(cli.io, add), fetches: true })
+      if (view.artifacts.length === 0) refuseGroup(await cli.client.task(id))
       if (view.trouble !== undefined && !cli.json) await cli.say(`populi: ${printable(view.trouble)}\n`)
       if (name === undefined) return cli.answer(view, ({ artifacts }) => listText(cli, artifacts))
       const bytes = await readArtifact(id, view, name)

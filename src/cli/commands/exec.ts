@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { CodedError, taskId } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { envOption } from '../options.ts'
+import { refuseGroup } from '../render/task.ts'
 import { runOnTerminal } from '../terminal-session.ts'
 import { RunSession } from './run-session.ts'
 
@@ -27,6 +28,7 @@ export function addExec(cli: Cli, program: Command): void {
       const task = await cli.client.task(taskId(id))
       if (task.state !== 'running')
         throw new CodedError('task.not_running', { taskId: id, state: task.state })
+      refuseGroup(task)
       const inside = `${task.taskId}-${task.leaseId ?? 'local'}`
       const request = { argv, env, on: task.node, fallback: 'none' as const, inside }
       if (tty === true) {

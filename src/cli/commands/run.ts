@@ -40,7 +40,9 @@ export function addRun(cli: Cli, program: Command): void {
         cli.exitCode = await runOnTerminal(cli, request, options.quiet)
         return
       }
-      const input = await cli.io.passedInput(options.interactive === true)
+      // Commands on several machines get no input, and the node refuses an explicit wish for it.
+      const hasInput = request.machines === undefined || options.interactive === true
+      const input = hasInput ? await cli.io.passedInput(options.interactive === true) : undefined
       const session = new RunSession(cli, { quiet: options.quiet === true, input })
       cli.exitCode = await session.run(request)
     },

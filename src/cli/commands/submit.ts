@@ -12,12 +12,19 @@ import { trainingRisk } from '../training-risk.ts'
 import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
 
 /** A warning for a task that stops when this machine is suspended or switched off. */
-function needText({ needsThisNode, node, reason, waits, endsWithinMs = 0 }: TaskView): string | undefined {
+function needText({
+  needsThisNode,
+  node,
+  reason,
+  waits,
+  members,
+  endsWithinMs = 0,
+}: TaskView): string | undefined {
   switch (needsThisNode) {
     case 'runs_here':
       return 'the task runs on this machine, so it stops while the machine is suspended or off'
     case 'waits_here':
-      if (waits !== undefined || reason === 'session_busy')
+      if (waits !== undefined || members !== undefined || reason === 'session_busy')
         return 'this machine starts the work in its turn, so nothing starts while it is suspended or off'
       return 'the task waits on this machine for a free node, so it does not start while the machine is suspended or off'
     case 'only_voter':
@@ -58,7 +65,8 @@ export function addSubmit(cli: Cli, program: Command): void {
         cli.io.stdout.isTerminal ? `\`populi logs -f ${task.taskId}\` shows its output` : undefined,
       ]
       for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
-      if (sent !== undefined && cli.io.stderr.isTerminal) await followFiles(cli, task.taskId)
+      if (sent !== undefined && task.members === undefined && cli.io.stderr.isTerminal)
+        await followFiles(cli, task.taskId)
     },
   )
   addBatchOptions(addWorkOptions(command))

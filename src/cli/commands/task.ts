@@ -4,7 +4,7 @@ import type { TaskDetailView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { needsText } from '../render/demand.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
-import { leftText, outcome, reasonText, sinceCreated, stateColour } from '../render/task.ts'
+import { leftText, membersText, outcome, reasonText, sinceCreated, stateColour } from '../render/task.ts'
 import { ago, duration } from '../render/time.ts'
 
 export function addTask(cli: Cli, program: Command): void {
@@ -33,6 +33,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['outcome', task.waits ?? outcome(task)],
       ['left', leftText(task)],
       ['node', task.node],
+      ['members', membersText(task)],
       ['lease', task.leaseId],
       ['reason', task.reason === undefined ? undefined : reasonText(task.reason)],
       ['kind', kindText(task)],
@@ -61,8 +62,9 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
   return `${fields}\n${renderTable(historyColumns(task), task.history, cli.look)}`
 }
 
-function kindText({ attached, fallback, demand }: TaskDetailView): string {
+function kindText({ attached, fallback, demand, members }: TaskDetailView): string {
   const kind = attached ? 'attached: it ends when `populi run` ends' : 'detached: it keeps running by itself'
+  if (members !== undefined) return `${kind}; if it fails on one of its machines, it ends on all`
   // This node may lack the hardware that such a task needs, so the task starts again on one that has it.
   const otherwise =
     needsText(demand) === undefined

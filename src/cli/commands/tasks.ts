@@ -56,7 +56,7 @@ function filtered(tasks: readonly TaskView[], { all, state }: TasksOptions): rea
 const columns = (now: number): readonly Column<TaskView>[] => [
   { title: 'TASK', align: 'right', cell: (task) => task.taskId },
   { title: 'STATE', cell: (task) => task.state, colour: (task) => stateColour(task.state) },
-  { title: 'NODE', cell: (task) => task.node },
+  { title: 'NODE', cell: (task) => task.members?.map(({ node }) => node).join(',') || task.node },
   { title: 'LEASE', align: 'right', cell: (task) => task.leaseId },
   { title: 'CREATED', cell: (task) => ago(now - task.createdUnixMs) },
   // Only the first line fits into a table. `populi task` shows all of them.

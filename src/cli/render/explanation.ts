@@ -16,9 +16,9 @@ export function renderExplanation(cli: Cli, view: ExplanationView): string {
   return `${decisionText(view)}\n\n${table}${changes.length === 0 ? '' : `\n${title}\n${changes.join('')}`}`
 }
 
-function decisionText({ surface, node, reason, mayWait }: ExplanationView): string {
+function decisionText({ surface, node, machines, reason, mayWait }: ExplanationView): string {
   if (surface !== 'none')
-    return `If it were placed now, it would run on ${node} (${surface}): ${reasonText(reason)}.`
+    return `If it were placed now, it would run on ${machines?.join(', ') ?? node} (${surface}): ${reasonText(reason)}.`
   return mayWait
     ? `If it were placed now, it would wait: ${reasonText(reason)}.`
     : `If it were placed now, it would fail: ${reasonText(reason)}.`

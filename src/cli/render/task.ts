@@ -1,5 +1,5 @@
 /** Describes tasks for people, in the same words in `run`, `tasks` and `task`. */
-import { commandLine, REASONS } from '../../base/index.ts'
+import { CodedError, commandLine, REASONS } from '../../base/index.ts'
 import type { TaskState, TaskView } from '../../node/control/index.ts'
 import { homeText } from './files.ts'
 import type { Colour } from './paint.ts'
@@ -38,11 +38,22 @@ export function endOf(task: TaskView): string {
   return `${task.taskId} ${task.state}${where}${end}`
 }
 
+/** Such as `82 on attic, 83 on desk`; `undefined` unless the task has several machines. */
+export const membersText = ({ members = [] }: TaskView): string | undefined =>
+  members.map(({ taskId, node }) => `${taskId} on ${node}`).join(', ') || undefined
+
+/** @throws CodedError `task.is_group`, which names the members. */
+export function refuseGroup(task: TaskView): void {
+  const members = membersText(task)
+  if (members !== undefined) throw new CodedError('task.is_group', { taskId: task.taskId, members })
+}
+
 /** A hint for a known mistake in the command of the task; `undefined` when there is none. */
 export function hintFor(task: TaskView): string | undefined {
   const { taskId, reason, argv } = task
   const [program = '', ...rest] = argv
-  if (reason === 'no_eligible_node') return `\`populi explain ${taskId}\` shows what must change`
+  if (reason === 'no_eligible_node' || reason === 'too_few_machines')
+    return `\`populi explain ${taskId}\` shows what must change`
   // A shell command line in quotes arrives as the name of a single program.
   const isLine = rest.length === 0 && /\s/.test(program)
   if (reason !== 'cannot_start') return undefined

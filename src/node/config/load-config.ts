@@ -42,6 +42,7 @@ export interface NodeConfig {
   /** The provider of a rented machine; `undefined`: the machine belongs to the owner. */
   readonly provider: string | undefined
   readonly gatesOpen: boolean
+  readonly hasGroups: boolean
   /** `populi switch` changes it while the node runs. */
   isScored: boolean
   /** `undefined`: the system's own library, if the kernel has a driver. */
@@ -144,6 +145,7 @@ export function loadConfig(init: {
     labels: readSetting(SETTINGS.labels, flags.labels, layers),
     provider: readSetting(SETTINGS.provider, flags.provider, layers),
     gatesOpen: readSetting(SETTINGS.gatesOpen, flags.gatesOpen, layers),
+    hasGroups: readSetting(SETTINGS.hasGroups, flags.hasGroups, layers),
     isScored: readSetting(SETTINGS.isScored, flags.isScored, layers),
     nvmlLibrary: readSetting(SETTINGS.nvmlLibrary, flags.nvmlLibrary, layers),
     gpuLookEveryMs: readSetting(SETTINGS.gpuLookEveryMs, flags.gpuLookEveryMs, layers),

@@ -210,6 +210,14 @@ export const SETTINGS = {
     default: false,
     doc: 'Opens the gated cells in the [matrix of work types](work-types.md) for tasks that are submitted on this node. Training may then also run on nodes behind a VPN or the internet.',
   }),
+  hasGroups: setting({
+    key: 'placement.groups',
+    env: ['POPULI_PLACEMENT_GROUPS'],
+    flag: 'groups',
+    kind: switchKind,
+    default: false,
+    doc: 'Allows `--machines` for tasks that are submitted on this node. [Several machines for one task](../groups.md) are a pilot.',
+  }),
   isScored: setting({
     key: 'placement.scoring',
     env: ['VOX_ORCHESTRATOR_MESH_ROUTING_EXPERIMENTAL'],

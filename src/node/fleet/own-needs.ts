@@ -34,7 +34,9 @@ function ofTask(
   { peer, nodeId }: Machine,
   record: TaskRecord,
 ): Need | undefined {
-  const { taskId, attempt, attached } = record
+  const { taskId, attempt, attached, group } = record
+  // The members of a running group have entries of their own.
+  if (group !== undefined && record.state === 'running') return undefined
   const need = (when: Need['when'], does: string): Need => ({
     ...{ kind: 'task', name: taskId, when, message: `${titleOf(record)} ${does}` },
     hint: `wait for its end, or use \`populi cancel ${taskId}\` on ${self.nodeId}`,
@@ -48,12 +50,14 @@ function ofTask(
     return need('removed', `runs on ${place.nodeId}, and only ${nodeId} takes its result`)
   }
   if (place !== undefined) return undefined
-  const [only, second] = node.queue
+  const able = node.queue
     .planFor(record)
     .verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(canPass))
-  return only?.peer === peer && second === undefined
-    ? need('off', `waits, and only ${nodeId} can run it`)
-    : undefined
+  if (able.length > (group?.size ?? 1) || !able.some((one) => one.peer === peer)) return undefined
+  return need(
+    'off',
+    group ? `waits, and has too few machines without ${nodeId}` : `waits, and only ${nodeId} can run it`,
+  )
 }
 
 function ofResults({ self }: FleetContext, { peer, nodeId }: Machine, record: TaskRecord): Need | undefined {

@@ -66,6 +66,8 @@ const request = {
   'forward.close': GIVES,
   'forward.closed': RUNS,
   'forward.open': GIVES,
+  'group.lead': GIVES,
+  'group.watch': RUNS,
   'identity.root-key': ADMIN,
   'metrics.read': ADMIN,
   'models.clear': GIVES,

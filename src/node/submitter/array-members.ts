@@ -10,7 +10,7 @@ import type { SubmitterContext } from './submitter-context.ts'
 /** How often a member is tried while the node has as many unfinished tasks as it can have. */
 const ROOM_AGAIN_MS = 1000
 
-interface Tasks {
+export interface Tasks {
   get(id: TaskId): Submission | undefined
   submitWork(task: NewTask): Submission
 }

@@ -49,6 +49,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       commandBytesMax:
         self || knowsFeature(record, 'large_commands') ? LIMITS.commandBytesMax : LIMITS.commandBytesOldMax,
       hasTerminals: self || knowsFeature(record, 'terminals'),
+      joinsGroups: self || knowsFeature(record, 'groups'),
       takesFiles: self || knowsFeature(record, 'files'),
       filesRoomBytes: record?.files_room_bytes ?? undefined,
       functions: self ? mesh.functionsHere : (record?.functions ?? []),

@@ -2,12 +2,12 @@
 
 import { REASONS, type Reason, unreachable } from '../../base/index.ts'
 import type { PlacementPlan } from '../../placement/index.ts'
-import { holdOf, type TaskRecord } from '../../task/index.ts'
+import { holdOf, machinesText, type TaskRecord } from '../../task/index.ts'
 import type { ExplanationView } from '../control/views/explanation-view.ts'
 
 export function stateText(record: TaskRecord): string {
   const { state, attempt, error, fallback, cancelRequested, history } = record
-  const node = attempt?.nodeId ?? 'an unknown node'
+  const node = attempt?.nodeId ?? (machinesText(record) || 'an unknown node')
   const why = record.reason === undefined ? '' : `: ${REASONS[record.reason]?.sentence ?? record.reason}`
   switch (state) {
     case 'queued':
@@ -20,6 +20,7 @@ export function stateText(record: TaskRecord): string {
     case 'placing':
       return 'is being placed: the submitter is choosing a node'
     case 'leasing':
+      if (record.group !== undefined) return `waits until all of its machines have agreed: ${node}`
       return `waits until the lease authority leases it to ${node}${why}`
     case 'offered':
       return `was offered to ${node}, which has not started it yet${why}`
@@ -38,7 +39,8 @@ export function stateText(record: TaskRecord): string {
     case 'failed':
       return failureText(record, why)
     case 'cancelled':
-      if (record.reason === 'dependency_failed') return `was cancelled${why}`
+      if (record.reason === 'dependency_failed' || record.reason === 'ended_with_group')
+        return `was cancelled${why}`
       return record.replacedBy === undefined
         ? 'was cancelled by its owner'
         : 'was replaced by a newer task of its session'
@@ -75,6 +77,7 @@ export function explanationView(
     ahead,
     surface: plan.surface,
     node: isPlaced ? plan.nodeId : undefined,
+    ...(isPlaced && plan.group && { machines: plan.group.map(({ nodeId }) => nodeId) }),
     reason: plan.reason,
     mayWait: !isPlaced && plan.nearest !== undefined,
     nodes: plan.verdicts.map(({ nodeId: node, eligible, reasons, conditions, score }) => {

@@ -17,6 +17,7 @@ export interface NewTask extends Batch {
   readonly fallback: Fallback
   /** From the caller. Anything but a valid W3C traceparent is ignored, and a new trace begins here. */
   readonly traceparent: string | undefined
+  readonly group?: TaskRecord['group']
   readonly schedule?: TaskRecord['schedule']
   readonly deadlineUnixMs: UnixMs | undefined
   /** Given when the task must have the same names at whichever node it is submitted. Otherwise the names are random. */

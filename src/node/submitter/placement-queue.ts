@@ -6,12 +6,12 @@
  * something about the mesh or a task has changed (`look-basis.ts`). Changes that no event announces, such as the end of
  * a maintenance, are noticed within a second. A task that has a place is not looked at again.
  */
+
 import { type Clock, encode, LIMITS, type PeerId, REASONS, type TaskId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
   type Choice,
-  type Device,
   explain,
   gpusToClear,
   hasModelOnGpu,
@@ -24,7 +24,6 @@ import {
   type Surface,
   type Waiting,
   weightOf,
-  withTask,
 } from '../../placement/index.ts'
 import {
   hasPlace,
@@ -47,6 +46,7 @@ import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
 import { candidatesOf } from './candidates.ts'
 import { LookBasis } from './look-basis.ts'
+import { withPlacedTasks } from './placed-gpus.ts'
 import { type AboutTask, chooseFor, placementTaskOf, policyOf } from './placing.ts'
 import type { Submitter } from './submitter.ts'
 
@@ -279,7 +279,7 @@ export class PlacementQueue {
     for (const record of records) {
       const session = record.demand.session ?? COMMON_SESSION
       const { atWork = 0, lastTurn = this.lastTurns.get(session) ?? 0 } = shares.get(session) ?? {}
-      const more = hasPlace(record) ? weightOf(placementTaskOf(record)) : 0
+      const more = hasPlace(record) && record.group === undefined ? weightOf(placementTaskOf(record)) : 0
       shares.set(session, { atWork: atWork + more, lastTurn })
     }
     for (const session of this.lastTurns.keys()) if (!shares.has(session)) this.lastTurns.delete(session)
@@ -333,39 +333,11 @@ export class PlacementQueue {
    * @param except the task to judge as if it had no place yet.
    */
   private candidates(forGpus: boolean, except?: TaskId): readonly Candidate[] {
-    const { submitter } = this.node
     const all = this.members()
     if (!forGpus) return all
-    const nodes = new Map(
-      all.map((node) => [node.peer, { ...node, reservedFor: this.reserved.get(node.peer) }]),
-    )
-    for (const { task } of submitter.unfinished()) {
-      const { attempt, taskId, demand } = task.record
-      const node = attempt && hasPlace(task.record) ? nodes.get(attempt.peer) : undefined
-      if (node === undefined || (demand.resources?.gpus ?? 0) === 0) continue
-      if (taskId === except) {
-        nodes.set(node.peer, freedOf(node, taskId))
-        continue
-      }
-      const isTold = node.machine?.gpus.some((device) => isHeldBy(device, taskId))
-      if (isTold !== true) nodes.set(node.peer, withTask(node, placementTaskOf(task.record)))
-    }
-    return [...nodes.values()]
+    const nodes = all.map((node) => ({ ...node, reservedFor: this.reserved.get(node.peer) }))
+    return withPlacedTasks(nodes, this.records(), except)
   }
-}
-
-const isHeldBy = ({ state, heldBy }: Device, taskId: TaskId): boolean =>
-  (state === 'leased' || state === 'shared') && heldBy?.split(' ').includes(taskId) === true
-
-/** The node as it would be without the task. */
-function freedOf<Node extends Candidate>(node: Node, taskId: TaskId): Node {
-  const { machine } = node
-  const gpus = machine?.gpus.map((device) =>
-    device.heldBy === taskId && isHeldBy(device, taskId)
-      ? { ...device, state: 'free' as const, heldBy: undefined, freeMib: device.memoryMib }
-      : device,
-  )
-  return { ...node, machine: machine && { ...machine, gpus: gpus ?? [] } }
 }
 
 const behind = (before: TaskId): SubmitterEvent => ({
@@ -381,8 +353,9 @@ function waitingForRoom(records: readonly TaskRecord[]): readonly TaskRecord[] {
 }
 
 function eventOf(choice: Choice): SubmitterEvent {
-  const { reason } = choice
-  if (choice.surface !== 'none') return { type: 'placed', peer: choice.peer, nodeId: choice.nodeId, reason }
+  const { reason, group } = choice
+  if (choice.surface !== 'none')
+    return { type: 'placed', peer: choice.peer, nodeId: choice.nodeId, reason, group }
   const { nodeId, reasons } = choice.nearest ?? { nodeId: undefined, reasons: [reason] }
   const sentences = reasons.map((one) => REASONS[one].sentence).join('; ')
   return { type: 'must-wait', reason, detail: nodeId === undefined ? sentences : `${nodeId}: ${sentences}` }

@@ -20,13 +20,14 @@ import type { NodeConfig } from '../config/index.ts'
 import { workBytes } from './task-work.ts'
 
 /** The part of the record that placement needs. */
-export type AboutTask = Pick<TaskRecord, 'taskId' | 'on' | 'work' | 'demand' | 'channel'>
+export type AboutTask = Pick<TaskRecord, 'taskId' | 'on' | 'work' | 'demand' | 'channel' | 'group'>
 
-export function placementTaskOf({ taskId, on, work, demand }: AboutTask): PlacementTask {
+export function placementTaskOf({ taskId, on, work, demand, group }: AboutTask): PlacementTask {
   const { resources = {} } = demand
   return {
     id: taskId,
     on: on === undefined ? undefined : nodeId(on),
+    group,
     function: functionOf(work)?.name,
     workType: workTypeOf(demand),
     resources,

@@ -34,7 +34,7 @@ import { canSend, SETTLING_MS, type SubmitterContext } from './submitter-context
 import { needsNewLook, TaskHomecoming } from './task-homecoming.ts'
 import { TaskInput } from './task-input.ts'
 import { TaskLease } from './task-lease.ts'
-import { gapText, TaskOutput } from './task-output.ts'
+import { gapText, type Output, TaskOutput } from './task-output.ts'
 import { type Report, TaskReader } from './task-reader.ts'
 import { taskView } from './task-views.ts'
 import { reach, wakeAt } from './task-waits.ts'
@@ -124,6 +124,8 @@ export class Submission {
     return this.settled
   }
 
+  /** The record that this run of the node has written last. */
+  onDisk: TaskRecord | undefined
   /** How far the files have travelled. */
   moved: FilesMoved | undefined
   /** Resolves when the task has ended and its files are home, or when it is known why they are not. */
@@ -182,6 +184,11 @@ export class Submission {
       if (!this.reader.isThere) this.cancel()
     }
     this.stopUnseen = this.context.scheduler.after(LIMITS.terminalUnseenMsMax, end)
+  }
+
+  /** Adds output of a member. Resolves when the log and the reader have it. */
+  print(stream: 'stdout' | 'stderr', chunk: Uint8Array): Promise<void> {
+    return new Promise((resolve) => this.passOn({ stream, chunk }, resolve))
   }
 
   cancel(): void {
@@ -262,7 +269,10 @@ export class Submission {
       case 'send':
         return this.send(effect.to, effect.message)
       case 'output':
-        return this.passOn(effect)
+        return this.passOn(effect, () => {
+          const { acknowledgement: ack } = effect
+          if (ack !== undefined) this.context.link.send(ack.to, ack.message)
+        })
       case 'output-missing':
         void this.reader.say({ type: 'output', stream: 'stderr', chunk: gapText(effect.bytes) })
         return this.output.skip(effect.bytes)
@@ -293,6 +303,7 @@ export class Submission {
     if (isFinal(record.state)) await this.output.kept
     if (this.context.isStopped()) return
     await this.context.journal.write([{ key: record.taskId, value: encodeTaskRecord(record) }])
+    this.onDisk = record
     this.isWriting = false
     this.acceptedNow.resolve()
     this.proceed()
@@ -318,12 +329,9 @@ export class Submission {
     else lost()
   }
 
-  private passOn(output: Extract<SubmitterEffect, { type: 'output' }>): void {
-    const { stream, chunk, acknowledgement } = output
+  private passOn({ stream, chunk }: Output, acknowledge: () => void): void {
     const read = chunk.length === 0 ? this.reader.settled : this.reader.say({ type: 'output', stream, chunk })
-    this.output.take(output, read, () => {
-      if (acknowledgement !== undefined) this.context.link.send(acknowledgement.to, acknowledgement.message)
-    })
+    this.output.take({ stream, chunk }, read, acknowledge)
   }
 
   private giveInput({ peer, leaseId, nodeId }: Attempt): void {

@@ -12,10 +12,12 @@ import {
   type Random,
   type ScopeKey,
   type TaskId,
+  toCodedError,
 } from '../../base/index.ts'
 import {
   decodeTaskRecord,
   hasTerminal,
+  isMember,
   isReplaced,
   knownOutputEndOf,
   newTaskRecord,
@@ -32,6 +34,9 @@ import type { RunRequest } from '../control/views/task-view.ts'
 import type { Rights } from '../roles/rights.ts'
 import { ArrayMembers } from './array-members.ts'
 import { followDependency } from './dependencies.ts'
+import { memberReader } from './group-output.ts'
+import { groupFields } from './group-request.ts'
+import { driveGroup } from './group-round.ts'
 import { LeaseReturns } from './lease-returns.ts'
 import { batchFields, type NewTask } from './new-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
@@ -128,6 +133,7 @@ export class Submitter {
       {
         ...task,
         ...batch,
+        ...groupFields(request),
         folder: folder && { path: folder.path, also: folder.also, deletes: folder.deletes, followsChanges },
       },
       reader,
@@ -141,7 +147,7 @@ export class Submitter {
     const count = this.open.size
     // An array needs room for a member, or it and the tasks after it would wait for ever.
     const isAwaiting = task.array !== undefined || task.after !== undefined
-    if (count + Number(isAwaiting) >= LIMITS.submitterTasksMax)
+    if (count + Number(isAwaiting) >= LIMITS.submitterTasksMax && !isMember(task.work))
       throw new CodedError('task.too_many', { count, max: LIMITS.submitterTasksMax })
     checkSize(task.work)
     this.makeRoomFor(task.work)
@@ -159,7 +165,8 @@ export class Submitter {
     if (takesTurns(record)) this.makeWayFor(record)
     const submission = this.adopt(record, reader)
     submission.handle({ type: 'submitted' })
-    if (isAwaiting) void submission.accepted.then(() => this.awaitOthers(submission))
+    if (isAwaiting || task.group !== undefined)
+      void submission.accepted.then(() => this.awaitOthers(submission))
     return submission
   }
 
@@ -257,8 +264,12 @@ export class Submitter {
 
   /** Follows the tasks that it comes after, and its members. @param settlingMs a node that has just started knows no other one yet. */
   private awaitOthers(submission: Submission, settlingMs = 0): void {
-    const { after = [], array } = submission.task.record
+    const { after = [], array, group } = submission.task.record
     for (const one of after) void followDependency(this.context, submission, one, this.get(one.taskId))
+    if (group !== undefined)
+      driveGroup(this.context, this, submission, settlingMs > 0).catch((thrown: unknown) =>
+        this.init.fatal(toCodedError(thrown)),
+      )
     if (array === undefined) return
     this.init.scheduler.after(settlingMs, () => void new ArrayMembers(this.context, this, submission).drive())
   }
@@ -269,7 +280,7 @@ export class Submitter {
     const submission = new Submission(
       this.context,
       new SubmittedTask({ ...self, spanMs, runsNothing }, record),
-      reader,
+      reader ?? memberReader(record, (id) => this.get(id)),
     )
     this.submissions.set(record.taskId, submission)
     this.commandBytes += workBytes(record.work)

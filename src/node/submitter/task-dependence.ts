@@ -9,13 +9,13 @@ import type { TaskView } from '../control/views/task-view.ts'
 
 /** @param voters the voters of the authority. @param leaseTtlMs how long a lease is valid without renewal. */
 export function dependenceOf(
-  { state, attempt }: TaskRecord,
+  { state, attempt, group }: TaskRecord,
   self: PeerId,
   voters: readonly PeerId[],
   leaseTtlMs: number,
 ): Pick<TaskView, 'needsThisNode' | 'endsWithinMs'> {
   if (isFinal(state)) return {}
-  if (state === 'queued' || state === 'placing') return { needsThisNode: 'waits_here' }
+  if (state === 'queued' || state === 'placing' || group !== undefined) return { needsThisNode: 'waits_here' }
   if (attempt?.peer === self) return { needsThisNode: 'runs_here' }
   const isOnlyVoter = voters.length === 1 && voters[0] === self
   return isOnlyVoter ? { needsThisNode: 'only_voter', endsWithinMs: leaseTtlMs } : {}

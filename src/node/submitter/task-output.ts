@@ -4,13 +4,13 @@
  * reader slows the writer. Output that the disk cannot take is acknowledged as well, and the log records a gap, so that
  * neither the command nor its result waits for free space. Other readers follow the log and delay nothing.
  */
-import type { OutputLog, OutputLogs, SubmitterEffect } from '../../task/index.ts'
+import type { OutputLog, OutputLogs, OutputPiece } from '../../task/index.ts'
 
 /** Marks a gap in a stream, so that a reader does not take the two ends around it for one line. */
 export const gapText = (bytes: number): Uint8Array =>
   new TextEncoder().encode(`\n[populi: ${bytes} bytes of output are missing here]\n`)
 
-type Output = Extract<SubmitterEffect, { type: 'output' }>
+export type Output = Pick<OutputPiece, 'stream' | 'chunk'>
 
 interface TaskOutputInit {
   readonly logs: OutputLogs

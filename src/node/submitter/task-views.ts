@@ -21,6 +21,9 @@ export function taskView(record: TaskRecord): TaskView {
     state: record.state,
     ...(hold && { waits: hold.detail }),
     node: attempt?.nodeId,
+    ...(record.group && {
+      members: record.group.members.map(({ taskId, nodeId: node }) => ({ taskId, node })),
+    }),
     leaseId: attempt?.leaseId,
     reason: record.reason,
     createdUnixMs: record.createdUnixMs,

@@ -1,10 +1,12 @@
 /** The single execution that an attempt can have, from the last check before the start to the outcome. */
+
 import { CodedError, type Logger, present } from '../../base/index.ts'
 import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader } from '../../exec/index.ts'
 import {
   type Command,
   commandOf,
   functionOf,
+  isMember,
   type OfferRecord,
   type Outcome,
   type StopCause,
@@ -17,6 +19,7 @@ import type { AttemptLeases } from './attempt-leases.ts'
 import type { AttemptOutput } from './attempt-output.ts'
 import type { AttemptWatch } from './attempt-watch.ts'
 import { commandSpec, executionIdOf, functionSpec, outcomeOf } from './execution-spec.ts'
+import type { GroupSeat } from './group-seat.ts'
 import { withPaths } from './named-paths.ts'
 import type { WorkerContext } from './worker-context.ts'
 
@@ -39,6 +42,7 @@ interface AttemptExecutionInit {
 export class AttemptExecution {
   private readonly init: AttemptExecutionInit
   private execution: Execution | undefined
+  private seat: GroupSeat | undefined
   private started: Promise<void> = Promise.resolve()
   private cancelTimeout: StopTimer | undefined
   private readonly files: AttemptFiles | undefined
@@ -63,12 +67,29 @@ export class AttemptExecution {
     // The offer may have travelled for so long that the work would have to stop as soon as it began.
     const lost = leases?.tick(context.clock.now())
     if (lost !== undefined) return this.notStarted(lost, 'the offer came too late: its lease is nearly over')
-    if (this.files === undefined) return this.launch(record)
+    if (record.work !== undefined && isMember(record.work))
+      this.seat = present(context.groups, 'the groups of a worker').take(record, this.init.stop)
+    if (this.files === undefined) return this.launchInTurn(record)
     this.files.bring(
-      () => this.launch(record),
+      () => this.launchInTurn(record),
       ({ message, code }, isAboutTheTask) =>
         this.notStarted(isAboutTheTask ? 'spawn-failed' : 'files-missing', message, code),
     )
+  }
+
+  /** A member of a group waits for the others. */
+  private launchInTurn(record: OfferRecord): void {
+    if (this.seat === undefined) return this.launch(record)
+    this.seat.hold(() => {
+      const { context, leases, watch } = this.init
+      const lost = watch.mayRenew ? leases?.tick(context.clock.now()) : 'quarantined'
+      if (lost === undefined) this.launch(record)
+      else this.notStarted(lost, 'it lost its lease while it waited for the other machines')
+    })
+  }
+
+  private leaveSeat(isCompleted: boolean): void {
+    if (this.seat !== undefined) this.init.context.groups?.leave(this.seat, isCompleted)
   }
 
   private launch(record: OfferRecord): void {
@@ -89,6 +110,7 @@ export class AttemptExecution {
   end(reason: StopCause | 'stopped'): void {
     this.files?.stop(reason)
     this.execution?.end(reason)
+    if (this.seat?.close() === true) this.notStarted('cancelled', 'it was ended before its start')
   }
 
   /** @throws CodedError `node.stopping`, `limit.exceeded` */
@@ -105,7 +127,7 @@ export class AttemptExecution {
       return functions.run(functionSpec(record, call, leases?.deadline, devices), reader)
     const inFolder = context.files.inFolder(record, around, present(commandOf(work), 'a command'))
     const command = withPaths(
-      within(around, inFolder),
+      within(around, { ...inFolder, env: { ...this.seat?.variables, ...inFolder.env } }),
       (around ?? record).resources?.paths,
       context.config.paths,
     )
@@ -137,6 +159,7 @@ export class AttemptExecution {
 
   private notStarted(cause: Outcome['cause'], error: string, errorCode?: string): void {
     this.files?.leave()
+    this.leaveSeat(false)
     this.init.onEnded({ cause, quiet: true, outputBytes: 0, error, errorCode })
   }
 
@@ -150,6 +173,7 @@ export class AttemptExecution {
     this.cancelTimeout?.()
     const { logger, output, leases, watch } = this.init
     const { cause, exitCode, quiet } = end
+    this.leaveSeat(cause === 'exited' && exitCode === 0)
     if (quiet) logger.debug({ cause, exitCode }, 'execution ended')
     else
       logger.warn(

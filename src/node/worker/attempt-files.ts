@@ -13,7 +13,13 @@ import {
 import type { WorkerContext } from './worker-context.ts'
 
 /** Stops after which the task may run elsewhere, so that nobody wants what this attempt has made. */
-const GIVES_RESULTS: ReadonlySet<StopCause | 'stopped'> = new Set(['cancelled', 'timeout', 'deadline'])
+const GIVES_RESULTS: ReadonlySet<StopCause | 'stopped'> = new Set([
+  'cancelled',
+  'timeout',
+  'deadline',
+  'member-ended',
+  'member-silent',
+])
 
 /** Errors that another worker would run into as well. */
 const ABOUT_THE_FOLDER: ReadonlySet<string> = new Set([

@@ -16,6 +16,7 @@ import type { NodeConfig } from '../config/index.ts'
 import type { EventSources } from '../events/event-sources.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { TaskLink } from '../transport/task-link.ts'
+import type { GroupSeats } from './group-seats.ts'
 import type { OfferJournal } from './offer-journal.ts'
 
 /** Runs commands: the guardian, or its replacement in a simulation. */
@@ -98,6 +99,7 @@ export interface WorkerContext {
   readonly files: TaskFiles
   readonly artifacts?: ArtifactFolders
   readonly config: Pick<NodeConfig, 'paths'>
+  readonly groups?: GroupSeats
   readonly authority: AuthorityClient
   readonly journal: OfferJournal
   /** Output of detached attempts, by execution id. */

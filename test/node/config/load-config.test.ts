@@ -58,6 +58,7 @@ describe('layers', () => {
       lending: 'normal',
       labels: [],
       gatesOpen: false,
+      hasGroups: false,
       isScored: true,
       meshEnabled: true,
       gpuLookEveryMs: 5000,

@@ -1,6 +1,6 @@
 /** The answer of `populi explain` and `populi run --dry-run`: how a task stands, and what placement says of every node now. */
 import { z } from 'zod'
-import { absent, list, nodeIdField, number, text } from './fields.ts'
+import { absent, list, nodeIdField, number, optional, text } from './fields.ts'
 
 const verdictSchema = z.object({
   node: nodeIdField,
@@ -22,6 +22,8 @@ export const explanationSchema = z.object({
   /** Where the task would be placed now; `none`: nowhere. */
   surface: z.enum(['local', 'lan', 'overlay', 'cloud', 'none']),
   node: absent(nodeIdField),
+  /** All machines of a task that needs several, by rank. */
+  machines: optional(list(nodeIdField)),
   /** A code of the reason vocabulary. */
   reason: text,
   /** Waiting can help: what stands in the way can pass by itself. */

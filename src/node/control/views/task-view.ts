@@ -86,6 +86,8 @@ export const taskSchema = z.object({
   state: taskState,
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
+  /** For a task on several machines: its task on each of them, by rank. Empty while it waits. */
+  members: optional(list(z.object({ taskId: taskIdField, node: nodeIdField }))),
   /** For people: the task, the retry or the members that it waits for. */
   waits: optional(text),
   /** Whether the command has a terminal. */
@@ -227,6 +229,8 @@ export const runRequestSchema = z.object({
   env: z.record(variableName, withoutNul).readonly(),
   /** Run on this node and on no other. Absent: on any eligible other node, else here. */
   on: absent(text),
+  /** The command runs on this many machines at once. `on` then names them, separated by commas. */
+  machines: optional(count.min(2).max(LIMITS.groupMachinesMax)),
   /** The hardware that the task needs, and how it waits for a place. */
   demand: optional(demandSchema),
   /** The command is ended after running for this long. */

@@ -1,0 +1,9 @@
+#!/usr/bin/env bash
+# Installs PyTorch for the test of tasks on several machines, into node_modules/.cache/torch. Needs micromamba.
+# The build is that of conda-forge, because the Linux wheel on PyPI brings several gigabytes of CUDA libraries.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+prefix=$PWD/node_modules/.cache/torch
+
+[ -x "$prefix/bin/torchrun" ] ||
+  micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge pytorch-cpu=2.14.1 python=3.13 numpy=2.5.4

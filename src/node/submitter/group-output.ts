@@ -1,0 +1,55 @@
+/** Passes the output of a member on to its group, in whole lines that begin with the name of its machine. */
+import { LIMITS, type TaskId } from '../../base/index.ts'
+import { membershipOf, type TaskRecord } from '../../task/index.ts'
+import type { Submission } from './submission.ts'
+import type { Report } from './task-reader.ts'
+
+/** @returns `undefined` for a task that is no member of a group. */
+export function memberReader(
+  { work, on }: TaskRecord,
+  find: (id: TaskId) => Submission | undefined,
+): Report | undefined {
+  const membership = membershipOf(work)
+  if (membership === undefined) return undefined
+  const lines = { stdout: new LabelledLines(`[${on}] `), stderr: new LabelledLines(`[${on}] `) }
+  return async (event) => {
+    const group = find(membership.taskId)
+    if (event.type === 'output') await group?.print(event.stream, lines[event.stream].take(event.chunk))
+    if (event.type === 'result')
+      for (const stream of ['stdout', 'stderr'] as const) await group?.print(stream, lines[stream].end())
+    if (event.type !== 'state' || event.detail === undefined) return
+    if (event.state === 'fallback' || event.state === 'leasing')
+      group?.handle({ type: 'round-noted', detail: event.detail })
+  }
+}
+
+/** Text is Latin-1 here, which keeps every byte as it is. A carriage return ends a line too, so that progress bars move. */
+export class LabelledLines {
+  private readonly label: string
+  private open = ''
+  private isAfterReturn = false
+
+  constructor(label: string) {
+    this.label = label
+  }
+
+  take(chunk: Uint8Array): Uint8Array {
+    const text = this.open + Buffer.from(chunk).toString('latin1')
+    const end = Math.max(text.lastIndexOf('\n'), text.lastIndexOf('\r')) + 1
+    this.open = text.slice(end)
+    const whole = Buffer.from(this.labelled(text.slice(0, end)), 'latin1')
+    return this.open.length > LIMITS.groupLineBytesMax ? Buffer.concat([whole, this.end()]) : whole
+  }
+
+  /** Ends the unfinished line. */
+  end(): Uint8Array {
+    return this.open === '' ? new Uint8Array() : this.take(Buffer.from('\n'))
+  }
+
+  private labelled(lines: string): string {
+    if (lines === '') return ''
+    const isRestOfCrlf = this.isAfterReturn && lines.startsWith('\n')
+    this.isAfterReturn = lines.endsWith('\r')
+    return (isRestOfCrlf ? '' : this.label) + lines.replace(/(?:\n|\r(?!\n))(?!$)/g, `$&${this.label}`)
+  }
+}

@@ -1,0 +1,170 @@
+/** Carries out the rounds of a group (`task/task-group.ts`): makes its members, asks whether they agree, starts them, and ends them together. */
+import { LIMITS, present, toCodedError } from '../../base/index.ts'
+import {
+  type GroupMember,
+  isInRound,
+  membersOf,
+  obstacleOfMember,
+  type RoundObstacle,
+  type SeatAnswer,
+  type TaskRecord,
+} from '../../task/index.ts'
+import { askSeat } from '../worker/group-seat.ts'
+import type { Tasks } from './array-members.ts'
+import { memberTask } from './group-request.ts'
+import type { Submission } from './submission.ts'
+import type { SubmitterContext } from './submitter-context.ts'
+
+/** Workers usually agree at once, but files can take long. So the pause between two questions doubles. */
+const PAUSE_MS_MIN = 10
+const PAUSE_MS_MAX = 500
+
+/** @param isRecovered the group comes from the journal. */
+export async function driveGroup(
+  context: SubmitterContext,
+  tasks: Tasks,
+  group: Submission,
+  isRecovered: boolean,
+): Promise<void> {
+  if (isRecovered && isInRound(group.task.record)) await new GroupRound(context, tasks, group).finish()
+  while (!group.isEnded && !context.isStopped()) {
+    if (isInRound(group.task.record)) await new GroupRound(context, tasks, group).run()
+    else await group.news()
+  }
+}
+
+class GroupRound {
+  private readonly context: SubmitterContext
+  private readonly tasks: Tasks
+  private readonly group: Submission
+  private readonly made = new Map<GroupMember, Submission>()
+  private pauseMs = PAUSE_MS_MIN
+
+  constructor(context: SubmitterContext, tasks: Tasks, group: Submission) {
+    this.context = context
+    this.tasks = tasks
+    this.group = group
+    for (const member of membersOf(this.record)) {
+      const known = tasks.get(member.taskId)
+      if (known !== undefined) this.made.set(member, known)
+    }
+  }
+
+  private get record(): TaskRecord {
+    return this.group.task.record
+  }
+
+  private get members(): readonly TaskRecord[] {
+    return Array.from(this.made.values(), ({ task }) => task.record)
+  }
+
+  private get isWanted(): boolean {
+    return !this.record.cancelRequested && !this.context.isStopped()
+  }
+
+  async run(): Promise<void> {
+    await this.written()
+    const obstacle = await this.gather().catch((thrown: unknown) => {
+      const { code, message: text } = toCodedError(thrown)
+      return { text, isLasting: code !== 'node.stopping' }
+    })
+    await this.written()
+    await this.finish(obstacle)
+  }
+
+  /** Starts the members if they have agreed, and gives them back if not. */
+  async finish(obstacle?: RoundObstacle): Promise<void> {
+    if (this.record.state !== 'running') this.cancel()
+    else void this.followCancel()
+    await Promise.all(Array.from(this.made, ([member, submission]) => this.follow(member, submission)))
+    this.group.handle({ type: 'round-ended', members: this.members, obstacle })
+  }
+
+  /**
+   * Takes one machine after the other, in an order that is the same on all submitters. So of two groups that want the same GPUs,
+   * one gets all of them, and they cannot refuse each other again and again.
+   */
+  private async gather(): Promise<RoundObstacle | undefined> {
+    const ranks = membersOf(this.record)
+    for (const { taskId } of ranks) await this.context.homecomings.lookAgain({ ...this.record, taskId })
+    const missing = ranks.toSorted((one, other) => (one.peer < other.peer ? -1 : 1))
+    const heardAt = new Map<GroupMember, number>()
+    for (;;) {
+      const answers = await this.ask()
+      const obstacle = this.members.map(obstacleOfMember).find(Boolean) ?? this.obstacleIn(answers, heardAt)
+      if (obstacle !== undefined || !this.isWanted) return obstacle
+      const states = Array.from(answers.values(), (answer) => answer?.state)
+      const next = states.every(isSeated) ? missing.shift() : undefined
+      const first = answers.get(present(ranks[0], 'rank 0'))
+      if (next !== undefined) {
+        this.made.set(next, this.tasks.submitWork(memberTask(this.record, ranks.indexOf(next))))
+        this.pauseMs = PAUSE_MS_MIN
+      } else if (first?.state === 'agreed' && states.every((state) => state === 'agreed'))
+        return void this.group.handle({ type: 'round-agreed', meeting: first.meeting })
+      await this.pause()
+    }
+  }
+
+  private async ask(): Promise<ReadonlyMap<GroupMember, SeatAnswer | undefined>> {
+    const askOne = async (member: GroupMember) =>
+      [member, await askSeat(this.context.rpc, 'group.lead', member)] as const
+    return new Map(await Promise.all(Array.from(this.made.keys(), askOne)))
+  }
+
+  private obstacleIn(
+    answers: ReadonlyMap<GroupMember, SeatAnswer | undefined>,
+    heardAt: Map<GroupMember, number>,
+  ): RoundObstacle | undefined {
+    const now = this.context.scheduler.now()
+    for (const [member, answer] of answers) {
+      const { peer, nodeId } = member
+      if (answer?.state === 'unfit') return { text: `${nodeId} ${answer.why}`, isLasting: true }
+      // A group whose first member waits for its lease holds nothing, and may wait for any time.
+      const holdsNothing = this.members.every(({ state }) => state === 'leasing')
+      const since = isSeated(answer?.state) || holdsNothing ? now : (heardAt.get(member) ?? now)
+      heardAt.set(member, since)
+      if (now - since >= LIMITS.groupSilenceMsMax)
+        return { text: `${nodeId} did not agree in time`, peer, isLasting: false }
+    }
+    return undefined
+  }
+
+  private async follow(member: GroupMember, submission: Submission): Promise<void> {
+    void this.start(member, submission)
+    await submission.ended
+    if (submission.task.record.state !== 'completed') this.cancel()
+    await submission.done
+  }
+
+  private async start(member: GroupMember, submission: Submission): Promise<void> {
+    const meeting = this.record.group?.meeting
+    if (meeting === undefined) return
+    while (this.isWanted && !submission.isEnded && !submission.task.record.cancelRequested) {
+      if ((await askSeat(this.context.rpc, 'group.lead', member, meeting)) !== undefined) return
+      await this.pause()
+    }
+  }
+
+  private async followCancel(): Promise<void> {
+    while (!this.group.isEnded && !this.record.cancelRequested) await this.group.news()
+    this.cancel()
+  }
+
+  private cancel(): void {
+    for (const submission of this.made.values()) submission.cancel()
+  }
+
+  /** Resolves when the members of this round, and their agreement if there is one, are on disk. */
+  private async written(): Promise<void> {
+    while (this.group.onDisk?.group !== this.record.group) await this.group.news()
+  }
+
+  private pause(): Promise<void> {
+    const { pauseMs } = this
+    this.pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)
+    return new Promise((resolve) => this.context.scheduler.after(pauseMs, resolve))
+  }
+}
+
+const isSeated = (state: SeatAnswer['state'] | undefined): boolean =>
+  state === 'preparing' || state === 'agreed'

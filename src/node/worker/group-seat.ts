@@ -1,0 +1,149 @@
+/**
+ * One member of a group at its worker. It holds the command back until the submitter says that all members have agreed. From then on
+ * it watches the other members, so that the group also ends as a whole while its submitter is away.
+ */
+import { CodedError, decode, encode, LIMITS, type PeerId, present } from '../../base/index.ts'
+import type { LinkFacts } from '../../net/index.ts'
+import {
+  type GroupMember,
+  type Meeting,
+  type Membership,
+  membershipOf,
+  type OfferRecord,
+  type SeatAnswer,
+  type StopCause,
+  seatAnswerSchema,
+} from '../../task/index.ts'
+import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
+import type { Rpc } from '../transport/rpc.ts'
+
+const LOOK_MS = 1000
+const ANSWER_MS = 5000
+
+export interface SeatContext {
+  readonly rpc: Rpc
+  readonly transport: Transport
+  readonly scheduler: Scheduler
+}
+
+/** @returns `undefined` when the worker does not answer. */
+export async function askSeat(
+  rpc: Rpc,
+  method: 'group.lead' | 'group.watch',
+  { peer, taskId }: GroupMember,
+  meeting?: Meeting,
+): Promise<SeatAnswer | undefined> {
+  try {
+    const body = await rpc.request(peer, method, encode({ taskId, ...(meeting && { meeting }) }), ANSWER_MS)
+    return decode(seatAnswerSchema, body, 'state of a member')
+  } catch (thrown) {
+    if (!(thrown instanceof CodedError)) throw thrown
+    return undefined
+  }
+}
+
+export class GroupSeat {
+  readonly submitter: PeerId
+  /** Variables for the command; `undefined` until it may start. */
+  variables: Readonly<Record<string, string>> | undefined
+  private readonly context: SeatContext
+  private readonly membership: Membership
+  private readonly gpus: number
+  private readonly stop: (cause: StopCause) => void
+  private readonly stopLooking: StopTimer
+  private readonly takenAt: number
+  /** The other members that have not completed, with the time of their last answer. */
+  private readonly others: Map<GroupMember, number>
+  private ledAt: number
+  private launch: (() => void) | undefined
+  private agreedEnd: LinkFacts['local']
+
+  constructor(context: SeatContext, record: OfferRecord, stop: (cause: StopCause) => void) {
+    this.context = context
+    this.submitter = record.submitter
+    this.membership = present(record.work && membershipOf(record.work), 'the group of a member')
+    this.gpus = record.resources?.gpus ?? 0
+    this.stop = stop
+    this.takenAt = context.scheduler.now()
+    this.ledAt = this.takenAt
+    const { members, rank } = this.membership
+    this.others = new Map(members.toSpliced(rank, 1).map((other) => [other, this.takenAt]))
+    this.stopLooking = context.scheduler.every(LOOK_MS, () => this.look())
+    this.look()
+  }
+
+  /** The command has everything that it needs on this machine. */
+  hold(launch: () => void): void {
+    this.launch = launch
+  }
+
+  /** @returns whether a command was held back. It never starts. */
+  close(): boolean {
+    const wasHeld = this.launch !== undefined
+    this.launch = undefined
+    this.stopLooking()
+    this.others.clear()
+    return wasHeld
+  }
+
+  /** Answers the submitter. @param port is free on this machine. */
+  agree(port: number): SeatAnswer {
+    const { scheduler, transport } = this.context
+    this.ledAt = scheduler.now()
+    const links: LinkFacts[] = []
+    for (const { peer, nodeId } of this.others.keys()) {
+      const link = transport.linkOf(peer)
+      if (link === undefined)
+        return this.isLongAgo(this.takenAt) ? unfit(`cannot connect to ${nodeId}`) : { state: 'preparing' }
+      if (link.path !== 'lan' && link.path !== 'loopback')
+        return unfit(`does not reach ${nodeId} over a local network (the path is "${link.path}")`)
+      links.push(link)
+    }
+    if (this.launch === undefined) return { state: 'preparing' }
+    // Two nodes of one machine are connected over loopback, which a third machine cannot use.
+    this.agreedEnd = (links.find(({ path }) => path === 'lan') ?? links[0])?.local
+    if (this.agreedEnd === undefined) return unfit('cannot tell which network interface leads to the others')
+    return { state: 'agreed', meeting: { address: this.agreedEnd.address, port } }
+  }
+
+  start({ address, port }: Meeting): void {
+    const { launch, agreedEnd, membership, gpus } = this
+    if (launch === undefined || agreedEnd === undefined) return
+    this.launch = undefined
+    for (const other of this.others.keys()) this.others.set(other, this.context.scheduler.now())
+    this.variables = {
+      PET_NNODES: String(membership.members.length),
+      PET_NODE_RANK: String(membership.rank),
+      PET_NPROC_PER_NODE: String(Math.max(1, gpus)),
+      PET_MASTER_ADDR: address,
+      PET_MASTER_PORT: String(port),
+      // Without the equals sign, NCCL takes `eth1` as a prefix that also matches `eth10`.
+      NCCL_SOCKET_IFNAME: `=${agreedEnd.interfaceName}`,
+      GLOO_SOCKET_IFNAME: agreedEnd.interfaceName,
+    }
+    launch()
+  }
+
+  private look(): void {
+    for (const { peer } of this.others.keys()) this.context.transport.want(peer, ANSWER_MS)
+    if (this.variables !== undefined) for (const other of this.others.keys()) void this.watch(other)
+    else if (this.isLongAgo(this.ledAt)) this.stop('submitter-lost')
+  }
+
+  private async watch(other: GroupMember): Promise<void> {
+    const { rpc, scheduler } = this.context
+    const answer = await askSeat(rpc, 'group.watch', other)
+    const heardAt = this.others.get(other)
+    if (heardAt === undefined) return
+    if (answer?.state === 'absent') this.stop('member-ended')
+    else if (answer?.state === 'completed') this.others.delete(other)
+    else if (answer !== undefined) this.others.set(other, scheduler.now())
+    else if (this.isLongAgo(heardAt)) this.stop('member-silent')
+  }
+
+  private isLongAgo(at: number): boolean {
+    return this.context.scheduler.now() - at >= LIMITS.groupSilenceMsMax
+  }
+}
+
+const unfit = (why: string): SeatAnswer => ({ state: 'unfit', why })

@@ -1,0 +1,34 @@
+/** Chooses all machines of a task that needs several, or none. */
+import { present } from '../base/index.ts'
+import { objections } from './eligibility.ts'
+import { canPass } from './passing.ts'
+import type { Candidate, Choice, PlacementPolicy, PlacementTask } from './plan.ts'
+import { comparePreference, pointsOf, scoreOf } from './score.ts'
+
+export function chooseGroup(
+  task: PlacementTask,
+  candidates: readonly Candidate[],
+  policy: PlacementPolicy,
+): Choice {
+  const { size, on } = present(task.group, 'the machines of a group')
+  const best = candidates
+    .map((candidate) => ({ candidate, against: objections(task, candidate, policy) }))
+    .filter(({ against }) => against.every(canPass))
+    .map((one) => ({
+      ...one,
+      points: one.against.length === 0 ? pointsOf(scoreOf(task, one.candidate, policy)) : 0,
+    }))
+    .sort((one, other) => one.against.length - other.against.length || comparePreference(task.id, one, other))
+    .slice(0, size)
+  if (best.length < size) return { surface: 'none', reason: 'too_few_machines', nearest: undefined }
+  const nodes = best.map(({ candidate }) => candidate)
+  if (on !== undefined) nodes.sort((one, other) => on.indexOf(one.nodeId) - on.indexOf(other.nodeId))
+  const group = nodes.map(({ peer, nodeId }) => ({ peer, nodeId }))
+  for (const { candidate, against: reasons } of best) {
+    const [reason] = reasons
+    if (reason !== undefined)
+      return { surface: 'none', reason, nearest: { nodeId: candidate.nodeId, reasons }, group }
+  }
+  const reason = on === undefined ? 'populi_remote_lease_hold' : 'requested_node'
+  return { ...present(group[0], 'the first machine of a group'), surface: 'lan', reason, group }
+}

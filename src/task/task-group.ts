@@ -1,0 +1,143 @@
+/**
+ * A group is a task that needs several machines and executes nothing itself. Each machine gets a *member*, which is a task with a
+ * lease of its own (ADR 0069).
+ *
+ *     queued ⇄ placing ⇄ leasing → running → completed | failed | cancelled
+ *
+ * One *round* is one choice of machines. The group is `leasing` until all of them have agreed. It leaves a round only when all
+ * members have ended, and begins another one only if no command can have started.
+ */
+import { LIMITS, present, type Reason, type TaskId } from '../base/index.ts'
+import type { RecordKeeper } from './record-keeper.ts'
+import type { SubmitterEvent } from './submitter-events.ts'
+import { memberId } from './task-array.ts'
+import type { ComeHome, TaskRecord } from './task-record.ts'
+import type { GroupMember } from './work.ts'
+
+type Group = NonNullable<TaskRecord['group']>
+type RoundEnded = Extract<SubmitterEvent, { type: 'round-ended' }>
+type Place = (why: { readonly detail: string; readonly patient: boolean }) => void
+
+export const isInRound = ({ group, state }: TaskRecord): boolean =>
+  group !== undefined && (state === 'leasing' || state === 'running')
+
+/** The members of the present round, or of the last one of a group that has ended, by rank. */
+export const membersOf = ({ group }: TaskRecord): readonly GroupMember[] => group?.members ?? []
+
+export const machinesText = (record: TaskRecord): string =>
+  membersOf(record)
+    .map(({ nodeId }) => nodeId)
+    .join(', ')
+
+const groupOf = ({ record }: RecordKeeper): Group => present(record.group, 'the machines of a group')
+
+export function beginRound(
+  book: RecordKeeper,
+  machines: readonly Omit<GroupMember, 'taskId'>[],
+  reason: Reason,
+): void {
+  const group = groupOf(book)
+  const idOf = (rank: number): TaskId => memberId(book.record.taskId, group.rounds * group.size + rank)
+  const members = machines.map((machine, rank) => ({ ...machine, taskId: idOf(rank) }))
+  book.update({ group: { ...group, members, rounds: group.rounds + 1 } })
+  book.mustWrite()
+  book.enter('leasing', { reason })
+}
+
+export function onRoundEvent(
+  book: RecordKeeper,
+  event: Extract<SubmitterEvent, { type: `round-${string}` }>,
+  place: Place,
+): void {
+  if (event.type === 'round-noted') return book.note({ detail: event.detail })
+  if (event.type === 'round-ended') return endRound(book, event, place)
+  book.update({ group: { ...groupOf(book), meeting: event.meeting } })
+  book.addRunState('start')
+  // A restarted submitter must know that commands may have started.
+  book.mustWrite()
+  const ranks = membersOf(book.record).map(({ nodeId }, rank) => `rank ${rank} on ${nodeId}`)
+  book.enter('running', { detail: ranks.join(', ') })
+}
+
+function endRound(book: RecordKeeper, { members, obstacle }: RoundEnded, place: Place): void {
+  if (book.record.state === 'running') return conclude(book, members)
+  if (book.record.cancelRequested) return book.cancelled()
+  if (book.endsAtDeadline()) return
+  const group = groupOf(book)
+  const { peer, isLasting, text = 'the node where it was submitted was restarted' } = obstacle ?? {}
+  if (isLasting === true || group.rounds >= LIMITS.groupRoundsMax)
+    return book.finish('failed', { reason: 'group_not_agreed', error: `no command was started: ${text}` })
+  const refusedBy = book.record.refusedBy.concat(peer ?? [])
+  book.update({ group: { ...group, members: [] }, refusedBy })
+  place({ detail: `all machines were given back: ${text}`, patient: peer === undefined })
+}
+
+/** What a member that has not started means for its round; `undefined` while it may still agree. */
+export function obstacleOfMember(member: TaskRecord): RoundEnded['obstacle'] {
+  const { state, cancelRequested, outcome, stops, attempt, error, on } = member
+  if (cancelRequested) return { text: `its member on ${on} was cancelled`, isLasting: true }
+  if (state === 'leasing' || state === 'offered') return undefined
+  const isLasting = outcome !== undefined || stops.includes('files-missing')
+  return { text: error ?? `${on} did not agree`, peer: attempt?.peer, isLasting }
+}
+
+/** The group has the exit code of the member that failed first, because the others usually fail in consequence. */
+function conclude(book: RecordKeeper, members: readonly TaskRecord[]): void {
+  const inOrder = members.toSorted((one, other) => (one.endedUnixMs ?? 0) - (other.endedUnixMs ?? 0))
+  const failed = inOrder.find(({ state }) => state === 'failed')
+  const isCompleted = members.filter(hasDelivered).length === groupOf(book).size
+  const { folder, cancelRequested } = book.record
+  const outcome = (isCompleted ? inOrder.at(-1) : failed)?.outcome
+  const quiet = members.every((member) => member.outcome?.quiet !== false)
+  book.update({
+    starts: members.reduce((sum, { starts }) => sum + starts, 0),
+    outcome: outcome && { ...outcome, quiet, files: undefined, left: undefined },
+    folder: folder && { ...folder, home: homeOf(members) },
+  })
+  const troubles = inOrder.flatMap((member) => troubleOf(member) ?? [])
+  if (!isCompleted && !cancelRequested && troubles.length === 0) troubles.push(...silentEndOf(members))
+  const error =
+    [...troubles, ...members.flatMap((member) => filesLeftBy(member) ?? [])].join('; ') || undefined
+  if (isCompleted) return book.finish('completed', { error })
+  if (cancelRequested) return book.cancelled(error)
+  const isOwn = failed?.reason === 'timed_out' || failed?.reason === 'cannot_start'
+  book.finish('failed', { reason: isOwn ? failed.reason : 'member_failed', error })
+}
+
+const hasDelivered = ({ state, folder }: TaskRecord): boolean =>
+  state === 'completed' && folder?.home?.state !== 'waiting'
+
+function troubleOf({ state, on, error, outcome }: TaskRecord): string | undefined {
+  // The loss of an attempt is described with the name of its machine.
+  if (error !== undefined) return outcome === undefined ? error : `${on}: ${error}`
+  return state === 'failed' ? `${outcome?.signal ?? `exit code ${outcome?.exitCode}`} on ${on}` : undefined
+}
+
+/** Says why members were ended although none has failed. */
+function silentEndOf(members: readonly TaskRecord[]): readonly string[] {
+  const ended = members.filter(({ state }) => state === 'cancelled')
+  const byWorker = ended.find(({ cancelRequested }) => !cancelRequested)
+  if (byWorker !== undefined) return [`${byWorker.on}: ${byWorker.outcome?.error}`]
+  return ended.length === 0 ? [] : ['one of its members was cancelled']
+}
+
+function filesLeftBy({ folder, on, taskId }: TaskRecord): string | undefined {
+  if (folder?.home === undefined || folder.home.state === 'home') return undefined
+  return `\`populi files ${taskId} --get\` fetches the files that wait on ${on}`
+}
+
+function homeOf(members: readonly TaskRecord[]): ComeHome | undefined {
+  const [first, ...others] = members.flatMap(({ folder }) =>
+    folder?.home?.state === 'home' ? folder.home : [],
+  )
+  return first && others.reduce(addHomes, first)
+}
+
+const addHomes = (one: ComeHome, other: ComeHome): ComeHome => ({
+  ...other,
+  files: one.files + other.files - other.names.filter((name) => one.names.includes(name)).length,
+  bytes: one.bytes + other.bytes,
+  names: [...new Set([...one.names, ...other.names])],
+  beside: [...one.beside, ...other.beside],
+  stayed: [...new Set([...one.stayed, ...other.stayed])],
+})
