@@ -30,7 +30,7 @@ it('2 machines: commands and schedules get the path of the machine that has its 
   const photos = join(folderForTest(), 'my photos')
   mkdirSync(photos)
   appendFileSync(join(attic.dataDir, 'populi.toml'), `\n[paths]\nphotos = "${photos}"\n`)
-  await attic.cli(['reload'])
+  expect(await attic.cli(['reload'])).toBe('1 path, 0 rules and 0 channels are in force.\n')
   await expect.poll(() => desk.cli(['nodes']), PATIENT).toMatch(/attic .* photos/)
   // Without the path, attic would prefer the other machine.
   expect(await attic.cli(['run', '--path', 'photos', '--cwd', '@photos', 'pwd'])).toBe(`${photos}\n`)

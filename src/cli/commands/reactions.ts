@@ -22,8 +22,9 @@ export function addReload(cli: Cli, program: Command): void {
     },
     async () =>
       cli.answer(await cli.client.reactions({ does: 'reload' }), (view) => {
-        const { rules, channels } = view
-        return `${counted(rules.length, 'rule')} and ${counted(channels.length, 'channel')} are in force.\n${warningLines(view, cli.look)}`
+        const { rules, channels, paths = [] } = view
+        const named = paths.length === 0 ? '' : `${counted(paths.length, 'path')}, `
+        return `${named}${counted(rules.length, 'rule')} and ${counted(channels.length, 'channel')} are in force.\n${warningLines(view, cli.look)}`
       }),
   )
 }

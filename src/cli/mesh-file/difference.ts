@@ -1,7 +1,6 @@
 /** Describes the changes of `populi apply`, for people and as JSON. */
 import { commandLine } from '../../base/index.ts'
 import type { SchedulePlanView } from '../../node/control/index.ts'
-import { needsText } from '../render/demand.ts'
 import type { Colour, Paint } from '../render/paint.ts'
 import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'
@@ -23,10 +22,14 @@ function textsOf(settings: SchedulePlanView['settings'] | undefined, changed: re
   if (settings === undefined) return {}
   const { argv, cron, zone, lateMs, on, cwd, demand, variables, retries, timeoutMs } = settings
   const names = variables.toSorted().map((name) => (changed.includes(name) ? `${name} (new value)` : name))
+  const demands = Object.entries(demand.resources ?? {}).map(([key, value]) => [
+    key.replaceAll('_', '-'),
+    [value].flat().join(', '),
+  ])
   return {
     command: commandLine(argv),
     ...{ cron, zone, late: duration(lateMs), on, cwd },
-    needs: needsText(demand),
+    ...Object.fromEntries(demands),
     'work-type': demand.workType,
     env: names.join(', ') || undefined,
     retries: retries?.toString(),
@@ -47,13 +50,13 @@ export function differenceOf(change: Change): Difference {
   }
   const next: Texts = {
     ...textsOf(plan.settings, plan.changedVariables),
-    ...(plan.effect !== 'none' && { machines: plan.machines.join(', ') }),
-    ...(plan.effect === 'renews' && { author: 'this machine' }),
+    machines: plan.effect === 'none' ? old['machines'] : plan.machines.join(', '),
+    author: plan.effect === 'renews' ? 'this machine' : old['author'],
     paused: String(wanted.paused ?? wasPaused),
   }
-  const fields = Object.entries(next).flatMap(([field, to]) =>
-    to === old[field] ? [] : [{ field, from: before && old[field], to }],
-  )
+  const fields = Object.keys({ ...next, ...old })
+    .filter((field) => next[field] !== old[field])
+    .map((field) => ({ field, from: before && old[field], to: next[field] }))
   return { action, name, fields }
 }
 

@@ -138,6 +138,7 @@ export class RuleControl {
         counts: letterTally.of(name),
       })),
       others: hearers().map(({ nodeId }) => nodeId),
+      paths: Object.keys(this.init.config.paths),
       mutedUntilUnixMs: mutedUntil,
       warnings,
     }

@@ -28,13 +28,13 @@ it('3 machines: a file changes nothing without --yes, and nothing the second tim
 
 it('1 machine: the difference names a changed variable without its values', async () => {
   const scene = await Scene.start(['desk'])
-  await scene.add('desk', '--env TOKEN=hush1 --retries 2 -- sleep 3000')
+  await scene.add('desk', '--env TOKEN=hush1 --gpus 0 -- sleep 3000')
   const text = job('env.TOKEN = "hush2"')
   const { out } = await apply(scene, text, '--json')
   expect(JSON.parse(out)).toMatchObject({ changes: 1, applied: false, schedules: [{ action: 'change' }] })
   expect(out).not.toContain('hush')
   expect((await apply(scene, text)).out).toBe(
-    '~ job\n    env       TOKEN → TOKEN (new value)\n    retries   2 → (none)\n1 schedule was changed.\n',
+    '~ job\n    env       TOKEN → TOKEN (new value)\n    gpus      0 → (none)\n1 schedule was changed.\n',
   )
   expect(scene.row().versions[0].text.json).toContain('hush2')
 })

@@ -1,7 +1,7 @@
 /** The rules of `populi.toml` and their channels, as `populi reactions` shows them. No view has the address of a channel. */
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import { absent, count, list, number, text } from './fields.ts'
+import { absent, count, list, number, optional, text } from './fields.ts'
 
 /** By outcome, since the start of the node. */
 const counts = z.record(text, count).readonly()
@@ -13,6 +13,8 @@ export const reactionsSchema = z.object({
   channels: list(z.object({ name: text, type: text, waiting: count, counts })),
   /** Other machines that have rules. */
   others: list(text),
+  /** The names in `[paths]`, which a reload puts in force too. */
+  paths: optional(list(text)),
   mutedUntilUnixMs: absent(number),
   /** Whole sentences that say what to do. */
   warnings: list(text),
