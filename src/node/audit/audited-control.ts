@@ -96,6 +96,11 @@ function submissions(control: NodeControl, audit: Audit, who: string): Partial<N
   return {
     retry: (id, asked) =>
       audit.attempt({ who, action: 'task.retry', subject: id }, () => control.retry(id, asked)),
+    schedules(asked) {
+      const make = () => control.schedules(asked)
+      if (asked.does === 'list' || asked.does === 'show' || asked.does === 'plan') return make()
+      return audit.attempt({ who, action: `schedule.${asked.does}`, subject: asked.name }, make)
+    },
     async submit(request) {
       const task = await control.submit(request).catch((thrown: unknown) => {
         record('', toCodedError(thrown).code)

@@ -41,6 +41,15 @@ test('changes are recorded with their caller, without invite, arguments or varia
   ])
 })
 
+test('a new version of a schedule is recorded, and a comparison is not', async () => {
+  const { log, fake, control } = await scene()
+  fake.schedules = async () => ({ schedules: [], noLeaderSinceUnixMs: undefined })
+  const draft = { name: 'photos', settings: { ...REQUEST, cron: '@daily', zone: 'UTC', lateMs: 0 } }
+  await control.schedules({ does: 'plan', ...draft })
+  await control.schedules({ does: 'add', ...draft, replaces: true })
+  expect(entriesOf(log)).toEqual(['page|schedule.add|photos|done'])
+})
+
 test('a change that fails is recorded and counted with its code, and the caller gets the error', async () => {
   const { log, audit, fake, control } = await scene()
   const error = new CodedError('node.stopping')
