@@ -2,6 +2,7 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { drillAbsence } from './absence/run-absence.ts'
 import { type Cell, runCell } from './cell.ts'
 import type { CellOptions } from './cell-options.ts'
 import { DrillFailure } from './drill-failure.ts'
@@ -112,6 +113,8 @@ async function run(what: string | undefined, argv: readonly string[]): Promise<n
       return drill(readOptions(argv), async (cell: Cell, stage) => judge(await runCell(cell, stage)))
     case 'files':
       return drill(readFilesOptions(argv), playFilesCell)
+    case 'absence':
+      return drillAbsence(argv, sayer(false))
     case 'facade':
       return (await facade(argv)) ? 0 : 1
     case 'overlay':

@@ -1,4 +1,4 @@
-export const USAGE = `npm run drill -- tasks|files|facade|overlay [options]
+export const USAGE = `npm run drill -- tasks|files|absence|facade|overlay [options]
 
   Tests real nodes with real faults (docs/drills.md).
 
@@ -16,6 +16,10 @@ tasks: causes each fault at each step of a task's life. The default is 12 steps 
 files: causes each fault at each step of a folder that goes along with a task. Has the options above, and
 
   --seed N      seed for the files, and for the one at which a transfer is interrupted (random)
+
+absence: a laptop is away and works offline, while schedules run every ten seconds and the leader is killed
+
+  --minutes N   length of the absence (2)
 
 facade: old clients send requests to three nodes, while the leader is killed every five seconds
 

@@ -3,6 +3,7 @@
 import { Command, CommanderError } from 'commander'
 import { checkArguments } from './argument-bytes.ts'
 import { addMeshOptions, Cli } from './command.ts'
+import { addAbsence } from './commands/absence.ts'
 import { addAdmin } from './commands/admin.ts'
 import { addApply, addDev } from './commands/apply.ts'
 import { addArtifacts } from './commands/artifacts.ts'
@@ -147,6 +148,7 @@ const COMMANDS = [
   addRetry,
   addDrain,
   addDepends,
+  addAbsence,
   addAdmin,
   addSwitch,
   addRollout,

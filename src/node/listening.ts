@@ -10,6 +10,7 @@ import { CodedError, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback, isWildcard } from '../base/values/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
 import type { NodeConfig } from './config/index.ts'
+import type { OwnAbsence } from './fleet/own-absence.ts'
 import type { Switches } from './rollout/switches.ts'
 import type { Scheduler, StopTimer } from './transport/ports.ts'
 
@@ -27,6 +28,7 @@ interface ListeningInit {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly switches?: Pick<Switches, 'isOn' | 'warnings'>
+  readonly ownAbsence?: Pick<OwnAbsence, 'isCut' | 'warnings'>
   readonly interfaces?: () => readonly OwnInterface[]
 }
 
@@ -94,7 +96,8 @@ export class Listening {
     const gone = [...new Set(peerOn.length > 0 ? [] : [peerHost, facadeHost])]
       .filter((host) => !isWildcard(host) && !isLoopback(host) && !present.has(host))
       .map((address) => new CodedError('net.address_absent', { address }))
-    return [...absent, ...gone, ...this.failures.values(), ...(this.init.switches?.warnings() ?? [])]
+    const chosen = [this.init.switches, this.init.ownAbsence].flatMap((part) => part?.warnings() ?? [])
+    return [...absent, ...gone, ...this.failures.values(), ...chosen]
   }
 
   private interfaces(): readonly OwnInterface[] {
@@ -120,7 +123,8 @@ export class Listening {
 
   private async follow({ door, open, ownHosts }: (typeof this.doors)[number]): Promise<void> {
     const agreed = [...ownHosts, ...this.missedLooks.keys()]
-    const wanted = new Set(this.init.switches?.isOn('mesh') === false ? withoutMesh(door, agreed) : agreed)
+    const isCut = this.init.switches?.isOn('mesh') === false || this.init.ownAbsence?.isCut === true
+    const wanted = new Set(isCut ? withoutMesh(door, agreed) : agreed)
     for (const host of open) {
       if (wanted.has(host)) continue
       open.delete(host)

@@ -28,6 +28,7 @@ import type { Examination } from './doctor/examination.ts'
 import type { EventLog } from './events/event-log.ts'
 import type { Expelling } from './expelling.ts'
 import type { HomeFiles } from './files/home-files.ts'
+import type { AbsenceControl } from './fleet/absence-control.ts'
 import type { Dependents } from './fleet/dependents.ts'
 import type { Forwards } from './forward/forwards.ts'
 import type { Enrolment } from './joining/enrolment.ts'
@@ -59,6 +60,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly devices: Pick<DeviceWatch, 'withheld' | 'renew'>
   readonly gpus: Pick<Gpus, 'facts' | 'release'>
   readonly overview: MeshOverview
+  readonly absence: AbsenceControl
   readonly dependents: Dependents
   readonly dashboard: Dashboard
   readonly artifacts: Artifacts
@@ -195,6 +197,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     return this.init.events.follow(this.aboutExisting(query), report, signal)
   }
 
+  readonly absence: NodeControl['absence'] = (request) => this.init.absence.ask(request)
   readonly depends: NodeControl['depends'] = (request) => this.init.dependents.of(request)
   readonly doctor: NodeControl['doctor'] = (request) => this.init.examination.run(request)
   readonly invite: NodeControl['invite'] = (request) => this.init.enrolment.invite(request)

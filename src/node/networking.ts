@@ -17,13 +17,14 @@ export function createNetwork({
   identity,
   book,
   switches,
+  ownAbsence,
 }: OpenedNode): MeshNetwork {
   return new MeshNetwork({
     privateKeySeed: identity.key.exportSeed(),
     scopeId: identity.scopeId,
     listen: [],
     announce: config.announce,
-    isAdmitted: (peer) => switches.isOn('mesh') && book.isAdmitted(peer),
+    isAdmitted: (peer) => switches.isOn('mesh') && !ownAbsence.isCut && book.isAdmitted(peer),
     logger,
     random: random.fork(),
     clock,
@@ -49,7 +50,7 @@ export function keepConnected(
   tell()
 }
 
-/** Ends or resumes all connections after the switch `mesh` was turned. */
+/** Ends or resumes all connections after the switch `mesh` was turned, or an absence has begun or ended. */
 export async function followMeshSwitch(network: MeshNetwork, listening: Listening): Promise<void> {
   network.enforceGate()
   await listening.lookNow()

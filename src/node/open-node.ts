@@ -8,6 +8,7 @@ import { tellIdleVariables, type WholeConfig } from './config/index.ts'
 import { eventsPath, storePath } from './data-dir/folder.ts'
 import { FolderWatch } from './data-dir/folder-watch.ts'
 import { EventLog } from './events/event-log.ts'
+import { OwnAbsence } from './fleet/own-absence.ts'
 import { type Identity, loadIdentity } from './identity/index.ts'
 import { rosterFacts } from './joining/roster-facts.ts'
 import { RecentClients } from './legacy/recent-clients.ts'
@@ -25,6 +26,7 @@ export interface OpenedNode {
   readonly dataDir: string
   readonly config: WholeConfig
   readonly switches: Switches
+  readonly ownAbsence: OwnAbsence
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly random: Random
@@ -85,6 +87,7 @@ export async function openNode(
     dataDir,
     config,
     switches: new Switches(dataDir, config),
+    ownAbsence: new OwnAbsence({ meta: stores.meta, clock, scheduler, logger }),
     clock,
     scheduler,
     random: new Random(randomBytes(4).readUInt32LE()),

@@ -23,7 +23,7 @@ import { createEnrolment, createShownInvite } from './enrolling.ts'
 import { examiningParts } from './examining.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import { Expelling } from './expelling.ts'
-import { fleetParts } from './fleet-parts.ts'
+import { type FleetParts, fleetParts } from './fleet-parts.ts'
 import { Forwards } from './forward/forwards.ts'
 import { keepRootKey, recordSigner } from './identity/index.ts'
 import { HubImport } from './legacy/hub-import.ts'
@@ -99,7 +99,7 @@ export async function startNode(options: {
   }
 }
 
-interface Composed extends ExecutionParts {
+interface Composed extends ExecutionParts, FleetParts {
   readonly network: MeshNetwork
   readonly facade: Facade
   readonly node: MeshNode
@@ -146,6 +146,7 @@ async function bringUp(
   await listening.add(facadeDoor(facade, config), { host: config.facadeHost, always: ['127.0.0.1'] })
   listening.start()
   lifecycle.onStop(() => listening.stop())
+  lifecycle.onStop(composed.absence.start())
   await composed.dashboard.start()
   lifecycle.onStop(() => composed.dashboard.stop())
   lifecycle.onStop(() => composed.models.stop())
@@ -220,6 +221,7 @@ async function compose(
   const models: Models = createModels(opened, node, network, execution, readConfig, () => control)
   const forwards = createForwards(opened, network, node, facadeUrls, models)
   const listening = new Listening(opened)
+  const fleet = fleetParts(opened, { node, models, network, listening })
   const dashboard = new Dashboard({ ...opened, rights: node.rights, control: () => control })
   const control: LocalControl = new LocalControl({
     node,
@@ -230,8 +232,7 @@ async function compose(
       ...rules.warnings(),
     ],
     overview: new MeshOverview({ ...opened, self: identity, gpus: execution.gpus, node }),
-    ...{ forwards, artifacts, dashboard, models, folders: node.files.folders },
-    ...fleetParts(opened, { node, models }),
+    ...{ ...fleet, forwards, artifacts, dashboard, models, folders: node.files.folders },
     ...{ enrolment, words, rules },
     expelling: new Expelling({ ...opened, node }),
     ...rolloutParts(opened, { node, network, listening, facade, otel, rules, artifacts, lifecycle }),
@@ -243,7 +244,7 @@ async function compose(
     ...{ version: VERSION, dataDir, facadeUrls, peerAddresses },
     stop: () => void lifecycle.stop(),
   })
-  const services = { forwards, artifacts, dashboard, models, rules }
+  const services = { ...fleet, forwards, artifacts, dashboard, models, rules }
   return { ...execution, ...services, network, facade, node, listening, control }
 }
 

@@ -55,6 +55,14 @@ test('nothing is wrong: exit code 0, and what was checked', async () => {
   })
 })
 
+test('an absent machine does not blame the network', async () => {
+  const { code, message, hint } = new CodedError('absence.away', { node: 'desk', until: '17:30' })
+  const { out } = await doctor(
+    controlOf({ member: { there: [SILENT] }, examination: { warnings: [{ code, message, hint }] } }),
+  )
+  expect(out).toMatch(/^desk: This machine stays away.*\nChecked/)
+})
+
 const DETOUR = { through: 'tailscale0', insteadOf: 'eth0', ownHost: WORKS.host }
 const RELAYED = { relayed: [{ host: '100.64.0.2', relay: 'fra' }] }
 const OVERLAY = { path: 'overlay', remoteAddress: '100.64.0.2' } as const

@@ -165,6 +165,7 @@ function clientOf(control: NodeControl): NodeControlClient {
   return {
     status: async () => control.status(),
     nodes: async () => control.nodes(),
+    absence: (request) => control.absence(request),
     depends: (request) => control.depends(request),
     doctor: (request) => control.doctor(request),
     overview: () => control.overview(),

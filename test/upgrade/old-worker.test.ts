@@ -47,6 +47,20 @@ describe.each(RELEASES)('a worker of version $version', (release) => {
   )
 
   it(
+    '2 real nodes: no machine is frozen beside it, it is not sent away, and `depends` says that it was not asked',
+    async () => {
+      const control = new ControlClient(desk.dataDir)
+      await expect
+        .poll(async () => (await control.nodes()).every(({ version }) => version), PATIENT)
+        .toBe(true)
+      await expect(desk.cli(['admin', 'freeze', 'desk'])).rejects.toThrow('do not know it: attic')
+      await expect(desk.cli(['absence', 'attic', '--for', '1h'])).rejects.toThrow('do not know it: attic')
+      expect(await control.depends({ node: 'attic' })).toMatchObject({ unasked: ['attic'] })
+    },
+    STEP_MS,
+  )
+
+  it(
     '2 real nodes: the overview shows it from its record, and the task that it was given',
     async () => {
       const id = await desk.submit(['--on', 'attic'], 'sleep 600')

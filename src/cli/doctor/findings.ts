@@ -14,10 +14,12 @@ const KEY_NOTICE_DAYS = 14
 export function findingsOf(facts: Facts): readonly Finding[] {
   const { status, examined, about } = facts
   const ofMember = examined.members.find(({ node }) => node === about)?.machine
+  // The other machines are not to blame when this one has closed its connections.
+  const isAway = examined.warnings.some(({ code }) => code === 'absence.away')
   return [
-    ...leaderFindings(facts),
+    ...(isAway ? [] : leaderFindings(facts)),
     ...examined.warnings.map((warning) => findingOf(status.nodeId, warning)),
-    ...pathFindings(facts),
+    ...(isAway ? [] : pathFindings(facts)),
     ...clockFindings(facts),
     ...machineFindings(facts, status.nodeId, examined.machine),
     ...(about === undefined || ofMember === undefined ? [] : machineFindings(facts, about, ofMember)),

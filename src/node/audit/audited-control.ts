@@ -55,6 +55,10 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
       const subject = asked.does === 'next' && asked.anyway ? `remote, anyway: ${asked.anyway}` : 'remote'
       return asked.does === 'check' ? make() : change(`rollout.${asked.does}`, subject, make)
     },
+    absence: (asked) =>
+      asked.does === 'show'
+        ? control.absence(asked)
+        : change(`absence.${asked.does}`, asked.node, () => control.absence(asked)),
     releaseGpu: (uuid) => change('gpu.release', uuid, () => control.releaseGpu(uuid)),
     invite: (asked) => change('invite.create', asked.role ?? 'admin', () => control.invite(asked)),
     artifacts: (id, asked) =>

@@ -10,6 +10,7 @@ import type { FrameStream } from './frame-stream.ts'
 import { firstIssue, toJson } from './json.ts'
 import type { NodeControl } from './node-control.ts'
 import { reportEvent } from './run-stream.ts'
+import { absenceRequestSchema } from './views/absence-view.ts'
 import { artifactsRequestSchema } from './views/artifact-view.ts'
 import { copyRequestSchema } from './views/copy-view.ts'
 import { dependsRequestSchema } from './views/depends-view.ts'
@@ -55,6 +56,7 @@ type Call = (control: NodeControl, asked: Asked) => unknown
 export const CALLS: Readonly<Record<ControlCall, Call>> = {
   'GET /v1/status': (control) => control.status(),
   'GET /v1/nodes': (control) => control.nodes(),
+  'POST /v1/absence': (control, { body }) => control.absence(checked(absenceRequestSchema, body)),
   'POST /v1/depends': (control, { body }) => control.depends(checked(dependsRequestSchema, body)),
   'POST /v1/doctor': (control, { body }) => control.doctor(checked(doctorRequestSchema, body)),
   'GET /v1/leases': (control) => control.leases(),

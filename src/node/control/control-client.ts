@@ -6,6 +6,7 @@ import { ANSWER, aborted, type Call, ControlRequests, readable } from './control
 import { doneSchema, errorSchema, fromJson } from './json.ts'
 import type { NodeControlClient } from './node-control.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
+import { type AbsenceRequest, absenceSchema } from './views/absence-view.ts'
 import { type ArtifactsRequest, artifactsSchema } from './views/artifact-view.ts'
 import { type CopyNotice, type CopyRequestView, copyNoticeSchema } from './views/copy-view.ts'
 import { type DependsRequest, dependsSchema } from './views/depends-view.ts'
@@ -70,6 +71,8 @@ import { type WordsRequest, wordsSchema } from './views/words-view.ts'
 export class ControlClient extends ControlRequests implements NodeControlClient {
   status = () => this.ask(statusSchema, { method: 'GET', path: '/v1/status' })
   nodes = () => this.ask(nodesSchema, { method: 'GET', path: '/v1/nodes' })
+  absence = (body: AbsenceRequest) =>
+    this.ask(absenceSchema, { method: 'POST', path: '/v1/absence', body, patient: true })
   depends = (body: DependsRequest) =>
     this.ask(dependsSchema, { method: 'POST', path: '/v1/depends', body, patient: true })
   doctor = (body: DoctorRequest) => this.ask(doctorSchema, { method: 'POST', path: '/v1/doctor', body })

@@ -1,4 +1,5 @@
 import type { TaskId } from '../../base/index.ts'
+import type { AbsenceRequest, AbsenceView } from './views/absence-view.ts'
 import type { ArtifactsRequest, ArtifactsView } from './views/artifact-view.ts'
 import type { CopyNotice, CopyRequestView } from './views/copy-view.ts'
 import type { DependsRequest, DependsView } from './views/depends-view.ts'
@@ -202,6 +203,8 @@ export interface NodeControl {
   releaseGpu(uuid: string): GpuView
   /** What needs a machine. It works without a leader, and for a machine that is off. @throws CodedError `task.no_such_node` */
   depends(request: DependsRequest): Promise<DependsView>
+  /** Begins, shows or ends the absence of a machine. @throws CodedError `absence.*`, `task.no_such_node`, `role.not_allowed` */
+  absence(request: AbsenceRequest): Promise<AbsenceView>
   /** The kill switches, after the change that the request names. @throws CodedError `role.not_allowed`, `switch.not_kept` */
   switches(request: SwitchRequest): Promise<SwitchesView>
   /** The gates and stages of a rollout, after the step that the request names. @throws CodedError `rollout.*` */

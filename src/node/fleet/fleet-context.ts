@@ -34,7 +34,7 @@ export interface FleetContext {
 }
 
 /** Enough for a busy machine, and short enough for a person who waits. */
-const ANSWER_MS = 5000
+export const ANSWER_MS = 5000
 
 /** @throws CodedError `task.no_such_node` */
 export function machineNamed({ book }: FleetContext, typed: string): Machine {
@@ -45,13 +45,13 @@ export function machineNamed({ book }: FleetContext, typed: string): Machine {
   return { peer, nodeId: name as NodeId }
 }
 
-const canAsk = ({ node, self }: FleetContext, peer: PeerId): boolean =>
+export const canAsk = ({ node, self }: FleetContext, peer: PeerId): boolean =>
   peer === self.peer || (node.canReach(peer) && !node.features.lacks(peer, 'fleet'))
 
 export const shortened = (text: string): string => text.slice(0, LIMITS.fleetTextCharsMax).toWellFormed()
 
 /** Resolves to `undefined` instead of an operating error. */
-const orNothing = <Value>(work: Promise<Value>): Promise<Value | undefined> =>
+export const orNothing = <Value>(work: Promise<Value>): Promise<Value | undefined> =>
   work.catch((thrown: unknown) => {
     if (thrown instanceof CodedError) return undefined
     throw thrown

@@ -47,6 +47,10 @@ const stream = {
 
 /** Requests between two nodes. */
 const request = {
+  'absence.leave': ADMIN,
+  'absence.observe': ADMIN,
+  'absence.verdict': ADMIN,
+  'absence.where': ADMIN,
   'artifacts.fetch': GIVES,
   'artifacts.put': RUNS,
   'authority.read': ADMIN,
@@ -206,6 +210,8 @@ const control = {
   'POST /v1/leases/revoke': ADMIN,
   'POST /v1/gpus/release': ALL,
   'POST /v1/orders': ADMIN,
+  /** Every machine may end its own absence. The rest needs the role of `absence.observe`. */
+  'POST /v1/absence': ALL,
   'POST /v1/depends': ADMIN,
   'POST /v1/doctor': ALL,
   'POST /v1/expulsions/plan': ADMIN,

@@ -4,7 +4,7 @@ import { LIMITS, type UnixMs } from '../../base/index.ts'
 import type { Reading, Settings } from './schedule-text.ts'
 
 /** A run within this time counts as punctual, so that an election never makes a schedule miss one. */
-const PUNCTUAL_MS = 60_000
+export const PUNCTUAL_MS = 60_000
 /** A run that is made up for waits for the end of the one before, but not for longer than this. */
 const STAGGER_MS = 60_000
 

@@ -1,7 +1,9 @@
 /** A virtual mesh on whose machines the commands about the fleet are typed. */
-import { nodeId, present } from '../../../src/base/index.ts'
+import { silentLogger as logger, nodeId, present } from '../../../src/base/index.ts'
 import type { ModelView } from '../../../src/node/control/views/models-view.ts'
+import { AbsenceControl } from '../../../src/node/fleet/absence-control.ts'
 import { Dependents } from '../../../src/node/fleet/dependents.ts'
+import { OwnAbsence } from '../../../src/node/fleet/own-absence.ts'
 import { RecentClients } from '../../../src/node/legacy/recent-clients.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { cli, type Ended } from '../../cli/support.ts'
@@ -20,6 +22,8 @@ export class Fleet {
   readonly schedules: Scene
   readonly mesh: VirtualMesh
   models: readonly ModelView[] = []
+  /** An absent machine stays connected, as it would with a defect. */
+  leaks = false
   private readonly parts = new Map<string, Parts>()
 
   private constructor(schedules: Scene) {
@@ -42,12 +46,27 @@ export class Fleet {
     return this.mesh.get(at).node.submitter.submit({ ...request, attached: false, ...options })
   }
 
+  async boot(name: string): Promise<void> {
+    await this.mesh.boot(name)
+    this.compose(name)
+  }
+
   private compose(name: string): void {
-    const { node, book, peer, time } = this.mesh.get(name)
+    const { node, book, peer, time, meta, transport } = this.mesh.get(name)
     const context = { node, book, clock: time, self: { peer, nodeId: nodeId(name) } }
     const clients = new RecentClients(time)
     const dependents = new Dependents({ ...context, clients: clients.list, models: async () => this.models })
     const control = new FakeControl()
+    const parts = { ...context, meta, scheduler: time, logger }
+    const ownAbsence = new OwnAbsence(parts)
+    transport.mayConnect = () => !ownAbsence.isCut || this.leaks
+    const absence = new AbsenceControl({
+      ...{ ...parts, ownAbsence, dependents, rights: node.rights, audit: { record: () => undefined } },
+      followCut: async () => this.mesh.net.attach(transport),
+    })
+    absence.start()
+    control.absence = (request) => absence.ask(request)
+    control.pause = (ms) => new Promise((resolve) => this.mesh.time.after(ms, resolve))
     control.depends = (request) => dependents.of(request)
     this.parts.set(name, { control, clients })
   }

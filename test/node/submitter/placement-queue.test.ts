@@ -112,6 +112,22 @@ describe('5 nodes with GPUs of their own', () => {
     expect(mesh.get('nas').executor.spans).toEqual([])
   })
 
+  it('waiting tasks are placed anew when capacity drops', async () => {
+    await start()
+    plug('attic', gpu('a', { state: 'foreign', heldBy: '4242 blender' }))
+    await mesh.time.run(GOSSIP_MS)
+    await runs(submit(needing({}), { ms: 10_000 }))
+    const waiting = [submit(needing({})), submit(needing({}))]
+    await mesh.time.run(100)
+    for (const one of waiting) expect(stateOf(one)).toEqual(['queued', 'gpu_foreign_use'])
+    mesh.kill('attic')
+    await mesh.time.run(GOSSIP_MS)
+    for (const one of waiting) expect(stateOf(one)).toEqual(['queued', 'gpu_leased'])
+    await ended(...waiting)
+    for (const { task } of waiting)
+      expect(task.record).toMatchObject({ state: 'completed', starts: 1, attempt: { nodeId: 'cabin' } })
+  })
+
   it('a GPU that disappears: what waits for it goes elsewhere within one gossip interval, what runs on it goes on', async () => {
     await start()
     const running = submit(needing({ min_vram_mib: 20_000 }, { workType: 'training' }), { ms: 30_000 })

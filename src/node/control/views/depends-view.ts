@@ -3,7 +3,7 @@ import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { count, list, nodeIdField, text } from './fields.ts'
 
-const fleetText = text.max(LIMITS.fleetTextCharsMax)
+export const fleetText = text.max(LIMITS.fleetTextCharsMax)
 
 export const needSchema = z.object({
   kind: z.enum(['vote', 'schedule', 'task', 'results', 'invite', 'client', 'model', 'rules']),
