@@ -57,10 +57,14 @@ export class EtcdCluster implements Contestant {
 
   /** Uses the JSON interface of the member that leads. */
   async openHttpLoad(): Promise<LoadProcess> {
-    const server = present(this.members[await this.leader()], 'a leader').client
+    const server = await this.leaderAddress()
     const load = await LoadProcess.start({ kind: 'http', server, operation: 'etcd grant' })
     this.loads.push(load)
     return load
+  }
+
+  async leaderAddress(): Promise<string> {
+    return present(this.members[await this.leader()], 'a leader').client
   }
 
   async leader(): Promise<number> {

@@ -1,6 +1,7 @@
 /** `npm run bench`: see `options.ts` for the options, and docs/benchmarks.md for what is measured and why. */
 
 import { rm } from 'node:fs/promises'
+import { reportBackup } from './backup.ts'
 import type { Bench, Report } from './bench.ts'
 import { reportCompanion } from './companion.ts'
 import { reportFacade } from './facade.ts'
@@ -37,6 +38,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   companion: reportCompanion,
   files: reportFiles,
   schedules: reportSchedules,
+  backup: reportBackup,
   scrape: reportScrape,
   models: reportModels,
   tracing: reportTracing,

@@ -20,6 +20,7 @@ export const USAGE = `npm run bench -- NAME [options]
   companion time until the dashboard is live again after its link was broken
   page      time until Chromium shows the first rows of the dashboard, beside a static page
   schedules time from a due time to the start of its command, also when the leader is killed then
+  backup    time to save and to restore 10,000 rows of one node
   scrape    time in which a node gives Prometheus its figures, and those of another node
   tracing   grants and tasks per second of a mesh that sends traces, compared with one that does not
   models    delay of the first token and tokens per second at the address for models, compared with the server itself
@@ -27,14 +28,14 @@ export const USAGE = `npm run bench -- NAME [options]
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000
   --clients N   concurrent clients (leases, facade, history 64, tasks, tracing 48, failover, models 16)
-  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules 5, failover 25, start, detect, shell, page, companion 10, files 3, placement 50, interrupt 1000, scrape 500, models 300)
+  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup 5, failover 25, start, detect, shell, page, companion 10, files 3, placement 50, interrupt 1000, scrape 500, models 300)
   --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60)
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10)
   --stream-gib N  tasks: measures instead one command that prints this much
   --percent N   files: size of the folders, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
-  --peer etcd   compares with etcd (leases, facade, failover)
+  --peer etcd   compares with etcd (leases, facade, failover, backup)
   --peer serf   compares with serf (detect)
   --peer ssh    compares with OpenSSH (shell)
   --peer rsync  compares with rsync over ssh (files)
@@ -63,6 +64,7 @@ const BENCHES = [
   'companion',
   'page',
   'schedules',
+  'backup',
   'scrape',
   'tracing',
   'models',
@@ -116,6 +118,7 @@ const SHAPES: Record<BenchName, Shape> = {
   page: { size: 'nodes', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 10 },
   tracing: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 48, rounds: 5 },
   schedules: { size: 'voters', nodes: 3, nodesMin: 3, peer: 'cron', clients: 0, rounds: 5 },
+  backup: { size: 'voters', nodes: 1, nodesMin: 1, peer: 'etcd', clients: 0, rounds: 5 },
   scrape: { size: 'nodes', nodes: 2, nodesMin: 2, peer: undefined, clients: 0, rounds: 500 },
   models: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'litellm', clients: 16, rounds: 300 },
   shell: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'ssh', clients: 0, rounds: 10 },

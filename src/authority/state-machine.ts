@@ -139,6 +139,11 @@ export class AuthorityStateMachine {
     return encodeSnapshot(this.tables)
   }
 
+  /** The same state as the records of a store. */
+  records(): ReturnType<Tables['records']> {
+    return this.tables.records()
+  }
+
   /** The same state in another object. */
   copy(): AuthorityStateMachine {
     const records = new Map(this.tables.records())
@@ -147,10 +152,15 @@ export class AuthorityStateMachine {
 
   /** The state with which the log of a takeover begins at `index`. `wait`: see `takeover-wait.ts`. */
   snapshotForTakeover(index: LogIndex, wait: TakeoverWait | undefined, now: UnixMs): Uint8Array {
-    const { tables } = this.copy()
-    if (wait !== undefined) beginTakeoverWait(tables, index, wait)
-    noteTakeover(tables, now)
-    return encodeSnapshot(tables)
+    const copy = this.copy()
+    copy.beginTakeover(index, wait, now)
+    return copy.snapshot()
+  }
+
+  /** Changes this state in the same way, outside of any log. It must not be that of a running replica. */
+  beginTakeover(index: LogIndex, wait: TakeoverWait | undefined, now: UnixMs): void {
+    if (wait !== undefined) beginTakeoverWait(this.tables, index, wait)
+    noteTakeover(this.tables, now)
   }
 
   /** Present while the leader that took over waits for leases that it does not know. */

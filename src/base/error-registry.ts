@@ -1,4 +1,5 @@
 import { type ErrorEntry, entry } from './error-entry.ts'
+import { BACKUP_ERRORS } from './errors-of/backup.ts'
 import { DOCTOR_ERRORS } from './errors-of/doctor.ts'
 import { ENROLMENT_ERRORS } from './errors-of/enrolment.ts'
 import { FILES_ERRORS } from './errors-of/files.ts'
@@ -226,6 +227,7 @@ export const ERRORS = {
   // node/forward
   ...MESH_FILE_ERRORS,
   ...REACTION_ERRORS,
+  ...BACKUP_ERRORS,
   ...SCHEDULE_ERRORS,
   ...FLEET_ERRORS,
   ...FORWARD_ERRORS,

@@ -68,6 +68,7 @@ export const EVENT_TYPES = {
   'authority:leader_lost': 'does not lead the lease authority any more, and no other leader is known',
   'authority:voters_changed': 'leads a lease authority whose voters or learners have changed',
 
+  'authority:restored': 'was restored from a backup, and has begun a new log as the only voter',
   'authority:taken_over':
     'has taken over the lease authority, because the expelled machines had the majority of the votes; the machines named under `silent` may still obey the old voters',
 

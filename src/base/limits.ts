@@ -4,6 +4,7 @@
  */
 
 import { ARTIFACT_LIMITS } from './limits-of/artifact.ts'
+import { BACKUP_LIMITS } from './limits-of/backup.ts'
 import { BATCH_LIMITS } from './limits-of/batch.ts'
 import { DOCTOR_LIMITS } from './limits-of/doctor.ts'
 import { EXEC_LIMITS } from './limits-of/exec.ts'
@@ -89,6 +90,9 @@ export const LIMITS = {
   // node/submitter
   ...BATCH_LIMITS,
   ...GROUP_LIMITS,
+
+  // node/backup
+  ...BACKUP_LIMITS,
 
   // node/schedules
   ...SCHEDULE_LIMITS,

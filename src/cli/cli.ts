@@ -9,6 +9,7 @@ import { addApply, addDev } from './commands/apply.ts'
 import { addArtifacts } from './commands/artifacts.ts'
 import { addAttach } from './commands/attach.ts'
 import { addAudit } from './commands/audit.ts'
+import { addBackup, addRestore } from './commands/backup.ts'
 import { addCancel } from './commands/cancel.ts'
 import { addCp } from './commands/cp.ts'
 import { addDashboard } from './commands/dashboard.ts'
@@ -161,6 +162,8 @@ const COMMANDS = [
   addProfiles,
   addService,
   addStore,
+  addBackup,
+  addRestore,
   addImportHub,
   addVersion,
 ]

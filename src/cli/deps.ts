@@ -1,4 +1,5 @@
 import type { CodedError, UnixMs } from '../base/index.ts'
+import type { Backup } from '../node/backup/index.ts'
 import type { ConfigFlags } from '../node/config/index.ts'
 import type {
   LendView,
@@ -7,7 +8,7 @@ import type {
   SwitchesView,
   SwitchRequest,
 } from '../node/control/index.ts'
-import type { AsideFolder, HubContents, RebuildReport, StoreReport } from '../node/index.ts'
+import type { AsideFolder, HubContents, PreparedRestore, RebuildReport, StoreReport } from '../node/index.ts'
 import type { Membership } from './render/role.ts'
 import type { ServiceManager } from './service/service-manager.ts'
 
@@ -38,6 +39,8 @@ export interface CliDeps {
   rejoinStore(dataDir: string, options: { force: boolean }): Promise<RebuildReport>
   /** Reads the files of a former hub. @throws CodedError `input.invalid` */
   readHub(folder: string, now: UnixMs): Promise<HubContents>
+  /** Looks for the machines of a backup, and changes nothing yet. @throws CodedError `backup.…` */
+  prepareRestore(dataDir: string, backup: Backup): Promise<PreparedRestore>
   /** The machine of a stopped node, and the others of its mesh; `undefined` when the folder belongs to no mesh. */
   machineAtRest(dataDir: string): Promise<{ nodeId: string; others: readonly string[] } | undefined>
   /** Moves the data of a stopped node away; `undefined` when there are none. @throws CodedError `store.write_failed`, `store.other_account` */

@@ -45,6 +45,7 @@ const deps: CliDeps = {
   startDetached,
   rejoinStore: async (dataDir, options) => (await import('../node/index.ts')).rejoinStore(dataDir, options),
   readHub: async (folder, now) => (await import('../node/index.ts')).readHub(folder, now),
+  prepareRestore: async (...asked) => (await import('../node/index.ts')).prepareRestore(...asked),
   connect: (dataDir) => new ControlClient(dataDir),
   service: serviceOfThisMachine(),
 }

@@ -3,6 +3,7 @@
  * shows how the parts are connected, `start-node.ts` how a node starts on a real machine.
  */
 export { AuthorityClient } from './authority/authority-client.ts'
+export { type PreparedRestore, prepareRestore, type RestorePlan } from './backup/restore.ts'
 export type { ConfigFlags, NodeSettings } from './config/index.ts'
 export { ControlClient, controlSocketPath } from './control/index.ts'
 export { initNode, joinNode, type MadeFolder } from './data-dir/folder.ts'

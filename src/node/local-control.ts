@@ -76,6 +76,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly events: EventLog
   readonly rules: Pick<RuleControl, 'ask' | 'replay'>
   readonly hub: HubImport
+  readonly backup: NodeControl['backup']
   readonly examination: Examination
   /** Loads the configuration as at the start. Only `remote` of it counts while the node runs. */
   readonly readConfig: () => WholeConfig
@@ -211,6 +212,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly reactions: NodeControl['reactions'] = (request) => this.init.rules.ask(request)
   readonly replayRules: NodeControl['replayRules'] = (request) => this.init.rules.replay(request)
   readonly importHub: NodeControl['importHub'] = (request) => this.init.hub.take(request)
+  readonly backup: NodeControl['backup'] = () => this.init.backup()
   readonly overview: NodeControl['overview'] = () => this.init.overview.look(this)
   readonly cancelAt: NodeControl['cancelAt'] = (request) => this.init.overview.cancel(request)
   readonly artifacts: NodeControl['artifacts'] = (id, request) => this.init.artifacts.of(taskId(id), request)

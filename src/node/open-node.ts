@@ -13,13 +13,11 @@ import { type Identity, loadIdentity } from './identity/index.ts'
 import { rosterFacts } from './joining/roster-facts.ts'
 import { RecentClients } from './legacy/recent-clients.ts'
 import type { Lifecycle } from './lifecycle.ts'
+import { nextLife } from './members/life-store.ts'
 import { RosterBook } from './members/roster-book.ts'
 import { loadRoster, saveRoster } from './members/roster-store.ts'
 import { Switches } from './rollout/switches.ts'
 import { type Scheduler, SystemScheduler } from './transport/ports.ts'
-
-/** The key of the number of runs, from which the node's incarnations are made. */
-const LIFE_KEY = 'incarnation'
 
 /** The opened parts, from which everything else is built. */
 export interface OpenedNode {
@@ -102,21 +100,6 @@ export async function openNode(
     fatal,
   }
 }
-
-/**
- * Higher in each run, and on disk before any peer hears it. A rebuilt store may have lost the last number. Then it
- * continues from the wall clock's seconds, which no count of restarts reaches.
- */
-async function nextLife({ meta, rejoin }: NodeStores, clock: Clock): Promise<number> {
-  const saved = meta.get(LIFE_KEY)
-  const first = rejoin.isPending ? Math.floor(clock.wall() / 1000) : 1
-  const next = saved === undefined ? first : Number(new TextDecoder().decode(saved)) + 1
-  await keepLife(meta, next)
-  return next
-}
-
-export const keepLife = (meta: MetaStore, life: number): Promise<void> =>
-  meta.put(LIFE_KEY, new TextEncoder().encode(String(life)))
 
 function createBook(identity: Identity, meta: MetaStore, logger: Logger): RosterBook {
   const book = new RosterBook({

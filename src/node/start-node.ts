@@ -14,6 +14,7 @@ import type { MeshNetwork } from '../net/index.ts'
 import { freePort } from '../net/index.ts'
 import { Artifacts } from './artifacts/artifacts.ts'
 import { audited } from './audit/audited-control.ts'
+import { copyOfMesh } from './backup/mesh-copy.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
 import { createControlServer, type NodeControl, type StatusView } from './control/index.ts'
 import { Dashboard } from './dashboard.ts'
@@ -33,12 +34,13 @@ import { Lifecycle } from './lifecycle.ts'
 import { Listening } from './listening.ts'
 import { LocalControl } from './local-control.ts'
 import { createMetrics } from './measuring.ts'
+import { keepLife } from './members/life-store.ts'
 import type { RosterBook } from './members/roster-book.ts'
 import { MeshNode } from './mesh-node.ts'
 import { createModels } from './model-parts.ts'
 import type { Models } from './models/models.ts'
 import { createNetwork, facadeDoor, keepConnected, peerDoor } from './networking.ts'
-import { keepLife, type OpenedNode, openNode } from './open-node.ts'
+import { type OpenedNode, openNode } from './open-node.ts'
 import { MeshOverview } from './overview/mesh-overview.ts'
 import { createRules } from './reacting.ts'
 import type { RuleControl } from './reactions/rule-control.ts'
@@ -233,7 +235,7 @@ async function compose(
     ],
     overview: new MeshOverview({ ...opened, self: identity, gpus: execution.gpus, node }),
     ...{ ...fleet, forwards, artifacts, dashboard, models, folders: node.files.folders },
-    ...{ enrolment, words, rules },
+    ...{ enrolment, words, rules, backup: () => copyOfMesh(opened, node, peerAddresses()) },
     expelling: new Expelling({ ...opened, node }),
     ...rolloutParts(opened, { node, network, listening, facade, otel, rules, artifacts, lifecycle }),
     ...examiningParts({ ...opened, node, network, listening, lifecycle }),

@@ -6,6 +6,7 @@
 import { assert, type LogIndex, type PeerId, term } from '../base/index.ts'
 import { NO_CONFIGURATION } from './configuration.ts'
 import { encodeConfiguration } from './configuration-codec.ts'
+import type { Snapshot } from './snapshot.ts'
 import type { RaftState } from './state.ts'
 
 export interface Takeover {
@@ -16,13 +17,22 @@ export interface Takeover {
   readonly data: Uint8Array
 }
 
+/** The beginning of the new log. */
+export function takeoverBase(
+  self: PeerId,
+  index: LogIndex,
+  learners: readonly PeerId[],
+): Omit<Snapshot, 'data'> {
+  const others = learners.filter((peer) => peer !== self).sort()
+  const configuration = encodeConfiguration({ ...NO_CONFIGURATION, voters: [self], learners: others })
+  return { index, term: term(index), configuration }
+}
+
 /** The new log counts as soon as it is on the disk. Then this server is elected with its next tick. */
 export function takeOver(state: RaftState, { index, learners, data }: Takeover): void {
   assert(state.pendingSnapshot === undefined, 'no snapshot is being installed')
-  const others = learners.filter((peer) => peer !== state.self).sort()
-  const configuration = encodeConfiguration({ ...NO_CONFIGURATION, voters: [state.self], learners: others })
   state.becomeFollower(term(index), undefined)
   // Answers to leaders and candidates of the old group have no meaning any more.
   state.messagesAfterPersist = []
-  state.takeSnapshot({ index, term: term(index), configuration, data })
+  state.takeSnapshot({ ...takeoverBase(state.self, index, learners), data })
 }

@@ -135,6 +135,7 @@ function fakeDeps(control: FakeControl): CliDeps {
     startDetached: async () => undefined,
     rejoinStore: async () => ({ movedTo: '/data/db.damaged', store: SOUND, lost: [] }),
     readHub: async () => ({ items: [], leftOut: [] }),
+    prepareRestore: async (...asked) => (await import('../../src/node/index.ts')).prepareRestore(...asked),
     connect: () => clientOf(control),
     service: new FakeService(),
   }
@@ -206,6 +207,7 @@ function clientOf(control: NodeControl): NodeControlClient {
     invite: (request) => control.invite(request),
     words: (request) => control.words(request),
     importHub: (request) => control.importHub(request),
+    backup: () => control.backup(),
     expulsionPlan: async (request) => control.expulsionPlan(request),
     expel: (request) => control.expel(request),
     lend: async (request) => control.lend(request),

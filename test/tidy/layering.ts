@@ -33,6 +33,7 @@ const NODE_FOLDERS = [
   'authority',
   'data-dir',
   'joining',
+  'backup',
   'worker',
   'devices',
   'submitter',

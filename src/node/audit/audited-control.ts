@@ -71,6 +71,7 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
         ? control.browsers(asked)
         : change('page.sign_out', `${asked.signOut}`, () => control.browsers(asked)),
     importHub: (asked) => change('hub.import', '', () => control.importHub(asked)),
+    backup: () => change('mesh.backup', '', () => control.backup()),
     kept: (asked) =>
       asked.deletes ? change('files.clean', asked.on ?? '', () => control.kept(asked)) : control.kept(asked),
     results: (id, asked) => change(`results.${asked.does}`, id, () => control.results(id, asked)),

@@ -92,6 +92,7 @@ export const CALLS: Readonly<Record<ControlCall, Call>> = {
   'POST /v1/schedules': (control, { body }) => control.schedules(checked(scheduleRequestSchema, body)),
   'POST /v1/schedules/logs': scheduleLogs,
   'POST /v1/hub': (control, { body }) => control.importHub(checked(hubImportSchema, body)),
+  'POST /v1/backup': backup,
   'POST /v1/switches': (control, { body }) => control.switches(checked(switchRequestSchema, body)),
   'POST /v1/rollout': (control, { body }) => control.rollout(checked(rolloutRequestSchema, body)),
   'POST /v1/invites': (control, { body }) => control.invite(checked(inviteRequestSchema, body)),
@@ -166,6 +167,12 @@ async function revoke(control: NodeControl, { body }: Asked): Promise<object> {
 function stop(control: NodeControl): object {
   control.stop()
   return {}
+}
+
+function backup(control: NodeControl, { stream }: Asked): Promise<void> {
+  return stream(async (to) =>
+    reportEvent(to, { type: 'output', stream: 'stdout', chunk: await control.backup() }),
+  )
 }
 
 function followEvents(control: NodeControl, { body, stream }: Asked): Promise<void> {

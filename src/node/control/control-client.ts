@@ -228,6 +228,15 @@ export class ControlClient extends ControlRequests implements NodeControlClient 
     return this.readLog({ path: '/v1/schedules/logs', body, signal }, about, report)
   }
 
+  async backup(): Promise<Uint8Array> {
+    const chunks: Uint8Array[] = []
+    const call = { path: '/v1/backup', body: {}, signal: new AbortController().signal }
+    await this.readLog(call, { what: 'the backup', look: 'populi status' }, async (event) => {
+      if (event.type === 'output') chunks.push(event.chunk)
+    })
+    return Buffer.concat(chunks)
+  }
+
   private async readLog(
     { path, body, signal }: Required<Pick<Call, 'path' | 'body' | 'signal'>>,
     about: { readonly what: string; readonly look: string },

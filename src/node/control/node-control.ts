@@ -181,6 +181,11 @@ export interface NodeControl {
    */
   importHub(request: HubImportRequest): Promise<readonly HubOutcome[]>
   /**
+   * The encoded state of the mesh for a backup, with everything that was acknowledged before the call.
+   * @throws CodedError `authority.no_leader`, `operation.timeout`
+   */
+  backup(): Promise<Uint8Array>
+  /**
    * Lists the schedules, or shows or changes one, which is then the only one in the answer.
    * @throws CodedError `schedule.*`, `input.invalid`; for a change also `authority.no_leader`, `authority.feature_off`
    */

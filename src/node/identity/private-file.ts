@@ -100,7 +100,7 @@ async function linkUnlessTaken(draft: string, path: string): Promise<boolean> {
 }
 
 /** Makes the new name itself durable. */
-async function syncFolder(path: string): Promise<void> {
+export async function syncFolder(path: string): Promise<void> {
   const folder = await open(path, constants.O_RDONLY)
   try {
     await folder.sync()

@@ -27,6 +27,10 @@ const KEY_OF_MADE = 'made-invites'
 /** All that can be open in the replicated state, and as many that were made here and are not in it yet. */
 const ENDED_MAX = 2 * LIMITS.invitesMax
 
+/** Ends invites in the store of a stopped node. */
+export const saveEndedInvites = (meta: MetaStore, inviteIds: readonly string[]): Promise<void> =>
+  meta.put(KEY, encode(inviteIds))
+
 interface ExpulsionDutiesInit {
   readonly self: PeerId
   readonly machine: AuthorityStateMachine

@@ -15,6 +15,11 @@ const bookSchema = z.record(
   z.array(z.string().max(LIMITS.addressBytesMax)).max(LIMITS.addressesMax),
 )
 
+export const saveAddresses = (
+  meta: MetaStore,
+  known: ReadonlyMap<PeerId, readonly string[]>,
+): Promise<void> => meta.put(KEY, encode(Object.fromEntries(known)))
+
 export class AddressBook {
   private readonly meta: MetaStore
   private readonly roster: RosterBook
@@ -50,7 +55,7 @@ export class AddressBook {
     this.known.set(peer, [...addresses])
     this.changed()
     this.saving = this.saving
-      .then(() => this.meta.put(KEY, encode(Object.fromEntries(this.known))))
+      .then(() => saveAddresses(this.meta, this.known))
       .catch((error: unknown) => this.logger.error({ err: error }, 'the address book could not be saved'))
   }
 

@@ -23,12 +23,23 @@ const requestSchema = z.object({
    * that it knows.
    */
   nodeIds: idsSchema.optional(),
+  /** Asks also for machines that only another member has told of. A restore looks for them, and admits none. */
+  withTold: z.boolean().optional(),
 })
 const entriesSchema = z.object({
   entries: z.array(rosterEntrySchema).max(ENTRIES_MAX),
   /** The asked node has further entries that the asking one lacks. */
   more: z.boolean(),
 })
+
+/** The entries that `peer` has and the request lacks. @throws CodedError as `Rpc.request` */
+export async function askForRoster(
+  rpc: Rpc,
+  peer: PeerId,
+  request: z.input<typeof requestSchema>,
+): Promise<z.output<typeof entriesSchema>> {
+  return decode(entriesSchema, await rpc.request(peer, 'roster.list', encode(request), TIMEOUT_MS), 'roster')
+}
 
 export class RosterExchange {
   private readonly rpc: Rpc
@@ -42,11 +53,11 @@ export class RosterExchange {
     this.book = init.book
     this.logger = init.logger
     init.rpc.handle('roster.list', async (_from, body) => {
-      const { known, nodeIds } = decode(requestSchema, body, 'roster request')
+      const { known, nodeIds, withTold } = decode(requestSchema, body, 'roster request')
       const nodeIdOf = new Map(known.map((peer, at) => [peer, nodeIds?.[at]]))
       const isKnown = ({ peer }: RosterEntry): boolean => nodeIdOf.has(peer)
       const isRenamed = ({ peer, nodeId }: RosterEntry): boolean => (nodeIdOf.get(peer) ?? nodeId) !== nodeId
-      const all = this.book.list().filter(({ peer }) => this.book.isConfirmed(peer))
+      const all = this.book.list().filter(({ peer }) => withTold || this.book.isConfirmed(peer))
       // A machine that gave its node id up comes before the machine that has the id today.
       const missing = [...all.filter(isRenamed), ...all.filter((entry) => !isKnown(entry))]
       return encode({ entries: missing.slice(0, ENTRIES_MAX), more: missing.length > ENTRIES_MAX })
@@ -69,15 +80,10 @@ export class RosterExchange {
     try {
       for (let more = true; more; ) {
         const list = this.book.list()
-        const body = encode({
+        const answer = await askForRoster(this.rpc, peer, {
           known: list.map(({ peer }) => peer),
           nodeIds: list.map(({ nodeId }) => nodeId),
         })
-        const answer = decode(
-          entriesSchema,
-          await this.rpc.request(peer, 'roster.list', body, TIMEOUT_MS),
-          'roster',
-        )
         this.book.add(answer.entries, peer)
         more = answer.more && this.book.list().length > list.length
       }

@@ -224,6 +224,7 @@ const control = {
   'POST /v1/schedules': ADMIN,
   'POST /v1/schedules/logs': ADMIN,
   'POST /v1/hub': ADMIN,
+  'POST /v1/backup': ADMIN,
   /** `--everywhere` needs the role of `switch.order`. */
   'POST /v1/switches': ALL,
   'POST /v1/rollout': ALL,

@@ -208,6 +208,7 @@ export class FakeControl extends FakeOverview implements NodeControl {
     return this.onFollow(query, report, signal)
   }
 
+  backup: NodeControl['backup'] = async () => new Uint8Array()
   words: NodeControl['words'] = (request) => this.shownWords.show(request)
   expulsionPlan: NodeControl['expulsionPlan'] = async () => this.expulsion.plan
   expel: NodeControl['expel'] = (request) => this.expulsion.give(request)

@@ -1,0 +1,42 @@
+/**
+ * Finds out which peers run, without belonging to their mesh. A peer proves its key in the Noise handshake, before its gate
+ * refuses the stranger. So this disturbs none of its connections, and another machine at its address does not count.
+ */
+import { randomBytes } from 'node:crypto'
+import type { PeerId, ScopeId } from '../base/index.ts'
+import { addressOfPeer } from './addresses.ts'
+import { Dialler } from './dialler.ts'
+import { createHost } from './host.ts'
+import { privateKeyOfSeed } from './identity.ts'
+import { DEFAULT_SETTINGS } from './settings.ts'
+
+/** @param patienceMs how long each address has to answer. */
+export async function whoAnswers<Peer extends { peer: PeerId; addresses: readonly string[] }>(
+  scopeId: ScopeId,
+  peers: readonly Peer[],
+  patienceMs: number,
+): Promise<readonly Peer[]> {
+  const proven = new Set<string>()
+  const settings = { ...DEFAULT_SETTINGS, addressDialTimeoutMs: patienceMs, dialTimeoutMs: 2 * patienceMs }
+  const dialler = new Dialler(settings)
+  const host = await createHost({
+    ...{ scopeId, settings, dialler, listen: [], announce: [] },
+    privateKey: privateKeyOfSeed(randomBytes(32)),
+    gate: {
+      denyOutboundEncryptedConnection: (remote) => {
+        proven.add(remote.toString())
+        return true
+      },
+    },
+  })
+  await host.start()
+  // Each dial fails, at the latest at the gate above.
+  await Promise.allSettled(
+    peers.map(({ peer, addresses }) => {
+      const texts = addresses.flatMap((text) => addressOfPeer(peer, text)?.toString() ?? [])
+      return dialler.dial(host, texts, AbortSignal.timeout(settings.dialTimeoutMs))
+    }),
+  )
+  await host.stop()
+  return peers.filter(({ peer }) => proven.has(peer))
+}

@@ -1,0 +1,131 @@
+/** A mesh with 10,000 rows loses its voter and the machine that made the backup, and comes back from the file. */
+import { existsSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, it } from 'vitest'
+import { z } from 'zod'
+import { addRows } from '../../bootstrap/bench/backup.ts'
+import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { ControlClient } from '../../src/node/index.ts'
+import { PATIENT, ran, TestMesh } from './support/mesh.ts'
+
+const ROWS = 10_000
+const figures = z.looseObject({ rows: z.record(z.string(), z.number()), digest: z.string() })
+type Figures = z.output<typeof figures>
+
+let mesh: TestMesh
+let desk: DemoNode
+const others = new Map<string, DemoNode>()
+let saved: Figures
+let lastToken: number
+
+/** Only desk votes. */
+function machine(name: string): DemoNode {
+  const env = { POPULI_VOTER: 'never', POPULI_LEASE_TTL_MS: '60000' }
+  const node = others.get(name) ?? new DemoNode(mesh.folder, name, env)
+  others.set(name, node)
+  return node
+}
+
+const controlOf = ({ dataDir }: DemoNode) => new ControlClient(dataDir, { silenceMsMax: PATIENT.timeout })
+
+async function meet(node: DemoNode, name: string): Promise<void> {
+  const look = async () => (await controlOf(node).nodes()).find(({ nodeId }) => nodeId === name)
+  await expect
+    .poll(look, PATIENT)
+    .toMatchObject({ status: 'alive', remoteExecute: true, link: { path: 'loopback' } })
+}
+
+async function admit(name: string, role: 'admin' | 'worker'): Promise<void> {
+  const { invite } = await controlOf(desk).invite({ ttlMs: 600_000, role })
+  await machine(name).cli(['join', '-', '--node-id', name], invite)
+  await machine(name).up()
+  await meet(desk, name)
+}
+
+async function sealed(node: DemoNode, words: readonly string[], file = 'mesh.backup'): Promise<Figures> {
+  const argv = [...words, join(mesh.folder, file), '--json', '--passphrase-file', '-']
+  return figures.parse(JSON.parse(await node.cli(argv, 'tiger maple canoe violin\n')))
+}
+
+async function expectRefusal(text: string): Promise<void> {
+  const argv = ['restore', join(mesh.folder, 'mesh.backup'), '--yes', '--passphrase-file', '-']
+  await expect(machine('new-disk').cli(argv, 'tiger maple canoe violin')).rejects.toThrow(text)
+  expect(existsSync(machine('new-disk').dataDir)).toBe(false)
+}
+
+async function tokenOnWorker(from: DemoNode): Promise<number> {
+  await meet(from, 'rented')
+  const { task } = await ran(from, 'rented', ['true'])
+  expect(task).toMatchObject({ state: 'completed', node: 'rented' })
+  return task?.leaseId ?? Number.NaN
+}
+
+beforeAll(async () => {
+  mesh = await TestMesh.form(['desk'])
+  desk = mesh.get('desk')
+  await addRows(desk.dataDir)
+  await desk.cli(['schedule', 'add', 'mail', '--cron', '0 0 29 2 *', '--', 'true'])
+})
+
+afterAll(async () => {
+  await Promise.all([...others.values()].map((node) => node.end('SIGKILL')))
+  await mesh?.end()
+})
+
+it('4 real nodes: an admin without a vote saves all rows, and a worker may not', async () => {
+  await admit('nas', 'admin')
+  await admit('laptop', 'admin')
+  await admit('rented', 'worker')
+  const nas = machine('nas')
+  for (const name of ['desk', 'laptop', 'rented']) await meet(nas, name)
+  await meet(machine('laptop'), 'rented')
+  await nas.cli(['schedule', 'add', 'photos', '--cron', '0 0 29 2 *', '--', 'echo', 'saved'])
+  await nas.cli(['admin', 'quarantine', 'laptop'])
+  saved = await sealed(nas, ['backup'])
+  expect(saved.rows).toMatchObject({ once: ROWS, roster: 4, schedule: 2, order: 1 })
+  await expect(controlOf(machine('rented')).backup()).rejects.toMatchObject({ code: 'role.not_allowed' })
+  lastToken = await tokenOnWorker(nas)
+})
+
+it('5 real nodes: a restore is refused while its machine, the voter, or an admin that joined later answers', async () => {
+  await admit('late', 'admin')
+  await meet(machine('rented'), 'late')
+  await expectRefusal('nas, on which this backup was made, is running')
+  await machine('nas').end('SIGKILL')
+  await machine('laptop').end('SIGTERM')
+  await expectRefusal('the mesh lives on in desk,')
+  await desk.end('SIGKILL')
+  await expectRefusal('the mesh lives on in late,')
+  await machine('late').end('SIGKILL')
+})
+
+it('2 real nodes: the restore has the same counts and digest, and the surviving worker gets higher tokens', async () => {
+  await rm(machine('nas').dataDir, { recursive: true })
+  const nas = machine('new-disk')
+  const { rows, digest, ...plan } = await sealed(nas, ['restore', '--yes'])
+  expect({ rows, digest }).toEqual({ rows: saved.rows, digest: saved.digest })
+  expect(plan).toMatchObject({
+    expelled: ['desk'],
+    answering: ['rented'],
+    silent: ['laptop'],
+    newer: ['late'],
+    older: [],
+  })
+  expect(plan).toMatchObject({ stoppedSchedules: ['mail'] })
+  await nas.up()
+  await expect.poll(async () => (await nas.status()).authority.leader, PATIENT).toBe('nas')
+  expect(await tokenOnWorker(nas)).toBeGreaterThan(lastToken)
+  const known = async () => (await controlOf(machine('rented')).nodes()).map(({ nodeId }) => nodeId)
+  await expect.poll(known, PATIENT).not.toContain('desk')
+  expect(await nas.cli(['schedule', 'run', 'photos', '-f'])).toContain('saved\n')
+})
+
+it('3 real nodes: an admin that was off follows the restored log, and has its rows', async () => {
+  const laptop = machine('laptop')
+  await laptop.up()
+  await expect
+    .poll(async () => (await laptop.status()).authority, PATIENT)
+    .toMatchObject({ leader: 'nas', voters: ['nas'] })
+  expect((await sealed(laptop, ['backup'], 'second.backup')).rows).toMatchObject({ once: ROWS, roster: 4 })
+})
