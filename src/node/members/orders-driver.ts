@@ -284,7 +284,7 @@ export class OrdersDriver {
   /** A machine that has left still knows itself. */
   private expel(): void {
     const { roster, transport } = this.init
-    do roster.expel(new Set([...this.book.out].filter((peer) => peer !== transport.self)))
+    do roster.expel(new Set([...this.book.out].filter((peer) => peer !== transport.self)), this.book.departed)
     while (
       // The roster has dropped machines that only an expelled one had told of, and their expulsions end with them.
       this.book.judge()

@@ -61,6 +61,7 @@ export class RosterBook {
   /** See `KeptEntry`. */
   private readonly toldBy = new Map<PeerId, PeerId>()
   private out: ReadonlySet<PeerId> = new Set()
+  private departed: ReadonlySet<PeerId> = new Set()
   /** Machines that belonged to the mesh for a time that is over. */
   private ended: ReadonlySet<PeerId> = new Set()
   private hasRootKey = true
@@ -167,10 +168,15 @@ export class RosterBook {
     this.tellAdded(added)
   }
 
-  /** Sets the machines that do not belong to the mesh, whatever their credentials say; replaces the former set. */
-  expel(out: ReadonlySet<PeerId>): void {
+  /**
+   * Sets the machines that do not belong to the mesh, whatever their credentials say; replaces the former set.
+   * @param departed those of them that have left in good order. What they have told still counts, because a worker may know all
+   *   remaining admins only from them.
+   */
+  expel(out: ReadonlySet<PeerId>, departed: ReadonlySet<PeerId> = new Set()): void {
     this.change(() => {
       this.out = out
+      this.departed = departed
     })
   }
 
@@ -264,7 +270,8 @@ export class RosterBook {
       isDropping = false
       for (const [peer, teller] of this.toldBy) {
         const facts = this.facts.get(peer)
-        if (this.isAdmitted(teller) && facts !== undefined && this.mayBeTold(facts)) continue
+        const isBelieved = this.isAdmitted(teller) || (this.isKnown(teller) && this.departed.has(teller))
+        if (isBelieved && facts !== undefined && this.mayBeTold(facts)) continue
         this.drop(peer)
         isDropping = true
       }
