@@ -16,6 +16,7 @@ import { judge, type Verdict } from './judge.ts'
 import { readOptions } from './options.ts'
 import { readOverlayOptions } from './overlay/overlay-options.ts'
 import { drillOverlay, measure } from './overlay/run-overlay.ts'
+import { drillRebirth } from './rebirth.ts'
 import { type CellPlan, runCells } from './run-cells.ts'
 import { USAGE } from './usage.ts'
 
@@ -115,6 +116,8 @@ async function run(what: string | undefined, argv: readonly string[]): Promise<n
       return drill(readFilesOptions(argv), playFilesCell)
     case 'absence':
       return drillAbsence(argv, sayer(false))
+    case 'rebirth':
+      return drillRebirth(argv, sayer(false))
     case 'facade':
       return (await facade(argv)) ? 0 : 1
     case 'overlay':

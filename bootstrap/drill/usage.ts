@@ -1,4 +1,4 @@
-export const USAGE = `npm run drill -- tasks|files|absence|facade|overlay [options]
+export const USAGE = `npm run drill -- tasks|files|absence|facade|overlay|rebirth [options]
 
   Tests real nodes with real faults (docs/drills.md).
 
@@ -26,6 +26,8 @@ facade: old clients send requests to three nodes, while the leader is killed eve
   --minutes N   length of the drill (1)
   --seed N      seed for the behaviour of the clients (random)
   --json        as above
+
+rebirth: the founder of a mesh leaves, loses its disk, and joins again without a key press
 
 overlay: the WireGuard network between a household and a rented machine comes late, changes its address, loses long packets, or works in one direction only
 

@@ -51,14 +51,14 @@ export class Expelling {
   /**
    * Expels machines, or lets this one leave. Resolves when every connected machine has confirmed it, or after two seconds. If
    * the machines had the majority of the votes, it also waits for the new leader.
-   * @throws CodedError `task.no_such_node`, `role.not_allowed`, `order.sole_expulsion`, `limit.exceeded`, or as
-   *   `Takeovers.carryOut`
+   * @throws CodedError `task.no_such_node`, `role.not_allowed`, `order.sole_expulsion`, `leave.vote_needed`,
+   *   `limit.exceeded`, or as `Takeovers.carryOut`
    */
   async expel(request: ExpulsionRequest): Promise<ExpulsionView> {
     const { node, identity } = this.init
     const subjects = this.find(request.nodes)
     const isLeaving = subjects.includes(identity.peerId)
-    if (isLeaving) await this.prepareToLeave(subjects)
+    if (isLeaving) await this.prepareToLeave(subjects, request.force === true)
     const others = this.others(subjects)
     const effects = this.effectsOf(subjects)
     const about = { on: true, reason: undefined }
@@ -220,8 +220,8 @@ export class Expelling {
     return { isHeard: false, repeatOn: judge?.nodeId }
   }
 
-  private async prepareToLeave(subjects: readonly PeerId[]): Promise<void> {
-    const { node, identity, scheduler, clock } = this.init
+  private async prepareToLeave(subjects: readonly PeerId[], isForced: boolean): Promise<void> {
+    const { node, identity } = this.init
     const self = identity.peerId
     if (subjects.length > 1)
       throw new CodedError('input.invalid', {
@@ -231,9 +231,20 @@ export class Expelling {
       })
     const returning = this.returning(subjects)
     if (returning.length > 0) throw new CodedError('order.sole_expulsion', { nodes: returning.join(' ') })
-    const heirs = this.others(subjects).filter(({ status }) => status === 'alive')
+    const others = this.others(subjects)
+    if (others.length === 0 || !this.voters().includes(self)) return
+    const { isRetired } = node.orders.standing(self)
+    const hasHeir = others.some(({ status, peer }) => status === 'alive' && this.init.book.isAdmin(peer))
+    if (hasHeir) await this.handVoteOver(self)
+    if (isForced || !this.voters().includes(self) || this.votesWithout(subjects).votes === 'enough') return
+    if (hasHeir && !isRetired)
+      await node.orders.give({ subject: self, field: 'retire', on: false, reason: undefined })
+    throw new CodedError('leave.vote_needed', { node: this.nameOf(self) })
+  }
+
+  private async handVoteOver(self: PeerId): Promise<void> {
+    const { node, scheduler, clock } = this.init
     const before = this.voters()
-    if (heirs.length === 0 || !before.includes(self)) return
     // The vote of a retired machine is replaced without delay, but that takes a majority in which it still counts.
     await node.orders.give({ subject: self, field: 'retire', on: true, reason: undefined })
     const canAdmit = (peer: PeerId): boolean => before.includes(peer) || node.rootKeys.canAdmit(peer)

@@ -11,6 +11,7 @@ import type { EventSink } from './events/node-events.ts'
 import type { Identity, RecordSigner, SigningKey } from './identity/index.ts'
 import type { OrderKeys } from './members/order-judge.ts'
 import type { RosterBook } from './members/roster-book.ts'
+import type { TraitBook } from './members/trait-book.ts'
 import type { TaskIds } from './submitter/task-ids.ts'
 import type { ByteStreams, Scheduler, Transport } from './transport/ports.ts'
 import type { ArtifactFolders, Executor, FunctionExecutor, TaskDevices } from './worker/worker-context.ts'
@@ -52,6 +53,8 @@ export interface MeshNodeInit {
   readonly keepLife: (life: number) => Promise<void>
   readonly recordSigner: RecordSigner
   readonly book: RosterBook
+  /** Absent in a simulation. */
+  readonly traits?: TraitBook
   readonly ownRecord: (runningTasks: number) => NodeRecord
   /** Replaces the identity's key, because a simulation has no keys. */
   readonly orderKeys?: OrderKeys

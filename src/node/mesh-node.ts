@@ -386,6 +386,7 @@ export class MeshNode {
       onOrders: (from, message) => this.orders.hear(from, message),
       onRecord: (peer, record) => {
         this.addresses.learn(peer, record)
+        this.init.traits?.learn(peer, record)
         this.disks.heardRecord(peer, record)
         this.queue.changed()
       },

@@ -16,6 +16,7 @@ import type { Lifecycle } from './lifecycle.ts'
 import { nextLife } from './members/life-store.ts'
 import { RosterBook } from './members/roster-book.ts'
 import { loadRoster, saveRoster } from './members/roster-store.ts'
+import { TraitBook } from './members/trait-book.ts'
 import { Switches } from './rollout/switches.ts'
 import { type Scheduler, SystemScheduler } from './transport/ports.ts'
 
@@ -37,6 +38,7 @@ export interface OpenedNode {
   /** See `nextLife`. */
   readonly life: number
   readonly book: RosterBook
+  readonly traits: TraitBook
   readonly fatal: (error: CodedError) => void
 }
 
@@ -97,6 +99,7 @@ export async function openNode(
     clients: new RecentClients(clock),
     life: await nextLife(stores, clock),
     book,
+    traits: new TraitBook(stores.meta, book, logger),
     fatal,
   }
 }

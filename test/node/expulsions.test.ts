@@ -5,7 +5,7 @@ import { encode, type PeerId, toCodedError, unixMs } from '../../src/base/index.
 import { encodeStatement, type OrderStatement } from '../../src/membership/index.ts'
 import type { ExpulsionView } from '../../src/node/control/views/expulsion-view.ts'
 import type { Submission } from '../../src/node/submitter/submission.ts'
-import { done as doneIn, expel as expelIn } from './support/expelling.ts'
+import { done as doneIn, expel as expelIn, expellingAt } from './support/expelling.ts'
 import { standInKeys } from './support/order-keys.ts'
 import { entryOf, peerOf, VirtualMesh, type VirtualNode } from './support/virtual-mesh.ts'
 
@@ -263,6 +263,25 @@ describe('a machine that leaves', () => {
       expect(mesh.get('b').rootKey !== undefined).toBe(isRoot)
     },
   )
+
+  it('stays while the others have no majority without it, unless it is forced', async () => {
+    await start(['a', 'b'], 1)
+    mesh.link('a', 'b', false)
+    expect(await expel('a', 'a').catch(toCodedError)).toMatchObject({ code: 'leave.vote_needed' })
+    expect(mesh.get('a').node.orders.standing(peerOf('a')).isRetired).toBe(false)
+    const forced = expellingAt(mesh, 'a').expel({ nodes: ['a'], force: true })
+    expect(await done(forced)).toMatchObject({ expelled: ['a'], votes: 'stopped' })
+  })
+
+  it('is still believed about the machines that it has told of, until another one expels it', async () => {
+    await start(['a', 'b', 'c', 'd'], 3)
+    const { book } = mesh.get('b')
+    book.add([entryOf('late')], peerOf('d'))
+    await expel('d', 'd')
+    expect([book.isAdmitted(peerOf('d')), book.isAdmitted(peerOf('late'))]).toEqual([false, true])
+    await expel('a', 'd')
+    expect(book.isAdmitted(peerOf('late'))).toBe(false)
+  })
 
   it('must not bring back a machine that only it has expelled', async () => {
     await start(['a', 'b', 'c'], 3)

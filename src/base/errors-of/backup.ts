@@ -50,4 +50,34 @@ export const BACKUP_ERRORS = {
     4,
     'run `populi expel {node}` and then `populi invite` there, and let this machine join again',
   ),
+  'leave.needed': entry(
+    '{node} is still needed for: {what}',
+    409,
+    4,
+    'move or end that first, while `populi admin freeze {node}` keeps new work away; `populi leave --force` gives it up',
+  ),
+  'leave.vote_needed': entry(
+    'no other machine has taken the vote of {node}, and the mesh has no majority without it',
+    409,
+    4,
+    'start or invite another admin whose `authority.voter` is not `never`, and try again; `populi leave --force` leaves the mesh without a leader',
+  ),
+  'leave.no_archive': entry(
+    'cannot write the archive {path}: {reason}',
+    500,
+    1,
+    'this machine has not left; name another folder with `populi leave --archive FOLDER`',
+  ),
+  'enrol.never_seen': entry(
+    'this machine has never seen {node} running, and does not know its labels',
+    404,
+    3,
+    'try `populi invite --like {node}` on another admin, or leave the option out',
+  ),
+  'enrol.not_ready': entry(
+    'this machine has joined, but is not ready: {why}',
+    503,
+    5,
+    'it needs no new invite; `populi doctor` looks for the cause',
+  ),
 } as const satisfies Record<string, ErrorEntry>

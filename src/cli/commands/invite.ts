@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { LIMITS, ROLES, type Role } from '../../base/index.ts'
+import type { InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { choiceOption, durationOption } from '../options.ts'
 import { asRole } from '../render/role.ts'
@@ -8,7 +9,7 @@ import { duration } from '../render/time.ts'
 import { showWords } from '../setup/shown-words.ts'
 
 export function addInvite(cli: Cli, program: Command): void {
-  addCommand<{ ttl: number; role?: Role; for?: number }>(
+  addCommand<{ ttl: number; role?: Role; for?: number; like?: string }>(
     cli,
     program,
     'invite',
@@ -20,16 +21,17 @@ export function addInvite(cli: Cli, program: Command): void {
         'populi invite',
         'populi invite --ttl 1h | ssh attic populi join -',
         'populi invite --role worker --for 7d',
+        'populi invite --like attic',
       ],
     },
-    async ({ ttl, role, for: forMs }) => {
-      const made = await cli.client.invite({ ttlMs: ttl, role, forMs })
+    async ({ ttl, role, for: forMs, like }) => {
+      const made = await cli.client.invite({ ttlMs: ttl, role, forMs, like })
       await cli.answer(made, ({ invite }) => `${invite}\n`)
       if (cli.json) return
       const left = duration(Math.round((made.expiresUnixMs - cli.io.now()) / 1000) * 1000)
       await cli.say(
-        `This invite admits one machine within ${left}${membership(role, forMs)}. Run \`populi up\` on that machine and paste the invite.\n` +
-          `${reach(made.urls)}\n`,
+        `This invite admits one machine within ${left}${membership(made.like?.role ?? role, forMs)}. Run \`populi up\` on that machine and paste the invite.\n` +
+          `${handedOn(made)}${reach(made.urls)}\n`,
       )
       const { isStdinTerminal, stdout, stderr } = cli.io
       if (isStdinTerminal && stdout.isTerminal && stderr.isTerminal) await showWords(cli, made.invite)
@@ -46,6 +48,7 @@ export function addInvite(cli: Cli, program: Command): void {
       `what the machine may do: ${ROLES.join(', ')} (default: admin)`,
       choiceOption('--role', ROLES),
     )
+    .option('--like <node>', 'hand on the role, fleet role and labels of a present or former machine')
     .option(
       '--for <duration>',
       'how long the machine belongs to the mesh (default: until it leaves or is expelled)',
@@ -57,6 +60,13 @@ export function addInvite(cli: Cli, program: Command): void {
 function membership(role: Role | undefined, forMs: number | undefined): string {
   const parts = [...(role ? [asRole(role)] : []), ...(forMs ? [`for ${duration(forMs)}`] : [])]
   return parts.length === 0 ? '' : `, ${parts.join(' and ')}`
+}
+
+function handedOn({ like }: InviteView): string {
+  if (like === undefined) return ''
+  const role = like.fleetRole === undefined ? 'no fleet role' : `the fleet role ${like.fleetRole}`
+  const labels = like.labels.length === 0 ? 'no labels' : `these labels: ${like.labels.join(', ')}`
+  return `The machine gets ${role} and ${printable(labels)}.\n`
 }
 
 const LOOPBACK = /^https?:\/\/(127\.|\[::1\])/

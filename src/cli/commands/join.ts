@@ -1,8 +1,10 @@
 import type { Command } from 'commander'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { logOf } from '../detached-node.ts'
 import type { CliIo } from '../io.ts'
 import { printable } from '../render/text.ts'
+import { type Readiness, waitUntilReady } from '../setup/readiness.ts'
 import { inviteFor } from '../setup/typed-words.ts'
 import { enrolled } from './init.ts'
 
@@ -10,8 +12,20 @@ import { enrolled } from './init.ts'
 export const AT =
   'address of the machine that shows the three words, if it is not on the same network: HOST or HOST:PORT'
 
+/** Enough for a large log over a slow line. */
+const READY_WITHIN_MS = 300_000
+
+interface JoinOptions {
+  readonly nodeId?: string
+  readonly at?: string
+  readonly on?: readonly string[]
+  readonly lend?: true
+  readonly service?: true
+  readonly waitReady?: true
+}
+
 export function addJoin(cli: Cli, program: Command): void {
-  addCommand<{ nodeId?: string; at?: string }>(
+  addCommand<JoinOptions>(
     cli,
     program,
     'join',
@@ -23,16 +37,11 @@ export function addJoin(cli: Cli, program: Command): void {
         'populi join tiger maple canoe',
         'populi join -',
         'ssh desk populi invite | populi join - --node-id attic',
+        'ssh desk populi invite --like attic | populi join - --on eth0 --lend --service --wait-ready',
       ],
     },
-    async ({ nodeId, at }, words) => {
-      // An invite that was pasted with line breaks arrives as several words.
-      const given = words.join(' ')
-      const invite = await inviteFor(cli, given === '-' ? await readInvite(cli.io) : given, at)
-      const joined = await cli.deps.join({ dataDir: cli.dataDir, invite, nodeId, onWait: waiting(cli) })
-      await cli.answer(joined, () => enrolled(cli, joined))
-      if (!cli.json) await cli.say('Start the node with `populi up`.\n')
-    },
+    // An invite that was pasted with line breaks arrives as several words.
+    (options, words) => join(cli, options, words.join(' ')),
   )
     .argument(
       '<invite...>',
@@ -40,6 +49,55 @@ export function addJoin(cli: Cli, program: Command): void {
     )
     .option('--at <address>', AT)
     .option('--node-id <name>', 'name of this machine in the mesh (default: its host name)')
+    .option(
+      '--on <interface>',
+      'listen on this network interface; can be repeated',
+      (name, before: string[] = []) => [...before, name],
+    )
+    .option('--lend', 'run tasks of the other machines')
+    .option('--service', 'install the node as a service, and start it')
+    .option(
+      '--wait-ready',
+      'start the node, and return when it has caught up with the mesh and has run a trial task',
+    )
+}
+
+async function join(cli: Cli, options: JoinOptions, given: string): Promise<void> {
+  const { nodeId, at, on, lend, service, waitReady } = options
+  const { dataDir, deps } = cli
+  // This is checked before the invite is used up.
+  const obstacle = service && deps.service.obstacle()
+  if (obstacle) throw obstacle
+  const invite = await inviteFor(cli, given === '-' ? await readInvite(cli.io) : given, at)
+  // As with `populi up`: beyond loopback, the older HTTP routes would need a secret.
+  const settings = { ...(on && { peerOn: on.join(), facadeLegacy: false }), ...(lend && { lend }) }
+  const joined = await deps.join({
+    dataDir,
+    invite,
+    nodeId,
+    onWait: waiting(cli),
+    ...((on || lend) && { settings }),
+  })
+  if (service) await deps.service.install(dataDir)
+  else if (waitReady)
+    await deps.startDetached(['up', '--json', '--data-dir', dataDir], logOf(dataDir), cli.untilEnd)
+  const ready = waitReady && (await waitUntilReady(cli, READY_WITHIN_MS))
+  await cli.answer(
+    { ...joined, ...(ready && { ready }) },
+    () => enrolled(cli, joined) + (ready ? readyText(ready) : ''),
+  )
+  if (cli.json || service) return
+  await cli.say(
+    waitReady
+      ? 'The node runs in the background until the next reboot. To keep it running, use `populi down` and `populi service install`.\n'
+      : 'Start the node with `populi up`.\n',
+  )
+}
+
+function readyText({ leader, gpus, lends, hasRunTrial }: Readiness): string {
+  const trial = hasRunTrial ? 'A trial task has run.' : 'Its role allows no trial task.'
+  const lending = lends ? '' : ' It does not lend itself to the others.'
+  return `The node is ready (leader: ${leader}, GPUs: ${gpus}). ${trial}${lending}\n`
 }
 
 /** Tells a person why joining takes longer. */

@@ -60,7 +60,10 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
         ? control.absence(asked)
         : change(`absence.${asked.does}`, asked.node, () => control.absence(asked)),
     releaseGpu: (uuid) => change('gpu.release', uuid, () => control.releaseGpu(uuid)),
-    invite: (asked) => change('invite.create', asked.role ?? 'admin', () => control.invite(asked)),
+    invite: (asked) =>
+      change('invite.create', asked.role ?? (asked.like ? `like ${asked.like}` : 'admin'), () =>
+        control.invite(asked),
+      ),
     artifacts: (id, asked) =>
       asked.add === undefined
         ? control.artifacts(id, asked)

@@ -25,6 +25,7 @@ import {
   type Identity,
   initScope,
   joinScope,
+  parseInvite,
   type RosterPeer,
   readCredential,
   roleOfCredential,
@@ -92,7 +93,7 @@ export async function joinNode(options: {
 }): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
   checkFolder(dataDir, { command: 'join -', isMaking: true })
-  const keepSettings = settingsToKeep(dataDir, options.settings)
+  const keepSettings = settingsToKeep(dataDir, withTraits(dataDir, options.invite, options.settings))
   const clock = new SystemClock()
   const identity = await joinScope({
     dataDir,
@@ -105,6 +106,23 @@ export async function joinNode(options: {
   })
   keepSettings()
   return made(identity, dataDir)
+}
+
+/** Adds what the invite hands on. What the new machine says about itself wins. */
+function withTraits(
+  dataDir: string,
+  invite: string,
+  flags: ConfigFlags | undefined,
+): ConfigFlags | undefined {
+  const { traits } = parseInvite(invite)
+  if (traits === undefined) return flags
+  const { labels, fleetRole } = traits
+  const own = loadConfig({ dataDir, env: process.env, flags: flags ?? {} })
+  return {
+    ...(own.labels.length === 0 && labels.length > 0 && { labels }),
+    ...(own.fleetRole === undefined && fleetRole !== undefined && { fleetRole }),
+    ...flags,
+  }
 }
 
 /** Checks who has signed a credential of this mesh, and not whether its time is over. @throws CodedError `credential.invalid` */

@@ -3,8 +3,8 @@
  *
  *     populi2.<base64url of: length (2 bytes), content (CBOR), checksum (4 bytes)>
  *
- * The content is [URLs, root fingerprint, invite id, secret, expiry, public key of the inviting machine]; the scope id
- * follows from the fingerprint. An invite of a mesh that still uses the root key begins with `populi1.` and has no such
+ * The content is [URLs, root fingerprint, invite id, secret, expiry, public key of the inviting machine, optional traits];
+ * the scope id follows from the fingerprint. An invite of a mesh that still uses the root key begins with `populi1.` and has no such
  * key at its end. Length and checksum detect honest mistakes, and tell a paste that was cut off from a mistyped one. The protection against an
  * attacker is the secret (256 bits).
  *
@@ -33,6 +33,7 @@ import {
   toBase64url,
 } from '../../contract/index.ts'
 import { base32, rootFingerprintOf, scopeIdOfFingerprint } from './scope.ts'
+import { type Traits, traitsSchema } from './traits.ts'
 
 const PREFIX = /^populi(\d{1,4})\./
 /** For a mesh with a root key, and for one in which each machine admits others with its own key. */
@@ -49,6 +50,7 @@ export interface Invite {
   readonly rootFingerprint: Uint8Array
   /** The public key of the machine that admits the new one. Absent: the root key does. */
   readonly hostKey?: Uint8Array
+  readonly traits?: Traits
   readonly inviteId: InviteId
   /** 32 bytes, the same as in the authority's record. */
   readonly derivedKey: Uint8Array
@@ -84,7 +86,7 @@ const content1 = [
   digest,
   z.number().int().nonnegative().max(8.64e15),
 ] as const
-const contents = { 1: z.tuple(content1), 2: z.tuple([...content1, digest]) }
+const contents = { 1: z.tuple(content1), 2: z.tuple([...content1, digest, traitsSchema.optional()]) }
 type Content = z.output<(typeof contents)[Format]>
 
 /**
@@ -95,6 +97,8 @@ export function createInvite(init: {
   readonly rootPublicKey: Uint8Array
   /** See `Invite`. */
   readonly hostKey?: Uint8Array | undefined
+  /** Only together with `hostKey`. */
+  readonly traits?: Traits | undefined
   readonly urls: readonly string[]
   readonly ttlMs: number
   readonly nowUnixMs: number
@@ -115,8 +119,9 @@ export function createInvite(init: {
   const expiresUnixMs = Math.round(init.nowUnixMs + init.ttlMs)
   const inviteId = inviteIdOf(id)
   const content: Content = [urls, fingerprint, id, secret, expiresUnixMs]
+  const traits = init.traits === undefined ? ([] as const) : ([init.traits] as const)
   return {
-    text: init.hostKey === undefined ? pack('1', content) : pack('2', [...content, init.hostKey]),
+    text: init.hostKey === undefined ? pack('1', content) : pack('2', [...content, init.hostKey, ...traits]),
     urls,
     record: {
       inviteId,
@@ -132,7 +137,7 @@ export function createInvite(init: {
  * @throws CodedError `enrol.invite_malformed` with the defect. The error never contains the text.
  */
 export function parseInvite(text: string): Invite {
-  const [urls, rootFingerprint, id, secret, expiresUnixMs, hostKey] = firstContent(text)
+  const [urls, rootFingerprint, id, secret, expiresUnixMs, hostKey, traits] = firstContent(text)
   const inviteId = inviteIdOf(id)
   const scopeId = scopeIdOfFingerprint(rootFingerprint)
   return {
@@ -140,6 +145,7 @@ export function parseInvite(text: string): Invite {
     scopeId,
     rootFingerprint,
     ...(hostKey && { hostKey }),
+    ...(traits && { traits }),
     inviteId,
     derivedKey: deriveKey(secret, inviteId, scopeId),
     expiresUnixMs: unixMs(expiresUnixMs),

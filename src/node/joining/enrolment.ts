@@ -29,10 +29,12 @@ import {
   issueCredential,
   type SignedCredential,
   type SigningKey,
+  type Traits,
   verifyEnrolRequest,
 } from '../identity/index.ts'
 import type { AddressBook } from '../members/address-book.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import type { TraitBook } from '../members/trait-book.ts'
 import type { ExpulsionDuties } from './expulsion-duties.ts'
 import { releaseNodeId } from './node-id-release.ts'
 
@@ -45,6 +47,7 @@ interface EnrolmentInit {
   readonly authority: AuthorityClient
   readonly driver: AuthorityDriver
   readonly book: RosterBook
+  readonly traits: TraitBook
   readonly members: () => readonly MemberView[]
   readonly isRetired: (peer: PeerId) => boolean
   readonly isOut: (peer: PeerId) => boolean
@@ -71,7 +74,9 @@ export class Enrolment {
    * @throws CodedError `authority.no_leader`, `limit.exceeded`, `input.invalid`; while machines of
    * version 0.1 belong to the mesh, also `authority.feature_off` for a role or a duration, and `enrol.no_root_key`.
    */
-  async invite({ ttlMs, role, forMs }: InviteRequest): Promise<InviteView> {
+  async invite(request: InviteRequest): Promise<InviteView> {
+    const { ttlMs, role, forMs, like } = request
+    if (like !== undefined) return this.inviteLike(like, request)
     try {
       return await this.create(ttlMs, { role: role ?? 'admin', ...(forMs && { forMs }) })
     } catch (thrown) {
@@ -82,12 +87,25 @@ export class Enrolment {
     return this.create(ttlMs, undefined)
   }
 
-  private async create(ttlMs: number, admits: InviteRecord['admits']): Promise<InviteView> {
+  private async inviteLike(name: string, { ttlMs, role, forMs }: InviteRequest): Promise<InviteView> {
+    const { traits, members } = this.init
+    // The book hears only the records of other machines.
+    for (const { self, peer, record } of members()) if (self && record) traits.learn(peer, record)
+    const model = traits.of(name)
+    const admits = { role: role ?? model.role, ...(forMs && { forMs }) }
+    return {
+      ...(await this.create(ttlMs, admits, model.traits)),
+      like: { ...model.traits, role: admits.role },
+    }
+  }
+
+  private async create(ttlMs: number, admits: InviteRecord['admits'], traits?: Traits): Promise<InviteView> {
     const { identity, clock, authority, authorityNow, expulsions, logger } = this.init
     const nowUnixMs = clock.wall()
     const { text, urls, record } = createInvite({
       rootPublicKey: identity.rootPublicKey,
       hostKey: admits && identity.key.publicKey,
+      traits,
       urls: this.init.urls(),
       ttlMs,
       nowUnixMs,

@@ -1,7 +1,7 @@
 /** Expulsions as people see and give them. */
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import { absent, count, list, nodeIdField, number, text, unixMsField } from './fields.ts'
+import { absent, count, list, nodeIdField, number, optional, text, unixMsField } from './fields.ts'
 
 const names = list(nodeIdField)
 
@@ -31,6 +31,8 @@ const takeover = absent(
 export const expulsionRequestSchema = z.object({
   /** The names or peer ids of the machines. */
   nodes: z.array(text.min(1)).min(1).max(LIMITS.rosterMax).readonly(),
+  /** This machine leaves even if the others have no majority without it. */
+  force: optional(z.boolean()),
 })
 export type ExpulsionRequest = z.infer<typeof expulsionRequestSchema>
 

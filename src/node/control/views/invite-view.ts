@@ -8,6 +8,8 @@ export const inviteRequestSchema = z.object({
   role: optional(z.enum(ROLES)),
   /** How long it belongs to the mesh. By default, until it leaves or is expelled. */
   forMs: optional(z.int().positive().max(LIMITS.credentialValidityMs)),
+  /** A present or former machine, whose role, fleet role and labels the new one gets. */
+  like: optional(text),
 })
 export type InviteRequest = z.infer<typeof inviteRequestSchema>
 
@@ -16,5 +18,7 @@ export const inviteSchema = z.object({
   invite: text,
   expiresUnixMs: unixMsField,
   urls: list(text),
+  /** What the request's `like` hands on. */
+  like: optional(z.object({ role: z.enum(ROLES), labels: list(text), fleetRole: optional(text) })),
 })
 export type InviteView = z.infer<typeof inviteSchema>

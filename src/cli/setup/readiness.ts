@@ -1,0 +1,75 @@
+/** `populi join --wait-ready`: waits until the node of a new machine is of use to its mesh. */
+import { CodedError, LIMITS } from '../../base/index.ts'
+import type { StatusView } from '../../node/control/index.ts'
+import type { Cli } from '../command.ts'
+import { duration } from '../render/time.ts'
+
+const LOOK_EVERY_MS = 250
+/** A worker may give no tasks, and a witness runs none. */
+const NO_TRIAL: ReadonlySet<string> = new Set(['role.not_allowed', 'node.witness'])
+
+export interface Readiness {
+  readonly leader: string
+  readonly gpus: number
+  readonly lends: boolean
+  /** `false` where the role allows none. */
+  readonly hasRunTrial: boolean
+}
+
+/** @throws CodedError `enrol.not_ready` */
+export async function waitUntilReady(cli: Cli, withinMs: number): Promise<Readiness> {
+  const until = cli.io.now() + withinMs
+  const notReady = (why: string): CodedError => new CodedError('enrol.not_ready', { why })
+  for (;;) {
+    const found = await look(cli).catch(messageOf)
+    if (typeof found !== 'string') {
+      const trial =
+        found.role !== 'submitter' && (await runTrial(cli, found.nodeId, withinMs).catch(messageOf))
+      if (typeof trial === 'string') throw notReady(`a trial task failed: ${trial}`)
+      const gpus = (await cli.client.gpus()).find(({ self }) => self)?.gpus.length ?? 0
+      return {
+        leader: found.authority.leader ?? '',
+        gpus,
+        lends: found.remoteExecute.enabled,
+        hasRunTrial: trial,
+      }
+    }
+    if (cli.io.now() >= until) throw notReady(`after ${duration(withinMs)}, ${found}`)
+    await cli.io.pause(LOOK_EVERY_MS)
+  }
+}
+
+function messageOf(thrown: unknown): string {
+  if (thrown instanceof CodedError) return thrown.message
+  throw thrown
+}
+
+/** @returns a text while something is missing. */
+async function look({ client }: Cli): Promise<StatusView | string> {
+  // The leader answers this only after a majority has confirmed it.
+  await client.leases()
+  const status = await client.status()
+  const { role, leader, learners, appliedIndex, commitIndex } = status.authority
+  if (leader === undefined) return 'it knows no leader'
+  const isBehind =
+    role === 'none'
+      ? status.role === 'admin' && learners.length < LIMITS.raftLearnersMax
+      : appliedIndex < commitIndex
+  if (isBehind) return 'it has not caught up with the log'
+  if (status.gpusWithheld.some(({ reason }) => reason === 'gpu_driver_silent'))
+    return 'its GPU driver has not answered'
+  return status
+}
+
+/** @returns whether this machine can have a trial, or why it failed. */
+async function runTrial({ client }: Cli, nodeId: string, withinMs: number): Promise<boolean | string> {
+  const request = { name: 'trial', argv: ['true'], on: nodeId, cwd: undefined, env: {}, timeoutMs: undefined }
+  try {
+    const { taskId } = await client.submit(request)
+    const { state, error } = await client.wait(taskId, AbortSignal.timeout(withinMs))
+    return state === 'completed' || (error ?? `\`populi task ${taskId}\` says why`)
+  } catch (thrown) {
+    if (thrown instanceof CodedError && NO_TRIAL.has(thrown.code)) return false
+    throw thrown
+  }
+}

@@ -1,0 +1,25 @@
+import { expect, it } from 'vitest'
+import { silentLogger } from '../../../src/base/index.ts'
+import type { NodeRecord } from '../../../src/membership/index.ts'
+import { RosterBook } from '../../../src/node/members/roster-book.ts'
+import { TraitBook } from '../../../src/node/members/trait-book.ts'
+import { openMemoryStores } from '../../../src/store/index.ts'
+import { entryOf, peerOf } from '../support/virtual-mesh.ts'
+
+it('role and labels of an expelled machine are known after a restart, and `legacy` is not handed on', async () => {
+  const { meta } = await openMemoryStores()
+  const roster = new RosterBook({
+    verify: () => ({ role: 'worker' }),
+    save: async () => undefined,
+    logger: silentLogger,
+  })
+  roster.add(['attic', 'nas'].map(entryOf))
+  const record = { capabilities: { labels: ['photos'] }, fleet_role: 'legacy' } as unknown as NodeRecord
+  new TraitBook(meta, roster, silentLogger).learn(peerOf('attic'), record)
+  roster.expel(new Set([peerOf('attic')]))
+  await expect.poll(() => meta.get('traits')).toBeDefined()
+  const book = new TraitBook(meta, roster, silentLogger)
+  expect(book.of('Attic')).toEqual({ role: 'worker', traits: { labels: ['photos'] } })
+  expect(() => book.of('nas')).toThrow('has never seen nas running')
+  expect(() => book.of('cellar')).toThrow('expected one of attic, nas')
+})
