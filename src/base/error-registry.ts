@@ -306,6 +306,12 @@ export const ERRORS = {
     4,
     'run populi with the account that runs the node; its folder must belong to that account, and other users must not be able to write to it',
   ),
+  'control.older_node': entry(
+    'the node of this machine still runs version {version}, which would ignore {options}',
+    409,
+    4,
+    'stop the node, and start it again with `populi up`',
+  ),
   'control.interrupted': entry(
     'the connection to the node broke before {what} ended',
     502,

@@ -6,6 +6,7 @@ export { assert, InvariantError, present, unreachable } from './assert.ts'
 export { type Clock, type ClockSource, SystemClock } from './clock.ts'
 export { bytesSchema, conform, decode, decodeUnchecked, encode } from './codec.ts'
 export { collectGarbage } from './collect-garbage.ts'
+export { hasLimits, isLimitObstacle, type LimitObstacle, limitObjections } from './command-limits.ts'
 export { commandLine } from './command-line.ts'
 export {
   CodedError,
@@ -39,5 +40,5 @@ export {
 export { ROLES, type Role } from './roles.ts'
 export { isSecretVariable } from './secret-variables.ts'
 export { trySideBySide } from './side-by-side.ts'
-export { SIZE_UNITS, sizeText } from './size-text.ts'
+export { memoryText, SIZE_UNITS, sizeText } from './size-text.ts'
 export { KiB, MiB } from './units.ts'

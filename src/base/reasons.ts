@@ -18,6 +18,8 @@ const RESTART_DRIVER =
   '`populi gpus` on that node shows which GPU it is; restart its driver or the machine to free it'
 const CHECK_EVIDENCE =
   '`populi gpus` on that node shows the evidence; `populi gpus release` ends the quarantine early'
+const DELEGATE =
+  'on that machine, add `Delegate=cpu memory pids` under `[Service]` with `sudo systemctl edit user@.service`, and reboot'
 const SWITCHED_OFF = '`populi switch` on that node says what turns it off'
 
 export const REASONS = {
@@ -183,6 +185,28 @@ export const REASONS = {
   gpu_not_linked: reason(
     'the node has too few GPUs that are connected by NVLink',
     'submit the task without `--same-nvlink`',
+  ),
+
+  // Why a node cannot enforce `--max-memory` or `--max-cores`.
+  limits_need_update: reason(
+    'the node runs an older version of populi, which cannot limit memory or cores',
+    'update populi on that node',
+  ),
+  limits_need_cgroup_v2: reason(
+    'the node cannot limit memory or cores, because its machine does not use version 2 of control groups',
+    'boot that machine with the kernel option `systemd.unified_cgroup_hierarchy=1`',
+  ),
+  limits_need_service: reason(
+    'the node cannot limit memory or cores, because it does not run as a service with a control group of its own',
+    'use `populi service install` on that node',
+  ),
+  memory_not_delegated: reason(
+    'the node cannot limit memory, because its service does not get the memory controller',
+    `${DELEGATE}; a Raspberry Pi needs the kernel option \`cgroup_enable=memory\` instead`,
+  ),
+  cpu_not_delegated: reason(
+    'the node cannot limit cores, because its service does not get the cpu controller',
+    DELEGATE,
   ),
 
   // Why the GPUs of a node are not free.
@@ -356,6 +380,10 @@ export const REASONS = {
   timed_out: reason(
     'the task ran longer than its time limit',
     'submit it again with a longer `--timeout` or a later `--deadline`',
+  ),
+  out_of_memory: reason(
+    'the kernel has ended the command for lack of memory',
+    'submit it again with a higher `--max-memory`, or on a machine with more free memory',
   ),
   cannot_start: reason(
     'the command of the task could not be started',

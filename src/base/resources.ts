@@ -24,6 +24,10 @@ const neededSchema = z.object({
   same_nvlink: z.boolean().optional(),
   /** Its GPUs may be shared with other tasks that also set this. */
   share_gpu: z.boolean().optional(),
+  /** The kernel ends a command whose processes together need more memory than this, in MiB. */
+  max_memory_mib: z.int().min(LIMITS.commandMemoryMibMin).max(LIMITS.commandMemoryMibMax).optional(),
+  /** The processes of a command together get the CPU time of at most this many cores. */
+  max_cores: z.number().min(LIMITS.commandCoresMin).max(LIMITS.commandCoresMax).optional(),
 })
 export type Resources = Readonly<z.output<typeof neededSchema>>
 

@@ -8,3 +8,7 @@ export function sizeText(bytes: number): string {
   const value = bytes / 1000 ** power
   return `${value < 10 ? value.toFixed(1) : Math.round(value)} ${SIZE_UNITS[power - 1]}`
 }
+
+/** Such as `512 MiB` or `7.5 GiB`. */
+export const memoryText = (mib: number): string =>
+  mib < 1024 ? `${mib} MiB` : `${Number((mib / 1024).toFixed(1))} GiB`

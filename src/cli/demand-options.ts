@@ -1,7 +1,16 @@
 /** Options of `run` and `submit` for the machine that a task needs and for how it waits for one. */
 import type { Command } from 'commander'
-import { type Demand, LIMITS, QUEUE_MODES, WORK_TYPES, type WorkType } from '../base/index.ts'
-import { labelsKind, pathNamesKind, Refused, textKind, valueFrom, wordKind } from '../base/values/index.ts'
+import { type Demand, LIMITS, MiB, QUEUE_MODES, WORK_TYPES, type WorkType } from '../base/index.ts'
+import {
+  decimalKind,
+  labelsKind,
+  pathNamesKind,
+  Refused,
+  sizeKind,
+  textKind,
+  valueFrom,
+  wordKind,
+} from '../base/values/index.ts'
 import { choiceOption, memoryOption, numberOption, optionOf } from './options.ts'
 
 export interface DemandOptions {
@@ -9,6 +18,9 @@ export interface DemandOptions {
   /** In MiB. */
   readonly minVram?: number
   readonly cpus?: number
+  /** In MiB. */
+  readonly maxMemory?: number
+  readonly maxCores?: number
   readonly label?: readonly string[]
   readonly path?: readonly string[]
   readonly minDriver?: string
@@ -52,7 +64,20 @@ export function addHardwareOptions(command: Command): Command {
     .option(
       '--cpus <n>',
       'number of CPU cores that the machine must have',
-      numberOption('--cpus', CPUS_MAX, 1),
+      numberOption('--cpus', LIMITS.commandCoresMax, 1),
+    )
+    .option(
+      '--max-memory <size>',
+      'end the command if its processes together need more memory than this, such as 8GiB; only a node that runs as a service can enforce this option and the next',
+      optionOf(
+        '--max-memory',
+        sizeKind({ unitBytes: MiB, min: LIMITS.commandMemoryMibMin, max: LIMITS.commandMemoryMibMax }),
+      ),
+    )
+    .option(
+      '--max-cores <n>',
+      'slow the command down to the CPU time of this many cores, such as 4 or 0.5',
+      optionOf('--max-cores', decimalKind(LIMITS.commandCoresMin, LIMITS.commandCoresMax)),
     )
     .option(
       '--label <label>',
@@ -103,6 +128,8 @@ export function demandOf(options: DemandOptions): Demand {
     min_cuda: options.minCuda,
     same_nvlink: options.sameNvlink,
     share_gpu: options.shareGpu,
+    max_memory_mib: options.maxMemory,
+    max_cores: options.maxCores,
   })
   return given({
     resources: Object.keys(resources).length === 0 ? undefined : resources,
@@ -113,9 +140,6 @@ export function demandOf(options: DemandOptions): Demand {
     noWait: wait === false ? true : undefined,
   })
 }
-
-/** More than any machine has. */
-const CPUS_MAX = 10_000
 
 /** Without the options that were not given, which JSON would turn into `null`. */
 function given<Fields extends object>(fields: Fields): Partial<Fields> {

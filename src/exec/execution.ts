@@ -19,7 +19,18 @@ export interface ExecutionSpec {
   /** The standard input. Without one, the command reads from `/dev/null`. */
   readonly input?: InputSource | undefined
   readonly terminal?: TerminalStart | undefined
+  /** The command gets a control group of its own. Where that is impossible, it does not start. */
+  readonly limits?: CommandLimits | undefined
 }
+
+/** What all processes of a command may use together. */
+export interface CommandLimits {
+  readonly memoryMib?: number | undefined
+  readonly cores?: number | undefined
+}
+
+/** Whether the command reached its own limit, or the machine had no memory left before that. */
+export type MemoryShortage = 'limit' | 'machine'
 
 /** A command that has started and reads its input. */
 export interface StartedReader {
@@ -85,6 +96,8 @@ export interface ExecutionEnd {
    * with `exited`, when a function failed: `function.failed`, `function.host_lost`, `limit.exceeded`.
    */
   readonly error?: ErrorShape
+  /** The kernel killed a process for lack of memory. This is known only of commands with limits. */
+  readonly shortage?: MemoryShortage
   /** Return value of a function, as JSON text. */
   readonly valueJson?: string
 }

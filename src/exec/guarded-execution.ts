@@ -52,6 +52,7 @@ export class GuardedExecution {
   private readonly input: SpawnedCommand['input']
   private readonly inputPump: InputPump | undefined
   private readonly terminal: SpawnedCommand['terminal']
+  private readonly controlGroup: SpawnedCommand['controlGroup']
   private readonly exited: Promise<void>
   private exit: Pick<EndedEvent, 'exitCode' | 'signal'> = {}
   private deadline: ExecutionDeadline
@@ -62,7 +63,7 @@ export class GuardedExecution {
 
   constructor(
     command: RunCommand,
-    { exited, output, input, terminal, identity }: SpawnedCommand,
+    { exited, output, input, terminal, identity, controlGroup }: SpawnedCommand,
     { clock, send, ownerOfOrphan }: ExecutionParts,
   ) {
     const { executionId } = command
@@ -70,6 +71,7 @@ export class GuardedExecution {
     this.leader = identity
     this.input = input
     this.terminal = terminal
+    this.controlGroup = controlGroup
     if (input !== undefined && command.input === true)
       this.inputPump = new InputPump(input, (bytes) => send({ kind: 'input-read', executionId, bytes }))
     this.clock = clock
@@ -78,6 +80,7 @@ export class GuardedExecution {
     this.search = new ProcessSearch({
       leader: identity,
       marker,
+      controlGroup,
       groupOutlivesLeader: true,
       isNew: true,
       ownerOfOrphan,
@@ -148,6 +151,7 @@ export class GuardedExecution {
   claims(orphan: ProcessInfo): OrphanOwner {
     const { pid, startTicks } = this.leader
     if ([orphan.pid, orphan.group, orphan.session].includes(pid) || this.search.knows(orphan)) return 'ours'
+    if (this.controlGroup?.holds(orphan.pid) === true) return 'ours'
     // An execution that is being killed leaves no process that may live on, so it does not need to claim this one.
     return startTicks <= orphan.startTicks && !this.killing ? 'unclear' : 'strange'
   }
@@ -171,6 +175,8 @@ export class GuardedExecution {
   async ended(): Promise<EndedEvent> {
     const quiet = await this.quiet
     if (quiet) await this.exited
+    const shortage = this.controlGroup?.shortage
+    this.controlGroup?.remove()
     if (this.cause !== 'exited') this.hurry()
     this.terminal?.close()
     await this.output.drain()
@@ -190,6 +196,7 @@ export class GuardedExecution {
       processes,
       ...(left.length > 0 && { left }),
       ...(remaining.length > 0 && { remaining }),
+      ...(shortage !== undefined && { shortage }),
       ...this.exit,
     }
   }

@@ -29,6 +29,8 @@ interface GuardianClientInit {
   readonly stopGraceMs: number
   /** Functions do not get them, because they belong to the program that registered them. */
   readonly commandDefaults?: CommandDefaults
+  /** See `Delegation.folder`. */
+  readonly delegated?: string | undefined
 }
 
 /**
@@ -64,9 +66,9 @@ export class GuardianClient {
   async start(): Promise<readonly Leftover[]> {
     assert(this.phase === 'new', 'a guardian client starts once')
     assertSupportedSystem()
-    const { logger } = this.init
+    const { logger, delegated } = this.init
     const journal = new ExecutionJournal(this.directory)
-    this.leftoversInit = { journal, owner: ownerOf(this.directory), logger }
+    this.leftoversInit = { journal, owner: ownerOf(this.directory), logger, delegated }
     const leftovers = await endLeftovers(this.leftoversInit, [])
     for (const leftover of leftovers)
       logger.warn(
@@ -151,10 +153,11 @@ export class GuardianClient {
   }
 
   private async startGuardian(): Promise<void> {
-    const { owner, logger } = present(this.leftoversInit, 'the owner of the directory')
+    const { owner, logger, delegated } = present(this.leftoversInit, 'the owner of the directory')
     const guardian = await GuardianProcess.start({
       directory: this.directory,
       owner,
+      delegated,
       logger,
       onEvent: (event) => this.onEvent(event),
       isBusy: () => this.executions.size > 0 || this.nodeGuard.isHeld,

@@ -3,7 +3,7 @@
  * stdout. It is kept small so that it still works when the node does not: it holds the process groups, their deadlines
  * and a clock. When the pipe closes, the node is dead, and the guardian ends everything.
  *
- * Usage: node guardian-main.ts DIRECTORY NODE_PID, with `POPULI_EXECUTION_OWNER` in the environment.
+ * Usage: node guardian-main.ts DIRECTORY NODE_PID [DELEGATED_GROUP], with `POPULI_EXECUTION_OWNER` in the environment.
  */
 import { flushCompileCache } from 'node:module'
 import { Socket } from 'node:net'
@@ -33,6 +33,7 @@ const guardian = new Guardian({
   node: process.ppid === nodePid ? readProcess(nodePid) : undefined,
   journal: new ExecutionJournal(directory),
   start: openStarter((message) => events.write({ kind: 'warning', message }), openLibrary),
+  delegated: process.argv[4],
   clock: new SystemClock(),
   send: (event) => events.write(event),
 })

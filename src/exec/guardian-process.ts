@@ -27,6 +27,8 @@ const LEAVE_MS = 10_000
 interface GuardianProcessInit {
   readonly directory: string
   readonly owner: string
+  /** See `Delegation.folder`. */
+  readonly delegated: string | undefined
   readonly logger: Logger
   readonly onEvent: (event: GuardianEvent) => void
   /** Whether the node needs an answer from the guardian at the moment. An idle guardian is not pinged. */
@@ -157,8 +159,9 @@ export class GuardianProcess {
 }
 
 /** @throws CodedError `exec.guardian_lost` when this machine has no room for a process. */
-async function spawnGuardian({ directory, owner }: GuardianProcessInit): Promise<GuardianChild> {
-  const child: GuardianChild = spawn(process.execPath, [...FLAGS, PROGRAM, directory, String(process.pid)], {
+async function spawnGuardian({ directory, owner, delegated }: GuardianProcessInit): Promise<GuardianChild> {
+  const args = [directory, String(process.pid), ...(delegated === undefined ? [] : [delegated])]
+  const child: GuardianChild = spawn(process.execPath, [...FLAGS, PROGRAM, ...args], {
     env: guardianEnvironment(process.env, owner),
     // In a session of its own the guardian does not get the Ctrl-C that is meant for the node.
     detached: true,

@@ -26,6 +26,8 @@ interface GuardianInit {
   readonly node: ProcessIdentity | undefined
   readonly journal: ExecutionJournal
   readonly start: CommandStarter
+  /** See `Delegation.folder`. */
+  readonly delegated: string | undefined
   readonly clock: Clock
   readonly send: (event: GuardianEvent) => void
 }
@@ -97,7 +99,7 @@ export class Guardian {
       return
     }
     try {
-      void this.guard(command, spawnCommand(command, this.init.start))
+      void this.guard(command, spawnCommand(command, this.init.start, this.init.delegated))
     } catch (thrown) {
       const error = toCodedError(thrown).toShape()
       this.init.send({ kind: 'ended', executionId, cause: 'spawn-failed', quiet: true, error })

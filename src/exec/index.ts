@@ -7,9 +7,11 @@
  *   GuardianClient ── GuardianProcess ══ pipes ══ guardian-main ── Guardian ── GuardedExecution
  *     (TrackedExecution per command)                                  (ProcessSearch, InputPump, OutputPump, ExecutionJournal)
  *
+ * A command with limits also has a `CommandGroup`, below the control group that `delegation.ts` has found.
  * `functions/` runs the functions that a program registered at its node.
  */
 export { commandDefaults } from './command-defaults.ts'
+export { claimDelegation, type Delegation, NO_DELEGATION } from './delegation.ts'
 export {
   type Execution,
   type ExecutionDeadline,

@@ -1,4 +1,5 @@
 import type { ExecutionId, Logger } from '../base/index.ts'
+import { CommandGroup } from './command-group.ts'
 import type { ExecutionJournal, StartedExecution } from './journal.ts'
 import type { ProcessIdentity } from './linux-processes.ts'
 import { executionMarker, ownerMarker } from './markers.ts'
@@ -16,6 +17,8 @@ export interface Leftover {
 export interface LeftoversInit {
   readonly journal: ExecutionJournal
   readonly owner: string
+  /** See `Delegation.folder`. */
+  readonly delegated: string | undefined
   readonly logger: Logger
 }
 
@@ -23,13 +26,13 @@ type Trace = Omit<StartedExecution, 'leader'> & { readonly leader: StartedExecut
 
 /**
  * Ends everything that guardians of this node have started, and such a guardian itself. It runs when the node starts
- * and after a guardian was lost. Each execution is searched for by its record, its process group and its mark. One more
+ * and after a guardian was lost. Each execution is searched for by its record, its groups and its mark. One more
  * search, by the owner's mark, finds processes that no record names.
  *
  * @param traces executions that the node remembers, in addition to the journal.
  */
 export async function endLeftovers(
-  { journal, owner, logger }: LeftoversInit,
+  { journal, owner, logger, delegated }: LeftoversInit,
   traces: readonly Trace[],
 ): Promise<Leftover[]> {
   const recorded = journal.load((path) => logger.warn({ path }, 'a damaged record of a command was removed'))
@@ -39,9 +42,17 @@ export async function endLeftovers(
   const everything = endProcesses(
     new ProcessSearch({ leader: undefined, marker: ownerMarker(owner), groupOutlivesLeader: false }),
   )
+  const groupOf = (executionId: ExecutionId): CommandGroup | undefined =>
+    delegated === undefined ? undefined : new CommandGroup(delegated, executionId)
   const searches = [...byId.values()].map(
     ({ executionId, leader, remaining: known = [] }) =>
-      new ProcessSearch({ leader, known, marker: executionMarker(executionId), groupOutlivesLeader: false }),
+      new ProcessSearch({
+        leader,
+        known,
+        marker: executionMarker(executionId),
+        controlGroup: groupOf(executionId),
+        groupOutlivesLeader: false,
+      }),
   )
   const each = searches.map((search) => endProcesses(search))
   // Nothing tells which execution a process belongs to that only the owner's mark found. So while one is left, none is
@@ -52,6 +63,7 @@ export async function endLeftovers(
     const processes = searches[index]?.members ?? []
     const leftover = { executionId, quiet: quiet[index] === true, processes }
     if (leftover.quiet) journal.remove(executionId)
+    groupOf(executionId)?.remove()
     return leftover
   })
 }

@@ -88,6 +88,14 @@ export function isAlive({ pid, startTicks }: ProcessIdentity): boolean {
   return now?.startTicks === startTicks && now.alive
 }
 
+/** Where systemd mounts the control groups. */
+export const GROUPS_FOLDER = '/sys/fs/cgroup'
+
+/** The control group (version 2) of a process, such as `/system.slice/populi.service`; `undefined` when it has ended. */
+export function controlGroupOf(pid: number): string | undefined {
+  return /^0::(.*)$/m.exec(orUndefined(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8')) ?? '')?.[1]
+}
+
 /** The program and its arguments, for people. Empty when the process has ended. */
 export function commandLineOf(pid: number): string {
   const words = orUndefined(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8')) ?? ''

@@ -44,6 +44,9 @@ const runSchema = z.strictObject({
   /** Its input is a pipe, for `input`, and the guardian tells how much of it was read. */
   input: z.literal(true).optional(),
   terminal: windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])) }).optional(),
+  limits: z
+    .strictObject({ memoryMib: z.int().positive().optional(), cores: z.number().positive().optional() })
+    .optional(),
 })
 
 export const commandSchema = z.discriminatedUnion('kind', [
@@ -122,6 +125,7 @@ const endedSchema = z.strictObject({
     .max(LIMITS.leftProcessesMax)
     .optional(),
   error: errorShapeSchema.optional(),
+  shortage: z.enum(['limit', 'machine']).optional(),
 })
 
 export const eventSchema = z.discriminatedUnion('kind', [

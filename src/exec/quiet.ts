@@ -6,10 +6,14 @@
  * examined. A process belongs to the execution when it
  *   - is in the group or session that the command was started with,
  *   - carries the execution's mark in its environment (inherited across fork, exec, setsid and adoption),
+ *   - is in the control group of the command, if it has one,
  *   - descends from a process that belongs to it (and may have cleared its environment),
  *   - was found to belong to it earlier, or
  *   - is an orphan that the guardian has adopted, and can belong to no other execution (`ProcessCriteria.ownerOfOrphan`).
  * Those processes are killed, and the search is repeated until it finds none alive.
+ *
+ * A command with limits has a control group. The kernel then kills its processes as well, and must confirm that the group is
+ * empty. The search is still needed, because a process can move to another control group.
  *
  * A command under `sudo` runs as root, so an ordinary account can neither read its environment nor signal it. Only
  * `sudo` can end it, and does so when it gets TERM. KILL would end `sudo` alone (`signalsFor`).
@@ -25,6 +29,7 @@
  */
 import { setTimeout as pause } from 'node:timers/promises'
 import { assert, LIMITS } from '../base/index.ts'
+import type { CommandGroup } from './command-group.ts'
 import { isProtected, type ProcessIdentity, type ProcessInfo, sendSignal } from './linux-processes.ts'
 import { type ProcessTable, takeProcessTable } from './process-table.ts'
 
@@ -39,6 +44,7 @@ export interface ProcessCriteria {
    * Much later the number may name another group whose leader is gone as well, and then only the mark counts.
    */
   readonly groupOutlivesLeader: boolean
+  readonly controlGroup?: CommandGroup | undefined
   /** Processes that an earlier search found and could not end. */
   readonly known?: readonly ProcessIdentity[]
   /** The caller has just started the leader, which makes the first searches cheaper. */
@@ -86,6 +92,7 @@ export class ProcessSearch {
     const orphans = this.orphansIn(table).map((info) => [info, this.criteria.ownerOfOrphan?.(info)] as const)
     for (const [info, owner] of orphans) if (owner === 'ours') ours.add(info)
     const isClear =
+      this.criteria.controlGroup?.isEmpty !== false &&
       orphans.every(([info, owner]) => owner !== 'unclear' || ours.has(info)) &&
       !table.processes.some((info) => !ours.has(info) && mayBelongTo(this.criteria.leader, info, table))
     // The set grows during this loop, so that children of children are visited too.
@@ -111,15 +118,16 @@ export class ProcessSearch {
 
   /** @param round how often this was called before. */
   kill(found: readonly ProcessInfo[], round: number): void {
+    this.criteria.controlGroup?.kill()
     const group = this.groupIsOurs ? this.criteria.leader?.pid : undefined
     const barred = new Set(found.filter(({ pid }) => isProtected(pid)))
     for (const [target, signal] of signalsFor(found, barred, group, round)) sendSignal(target, signal)
   }
 
   private isOurs(info: ProcessInfo, table: ProcessTable): boolean {
-    const { leader, marker } = this.criteria
+    const { leader, marker, controlGroup } = this.criteria
     if (leader !== undefined && info.startTicks < leader.startTicks) return false
-    if (this.knows(info)) return true
+    if (this.knows(info) || controlGroup?.holds(info.pid) === true) return true
     if (this.groupIsOurs && (info.group === leader?.pid || info.session === leader?.pid)) return true
     return info.alive && table.carries(info.pid, marker)
   }

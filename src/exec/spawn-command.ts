@@ -1,6 +1,9 @@
+import { accessSync, constants } from 'node:fs'
 import { resolve } from 'node:path'
 import { CodedError, present } from '../base/index.ts'
+import { CommandGroup } from './command-group.ts'
 import type { CommandStarter, StartedCommand } from './command-starter.ts'
+import type { CommandLimits } from './execution.ts'
 import { findProgram, isFile, isFolder, placeOf } from './find-program.ts'
 import { type ProcessIdentity, readProcess } from './linux-processes.ts'
 import { commandEnvironment } from './markers.ts'
@@ -8,27 +11,62 @@ import type { RunCommand } from './protocol.ts'
 
 export interface SpawnedCommand extends StartedCommand {
   readonly identity: ProcessIdentity
+  /** Only a command with limits has one. */
+  readonly controlGroup?: CommandGroup
 }
 
 /**
  * Starts the command as the leader of a new session and process group. Its input is `/dev/null` unless it gets one.
  *
+ * @param delegated see `Delegation.folder`.
  * @throws CodedError `exec.not_found`, `exec.spawn_failed`
  */
-export function spawnCommand(command: RunCommand, start: CommandStarter): SpawnedCommand {
-  const { argv, cwd } = command
+export function spawnCommand(command: RunCommand, start: CommandStarter, delegated?: string): SpawnedCommand {
+  const { argv, cwd, limits } = command
   if (cwd !== undefined && !isFolder(cwd))
     throw spawnFailed(command, `its working directory ${cwd} does not exist`)
   if (argv[0] === '') throw spawnFailed(command, 'its name is empty')
   // The system would cut the text at the null byte.
   if ([...argv, cwd, ...Object.entries(command.env).flat()].some((text) => text?.includes('\0')))
     throw spawnFailed(command, 'its arguments, environment or directory hold null bytes')
-  const started = startProgram(command, start)
+  const started =
+    limits === undefined ? startProgram(command, start) : startLimited(command, limits, start, delegated)
   // The process can be read even if it has ended already, because its exit code was not collected yet.
   const { pid, startTicks } = present(readProcess(started.pid), 'the process that was just started')
   // Writing to a command that has ended fails. Its end is reported elsewhere.
   started.input?.pipe.on('error', () => undefined)
   return { ...started, identity: { pid, startTicks } }
+}
+
+function startLimited(
+  command: RunCommand,
+  limits: CommandLimits,
+  start: CommandStarter,
+  delegated: string | undefined,
+): Omit<SpawnedCommand, 'identity'> {
+  if (delegated === undefined) throw spawnFailed(command, 'this node has no control group for its limits')
+  // The shell that enters the group would drop such a variable.
+  const odd = Object.keys(command.env).find((name) => !/^[A-Za-z_]\w*$/.test(name))
+  if (odd !== undefined)
+    throw spawnFailed(
+      command,
+      `a command with limits gets only variables whose names a shell accepts; put \`env ${odd}=VALUE\` before the program instead`,
+    )
+  const controlGroup = new CommandGroup(delegated, command.executionId)
+  try {
+    controlGroup.create(limits)
+    const started = startProgram(command, (program) => {
+      // The shell could report a missing program only as output and an exit code.
+      accessSync(resolve(program.cwd ?? '.', program.path), constants.X_OK)
+      const argv = controlGroup.entering(program.argv)
+      return start({ ...program, path: argv[0], argv })
+    })
+    return { ...started, controlGroup }
+  } catch (thrown) {
+    controlGroup.remove()
+    if (thrown instanceof CodedError) throw thrown
+    throw spawnFailed(command, `its limits cannot be set: ${reasonOf(undefined, thrown)}`)
+  }
 }
 
 function startProgram(command: RunCommand, start: CommandStarter): StartedCommand {

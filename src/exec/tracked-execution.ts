@@ -100,7 +100,7 @@ export class TrackedExecution implements FedExecution {
 
   /** Gives the command to the guardian. */
   submit(): void {
-    const { executionId, argv, cwd, env, input, terminal } = this.init.spec
+    const { executionId, argv, cwd, env, input, terminal, limits } = this.init.spec
     const [program, ...args] = argv
     try {
       const { deadline, init } = this
@@ -110,7 +110,7 @@ export class TrackedExecution implements FedExecution {
         ...(input === undefined ? {} : { input: true as const }),
         ...(terminal === undefined ? {} : { terminal: { ...terminal, streams: [...terminal.streams] } }),
       }
-      init.send({ kind: 'run', ...command, deadline, ...io })
+      init.send({ kind: 'run', ...command, deadline, ...io, ...(limits && { limits }) })
       this.isGuarded = true
     } catch (thrown) {
       const reason = toCodedError(thrown).message
@@ -139,12 +139,23 @@ export class TrackedExecution implements FedExecution {
     if (!this.isDelivering) void this.deliver()
   }
 
-  onEnded({ exitCode, signal, cause, quiet, processes = [], left, remaining, error }: EndedEvent): void {
+  onEnded({
+    exitCode,
+    signal,
+    cause,
+    quiet,
+    processes = [],
+    left,
+    remaining,
+    error,
+    shortage,
+  }: EndedEvent): void {
     this.finish({
       ...{ exitCode, signal, cause, quiet, processes },
       ...(left === undefined ? {} : { left }),
       ...(remaining === undefined ? {} : { remaining }),
       ...(error === undefined ? {} : { error }),
+      ...(shortage === undefined ? {} : { shortage }),
     })
   }
 

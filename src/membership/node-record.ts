@@ -210,6 +210,8 @@ export const nodeRecordSchema = z
     gpu_free_mib: z.array(z.number().int().nonnegative()).max(LIMITS.gpuDevicesMax).readonly().nullish(),
     /** How much more the owner can take of files that go along with tasks. It is measured and rounded, so that it seldom changes. */
     files_room_bytes: count,
+    /** Reasons why the owner cannot enforce limits of commands; empty when it can. Missing means that its version knows no limits. */
+    limit_obstacles: texts,
     /** Changes whenever the models that the owner shares do. Missing means that it shares none. */
     models_version: count,
     /** Names of the features that the owner's version knows (`base/features.ts`). Missing means none: version 0.1. */

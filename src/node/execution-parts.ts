@@ -5,7 +5,13 @@
 
 import { join } from 'node:path'
 import { type Clock, type CodedError, type Logger, type NodeId, toCodedError } from '../base/index.ts'
-import { commandDefaults, FunctionRegistry, GuardianClient, readProcess } from '../exec/index.ts'
+import {
+  commandDefaults,
+  type Delegation,
+  FunctionRegistry,
+  GuardianClient,
+  readProcess,
+} from '../exec/index.ts'
 import { DriverClient } from '../gpu/index.ts'
 import type { MetaStore } from '../store/index.ts'
 import type { NodeConfig } from './config/index.ts'
@@ -41,12 +47,13 @@ interface ExecutionPartsInit {
 }
 
 /** Starts nothing. */
-export function createExecutionParts(init: ExecutionPartsInit): ExecutionParts {
+export function createExecutionParts(init: ExecutionPartsInit, delegation: Delegation): ExecutionParts {
   const { config, clock, scheduler, events, identity } = init
   const execLogger = init.logger.child({ room: 'exec' })
   const guardian = new GuardianClient({
     directory: join(init.dataDir, 'exec'),
     logger: execLogger,
+    delegated: delegation.folder,
     stopGraceMs: config.stopGraceMs,
     commandDefaults: commandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd }),
   })
@@ -74,7 +81,10 @@ export function createExecutionParts(init: ExecutionPartsInit): ExecutionParts {
     guardian,
     devices,
     gpus,
-    machineFields: () => machine.fields(gpus.facts, clock.wall()),
+    machineFields: () => ({
+      ...machine.fields(gpus.facts, clock.wall()),
+      limit_obstacles: delegation.obstacles,
+    }),
     executor: new ProvenExecutor(guardian, devices, PROOF_MS),
     functions: new FunctionRegistry({ guardian, clock, logger: execLogger }),
   }

@@ -1,7 +1,7 @@
 /** Everything that a node is composed of and that touches the world. */
 
 import type { LogFeatures, SavedState } from '../authority/index.ts'
-import type { Clock, CodedError, Logger, Random } from '../base/index.ts'
+import type { Clock, CodedError, LimitObstacle, Logger, Random } from '../base/index.ts'
 import type { FilesClient } from '../files/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
 import type { RaftOptions, SavedLog } from '../raft/index.ts'
@@ -30,6 +30,8 @@ export interface MeshNodeInit {
   /** Finds a TCP port for a command. Absent in a simulation. */
   readonly freePort?: () => Promise<number>
   readonly executor: Executor
+  /** Absent in a simulation, which enforces no limits. */
+  readonly limitObstacles?: readonly LimitObstacle[]
   /** Absent when no program embeds the node. */
   readonly functions?: FunctionExecutor
   /** Absent for a machine without GPUs. */

@@ -6,7 +6,13 @@
 
 import { join, resolve } from 'node:path'
 import { CodedError, FEATURES, type Feature, LIMITS, type Logger, toCodedError } from '../base/index.ts'
-import type { FunctionHandler, FunctionRegistry } from '../exec/index.ts'
+import {
+  claimDelegation,
+  type Delegation,
+  type FunctionHandler,
+  type FunctionRegistry,
+  NO_DELEGATION,
+} from '../exec/index.ts'
 import { FilesClient } from '../files/index.ts'
 import type { Facade } from '../http/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
@@ -121,7 +127,9 @@ async function bringUp(
   program: Program | undefined,
 ): Promise<Omit<EmbeddableNode, 'stopped' | 'stop'>> {
   const opened = await openNode(dataDir, config, lifecycle, program?.logger)
-  const composed = await compose(opened, readConfig, lifecycle)
+  // The control group of a program that embeds the node belongs to that program.
+  const delegation = program === undefined ? await claimDelegation(opened.logger) : NO_DELEGATION
+  const composed = await compose(opened, readConfig, lifecycle, delegation)
   const { network, guardian, devices, gpus, executor, facade, node, functions, control } = composed
   for (const [name, handler] of Object.entries(program?.functions ?? {})) functions.register(name, handler)
   recordStart(opened)
@@ -174,10 +182,11 @@ async function compose(
   opened: OpenedNode,
   readConfig: () => WholeConfig,
   lifecycle: Lifecycle,
+  delegation: Delegation,
 ): Promise<Composed> {
   const { dataDir, config, clock, random, identity, stores, events, book } = opened
   const network = createNetwork(opened)
-  const execution = createExecutionParts(opened)
+  const execution = createExecutionParts(opened, delegation)
   const artifacts: Artifacts = new Artifacts(opened, () => node)
   const facadeUrls = (): readonly string[] => [...config.announceUrls, ...facade.urls()]
   const peerAddresses = (): readonly string[] => network.addresses()
@@ -188,7 +197,7 @@ async function compose(
     ...{ transport: network, streams: network.streams, freePort },
     executor: new LegacyExecutor(execution.executor, () => handOverParts({ ...opened, node })),
     functions: execution.functions,
-    devices: execution.gpus,
+    ...{ devices: execution.gpus, limitObstacles: delegation.obstacles },
     ...{ filesClient: createFilesClient(opened, lifecycle), artifacts: artifacts.outbox },
     random: random.fork(),
     taskIds: unpredictableTaskIds,

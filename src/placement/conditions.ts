@@ -2,7 +2,7 @@
  * Tells what must change for a node to take a task: one clause for each reason against the node, with the facts that a person needs in order to
  * act on it (which GPU, how much memory, who holds it).
  */
-import { type Reason, sizeText } from '../base/index.ts'
+import { REASONS, type Reason, sizeText } from '../base/index.ts'
 import { type Device, fitDevices } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
@@ -70,6 +70,11 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
   worker_outdated: `populi must be updated on ${node}`,
   terminals_missing: `populi must be updated on ${node}`,
   command_too_large: `populi must be updated on ${node}`,
+  limits_need_update: `populi must be updated on ${node}`,
+  limits_need_cgroup_v2: `${node} must boot with the kernel option \`systemd.unified_cgroup_hierarchy=1\``,
+  limits_need_service: `${node} must run as a service that can enforce limits, with \`populi service install\` there`,
+  memory_not_delegated: `${node} must get the memory controller (${REASONS.memory_not_delegated.hint})`,
+  cpu_not_delegated: `${node} must get the cpu controller (${REASONS.cpu_not_delegated.hint})`,
   worker_full: `one of the tasks on ${node} must end`,
   gpu_driver_updated: `${node} must be restarted`,
 })

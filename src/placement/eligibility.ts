@@ -1,4 +1,4 @@
-import { LIMITS, type Reason } from '../base/index.ts'
+import { hasLimits, LIMITS, limitObjections, type Reason } from '../base/index.ts'
 import { deviceObjections } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, Machine, PlacementPolicy, PlacementTask } from './plan.ts'
@@ -73,12 +73,13 @@ function objectToMachine(
   found: Reason[],
   { id, function: called, resources }: PlacementTask,
   { functions, runningTasks, reservedFor }: Candidate,
-  { gpus, driver, cuda, cpus = 0, labels, paths, gpuTrouble }: Machine,
+  { gpus, driver, cuda, cpus = 0, labels, paths, gpuTrouble, limitObstacles }: Machine,
 ): void {
   if (called !== undefined && !functions.includes(called)) found.push('function_not_registered')
   if (runningTasks >= LIMITS.workerTasksMax) found.push('worker_full')
   if (resources.cpus !== undefined && cpus < resources.cpus) found.push('cores_missing')
   if (labelsMissing(labels, resources.labels).length > 0) found.push('label_missing')
+  if (hasLimits(resources)) found.push(...limitObjections(resources, limitObstacles))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return
   // The GPUs are unknown while their driver has a problem, so the task can wait until that is solved.

@@ -36,6 +36,8 @@ export interface Machine {
   readonly paths?: readonly string[] | undefined
   /** The reason why the GPUs of the machine are unknown. */
   readonly gpuTrouble?: Reason | undefined
+  /** See `limitObjections`. */
+  readonly limitObstacles?: readonly string[] | undefined
 }
 
 /** One node of the mesh, as seen by the node that places the task. */

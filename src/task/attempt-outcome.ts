@@ -70,6 +70,7 @@ export class AttemptOutcome {
     if (cause === 'cancelled') return book.cancelled(unproven)
     if (cause === 'timeout') return book.finish('failed', { reason: 'timed_out', error })
     if (cause === 'spawn-failed') return book.finish('failed', { reason: 'cannot_start', error })
+    if (outcome.outOfMemory) return book.finish('failed', { reason: 'out_of_memory', error })
     book.finish(exitCode === 0 ? 'completed' : 'failed', { error: unproven })
   }
 
@@ -78,10 +79,11 @@ export class AttemptOutcome {
     const retries = nextRetry(book.record, outcome, book.now.wall)
     if (retries === undefined) return false
     const { peer: worker, nodeId, leaseId } = attempt.current
-    const { exitCode, signal, files } = outcome
+    const { exitCode, signal, files, outOfMemory } = outcome
     book.update({ retries, error: undefined })
     if (files !== undefined) book.do({ type: 'files-recorded', refused: { worker, leaseId } })
-    this.placeAgain(`it failed on ${nodeId} with ${signal ?? `exit code ${exitCode}`}`)
+    const how = outOfMemory ? 'for lack of memory' : `with ${signal ?? `exit code ${exitCode}`}`
+    this.placeAgain(`it failed on ${nodeId} ${how}`)
     return true
   }
 

@@ -182,6 +182,8 @@ export const outcomeSchema = z.object({
   error: z.string().max(LIMITS.errorTextBytesMax).optional(),
   /** Additive: the code of `error` in the registry of errors, when nothing could be started. */
   errorCode: z.string().max(LIMITS.idBytesMax).optional(),
+  /** Additive: the kernel ended the command for lack of memory. */
+  outOfMemory: z.literal(true).optional(),
   /** Additive: the processes that the command had left running, and that were ended for this reason. */
   left: z
     .array(z.object({ pid: z.number().int(), command: z.string().max(LIMITS.leftCommandCharsMax) }))

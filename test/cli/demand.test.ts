@@ -33,6 +33,25 @@ test('what a task needs, as flags', async () => {
   })
 })
 
+test.each(['run', 'submit'])(
+  '%s gives no limits to a node of version 0.1, which would ignore them',
+  async (verb) => {
+    const control = new FakeControl()
+    const status = await control.status()
+    const line = [verb, '--max-memory', '8G', '--max-cores', '1.5', 'x']
+    control.status = async () => ({ ...status, role: undefined })
+    expect(await cli(line, { control })).toMatchObject({
+      code: 4,
+      err: expect.stringContaining('would ignore'),
+    })
+    control.status = async () => ({ ...status, role: 'admin' })
+    await cli(line, { control })
+    expect([...control.runs, ...control.submitted]).toMatchObject([
+      { demand: { resources: { max_memory_mib: 8192, max_cores: 1.5 } } },
+    ])
+  },
+)
+
 test('labels may contain spaces, and are separated by commas', async () => {
   expect(await demandOf('--label', 'gaming pc, big', '--label', 'quiet')).toStrictEqual({
     resources: { labels: ['gaming pc', 'big', 'quiet'] },
@@ -49,6 +68,8 @@ test.each([
   ['--cpus', '0', 'a whole number from 1 to 10000'],
   ['--min-vram', '20', 'a size such as 20GiB or 800MB (write 20MiB or 20GiB)'],
   ['--min-vram', '0GiB', 'a size such as 20GiB or 800MB (0GiB is too small)'],
+  ['--max-memory', '8KiB', 'a size such as 20GiB or 800MB (8KiB is too small)'],
+  ['--max-cores', '0', 'a number from 0.01 to 10000'],
   ['--min-driver', 'newest', 'a version number such as 550.54'],
   ['--work-type', 'play', 'one of agent, inference, training, collectives'],
   ['--priority', '256', 'a whole number from 0 to 255'],

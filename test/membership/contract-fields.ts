@@ -129,6 +129,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'functions',
   'path_names',
   'files_room_bytes',
+  'limit_obstacles',
   'gpus_withheld',
   'gpus',
   'gpu_free_mib',

@@ -25,6 +25,7 @@ describe.each(RELEASES)('a worker of version $version', (release) => {
 
   it.each([
     ['a terminal', 'terminals_missing', { terminal: TERMINAL }],
+    ['limits', 'limits_need_update', { demand: { resources: { max_memory_mib: 64 } } }],
     ['a named path', 'path_missing', { demand: { resources: { paths: ['photos'] } } }],
     ['files', 'files_missing', { folder: { path: import.meta.dirname, also: [], deletes: false } }],
   ])(

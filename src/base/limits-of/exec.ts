@@ -23,6 +23,16 @@ export const EXEC_LIMITS = {
   leftProcessesMax: 16,
   /** The command line of such a process. The rest is cut off. */
   leftCommandCharsMax: 200,
+  /** The lowest `--max-memory`, in MiB. With less, hardly any program can be loaded. A lower value is refused. */
+  commandMemoryMibMin: 4,
+  /** The highest `--max-memory`, in MiB: more than any machine has. A higher value is refused. */
+  commandMemoryMibMax: 1_000_000_000,
+  /** The lowest `--max-cores`. The kernel grants at least 1 ms in each period of 100 ms. A lower value is refused. */
+  commandCoresMin: 0.01,
+  /** The highest `--max-cores` and `--cpus`: more than any machine has. A higher value is refused. */
+  commandCoresMax: 10_000,
+  /** Time for systemd to say whether it has delegated a control group, which can be long while a machine boots. After it, the node starts and takes no commands with limits. */
+  delegationAnswerMsMax: 30_000,
   /** Functions that one node offers. With names of maximum length they take 1.6 KiB of the node record, which may have 6 KiB. Above the limit, new ones are refused with `limit.exceeded`. */
   functionsMax: 32,
   /** Name of a function: two or three words. A longer one is refused with `input.invalid`. */

@@ -242,7 +242,7 @@ export class RunSession {
     const more = lines.map((line) => `\n  ${line}`).join('')
     const home = task.folder?.home && homeText(task.folder.home)
     const came = home === undefined ? '' : `; ${home}`
-    const isNews = !ran || task.mayBeRunning === true
+    const isNews = !ran || task.mayBeRunning === true || task.reason === 'out_of_memory'
     await this.tell(`task ${endOf(task)}${came}${more}`, stateColour(task.state), isNews)
     for (const remark of homeRemarks(task)) await this.tell(remark, 'yellow', true)
     if (!this.quiet) await this.tellLeft()

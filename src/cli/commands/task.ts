@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { commandLine, taskId } from '../../base/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { needsText } from '../render/demand.ts'
+import { limitsText, needsText } from '../render/demand.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
 import { leftText, membersText, outcome, reasonText, sinceCreated, stateColour } from '../render/task.ts'
 import { ago, duration } from '../render/time.ts'
@@ -38,6 +38,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['reason', task.reason === undefined ? undefined : reasonText(task.reason)],
       ['kind', kindText(task)],
       ['needs', needsText(task.demand)],
+      ['limits', limitsText(task.demand)],
       ['work type', task.demand.workType],
       ['priority', task.demand.priority],
       ['session', task.demand.session],
@@ -67,7 +68,7 @@ function kindText({ attached, fallback, demand, members }: TaskDetailView): stri
   if (members !== undefined) return `${kind}; if it fails on one of its machines, it ends on all`
   // This node may lack the hardware that such a task needs, so the task starts again on one that has it.
   const otherwise =
-    needsText(demand) === undefined
+    (needsText(demand) ?? limitsText(demand)) === undefined
       ? 'if no other node can run it, it runs here'
       : 'if its node is lost, it starts again on another suitable node'
   return `${kind}; ${fallback === 'local' ? otherwise : 'if no other node can run it to its end, it fails'}`

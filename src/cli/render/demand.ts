@@ -1,12 +1,12 @@
-/** Describes the hardware that a task needs. */
-import type { Demand, Resources } from '../../base/index.ts'
+/** Describes the hardware that a task needs, and its limits. */
+import { type Demand, memoryText, type Resources } from '../../base/index.ts'
 
 /** Such as `2 GPUs, 20 GiB free each, joined by NVLink; 8 cores`; `undefined` when the task has no special needs. */
 export function needsText({ resources = {} }: Demand): string | undefined {
   const { cpus, labels = [], paths = [] } = resources
   const needs = [
     gpusText(resources),
-    cpus === undefined ? undefined : `${cpus} ${cpus === 1 ? 'core' : 'cores'}`,
+    cpus === undefined ? undefined : coresText(cpus),
     labels.length === 0 ? undefined : `${labels.length === 1 ? 'label' : 'labels'} ${labels.join(', ')}`,
     paths.length === 0 ? undefined : `${paths.length === 1 ? 'path' : 'paths'} ${paths.join(', ')}`,
   ].filter((need) => need !== undefined)
@@ -25,5 +25,11 @@ function gpusText(resources: Resources): string | undefined {
   ].join(', ')
 }
 
-const memoryText = (mib: number): string =>
-  mib < 1024 ? `${mib} MiB` : `${Number((mib / 1024).toFixed(1))} GiB`
+/** Such as `8 GiB of memory, 4 cores`; `undefined` when the task has no limits. */
+export function limitsText({ resources = {} }: Demand): string | undefined {
+  const { max_memory_mib: mib, max_cores: cores } = resources
+  const limits = [mib && `${memoryText(mib)} of memory`, cores && coresText(cores)]
+  return limits.filter((limit) => limit !== undefined).join(', ') || undefined
+}
+
+const coresText = (cores: number): string => `${cores} ${cores === 1 ? 'core' : 'cores'}`

@@ -1,7 +1,7 @@
 /** Describes schedules and their runs for people. All times are in the zone of their schedule. */
 import { commandLine, LIMITS } from '../../base/index.ts'
 import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../../node/control/index.ts'
-import { needsText } from './demand.ts'
+import { limitsText, needsText } from './demand.ts'
 import type { Colour } from './paint.ts'
 import { type Column, renderFields, renderTable } from './table.ts'
 import { stateColour } from './task.ts'
@@ -101,6 +101,7 @@ export function renderSchedule(schedule: ScheduleView, look: Look): string {
     ],
     ['machines', machines.join(', ') || 'none'],
     ['needs', needsText(demand)],
+    ['limits', limitsText(demand)],
     ['folder', cwd],
     ['variables', variables.join(', ') || undefined],
     ['retries', settings?.retries],

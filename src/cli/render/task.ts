@@ -1,5 +1,5 @@
 /** Describes tasks for people, in the same words in `run`, `tasks` and `task`. */
-import { CodedError, commandLine, REASONS } from '../../base/index.ts'
+import { CodedError, commandLine, isLimitObstacle, REASONS } from '../../base/index.ts'
 import type { TaskState, TaskView } from '../../node/control/index.ts'
 import { homeText } from './files.ts'
 import type { Colour } from './paint.ts'
@@ -54,6 +54,7 @@ export function hintFor(task: TaskView): string | undefined {
   const [program = '', ...rest] = argv
   if (reason === 'no_eligible_node' || reason === 'too_few_machines')
     return `\`populi explain ${taskId}\` shows what must change`
+  if (reason === 'out_of_memory' || isLimitObstacle(reason)) return REASONS[reason].hint
   // A shell command line in quotes arrives as the name of a single program.
   const isLine = rest.length === 0 && /\s/.test(program)
   if (reason !== 'cannot_start') return undefined

@@ -22,6 +22,15 @@ const LASTING_EXIT_CODES = [2, 3, 4, 6]
 /** Beyond the grace of the commands: for the proof that nothing of them is left, and for returning leases. */
 const STOP_EXTRA_S = 60
 
+/**
+ * A process that hangs in a driver keeps the control group of the unit alive, and systemd cannot start the next node in a group that
+ * passes controllers on (ADR 0068). This script runs in the subgroup `.control` only if the unit delegates.
+ */
+const DISABLE_CONTROLLERS = [
+  "file=/sys/fs/cgroup$(sed -n 's|^0::||; s|/[.]control$|/cgroup.subtree_control|p' /proc/self/cgroup | tail -n 1)",
+  'if [ -f "$file" ]; then echo -cpu -memory >"$file"; fi',
+].join('; ')
+
 export function unitText(spec: UnitSpec): string {
   const isSystem = spec.kind === 'system'
   const change = isSystem ? 'systemctl edit populi' : 'systemctl --user edit populi'
@@ -48,7 +57,7 @@ export function dataDirOf(text: string): string | undefined {
   return json === undefined ? undefined : String(JSON.parse(json))
 }
 
-function service({ kind, program, dataDir, searchPath, stopGraceMs }: UnitSpec): Settings {
+function service({ kind, program, dataDir, searchPath, stopGraceMs, hardening }: UnitSpec): Settings {
   const [file = '', ...args] = [...program.argv, 'up', '--data-dir', dataDir]
   const variables = Object.entries({ ...program.env, PATH: searchPath })
   return {
@@ -70,6 +79,11 @@ function service({ kind, program, dataDir, searchPath, stopGraceMs }: UnitSpec):
     KillMode: 'mixed',
     // A command that takes too much memory does not end the others.
     OOMPolicy: 'continue',
+    // The node makes control groups for commands with limits. A witness runs no commands.
+    ...(hardening === 'none' && {
+      Delegate: 'cpu memory',
+      ExecStopPost: `-/bin/sh -c ${argument(DISABLE_CONTROLLERS)}`,
+    }),
   }
 }
 

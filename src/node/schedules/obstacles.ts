@@ -1,6 +1,6 @@
 /** Which machine gets a run, and what keeps a run from starting. The leader decides by this, and every admin explains by it. */
 import type { RunPlace, ScheduleVersion } from '../../authority/index.ts'
-import { CodedError, LIMITS, type PeerId, REASONS } from '../../base/index.ts'
+import { CodedError, isLimitObstacle, LIMITS, type PeerId, REASONS } from '../../base/index.ts'
 import { type Candidate, canPass, choose, place } from '../../placement/index.ts'
 import { placementTaskOf } from '../submitter/placing.ts'
 import { workOf } from '../submitter/task-work.ts'
@@ -72,7 +72,8 @@ export function prospectsOf(context: ScheduleContext, wish: Wish): Prospects {
   if (surface !== 'none') return { machines, obstacle: undefined }
   const clauses = (possible.length > 0 ? possible : verdicts).flatMap(({ nodeId, reasons }) => {
     const main = reasons.find((one) => !canPass(one)) ?? reasons[0] ?? reason
-    return main === 'not_requested_node' ? [] : [`${nodeId}: ${REASONS[main].sentence}`]
+    const remedy = isLimitObstacle(main) ? ` (${REASONS[main].hint})` : ''
+    return main === 'not_requested_node' ? [] : [`${nodeId}: ${REASONS[main].sentence}${remedy}`]
   })
   return { machines, obstacle: clauses.join('; ') || REASONS[reason].sentence }
 }

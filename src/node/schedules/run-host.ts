@@ -108,7 +108,7 @@ function answerOf({ state, outcome, reason, error, runs, endedUnixMs }: TaskReco
     errorCode,
     tookMs,
     why: error && shortWhy(error),
-    reason: outcome?.cause === 'exited' ? undefined : reason,
+    reason: outcome?.cause === 'exited' && !outcome.outOfMemory ? undefined : reason,
   }
   const given = Object.entries(facts).filter(([, value]) => value !== undefined)
   return { type: 'ended', result: runResultSchema.parse(Object.fromEntries(given)) }

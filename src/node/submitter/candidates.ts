@@ -84,6 +84,7 @@ function machineOf(record: NodeRecord): Machine {
     cuda: record.cuda_driver_version ?? undefined,
     cpus: capabilities.cpu_cores ?? undefined,
     labels: capabilities.labels ?? [],
+    limitObstacles: record.limit_obstacles ?? undefined,
     paths: record.path_names ?? undefined,
     gpuTrouble: knownReason(record.gpus_withheld?.find(({ uuid }) => uuid === EVERY_DEVICE)?.reason),
   }

@@ -43,7 +43,7 @@ import { Submission, type SubmissionContext } from './submission.ts'
 import { SETTLING_MS } from './submitter-context.ts'
 import type { TaskIds } from './task-ids.ts'
 import type { Report } from './task-reader.ts'
-import { checkSize, workBytes, workOf } from './task-work.ts'
+import { checkLimits, checkSize, workBytes, workOf } from './task-work.ts'
 
 /** Number of old tasks that are removed in one write, which costs one sync. */
 const FORGOTTEN_AT_ONCE = 50
@@ -150,6 +150,7 @@ export class Submitter {
     if (count + Number(isAwaiting) >= LIMITS.submitterTasksMax && !isMember(task.work))
       throw new CodedError('task.too_many', { count, max: LIMITS.submitterTasksMax })
     checkSize(task.work)
+    checkLimits(task.work, task.demand)
     this.makeRoomFor(task.work)
     const { taskIds, scope, clock, random } = this.init
     const record = newTaskRecord({

@@ -1,6 +1,6 @@
 /** Translates the work of a task between a user's request and the envelope that carries it. */
 
-import { CodedError, KiB, LIMITS, refuseUnstorable } from '../../base/index.ts'
+import { CodedError, type Demand, hasLimits, KiB, LIMITS, refuseUnstorable } from '../../base/index.ts'
 import type { Command, Work } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import { filesAlong } from './files-along.ts'
@@ -53,6 +53,16 @@ export function checkSize(work: Work): void {
   if ('command' in work) checkArguments(work.command)
   const max = 'command' in work ? LIMITS.commandBytesMax : CALL_BYTES_MAX
   checkBytes('the task', workBytes(work), max)
+}
+
+/** @throws CodedError `input.invalid` for a function with limits. */
+export function checkLimits(work: Work, { resources }: Demand): void {
+  if ('command' in work || !hasLimits(resources)) return
+  throw new CodedError('input.invalid', {
+    field: 'demand.resources',
+    got: resources?.max_cores === undefined ? 'max_memory_mib' : 'max_cores',
+    accepts: 'limits only for a command, because calls of functions share their processes',
+  })
 }
 
 function checkArguments({ argv, env }: Command): void {

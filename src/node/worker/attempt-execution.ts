@@ -145,13 +145,13 @@ export class AttemptExecution {
     return around
   }
 
-  private follow(execution: Execution, { work }: OfferRecord): void {
+  private follow(execution: Execution, { work, resources }: OfferRecord): void {
     this.execution = execution
     this.started = execution.started.then(
       ({ pid }) => this.init.onStarted(pid),
       () => undefined, // `ended` tells why
     )
-    void execution.ended.then((end) => this.onEnded(end))
+    void execution.ended.then((end) => this.onEnded(end, resources))
     const timeoutMs = work && timeoutMsOf(work)
     if (timeoutMs === undefined) return
     this.cancelTimeout = this.init.context.scheduler.after(timeoutMs, () => this.init.stop('timeout'))
@@ -169,7 +169,7 @@ export class AttemptExecution {
     await this.init.output.take(stream, chunk)
   }
 
-  private onEnded(end: ExecutionEnd): void {
+  private onEnded(end: ExecutionEnd, resources: OfferRecord['resources']): void {
     this.cancelTimeout?.()
     const { logger, output, leases, watch } = this.init
     const { cause, exitCode, quiet } = end
@@ -181,7 +181,11 @@ export class AttemptExecution {
         'the command has ended, but its lease is kept until it expires, because some of its processes may still run',
       )
     const inputBytes = this.init.input?.readBytes || undefined
-    const outcome = { ...outcomeOf(end, output.totalBytes), inputBytes, sleptMs: this.init.context.sleptMs() }
+    const outcome = {
+      ...outcomeOf(end, output.totalBytes, resources),
+      inputBytes,
+      sleptMs: this.init.context.sleptMs(),
+    }
     // The guardian may be the first to notice that a lease has ended.
     const lost = leases?.first === 'submitter-lost' ? 'submitter-lost' : watch.leaseLost
     const told: Outcome = outcome.cause === 'lease-lost' ? { ...outcome, cause: lost } : outcome

@@ -1,5 +1,13 @@
 /** Translates between the record of an attempt and the executor: what to run, and how it ended. */
-import { CodedError, type ErrorShape, type ExecutionId, LIMITS } from '../../base/index.ts'
+import {
+  CodedError,
+  type ErrorShape,
+  type ExecutionId,
+  hasLimits,
+  LIMITS,
+  memoryText,
+  type Resources,
+} from '../../base/index.ts'
 import {
   type ExecutionDeadline,
   type ExecutionEnd,
@@ -37,6 +45,7 @@ export function commandSpec(
   input: InputSource | undefined,
 ): ExecutionSpec {
   const traceparent = runTraceparent(record)
+  const { resources = {} } = record
   return {
     executionId: executionIdOf(record),
     argv: command.argv,
@@ -53,6 +62,9 @@ export function commandSpec(
     deadline: deadline ?? NO_DEADLINE,
     input,
     terminal: command.terminal,
+    ...(hasLimits(resources) && {
+      limits: { memoryMib: resources.max_memory_mib, cores: resources.max_cores },
+    }),
   }
 }
 
@@ -76,7 +88,7 @@ export function functionSpec(
   }
 }
 
-export function outcomeOf(end: ExecutionEnd, outputBytes: number): Outcome {
+export function outcomeOf(end: ExecutionEnd, outputBytes: number, resources: Resources = {}): Outcome {
   const unproven = end.remaining && remainingText(end.remaining)
   const about = { exitCode: end.exitCode, signal: end.signal, quiet: end.quiet, unproven, outputBytes }
   switch (end.cause) {
@@ -87,6 +99,7 @@ export function outcomeOf(end: ExecutionEnd, outputBytes: number): Outcome {
         ...(end.error === undefined ? {} : { error: errorText(end.error) }),
         ...(end.left === undefined ? {} : { left: [...end.left] }),
         ...(end.valueJson === undefined ? {} : { valueJson: end.valueJson }),
+        ...memoryFailure(end, resources),
       }
     case 'spawn-failed':
     case 'guardian-lost': {
@@ -98,6 +111,18 @@ export function outcomeOf(end: ExecutionEnd, outputBytes: number): Outcome {
     case 'killed-on-order':
       return { cause: 'cancelled', ...about, error: 'the command was ended on request' }
   }
+}
+
+function memoryFailure(
+  { shortage, exitCode }: ExecutionEnd,
+  { max_memory_mib: mib }: Resources,
+): Pick<Outcome, 'outOfMemory' | 'error'> {
+  if (shortage === undefined || exitCode === 0) return {}
+  const error =
+    shortage === 'limit' && mib !== undefined
+      ? `the command needed more memory than its limit of ${memoryText(mib)}`
+      : 'the machine had no memory left for the command'
+  return { outOfMemory: true, error }
 }
 
 /** Says what is still running, for a sentence that names the node, and what ends it. */

@@ -7,6 +7,7 @@ import {
   type ExecutionId,
   type LeaseId,
   LIMITS,
+  limitObjections,
   type PeerId,
   type Reason,
   toCodedError,
@@ -47,6 +48,7 @@ const GIVEN_UP: ReadonlySet<string> = new Set(['stale_lease', 'unknown_task'])
 interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget' | 'taskAround'> {
   readonly journal: JournalStore
   readonly scope: string
+  readonly limitObstacles?: readonly Reason[]
   /** Tells with each offer whether this node takes work of other nodes at all (promise P7). */
   readonly remote: { readonly lends: boolean }
   /** This node is frozen, and the submitter is too old to know what that means. */
@@ -272,7 +274,8 @@ export class Worker {
     const call = record.work && functionOf(record.work)
     if (call !== undefined && !this.init.functions.names.includes(call.name))
       return this.refuse(from, envelope, 'function_not_registered')
-    const lack = this.init.devices.take(record)
+    const lack =
+      limitObjections(record.resources, this.init.limitObstacles)[0] ?? this.init.devices.take(record)
     if (lack !== undefined) return this.refuse(from, envelope, lack)
     void this.adopt(record).handle({ type: 'offered' })
   }

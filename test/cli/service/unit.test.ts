@@ -33,6 +33,8 @@ WatchdogSec=60
 WatchdogSignal=SIGKILL
 KillMode=mixed
 OOMPolicy=continue
+Delegate=cpu memory
+ExecStopPost=-/bin/sh -c "file=/sys/fs/cgroup$$(sed -n 's|^0::||; s|/[.]control$$|/cgroup.subtree_control|p' /proc/self/cgroup | tail -n 1); if [ -f \\"$$file\\" ]; then echo -cpu -memory >\\"$$file\\"; fi"
 
 [Install]
 WantedBy=default.target

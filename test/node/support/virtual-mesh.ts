@@ -12,6 +12,7 @@ import {
 } from '../../../src/authority/index.ts'
 import {
   CodedError,
+  isLimitObstacle,
   type NodeId,
   type PeerId,
   Random,
@@ -40,7 +41,7 @@ import { VirtualGpus } from './virtual-gpus.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
 import { Life, VirtualTime } from './virtual-time.ts'
 
-/** Commands are functions of virtual time: `sleep MS`, `fail MS`, `forever`, `print N CHUNK_BYTES`, `lines N EVERY_MS`. */
+/** Commands are functions of virtual time: `sleep MS`, `fail MS`, `takes MIB`, `forever`, `print N CHUNK_BYTES`, `lines N EVERY_MS`. */
 export class VirtualExecutor {
   /** Spans in which something was executed, by the clock of this machine, for the check that a task has one owner. */
   readonly spans: { key: string; from: number; to: number | undefined }[] = []
@@ -67,17 +68,27 @@ export class VirtualExecutor {
       end = resolve
     })
     let killAt = spec.deadline.killAt as number
-    const finish = (cause: ExecutionEnd['cause'], exitCode?: number): void => {
+    const finish = (
+      cause: ExecutionEnd['cause'],
+      exitCode?: number,
+      more: Partial<ExecutionEnd> = {},
+    ): void => {
       if (span.to !== undefined) return
       span.to = this.time.now()
       this.stops.delete(stop)
-      this.tell(() => end({ exitCode, signal: undefined, cause, quiet: true }))
+      this.tell(() => end({ exitCode, signal: undefined, cause, quiet: true, ...more }))
     }
     const stop = (cause: ExecutionEnd['cause']): void => finish(cause)
     this.stops.add(stop)
     const [name, amount = '0', size = '0'] = spec.argv
     if (name === 'sleep') this.time.after(Number(amount), () => finish('exited', 0))
     if (name === 'fail') this.time.after(Number(amount), () => finish('exited', 3))
+    if (name === 'takes') {
+      const fits = Number(amount) <= (spec.limits?.memoryMib ?? Number.POSITIVE_INFINITY)
+      this.time.after(1, () =>
+        fits ? finish('exited', 0) : finish('exited', undefined, { signal: 'SIGKILL', shortage: 'limit' }),
+      )
+    }
     if (name === 'print')
       void this.print(Number(amount), Number(size), onOutput).then(() => finish('exited', 0))
     if (name === 'lines') {
@@ -285,6 +296,7 @@ export class VirtualMesh {
       transport,
       executor: entry.executor,
       devices: entry.gpus,
+      limitObstacles: this.facts.get(name)?.limit_obstacles?.filter(isLimitObstacle) ?? [],
       clock: life,
       scheduler: life,
       random: new Random(this.nodes.indexOf(entry) * 100 + entry.life),

@@ -40,13 +40,7 @@ export class Lab {
 
   /** @param release the folder with the packages, which becomes /srv/release. */
   static async boot(release: string, accounts: readonly string[]): Promise<Lab> {
-    if (!existsSync(SYSTEM)) await makeSystem()
-    const folder = await mkdtemp(join(tmpdir(), 'populi-lab-'))
-    await run('tar', ['-xf', SYSTEM, '-C', folder])
-    await cp(release, join(folder, 'srv/release'), { recursive: true })
-    for (const name of accounts)
-      await run('chroot', [folder, 'useradd', '--create-home', '--shell=/bin/bash', name])
-    const lab = new Lab(folder)
+    const lab = new Lab(await unpackSystem(release, accounts))
     try {
       await lab.start()
       return lab
@@ -108,6 +102,17 @@ export class Lab {
     await once(machine, 'close')
     this.machine = undefined
   }
+}
+
+/** @returns a new folder with the system, the packages in /srv/release, and the accounts. */
+export async function unpackSystem(release: string, accounts: readonly string[]): Promise<string> {
+  if (!existsSync(SYSTEM)) await makeSystem()
+  const folder = await mkdtemp(join(tmpdir(), 'populi-lab-'))
+  await run('tar', ['-xf', SYSTEM, '-C', folder])
+  await cp(release, join(folder, 'srv/release'), { recursive: true })
+  for (const name of accounts)
+    await run('chroot', [folder, 'useradd', '--create-home', '--shell=/bin/bash', name])
+  return folder
 }
 
 async function makeSystem(): Promise<void> {

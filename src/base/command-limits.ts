@@ -1,0 +1,31 @@
+/** Whether a machine can enforce the limits of a command. Placement and the worker decide by the same rule (ADR 0068). */
+import type { Reason } from './reasons.ts'
+import type { Resources } from './resources.ts'
+
+/** What can keep a machine from enforcing limits, with the limits that each obstacle concerns. */
+const OBSTACLES = {
+  limits_need_update: ['max_memory_mib', 'max_cores'],
+  limits_need_cgroup_v2: ['max_memory_mib', 'max_cores'],
+  limits_need_service: ['max_memory_mib', 'max_cores'],
+  memory_not_delegated: ['max_memory_mib'],
+  cpu_not_delegated: ['max_cores'],
+} as const satisfies Partial<Record<Reason, readonly (keyof Resources)[]>>
+
+export type LimitObstacle = keyof typeof OBSTACLES
+
+export const isLimitObstacle = (code: string | undefined): code is LimitObstacle =>
+  code !== undefined && Object.hasOwn(OBSTACLES, code)
+
+export const hasLimits = ({ max_memory_mib, max_cores }: Resources = {}): boolean =>
+  max_memory_mib !== undefined || max_cores !== undefined
+
+/** @param obstacles as the machine reports them. A version that knows no limits reports nothing. */
+export function limitObjections(
+  resources: Resources = {},
+  obstacles: readonly string[] = ['limits_need_update'],
+): readonly LimitObstacle[] {
+  // If a newer version reports an unknown obstacle, its worker refuses the tasks that it concerns.
+  return obstacles
+    .filter(isLimitObstacle)
+    .filter((code) => OBSTACLES[code].some((limit) => resources[limit] !== undefined))
+}

@@ -1,0 +1,114 @@
+/**
+ * The control group of one command with limits, below the group that was delegated to the node (`delegation.ts`). The kernel
+ * describes the files in Documentation/admin-guide/cgroup-v2.rst.
+ */
+import {
+  closeSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  rmdirSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { type ExecutionId, MiB } from '../base/index.ts'
+import type { CommandLimits, MemoryShortage } from './execution.ts'
+import { controlGroupOf, GROUPS_FOLDER } from './linux-processes.ts'
+
+/** The kernel's usual period, in which a group may use its share of CPU time. */
+const PERIOD_MICROS = 100_000
+
+export class CommandGroup {
+  private readonly folder: string
+
+  /** Only names the group. One that does not exist counts as empty. */
+  constructor(delegated: string, executionId: ExecutionId) {
+    this.folder = join(delegated, `command-${encodeURIComponent(executionId)}`)
+  }
+
+  /** @throws Error when the group cannot be made, or a limit cannot be set. */
+  create({ memoryMib, cores }: CommandLimits): void {
+    // An earlier execution with this id may have left its group, and its count of kills in it.
+    this.remove()
+    mkdirSync(this.folder)
+    if (cores !== undefined) this.write('cpu.max', `${Math.round(cores * PERIOD_MICROS)} ${PERIOD_MICROS}`)
+    if (memoryMib === undefined) return
+    this.write('memory.max', String(memoryMib * MiB))
+    // Otherwise the kernel kills one process, and the others may wait for it for ever.
+    this.write('memory.oom.group', '1')
+    // Otherwise a command at its limit fills the swap space. A kernel that does not count swap lacks the file.
+    if (existsSync(join(this.folder, 'memory.swap.max'))) this.write('memory.swap.max', '0')
+  }
+
+  /** A shell enters the group and then becomes the command, so that the command never runs outside of it. */
+  entering(argv: readonly string[]): readonly [string, ...string[]] {
+    const script = 'echo 0 >"$1" || exit 126; shift; exec "$@"'
+    return ['/bin/sh', '-c', script, 'populi', join(this.folder, 'cgroup.procs'), ...argv]
+  }
+
+  holds(pid: number): boolean {
+    return `${GROUPS_FOLDER}${controlGroupOf(pid) ?? ''}/`.startsWith(`${this.folder}/`)
+  }
+
+  /** The kernel also counts processes that `/proc` hides from this account. */
+  get isEmpty(): boolean {
+    return this.counter('cgroup.events', 'populated') === 0
+  }
+
+  /** `undefined` when the kernel has killed no process of the group for lack of memory. */
+  get shortage(): MemoryShortage | undefined {
+    if (this.counter('memory.events', 'oom_kill') === 0) return undefined
+    return this.counter('memory.events', 'oom') > 0 ? 'limit' : 'machine'
+  }
+
+  /** Kills all its processes, also those of root. Linux before 5.14 cannot, so the caller sends signals as well. */
+  kill(): void {
+    ifPossible(() => this.write('cgroup.kill', '1'))
+    // A process needs CPU time to die, and the lease leaves little time for that.
+    ifPossible(() => this.write('cpu.max', 'max'))
+  }
+
+  /** A group that still has a process stays until systemd removes it with the service. */
+  remove(): void {
+    ifPossible(() => removeTree(this.folder))
+  }
+
+  private write(file: string, value: string): void {
+    // The kernel refuses to open `cgroup.kill` for reading, and a missing file must not be created.
+    const descriptor = openSync(join(this.folder, file), constants.O_WRONLY)
+    try {
+      writeFileSync(descriptor, value)
+    } finally {
+      closeSync(descriptor)
+    }
+  }
+
+  /** Only a missing file counts as 0, because a guess could give a false proof of quiet. */
+  private counter(file: string, name: string): number {
+    try {
+      const lines = readFileSync(join(this.folder, file), 'latin1').split('\n')
+      return Number(lines.find((line) => line.startsWith(`${name} `))?.slice(name.length) ?? 0)
+    } catch (thrown) {
+      if ((thrown as NodeJS.ErrnoException).code === 'ENOENT') return 0
+      throw thrown
+    }
+  }
+}
+
+/** The command may have made groups of its own. */
+function removeTree(folder: string): void {
+  for (const entry of readdirSync(folder, { withFileTypes: true }))
+    if (entry.isDirectory()) removeTree(join(folder, entry.name))
+  rmdirSync(folder)
+}
+
+function ifPossible(change: () => void): void {
+  try {
+    change()
+  } catch {
+    // The proof of quiet depends on `isEmpty`, and not on the success of a change.
+  }
+}

@@ -1,0 +1,82 @@
+/**
+ * Finds out whether systemd has delegated a control group to this process, and prepares it for commands with limits (ADR 0068).
+ *
+ *   populi.service    delegated; it has no processes, because only such a group can pass controllers on
+ *   ├── node          the node, the guardian, and commands without limits
+ *   └── command-ID    one for each command with limits (`command-group.ts`)
+ */
+import { execFile } from 'node:child_process'
+import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { promisify } from 'node:util'
+import { LIMITS, type LimitObstacle, type Logger } from '../base/index.ts'
+import { controlGroupOf, GROUPS_FOLDER } from './linux-processes.ts'
+
+export interface Delegation {
+  /** The folder of the delegated group; `undefined` when there is none. */
+  readonly folder: string | undefined
+  readonly obstacles: readonly LimitObstacle[]
+}
+
+export const NO_DELEGATION: Delegation = { folder: undefined, obstacles: ['limits_need_service'] }
+
+/** What `claimDelegation` asks of the machine. Tests supply their own. */
+export interface GroupHost {
+  readonly groupsFolder: string
+  ownGroup(): string | undefined
+  systemctl(args: readonly string[]): Promise<string>
+}
+
+const THIS_MACHINE: GroupHost = {
+  groupsFolder: GROUPS_FOLDER,
+  ownGroup: () => controlGroupOf(process.pid),
+  systemctl: async (args) =>
+    (await promisify(execFile)('systemctl', args, { timeout: LIMITS.delegationAnswerMsMax })).stdout,
+}
+
+const CONTROLLERS = ['memory', 'cpu'] as const
+
+/** Call this before the node starts other processes. It never rejects, because a node is of use without limits. */
+export async function claimDelegation(logger: Logger, host: GroupHost = THIS_MACHINE): Promise<Delegation> {
+  if (!existsSync(join(host.groupsFolder, 'cgroup.controllers')))
+    return { folder: undefined, obstacles: ['limits_need_cgroup_v2'] }
+  try {
+    const group = host.ownGroup()
+    if (group === undefined || !(await isDelegated(group, host))) return NO_DELEGATION
+    return prepare(join(host.groupsFolder, group))
+  } catch (thrown) {
+    logger.warn(
+      { reason: thrown instanceof Error ? thrown.message : String(thrown) },
+      'the control group of the node cannot be used, so commands with limits cannot run here',
+    )
+    return NO_DELEGATION
+  }
+}
+
+/**
+ * Permissions prove nothing: root may write to every group, and an account to those of all its units. The node must also be the main
+ * process, because otherwise the group was delegated to the program that started it.
+ */
+async function isDelegated(group: string, host: GroupHost): Promise<boolean> {
+  if (!group.endsWith('.service')) return false
+  const manager = /\/user@\d+\.service\//.test(group) ? '--user' : '--system'
+  const question = [manager, 'show', '--property=Delegate,MainPID,ControlGroup', '--', basename(group)]
+  const lines = (await host.systemctl(question)).split('\n')
+  return ['Delegate=yes', `MainPID=${process.pid}`, `ControlGroup=${group}`].every((line) =>
+    lines.includes(line),
+  )
+}
+
+function prepare(folder: string): Delegation {
+  const wordsOf = (file: string): readonly string[] =>
+    readFileSync(join(folder, file), 'latin1').match(/\S+/g) ?? []
+  const given = CONTROLLERS.filter((name) => wordsOf('cgroup.controllers').includes(name))
+  const obstacles = CONTROLLERS.flatMap((name) =>
+    given.includes(name) ? [] : (`${name}_not_delegated` as const),
+  )
+  if (given.length === 0) return { folder: undefined, obstacles }
+  mkdirSync(join(folder, 'node'), { recursive: true })
+  for (const pid of wordsOf('cgroup.procs')) writeFileSync(join(folder, 'node', 'cgroup.procs'), pid)
+  writeFileSync(join(folder, 'cgroup.subtree_control'), given.map((name) => `+${name}`).join(' '))
+  return { folder, obstacles }
+}

@@ -1,0 +1,95 @@
+/** Plain folders stand for control groups here. `npm run test:limits` shows what a real kernel does with them. */
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { type ExecutionId, silentLogger } from '../../src/base/index.ts'
+import { CommandGroup } from '../../src/exec/command-group.ts'
+import { claimDelegation, type GroupHost, NO_DELEGATION } from '../../src/exec/delegation.ts'
+import { GuardianClient } from '../../src/exec/index.ts'
+import { ProcessSearch } from '../../src/exec/quiet.ts'
+import { run, temporaryDirectory } from './world.ts'
+
+const GROUP = '/user.slice/user-1000.slice/user@1000.service/app.slice/populi.service'
+
+function machine(
+  answer: object = {},
+  controllers = 'cpu memory pids',
+): GroupHost & { readonly folder: string } {
+  const groupsFolder = temporaryDirectory()
+  const folder = join(groupsFolder, GROUP)
+  mkdirSync(folder, { recursive: true })
+  for (const at of [groupsFolder, folder]) writeFileSync(join(at, 'cgroup.controllers'), `${controllers}\n`)
+  writeFileSync(join(folder, 'cgroup.procs'), `${process.pid}\n`)
+  const unit = Object.entries({ Delegate: 'yes', MainPID: process.pid, ControlGroup: GROUP, ...answer })
+  const systemctl: GroupHost['systemctl'] = async (args) =>
+    args[0] === '--user' && args.at(-1) === 'populi.service'
+      ? unit.map((pair) => `${pair.join('=')}\n`).join('')
+      : ''
+  return { groupsFolder, folder, ownGroup: () => GROUP, systemctl }
+}
+
+test.each([
+  ['cpu memory pids', '+memory +cpu', []],
+  ['cpuset memory pids', '+memory', ['cpu_not_delegated']],
+  ['cpu pids', '+cpu', ['memory_not_delegated']],
+])('with the controllers %s, the node moves aside and passes on %s', async (given, passed, obstacles) => {
+  const { folder, ...host } = machine({}, given)
+  expect(await claimDelegation(silentLogger, host)).toEqual({ folder, obstacles })
+  expect(readFileSync(join(folder, 'node/cgroup.procs'), 'utf8')).toBe(String(process.pid))
+  expect(readFileSync(join(folder, 'cgroup.subtree_control'), 'utf8')).toBe(passed)
+})
+
+test.each([
+  ['is not delegated', () => machine({ Delegate: 'no' })],
+  ['was delegated to the program that started the node', () => machine({ MainPID: `${process.pid}1` })],
+  ['only has the name of the delegated one', () => machine({ ControlGroup: '/system.slice/populi.service' })],
+  [
+    'systemd says nothing about',
+    () => ({ ...machine(), systemctl: () => Promise.reject(new Error('no bus')) }),
+  ],
+])('a writable group that %s stays untouched', async (_, make) => {
+  const host = make()
+  expect(await claimDelegation(silentLogger, host)).toEqual(NO_DELEGATION)
+  expect(readdirSync(host.folder).sort()).toEqual(['cgroup.controllers', 'cgroup.procs'])
+})
+
+test('a machine with version 1 of control groups says so', async () => {
+  const host = machine()
+  rmSync(join(host.groupsFolder, 'cgroup.controllers'))
+  expect((await claimDelegation(silentLogger, host)).obstacles).toEqual(['limits_need_cgroup_v2'])
+})
+
+test.each([
+  ['has no group', () => undefined, {}, 'no control group'],
+  ['cannot set a limit', temporaryDirectory, {}, 'limits cannot be set'],
+  ['would lose a variable', temporaryDirectory, { 'a.b': '1' }, 'env a.b=VALUE'],
+])('a guardian that %s does not start the command', async (_, group, env, text) => {
+  const directory = temporaryDirectory()
+  const client = new GuardianClient({ directory, delegated: group(), logger: silentLogger, stopGraceMs: 0 })
+  onTestFinished(() => client.stop())
+  await client.start()
+  const begun = join(directory, 'begun')
+  const end = await run(client, ['touch', begun], { env, limits: { memoryMib: 64 } }).ended
+  expect(end).toMatchObject({ cause: 'spawn-failed', error: { message: expect.stringContaining(text) } })
+  expect(existsSync(begun)).toBe(false)
+})
+
+test('a group with a hidden process is killed, and is not quiet until the kernel calls it empty', async () => {
+  const folder = temporaryDirectory()
+  const file = (name: string): string => join(folder, 'command-7', name)
+  mkdirSync(file(''))
+  writeFileSync(file('cgroup.events'), 'populated 1\nfrozen 0\n')
+  writeFileSync(file('cgroup.kill'), '', { mode: 0o200 })
+  const controlGroup = new CommandGroup(folder, '7' as ExecutionId)
+  const search = new ProcessSearch({
+    leader: undefined,
+    marker: 'NO=MARK',
+    groupOutlivesLeader: false,
+    controlGroup,
+  })
+  expect(await search.look()).toEqual({ found: [], isQuiet: false })
+  search.kill([], 0)
+  expect(statSync(file('cgroup.kill')).size).toBe(1)
+  writeFileSync(file('cgroup.events'), 'populated 0\nfrozen 0\n')
+  await expect.poll(() => search.look()).toEqual({ found: [], isQuiet: true })
+})
