@@ -1,7 +1,7 @@
 /** `populi dev`: the schedules of a file in a mesh of one machine, whose data are beside the file. */
 import { lstatSync, mkdirSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { CodedError, fileTrouble, toCodedError } from '../../base/index.ts'
+import { CodedError, fileTrouble, hasLimits, toCodedError } from '../../base/index.ts'
 import { type ConfigFlags, replaceFile, SETTINGS, settingsToKeep } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
 import { logOf } from '../detached-node.ts'
@@ -81,7 +81,10 @@ async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
 /** This machine stands for all others. A schedule that was resumed by hand makes up for nothing after a restart. */
 async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedSchedule> {
   const { name } = wanted
-  const { labels: _labels, ...resources } = wanted.settings.demand?.resources ?? {}
+  const asked = wanted.settings.demand?.resources ?? {}
+  const { labels: _labels, max_memory_mib: _memory, max_cores: _cores, ...resources } = asked
+  if (hasLimits(asked))
+    await cli.say(`populi: only a service can enforce limits, so ${name} runs here without them\n`)
   const settings = { ...wanted.settings, on: undefined, lateMs: 0, demand: { resources } }
   // Other errors come again from `apply`, with their line.
   const fits = await succeeds(
