@@ -81,6 +81,9 @@ export function obstacleOfMember(member: TaskRecord): RoundEnded['obstacle'] {
   return { text: error ?? `${on} did not agree`, peer: attempt?.peer, isLasting }
 }
 
+/** Reasons of a member that say more than that it has failed. */
+const PASSED_ON: readonly Reason[] = ['timed_out', 'cannot_start', 'out_of_memory']
+
 /** The group has the exit code of the member that failed first, because the others usually fail in consequence. */
 function conclude(book: RecordKeeper, members: readonly TaskRecord[]): void {
   const inOrder = members.toSorted((one, other) => (one.endedUnixMs ?? 0) - (other.endedUnixMs ?? 0))
@@ -100,8 +103,7 @@ function conclude(book: RecordKeeper, members: readonly TaskRecord[]): void {
     [...troubles, ...members.flatMap((member) => filesLeftBy(member) ?? [])].join('; ') || undefined
   if (isCompleted) return book.finish('completed', { error })
   if (cancelRequested) return book.cancelled(error)
-  const isOwn = failed?.reason === 'timed_out' || failed?.reason === 'cannot_start'
-  book.finish('failed', { reason: isOwn ? failed.reason : 'member_failed', error })
+  book.finish('failed', { reason: PASSED_ON.find((one) => one === failed?.reason) ?? 'member_failed', error })
 }
 
 const hasDelivered = ({ state, folder }: TaskRecord): boolean =>
