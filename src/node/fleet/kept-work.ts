@@ -18,10 +18,10 @@ interface KeptWork extends Omit<ReturnReport, 'tookMs'> {
 }
 
 export function keptWork(records: readonly TaskRecord[], fromUnixMs: number, backUnixMs: number): KeptWork {
-  // Runs of schedules have moved on, and the members of an array have records of their own.
+  // Runs of schedules have moved on, and the members of an array or a group have records of their own.
   const tasks = records.filter(
-    ({ schedule, array, createdUnixMs }) =>
-      schedule === undefined && array === undefined && createdUnixMs <= backUnixMs,
+    ({ schedule, array, group, createdUnixMs }) =>
+      (schedule ?? array ?? group) === undefined && createdUnixMs <= backUnixMs,
   )
   const kept = tasks.filter(({ endedUnixMs = backUnixMs }) => endedUnixMs >= backUnixMs)
   const offline = tasks.filter(
