@@ -21,7 +21,7 @@ let lastToken: number
 
 /** Only desk votes. */
 function machine(name: string): DemoNode {
-  const env = { POPULI_VOTER: 'never', POPULI_LEASE_TTL_MS: '60000' }
+  const env = { POPULI_VOTER: 'never', POPULI_LEASE_TTL_MS: '600000' }
   const node = others.get(name) ?? new DemoNode(mesh.folder, name, env)
   others.set(name, node)
   return node
@@ -118,6 +118,10 @@ it('2 real nodes: the restore has the same counts and digest, and the surviving 
   expect(await tokenOnWorker(nas)).toBeGreaterThan(lastToken)
   const known = async () => (await controlOf(machine('rented')).nodes()).map(({ nodeId }) => nodeId)
   await expect.poll(known, PATIENT).not.toContain('desk')
+  // Schedules wait for leases that the backup may lack.
+  const waits = (await controlOf(nas).leases()).filter(({ scopeKey }) => scopeKey === 'takeover')
+  expect(waits).toHaveLength(1)
+  for (const { leaseId } of waits) await controlOf(nas).revoke({ leaseId, force: true })
   expect(await nas.cli(['schedule', 'run', 'photos', '-f'])).toContain('saved\n')
 })
 

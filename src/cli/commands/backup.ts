@@ -81,7 +81,7 @@ export function addRestore(cli: Cli, program: Command): void {
       await cli.answer(
         restored,
         () =>
-          `${summaryText(cli, restored)}${planText(plan, 'were')}${nodeId} is restored. Start it with \`${up}\`. New tasks then start at once, and those that were running after ${duration(plan.waitMs)}.\n`,
+          `${summaryText(cli, restored)}${planText(plan, 'were')}${nodeId} is restored. Start it with \`${up}\`. New tasks then start at once. Schedules and tasks that were running wait for ${duration(plan.waitMs)}.\n`,
       )
     },
   )

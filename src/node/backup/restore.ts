@@ -51,7 +51,7 @@ export interface RestorePlan {
   readonly older: readonly string[]
   /** Schedules that were written on the expelled machines. */
   readonly stoppedSchedules: readonly string[]
-  /** How long after the start of the node tasks that were running have to wait. */
+  /** How long after the start of the node schedules and tasks that were running have to wait. */
   readonly waitMs: number
 }
 
