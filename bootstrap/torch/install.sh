@@ -6,4 +6,4 @@ cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 prefix=$PWD/node_modules/.cache/torch
 
 [ -x "$prefix/bin/torchrun" ] ||
-  micromamba create --yes --prefix "$prefix" --override-channels --channel conda-forge pytorch-cpu=2.14.1 python=3.13 numpy=2.5.4
+  micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge pytorch-cpu=2.14.1 python=3.13 numpy=2.5.4
