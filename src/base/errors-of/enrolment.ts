@@ -8,6 +8,12 @@ export const ENROLMENT_ERRORS = {
     2,
     'copy the whole text that `populi invite` printed',
   ),
+  'enrol.no_address': entry(
+    'this node has no HTTP address that an invite could name',
+    409,
+    2,
+    'see where it listens with `populi status`, and choose a network with `populi up --on INTERFACE`',
+  ),
   'enrol.invite_unknown': entry(
     'this mesh does not know the invite',
     404,

@@ -49,7 +49,8 @@ function renderStatus(cli: Cli, status: StatusView): string {
   )
 }
 
-const NOWHERE = 'nowhere, because this machine has none of the addresses on which the node should listen'
+const NOWHERE =
+  'nowhere, because this machine has none of the addresses on which the node should listen, or the switch `mesh` is off'
 
 /** `undefined` when no GPU is withheld. */
 function withheldText({ gpusWithheld }: StatusView): string | undefined {

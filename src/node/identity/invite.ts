@@ -104,7 +104,7 @@ export function createInvite(init: {
   readonly nowUnixMs: number
 }): CreatedInvite {
   const urls = [...new Set(init.urls.map(originOf))].slice(0, LIMITS.inviteUrlsMax)
-  if (urls.length === 0) throw invalidUrl('')
+  if (urls.length === 0) throw new CodedError('enrol.no_address')
   if (!(init.ttlMs >= LIMITS.inviteTtlMsMin && init.ttlMs <= LIMITS.inviteTtlMsMax)) {
     const accepts = `${LIMITS.inviteTtlMsMin} to ${LIMITS.inviteTtlMsMax} milliseconds`
     throw new CodedError('input.invalid', {

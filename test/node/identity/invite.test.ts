@@ -148,7 +148,7 @@ describe('invite', () => {
   })
 
   it('is not made without a URL, with a URL of another kind, or for a time that makes no sense', async () => {
-    expect(await codeOf(() => create([]))).toBe('input.invalid')
+    expect(await codeOf(() => create([]))).toBe('enrol.no_address')
     expect(await codeOf(() => create(['ftp://example.org']))).toBe('input.invalid')
     expect(await codeOf(() => create(['nonsense']))).toBe('input.invalid')
     expect(await codeOf(() => create([`http://${'a'.repeat(300)}`]))).toBe('input.invalid')
