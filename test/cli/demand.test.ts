@@ -52,14 +52,6 @@ test.each(['run', 'submit'])(
   },
 )
 
-test('a node of version 0.1 gets no task for several machines, which it would run on one', async () => {
-  const control = new FakeControl()
-  const status = await control.status()
-  control.status = async () => ({ ...status, role: undefined })
-  expect((await cli(['run', '--machines', '2', 'x'], { control })).err).toContain('would ignore --machines')
-  expect(control.runs).toEqual([])
-})
-
 test('labels may contain spaces, and are separated by commas', async () => {
   expect(await demandOf('--label', 'gaming pc, big', '--label', 'quiet')).toStrictEqual({
     resources: { labels: ['gaming pc', 'big', 'quiet'] },

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { LIMITS, ROLES, type Role } from '../../base/index.ts'
 import type { InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { refuseOlderNode } from '../older-node.ts'
 import { choiceOption, durationOption } from '../options.ts'
 import { asRole } from '../render/role.ts'
 import { printable } from '../render/text.ts'
@@ -25,6 +26,11 @@ export function addInvite(cli: Cli, program: Command): void {
       ],
     },
     async ({ ttl, role, for: forMs, like }) => {
+      await refuseOlderNode(cli, {
+        '--role': role === 'admin' ? undefined : role,
+        '--for': forMs,
+        '--like': like,
+      })
       const made = await cli.client.invite({ ttlMs: ttl, role, forMs, like })
       await cli.answer(made, ({ invite }) => `${invite}\n`)
       if (cli.json) return

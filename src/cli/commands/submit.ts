@@ -4,7 +4,7 @@ import type { TaskView } from '../../node/control/index.ts'
 import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { FilesLine } from '../files-line.ts'
-import { refuseOlderNode } from '../older-node.ts'
+import { newerOptionsOf, refuseOlderNode } from '../older-node.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
 import { alongText } from '../render/files.ts'
@@ -52,10 +52,13 @@ export function addSubmit(cli: Cli, program: Command): void {
       ],
     },
     async (options, argv) => {
-      const request = requestOf(cli.io, await withProject(cli, command, options), argv)
-      await refuseOlderNode(cli, request)
+      const request = {
+        ...requestOf(cli.io, await withProject(cli, command, options), argv),
+        ...batchOf(options),
+      }
+      await refuseOlderNode(cli, newerOptionsOf(request))
       await sayUnreplaced(cli, request)
-      const task = await cli.client.submit({ ...request, ...batchOf(options) })
+      const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
       if (cli.json) return
       const { sent } = task.folder ?? {}

@@ -36,6 +36,7 @@ export const STATUS: StatusView = {
   peerId: peer('A'),
   scopeId: 'abcdefghijklmnop' as ScopeId,
   version: '0.1.0',
+  role: 'admin',
   pid: 4242,
   dataDir: '/home/ada/.local/share/populi',
   upMs: 185_000,
