@@ -34,7 +34,7 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/node/members/roster-book.ts',
-        find: 'if (this.isAdmitted(teller) && facts',
+        find: 'if (isBelieved && facts',
         replace: 'if (this.isKnown(teller) && facts',
       },
     ],

@@ -115,8 +115,8 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/submitted-task.ts',
-          find: 'if (!attached || (this.isPlacedAnew',
-          replace: "if ((!attached && fallback === 'none') || (this.isPlacedAnew",
+          find: 'if (!attached || isMember(',
+          replace: "if ((!attached && fallback === 'none') || isMember(",
         },
       ],
       scenarios: ['tasks'],

@@ -115,13 +115,6 @@ export class OrderBook {
     return this.verdict.out
   }
 
-  /** The machines that have left by themselves, and that no other machine has expelled. */
-  get departed(): ReadonlySet<PeerId> {
-    const departed = new Set(this.out)
-    for (const { issuer, subject } of this.expulsions()) if (issuer !== subject) departed.delete(subject)
-    return departed
-  }
-
   /** All expulsions by known machines, including those that do not count. */
   expulsions(): readonly Expulsion[] {
     return this.list().flatMap(({ says }) =>

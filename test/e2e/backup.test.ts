@@ -110,7 +110,6 @@ it('2 real nodes: the restore has the same counts and digest, and the surviving 
     answering: ['rented'],
     silent: ['laptop'],
     newer: ['late'],
-    older: [],
   })
   expect(plan).toMatchObject({ stoppedSchedules: ['mail'] })
   await nas.up()

@@ -3,7 +3,7 @@ import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { PATIENT, ran, TestMesh, taskShape } from './support/mesh.ts'
 
 const takeover = z.looseObject({
@@ -62,4 +62,32 @@ it('2 real nodes: the founder joins again with an invite, under its old name and
     .poll(async () => (await mesh.status('desk')).authority, PATIENT)
     .toMatchObject({ role: 'learner', voters: ['attic'] })
   expect(await ran(attic, 'desk', ['echo', 'back'])).toMatchObject({ exitCode: 0, output: 'back\n' })
+})
+
+it('3 real nodes: a worker follows the admin that expels the only machine that has told of it', async ({
+  onTestFinished,
+}) => {
+  const joined = async (name: string, role: string): Promise<DemoNode> => {
+    const node = new DemoNode(mesh.folder, name, {})
+    onTestFinished(() => node.end('SIGKILL'))
+    const { invite } = await attic.json(invited, ['invite', '--role', role])
+    await node.cli(['join', '-', '--node-id', name], invite)
+    await node.up()
+    return node
+  }
+  await desk.end('SIGKILL')
+  await attic.cli(['expel', 'desk', '--yes'])
+  const box = await joined('box', 'worker')
+  const laptop = await joined('laptop', 'admin')
+  await box.cli(['lend', 'on'])
+  const runs = () =>
+    expect.poll(() => laptop.cli(['run', '--on', 'box', 'echo', 'here']), PATIENT).toBe('here\n')
+  await runs()
+  await expect.poll(async () => (await laptop.status()).authority.role, PATIENT).toBe('learner')
+  await attic.end('SIGKILL')
+  await laptop.cli(['expel', 'attic', 'desk', '--yes'])
+  await runs()
+  await box.end('SIGTERM')
+  await box.up()
+  await runs()
 })

@@ -200,6 +200,31 @@ describe('4 machines, and the one with a vote is stolen', () => {
 })
 
 describe('a machine that only the stolen one has told of', () => {
+  it.each([
+    ['itself', 'new'],
+    ['through a machine that it has told of', 'newer'],
+  ])(
+    'stays when it expels the stolen one %s, until a better known machine does that too',
+    async (_, issuer) => {
+      await start(['a', 'b', 'c', 'd'], 3)
+      const { book } = mesh.get('b')
+      book.add([entryOf('new'), entryOf('ghost')], peerOf('d'))
+      book.add([entryOf('newer')], peerOf('new'))
+      const statement = encodeStatement({
+        ...{ version: 1, scopeId: 'scope', issuer: peerOf(issuer), subject: peerOf('d') },
+        ...{ wallMs: mesh.time.wall(), counter: 0, field: 'expel', on: true },
+      } as OrderStatement)
+      const orders = [{ statement, signature: standInKeys(peerOf(issuer)).sign(statement) }]
+      await done(
+        mesh.get('c').node.rpc.request(peerOf('b'), 'orders.tell', encode({ orders, fresh: true }), 1000),
+      )
+      const admitted = () => ['d', 'new', 'newer', 'ghost'].filter((name) => book.isAdmitted(peerOf(name)))
+      expect(admitted()).toEqual(['new', 'newer'])
+      await expel('a', 'd')
+      expect(admitted()).toEqual([])
+    },
+  )
+
   it('takes its own orders along when it is dropped', async () => {
     await start(['a', 'b', 'c', 'd'], 3)
     const { rpc } = mesh.get('d').node

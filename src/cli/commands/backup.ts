@@ -111,7 +111,6 @@ function planText(plan: RestorePlan, tense: 'will be' | 'were'): string {
     ['Machines that answer', plan.answering],
     ['Machines that do not answer, and may obey the old voters until they meet this one', plan.silent],
     ['Machines that joined after the backup, and have to join again with `populi up --new-key`', plan.newer],
-    ['Machines that may have to join again, because a lost voter told them of this one', plan.older],
     [
       'Schedules of lost voters, which stop until `populi schedule add NAME --replace …`',
       plan.stoppedSchedules,

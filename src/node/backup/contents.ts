@@ -19,8 +19,6 @@ const machineSchema = z.object({
   addresses: z.array(z.string()).readonly(),
   isAdmin: z.boolean(),
   isVoter: z.boolean(),
-  /** The beginning of its credential. */
-  sinceUnixMs: z.number(),
 })
 export type Machine = z.output<typeof machineSchema>
 

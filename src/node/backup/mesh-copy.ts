@@ -38,10 +38,9 @@ export async function copyOfMesh(
   const { machine } = authority
   const { term, configuration } = core.status
   const { peerId, scopeId, rootPublicKey } = identity
-  const machineOf = ({ peerId: peer, nodeId, notBeforeUnixMs }: Credential): Machine => ({
+  const machineOf = ({ peerId: peer, nodeId }: Credential): Machine => ({
     peer,
     node: nodeId,
-    sinceUnixMs: notBeforeUnixMs,
     addresses: peer === peerId ? ownAddresses : addresses.addressesOf(peer),
     isAdmin: book.isAdmin(peer),
     isVoter: configuration.voters.includes(peer) || configuration.votersOutgoing.includes(peer),

@@ -47,8 +47,6 @@ export interface RestorePlan {
   readonly silent: readonly string[]
   /** Machines that joined after the backup, and have to join again. */
   readonly newer: readonly string[]
-  /** Machines without a log that may know this one only from an expelled voter, and then drop it (ADR 0047). */
-  readonly older: readonly string[]
   /** Schedules that were written on the expelled machines. */
   readonly stoppedSchedules: readonly string[]
   /** How long after the start of the node schedules and tasks that were running have to wait. */
@@ -80,8 +78,6 @@ export async function prepareRestore(dataDir: string, backup: Backup): Promise<P
   if (machine.outdatedBy !== undefined) throw new CodedError('backup.too_new', { path: summary.path })
   const { answering, newer } = await findSurvivors(backup)
   const voters = mesh.others.filter(({ isVoter }) => isVoter)
-  const isOlder = ({ isAdmin, sinceUnixMs }: Machine): boolean =>
-    !isAdmin && sinceUnixMs < mesh.self.sinceUnixMs
   const plan = {
     ...{
       expelled: namesOf(voters),
@@ -89,7 +85,6 @@ export async function prepareRestore(dataDir: string, backup: Backup): Promise<P
       newer: namesOf(newer),
       waitMs: mesh.ttlMs,
     },
-    older: namesOf(voters.length === 0 ? [] : mesh.others.filter(isOlder)),
     silent: namesOf(mesh.others.filter((other) => !other.isVoter && !answering.includes(other))),
     stoppedSchedules: [...machine.schedules()]
       .filter(({ versions }) => voters.some(({ peer }) => peer === versions[0].text.author))

@@ -90,7 +90,7 @@ async function newerAt(witness: PeerId, rpc: Rpc, mesh: MeshCopy): Promise<reado
   return entries.map((entry) => {
     const credential = readCredential(mesh.rootPublicKey, mesh.scopeId, entry)
     const isAdmin = roleOfCredential(credential) === 'admin'
-    const { peerId: peer, nodeId: node, notBeforeUnixMs: sinceUnixMs } = credential
-    return { peer, node, sinceUnixMs, addresses: [], isAdmin, isVoter: false }
+    const { peerId: peer, nodeId: node } = credential
+    return { peer, node, addresses: [], isAdmin, isVoter: false }
   })
 }

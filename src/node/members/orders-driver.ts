@@ -284,7 +284,11 @@ export class OrdersDriver {
   /** A machine that has left still knows itself. */
   private expel(): void {
     const { roster, transport } = this.init
-    do roster.expel(new Set([...this.book.out].filter((peer) => peer !== transport.self)), this.book.departed)
+    do
+      roster.expel(
+        new Set([...this.book.out].filter((peer) => peer !== transport.self)),
+        this.book.expulsions(),
+      )
     while (
       // The roster has dropped machines that only an expelled one had told of, and their expulsions end with them.
       this.book.judge()

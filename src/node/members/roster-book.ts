@@ -22,6 +22,8 @@ import {
   type Role,
   type UnixMs,
 } from '../../base/index.ts'
+import type { Expulsion } from '../../membership/index.ts'
+import { outlastsTeller } from './told-machines.ts'
 
 /** What a credential says about its holder. */
 export interface Facts {
@@ -61,7 +63,7 @@ export class RosterBook {
   /** See `KeptEntry`. */
   private readonly toldBy = new Map<PeerId, PeerId>()
   private out: ReadonlySet<PeerId> = new Set()
-  private departed: ReadonlySet<PeerId> = new Set()
+  private expulsions: readonly Expulsion[] = []
   /** Machines that belonged to the mesh for a time that is over. */
   private ended: ReadonlySet<PeerId> = new Set()
   private hasRootKey = true
@@ -170,13 +172,12 @@ export class RosterBook {
 
   /**
    * Sets the machines that do not belong to the mesh, whatever their credentials say; replaces the former set.
-   * @param departed those of them that have left in good order. What they have told still counts, because a worker may know all
-   *   remaining admins only from them.
+   * @param expulsions the orders behind it.
    */
-  expel(out: ReadonlySet<PeerId>, departed: ReadonlySet<PeerId> = new Set()): void {
+  expel(out: ReadonlySet<PeerId>, expulsions: readonly Expulsion[] = []): void {
     this.change(() => {
       this.out = out
-      this.departed = departed
+      this.expulsions = expulsions
     })
   }
 
@@ -266,11 +267,13 @@ export class RosterBook {
   /** Drops the machines that only an expelled machine has told of, and then those that only these have told of. */
   private dropUntold(): void {
     const size = this.entries.size
+    const tellers = new Map(this.toldBy)
     for (let isDropping = true; isDropping; ) {
       isDropping = false
       for (const [peer, teller] of this.toldBy) {
         const facts = this.facts.get(peer)
-        const isBelieved = this.isAdmitted(teller) || (this.isKnown(teller) && this.departed.has(teller))
+        const isBelieved =
+          this.isAdmitted(teller) || (this.isKnown(teller) && outlastsTeller(peer, tellers, this.expulsions))
         if (isBelieved && facts !== undefined && this.mayBeTold(facts)) continue
         this.drop(peer)
         isDropping = true

@@ -37,7 +37,7 @@ beforeAll(async () => {
   const mesh: MeshCopy = {
     ...{ scopeId, madeUnixMs, rootPublicKey: new Uint8Array(32), term: 3, index: 70, ttlMs: 90_000 },
     ...{ others: [], orders: [], records: [['invite/open', inviteFormat.encode(invite)]] },
-    self: { peer: peerId, node: nodeId, addresses: [], isAdmin: true, isVoter: true, sinceUnixMs: 0 },
+    self: { peer: peerId, node: nodeId, addresses: [], isAdmin: true, isVoter: true },
   }
   control.backup = async () => encode(mesh)
   await writeFile(at('mesh.backup'), 'populi backup\nof yesterday')
