@@ -35,7 +35,18 @@ export async function reportSchedules({ options, folder, say, started }: Bench):
   const commandOf = (name: string): string[] => ['/bin/sh', script, join(folder, name)]
   const node = present(cluster.nodes[0], 'a node')
   const add = (name: string, cron: string): Promise<string> =>
-    node.cli(['schedule', 'add', name, '--cron', cron, '--zone', 'UTC', '--', ...commandOf(name)])
+    node.cli([
+      'schedule',
+      'add',
+      name,
+      '--cron',
+      cron,
+      '--zone',
+      'UTC',
+      '--absolute-paths',
+      '--',
+      ...commandOf(name),
+    ])
   const delaysOf = async (name: string, everyMs: number): Promise<Figures> =>
     figuresOf((await starts(join(folder, name), rounds)).map((at) => at % everyMs))
 

@@ -17,6 +17,7 @@ export interface ScheduleOptions extends WorkOptions {
   readonly zone?: string
   readonly late?: number
   readonly retries?: number
+  readonly absolutePaths?: boolean
 }
 
 export function scheduleOf(io: CliIo, options: ScheduleOptions, words: readonly string[]): GivenSchedule {
@@ -45,6 +46,10 @@ export function addScheduleOptions(command: Command): Command {
     .option(
       '--cwd <folder>',
       'working directory on the node that runs the command (default: the home folder there)',
+    )
+    .option(
+      '--absolute-paths',
+      'allow absolute paths without --on, because every machine has them (default: only named paths, and those of the system)',
     )
     .option(
       '--timeout <duration>',

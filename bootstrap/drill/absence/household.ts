@@ -64,7 +64,16 @@ export class Household {
     const cron = `*/${PERIOD_MS / 1000} * * * * *`
     for (const name of SCHEDULES)
       await this.until(`${name} is added`, async () => {
-        await laptop.cli(['schedule', 'add', name, '--cron', cron, '--', ...this.writing(name)])
+        await laptop.cli([
+          'schedule',
+          'add',
+          name,
+          '--cron',
+          cron,
+          '--absolute-paths',
+          '--',
+          ...this.writing(name),
+        ])
         return true
       })
   }

@@ -44,6 +44,12 @@ export const SCHEDULE_ERRORS = {
     4,
     'a machine runs what was typed on another one only after `populi lend on`; `populi nodes` and `populi gpus` show what the machines have',
   ),
+  'schedule.absolute_path': entry(
+    '{what} is an absolute path, which the machine that gets a run may not have',
+    400,
+    2,
+    'name the machine with `--on NODE`, or write `@NAME` with `--path NAME`; add `--absolute-paths` if every machine has it, or if it is no path',
+  ),
   'schedule.author_gone': entry(
     'version {version} of the schedule {name} was written on {author}, which does not belong to the mesh any more',
     403,

@@ -1,12 +1,14 @@
 import type { Command } from 'commander'
 import { CodedError, present } from '../../base/index.ts'
 import type {
+  GivenSchedule,
   LogRequest,
   ScheduleLogRequest,
   ScheduleRequest,
   SchedulesView,
   ScheduleView,
 } from '../../node/control/index.ts'
+import { firstAbsolutePath } from '../absolute-paths.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { EXIT_FAILED, exitCodeOf } from '../exit-code.ts'
 import { envOption, numberOption, tailOption } from '../options.ts'
@@ -46,6 +48,7 @@ function addAdd(cli: Cli, group: Command): void {
     },
     async (options, [name = '', ...words]) => {
       const settings = scheduleOf(cli.io, options, words)
+      refuseAbsolutePath(settings, options)
       const replaces = options.replace === true
       await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
       await sayUnreplaced(cli, settings)
@@ -55,6 +58,11 @@ function addAdd(cli: Cli, group: Command): void {
     .argument('<command...>', 'program and its arguments; put -- before them')
     .option('--replace', 'replace the schedule of this name; its last versions are kept')
   addScheduleOptions(command)
+}
+
+function refuseAbsolutePath(settings: GivenSchedule, { on, absolutePaths = false }: ScheduleOptions): void {
+  const found = on !== undefined || absolutePaths ? undefined : firstAbsolutePath(settings)
+  if (found !== undefined) throw new CodedError('schedule.absolute_path', { what: found.what })
 }
 
 function addList(cli: Cli, parent: Command, name: string): void {

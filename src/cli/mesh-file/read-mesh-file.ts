@@ -5,11 +5,12 @@ import { LIMITS } from '../../base/index.ts'
 import { pathNameKind, Refused, switchKind, textKind } from '../../base/values/index.ts'
 import type { GivenSchedule } from '../../node/control/index.ts'
 import { CRON, SCHEDULE_NAME, ZONE } from '../../node/schedules/index.ts'
+import { firstAbsolutePath } from '../absolute-paths.ts'
 import { absolutePath, type CliIo } from '../io.ts'
 import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
 import { startsInNamedPath } from '../work-options.ts'
-import { absolutePathIn, shellLine } from './portable.ts'
 import { Section } from './section.ts'
+import { shellLine } from './shell-line.ts'
 
 export interface WantedSchedule {
   readonly name: string
@@ -27,8 +28,7 @@ export interface MeshFile {
 }
 
 const OPTIONS = addScheduleOptions(new Command()).options
-const ABSOLUTE_PATHS = 'absolute-paths'
-const KEYS = ['command', ...OPTIONS.map((option) => option.name()), 'paused', ABSOLUTE_PATHS]
+const KEYS = ['command', ...OPTIONS.map((option) => option.name()), 'paused']
 const HEADER = '[schedules.NAME]'
 
 /** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
@@ -83,8 +83,13 @@ function settingsIn(io: CliIo, section: Section, zoneOfFile: string | undefined)
       'cwd',
     )
   const settings = scheduleOf(io, options, commandIn(section, path))
-  if (section.optional(ABSOLUTE_PATHS, switchKind) !== true) refuseAbsolutePaths(section, settings)
-  return settings
+  // `on` is no exception here, because `populi dev` ignores it.
+  const found = options.absolutePaths === true ? undefined : firstAbsolutePath(settings)
+  if (found === undefined) return settings
+  throw section.flaw(
+    `${found.what} is an absolute path, which other machines may not have: write @NAME and path = "NAME", or allow it with absolute-paths = true`,
+    ...found.keys,
+  )
 }
 
 function commandIn(section: Section, paths: readonly string[]): readonly string[] {
@@ -98,16 +103,6 @@ function commandIn(section: Section, paths: readonly string[]): readonly string[
       'command',
     )
   return Array.isArray(command) ? words : ['sh', '-c', shellLine(first, paths)]
-}
-
-function refuseAbsolutePaths(section: Section, { argv, cwd = '', env }: GivenSchedule): void {
-  const advice = `is an absolute path, which other machines may not have: write @NAME and path = "NAME", or allow it with ${ABSOLUTE_PATHS} = true`
-  for (const [key, text] of Object.entries({ command: argv.join(' '), cwd })) {
-    const found = absolutePathIn(text)
-    if (found !== undefined) throw section.flaw(`${found} ${advice}`, key)
-  }
-  for (const [name, value] of Object.entries(env))
-    if (absolutePathIn(value) !== undefined) throw section.flaw(`the value of ${name} ${advice}`, 'env', name)
 }
 
 function devPathsIn(top: Section): MeshFile['devPaths'] {

@@ -38,6 +38,20 @@ it('mistakes are refused with what to do', async () => {
     expect(await scene.type('attic', line)).toMatchObject({ code, err: expect.stringContaining(text) })
 })
 
+it.each([
+  ['-- restic backup /srv/photos', '/srv/photos'],
+  ['--cwd /home/ada -- make', '/home/ada'],
+  ['--env KEY=/hush -- make', 'the value of KEY'],
+])('%s is accepted only for a named machine, or with --absolute-paths', async (rest, what) => {
+  const scene = await Scene.start(TWO)
+  const { code, err } = await scene.type('desk', `add job --cron @daily ${rest}`)
+  expect([code, err]).toEqual([2, expect.stringContaining(`populi: ${what} is an absolute path`)])
+  expect(err).not.toContain('hush')
+  await scene.add('desk', `--on attic ${rest}`, '@daily')
+  await scene.add('desk', `--replace --absolute-paths ${rest}`, '@daily')
+  expect(scene.row().versions).toHaveLength(2)
+})
+
 it('five versions are kept, and a rollback makes one of them the next', async () => {
   const scene = await Scene.start(TWO)
   for (let lines = 1; lines <= 6; lines++) await scene.add('desk', `--replace -- lines ${lines} 1`, '@daily')
