@@ -50,6 +50,12 @@ export const SCHEDULE_ERRORS = {
     2,
     'name the machine with `--on NODE`, or write `@NAME` with `--path NAME`; add `--absolute-paths` if every machine has it, or if it is no path',
   ),
+  'schedule.needs_shell': entry(
+    'this command needs a shell, and a schedule starts its command without one',
+    400,
+    2,
+    'end the line with `-- {command}`',
+  ),
   'schedule.author_gone': entry(
     'version {version} of the schedule {name} was written on {author}, which does not belong to the mesh any more',
     403,

@@ -17,6 +17,7 @@ import { outlookText, renderSchedule, renderSchedules, resultText } from '../ren
 import { printable } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
 import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
+import { inShell, needsShell } from '../shell-command.ts'
 import { printLog } from './logs.ts'
 
 const NUMBER_MAX = 2 ** 32
@@ -48,7 +49,7 @@ function addAdd(cli: Cli, group: Command): void {
     },
     async (options, [name = '', ...words]) => {
       const settings = scheduleOf(cli.io, options, words)
-      refuseAbsolutePath(settings, options)
+      refuseWhatWouldFail(settings, options)
       const replaces = options.replace === true
       await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
       await sayUnreplaced(cli, settings)
@@ -60,7 +61,10 @@ function addAdd(cli: Cli, group: Command): void {
   addScheduleOptions(command)
 }
 
-function refuseAbsolutePath(settings: GivenSchedule, { on, absolutePaths = false }: ScheduleOptions): void {
+/** These mistakes would otherwise show only at the first due time. */
+function refuseWhatWouldFail(settings: GivenSchedule, { on, absolutePaths = false }: ScheduleOptions): void {
+  if (needsShell(settings.argv))
+    throw new CodedError('schedule.needs_shell', { command: inShell(settings.argv) })
   const found = on !== undefined || absolutePaths ? undefined : firstAbsolutePath(settings)
   if (found !== undefined) throw new CodedError('schedule.absolute_path', { what: found.what })
 }

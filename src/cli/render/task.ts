@@ -1,6 +1,8 @@
 /** Describes tasks for people, in the same words in `run`, `tasks` and `task`. */
-import { CodedError, commandLine, isLimitObstacle, REASONS } from '../../base/index.ts'
+
+import { CodedError, isLimitObstacle, REASONS } from '../../base/index.ts'
 import type { TaskState, TaskView } from '../../node/control/index.ts'
+import { inShell, mayNeedShell } from '../shell-command.ts'
 import { homeText } from './files.ts'
 import type { Colour } from './paint.ts'
 import { printableLines } from './text.ts'
@@ -51,16 +53,12 @@ export function refuseGroup(task: TaskView): void {
 /** A hint for a known mistake in the command of the task; `undefined` when there is none. */
 export function hintFor(task: TaskView): string | undefined {
   const { taskId, reason, argv } = task
-  const [program = '', ...rest] = argv
   if (reason === 'no_eligible_node' || reason === 'too_few_machines')
     return `\`populi explain ${taskId}\` shows what must change`
   if (reason === 'out_of_memory' || isLimitObstacle(reason)) return REASONS[reason].hint
-  // A shell command line in quotes arrives as the name of a single program.
-  const isLine = rest.length === 0 && /\s/.test(program)
   if (reason !== 'cannot_start') return undefined
-  if (!(isLine || FOR_SHELLS.test(program))) return hintForMissing(task, program)
-  const line = [program, ...(rest.length === 0 ? [] : [commandLine(rest)])].join(' ')
-  return `this command needs a shell: \`populi run -- ${commandLine(['sh', '-c', line])}\``
+  if (!mayNeedShell(argv)) return hintForMissing(task, argv[0] ?? '')
+  return `this command needs a shell: \`populi run -- ${inShell(argv)}\``
 }
 
 function hintForMissing({ errorCode, node }: TaskView, program: string): string | undefined {
@@ -79,10 +77,6 @@ export function leftText({ left = [] }: TaskView): string | undefined {
 }
 
 const LEFT_NAMED_MAX = 3
-
-/** Words that only a shell understands in place of a program name: `NAME=value`, `~/program`, `$HOME/program`, and shell commands. */
-const FOR_SHELLS =
-  /^(?:[A-Za-z_]\w*=|~|\$|(?:cd|export|source|\.|alias|ulimit|umask|eval|exec|set|unset|if|for|while)$)/
 
 /** The same as a complete sentence. @param now the time of this machine, for what happened long ago. */
 export function endText(task: TaskView, now?: number): string {

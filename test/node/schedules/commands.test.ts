@@ -30,6 +30,9 @@ it('mistakes are refused with what to do', async () => {
     ['add a --cron @daily --on atic -- x', 3, 'attic'],
     ['add a --cron @daily --gpus 1 -- x', 4, 'no machine can run'],
     [`add a --cron @daily -- ${'x'.repeat(LIMITS.scheduleBytesMax)}`, 4, '16384 bytes'],
+    ["add a --cron @daily -- 'report | mail me'", 2, "-- sh -c 'report | mail me'"],
+    ["add a --cron @daily -- '/usr/bin/backup --full'", 2, 'needs a shell'],
+    ['add a --cron @daily -- ~/bin/backup --full', 2, "-- sh -c '~/bin/backup --full'"],
     ['show jbo', 3, 'no schedule "jbo"'],
     ['logs job', 3, 'no run yet'],
     ['cancel job', 3, 'no unfinished run'],
@@ -50,6 +53,12 @@ it.each([
   await scene.add('desk', `--on attic ${rest}`, '@daily')
   await scene.add('desk', `--replace --absolute-paths ${rest}`, '@daily')
   expect(scene.row().versions).toHaveLength(2)
+})
+
+it('the path of a program may have a space', async () => {
+  const scene = await Scene.start(['desk'])
+  await scene.add('desk', "-- './My Tools/backup'", '@daily')
+  expect(scene.row().versions[0].text.json).toContain('./My Tools/backup')
 })
 
 it('five versions are kept, and a rollback makes one of them the next', async () => {

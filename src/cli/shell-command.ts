@@ -1,0 +1,23 @@
+/** Commands start without a shell. These functions recognise one that was written for a shell. */
+import { commandLine } from '../base/index.ts'
+
+/** Words that only a shell understands in place of a program name: `NAME=value`, `~/program`, `$HOME/program`, and shell commands. */
+const FOR_SHELLS =
+  /^(?:[A-Za-z_]\w*=|~|\$|(?:cd|export|source|\.|alias|ulimit|umask|eval|exec|set|unset|if|for|while)$)/
+
+/** A space alone proves nothing, because the path of a program can have one. */
+const SURELY_A_LINE = /^[^/]*\s|\s[-/|&;<>]/
+
+/** A command line in quotes arrives as the name of a single program. */
+export const mayNeedShell = ([program = '', ...rest]: readonly string[]): boolean =>
+  FOR_SHELLS.test(program) || (rest.length === 0 && /\s/.test(program))
+
+/** Whether the command cannot start on any machine. */
+export const needsShell = ([program = '', ...rest]: readonly string[]): boolean =>
+  FOR_SHELLS.test(program) || (rest.length === 0 && SURELY_A_LINE.test(program))
+
+/** Such as `sh -c 'ls | wc'`. */
+export function inShell([program = '', ...rest]: readonly string[]): string {
+  const line = [program, ...(rest.length === 0 ? [] : [commandLine(rest)])].join(' ')
+  return commandLine(['sh', '-c', line])
+}
