@@ -117,8 +117,7 @@ async function form({ attic, rented, desk, nas }: Cast): Promise<void> {
 }
 
 async function leave({ attic, desk, nas }: Cast, archive: string, say: Say): Promise<void> {
-  const schedule = ['schedule', 'add', 'report', '--replace', '--cron', '0 0 29 2 *', '--', 'echo']
-  await insist(attic, [...schedule, 'of attic'])
+  await insist(attic, ['schedule', 'add', 'report', '--cron', '0 0 29 2 *', '--', 'echo', 'of attic'])
   const work = 'echo last words; echo 7 > "$POPULI_ARTIFACTS/score"'
   const taskId = (await attic.cli(['submit', '--on', 'attic', '--', 'sh', '-c', work])).trim()
   await attic.cli(['wait', taskId])
@@ -134,7 +133,7 @@ async function leave({ attic, desk, nas }: Cast, archive: string, say: Say): Pro
   say('ok   attic may not leave while a schedule ends with it')
 
   await insist(desk, ['admin', 'freeze', 'attic'])
-  await insist(desk, [...schedule, 'of desk'])
+  await insist(desk, ['schedule', 'adopt', 'report'])
   await once(
     attic,
     'nothing needs it',
@@ -174,7 +173,7 @@ async function comeBack({ desk, reborn }: Cast, say: Say): Promise<void> {
   await sees(reborn, 'rented')
   await runs(reborn, ['--on', 'rented'])
   check(
-    (await reborn.cli(['schedule', 'run', 'report', '-f'])).includes('of desk'),
+    (await reborn.cli(['schedule', 'run', 'report', '-f'])).includes('of attic'),
     'the schedule did not run',
   )
   say('ok   the worker takes its tasks, and the schedule still runs')

@@ -158,6 +158,12 @@ function addChanges(cli: Cli, group: Command): void {
   addNamed(
     cli,
     group,
+    ['adopt', 'make this machine the author, so that the schedule goes on when its former author leaves'],
+    (name) => ask(cli, { does: 'adopt', name }, outlookText),
+  )
+  addNamed(
+    cli,
+    group,
     ['remove', 'delete a schedule with its versions and its list of runs'],
     async (name) => {
       await cli.client.schedules({ does: 'remove', name })

@@ -23,18 +23,26 @@ export function ofVote({ node, self, book }: FleetContext, { peer, nodeId }: Mac
 
 export function ofSchedule(
   { nodeId }: Machine,
-  { name, machines, author, paused }: ScheduleView,
+  { name, machines, author, paused, settings }: ScheduleView,
 ): readonly Need[] {
   const about = { kind: 'schedule', name } as const
-  const replace = `\`populi schedule add ${name} --replace …\``
   if (machines.length === 1 && machines[0] === nodeId) {
     const message = `only ${nodeId} can run the schedule ${name}`
-    const hint = `let another machine that fits lend itself, or change the schedule with ${replace}`
-    return [{ ...about, when: paused ? 'removed' : 'off', message, hint }]
+    return [{ ...about, when: paused ? 'removed' : 'off', message, hint: howToShare(name, settings) }]
   }
   if (author !== nodeId) return []
   const message = `the schedule ${name} ends with its author ${nodeId}`
-  return [{ ...about, when: 'removed', message, hint: `use ${replace} on another admin` }]
+  const hint = `use \`populi schedule adopt ${name}\` on another admin`
+  return [{ ...about, when: 'removed', message, hint }]
+}
+
+/** Says how a schedule that only one machine can run gets a second one. */
+function howToShare(name: string, settings: ScheduleView['settings']): string {
+  const replace = `\`populi schedule add ${name} --replace …\``
+  if (settings?.on !== undefined) return `write it without \`--on\`, with ${replace} or in mesh.toml`
+  const paths = settings?.demand.resources?.paths ?? []
+  if (paths.length > 0) return `add ${paths.join(', ')} to \`[paths]\` of another machine that lends itself`
+  return `let another machine that fits lend itself, or change the schedule with ${replace}`
 }
 
 export const ofInvites = ({ node }: FleetContext, { peer, nodeId }: Machine): readonly Need[] =>

@@ -72,7 +72,7 @@ export function prospectsOf(context: ScheduleContext, wish: Wish): Prospects {
   if (surface !== 'none') return { machines, obstacle: undefined }
   const clauses = (possible.length > 0 ? possible : verdicts).flatMap(({ nodeId, reasons }) => {
     const main = reasons.find((one) => !canPass(one)) ?? reasons[0] ?? reason
-    const remedy = isLimitObstacle(main) ? ` (${REASONS[main].hint})` : ''
+    const remedy = isLimitObstacle(main) || main === 'path_missing' ? ` (${REASONS[main].hint})` : ''
     return main === 'not_requested_node' ? [] : [`${nodeId}: ${REASONS[main].sentence}${remedy}`]
   })
   return { machines, obstacle: clauses.join('; ') || REASONS[reason].sentence }

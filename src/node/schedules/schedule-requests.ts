@@ -113,6 +113,9 @@ export class ScheduleRequests {
           version: present.number,
           signed: this.adopt(name, present, request.env),
         }
+      case 'adopt':
+        if (present.text.author === this.context.self) return undefined
+        return { type: 'schedule.put', name, replaces: present.number, signed: this.adopt(name, present, {}) }
       case 'rollback': {
         const wanted = versions.find(({ number }) => number === (request.version ?? present.number - 1))
         const what = request.version === undefined ? 'earlier version' : `version ${request.version}`

@@ -58,6 +58,21 @@ test('3 voters: schedules, invites, models, clients and rules are listed for the
   expect(await needsOf(fleet, 'box')).toEqual([])
 })
 
+test.each([
+  ['desk', '--on attic', 'Write it without `--on`'],
+  ['desk', '--path photos', 'Add photos to `[paths]` of another machine'],
+  ['attic', '', 'Use `populi schedule adopt job` on another admin'],
+])(
+  '3 voters: a schedule that %s wrote with "%s" has the hint that frees attic',
+  async (author, options, hint) => {
+    const fleet = await Fleet.start(THREE)
+    fleet.mesh.facts.set('attic', { path_names: ['photos'] })
+    await fleet.mesh.time.run(2000)
+    await fleet.schedules.add(author, `${options} -- sleep 1`, '@yearly')
+    expect((await fleet.type('desk', 'depends attic')).out).toContain(hint)
+  },
+)
+
 test('3 voters: a task is listed once, and its result also while its submitter is off', async () => {
   const fleet = await Fleet.start(THREE)
   fleet.submit('box', 'sleep 2000', { on: 'attic' })

@@ -41,7 +41,7 @@ it('1 machine: the difference names a changed variable without its values', asyn
 
 it.each([
   ['on = "dsek"', /mesh\.toml:10: .*dsek.*did you mean desk/s],
-  ['path = "photos"', /mesh\.toml:6: no machine can run the schedule late .*named paths/],
+  ['path = "photos"', /mesh\.toml:6: no machine can run the schedule late .*named paths.*populi reload/],
 ])('1 machine: with %s in the last schedule, the first is not added either', async (line, error) => {
   const scene = await Scene.start(['desk'])
   expect((await apply(scene, job() + job(line, 'late'))).err).toMatch(error)

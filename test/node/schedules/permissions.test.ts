@@ -109,3 +109,16 @@ it.each(['desk', 'box'])('no schedule is added while %s has an older version', a
   const { err } = await scene.type('attic', 'add job --cron @daily -- x')
   expect(err).toContain(`cannot use "schedules" yet, because these machines do not know it: ${old}`)
 })
+
+it('an adopted schedule outlives its first author with its variables, and one of an expelled author cannot be adopted', async () => {
+  const scene = await Scene.start(THREE)
+  await scene.add('box', '--env KEY=kept -- sleep 10')
+  await scene.add('box', '-- sleep 10', '@yearly', 'left')
+  for (const _ of [1, 2]) expect((await scene.type('attic', 'adopt job')).out).toContain('(version 2)')
+  expect(scene.row().versions[0].text.json).toContain('kept')
+  await expel(scene.mesh, 'desk', 'box')
+  const before = scene.results().length
+  await scene.untilResults(before + 1)
+  expect(scene.results().at(-1)).toBe('completed')
+  expect((await scene.type('attic', 'adopt left')).err).toContain('does not belong to the mesh any more')
+})

@@ -98,7 +98,7 @@ const name = text
 
 export const scheduleRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.literal('list') }),
-  z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel']), name }),
+  z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel', 'adopt']), name }),
   z.object({
     does: z.literal('add'),
     name,
