@@ -45,7 +45,7 @@ import type { Switches } from './rollout/switches.ts'
 import { explanationView, stateText } from './submitter/explaining.ts'
 import { acceptedGroup, groupFields } from './submitter/group-request.ts'
 import { checkRequestedNode, noSuchNode, usualFallback } from './submitter/placing.ts'
-import { repeatedArray } from './submitter/repeated-array.ts'
+import { repeatedTask } from './submitter/repeated-task.ts'
 import { dependenceOf } from './submitter/task-dependence.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
 import { readTaskLog } from './submitter/task-log-reader.ts'
@@ -289,7 +289,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   }
 
   readonly retry: NodeControl['retry'] = async (id, request) =>
-    this.submit(repeatedArray(this.init.node.submitter.find(taskId(id)).task.record, request))
+    this.submit(repeatedTask(this.init.node.submitter.find(taskId(id)).task.record, request))
 
   /** @returns the request as this node executes it: a task for an old worker runs here and is handed over. */
   private accepted(asked: RunRequest): RunRequest {

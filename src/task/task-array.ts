@@ -10,6 +10,9 @@ import type { TaskRecord } from './task-record.ts'
 
 type TaskArray = NonNullable<TaskRecord['array']>
 
+/** A longer list of scattered numbers would fill the screen. */
+const RANGES_SHOWN_CHARS_MAX = 200
+
 export function newArray(indices: Ranges, atOnce: number): TaskArray {
   const next = Math.min(atOnce, sizeOfRanges(indices))
   return { indices, atOnce, next, open: Array.from({ length: next }, (_, position) => position), failed: [] }
@@ -63,9 +66,12 @@ export function memberEnded(
   if (open.length > 0) return
   const missing = notCompleted(array)
   if (missing.length === 0) return book.finish('completed', { reason: 'array_ended' })
+  const ranges = rangesText(missing)
+  const byHand =
+    ranges.length > RANGES_SHOWN_CHARS_MAX ? '' : `, or submit another command with --array ${ranges}`
   print(
     book,
-    `To repeat the members that did not complete, run \`populi retry --failed ${book.record.taskId}\`, or submit another command with --array ${rangesText(missing)}`,
+    `To repeat the members that did not complete, run \`populi retry --failed ${book.record.taskId}\`${byHand}`,
   )
   const error = `${missing.length} of ${sizeOfRanges(indices)} members did not complete; \`populi logs ${book.record.taskId}\` names them`
   if (cancelRequested) book.cancelled(error)

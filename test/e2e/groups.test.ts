@@ -2,7 +2,7 @@
 import { execFileSync } from 'node:child_process'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
+import { cp, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
@@ -102,6 +102,18 @@ describe.skipIf(!hasMachines)('2 real nodes in one local network', () => {
     expect([code, out]).toEqual([7, expect.stringMatching(/^\[desk\] \d+ lan0\n$/)])
     expect(err).toMatch(/\[attic\] broken\n.*failed: exit code 7 on attic/s)
     expect(await processesOf(out.split(' ')[1] ?? '')).toEqual([])
+  })
+
+  it('populi retry repeats a group on the same machines, and refuses one of its members', async () => {
+    const script = 'test -e "$0" && echo rank $PET_NODE_RANK'
+    const ready = join(folder, 'ready')
+    const first = (await desk.cli(['submit', '--on', 'desk,attic', '--', 'sh', '-c', script, ready])).trim()
+    expect((await populi(desk, 'wait', first)).code).toBe(1)
+    expect((await populi(desk, 'retry', String(Number(first) + 1))).err).toContain(`group ${first}`)
+    await writeFile(ready, '')
+    const second = (await desk.cli(['retry', first])).trim()
+    const lines = (await desk.cli(['logs', '-f', second])).trim().split('\n')
+    expect(lines.toSorted()).toEqual(['[attic] rank 1', '[desk] rank 0'])
   })
 
   it('the pilot is off by default', async () => {

@@ -79,16 +79,16 @@ export function addSubmit(cli: Cli, program: Command): void {
 
 export function addRetry(cli: Cli, program: Command): void {
   const text = {
-    summary: 'submit an array again, or with --failed its members that did not complete',
+    summary: 'submit a task again, or with --failed the members of an array that did not complete',
     description:
-      'Prints the id of a new array with the same command and options, except --after and --deadline. A folder goes along as it is now.',
-    examples: ['populi retry --failed 4711'],
+      'Prints the id of a new task with the same command and options, except --after and --deadline. A folder goes along as it is now.',
+    examples: ['populi retry 4711', 'populi retry --failed 4711'],
   }
   addCommand<{ failed?: boolean }>(cli, program, 'retry', text, async ({ failed = false }, [id = '']) =>
     cli.answer(await cli.client.retry(taskId(id), { onlyFailed: failed }), idLine),
   )
-    .argument('<id>', 'id of an array that has ended, from `populi tasks`')
-    .option('--failed', 'only the members that failed, were cancelled or never started')
+    .argument('<id>', 'id of a task or array that has ended, from `populi tasks`')
+    .option('--failed', 'repeat only what failed, was cancelled or never started')
 }
 
 const LOOK_EVERY_MS = 250

@@ -172,7 +172,7 @@ export interface NodeControl {
    * @throws CodedError `task.unknown`, `files.none`, `net.*`
    */
   results(id: TaskId, request: ResultsRequest): Promise<TaskView>
-  /** Submits members of an ended array again, as a new one. @throws CodedError `task.unknown`, `task.no_retry`, and as `submit` */
+  /** Submits an ended task, or members of an ended array, again as a new task. @throws CodedError `task.unknown`, `task.no_retry`, and as `submit` */
   retry(id: TaskId, request: RetryRequest): Promise<TaskView>
   /**
    * Takes over the content of a former hub. Returns one outcome for each item, in their order.

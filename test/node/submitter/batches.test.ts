@@ -1,7 +1,7 @@
 /** Retries, dependencies and arrays, with three voters. Tasks are submitted at `a`. */
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { LIMITS, taskId, unixMs } from '../../../src/base/index.ts'
-import { repeatedArray } from '../../../src/node/submitter/repeated-array.ts'
+import { repeatedTask } from '../../../src/node/submitter/repeated-task.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { memberId } from '../../../src/task/index.ts'
 import { type Options, printed, TaskScene } from '../support/task-scene.ts'
@@ -58,6 +58,30 @@ describe('--retries', () => {
       'failed',
       'failed',
     ])
+  })
+})
+
+describe('populi retry', () => {
+  it('repeats a single task with its options, and with --failed only one that did not complete', async () => {
+    const options = { on: 'b', timeoutMs: 5000, env: { SEED: '7' } }
+    const failed = await scene.finish(submit('fail 10', { ...options, deadlineUnixMs: inMs(9000) }))
+    const request = repeatedTask(failed, { onlyFailed: true })
+    expect(request).toMatchObject({ ...options, argv: ['fail', '10'], array: undefined })
+    expect(request.deadlineUnixMs).toBeUndefined()
+    const completed = await scene.finish(submit('sleep 1'))
+    expect(() => repeatedTask(completed, { onlyFailed: true })).toThrow('it has completed')
+    expect(repeatedTask(completed, { onlyFailed: false }).argv).toEqual(['sleep', '1'])
+  })
+
+  it('refuses a task that would not do the same again', async () => {
+    const record = await scene.finish(submit('fail 10'))
+    const again = (change: object) => () => repeatedTask({ ...record, ...change }, { onlyFailed: false })
+    const having = (field: object) => ({ work: { command: { argv: ['x'], env: {}, ...field } } })
+    expect(again({ inputRead: 1 })).toThrow('standard input')
+    expect(again({ schedule: { name: 'photos' } })).toThrow('populi schedule run photos')
+    expect(again(having({ terminal: {} }))).toThrow('needs a terminal')
+    expect(again(having({ inside: '7-1' }))).toThrow('inside another task')
+    expect(again(having({ group: { taskId: '7' } }))).toThrow('group 7')
   })
 })
 
@@ -119,6 +143,13 @@ describe('--array', () => {
     expect(await printed(task)).toMatch(/9: task \d+ has completed on .\n.* --array 7\n$/)
   })
 
+  it('does not list hundreds of scattered numbers in its last line', async () => {
+    const indices = Array.from({ length: 100 }, (_, at) => [2 * at, 2 * at] as const)
+    const task = submit('fail 1', { array: { indices, atOnce: 50 } })
+    await scene.finish(task)
+    expect(await printed(task)).toMatch(/retry --failed \d+`\n$/)
+  })
+
   it.each(['cancelled', 'failed'])(
     'is %s by a cancel or its deadline only when its members have stopped',
     async (state) => {
@@ -134,14 +165,13 @@ describe('--array', () => {
   it('is repeated after its end, with the members that never began and without its dependency', async () => {
     const earlier = submit('fail 100')
     const one = submit('sleep 1', { ...array(5, 2), retries: 3, after: [endOf(earlier)] })
-    const again = ({ task }: typeof one) => repeatedArray(task.record, { onlyFailed: true })
-    expect(() => again(earlier)).toThrow('not an array')
+    const again = ({ task }: typeof one) => repeatedTask(task.record, { onlyFailed: true })
     expect(() => again(one)).toThrow('has not ended')
     await scene.finish(one)
     expect(again(one)).toMatchObject({ ...array(5, 2), retries: 3 })
     const second = submit('sleep 1', again(one))
     await scene.finish(second)
-    expect(() => again(second)).toThrow('all its members have completed')
+    expect(() => again(second)).toThrow('it has completed')
   })
 
   it('makes no member when it fits nowhere or its dependency fails', async () => {

@@ -1,0 +1,52 @@
+/** `populi retry`: the request for a new task with the command and options of one that has ended. */
+import { CodedError } from '../../base/index.ts'
+import { numbersOf, rangesOf } from '../../base/values/index.ts'
+import { type Command, commandOf, notCompleted, type TaskRecord } from '../../task/index.ts'
+import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
+
+/**
+ * The deadline and the dependencies are left out, because they would end the new task as they have ended the old one.
+ * @throws CodedError `task.no_retry`
+ */
+export function repeatedTask(record: TaskRecord, { onlyFailed }: RetryRequest): RunRequest {
+  const { taskId, array, group, name, on, demand, fallback, retries, folder } = record
+  const refused = (why: string): CodedError => new CodedError('task.no_retry', { taskId, why })
+  const command = commandOf(record.work)
+  if (command === undefined) throw refused('it is a call of a function')
+  const obstacle = obstacleOf(record, command)
+  if (obstacle !== undefined) throw refused(obstacle)
+  if (onlyFailed && record.state === 'completed') throw refused('it has completed')
+  const { argv, cwd, env, timeout_ms: timeoutMs, files } = command
+  const { inside, setup, checkpoint } = files ?? {}
+  return {
+    ...{ argv, cwd, env, timeoutMs, name, on, demand, fallback },
+    ...(group && { machines: group.size, on: group.on?.join(',') }),
+    retries: retries?.max,
+    array: array && {
+      indices: rangesOf(onlyFailed ? notCompleted(array) : numbersOf(array.indices)),
+      atOnce: array.atOnce,
+    },
+    folder: folder && {
+      path: folder.path,
+      also: folder.also ?? [],
+      deletes: folder.deletes,
+      inside,
+      setup,
+      checkpoint,
+    },
+  }
+}
+
+function obstacleOf(
+  { endedUnixMs, schedule, inputRead = 0 }: TaskRecord,
+  { group, terminal, inside }: Command,
+): string | undefined {
+  if (endedUnixMs === undefined) return 'it has not ended'
+  if (schedule !== undefined)
+    return `it is a run of a schedule, which \`populi schedule run ${schedule.name}\` repeats`
+  if (group !== undefined)
+    return `it is one member of the group ${group.taskId}, which can be repeated as a whole`
+  if (inside !== undefined) return 'it ran inside another task'
+  if (terminal !== undefined) return 'it needs a terminal'
+  return inputRead > 0 ? 'its standard input was not kept' : undefined
+}
