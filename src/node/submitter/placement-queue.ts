@@ -12,6 +12,7 @@ import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
   type Choice,
+  choose,
   explain,
   gpusToClear,
   hasModelOnGpu,
@@ -47,7 +48,7 @@ import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts
 import { candidatesOf } from './candidates.ts'
 import { LookBasis } from './look-basis.ts'
 import { withPlacedTasks } from './placed-gpus.ts'
-import { type AboutTask, chooseFor, placementTaskOf, policyOf } from './placing.ts'
+import { type AboutTask, avoidingFailures, placementTaskOf, policyOf } from './placing.ts'
 import type { Submitter } from './submitter.ts'
 
 const LOOK_MS = 1000
@@ -113,7 +114,7 @@ export class PlacementQueue {
     const task = this.taskOf(record)
     const candidates = this.candidates((task.resources.gpus ?? 0) > 0)
     const policy = { ...policyOf(this.init.config), exclude: new Set(exclude) }
-    const choice = chooseFor(record, task, candidates, policy)
+    const choice = choose(task, candidates, avoidingFailures(record, task, candidates, policy))
     const hold = holdOf(record)
     const before = takesTurns(record) ? heldBack(this.records()).get(record.taskId) : undefined
     const mayWait = record.demand.noWait !== true || before !== undefined || hold !== undefined
@@ -144,14 +145,19 @@ export class PlacementQueue {
   }
 
   /** What placement says of a task now, in whatever state it is, and how many waiting tasks come before it. */
-  explain(about: AboutTask): { readonly plan: PlacementPlan; readonly ahead: number | undefined } {
+  explain(about: AboutTask & Pick<TaskRecord, 'retries'>): {
+    readonly plan: PlacementPlan
+    readonly ahead: number | undefined
+  } {
     const candidates = this.candidates(true, about.taskId)
     const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
     const records = this.records()
     const waiting = waitingForRoom(records).map((record) => this.waitingOf(record))
     const { turns } = placeWaiting(waiting, candidates, policy, this.shares(records))
     const at = turns.findIndex((turn) => turn.waiting.task.id === about.taskId)
-    return { plan: place(this.taskOf(about), candidates, policy), ahead: at < 0 ? undefined : at }
+    const task = this.taskOf(about)
+    const plan = place(task, candidates, avoidingFailures(about, task, candidates, policy))
+    return { plan, ahead: at < 0 ? undefined : at }
   }
 
   /** What placement says of the first tasks that wait, in the order of their turns. */

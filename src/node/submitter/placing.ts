@@ -1,13 +1,7 @@
 /** Translates a task's record into the question that placement answers. */
 import { CodedError, type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
 import { nearest } from '../../base/values/index.ts'
-import {
-  type Candidate,
-  type Choice,
-  choose,
-  type PlacementPolicy,
-  type PlacementTask,
-} from '../../placement/index.ts'
+import { type Candidate, choose, type PlacementPolicy, type PlacementTask } from '../../placement/index.ts'
 import {
   asksForResources,
   type Fallback,
@@ -39,20 +33,16 @@ export function placementTaskOf({ taskId, on, work, demand, group }: AboutTask):
 }
 
 /** A retry goes to another node that has room and has not failed, because the fault may be that of the machine. */
-export function chooseFor(
-  { retries }: TaskRecord,
+export function avoidingFailures(
+  { retries }: Pick<TaskRecord, 'retries'>,
   task: PlacementTask,
   candidates: readonly Candidate[],
   policy: PlacementPolicy,
-): Choice {
-  if (retries !== undefined && retries.failedOn.length > 0) {
-    const other = choose(task, candidates, {
-      ...policy,
-      exclude: new Set([...policy.exclude, ...retries.failedOn]),
-    })
-    if (other.surface !== 'none' && other.surface !== 'local') return other
-  }
-  return choose(task, candidates, policy)
+): PlacementPolicy {
+  if (retries === undefined || retries.failedOn.length === 0) return policy
+  const avoiding = { ...policy, exclude: new Set([...policy.exclude, ...retries.failedOn]) }
+  const { surface } = choose(task, candidates, avoiding)
+  return surface === 'none' || surface === 'local' ? policy : avoiding
 }
 
 export function policyOf(config: NodeConfig): Omit<PlacementPolicy, 'exclude'> {

@@ -39,6 +39,16 @@ describe('--retries', () => {
     expect(await printed(task)).toMatch(/begins again on .: it failed on . with exit code 3/)
   })
 
+  it('is explained with the machine that the retry will get', async () => {
+    const task = submit('fail 10', { retries: 1 })
+    await scene.mesh.time.run(1000)
+    const { plan } = scene.mesh.get('a').node.queue.explain(task.task.record)
+    await scene.finish(task)
+    const [first, second] = spansOf(task)
+    expect(plan).toMatchObject({ nodeId: second?.at })
+    expect(plan.verdicts.find(({ nodeId }) => nodeId === first?.at)?.reasons).toEqual(['worker_tried_before'])
+  })
+
   it('repeats nothing that completed, cannot start, timed out, was cancelled, or would be too late', async () => {
     const retries = 3
     const cancelled = submit('fail 10', { retries })
