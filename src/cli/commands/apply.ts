@@ -28,7 +28,9 @@ export function addApply(cli: Cli, program: Command): void {
       throw new CodedError('input.invalid', { field: 'profile', got: DEV_PROFILE, accepts })
     }
     const { readMeshFile } = await import('../mesh-file/read-mesh-file.ts')
-    await cli.answer(await apply(cli, readMeshFile(cli.io, file).schedules, options), appliedText)
+    const { schedules, pruneRefusal } = readMeshFile(cli.io, file)
+    if (options.prune === true && pruneRefusal !== undefined) throw pruneRefusal
+    await cli.answer(await apply(cli, schedules, options), appliedText)
   })
     .argument(...FILE)
     .option('-y, --yes', 'make the changes')

@@ -1,7 +1,7 @@
 /** Reads `mesh.toml` (docs/mesh-file.md). The result depends neither on the machine that reads the file nor on its folder. */
 import { dirname } from 'node:path'
 import { Command } from 'commander'
-import { LIMITS } from '../../base/index.ts'
+import { type CodedError, LIMITS } from '../../base/index.ts'
 import { pathNameKind, Refused, switchKind, textKind } from '../../base/values/index.ts'
 import type { GivenSchedule } from '../../node/control/index.ts'
 import { CRON, SCHEDULE_NAME, ZONE } from '../../node/schedules/index.ts'
@@ -23,6 +23,8 @@ export interface WantedSchedule {
 export interface MeshFile {
   readonly folder: string
   readonly schedules: readonly WantedSchedule[]
+  /** The error for `--prune` with a file that does not mention schedules, such as an empty one that a failed script has left. */
+  readonly pruneRefusal: CodedError | undefined
   /** By their names, and as they are written. */
   readonly devPaths: ReadonlyMap<string, string>
 }
@@ -58,7 +60,13 @@ export function readMeshFile(io: CliIo, file = 'mesh.toml'): MeshFile {
       section,
     }
   })
-  return { folder: dirname(path), schedules, devPaths: devPathsIn(top) }
+  const pruneRefusal =
+    'schedules' in top.table
+      ? undefined
+      : top.flaw(
+          'the file has no schedules, so --prune would remove all; if you want that, write the line [schedules]',
+        )
+  return { folder: dirname(path), schedules, pruneRefusal, devPaths: devPathsIn(top) }
 }
 
 function settingsIn(io: CliIo, section: Section, zoneOfFile: string | undefined): GivenSchedule {

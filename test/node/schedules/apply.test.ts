@@ -75,6 +75,18 @@ it('1 machine: only --prune removes, and a second call finishes what a running s
   expect(names(scene)).toEqual(['renamed'])
 })
 
+it('1 machine: an empty file removes nothing, and one with only [schedules] removes all', async () => {
+  const scene = await Scene.start(['desk'])
+  await apply(scene, job('paused = true'))
+  expect(await apply(scene, '', '--yes --prune')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('[schedules]'),
+  })
+  expect(names(scene)).toEqual(['job'])
+  await apply(scene, '[schedules]', '--yes --prune')
+  expect(names(scene)).toEqual([])
+})
+
 it('3 machines: one that stops lending itself takes its schedule over, and the others leave it alone', async () => {
   const scene = await Scene.start(THREE)
   const text = job('on = "attic"')
@@ -88,5 +100,5 @@ it('3 machines: without a majority, no difference is shown from an old copy', as
   const scene = await Scene.start(THREE)
   for (const name of ['attic', 'box']) scene.mesh.kill(name)
   await scene.mesh.time.run(5000)
-  expect(await apply(scene, '', '--prune')).toMatchObject({ code: 5, out: '' })
+  expect(await apply(scene, '[schedules]', '--prune')).toMatchObject({ code: 5, out: '' })
 })
