@@ -70,7 +70,7 @@ export async function reportUsage(
   const path = commandPath(program, argv)
   const sentence = thrown.message.replace(/^error: /, '')
   const meant = meantBy(sentence, path.at(-1) ?? program)
-  const suggestion = meant === undefined ? '' : `Did you mean ${meant}? `
+  const suggestion = onlyForSubmit(sentence, path) ?? (meant === undefined ? '' : `Did you mean ${meant}? `)
   const help = `\`${nameOf(path)} --help\` lists the commands and options`
   await cli.say(lines(cli.io, sentence, `${suggestion}${help}`))
   return EXIT_USAGE
@@ -92,6 +92,15 @@ function commandPath(program: Command, argv: readonly string[]): readonly Comman
     if (next !== undefined) path.push(next)
   }
   return path
+}
+
+/** `run` and `submit` share most options, so people expect `--retries` and `--array` in both. */
+function onlyForSubmit(sentence: string, [program, called]: readonly Command[]): string | undefined {
+  if (called?.name() !== 'run') return undefined
+  const [, typed] = /^unknown option '([^'=]+)/.exec(sentence) ?? []
+  const submit = program?.commands.find((command) => command.name() === 'submit')
+  const isThere = typed !== undefined && submit?.options.some(({ long }) => long === typed)
+  return isThere ? `Only \`populi submit\` has ${typed}. ` : undefined
 }
 
 /** The command or option whose name is closest to the unknown one. */

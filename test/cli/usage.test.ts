@@ -150,3 +150,14 @@ test.each([
   expect((await cli(argv, { env, deps: { connect } })).code).toBe(5)
   expect(asked).toStrictEqual([resolve(expected)])
 })
+
+test('run sends an option that only submit has to that command', async () => {
+  const { code, err } = await cli(['run', '--retries=2', '--', 'true'])
+  expect([code, err]).toEqual([2, expect.stringContaining('Only `populi submit` has --retries.')])
+})
+
+test('the help of the settings has no links of the reference page', async () => {
+  const { out } = await cli(['up', '--help'])
+  expect(out).toMatch(/The\s+fleet\s+role,/)
+  expect(out).not.toContain('](')
+})

@@ -50,7 +50,7 @@ function renderStatus(cli: Cli, status: StatusView): string {
 }
 
 const NOWHERE =
-  'nowhere, because this machine has none of the addresses on which the node should listen, or the switch `mesh` is off'
+  'nowhere, because this machine has none of the addresses on which the node should listen, the switch `mesh` is off, or the machine is away for `populi absence`'
 
 /** `undefined` when no GPU is withheld. */
 function withheldText({ gpusWithheld }: StatusView): string | undefined {

@@ -77,7 +77,7 @@ async function settingFlags(): Promise<readonly Flag[]> {
     // `--lend` alone means `--lend true`.
     const value = setting.kind === switchKind ? '[true|false]' : '<value>'
     const usual = 'defaultText' in setting ? setting.defaultText : String(setting.default)
-    const option = new Option(`--${setting.flag} ${value}`, `${setting.doc} Default: ${usual}.`)
+    const option = new Option(`--${setting.flag} ${value}`, `${withoutLinks(setting.doc)} Default: ${usual}.`)
     // A list or a table can be given in one option or spread over several.
     const separator = Array.isArray(setting.default) ? ',' : '\n'
     if (typeof setting.default === 'object')
@@ -211,3 +211,6 @@ async function announce(cli: Cli, ready: StatusView): Promise<void> {
     `${fields}\nThe node is running; Ctrl-C stops it. Next, in another terminal:\n${steps.join('')}`,
   )
 }
+
+/** The texts of settings are written for the reference page, whose links lead nowhere in a terminal. */
+const withoutLinks = (markdown: string): string => markdown.replace(/\[([^\]]+)\]\([^)]+\)/g, '$1')
