@@ -284,3 +284,23 @@ test('the node does not come back after a reboot', async () => {
   none.refusal = new CodedError('service.impossible', { reason: 'x' })
   expect((await run(none)).code).toBe(0)
 })
+
+describe('a member without a connection, which this node cannot open either', () => {
+  const cutOff = (status: NodeView['status'], outcome: AddressTrialView['outcome']): FakeControl =>
+    controlOf({
+      member: { there: [trial({ outcome, via: undefined })], back: undefined },
+      view: { status, link: link({ path: undefined }) },
+    })
+  const codes = async (control: FakeControl): Promise<readonly string[]> =>
+    JSON.parse((await doctor(control, '--json')).out).findings.map(({ code }: { code: string }) => code)
+
+  test('is behind a firewall while other nodes reach it', async () => {
+    expect(await codes(cutOff('alive', 'silent'))).toEqual(['path.apart'])
+  })
+
+  test.each(['suspect', 'dead'] as const)('has stopped or is off while it is %s', async (status) => {
+    expect(await codes(cutOff(status, 'refused'))).toEqual(['node.stopped'])
+    expect(await codes(cutOff(status, 'silent'))).toEqual([])
+    expect((await doctor(cutOff(status, 'silent'))).out).toMatch(/attic is off/i)
+  })
+})

@@ -3,6 +3,7 @@ import type { ExaminedMember } from '../../node/control/index.ts'
 import { listed } from '../render/text.ts'
 import { ago } from '../render/time.ts'
 import type { Facts } from './facts.ts'
+import { isRunning } from './path-findings.ts'
 
 const namesOf = (members: readonly ExaminedMember[]): string => listed(members.map(({ node }) => node))
 
@@ -20,9 +21,10 @@ export function checkedText({ examined, about, status }: Facts): readonly string
 }
 
 export function notesOf({ examined, nodes }: Facts): readonly string[] {
-  return examined.members.flatMap(({ node, isTooOld }) => {
+  return examined.members.flatMap((member) => {
+    const { node, isTooOld } = member
     const view = nodes.find(({ nodeId }) => nodeId === node)
-    if (view !== undefined && view.status !== 'alive' && view.status !== 'suspect') {
+    if (view !== undefined && !isRunning({ view, member })) {
       const seen = view.lastSeenAgoMs === undefined ? '' : ` (seen ${ago(view.lastSeenAgoMs)})`
       return [`${node} is off${seen}, so it was not checked.`]
     }

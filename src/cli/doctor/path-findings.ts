@@ -1,5 +1,5 @@
 /** Judges the paths between this machine and the others, from what both ends have tried. Pure. */
-import type { AddressTrialView, CallBackView, NodeView } from '../../node/control/index.ts'
+import type { AddressTrialView, CallBackView } from '../../node/control/index.ts'
 import { listed } from '../render/text.ts'
 import { capturedRoute } from './captured-route.ts'
 import type { Facts, Pair } from './facts.ts'
@@ -18,14 +18,16 @@ export function pathFindings(facts: Facts): readonly Finding[] {
     ...longMessagesLost(pairs),
     ...connections(
       facts,
-      pairs.filter((pair) => isAlive(pair.view) && !isCaptured(pair)),
+      pairs.filter((pair) => isRunning(pair) && !isCaptured(pair)),
     ),
-    ...pairs.flatMap((pair) => (isAlive(pair.view) ? [] : absence(facts, pair))),
+    ...pairs.flatMap((pair) => (isRunning(pair) ? [] : absence(facts, pair))),
     ...pairs.flatMap((pair) => relay(facts, pair)),
   ]
 }
 
-const isAlive = ({ status }: NodeView): boolean => status === 'alive' || status === 'suspect'
+/** A node that has lost all others suspects them for minutes (ADR 0010), so a suspected member needs some sign of life. */
+export const isRunning = (pair: Pick<Pair, 'view' | 'member'>): boolean =>
+  pair.view.status === 'alive' || (pair.view.status === 'suspect' && !isCutOff(pair))
 
 const trialsOf = ({ member }: Pair): readonly AddressTrialView[] => [
   ...member.there,
@@ -97,8 +99,8 @@ interface Shut {
   readonly back: AddressTrialView | undefined
 }
 
-/** Other nodes reach the member, and this one does not. */
-const isCutOff = ({ view, member }: Pair): boolean =>
+/** This node does not reach the member. If the member counts as alive, other nodes do. */
+const isCutOff = ({ view, member }: Pick<Pair, 'view' | 'member'>): boolean =>
   view.link?.path === undefined &&
   member.back === undefined &&
   !member.isTooOld &&
