@@ -38,7 +38,12 @@ it('a machine that does not lend itself runs its own schedule, but nothing that 
   await scene.stopLending('attic')
   await scene.add('attic', '--on attic -- sleep 1')
   await scene.add('attic', '--replace --on attic -- sleep 2')
-  for (const line of ['run job --env A=b', 'rollback job', 'add job --replace --cron @daily --on attic -- x'])
+  for (const line of [
+    'run job --env A=b',
+    'rollback job',
+    'adopt job',
+    'add job --replace --cron @daily --on attic -- x',
+  ])
     expect((await scene.type('desk', line)).err).toContain('attic: the node does not accept tasks')
   const [{ text }] = scene.row().versions
   const altered = { ...text, json: text.json.replace('sleep', 'other') }
