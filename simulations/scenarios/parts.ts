@@ -32,6 +32,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     preset,
     timings: PRESETS[preset],
     leaseTtlMs: LEASE_TTL_MS,
+    bindsTasks: true,
     driftRatio: DRIFT_RATIO,
     stopGraceMs: 300,
     voterPolicy: 'auto',

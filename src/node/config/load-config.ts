@@ -27,6 +27,7 @@ export interface NodeConfig {
   readonly preset: Preset
   readonly timings: Timings
   readonly leaseTtlMs: number
+  readonly bindsTasks: boolean
   /** The bound ρ on the drift between two clocks. */
   readonly driftRatio: number
   /** Between TERM and KILL. */
@@ -136,6 +137,7 @@ export function loadConfig(init: {
     preset,
     timings: PRESETS[preset],
     leaseTtlMs,
+    bindsTasks: readSetting(SETTINGS.bindsTasks, flags.bindsTasks, layers),
     driftRatio: readSetting(SETTINGS.driftRatio, flags.driftRatio, layers),
     stopGraceMs: fittingGrace(readSetting(SETTINGS.stopGraceMs, flags.stopGraceMs, layers), leaseTtlMs),
     ...partInFleet(flags, layers, witness),

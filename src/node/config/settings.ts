@@ -107,6 +107,14 @@ export const SETTINGS = {
     older: olderTrimmedNumber,
     doc: 'How long a lease is valid without renewal. After a node is lost, its tasks wait this long before they start again elsewhere. A number from the environment that is out of range is moved into the range, as in the older `populi`.',
   }),
+  bindsTasks: setting({
+    key: 'lease.bind',
+    env: ['POPULI_LEASE_BIND'],
+    flag: 'bind-tasks',
+    kind: switchKind,
+    default: true,
+    doc: 'Whether tasks may be [bound](../bound-tasks.md) to their machine, so that they start and continue without a majority of the voters. If this is off, every task that this node sends to another one, or runs for another one, needs a lease of the authority.',
+  }),
   driftRatio: setting({
     key: 'lease.driftRatio',
     env: ['POPULI_LEASE_DRIFT_RATIO'],
@@ -173,7 +181,7 @@ export const SETTINGS = {
     kind: switchKind,
     default: undefined,
     defaultText: 'not set, which leaves the decision to `remote.lend`',
-    doc: 'The second switch beside `remote.execute`. A task on another node always runs under a lease.',
+    doc: 'The second switch beside `remote.execute`. It does not turn leases off.',
   }),
   lending: setting<Lending>({
     key: 'remote.lending',

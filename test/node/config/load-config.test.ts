@@ -59,6 +59,7 @@ describe('layers', () => {
       labels: [],
       gatesOpen: false,
       hasGroups: false,
+      bindsTasks: true,
       isScored: true,
       meshEnabled: true,
       gpuLookEveryMs: 5000,
