@@ -8,6 +8,10 @@ const WORK = {
   'execution-ended': true,
   'command-spawned': true,
   'command-exited': true,
+  'command-gone': true,
+  disturbed: true,
+  doubled: true,
+  'task-wished': true,
   'journal-loaded': true,
   'task-recorded': true,
   'offer-recorded': true,
@@ -38,6 +42,14 @@ export function describeWork(fact: WorkFact): string {
       return `spawns ${fact.mark} for ${fact.key} under ${leaseText(fact.leaseId)}`
     case 'command-exited':
       return `the command of ${fact.key} under ${leaseText(fact.leaseId)} exits: ${fact.exitCode}, ${fact.printedBytes} bytes printed`
+    case 'command-gone':
+      return `the command of ${fact.key} under ${leaseText(fact.leaseId)} is gone${fact.isLeaseOver ? ', with its lease' : ''}`
+    case 'doubled':
+      return 'is copied'
+    case 'disturbed':
+      return `is disturbed for ${fact.forMs} ms`
+    case 'task-wished':
+      return `task ${fact.task} may be bound, to ${fact.on ?? 'any machine'}`
     case 'journal-lost':
       return 'loses its journals'
     case 'journal-loaded':
@@ -86,7 +98,7 @@ function describeDisk(fact: DiskFact): string {
     case 'journal-loaded':
       return `reads ${fact.keys.length} records from the journal of its ${fact.of}`
     case 'task-recorded':
-      return `on disk: task ${fact.task} ${fact.state}, ${leaseText(fact.leaseId)}`
+      return `on disk: task ${fact.task} ${fact.state}, ${leaseText(fact.leaseId)}${fact.isBound ? ', bound' : ''}`
     case 'offer-recorded':
       return `on disk: attempt ${fact.key} ${fact.state}`
     case 'offer-forgotten':
@@ -122,6 +134,7 @@ function wordText(word: TaskWord): string {
     case 'accept':
     case 'refuse':
     case 'started':
+    case 'bind':
     case 'cancel':
     case 'result-ack':
     case 'window':
@@ -131,4 +144,5 @@ function wordText(word: TaskWord): string {
   }
 }
 
-const leaseText = (leaseId: LeaseOrNone): string => (leaseId === 0 ? 'no lease' : `lease ${leaseId}`)
+const leaseText = (leaseId: LeaseOrNone): string =>
+  leaseId > 0 ? `lease ${leaseId}` : `no lease${leaseId === 0 ? '' : ` (attempt ${-leaseId})`}`

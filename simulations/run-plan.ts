@@ -39,6 +39,7 @@ export async function runPlan({ plan, random, observers, isOver }: RunInit): Pro
     names: Array.from({ length: plan.machines }, (_, at) => nameOf(at)),
     config: plan.config,
     neverVote: plan.neverVote.map(nameOf),
+    laptops: plan.laptops?.map(nameOf),
     raftOptions: plan.raftOptions,
     paths: plan.paths,
     disks: plan.disks,

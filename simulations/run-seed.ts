@@ -54,7 +54,9 @@ export async function runSeed({ scenario, seed, replay, observers = [] }: SeedIn
     {
       driftRatio: plan.config.driftRatio,
       driftBounded: !plan.clocksAreUnbounded,
-      historiesComplete: true,
+      // The operations of a copied machine are not observed.
+      historiesComplete: plan.journalsGoBack !== true,
+      journalsGoBack: plan.journalsGoBack === true,
       grantWithinMs: plan.grantWithinMs,
     },
   )

@@ -6,9 +6,13 @@
  * command wrote it, and at which position of that command's output it belongs.
  */
 import type { LeaseId, PeerId, ScopeKey, TaskId } from '../src/base/index.ts'
+import type { AttemptName } from '../src/task/index.ts'
 
-/** 0 means without a lease, which is possible only at the submitter itself. */
+/** Names an attempt: its lease, its negated serial number if it is bound and has none, or 0 if it has neither. */
 export type LeaseOrNone = LeaseId | 0
+
+export const leaseOrNone = ({ leaseId, serial }: AttemptName = {}): LeaseOrNone =>
+  leaseId ?? (serial === undefined ? 0 : (-serial as LeaseId))
 
 // ── machines: what really runs ───────────────────────────────────────────────────────────────────────────────────────
 
@@ -49,6 +53,29 @@ interface CommandExited {
   readonly printedBytes: number
 }
 
+/** The process of an attempt does not exist any more. */
+interface CommandGone {
+  readonly type: 'command-gone'
+  readonly node: PeerId
+  readonly key: ScopeKey
+  readonly leaseId: LeaseOrNone
+  /** It was ended because one of its leases could not be kept. */
+  readonly isLeaseOver: boolean
+}
+
+/** A fault strikes the machine or one of its paths. */
+interface Disturbed {
+  readonly type: 'disturbed'
+  readonly node: PeerId
+  readonly forMs: number
+}
+
+/** A copy of the machine is about to start. */
+interface Doubled {
+  readonly type: 'doubled'
+  readonly node: PeerId
+}
+
 // ── disks ────────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** A process has read its journal and found records under these keys. */
@@ -68,6 +95,7 @@ interface TaskRecorded {
   readonly attached: boolean
   /** The worker of the newest attempt. */
   readonly worker: PeerId | undefined
+  readonly isBound?: boolean
   readonly leaseId: LeaseOrNone
 }
 
@@ -101,6 +129,8 @@ export interface Printed {
 /** Output of a task was appended to the log on the submitter's disk. */
 interface OutputLogged extends Printed {
   readonly type: 'output-logged'
+  /** It went to the log of an earlier attempt instead. */
+  readonly isLate?: true
   readonly node: PeerId
   readonly task: TaskId
 }
@@ -135,8 +165,8 @@ interface TaskSaid {
 
 export type TaskWord =
   /** `attachedTtlMs` is the span of the submitter's own lease. Absent for a detached task. */
-  | { readonly kind: 'offer'; readonly attachedTtlMs: number | undefined }
-  | { readonly kind: 'accept' | 'refuse' | 'started' | 'cancel' | 'result-ack' | 'window' }
+  | { readonly kind: 'offer'; readonly attachedTtlMs: number | undefined; readonly isBound?: boolean }
+  | { readonly kind: 'accept' | 'refuse' | 'started' | 'bind' | 'cancel' | 'result-ack' | 'window' }
   | { readonly kind: 'renew' | 'renewed'; readonly sequence: number }
   | { readonly kind: 'output'; readonly from: number; readonly to: number }
   | { readonly kind: 'output-ack'; readonly bytes: number }
@@ -157,6 +187,18 @@ interface ResultJudged {
 }
 
 // ── what users are told ──────────────────────────────────────────────────────────────────────────────────────────────
+
+/** A user has submitted a task that may be bound. */
+interface TaskWished {
+  readonly type: 'task-wished'
+  readonly node: PeerId
+  readonly task: TaskId
+  readonly on: PeerId | undefined
+  readonly attached: boolean
+  /** `--fallback wait` */
+  readonly waits: boolean
+  readonly leaseTtlMs: number
+}
 
 /** The submitter has journalled a task and acknowledged it to its user. */
 interface TaskAccepted {
@@ -195,6 +237,8 @@ interface TaskSettled {
   /** How that execution ended; absent if there was none. */
   readonly cause: string | undefined
   readonly exitCode: number | undefined
+  /** The user was told that the command may still run. */
+  readonly mayBeRunning?: boolean
   /** Number of processes started for the task, as far as its submitter knows. */
   readonly starts: number
 }
@@ -213,6 +257,10 @@ export type WorkFact =
   | ExecutionEnded
   | CommandSpawned
   | CommandExited
+  | CommandGone
+  | Disturbed
+  | Doubled
+  | TaskWished
   | JournalLoaded
   | TaskRecorded
   | OfferRecorded

@@ -2,7 +2,7 @@
  * The submitter's own lease of an attached task (ADR 0013). A worker executes only within the span that its submitter
  * gave it: `T·(1−ρ)` on the worker's clock, from the offer or from the sending of a renewal that was answered. A
  * submitter executes the task at home without the authority only when no worker has such a span, or the worker has
- * reported that it is quiet. A detached task is never executed without a lease.
+ * reported that it is quiet. A detached task is never executed without a lease, unless it is bound.
  */
 import type { PeerId, ScopeKey, TaskId } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
@@ -112,13 +112,13 @@ export class AttachedSpan implements Checker {
   private started(started: Observed<'execution-started'>): void {
     const { key, leaseId, node, atMs } = started
     this.judge(started, atMs)
-    if (leaseId !== 0) return
-    if (this.detached.get(key) !== undefined)
+    if (leaseId > 0) return
+    if (leaseId === 0 && this.detached.get(key) !== undefined)
       this.report(`starts ${key} without a lease, although it is detached`, node, atMs)
     for (const attempt of this.attempts.get(key) ?? []) {
       const { worker, isOver, untilMs } = attempt
       const leftMs = untilMs - this.clocks.localMs(worker, atMs)
-      if (worker !== node && !isOver && leftMs > 0)
+      if (attempt.leaseId !== leaseId && worker !== node && !isOver && leftMs > 0)
         this.report(
           `starts ${key} at home; ${worker} may execute it for ${leftMs.toFixed(0)} ms under lease ${attempt.leaseId}`,
           node,

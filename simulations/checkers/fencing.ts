@@ -67,7 +67,8 @@ export class Fencing implements Checker {
       case 'op-answered':
         return this.opAnswered(observation)
       case 'execution-started':
-        if (observation.leaseId !== 0) raise(this.started, observation.key, observation.leaseId)
+        if (observation.leaseId !== 0 && observation.leaseId > 0)
+          raise(this.started, observation.key, observation.leaseId)
         return
       case 'result-judged':
         if (observation.accepted) this.resultAccepted(observation)

@@ -2,13 +2,15 @@
  * checkers: the judges of a run. `CheckerSuite` receives every observation once, in order, and passes it to all
  * checkers. Their verdicts go to a sink. The models that several checkers share are updated after the checkers have
  * seen an observation.
- * P1 to P9 in the comments are the promises in `docs/promises.md`.
+ * P1 to P10 in the comments are the promises in `docs/promises.md`.
  */
 
 import type { Observation, Observer } from '../observation.ts'
 import { AcknowledgedDurable } from './acknowledged-durable.ts'
 import { AppliedLeases } from './applied-leases.ts'
 import { AttachedSpan } from './attached-span.ts'
+import { BoundAttempts } from './bound-attempts.ts'
+import { BoundStays } from './bound-stays.ts'
 import type { Checker, Sink } from './checker.ts'
 import { Clocks } from './clocks.ts'
 import { Commitments } from './commitments.ts'
@@ -38,6 +40,7 @@ import { Takeovers } from './takeovers.ts'
 import { TermConsent } from './term-consent.ts'
 import { ToldTasks } from './told-tasks.ts'
 import { TrueResult } from './true-result.ts'
+import { WorkGoesOn } from './work-goes-on.ts'
 
 export type { Checker, Sink, Violation } from './checker.ts'
 
@@ -48,6 +51,8 @@ export interface SuiteOptions {
   readonly driftBounded: boolean
   /** Whether every lease operation of every client is observed. If not, histories are not judged. */
   readonly historiesComplete: boolean
+  /** Whether submitters are restored from older copies. They then forget results, output and promises to their users. */
+  readonly journalsGoBack?: boolean
   /** Time from the heal to the first grant: several election timeouts and the longest TTL of the workload. */
   readonly grantWithinMs: number
 }
@@ -62,8 +67,10 @@ export class CheckerSuite implements Observer {
     const commitments = new Commitments(logs, takeovers)
     const leases = new AppliedLeases(takeovers)
     const clocks = new Clocks()
+    const bound = new BoundAttempts()
     // Commitments must see the logs as they were before this observation, so they are updated first.
-    this.models = [takeovers, commitments, logs, leases, clocks]
+    this.models = [takeovers, commitments, logs, leases, clocks, bound]
+    const remembers = options.journalsGoBack !== true
     this.checkers = [
       new ElectionSafety(sink, logs),
       new TermConsent(sink, logs),
@@ -73,12 +80,18 @@ export class CheckerSuite implements Observer {
       new ConfigurationSafety(sink, logs, commitments),
       new AcknowledgedDurable(sink, logs, commitments),
       new StateMachineSafety(sink, commitments),
-      new Fencing(sink, leases, takeovers),
-      new OneFinalResult(sink),
-      new TrueResult(sink),
-      new JournalFirst(sink),
-      new ToldTasks(sink),
-      new OutputKept(sink),
+      ...(remembers
+        ? [
+            new Fencing(sink, leases, takeovers),
+            new OneFinalResult(sink),
+            new TrueResult(sink),
+            new JournalFirst(sink),
+            new ToldTasks(sink),
+            new OutputKept(sink),
+            new WorkGoesOn(sink),
+          ]
+        : []),
+      new BoundStays(sink, bound),
       new KeptMail(sink),
       new DueTimes(sink),
       new ExpelledSilent(sink),
@@ -88,8 +101,8 @@ export class CheckerSuite implements Observer {
       new Liveness(sink, leases, commitments, options.grantWithinMs),
       ...(options.driftBounded
         ? [
-            new SingleOwner(sink, leases, takeovers),
-            new QuietAtEnd(sink),
+            new SingleOwner(sink, leases, takeovers, bound),
+            ...(remembers ? [new QuietAtEnd(sink)] : []),
             new AttachedSpan(sink, clocks, options.driftRatio),
             new NoEarlyExpiry(sink, { leases, clocks, takeovers }, options.driftRatio),
           ]

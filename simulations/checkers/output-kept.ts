@@ -26,6 +26,8 @@ export class OutputKept implements Checker {
   /** By key and lease. */
   private readonly marks = new RecentMap<string, string>(REMEMBERED_ENDED_MAX)
   private readonly exited = new RecentMap<string, Observed<'command-exited'>>(REMEMBERED_ENDED_MAX)
+  /** End of the output of each command in the log of its earlier attempt. */
+  private readonly lateEnds = new RecentMap<string, number>(REMEMBERED_ENDED_MAX)
   /** When the last process of a node ended. What it had in memory is lost. */
   private readonly diedMs = new Map<PeerId, number>()
   /** When a node lost its disk. What was on it is not expected afterwards. */
@@ -85,9 +87,17 @@ export class OutputKept implements Checker {
 
   private logged(piece: Observed<'output-logged'>): void {
     const { task, node, atMs } = piece
+    if (piece.isLate === true) return this.loggedLate(piece)
     const log = this.logOf(task) ?? { node, sinceMs: atMs, ends: new Map(), gapBytes: 0 }
     this.logs.set(task, log)
     this.take(log, piece, task, false, atMs)
+  }
+
+  private loggedLate({ task, mark, from, to, node, atMs }: Observed<'output-logged'>): void {
+    if (mark === GAP_MARK) return
+    if (from < (this.lateEnds.get(mark) ?? 0))
+      this.report(`task ${task}: late output of ${mark} from byte ${from} is logged twice`, node, atMs)
+    this.lateEnds.set(mark, to)
   }
 
   /** @param mayLack the beginning of the log may have been dropped. */
@@ -149,7 +159,8 @@ export class OutputKept implements Checker {
   private keptOf(task: TaskId, leaseId: LeaseOrNone): number | undefined {
     const log = this.logOf(task)
     const mark = this.marks.get(attempt(keyOfTask(task), leaseId))
-    return log === undefined || mark === undefined ? undefined : (log.ends.get(mark) ?? 0)
+    if (log === undefined || mark === undefined) return undefined
+    return Math.max(log.ends.get(mark) ?? 0, this.lateEnds.get(mark) ?? 0)
   }
 
   private report(message: string, node: PeerId, atMs: number): void {

@@ -40,7 +40,8 @@ export class QuietAtEnd implements Checker {
     // All violations were reported when they happened.
   }
 
-  private settles({ task, state, atMs }: Observed<'task-settled'>): void {
+  private settles({ task, state, mayBeRunning, atMs }: Observed<'task-settled'>): void {
+    if (mayBeRunning === true) return
     const key = keyOfTask(task)
     this.settled.set(key, state)
     for (const { key: other, execution, node } of this.running.values())

@@ -2,11 +2,13 @@
  * Two executions of one scope key never exist at the same instant of real time (P1). And no execution outlives its
  * lease or, at the submitter of a task, runs without a lease while another node may execute the task. The second rule
  * prevents a violation of the first, and is broken far more often, because the next owner need not have started yet.
+ * The second does not apply to an attempt that the journal of its submitter has as bound (`bound-stays.ts`).
  * Neither holds after a `forced` revoke, and for a machine that follows an earlier log than the others (`takeovers.ts`). The suite omits this checker in runs whose clocks exceed the drift bound.
  */
 import type { PeerId, ScopeKey } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
 import type { AppliedLeases } from './applied-leases.ts'
+import { BoundAttempts } from './bound-attempts.ts'
 import { type Checker, REMEMBERED_ENDED_MAX, RecentMap, type Sink } from './checker.ts'
 import type { Takeovers } from './takeovers.ts'
 
@@ -18,6 +20,7 @@ export class SingleOwner implements Checker {
   private readonly sink: Sink
   private readonly leases: AppliedLeases
   private readonly takeovers: Takeovers
+  private readonly bound: BoundAttempts
   private readonly running = new Map<string, Execution>()
   private readonly ofKey = new Map<ScopeKey, Execution[]>()
   /** Leases that were revoked by force. Executions under them are not checked. */
@@ -27,7 +30,8 @@ export class SingleOwner implements Checker {
   /** Judgements that wait until a node that takes over has recorded for which machines P1 is waived. */
   private readonly waiting: (() => void)[] = []
 
-  constructor(sink: Sink, leases: AppliedLeases, takeovers: Takeovers) {
+  constructor(sink: Sink, leases: AppliedLeases, takeovers: Takeovers, bound = new BoundAttempts()) {
+    this.bound = bound
     this.sink = sink
     this.leases = leases
     this.takeovers = takeovers
@@ -74,7 +78,8 @@ export class SingleOwner implements Checker {
     this.running.set(execution, started)
     this.ofKey.set(key, [...others, started])
     // The submitter may run a task without a lease when no other machine can.
-    if (leaseId === 0 || this.waived.get(leaseId) !== undefined) return
+    if (leaseId === 0 || this.waived.get(leaseId) !== undefined || this.bound.has(key, leaseId)) return
+    if (this.bound.isOnDoubledWorker(started)) return
     const lease = this.leases.get(leaseId)
     if (lease === undefined || lease.key !== key || lease.holder !== node)
       this.report(`starts ${execution} for ${key} under lease ${leaseId}, which it does not hold`, node, atMs)
@@ -100,7 +105,7 @@ export class SingleOwner implements Checker {
       this.waived.set(leaseId, true)
       return
     }
-    if (log < (this.renewedIn.get(leaseId) ?? 0)) return
+    if (log < (this.renewedIn.get(leaseId) ?? 0) || this.bound.has(key, leaseId)) return
     for (const running of this.ofKey.get(key) ?? []) {
       const { node, execution, leaseId: under } = running
       // In a later log, the lease may go on.
@@ -110,6 +115,7 @@ export class SingleOwner implements Checker {
   }
 
   private isWaived({ leaseId, node, log }: Execution): boolean {
+    if (this.bound.isOnDoubledWorker({ node })) return true
     return this.waived.get(leaseId) !== undefined || this.takeovers.isWaived(node, log)
   }
 

@@ -84,6 +84,8 @@ function drawFault(kind: FaultKind, { random, machines }: DrawInit): Fault {
       }
     case 'disk-restore':
       return { kind, machine: index(), afterMs: random.integer(20, 3000), forMs }
+    case 'journal-restore':
+      return { kind, machine: index(), afterMs: random.integer(20, 8000), forMs }
     case 'double':
       return { kind, machine: index(), everyMs: random.integer(100, 800) }
     case 'reset':

@@ -4,6 +4,7 @@ import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
 import { Doubles } from './doubles.ts'
 import type { Fault, MachineChoice, TimedFault } from './fault.ts'
+import { restoreJournal } from './older-journals.ts'
 import { RestoredDisks } from './restored-disks.ts'
 
 type Named<Kind extends Fault['kind']> = Extract<Fault, { kind: Kind }>
@@ -82,6 +83,7 @@ export class FaultInjector {
     const { kind, ...details } = fault
     const machine = 'machine' in fault ? this.choose(fault.machine) : undefined
     this.world.observe({ type: 'fault', node: machine?.peer, what: `${kind} ${JSON.stringify(details)}` })
+    this.tellDisturbed(fault)
     switch (fault.kind) {
       case 'crash':
       case 'stop':
@@ -100,6 +102,10 @@ export class FaultInjector {
       case 'disk-restore':
       case 'double':
         return this.onDisk(fault, this.choose(fault.machine))
+      case 'journal-restore': {
+        const one = this.choose(fault.machine)
+        return restoreJournal(this.world, one, fault.afterMs, () => this.startLater(one, fault.forMs))
+      }
       case 'isolate':
       case 'split':
       case 'move':
@@ -129,6 +135,13 @@ export class FaultInjector {
       default:
         return unreachable(fault)
     }
+  }
+
+  private tellDisturbed(fault: Fault): void {
+    const forMs = 'forMs' in fault ? fault.forMs : 0
+    const named = 'machine' in fault ? [fault.machine] : 'from' in fault ? [fault.from, fault.to] : undefined
+    for (const { peer: node } of named?.map((one) => this.choose(one)) ?? this.world.machines)
+      this.world.observe({ type: 'disturbed', node, forMs })
   }
 
   private onMachine(

@@ -3,6 +3,7 @@
  * mutations that no longer fit the source.
  */
 
+import { BINDING_MUTATIONS } from './binding-mutations.ts'
 import { CONSENSUS_MUTATIONS } from './consensus-mutations.ts'
 import { EXPULSION_MUTATIONS } from './expulsion-mutations.ts'
 import { LEASE_MUTATIONS } from './lease-mutations.ts'
@@ -13,6 +14,7 @@ import { STORAGE_MUTATIONS } from './storage-mutations.ts'
 import { TASK_MUTATIONS } from './task-mutations.ts'
 
 export const MUTATIONS: readonly Mutation[] = [
+  ...BINDING_MUTATIONS,
   ...CONSENSUS_MUTATIONS,
   ...EXPULSION_MUTATIONS,
   ...LEASE_MUTATIONS,

@@ -5,6 +5,7 @@ import { authority } from './authority.ts'
 import { clocks } from './clocks.ts'
 import { disks } from './disks.ts'
 import { expulsions } from './expulsions.ts'
+import { households, olderJournals } from './households.ts'
 import { laptop } from './laptop.ts'
 import { legacy } from './legacy.ts'
 import { membershipChanges } from './membership-changes.ts'
@@ -26,6 +27,8 @@ export const SCENARIOS: readonly Scenario[] = [
   expulsions,
   laptop,
   tasks,
+  households,
+  olderJournals,
   legacy,
   schedules,
 ]

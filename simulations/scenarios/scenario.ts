@@ -17,6 +17,10 @@ export interface Plan {
   readonly config: NodeConfig
   /** Indexes of the machines with `voter: never`. */
   readonly neverVote: readonly number[]
+  /** Indexes of the machines with a battery. */
+  readonly laptops?: readonly number[]
+  /** Submitters forget what they have done, so of the rules about tasks only those of P1 are checked. */
+  readonly journalsGoBack?: boolean
   /** Options that differ from the defaults. */
   readonly raftOptions: Partial<RaftOptions>
   readonly paths: PathQuality

@@ -2,10 +2,13 @@
  * Submits tasks at one machine, as a user at its keyboard would, and reports what becomes of them, across restarts of
  * the node.
  */
-import type { Random, TaskId } from '../../src/base/index.ts'
+import { nodeId, type Random, type TaskId } from '../../src/base/index.ts'
 import type { RunEvent } from '../../src/node/control/index.ts'
-import type { MeshNode } from '../../src/node/index.ts'
+import { fallbackOf, type MeshNode } from '../../src/node/index.ts'
+import { LEASE_TTL_MS } from '../scenarios/parts.ts'
+import { leaseOrNone } from '../work-facts.ts'
 import { digestOf } from '../world/facts.ts'
+import { peerOf } from '../world/foundation.ts'
 import type { Machine } from '../world/machine.ts'
 import { readPrinted } from '../world/printed.ts'
 import type { VirtualProcess } from '../world/virtual-process.ts'
@@ -55,7 +58,11 @@ export class TaskClient {
 
   /** Whether every accepted task has its final result. */
   get isAtRest(): boolean {
-    return [...this.accepted].every((task) => this.finished.has(task))
+    const { submitter, worker } = this.machine.running ?? {}
+    // A journal that went back has tasks again that had ended, and a bound task may run without a lease.
+    const isBusy =
+      this.workload.kinds === 'nights' && (submitter?.unfinishedCount !== 0 || worker?.running !== 0)
+    return !isBusy && [...this.accepted].every((task) => this.finished.has(task))
   }
 
   /** The journal is gone. Nothing more can be learned about these tasks. */
@@ -82,7 +89,15 @@ export class TaskClient {
     const machines = this.world.machines.map(({ name }) => name)
     const { request, reader, cancelAfterMs } = drawTask(random, workload, machines, process.wall())
     const read = (event: RunEvent): Promise<void> => this.read(process, reader, event, submission)
-    const submission = node.submitter.submit(request, reader.kind === 'none' ? undefined : read)
+    const policy =
+      workload.kinds === 'nights'
+        ? fallbackOf({ ...request, demand: {} }, nodeId(this.machine.name))
+        : undefined
+    const submission = node.submitter.submit(
+      { ...request, ...policy },
+      reader.kind === 'none' ? undefined : read,
+    )
+    if (policy?.mayBind === true) this.wished(submission)
     void submission.accepted.then(() => {
       if (!process.isOver) this.accepts(submission.task.taskId)
     })
@@ -92,6 +107,13 @@ export class TaskClient {
     if (cancelMs !== undefined) process.after(cancelMs, () => submission.cancel())
     if (reader.kind === 'leaves')
       process.after(reader.afterMs, () => (reader.endsTask ? submission.abandon() : submission.leave()))
+  }
+
+  private wished({ task: { record } }: Submission): void {
+    const { taskId: task, attached, fallback } = record
+    const on = record.on === undefined ? undefined : peerOf(record.on)
+    const wish = { task, on, attached, waits: fallback === 'wait', leaseTtlMs: LEASE_TTL_MS }
+    this.world.observe({ type: 'task-wished', node: this.machine.peer, ...wish })
   }
 
   /** Reads the events of a task at the speed of this user. */
@@ -107,7 +129,10 @@ export class TaskClient {
       const { taskId: task, state, leaseId = 0, reason, detail } = event
       this.accepts(task)
       this.world.observe({ type: 'task-told', node, task, state, leaseId, reason, detail })
-    } else if (event.type === 'output' && this.workload.kinds === 'lives') {
+    } else if (
+      event.type === 'output' &&
+      (this.workload.kinds === 'lives' || this.workload.kinds === 'nights')
+    ) {
       const { taskId: task } = submission.task
       for (const piece of readPrinted(event.chunk))
         this.world.observe({ type: 'output-told', node, task, ...piece })
@@ -143,8 +168,14 @@ export class TaskClient {
     this.accepts(task)
     this.finished.set(task, result)
     const { peer: node } = this.machine
-    const leaseId = attempt?.leaseId ?? 0
-    this.world.observe({ type: 'task-settled', node, task, state, reason, leaseId, cause, exitCode, starts })
+    const end = { state, reason, leaseId: leaseOrNone(attempt), cause, exitCode, starts }
+    this.world.observe({
+      type: 'task-settled',
+      node,
+      task,
+      ...end,
+      ...(record.isAbandoned && { mayBeRunning: true }),
+    })
     this.world.observe({ type: 'task-finished', node, task, result })
   }
 

@@ -8,9 +8,9 @@ export interface TaskWorkload {
   readonly workMsMax: number
   /**
    * `work`: commands that work and print one byte. `lives`: everything that a user may ask for. `endless`: commands that go on
-   * without their submitter for as long as they may.
+   * without their submitter for as long as they may. `nights`: as `lives`, but mostly detached, and with the default fallback.
    */
-  readonly kinds: 'work' | 'lives' | 'endless'
+  readonly kinds: 'work' | 'lives' | 'endless' | 'nights'
 }
 
 /** How a user reads the output and changes of a task. */
@@ -47,6 +47,7 @@ export function drawTask(
     random.float() < ON_SOME_MACHINE_PART ? machines[random.integer(0, machines.length - 1)] : undefined
   const { kinds, workMsMax } = workload
   if (kinds === 'lives') return drawLife(random, workMsMax, on, now)
+  if (kinds === 'nights') return drawNight(random, drawLife(random, workMsMax, on, now), workMsMax)
   if (kinds === 'endless') {
     const argv = ['work', String(ENDLESS_MS), 'obeys']
     const request = { argv, on, cwd: undefined, env: {}, timeoutMs: undefined, attached: false }
@@ -108,6 +109,22 @@ function drawLife(random: Random, workMsMax: number, on: string | undefined, now
     },
     reader: attached ? drawReader(random, workMsMax) : { kind: 'none' },
     cancelAfterMs: random.float() < 2 * CANCELLED_PART ? random.integer(0, workMsMax) : undefined,
+  }
+}
+
+const NIGHT_FALLBACKS = [undefined, undefined, undefined, undefined, 'wait', 'local'] as const
+const RETRIES_PART = 0.2
+
+function drawNight(random: Random, life: DrawnTask, workMsMax: number): DrawnTask {
+  const { request } = life
+  const attached = request.attached === true && random.float() < 0.4
+  const fallback = NIGHT_FALLBACKS[random.integer(0, NIGHT_FALLBACKS.length - 1)]
+  const retries = !attached && random.float() < RETRIES_PART ? 1 : 0
+  const argv = request.argv.with(1, String(random.integer(5, workMsMax)))
+  return {
+    ...life,
+    request: { ...request, argv, attached, fallback, retries },
+    reader: attached ? life.reader : { kind: 'none' },
   }
 }
 

@@ -16,6 +16,7 @@ import type { NodeConfig } from '../../src/node/config/index.ts'
 import { MeshNode, type PeerEvent, type RosterBook } from '../../src/node/index.ts'
 import type { RaftOptions } from '../../src/raft/index.ts'
 import type { MemoryDisk } from '../../src/store/index.ts'
+import type { JournalWrite } from '../../src/task/index.ts'
 import type { ObservedFact } from '../observation.ts'
 import type { Endpoint } from './connection.ts'
 import type { EventQueue } from './event-queue.ts'
@@ -88,9 +89,11 @@ export class Machine implements Endpoint {
   private wasRejoining = false
   /** The last messages about tasks that this machine received, in all its processes, by sender. */
   private readonly echoes = new Map<PeerId, Uint8Array[]>()
+  /** Records that replace those in the submitter's journal at the next start. */
+  olderTasks: readonly JournalWrite[] = []
   /** Called for each node that has finished its start. */
   onRunning: (node: MeshNode) => void = () => undefined
-  /** Called when everything on the disk is lost. */
+  /** Called when everything on the disk is lost, or replaced by an older copy. */
   onEmptied: () => void = () => undefined
 
   constructor(init: MachineInit) {
@@ -229,6 +232,7 @@ export class Machine implements Endpoint {
     this.kill('process')
     this.disk.putBack(copy)
     this.init.observe({ type: 'wiped', node: this.peer, isRestored: true })
+    this.onEmptied()
   }
 
   /** Sends SIGTERM. */
@@ -297,7 +301,9 @@ export class Machine implements Endpoint {
     const { process, transport, tap, taskTap, guardian } = life
     const opened = await this.disk.open()
     const [savedLog, savedState] = [await opened.log.load(), await opened.state.load()]
+    if (this.olderTasks.length > 0) await opened.submitterJournal.write(this.olderTasks)
     if (process.isOver) return
+    this.olderTasks = []
     this.isDamaged = false
     this.disk.isSound()
     tap.began(life.number, savedLog, savedState)
@@ -331,6 +337,7 @@ export class Machine implements Endpoint {
         running_tasks: runningTasks,
         voter_policy: config.voterPolicy,
         witness: config.witness,
+        ...(config.deviceClass === 'laptop' && { laptop: true }),
         features: [...LOG_FEATURES.known],
       }),
       keepRootKey: () => Promise.resolve(),

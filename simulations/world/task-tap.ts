@@ -5,6 +5,7 @@
 import { LIMITS, type PeerId, type TaskId, taskId, unreachable } from '../../src/base/index.ts'
 import type { NodeStores } from '../../src/store/index.ts'
 import {
+  attemptNameIn,
   decodeOfferRecord,
   decodeTaskMessage,
   decodeTaskRecord,
@@ -16,7 +17,7 @@ import {
   type TaskMessage,
 } from '../../src/task/index.ts'
 import type { ObservedFact } from '../observation.ts'
-import type { TaskWord } from '../work-facts.ts'
+import { leaseOrNone, type Printed, type TaskWord } from '../work-facts.ts'
 import { digestOf } from './facts.ts'
 import { gapOf, readPieces, readPrinted } from './printed.ts'
 
@@ -57,11 +58,18 @@ export class TaskTap {
   said(to: PeerId, bytes: Uint8Array): void {
     const message = decodeTaskMessage(bytes)
     const { taskOfKey, node } = this.init
-    const { idempotency_key: key, exec_lease_id } = message
+    const { idempotency_key: key } = message
     if (message.type === 'remote_task_envelope') taskOfKey.set(key, taskId(String(message.task_id)))
     const task = taskOfKey.get(key)
     if (task === undefined) return
-    this.tell({ type: 'task-said', node, to, task, leaseId: exec_lease_id ?? 0, word: wordOf(message) })
+    this.tell({
+      type: 'task-said',
+      node,
+      to,
+      task,
+      leaseId: leaseOrNone(attemptNameIn(message)),
+      word: wordOf(message),
+    })
   }
 
   private watch(
@@ -92,7 +100,9 @@ export class TaskTap {
         const log = await logs.open(key)
         const known = watched.get(log)
         if (known !== undefined) return known
-        const task = taskId(key)
+        const [id = '', attempt] = key.split('-')
+        const task = taskId(id)
+        if (attempt !== undefined) return this.watchLog(task, log, { isLate: true })
         const found = await log.read(log.begin, LIMITS.outputLogBytesMax)
         const twin = this.watchLog(task, log)
         watched.set(log, twin)
@@ -106,8 +116,10 @@ export class TaskTap {
     }
   }
 
-  private watchLog(task: TaskId, log: OutputLog): OutputLog {
+  private watchLog(task: TaskId, log: OutputLog, kind: { readonly isLate?: true } = {}): OutputLog {
     const { node } = this.init
+    const logged = (piece: Printed): void =>
+      this.tell({ type: 'output-logged', node, task, ...piece, ...kind })
     return {
       get begin() {
         return log.begin
@@ -117,14 +129,12 @@ export class TaskTap {
       },
       append: async (stream, chunk) => {
         const isKept = await log.append(stream, chunk)
-        if (isKept)
-          for (const piece of readPrinted(chunk)) this.tell({ type: 'output-logged', node, task, ...piece })
-        else this.tell({ type: 'output-logged', node, task, ...gapOf(chunk.length) })
+        for (const piece of isKept ? readPrinted(chunk) : [gapOf(chunk.length)]) logged(piece)
         return isKept
       },
       skip: async (bytes) => {
         await log.skip(bytes)
-        this.tell({ type: 'output-logged', node, task, ...gapOf(bytes) })
+        logged(gapOf(bytes))
       },
       read: (from, bytesMax) => log.read(from, bytesMax),
       trim: (before) => log.trim(before),
@@ -133,22 +143,24 @@ export class TaskTap {
 
   private taskRecorded({ value }: JournalWrite): ObservedFact {
     const { taskId: task, state, attached, attempt } = decodeTaskRecord(value ?? new Uint8Array())
-    const leaseId = attempt?.leaseId ?? 0
+    const leaseId = leaseOrNone(attempt)
+    const bound = attempt?.bound !== undefined && { isBound: true }
     const { node } = this.init
-    return { type: 'task-recorded', node, task, state, attached, worker: attempt?.peer, leaseId }
+    return { type: 'task-recorded', node, task, state, attached, worker: attempt?.peer, leaseId, ...bound }
   }
 
   private offerRecorded({ key, value }: JournalWrite): ObservedFact {
     const { node } = this.init
     if (value === undefined) return { type: 'offer-forgotten', node, key }
-    const { taskId: number, submitter, leaseId = 0, state, outcome } = decodeOfferRecord(value)
+    const record = decodeOfferRecord(value)
+    const { taskId: number, submitter, state, outcome } = record
     return {
       type: 'offer-recorded',
       node,
       key,
       task: taskId(String(number)),
       submitter,
-      leaseId,
+      leaseId: leaseOrNone(record),
       state,
       outcome: outcome === undefined ? undefined : outcomeDigest(outcome),
     }
@@ -165,11 +177,17 @@ const outcomeDigest = ({ cause, exitCode, signal, quiet, outputBytes }: Outcome)
 function wordOf(message: TaskMessage): TaskWord {
   switch (message.type) {
     case 'remote_task_envelope':
-      return { kind: 'offer', attachedTtlMs: message.attached_ttl_ms }
+      return {
+        kind: 'offer',
+        attachedTtlMs: message.attached_ttl_ms,
+        ...(message.bound && { isBound: true }),
+      }
     case 'remote_task_ack':
       return { kind: message.accepted ? 'accept' : 'refuse' }
     case 'remote_task_started':
       return { kind: 'started' }
+    case 'remote_task_bind':
+      return { kind: 'bind' }
     case 'remote_task_cancel':
       return { kind: 'cancel' }
     case 'remote_task_result_ack':

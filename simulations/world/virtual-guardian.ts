@@ -36,6 +36,8 @@ const PIECES_MAX = 6
 /** Output of a killed command is dropped if the node has not taken it after this time (`LIMITS.execDrainMsMax`). */
 const DRAIN_MS = LIMITS.execDrainMsMax
 
+const LEASE_ENDS: ReadonlySet<string> = new Set(['lease-lost', 'submitter-lost'])
+
 interface GuardianInit {
   readonly node: PeerId
   readonly process: VirtualProcess
@@ -58,6 +60,8 @@ interface Guarded {
   deadline: ExecutionDeadline
   cause: ExecutionEnd['cause'] | undefined
   isKilled: boolean
+  /** The node has ended it because a lease could not be kept. */
+  isLeaseOver: boolean
   /** Number of the reported execution. `undefined` while the machine sleeps or has just woken up. */
   counted: number | undefined
 }
@@ -90,7 +94,10 @@ export class VirtualGuardian {
           extend: (deadline) => {
             if (guarded.cause === undefined) guarded.deadline = deadline
           },
-          end: () => this.order(guarded),
+          end: (reason) => {
+            guarded.isLeaseOver ||= guarded.cause === undefined && LEASE_ENDS.has(reason)
+            this.order(guarded)
+          },
         })
       },
     }
@@ -106,7 +113,7 @@ export class VirtualGuardian {
 
   /** The power has failed, and nothing runs any more. */
   powerLost(): void {
-    for (const guarded of this.running) this.discount(guarded)
+    for (const guarded of this.running) this.vanishes(guarded)
     this.running.clear()
     this.stopLooking()
   }
@@ -118,10 +125,13 @@ export class VirtualGuardian {
   private start(spec: ExecutionSpec, over: Guarded['over']): Guarded {
     const [, , temper = 'obeys', exitCode = '0'] = spec.argv
     const { env } = spec
+    const serial = /-n(\d+)$/.exec(spec.executionId)?.[1]
     const guarded: Guarded = {
       id: spec.executionId,
       key: (env['POPULI_SCOPE_KEY'] ?? `task:${env['POPULI_TASK_ID']}`) as ScopeKey,
-      leaseId: Number(env['POPULI_FENCING_TOKEN'] ?? 0) as LeaseOrNone,
+      leaseId: Number(
+        env['POPULI_FENCING_TOKEN'] ?? (serial === undefined ? 0 : `-${serial}`),
+      ) as LeaseOrNone,
       mark: markOf(`${this.init.node}/${spec.executionId}`),
       obeys: temper === 'obeys',
       exitCode: Number(exitCode),
@@ -131,6 +141,7 @@ export class VirtualGuardian {
       deadline: spec.deadline,
       cause: undefined,
       isKilled: false,
+      isLeaseOver: false,
       counted: undefined,
     }
     const { process, node, observe } = this.init
@@ -223,7 +234,7 @@ export class VirtualGuardian {
 
   private gone(guarded: Guarded): void {
     if (!this.running.delete(guarded)) return
-    this.discount(guarded)
+    this.vanishes(guarded)
     if (this.running.size === 0) this.stopLooking()
     const { process, node, observe } = this.init
     const { key, leaseId, exitCode, printedLines } = guarded
@@ -237,6 +248,13 @@ export class VirtualGuardian {
     const tell = once(() => guarded.over(guarded.cause ?? 'exited', undefined))
     process.after(DRAIN_MS, tell)
     void guarded.taken.then(tell)
+  }
+
+  private vanishes(guarded: Guarded): void {
+    this.discount(guarded)
+    const { key, leaseId, cause } = guarded
+    const isLeaseOver = guarded.isLeaseOver || cause === 'deadline'
+    this.init.observe({ type: 'command-gone', node: this.init.node, key, leaseId, isLeaseOver })
   }
 
   private stopLooking(): void {

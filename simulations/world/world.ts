@@ -25,6 +25,8 @@ export interface WorldInit {
   readonly config: NodeConfig
   /** Names of machines that never vote, because they are portable. */
   readonly neverVote: readonly string[]
+  /** Names of machines with a battery. */
+  readonly laptops?: readonly string[] | undefined
   readonly raftOptions: Partial<RaftOptions>
   readonly paths: PathQuality
   readonly disks: DiskQuality
@@ -119,7 +121,11 @@ export class World {
       random: own.fork(),
       clock: new HardwareClock(queue, rate, own.integer(0, UPTIME_MS_MAX)),
       disk,
-      config: neverVote.includes(name) ? { ...config, voterPolicy: 'never' } : config,
+      config: {
+        ...config,
+        ...(neverVote.includes(name) && { voterPolicy: 'never' }),
+        ...(this.init.laptops?.includes(name) && { deviceClass: 'laptop' }),
+      },
       raftOptions,
       knows,
       observe: (fact) => this.observe(fact),
@@ -141,6 +147,7 @@ export class World {
     const own = random.fork()
     const disk = new VirtualDisk(queue, own.fork(), disks, `the copied disk of ${machine.name}`)
     disk.putBack(machine.disk.copy())
+    this.observe({ type: 'doubled', node: machine.peer })
     const defect = (message: string): void => void this.defects.push(`the copy of ${message}`)
     return new Machine({
       name: machine.name,
@@ -152,7 +159,11 @@ export class World {
       config,
       raftOptions,
       knows: machine.known,
-      observe: ({ type }) => {
+      observe: (fact) => {
+        const { type } = fact
+        // A promise of the copy is one of its identity.
+        if (type === 'task-recorded' || type.startsWith('execution-') || type.startsWith('command-'))
+          this.observe('execution' in fact ? { ...fact, execution: `copy of ${fact.execution}` } : fact)
         if (type === 'vote-sent' || type === 'append-accepted') defect(`${machine.name} took part: ${type}`)
       },
       keyOfLease: this.keyOfLease,

@@ -43,6 +43,10 @@ export const LIMITS = {
   leaseTtlMsMax: 3_600_000,
   /** TTL of the first lease of a task, until its worker renews it a quarter of a second after the start. If the worker is lost before that, the task waits this long. Half of this time must be enough for a router to reconnect. */
   firstLeaseTtlMsMax: 30_000,
+  /** How long a bound task whose deadline has passed waits for a worker that is out of reach, before it fails. It is enough to reconnect, because the worker may have a result from before the deadline. */
+  overdueWorkerMsMax: 10_000,
+  /** Earlier attempts of one task whose late output and files can be fetched. Beyond this the oldest is forgotten, and its worker deletes its files when they are due. */
+  earlierAttemptsMax: 32,
   /** Live leases in a mesh: more than a personal mesh has tasks. They take about 3 MiB. Above the limit, new leases are refused with `lease.too_many`. */
   leasesMax: 10_000,
   /** Leases that one log entry can expire, so that the entry stays below about 8 KiB. The next entry expires the others. */

@@ -318,6 +318,18 @@ export const REASONS = {
     'the worker stopped answering while it had the task',
     '`populi nodes` and `populi events` show what happened to the worker',
   ),
+  worker_away: reason(
+    'the worker is out of reach, and the task is bound to it and waits for its report',
+    'switch the worker on; if it is gone for good, `populi cancel --force ID` gives the task up',
+  ),
+  bound_without_lease: reason(
+    'the task is bound to the node, which runs it without a lease because the authority granted none',
+    NOTHING_TO_DO,
+  ),
+  attempt_running: reason(
+    'the worker still runs another attempt of the task',
+    'nothing to do: the submitter ends that attempt first',
+  ),
   machine_slept: reason(
     'the task was interrupted because a machine was suspended or stood still',
     'keep the machine awake while it has tasks; `populi events` shows when it slept',

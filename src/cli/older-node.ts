@@ -1,30 +1,33 @@
-/** After an update, the command line is newer than the node until that is restarted. Version 0.1 drops the fields that it does not know. */
+/** After an update, the command line is newer than the node until that is restarted. An older version drops the fields that it does not know. */
 import { CodedError } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 
-/** Options that version 0.1 lacks, each with its value, or `undefined` if it was not given. */
+/** Options that an older version lacks, each with its value, or `undefined` if it was not given. */
 type NewerOptions = Readonly<Record<`--${string}`, unknown>>
 
-/** @throws CodedError `control.older_node` */
-export async function refuseOlderNode(cli: Cli, newer: NewerOptions): Promise<void> {
+/** @param since the version that introduced the options. @throws CodedError `control.older_node` */
+export async function refuseOlderNode(
+  cli: Cli,
+  newer: NewerOptions,
+  since: '0.2' | '0.3' = '0.2',
+): Promise<void> {
   const given = Object.entries(newer).flatMap(([option, value]) => (value === undefined ? [] : [option]))
   if (given.length === 0) return
-  // Only that version reports no role.
+  // Only version 0.1 reports no role.
   const { role, version } = await cli.client.status()
-  if (role === undefined)
+  if (role === undefined || (since === '0.3' && version.startsWith('0.2.')))
     throw new CodedError('control.older_node', { version, options: given.join(' and ') })
 }
 
+/** @throws CodedError `control.older_node` */
+export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise<void> {
+  await refuseOlderNode(cli, newerOptionsOf(request))
+  await refuseOlderNode(cli, { '--fallback wait': request.fallback === 'wait' || undefined }, '0.3')
+}
+
 /** The options without which a command would do something else than its owner wants. */
-export const newerOptionsOf = ({
-  demand,
-  folder,
-  machines,
-  retries,
-  after,
-  array,
-}: RunRequest): NewerOptions => ({
+const newerOptionsOf = ({ demand, folder, machines, retries, after, array }: RunRequest): NewerOptions => ({
   '--files': folder,
   '--path': demand?.resources?.paths,
   '--max-memory': demand?.resources?.max_memory_mib,

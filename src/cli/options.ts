@@ -100,3 +100,5 @@ export function dataDirectory(given: string | undefined, io: CliIo): string {
 
 export const usualDataDirectory = ({ env }: CliIo): string =>
   join(env['XDG_DATA_HOME'] || join(env['HOME'] || homedir(), '.local', 'share'), 'populi')
+
+export const attemptOption = numberOption('--attempt', Number.MAX_SAFE_INTEGER, 1)

@@ -17,7 +17,7 @@ export interface WorkOptions extends DemandOptions, FolderOptions {
   readonly timeout?: number
   /** As typed, because its meaning depends on the current time. */
   readonly deadline?: string
-  readonly fallback?: 'local' | 'none'
+  readonly fallback?: 'local' | 'none' | 'wait'
 }
 
 /** A deadline cannot be further away than the longest timeout of a command. */
@@ -56,8 +56,8 @@ export function addWorkOptions(command: Command): Command {
     )
     .option(
       '--fallback <policy>',
-      'if no other node can run the command to its end: `local` runs it on this node, `none` lets it fail (default: none with --on, otherwise local)',
-      choiceOption('--fallback', ['local', 'none']),
+      'if the node of the command is lost: `wait` waits for it, `local` runs the command on this node, `none` lets it fail; `local` and `none` need a majority of the voters (default: wait with --on; otherwise the command moves only where that is safe)',
+      choiceOption('--fallback', ['wait', 'local', 'none']),
     )
     .option('--no-project', 'ignore the `populi.project.toml` of this folder or of one above it')
     .passThroughOptions()

@@ -171,8 +171,8 @@ export class FilesWork {
   }
 
   private async bringHome(request: HomeRequest, { report, signal }: Running): Promise<Home> {
-    const { task, folder, from, deletes, label } = request
-    const staging = new Staging(folder, task)
+    const { task, folder, from, deletes, label, earlierAttempt } = request
+    const staging = new Staging(folder, earlierAttempt === undefined ? task : `${task}-${earlierAttempt}`)
     const target = { folder: staging.folder, record: staging.record, keepsMachineFiles: false }
     const came = staging.complete ?? staging.finish(await pull(from, target, report, signal))
     const kept = this.sent.find(task)

@@ -108,6 +108,8 @@ export const OPERATIONS = {
       from: sourceSchema,
       /** Names the origin in the name of a conflict, such as `attic-98`. */
       label: z.string(),
+      /** The files are those of this attempt, and not the result of the task. */
+      earlierAttempt: z.number().optional(),
       deletes: z.boolean(),
     }),
     result: z.strictObject({

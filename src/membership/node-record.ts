@@ -181,6 +181,8 @@ export const nodeRecordSchema = z
     copy_at: texts,
     /** The switch `remote` is off, so the schedules of this machine may run only on itself. */
     remote_off: flag,
+    /** The setting `lease.bind` is off, so the owner runs tasks of other nodes only under a lease. */
+    needs_leases: flag,
     /** The machine sleeps and travels, so its absence is no news. */
     laptop: flag,
     /** The owner has rules. `hear` lists the types of events that they need, each with the time in ms that a task must have run. */

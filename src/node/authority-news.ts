@@ -24,13 +24,13 @@ export function spreadNews(event: AuthorityEvent, { machine, book, orders, submi
       return
     case 'lease-ended': {
       const { scopeKey, leaseId } = event.lease
-      // Only a release says that the holder has finished.
-      submitter.leaseEnded(scopeKey, leaseId, event.how === 'released' ? 'released' : 'expired')
+      submitter.leaseEnded(scopeKey, leaseId, event.how === 'unseen' ? 'expired' : event.how)
       if (event.how === 'forced') worker.leaseRevoked(leaseId)
       if (isTakeoverWait(event.lease)) reportMissing(leaseId)
       return
     }
     case 'lease-revoked':
+      submitter.leaseRevoked(event.lease.scopeKey, event.lease.leaseId)
       worker.leaseRevoked(event.lease.leaseId)
       return
     case 'legacy-left':

@@ -184,7 +184,7 @@ export class Expelling {
       .map(({ ttlMs }) => expirySpanMs(ttlMs, config.driftRatio))
     const others = subjects.filter((peer) => peer !== identity.peerId)
     return {
-      tasks: others.reduce((sum, peer) => sum + node.worker.runningFor(peer), 0),
+      tasks: others.reduce((sum, peer) => sum + node.worker.runningFor(peer).length, 0),
       invites: node.expulsions.openInvites().length,
       leasesEndInMs: Math.ceil(Math.max(0, ...spans)),
       orders: node.orders

@@ -13,6 +13,7 @@ import type { RevokeRequest } from './control/views/lease-view.ts'
 import type { LendRequest, LendView } from './control/views/lend-view.ts'
 import type { OrderRequest, OrderView } from './control/views/order-view.ts'
 import type {
+  CancelOptions,
   LogEvent,
   LogRequest,
   RunEvent,
@@ -42,16 +43,18 @@ import type { RuleControl } from './reactions/rule-control.ts'
 import type { Rollout } from './rollout/rollout.ts'
 import type { SwitchControl } from './rollout/switch-control.ts'
 import type { Switches } from './rollout/switches.ts'
+import { cancelAndWait } from './submitter/cancelling.ts'
 import { explanationView, stateText } from './submitter/explaining.ts'
 import { acceptedGroup, groupFields } from './submitter/group-request.ts'
-import { checkRequestedNode, noSuchNode, usualFallback } from './submitter/placing.ts'
+import { checkRequestedNode, fallbackOf, noSuchNode } from './submitter/placing.ts'
 import { repeatedTask } from './submitter/repeated-task.ts'
-import { dependenceOf } from './submitter/task-dependence.ts'
+import { dependenceOf, untilStarted } from './submitter/task-dependence.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
 import { readTaskLog } from './submitter/task-log-reader.ts'
 import { taskDetailView, taskView } from './submitter/task-views.ts'
 import { workOf } from './submitter/task-work.ts'
 import { TerminalWindows } from './submitter/terminal-windows.ts'
+import type { Scheduler } from './transport/ports.ts'
 
 /** When the driver takes longer, its last look is shown. */
 const GPU_PATIENCE_MS = 1000
@@ -80,6 +83,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly examination: Examination
   /** Loads the configuration as at the start. Only `remote` of it counts while the node runs. */
   readonly readConfig: () => WholeConfig
+  readonly scheduler: Scheduler
   readonly stop: () => void
 }
 
@@ -98,11 +102,11 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     return view.folder === undefined ? view : { ...view, folder: { ...view.folder, moved } }
   }
 
-  async cancel(id: TaskId): Promise<TaskView> {
-    const submission = this.init.node.submitter.find(taskId(id))
+  async cancel(id: TaskId, { force = false }: CancelOptions = {}): Promise<TaskView> {
+    const { node, config, scheduler } = this.init
+    const submission = node.submitter.find(taskId(id))
     if (submission.isEnded) throw new CodedError('task.ended', { taskId: id })
-    submission.cancel()
-    await submission.ended
+    await cancelAndWait({ ...config, scheduler, tasks: node.submitter }, submission, force)
     return taskView(submission.task.record)
   }
 
@@ -144,7 +148,8 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
       })
     this.logReaders += 1
     try {
-      await readTaskLog(await submission.output.open(), submission, request, report, signal)
+      const log = await submission.log(request.attempt)
+      await readTaskLog(log, submission, request, report, signal)
     } finally {
       this.logReaders -= 1
     }
@@ -229,9 +234,9 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly copy: NodeControl['copy'] = (...asked) => this.init.node.files.copies.run(...asked)
   readonly kept: NodeControl['kept'] = (request) => this.init.node.files.kept.ask(request)
 
-  async results(id: TaskId, { does }: ResultsRequest): Promise<TaskView> {
+  async results(id: TaskId, { does, attempt }: ResultsRequest): Promise<TaskView> {
     const { homecoming, task } = this.init.node.submitter.find(taskId(id))
-    await (does === 'get' ? homecoming.get() : homecoming.drop())
+    await (does === 'get' ? homecoming.get(attempt) : homecoming.drop(attempt))
     return taskView(task.record)
   }
 
@@ -279,13 +284,22 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
 
   async submit(request: RunRequest): Promise<TaskView> {
     const { request: work, sent } = await this.init.folders.look(this.accepted(request))
-    const { node, config, self } = this.init
-    const { accepted, task } = node.submitter.submit({ ...work, attached: false, input: false })
-    await accepted
-    const { voters } = node.core.status.committedConfiguration
-    const view = taskView(task.record)
+    const { node, config, self, scheduler } = this.init
+    const submission = node.submitter.submit({ ...work, attached: false, input: false })
+    await submission.accepted
+    if (request.awaitsStart === true) await untilStarted(submission, scheduler)
+    const { record } = submission.task
+    const { voters: all } = node.core.status.committedConfiguration
+    const voters = { all, there: all.filter((peer) => peer === self.peerId || node.membership.isThere(peer)) }
+    const willBeBound =
+      node.binder.judge(record, record.attempt?.peer ?? self.peerId, true)?.cause !== undefined
+    const view = taskView(record)
     const folder = view.folder && { ...view.folder, sent }
-    return { ...view, folder, ...dependenceOf(task.record, self.peerId, voters, config.leaseTtlMs) }
+    return {
+      ...view,
+      folder,
+      ...dependenceOf(record, self.peerId, { voters, willBeBound }, config.leaseTtlMs),
+    }
   }
 
   readonly retry: NodeControl['retry'] = async (id, request) =>
@@ -303,7 +317,8 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
       return acceptedGroup(asked, known, (typed) => this.existing(typed))
     }
     const old = on === undefined || known.some((name) => name === on) ? undefined : this.oldWorker(on)
-    const fallback = request.fallback ?? usualFallback({ on, demand }, self.nodeId)
+    const policy = fallbackOf({ ...request, demand }, self.nodeId)
+    const { fallback } = policy
     if (old !== undefined && this.init.node.queue.isOutsideCanary({ demand }))
       throw new CodedError('rollout.outside', { node: old.nodeId })
     const [name] = demand.resources?.paths ?? []
@@ -312,7 +327,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     if (old !== undefined)
       return { ...request, fallback, on: self.nodeId, env: { ...env, ...variablesFor(old, fallback) } }
     checkRequestedNode(on, known)
-    return { ...request, fallback }
+    return { ...request, ...policy }
   }
 
   /** The name of the requested node, or the given text when there is no such node. */

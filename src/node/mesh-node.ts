@@ -5,7 +5,7 @@
  */
 
 import { type AuthorityEvent, AuthorityStateMachine, expirySpanMs } from '../authority/index.ts'
-import type { PeerId, UnixMs } from '../base/index.ts'
+import { type PeerId, toCodedError, type UnixMs } from '../base/index.ts'
 import type { Leftover } from '../exec/index.ts'
 import { isFrozen, membershipTimings } from '../membership/index.ts'
 import type { RaftCore } from '../raft/index.ts'
@@ -39,7 +39,9 @@ import { RosterExchange } from './members/roster-exchange.ts'
 import type { MeshNodeInit } from './mesh-node-init.ts'
 import type { Rights } from './roles/rights.ts'
 import { NodeSchedules } from './schedules/node-schedules.ts'
+import { Binder } from './submitter/binder.ts'
 import { PlacementQueue } from './submitter/placement-queue.ts'
+import { RollCall } from './submitter/roll-call.ts'
 import { Submitter } from './submitter/submitter.ts'
 import { groupOf, LinkWishes } from './transport/link-wishes.ts'
 import type { StopTimer } from './transport/ports.ts'
@@ -66,6 +68,8 @@ export class MeshNode {
   readonly worker: Worker
   readonly submitter: Submitter
   readonly queue: PlacementQueue
+  readonly binder: Binder
+  readonly rollCall: RollCall
   readonly schedules: NodeSchedules
   readonly rootKeys: RootKeySharing
   readonly orders: OrdersDriver
@@ -134,6 +138,8 @@ export class MeshNode {
     })
     this.worker = this.createWorker()
     this.queue = new PlacementQueue(init, this)
+    this.binder = new Binder({ ...init, clocks: this.clocks }, this)
+    this.rollCall = this.createRollCall()
     this.submitter = this.createSubmitter()
     this.files.serve(this)
     this.schedules = new NodeSchedules(init, this)
@@ -178,6 +184,7 @@ export class MeshNode {
     this.disks.stop()
     this.files.stop()
     await this.submitter.stop(patience)
+    this.binder.stop()
     this.queue.stop()
     await Promise.race([this.worker.stop(), patience])
     await Promise.race([this.autopilot.handOver(), patience])
@@ -216,6 +223,7 @@ export class MeshNode {
     this.autopilot.observe()
     this.events.authorityObserved(this.core.status)
     this.disks.lives.heard()
+    this.rollCall.observe()
     const steers = this.authority.governs && !this.stopping
     this.schedules.observe(steers)
     if (steers === (this.cancelAutopilot !== undefined)) return
@@ -326,6 +334,18 @@ export class MeshNode {
     })
   }
 
+  private createRollCall(): RollCall {
+    return new RollCall({
+      ...this.init,
+      rpc: this.rpc,
+      meta: this.init.stores.meta,
+      runningFor: (submitter) => this.worker.runningFor(submitter),
+      isTooOld: (peer) => this.features.lacks(peer, 'bound_tasks'),
+      isDiskOlder: () => this.disks.reason === 'older',
+      failed: (thrown) => this.init.fatal(toCodedError(thrown)),
+    })
+  }
+
   private createSubmitter(): Submitter {
     const { transport, clock, scheduler, random, logger, config, stores, identity, fatal } = this.init
     return new Submitter({
@@ -351,6 +371,8 @@ export class MeshNode {
       place: (record, exclude) => this.queue.place(record, exclude),
       runsSchedulesOf: (author) => this.schedules.host.runsFor(author),
       homecomings: this.files.atHome,
+      binder: this.binder,
+      rollCall: this.rollCall,
       isRemoteOff: () => !config.remote.remoteExecute,
       takesInput: (peer) => this.features.knows(peer, 'command_input'),
       fatal,
@@ -382,6 +404,7 @@ export class MeshNode {
         ...ownOrderFields(this.orders.standing(transport.self)),
         ...{ rejoining: this.disks.reason, files_room_bytes: this.files.kept.roomBytes },
         copy_at: this.disks.copyAddress,
+        ...(!config.bindsTasks && { needs_leases: true }),
       }),
       onOrders: (from, message) => this.orders.hear(from, message),
       onRecord: (peer, record) => {

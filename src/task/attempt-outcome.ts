@@ -46,50 +46,54 @@ export class AttemptOutcome {
     const mayBeCancelled = book.record.cancelRequested || isMember(book.record.work)
     // A cancel because of a stale lease ends only the attempt, not the task.
     const isFinal = isAboutTheTask(outcome.cause) && (outcome.cause !== 'cancelled' || mayBeCancelled)
+    if (!isFinal) attempt.change({ outcome })
     if (!isFinal && !attempt.mayExecute) return false
-    if (result.starts > 0) attempt.started()
+    const { ended_ago_ms: agoMs } = result
+    if (result.starts > 0) attempt.started(agoMs && agoMs + (outcome.ranMs ?? 0))
     if (result.starts > 0 && book.record.state === 'offered') book.enter('running', {})
     attempt.endOutput(outcome.outputBytes)
     if (outcome.inputBytes !== undefined) attempt.readInput(outcome.inputBytes)
     if (outcome.quiet) attempt.markQuiet()
-    if (isFinal) this.complete(outcome)
+    if (isFinal) this.complete(outcome, agoMs)
     else this.goOnAfter(outcome)
     attempt.acknowledge(result)
     return true
   }
 
-  private complete(outcome: Outcome): void {
-    const { book } = this.parts
+  private complete(outcome: Outcome, agoMs: number | undefined): void {
+    const { book, attempt, fallback } = this.parts
+    // The worker was taken for lost, but nothing was interrupted.
+    if (fallback.isWaiting) book.update({ reason: attempt.reason })
     if (this.beginsRetry(outcome)) return
     const isOutdated = outcome.errorCode === 'files.changed' && book.record.folder?.followsChanges === true
     if (isOutdated && !book.record.cancelRequested && mayBeginAgain(book.record))
-      return this.placeAgain('its folder has changed before it arrived')
+      return this.placeAgain(outcome, 'its folder has changed before it arrived')
     book.update({ outcome })
     const { cause, error, exitCode } = outcome
     const unproven = outcome.quiet ? undefined : error
     if (cause === 'cancelled') return book.cancelled(unproven)
-    if (cause === 'timeout') return book.finish('failed', { reason: 'timed_out', error })
+    if (cause === 'timeout') return book.finish('failed', { reason: 'timed_out', error, agoMs })
     if (cause === 'spawn-failed') return book.finish('failed', { reason: 'cannot_start', error })
-    if (outcome.outOfMemory) return book.finish('failed', { reason: 'out_of_memory', error })
-    book.finish(exitCode === 0 ? 'completed' : 'failed', { error: unproven })
+    if (outcome.outOfMemory) return book.finish('failed', { reason: 'out_of_memory', error, agoMs })
+    book.finish(exitCode === 0 ? 'completed' : 'failed', { error: unproven, agoMs })
   }
 
   private beginsRetry(outcome: Outcome): boolean {
     const { book, attempt } = this.parts
     const retries = nextRetry(book.record, outcome, book.now.wall)
     if (retries === undefined) return false
-    const { peer: worker, nodeId, leaseId } = attempt.current
-    const { exitCode, signal, files, outOfMemory } = outcome
+    const { nodeId } = attempt.current
+    const { exitCode, signal, outOfMemory } = outcome
     book.update({ retries, error: undefined })
-    if (files !== undefined) book.do({ type: 'files-recorded', refused: { worker, leaseId } })
     const how = outOfMemory ? 'for lack of memory' : `with ${signal ?? `exit code ${exitCode}`}`
-    this.placeAgain(`it failed on ${nodeId} ${how}`)
+    this.placeAgain(outcome, `it failed on ${nodeId} ${how}`)
     return true
   }
 
   /** The worker takes the outcome for final, and leaves a lease that it has not renewed to this node. */
-  private placeAgain(detail: string): void {
+  private placeAgain(outcome: Outcome, detail: string): void {
     const { book, attempt, place } = this.parts
+    attempt.change({ outcome })
     const { leaseId } = attempt.current
     if (leaseId !== undefined) book.do({ type: 'take-back-lease', leaseId })
     place({ detail })
@@ -98,6 +102,8 @@ export class AttemptOutcome {
   private goOnAfter(outcome: Outcome): void {
     const { book, attempt, fallback } = this.parts
     if (book.record.cancelRequested && outcome.quiet) return book.cancelled()
+    if (attempt.needsReport) return this.endsUnproven(outcome)
+    this.noteHowItEnded(outcome)
     const isAfterSleep = this.sleepBehind(outcome) !== undefined
     book.update(countStop(book.record, outcome, isAfterSleep))
     // Its files were still on their way, so no machine has done anything yet.
@@ -107,6 +113,26 @@ export class AttemptOutcome {
     if (outcome.cause === 'submitter-lost' && outcome.quiet && this.wasRestarted)
       return book.finish('failed', { reason: 'submitter_restarted', error: this.hadToStop(outcome) })
     fallback.begin(isAfterSleep ? 'machine_slept' : reasonOfEnd(outcome.cause), this.hadToStop(outcome))
+  }
+
+  private noteHowItEnded({ cause, quiet }: Outcome): void {
+    const { attempt } = this.parts
+    const { started, bound } = attempt.current
+    // A restarted worker may have started the command without a trace in its journal.
+    if (!started && quiet && cause !== 'worker-restarted' && cause !== 'guardian-lost')
+      attempt.change({ isUnbegun: true })
+    // Only a revocation takes the lease from an attempt that was bound by its offer.
+    if (started && cause === 'lease-lost' && bound === 'named_node') attempt.change({ isRevoked: true })
+  }
+
+  /** No lease ends what is left of a bound attempt, so no other attempt may begin beside it. */
+  private endsUnproven(outcome: Outcome): void {
+    const { book, attempt } = this.parts
+    book.update({ outcome })
+    attempt.change({ outcome: undefined })
+    const error = this.hadToStop(outcome)
+    if (book.record.cancelRequested) return book.cancelled(error)
+    book.finish('failed', { reason: attempt.isAtHome ? 'local_execution_ended' : 'worker_lost', error })
   }
 
   /** A detached task continues after its node restarted or had to stop the execution. */

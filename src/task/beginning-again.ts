@@ -3,10 +3,10 @@
  * its owner says little about the next attempt. But when the mesh has ended a task three times for the same reason, a
  * fourth attempt would most likely end in the same way.
  */
-import { LIMITS } from '../base/index.ts'
+import { LIMITS, type Reason } from '../base/index.ts'
 import type { EndCause, Outcome } from './messages.ts'
 import type { TaskRecord } from './task-record.ts'
-import { isForNow, isMember } from './work.ts'
+import { filesOf, isForNow, isMember } from './work.ts'
 
 /** Causes that neither a person nor the task itself brought about. */
 const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
@@ -17,10 +17,25 @@ const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
   'files-missing',
 ])
 
-export function mayBeginAgain({ work, attempts, stops, retries, inputRead = 0 }: TaskRecord): boolean {
+export function mayBeginAgain(record: TaskRecord): boolean {
+  const { work, attempts, declined = 0, stops, retries, inputRead = 0 } = record
   if (isForNow(work) || isMember(work) || inputRead > 0) return false
-  const losses = attempts - (retries?.failedOn.length ?? 0)
+  const losses = attempts - declined - (retries?.failedOn.length ?? 0)
   return losses < LIMITS.taskAttemptsMax && stops.every((cause) => !isTooOften(stops, cause))
+}
+
+/** Whether a task that has not begun goes back to the queue when its machine stops or cannot be reached. */
+export const waitsForItsMachine = ({ mayBind, attached, on, work }: TaskRecord): boolean =>
+  mayBind === true && !attached && on !== undefined && !isForNow(work)
+
+/** The machine was lost or restarted, and no person has ended the work. */
+const LOSSES: ReadonlySet<Reason | undefined> = new Set(['worker_lost', 'machine_slept', 'lease_expired'])
+
+/** Whether a task that names its machine begins there again. A command that has run is repeated only if its user is prepared for that. */
+export function returnsToItsMachine(record: TaskRecord): boolean {
+  const { attempt, reason, retries, work } = record
+  if (!waitsForItsMachine(record) || !LOSSES.has(reason) || attempt?.isRevoked === true) return false
+  return attempt?.isUnbegun === true || retries !== undefined || filesOf(work)?.checkpoint !== undefined
 }
 
 /**

@@ -7,6 +7,7 @@ import {
   resourcesSchema,
   type UnixMs,
 } from '../base/index.ts'
+import { attemptNameIn } from './attempt-name.ts'
 import type { Envelope, TaskMessage } from './messages.ts'
 import type { OfferRecord } from './offer-record.ts'
 import type { TaskTime } from './submitter-events.ts'
@@ -27,7 +28,8 @@ export function offerFromEnvelope(envelope: Envelope, submitter: PeerId, now: Ta
     idempotencyKey: envelope.idempotency_key,
     taskId: envelope.task_id,
     submitter,
-    leaseId: envelope.exec_lease_id,
+    ...attemptNameIn(envelope),
+    isBound: envelope.bound,
     ttlMs: envelope.lease_ttl_ms,
     leaseStart: envelope.lease_start,
     attachedTtlMs: envelope.attached_ttl_ms,
@@ -60,7 +62,7 @@ export function offerFromCancel(
     idempotencyKey: cancel.idempotency_key,
     taskId: cancel.task_id,
     submitter,
-    leaseId: cancel.exec_lease_id,
+    ...attemptNameIn(cancel),
     state: 'new',
     starts: 0,
     runs: [],

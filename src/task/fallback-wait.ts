@@ -5,13 +5,16 @@
  *
  * Three things end the wait: a lease for this node, which the authority refuses until the old one has ended; word from
  * the worker or the authority that the attempt is over; and, for an attached task, the end of the span that this node
- * gave its worker. The third needs no authority. A detached task never runs here without a lease (ADR 0013).
+ * gave its worker. The third needs no authority. The authority proves nothing about a bound attempt, so no lease is
+ * asked for until that is over. A detached task runs here without a lease only if it is bound (ADR 0013, ADR 0070).
  */
 import type { Reason } from '../base/index.ts'
-import { mayBeginAgain } from './beginning-again.ts'
+import { mayBeginAgain, returnsToItsMachine } from './beginning-again.ts'
+import type { Binding } from './binding.ts'
 import type { GrantedLease } from './lease-start.ts'
 import { type Home, isPlacedAnew, type NewestAttempt } from './newest-attempt.ts'
 import type { RecordKeeper, Why } from './record-keeper.ts'
+import type { Unleased } from './submitter-events.ts'
 
 export class FallbackWait {
   private readonly book: RecordKeeper
@@ -20,6 +23,8 @@ export class FallbackWait {
   private readonly placeAnew: () => void
   /** Whether the authority was out of reach at the last request for a lease. */
   private isAuthorityAway = false
+  /** Whether this wait has asked for a lease. */
+  private hasAsked = false
 
   /** @param placeAnew for a task that this node may not be able to run itself. */
   constructor(book: RecordKeeper, attempt: NewestAttempt, home: Home, placeAnew: () => void) {
@@ -40,7 +45,7 @@ export class FallbackWait {
     this.book.update({ error: detail })
     this.book.enter('fallback', { reason, detail })
     if (!this.attempt.mayExecute && this.endsHere()) return
-    if (wasWaiting) return
+    if (wasWaiting && this.hasAsked) return
     this.isAuthorityAway = false
     this.goOn()
   }
@@ -48,28 +53,30 @@ export class FallbackWait {
   /** Starts the wait, also after a restart of this node. */
   goOn(): void {
     this.attempt.awaitSpan()
-    this.requestLease(false)
+    this.hasAsked = !this.attempt.outlivesLease
+    if (this.hasAsked) this.requestLease(false)
   }
 
   /** The worker answered before the task could begin elsewhere, so the attempt continues. */
-  resume(state: 'offered' | 'running'): void {
+  resume(state: 'offered' | 'running', detail = `${this.attempt.current.nodeId} is back`): void {
     if (!this.isWaiting) return
     this.book.update({ error: undefined })
-    const detail = `${this.attempt.current.nodeId} is back`
-    this.book.enter(state, { reason: 'populi_remote_lease_hold', detail })
+    this.book.enter(state, { reason: this.attempt.reason, detail })
   }
 
-  leaseGranted(lease: GrantedLease): void {
+  leaseGranted(lease: GrantedLease, binding: Binding | undefined): void {
+    if (this.attempt.outlivesLease) return this.book.do({ type: 'take-back-lease', leaseId: lease.leaseId })
     this.attempt.markQuiet()
     if (this.endsHere()) return this.book.do({ type: 'take-back-lease', leaseId: lease.leaseId })
     this.attempt.begin(this.home.peer, this.home.nodeId)
-    this.attempt.leased(lease)
+    this.attempt.leased(lease, binding)
     this.attempt.offer({})
   }
 
-  authorityAway(detail: string): void {
+  authorityAway(detail: string, unleased: Unleased | undefined): void {
     this.isAuthorityAway = true
-    if (this.book.record.attached && this.attempt.isQuiet) return this.runWithoutLease(detail)
+    const needsNoLease = this.book.record.attached || unleased !== undefined
+    if (needsNoLease && this.attempt.isQuiet) return this.runWithoutLease(detail, unleased)
     this.book.noteOnce('authority', {
       reason: 'lease_unavailable',
       detail: `waiting for the lease authority: ${detail}`,
@@ -77,10 +84,10 @@ export class FallbackWait {
     this.requestLease(true)
   }
 
-  leaseHeld(): void {
+  leaseHeld(why: string | undefined): void {
     this.isAuthorityAway = false
     const { leaseId = 'of an earlier request' } = this.attempt.current
-    this.book.noteOnce('lease', { detail: `waiting for lease ${leaseId} to end` })
+    this.book.noteOnce('lease', { detail: why ?? `waiting for lease ${leaseId} to end` })
     this.requestLease(true)
   }
 
@@ -107,14 +114,16 @@ export class FallbackWait {
     if (!isAwaited || !this.attempt.isQuiet) return
     this.attempt.markQuiet()
     if (this.endsHere()) return
+    if (!this.hasAsked) return this.goOn()
     // As long as the authority answers, the task waits for its lease.
     if (this.isAuthorityAway) this.runWithoutLease('it does not answer')
   }
 
-  private runWithoutLease(detail: string): void {
+  private runWithoutLease(detail: string, unleased?: Unleased): void {
     this.attempt.markQuiet()
     if (this.endsHere()) return
     this.attempt.begin(this.home.peer, this.home.nodeId)
+    if (unleased !== undefined) this.attempt.unleased(unleased)
     this.attempt.offer({ detail: `without a lease, because no other node can run the task: ${detail}` })
   }
 
@@ -123,18 +132,22 @@ export class FallbackWait {
    * @returns `false` when the task is to run on this node; otherwise it has ended or is being placed again.
    */
   private endsHere(): boolean {
-    const { cancelRequested, fallback, refusedBy, reason, error } = this.book.record
+    const { record } = this.book
+    const { cancelRequested, fallback, refusedBy, reason, error, on } = record
     if (cancelRequested) {
       this.book.cancelled(`${error ?? 'its worker did not answer'}; nothing of it can run any more`)
       return true
     }
     if (this.book.endsAtDeadline()) return true
-    const mayGoOn = fallback === 'local' && mayBeginAgain(this.book.record)
-    if (mayGoOn && !isPlacedAnew(this.book.record, this.home)) return false
+    const mayMove = fallback === 'local' || (fallback === 'wait' && on === undefined)
+    const mayGoOn = (mayMove || returnsToItsMachine(record)) && mayBeginAgain(record)
+    if (mayGoOn && fallback === 'local' && !isPlacedAnew(record, this.home)) return false
     if (!mayGoOn) this.book.finish('failed', { reason, error })
     else {
-      // The task does not return to this worker, unless it has to wait in the queue first.
-      this.book.update({ refusedBy: [...refusedBy, this.attempt.current.peer] })
+      // The task returns to this worker only after a wait in the queue, unless the worker is back from a restart.
+      const { peer, outcome } = this.attempt.current
+      const isBack = record.mayBind === true && outcome?.cause === 'worker-restarted'
+      this.book.update({ refusedBy: isBack ? refusedBy : [...refusedBy, peer] })
       this.placeAnew()
     }
     return true

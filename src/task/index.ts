@@ -2,6 +2,17 @@
  * task: the life of a task at its submitter and at its worker. Each is a pure core. The messages between them and the
  * records of their journals are here too.
  */
+export {
+  type AttemptFields,
+  type AttemptName,
+  attemptFields,
+  attemptKey,
+  attemptLabel,
+  attemptNameIn,
+  sameAttempt,
+} from './attempt-name.ts'
+export { BIND_CAUSES, type Binding, bindCauseOf } from './binding.ts'
+export { mayBeRunning, withUnfetchedFiles } from './earlier-attempts.ts'
 export { deadlineLeftMs, offerFromCancel, offerFromEnvelope } from './envelope.ts'
 export { type Meeting, type SeatAnswer, seatAnswerSchema, seatRequestSchema } from './group-messages.ts'
 export { holdOf, isHeld } from './holds.ts'
@@ -10,6 +21,7 @@ export {
   type ClockReading,
   clockReadingSchema,
   type LeaseStart,
+  type LeaseTerms,
 } from './lease-start.ts'
 export {
   decodeTaskMessage,
@@ -19,8 +31,9 @@ export {
   type Outcome,
   type TaskMessage,
 } from './messages.ts'
+export { isPlacedAnew } from './newest-attempt.ts'
 export type { WorkerEffect, WorkerEvent } from './offer-events.ts'
-export { attemptKey, decodeOfferRecord, encodeOfferRecord, type OfferRecord } from './offer-record.ts'
+export { decodeOfferRecord, encodeOfferRecord, type OfferRecord } from './offer-record.ts'
 export { OfferedTask } from './offered-task.ts'
 export type { OutputLog, OutputLogs, OutputPiece } from './output-log.ts'
 export { readableRecords } from './record-codec.ts'
@@ -30,7 +43,6 @@ export type { StopCause } from './stop-causes.ts'
 export { SubmittedTask } from './submitted-task.ts'
 export type {
   OrderedEffect,
-  RefusedFiles,
   RoundObstacle,
   SubmitterEffect,
   SubmitterEvent,
@@ -42,6 +54,7 @@ export {
   asksForResources,
   type ComeHome,
   decodeTaskRecord,
+  type EarlierAttempt,
   encodeTaskRecord,
   type Fallback,
   isFinal,

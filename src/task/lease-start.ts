@@ -27,10 +27,13 @@ export const leaseStartSchema = clockReadingSchema.extend({
 })
 export type LeaseStart = z.output<typeof leaseStartSchema>
 
-/** A lease that the submitter of a task obtained for a worker. */
-export interface GrantedLease {
-  readonly leaseId: LeaseId
+export interface LeaseTerms {
   /** The TTL that the worker asks for when it renews. */
   readonly ttlMs: number
   readonly start: LeaseStart
+}
+
+/** A lease that the submitter of a task obtained for a worker. */
+export interface GrantedLease extends LeaseTerms {
+  readonly leaseId: LeaseId
 }

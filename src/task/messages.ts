@@ -1,8 +1,8 @@
 /**
  * The messages between submitter and worker. The four types of the legacy contract (`remote_task_envelope`, `_ack`,
  * `_result`, `_cancel`) keep their names and fields; everything else is additive. Every message names its attempt by
- * the idempotency key of the task and the lease that it runs under, so that messages of an earlier attempt are
- * recognized.
+ * the idempotency key of the task and the lease that it runs under (`attempt-name.ts`), so that messages of an earlier
+ * attempt are recognized.
  */
 import { z } from 'zod'
 import {
@@ -17,14 +17,19 @@ import {
 import { leaseStartSchema } from './lease-start.ts'
 
 const key = z.string().min(1).max(LIMITS.idBytesMax)
-/** Absent only for an execution at the submitter itself while the authority was out of reach. */
+/** Absent for an attempt that began while the authority was out of reach. */
 const lease = z
   .number()
   .int()
   .positive()
   .transform((value) => value as LeaseId)
   .optional()
-const attempt = { idempotency_key: key, exec_lease_id: lease }
+const attempt = {
+  idempotency_key: key,
+  exec_lease_id: lease,
+  /** Additive: names a bound attempt that has no lease. */
+  attempt_serial: z.number().int().positive().optional(),
+}
 
 const envelope = z.object({
   type: z.literal('remote_task_envelope'),
@@ -39,8 +44,8 @@ const envelope = z.object({
   /** Additive: the TTL that the worker renews the lease with. */
   lease_ttl_ms: z.number().int().positive().optional(),
   /**
-   * Additive: the first span of the authority's lease. The submitter's own lease counts from the same moment. Absent
-   * only when there is no lease.
+   * Additive: the first span of the authority's lease. The submitter's own lease counts from the same moment. A bound
+   * attempt must start within this span, with or without a lease.
    */
   lease_start: leaseStartSchema.optional(),
   /**
@@ -48,6 +53,8 @@ const envelope = z.object({
    * for a detached task and for an execution at the submitter itself.
    */
   attached_ttl_ms: z.number().int().positive().optional(),
+  /** Additive: the attempt is bound, so it needs no lease of the authority (`binding.ts`). */
+  bound: z.literal(true).optional(),
   /** Additive: W3C Trace Context, `00-<32 hex>-<16 hex>-<2 hex>`; the command finds it in `TRACEPARENT`. */
   traceparent: z.string().max(LIMITS.idBytesMax).optional(),
   /** Additive: a time of the submitter's wall clock. The task does not begin after it, and is ended when it passes. */
@@ -91,7 +98,18 @@ const renewed = z.object({
   sequence: z.number().int().nonnegative(),
 })
 
-const started = z.object({ type: z.literal('remote_task_started'), ...attempt, pid: z.number().int() })
+const started = z.object({
+  type: z.literal('remote_task_started'),
+  ...attempt,
+  pid: z.number().int(),
+  /** Additive: the worker knows that the attempt is bound. */
+  bound: z.literal(true).optional(),
+  /** Additive: the age of the start, for a submitter that hears of it late. */
+  started_ago_ms: count.optional(),
+})
+
+/** The submitter has bound the attempt after its offer. The worker confirms it with `started`. */
+const bind = z.object({ type: z.literal('remote_task_bind'), ...attempt })
 
 const output = z.object({
   type: z.literal('remote_task_output'),
@@ -218,6 +236,8 @@ const result = z.object({
   outcome: outcomeSchema,
   /** How many processes the worker started for this attempt: 0 or 1. */
   starts: z.number().int().nonnegative(),
+  /** Additive: the age of the end, for a submitter that hears of it late. */
+  ended_ago_ms: count.optional(),
 })
 
 const resultAck = z.object({ type: z.literal('remote_task_result_ack'), ...attempt })
@@ -235,6 +255,7 @@ const schemas = [
   renew,
   renewed,
   started,
+  bind,
   output,
   outputAck,
   input,

@@ -7,13 +7,20 @@
  * the timing argument. The worker counts `T·(1−ρ)` from a reading of its clock that is older than the offer, or from
  * when it *sent* the renewal that was answered. This node counts `T·(1+ρ)` from the offer or from its answer, which are
  * later. So once this node has stopped answering, nothing executes after `spanEndsAt`, whatever the authority knows.
+ *
+ * The authority's lease says nothing about a bound attempt (`binding.ts`). If it is detached, only its worker can tell
+ * that it is over.
  */
-import { type BootMs, bootMs, type NodeId, type PeerId, present } from '../base/index.ts'
+import { type BootMs, bootMs, type NodeId, type PeerId, present, type Reason } from '../base/index.ts'
+import { attemptFields } from './attempt-name.ts'
+import type { Binding } from './binding.ts'
+import { setAttemptAside } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
 import type { TaskMessage } from './messages.ts'
 import { noteOfBeginning } from './new-beginning.ts'
 import { missingBefore, receiveOutput, recoverOutput } from './received-output.ts'
 import type { RecordKeeper, Why } from './record-keeper.ts'
+import type { Unleased } from './submitter-events.ts'
 import {
   cancelMessage,
   envelopeMessage,
@@ -35,7 +42,7 @@ export interface Home {
 }
 
 /** Whether the node is only one candidate among others for its task, and none if it cannot run it. */
-export const isPlacedAnew = (record: TaskRecord, { runsNothing }: Home): boolean =>
+export const isPlacedAnew = (record: TaskRecord, { runsNothing }: Pick<Home, 'runsNothing'>): boolean =>
   runsNothing || asksForResources(record) || isMember(record.work)
 
 export class NewestAttempt {
@@ -49,6 +56,10 @@ export class NewestAttempt {
   /** The attempt comes from the journal, and this life of the node has not reached its worker yet. */
   private isReaching = false
   private wasRepeated = false
+  /** The worker has the binding from the offer, or has confirmed it. */
+  private knowsBinding = false
+  /** The journal does not say yet that the attempt has started. */
+  private isStartUnsaved = false
 
   constructor(book: RecordKeeper, home: Home) {
     this.book = book
@@ -78,7 +89,27 @@ export class NewestAttempt {
 
   /** Whether the worker may begin the attempt or continue it. */
   get isWanted(): boolean {
-    return this.mayExecute && !this.book.record.cancelRequested
+    return this.mayExecute && !this.book.record.cancelRequested && this.value?.isRevoked !== true
+  }
+
+  /** Whether the attempt may be executing although its lease has ended. */
+  get outlivesLease(): boolean {
+    return this.mayExecute && this.value?.bound !== undefined
+  }
+
+  /** Whether nothing but a report of the worker can prove that the attempt is over. */
+  get needsReport(): boolean {
+    return this.outlivesLease && this.spanEndsAt === undefined
+  }
+
+  /** Whether the attempt is bound, and its worker may not know that. */
+  get isBindingUntold(): boolean {
+    return this.outlivesLease && !this.knowsBinding
+  }
+
+  /** The reason of a task whose worker has it and can be reached. */
+  get reason(): Reason {
+    return this.current.serial === undefined ? 'populi_remote_lease_hold' : 'bound_without_lease'
   }
 
   /**
@@ -92,17 +123,25 @@ export class NewestAttempt {
 
   /** Names the worker. The attempt is not offered to it yet. */
   begin(peer: PeerId, nodeId: NodeId): void {
+    setAttemptAside(this.book)
     this.wasRepeated = false
+    this.isReaching = false
     this.set(newAttempt(peer, nodeId, outputEndOf(this.book.record)))
   }
 
-  leased({ leaseId, ttlMs, start: leaseStart }: GrantedLease): void {
-    this.set({ ...this.current, leaseId, ttlMs, leaseStart })
+  leased({ leaseId, ttlMs, start: leaseStart }: GrantedLease, binding: Binding | undefined): void {
+    this.change({ leaseId, ttlMs, leaseStart, ...(binding && { canBind: true, bound: binding.cause }) })
+  }
+
+  unleased({ ttlMs, start: leaseStart, cause }: Unleased): void {
+    this.change({ serial: this.book.record.attempts + 1, ttlMs, leaseStart, canBind: true, bound: cause })
   }
 
   offer(why: Why): void {
-    this.set({ ...this.current, mayExecute: true })
-    this.book.update({ attempts: this.book.record.attempts + 1, error: undefined })
+    const number = this.book.record.attempts + 1
+    this.change({ number, mayExecute: true })
+    this.knowsBinding = this.current.bound !== undefined
+    this.book.update({ attempts: number, error: undefined })
     this.book.enter('offered', why)
     this.beginSpan()
     this.sendEnvelope()
@@ -113,13 +152,35 @@ export class NewestAttempt {
     if (this.mayExecute) this.set({ ...this.current, mayExecute: false })
   }
 
-  started(): void {
+  /** @param agoMs the age of the start, if the worker reports it late. */
+  started(agoMs?: number): void {
     if (this.current.started) return
     const note = noteOfBeginning(this.book.record, this.current.nodeId)
     this.set({ ...this.current, started: true })
     if (note !== undefined) this.note(note)
     this.book.update({ starts: this.book.record.starts + 1 })
-    this.book.addRunState('start')
+    this.book.addRunState('start', agoMs)
+    this.isStartUnsaved = true
+  }
+
+  /** A short task needs no write for its start. A longer one gets it here, so that a restart does not lose its time. */
+  saveStart(): void {
+    if (this.isStartUnsaved) this.book.mustWrite()
+    this.isStartUnsaved = false
+  }
+
+  tellBound(): void {
+    if (!this.isBindingUntold) return
+    this.send({ type: 'remote_task_bind', ...attemptFields(this.book.record.idempotencyKey, this.current) })
+  }
+
+  bindingConfirmed(): void {
+    this.knowsBinding = true
+  }
+
+  /** Lets the attempt count as over after one lease from now on. */
+  awaitOneLease(): void {
+    this.spanEndsAt = bootMs(this.book.now.boot + this.home.spanMs(this.current.ttlMs ?? 0))
   }
 
   giveInput(): void {
@@ -173,8 +234,13 @@ export class NewestAttempt {
   }
 
   reach(): void {
-    this.isReaching = true
+    this.offerAgainOnContact()
     this.book.do({ type: 'reach', peer: this.current.peer })
+  }
+
+  /** A worker that has lost the attempt says so only when it is asked. */
+  offerAgainOnContact(): void {
+    this.isReaching = true
   }
 
   giveUp(): void {
@@ -186,7 +252,7 @@ export class NewestAttempt {
    * of the attempt.
    */
   repeat(): void {
-    if (this.book.record.cancelRequested) this.sendCancel()
+    if (!this.isWanted) this.sendCancel()
     else if (this.isReaching) {
       this.wasRepeated = true
       this.sendEnvelope()
@@ -196,8 +262,8 @@ export class NewestAttempt {
 
   /** Sent as an answer to the worker, or repeated because it may have missed the first one. */
   sendCancel(): void {
-    const reason = this.book.record.cancelRequested ? 'cancelled_by_user' : 'stale_lease'
-    this.send(cancelMessage(this.book.record, this.current.leaseId, reason))
+    const reason = this.book.record.cancelRequested ? 'cancelled_by_user' : 'superseded'
+    this.send(cancelMessage(this.book.record, this.current, reason))
   }
 
   acknowledge(result: TaskMessage): void {
@@ -216,18 +282,26 @@ export class NewestAttempt {
 
   private sendEnvelope(): void {
     const { record, now } = this.book
-    this.send(envelopeMessage(record, this.current, !this.isAtHome, now.wall))
+    const { bound } = this.current
+    // A copy of this node must not bind an attempt by repeating its offer.
+    const terms = {
+      isRemote: !this.isAtHome,
+      isBound: bound !== undefined && bound !== 'submitter_restarted',
+    }
+    this.send(envelopeMessage(record, this.current, terms, now.wall))
   }
 
   private beginSpan(): void {
-    const { attached } = this.book.record
-    const { ttlMs = 0 } = this.current
-    const isShared = attached && !this.isAtHome
-    this.spanEndsAt = isShared ? bootMs(this.book.now.boot + this.home.spanMs(ttlMs)) : undefined
+    if (this.book.record.attached && !this.isAtHome) this.awaitOneLease()
+    else this.spanEndsAt = undefined
   }
 
   private send(message: TaskMessage): void {
     this.book.do({ type: 'send', to: this.current.peer, message })
+  }
+
+  change(changed: Partial<Attempt>): void {
+    this.set({ ...this.current, ...changed })
   }
 
   private set(attempt: Attempt): void {

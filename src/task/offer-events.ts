@@ -7,6 +7,8 @@ import type { StopCause } from './stop-causes.ts'
 export type WorkerEvent =
   | { readonly type: 'offered' }
   | { readonly type: 'started'; readonly pid: number }
+  /** The submitter has bound the attempt after its offer. */
+  | { readonly type: 'bound' }
   | { readonly type: 'stop'; readonly cause: StopCause }
   | { readonly type: 'ended'; readonly outcome: Outcome }
   /** The submitter has acknowledged the result. */
@@ -19,7 +21,7 @@ export type WorkerEvent =
    */
   | { readonly type: 'kept-long-enough' }
   /** This node was restarted. `quiet`: it is proven that nothing of the attempt is left. */
-  | { readonly type: 'recovered'; readonly quiet: boolean; readonly outputBytes: number }
+  | ({ readonly type: 'recovered' } & Pick<Outcome, 'quiet' | 'outputBytes' | 'files'>)
 
 export type Result = Extract<TaskMessage, { type: 'remote_task_result' }>
 
@@ -29,6 +31,8 @@ export type WorkerEffect =
   | { readonly type: 'note' }
   | { readonly type: 'execute' }
   | { readonly type: 'end-execution' }
+  /** The end of the authority's lease does not end the execution any more. */
+  | { readonly type: 'bind' }
   | { readonly type: 'release-lease'; readonly leaseId: LeaseId }
   /** Nothing executes under the lease any more, but it is renewed until it is released. */
   | { readonly type: 'keep-lease' }

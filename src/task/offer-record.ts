@@ -19,6 +19,10 @@ const recordSchema = z.object({
     .number()
     .transform((value) => value as LeaseId)
     .optional(),
+  /** Names a bound attempt that has no lease. */
+  serial: z.number().optional(),
+  /** The submitter begins no other attempt until this one is reported, so a lease that runs out does not end it. */
+  isBound: z.boolean().optional(),
   ttlMs: z.number().optional(),
   leaseStart: leaseStartSchema.optional(),
   /** TTL of the submitter's own lease. Absent for a detached task, which continues while its submitter is away. */
@@ -50,11 +54,6 @@ type Loose = z.output<typeof recordSchema>
  * there was one remains.
  */
 export type OfferRecord = { readonly [Key in keyof Loose]: Loose[Key] }
-
-/** Two attempts of one task differ in their lease. */
-export function attemptKey(idempotencyKey: string, leaseId: LeaseId | undefined): string {
-  return `${idempotencyKey}/${leaseId ?? 'local'}`
-}
 
 export const encodeOfferRecord = (record: OfferRecord): Uint8Array => encodeRecord(record)
 export const decodeOfferRecord = (bytes: Uint8Array): OfferRecord =>

@@ -9,9 +9,10 @@
  *
  * - *An offer starts at once.* It says from when its leases count by this node's own clock, and for which life of this
  *   node it is meant (ADR 0017). That life starts an offer only once, however often it is repeated, and every other
- *   life refuses it (`node/worker/worker.ts`). So the start waits neither for the disk nor for the authority. Only an
- *   execution at home without a lease is journalled first, because nothing else would tell the next life that it had
- *   begun.
+ *   life refuses it (`node/worker/worker.ts`). So the start waits neither for the disk nor for the authority. Two kinds
+ *   are journalled first. One is an execution at home without a lease or a serial number, because nothing else would
+ *   tell the next life that it had begun. The other is a detached attempt that is bound: its submitter takes a worker
+ *   that does not know it as proof that it never began.
  * - *A stop takes effect before it is on disk.* After a crash the guardian has ended the execution whatever the journal
  *   says, and a stop must not wait for a disk.
  * - *A result is sent before it is on disk, and repeated until it is acknowledged* (ADR 0018). The submitter
@@ -32,12 +33,16 @@
  *
  * Pure. Effects are carried out in order, and a `journal` effect is durable before the effects after it.
  */
-import { type LeaseId, LIMITS, type PeerId, type UnixMs, unreachable } from '../base/index.ts'
+import { LIMITS, type PeerId, type UnixMs, unreachable } from '../base/index.ts'
+import { type AttemptFields, attemptFields } from './attempt-name.ts'
 import { isAboutTheTask, type Outcome, type TaskMessage } from './messages.ts'
 import type { Result, WorkerEffect, WorkerEvent } from './offer-events.ts'
 import type { OfferRecord } from './offer-record.ts'
-import { cancelLatencyMs, type RunState, ranMsOf } from './run-states.ts'
+import { cancelLatencyMs, type RunChange, type RunState, ranMsOf } from './run-states.ts'
 import { STOPS, type StopCause } from './stop-causes.ts'
+
+/** A report that is older than this says its age. */
+const LATE_MS = 1000
 
 export class OfferedTask {
   private current: OfferRecord
@@ -70,6 +75,9 @@ export class OfferedTask {
       case 'started':
         this.onStarted(event.pid)
         break
+      case 'bound':
+        this.onBound()
+        break
       case 'stop':
         this.onStop(event.cause)
         break
@@ -86,7 +94,7 @@ export class OfferedTask {
         this.repeat()
         break
       case 'recovered':
-        this.onRecovered(event.quiet, event.outputBytes)
+        this.onRecovered(event)
         break
       default:
         unreachable(event)
@@ -98,7 +106,7 @@ export class OfferedTask {
   private onOffered(): void {
     switch (this.current.state) {
       case 'new':
-        this.become('starting', this.current.leaseId === undefined ? 'journal' : 'note')
+        this.become('starting', isJournalledFirst(this.current) ? 'journal' : 'note')
         this.effects.push({ type: 'execute' })
         return
       case 'starting':
@@ -119,6 +127,14 @@ export class OfferedTask {
     this.current = { ...this.current, starts: 1, pid }
     this.enter('start')
     this.become(this.current.state === 'ending' ? 'ending' : 'running', 'note')
+    this.sayStarted()
+  }
+
+  private onBound(): void {
+    const { state } = this.current
+    if (state !== 'starting' && state !== 'running') return
+    this.current = { ...this.current, isBound: true }
+    this.effects.push({ type: 'bind' })
     this.sayStarted()
   }
 
@@ -171,12 +187,13 @@ export class OfferedTask {
     this.conclude(stopCause === undefined || isOwn ? outcome : { ...outcome, ...STOPS[stopCause] })
   }
 
-  private onRecovered(quiet: boolean, outputBytes: number): void {
+  private onRecovered({ quiet, outputBytes, files }: Extract<WorkerEvent, { type: 'recovered' }>): void {
     if (this.current.state === 'ended') return
     this.conclude({
       cause: 'worker-restarted',
       quiet,
       outputBytes,
+      ...(files && { files }),
       error: 'the worker was restarted, and its guardian ended the command',
     })
   }
@@ -217,9 +234,9 @@ export class OfferedTask {
   private onAcknowledged(): void {
     if (this.current.state !== 'ended') return
     this.releaseKept()
-    const { idempotencyKey, taskId, submitter, leaseId, starts, endNumber, outcome } = this.current
+    const { idempotencyKey, taskId, submitter, leaseId, serial, starts, endNumber, outcome } = this.current
     this.current = {
-      ...{ idempotencyKey, taskId, submitter, leaseId, starts, endNumber },
+      ...{ idempotencyKey, taskId, submitter, leaseId, serial, starts, endNumber },
       state: 'finished',
       runs: [],
       finishedUnixMs: this.now,
@@ -241,17 +258,30 @@ export class OfferedTask {
       error: success ? null : (outcome.error ?? `exit ${outcome.exitCode ?? outcome.signal ?? '?'}`),
       outcome,
       starts: this.current.starts,
+      ...this.age('ended_ago_ms', this.current.runs.at(-1)),
     }
     this.effects.push({ type: 'report', message })
   }
 
   private sayStarted(): void {
-    const { pid } = this.current
-    if (pid !== undefined) this.send({ type: 'remote_task_started', ...this.attempt(), pid })
+    const { pid, isBound, runs } = this.current
+    if (pid === undefined) return
+    const start = runs.find(({ state }) => state === 'start')
+    const facts = { pid, ...(isBound && { bound: isBound }), ...this.age('started_ago_ms', start) }
+    this.send({ type: 'remote_task_started', ...this.attempt(), ...facts })
   }
 
-  private attempt(): { idempotency_key: string; exec_lease_id: LeaseId | undefined } {
-    return { idempotency_key: this.current.idempotencyKey, exec_lease_id: this.current.leaseId }
+  /** Nothing for a change of this moment. */
+  private age<Field extends string>(
+    field: Field,
+    change: RunChange | undefined,
+  ): { [Key in Field]?: number } {
+    const agoMs = Math.round(this.now - (change?.atUnixMs ?? this.now))
+    return agoMs < LATE_MS ? {} : ({ [field]: agoMs } as { [Key in Field]: number })
+  }
+
+  private attempt(): AttemptFields {
+    return attemptFields(this.current.idempotencyKey, this.current)
   }
 
   private send(message: TaskMessage): void {
@@ -273,6 +303,9 @@ export class OfferedTask {
     return this.current.runs.some(({ state }) => state === wanted)
   }
 }
+
+const isJournalledFirst = ({ leaseId, isBound, attachedTtlMs }: OfferRecord): boolean =>
+  isBound === true ? attachedTtlMs === undefined : leaseId === undefined
 
 function runStateOf({ cause, exitCode }: Outcome): RunState {
   if (cause === 'cancelled') return 'cancelled'

@@ -6,7 +6,7 @@
  * worker's report that it has started) causes no write of its own, because a restarted submitter finds it out again.
  */
 
-import { LIMITS, present, type Reason } from '../base/index.ts'
+import { LIMITS, present, type Reason, type UnixMs, unixMs } from '../base/index.ts'
 import type { RunState } from './run-states.ts'
 import type { SubmitterEffect, TaskTime } from './submitter-events.ts'
 import { isFinal, type TaskChange, type TaskRecord, type TaskState } from './task-record.ts'
@@ -16,6 +16,13 @@ export interface Why {
   readonly reason?: Reason | undefined
   /** One sentence for people. */
   readonly detail?: string | undefined
+}
+
+interface Ending {
+  readonly reason?: Reason | undefined
+  readonly error?: string | undefined
+  /** The age of the end of the command. */
+  readonly agoMs?: number | undefined
 }
 
 /** The final states of a task, and the matching run states. */
@@ -84,15 +91,21 @@ export class RecordKeeper {
     this.note(why)
   }
 
-  addRunState(state: RunState): void {
+  /** @param agoMs for a change that the worker reports late. */
+  addRunState(state: RunState, agoMs = 0): void {
     const { runs } = this.current
-    this.current = { ...this.current, runs: [...runs, { state, atUnixMs: this.now.wall }] }
+    this.current = { ...this.current, runs: [...runs, { state, atUnixMs: this.timeAgo(agoMs) }] }
+  }
+
+  private timeAgo(agoMs: number): UnixMs {
+    const { wall } = this.now
+    return agoMs === 0 ? wall : unixMs(Math.max(wall - agoMs, this.current.createdUnixMs))
   }
 
   /** Records the one final result. */
-  finish(state: FinalState, why: { reason?: Reason | undefined; error?: string | undefined }): void {
+  finish(state: FinalState, why: Ending): void {
     const { finalResults } = this.current
-    this.addRunState(RUN_ENDS[state])
+    this.addRunState(RUN_ENDS[state], why.agoMs)
     this.update({ endedUnixMs: this.now.wall, finalResults: finalResults + 1, error: why.error })
     this.enter(state, { reason: why.reason, detail: why.error })
     this.effects.push({ type: 'ended' })

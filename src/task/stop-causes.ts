@@ -10,6 +10,8 @@ export const STOPS = {
   'submitter-lost': { cause: 'submitter-lost', error: 'the submitter did not answer for too long' },
   /** The submitter reported that the attempt is no longer its newest, or that it does not know the task. */
   'given-up': { cause: 'submitter-lost', error: 'the submitter gave up this attempt' },
+  /** The same, but the submitter still takes the output. */
+  superseded: { cause: 'submitter-lost', error: 'the submitter gave up this attempt' },
   /** Only found in journals of earlier versions. */
   'output-failed': { cause: 'output-failed', error: 'the worker could not write the output to its disk' },
   'node-stopping': { cause: 'node-stopping', error: 'the worker was shut down' },

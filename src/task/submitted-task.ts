@@ -9,7 +9,8 @@
  * One *attempt* is one lease for one worker (`newest-attempt.ts`). In `fallback` the attempt is given up, and the next
  * step waits until no node can execute it any more (`fallback-wait.ts`). A worker that comes back before that continues
  * as if nothing had happened. A result counts only while its attempt is the newest (fencing). The first result that
- * counts is final (`attempt-outcome.ts`); later ones are acknowledged and counted, and change nothing else.
+ * counts is final (`attempt-outcome.ts`); later ones are acknowledged and kept apart (`earlier-attempts.ts`). A detached
+ * attempt that is bound is not given up when its worker is out of reach (`bound-attempt.ts`).
  *
  * docs/task-states.md lists all states and transitions.
  *
@@ -18,16 +19,17 @@
 
 import { type LeaseId, type PeerId, type Reason, type TaskId, unreachable } from '../base/index.ts'
 import { lossSeen } from './after-sleep.ts'
+import { type AttemptName, attemptNameIn, isSameAttempt } from './attempt-name.ts'
 import { AttemptOutcome } from './attempt-outcome.ts'
-import { mayBeginAgain } from './beginning-again.ts'
+import { mayBeginAgain, waitsForItsMachine } from './beginning-again.ts'
+import { BoundAttempt } from './bound-attempt.ts'
+import { noteEarlierFiles, setAttemptAside, takeLateMessage } from './earlier-attempts.ts'
 import { FallbackWait } from './fallback-wait.ts'
 import { endsHold } from './holds.ts'
-import type { GrantedLease } from './lease-start.ts'
 import type { TaskMessage } from './messages.ts'
 import { type Home, isPlacedAnew, NewestAttempt } from './newest-attempt.ts'
 import { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
-import { cancelMessage, resultAckMessage } from './submitter-messages.ts'
 import { isArrayAtWork, memberEnded } from './task-array.ts'
 import { beginRound, isInRound, onRoundEvent } from './task-group.ts'
 import type { TaskRecord } from './task-record.ts'
@@ -36,7 +38,15 @@ import { isMember, membershipOf } from './work.ts'
 /** After this many refusals by workers the task runs at home. */
 const PLACEMENTS_MAX = 3
 
-type PlacedEvent = Extract<SubmitterEvent, { type: 'placed' }>
+/** Refusals of a worker that is stopping, has restarted, or is busy. */
+const PASSING_REFUSALS: ReadonlySet<string> = new Set<Reason>([
+  'worker_full',
+  'lease_expired',
+  'attempt_running',
+])
+
+type EventOf<Type extends SubmitterEvent['type']> = Extract<SubmitterEvent, { type: Type }>
+type PlacedEvent = EventOf<'placed'>
 type TaskFilesMessage = Extract<TaskMessage, { type: 'remote_task_files' }>
 
 const hasMembers = (record: TaskRecord): boolean => isArrayAtWork(record) || isInRound(record)
@@ -46,6 +56,7 @@ export class SubmittedTask {
   private readonly attempt: NewestAttempt
   private readonly fallback: FallbackWait
   private readonly outcome: AttemptOutcome
+  private readonly bound: BoundAttempt
   private readonly home: Home
 
   constructor(home: Home, record: TaskRecord) {
@@ -54,6 +65,7 @@ export class SubmittedTask {
     this.attempt = new NewestAttempt(this.book, home)
     this.fallback = new FallbackWait(this.book, this.attempt, home, () => this.place({}))
     const { book, attempt, fallback } = this
+    this.bound = new BoundAttempt(book, attempt, fallback)
     this.outcome = new AttemptOutcome({ book, attempt, fallback, place: (why) => this.place(why) })
   }
 
@@ -65,14 +77,22 @@ export class SubmittedTask {
     return this.record.taskId
   }
 
+  /** Whether the attempt is bound, and its worker has not confirmed that. */
+  get isBindingUntold(): boolean {
+    return !this.book.isEnded && this.attempt.isBindingUntold
+  }
+
   private get isPlacedAnew(): boolean {
     return isPlacedAnew(this.record, this.home)
   }
 
   handle(event: SubmitterEvent, now: TaskTime): readonly SubmitterEffect[] {
     this.book.begin(now)
-    if (this.book.isEnded) this.afterEnd(event)
+    if (event.type === 'files-home' && event.attempt !== undefined)
+      noteEarlierFiles(this.book, event.attempt, event.home)
+    else if (this.book.isEnded) this.afterEnd(event)
     else this.dispatch(event)
+    if (this.book.isEnded && this.record.outcome === undefined) setAttemptAside(this.book)
     return this.book.takeEffects()
   }
 
@@ -89,13 +109,20 @@ export class SubmittedTask {
       case 'lease-granted':
         return this.onLease(event)
       case 'lease-unavailable':
-        return this.onLeaseUnavailable(event.detail)
+        return this.onLeaseUnavailable(event)
       case 'holder-barred':
         return this.onHolderBarred(event.reason, event.detail)
       case 'lease-held':
-        return this.onLeaseHeld()
+        return this.onLeaseHeld(event.detail)
       case 'lease-expired':
         return this.onLeaseExpired(event.leaseId)
+      case 'lease-revoked':
+        return this.onLeaseRevoked(event)
+      case 'reviewed':
+        this.attempt.saveStart()
+        return this.bound.review(event)
+      case 'abandoned':
+        return this.onAbandoned()
       case 'message':
         return this.onMessage(event.from, event.message)
       case 'peer-connected':
@@ -103,7 +130,7 @@ export class SubmittedTask {
       case 'peer-lost':
         return this.onPeerLost(event.peer)
       case 'offer-unsent':
-        return this.onUnsent(event.leaseId)
+        return this.onUnsent(event)
       case 'span-over':
         return this.fallback.spanOver()
       case 'cancel-requested':
@@ -137,6 +164,7 @@ export class SubmittedTask {
 
   private place({ detail, patient = false }: { detail?: string; patient?: boolean }): void {
     if (isMember(this.record.work)) return this.book.cancelled(detail)
+    setAttemptAside(this.book)
     this.book.enter('placing', { detail })
     this.book.do({ type: 'place', exclude: this.record.refusedBy, patient })
   }
@@ -166,24 +194,29 @@ export class SubmittedTask {
 
   // Answers of the authority
 
-  private onLease(lease: GrantedLease): void {
-    if (this.fallback.isWaiting) return this.fallback.leaseGranted(lease)
+  private onLease(lease: EventOf<'lease-granted'>): void {
+    if (this.fallback.isWaiting) return this.fallback.leaseGranted(lease, lease.binding)
     if (this.record.state !== 'leasing' || this.book.endsAtDeadline())
       return this.book.do({ type: 'take-back-lease', leaseId: lease.leaseId })
-    this.attempt.leased(lease)
+    this.attempt.leased(lease, lease.binding)
     this.attempt.offer(this.attempt.isAtHome ? {} : { reason: 'populi_remote_lease_hold' })
   }
 
   /**
-   * No node executes the task: it was never offered, or every worker refused it. An attached task therefore runs at
-   * home without a lease, and a detached one waits.
+   * No node executes the task: it was never offered, or every worker refused it. A task that can be bound therefore
+   * starts where it was placed. Any other attached task runs at home without a lease, and a detached one waits.
    */
-  private onLeaseUnavailable(detail: string): void {
-    if (this.fallback.isWaiting) return this.fallback.authorityAway(detail)
+  private onLeaseUnavailable({ detail, unleased }: EventOf<'lease-unavailable'>): void {
+    if (this.fallback.isWaiting) return this.fallback.authorityAway(detail, unleased)
     const { state, attached, fallback } = this.record
     if (state !== 'leasing' || this.book.endsAtDeadline()) return
     const reason = 'lease_unavailable'
-    if (!attached || isMember(this.record.work) || (this.isPlacedAnew && !this.attempt.isAtHome)) {
+    if (unleased !== undefined) {
+      this.attempt.unleased(unleased)
+      return this.attempt.offer({ reason: attached && this.attempt.isAtHome ? reason : this.attempt.reason })
+    }
+    const staysAway = (this.isPlacedAnew || fallback === 'wait') && !this.attempt.isAtHome
+    if (!attached || isMember(this.record.work) || staysAway) {
       this.book.noteOnce('authority', { reason, detail: `waiting for the lease authority: ${detail}` })
       return this.requestLease(true)
     }
@@ -194,24 +227,36 @@ export class SubmittedTask {
   }
 
   /** The key is leased to an earlier request of this task whose answer was lost. */
-  private onLeaseHeld(): void {
-    if (this.fallback.isWaiting) return this.fallback.leaseHeld()
+  private onLeaseHeld(why: string | undefined): void {
+    if (this.fallback.isWaiting) return this.fallback.leaseHeld(why)
     if (this.record.state !== 'leasing' || this.book.endsAtDeadline()) return
-    this.book.noteOnce('lease', { detail: 'waiting for an earlier lease of the task to end' })
+    this.book.noteOnce('lease', { detail: why ?? 'waiting for an earlier lease of the task to end' })
     this.requestLease(true)
   }
 
   private onHolderBarred(reason: Reason, detail: string): void {
-    if (this.fallback.isWaiting) this.fallback.barred({ reason, detail })
-    else if (this.record.state === 'leasing') this.tryWithout(reason, `the task gets no lease: ${detail}`)
+    if (this.fallback.isWaiting) return this.fallback.barred({ reason, detail })
+    if (this.record.state !== 'leasing') return
+    if (reason === 'worker_lost') this.tryWithout(reason, 'does not answer', true)
+    else this.tryWithout(reason, `gets no lease for the task: ${detail}`)
   }
 
   private onLeaseExpired(leaseId: LeaseId): void {
     const { nodeId, leaseId: current } = this.attempt.value ?? {}
-    if (current !== leaseId || !this.attempt.mayExecute) return
+    if (current !== leaseId || !this.attempt.mayExecute || this.attempt.outlivesLease) return
     if (this.fallback.isWaiting) return this.fallback.leaseExpired()
     this.attempt.markQuiet()
     this.lost('lease_expired', `the lease of ${nodeId} has ended`)
+  }
+
+  /** The worker of a bound attempt may never hear of the revocation from the authority, so this node tells it too. */
+  private onLeaseRevoked({ leaseId, isForced }: EventOf<'lease-revoked'>): void {
+    if (this.attempt.value?.leaseId !== leaseId || !this.attempt.outlivesLease) return
+    this.attempt.change({ isRevoked: true })
+    this.book.mustWrite()
+    if (!isForced) return
+    this.attempt.markQuiet()
+    this.lost('lease_expired', `the lease of ${this.attempt.current.nodeId} was revoked by force`)
   }
 
   private requestLease(again: boolean): void {
@@ -221,12 +266,13 @@ export class SubmittedTask {
   // Messages of the worker
 
   private onMessage(from: PeerId, message: TaskMessage): void {
-    if (!this.isOfThisAttempt(from, message)) return this.refuseStale(from, message)
+    if (!this.isOfThisAttempt(from, message)) return takeLateMessage(this.book, from, message)
+    this.bound.workerBack()
     switch (message.type) {
       case 'remote_task_ack':
         return message.accepted ? undefined : this.onRefused(message.detail ?? 'offer_refused')
       case 'remote_task_started':
-        return this.onStarted()
+        return this.onStarted(message)
       case 'remote_task_renew':
         return this.onRenew(message)
       case 'remote_task_output':
@@ -236,7 +282,8 @@ export class SubmittedTask {
       case 'remote_task_files':
         return this.onFilesGoing(message)
       case 'remote_task_result':
-        return this.outcome.take(message) ? undefined : this.refuseStale(from, message)
+        return this.outcome.take(message) ? undefined : takeLateMessage(this.book, from, message)
+      case 'remote_task_bind':
       case 'remote_task_renewed':
       case 'remote_task_envelope':
       case 'remote_task_output_ack':
@@ -251,17 +298,21 @@ export class SubmittedTask {
     }
   }
 
-  private isOfThisAttempt(from: PeerId, { exec_lease_id }: TaskMessage): boolean {
+  private isOfThisAttempt(from: PeerId, message: TaskMessage): boolean {
     const { state, attempt } = this.record
     const wasOffered = state === 'offered' || state === 'running' || state === 'fallback'
-    return wasOffered && attempt?.peer === from && attempt.leaseId === exec_lease_id
+    return wasOffered && attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))
   }
 
   /** A worker refuses an offer only when it knows nothing of the attempt, so nothing of it runs there. */
   private onRefused(detail: string): void {
     const { state, attached } = this.record
-    if (!this.attempt.mayExecute || this.endsUnbegun()) return
-    const { nodeId } = this.attempt.current
+    if (!this.attempt.mayExecute) return
+    const { nodeId, started, bound } = this.attempt.current
+    const isFirst = state === 'offered' && !this.attempt.isOfferedAnew
+    // A worker journals an attempt that is bound by its offer before it starts the command.
+    const isUnbegun = isFirst || (!started && !attached && bound === 'named_node')
+    if (this.endsHere(isUnbegun)) return
     const isHome = this.attempt.isAtHome && !this.isPlacedAnew
     const mayTryAgain = isHome && !attached && mayBeginAgain(this.record)
     if (mayTryAgain) return this.place({ detail: `refused by this node: ${detail}` })
@@ -269,8 +320,8 @@ export class SubmittedTask {
     const isLate = detail === 'lease_unavailable' || detail === 'lease_expired'
     if (this.attempt.isAtHome && isLate && mayBeginAgain(this.record))
       return this.fallback.begin(detail, 'its lease was too old to begin it here')
-    const isFirst = state === 'offered' && !this.attempt.isOfferedAnew
-    if (isFirst || this.attempt.isAtHome) return this.tryWithout('offer_refused', `refused: ${detail}`)
+    if (isFirst || this.attempt.isAtHome)
+      return this.tryWithout('offer_refused', `refused: ${detail}`, PASSING_REFUSALS.has(detail))
     this.fallback.begin('worker_lost', `${nodeId} knows nothing of it any more: ${detail}`)
   }
 
@@ -278,28 +329,40 @@ export class SubmittedTask {
    * No node executes the attempt or will begin it under this lease, so the lease is given back.
    * @returns whether that ends the task.
    */
-  private endsUnbegun(): boolean {
+  private endsHere(isUnbegun: boolean): boolean {
     const { leaseId } = this.attempt.current
+    if (isUnbegun) this.attempt.change({ isUnbegun })
     this.attempt.markQuiet()
     if (leaseId !== undefined) this.book.do({ type: 'take-back-lease', leaseId })
     if (this.record.cancelRequested) this.book.cancelled()
     return this.record.cancelRequested
   }
 
-  /** @param what happened at the chosen node, as text for people that follows the name of the node. */
-  private tryWithout(reason: Reason, what: string): void {
+  /**
+   * @param what happened at the chosen node, as text for people that follows the name of the node.
+   * @param mayPass the node may take the task later.
+   */
+  private tryWithout(reason: Reason, what: string, mayPass = false): void {
     const { peer, nodeId } = this.attempt.current
     const refusedBy = [...this.record.refusedBy, peer]
     this.book.update({ refusedBy })
     const why = `${nodeId} ${what}`
-    if (this.isPlacedAnew) return this.place({ detail: why })
+    const waits = mayPass && waitsForItsMachine(this.record)
+    if (waits && this.attempt.current.isUnbegun === true)
+      this.book.update({ declined: (this.record.declined ?? 0) + 1 })
+    if (waits || this.isPlacedAnew) return this.place({ detail: why })
     if (this.attempt.isAtHome) return this.book.finish('failed', { reason, error: `this node ${what}` })
     if (refusedBy.length < PLACEMENTS_MAX && this.record.on === undefined) return this.place({ detail: why })
     this.fallback.begin(reason, why)
   }
 
-  private onStarted(): void {
-    this.attempt.started()
+  private onStarted(message: Extract<TaskMessage, { type: 'remote_task_started' }>): void {
+    this.attempt.started(message.started_ago_ms)
+    if (message.bound === true) {
+      // A copy of this node may have made the promise.
+      this.bound.bind('submitter_restarted')
+      this.attempt.bindingConfirmed()
+    }
     if (this.record.state === 'offered') this.book.enter('running', {})
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
     this.fallback.resume('running')
@@ -326,6 +389,7 @@ export class SubmittedTask {
   private onPeerLost(peer: PeerId): void {
     const { attempt, state } = this.record
     if (attempt?.peer !== peer || (state !== 'offered' && state !== 'running')) return
+    if (this.attempt.needsReport) return this.bound.workerAway()
     this.lost('worker_lost', `${attempt.nodeId} was lost`)
   }
 
@@ -335,11 +399,11 @@ export class SubmittedTask {
   }
 
   /** If the offer was sent more than once, an earlier copy may have reached the worker. */
-  private onUnsent(of: LeaseId | undefined): void {
-    const { peer, nodeId, leaseId, mayExecute } = this.attempt.value ?? {}
-    if (peer === undefined || leaseId !== of || !mayExecute) return
-    if (this.attempt.isOfferedAnew) return this.onPeerLost(peer)
-    if (!this.endsUnbegun()) this.lost('worker_lost', `${nodeId} could not be reached`)
+  private onUnsent(of: AttemptName): void {
+    const { attempt } = this.record
+    if (attempt?.mayExecute !== true || !isSameAttempt(attempt, of)) return
+    if (this.attempt.isOfferedAnew) return this.onPeerLost(attempt.peer)
+    if (!this.endsHere(true)) this.lost('worker_lost', `${attempt.nodeId} could not be reached`)
   }
 
   // Cancel, restart, end
@@ -353,12 +417,19 @@ export class SubmittedTask {
     if (hasMembers(this.record)) return this.book.note({ detail: 'waiting for its members to end' })
     if (!this.attempt.mayExecute) return this.book.cancelled()
     const { nodeId } = this.attempt.current
+    const orLease = this.attempt.needsReport ? '' : ', or for its lease to expire'
     this.book.note({
       reason: this.book.cancelReason,
-      detail: `waiting for ${nodeId} to end the task, or for its lease to expire`,
+      detail: `waiting for ${nodeId} to end the task${orLease}`,
     })
     this.attempt.awaitSpan()
     this.attempt.sendCancel()
+  }
+
+  private onAbandoned(): void {
+    if (!this.record.cancelRequested || !this.attempt.mayExecute) return
+    const why = `it was given up by force while ${this.attempt.current.nodeId} did not answer`
+    this.bound.abandon('cancelled', this.book.cancelReason, why)
   }
 
   private onRecovered(outputEnd: number): void {
@@ -369,11 +440,15 @@ export class SubmittedTask {
       reason: 'submitter_restarted',
       detail: 'the node where it was submitted was restarted',
     } as const
-    if (state === 'offered' || state === 'running') {
-      this.book.note(why)
+    const isOffered = state === 'offered' || state === 'running'
+    if (isOffered || state === 'fallback') this.book.note(why)
+    // The journal may be an older copy, which lacks a binding that the worker has heard of.
+    if (this.attempt.mayExecute) this.bound.bind('submitter_restarted')
+    if (state === 'fallback' && this.attempt.needsReport)
+      this.fallback.resume(this.attempt.current.started ? 'running' : 'offered', why.detail)
+    if (isOffered || this.attempt.needsReport) {
       this.attempt.reach()
     } else if (state === 'fallback') {
-      this.book.note(why)
       this.fallback.goOn()
     } else {
       this.attempt.markQuiet()
@@ -384,35 +459,12 @@ export class SubmittedTask {
   /** Handles events of an ended task: late messages are acknowledged, and late leases are given back. */
   private afterEnd(event: SubmitterEvent): void {
     if (event.type === 'lease-granted') this.book.do({ type: 'take-back-lease', leaseId: event.leaseId })
-    if (event.type === 'message') this.refuseStale(event.from, event.message)
+    if (event.type === 'message') takeLateMessage(this.book, event.from, event.message)
     const { folder } = this.record
     if (event.type === 'files-home' && folder !== undefined) {
       this.book.update({ folder: { ...folder, home: event.home } })
       this.book.mustWrite()
       this.book.do({ type: 'files-recorded' })
-    }
-  }
-
-  /** Fencing: a message of another attempt, or one that arrives after the end, changes nothing but a count. */
-  private refuseStale(to: PeerId, message: TaskMessage): void {
-    if (message.type === 'remote_task_result') {
-      this.book.update({ refusedResults: this.record.refusedResults + 1 })
-      this.book.mustWrite()
-      this.book.do({ type: 'send', to, message: resultAckMessage(message) })
-      const { exec_lease_id: leaseId, outcome } = message
-      const { attempt } = this.record
-      // The accepted result may come twice, and its files may still be on their way home.
-      const isAccepted = attempt?.peer === to && attempt.leaseId === leaseId
-      if (outcome.files !== undefined && !isAccepted)
-        this.book.do({ type: 'files-recorded', refused: { worker: to, leaseId } })
-    } else if (
-      message.type === 'remote_task_started' ||
-      message.type === 'remote_task_renew' ||
-      message.type === 'remote_task_files' ||
-      message.type === 'remote_task_output'
-    ) {
-      const cancel = cancelMessage(this.record, message.exec_lease_id, 'stale_lease')
-      this.book.do({ type: 'send', to, message: cancel })
     }
   }
 }

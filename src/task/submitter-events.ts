@@ -1,10 +1,12 @@
 /** The events that a submitted task receives, and the effects that it asks for. */
 
 import type { BootMs, LeaseId, NodeId, PeerId, Reason, UnixMs } from '../base/index.ts'
+import type { AttemptName } from './attempt-name.ts'
+import type { BindCause, Binding } from './binding.ts'
 import type { Meeting } from './group-messages.ts'
-import type { GrantedLease } from './lease-start.ts'
+import type { GrantedLease, LeaseTerms } from './lease-start.ts'
 import type { FilesProgress, TaskMessage } from './messages.ts'
-import type { Attempt, ComeHome, TaskChange, TaskRecord } from './task-record.ts'
+import type { Attempt, ComeHome, EarlierAttempt, TaskChange, TaskRecord } from './task-record.ts'
 
 /** The time of an event, by the wall clock for the history and by the boot clock for the span of a lease. */
 export interface TaskTime {
@@ -29,24 +31,31 @@ export type SubmitterEvent =
   | { readonly type: 'unplaceable'; readonly reason: Reason; readonly detail: string }
   /** No node has room for the task now. The event `placed` follows when one has. Repeated while the task waits. */
   | { readonly type: 'must-wait'; readonly reason: Reason; readonly detail: string }
-  | ({ readonly type: 'lease-granted' } & GrantedLease)
-  /** The authority cannot be reached or has no leader. */
-  | { readonly type: 'lease-unavailable'; readonly detail: string }
+  /** `binding` is absent when the attempt cannot be bound. */
+  | ({ readonly type: 'lease-granted'; readonly binding?: Binding | undefined } & GrantedLease)
+  /** The authority cannot be reached or has no leader. With `unleased`, a bound attempt can begin all the same. */
+  | { readonly type: 'lease-unavailable'; readonly detail: string; readonly unleased?: Unleased | undefined }
   /** This node gets no lease, because of an admin order or because it does not answer. */
   | { readonly type: 'holder-barred'; readonly reason: Reason; readonly detail: string }
-  /** The key is still leased to the attempt that was lost. */
-  | { readonly type: 'lease-held' }
+  /** The key is still leased to the attempt that was lost, or `detail` says why another attempt may be running. */
+  | { readonly type: 'lease-held'; readonly detail?: string }
   /** The authority has expired a lease of this task's key. Its holder is quiet, whether or not it can be reached. */
   | { readonly type: 'lease-expired'; readonly leaseId: LeaseId }
+  /** An admin has revoked a lease of this task's key. `isForced`: without waiting for its holder. */
+  | { readonly type: 'lease-revoked'; readonly leaseId: LeaseId; readonly isForced: boolean }
+  /** Repeated while a worker has a detached task. */
+  | ({ readonly type: 'reviewed' } & Review)
   | { readonly type: 'message'; readonly from: PeerId; readonly message: TaskMessage }
   /** The peer is connected, so messages that it may have missed can be repeated. */
   | { readonly type: 'peer-connected'; readonly peer: PeerId }
   | { readonly type: 'peer-lost'; readonly peer: PeerId }
-  /** The offer under this lease was not sent, and will not be. */
-  | { readonly type: 'offer-unsent'; readonly leaseId: LeaseId | undefined }
+  /** The offer of this attempt was not sent, and will not be. */
+  | ({ readonly type: 'offer-unsent' } & AttemptName)
   /** The time of a `wake-at` effect has come. */
   | { readonly type: 'span-over' }
   | { readonly type: 'cancel-requested'; readonly replacedBy?: TaskRecord['taskId'] }
+  /** `cancel --force`: a cancelled task ends without its worker. */
+  | { readonly type: 'abandoned' }
   /** Repeated while the task is held (`holds.ts`), because its pause or its deadline may have passed. */
   | { readonly type: 'hold-checked' }
   /** `failure` says why this task cannot start any more. */
@@ -70,8 +79,8 @@ export type SubmitterEvent =
       readonly members: readonly TaskRecord[]
       readonly obstacle: RoundObstacle | undefined
     }
-  /** The results of the ended task are home, or it is known why they are not. */
-  | { readonly type: 'files-home'; readonly home: ComeHome }
+  /** The results of the ended task, or of this earlier attempt, are home, or it is known why they are not. */
+  | { readonly type: 'files-home'; readonly home: ComeHome; readonly attempt?: number | undefined }
   /** The submitting node was restarted. `outputEnd`: where the log of the task ends on disk. */
   | { readonly type: 'recovered'; readonly outputEnd: number }
 
@@ -84,9 +93,15 @@ export interface RoundObstacle {
   readonly isLasting: boolean
 }
 
-export interface RefusedFiles {
-  readonly worker: PeerId
-  readonly leaseId: LeaseId | undefined
+export interface Unleased extends LeaseTerms {
+  readonly cause: BindCause
+}
+
+export interface Review {
+  /** `there`: the worker is connected, and may be told of a binding. */
+  readonly worker: 'there' | 'unknown' | 'expelled'
+  /** Why the attempt should be bound now. */
+  readonly bindCause?: BindCause | undefined
 }
 
 export type SubmitterEffect = PromptEffect | OrderedEffect
@@ -115,6 +130,12 @@ export type OrderedEffect =
       readonly chunk: Uint8Array
       readonly acknowledgement: { readonly to: PeerId; readonly message: TaskMessage } | undefined
     }
+  /** Keep output of an earlier attempt, and then acknowledge it. */
+  | {
+      readonly type: 'late-output'
+      readonly of: EarlierAttempt
+      readonly message: Extract<TaskMessage, { type: 'remote_task_output' }>
+    }
   /** This many bytes of output before the next piece are lost. */
   | { readonly type: 'output-missing'; readonly bytes: number }
   /** The command has started, or its worker is back, and gets the input that was not read. */
@@ -127,7 +148,7 @@ export type OrderedEffect =
   | { readonly type: 'changed'; readonly change: TaskChange }
   /** Only the history has changed. */
   | { readonly type: 'noted'; readonly change: TaskChange }
-  /** The record says what became of the results. `refused`: a worker has put some aside that the task does not accept. */
-  | { readonly type: 'files-recorded'; readonly refused?: RefusedFiles }
+  /** The record says what became of the results. `attempt`: those of this earlier attempt. */
+  | { readonly type: 'files-recorded'; readonly attempt?: number }
   | { readonly type: 'cancelling' }
   | { readonly type: 'ended' }

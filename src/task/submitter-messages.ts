@@ -1,4 +1,5 @@
-import type { LeaseId, UnixMs } from '../base/index.ts'
+import type { UnixMs } from '../base/index.ts'
+import { type AttemptName, attemptFields, sameAttempt } from './attempt-name.ts'
 import type { TaskMessage } from './messages.ts'
 import type { Attempt, TaskRecord } from './task-record.ts'
 import { describeWork } from './work.ts'
@@ -6,17 +7,17 @@ import { describeWork } from './work.ts'
 /**
  * @param isRemote whether the worker is another node. Only then can submitter and worker lose each other, so only then
  * is there a second lease.
+ * @param isBound whether the worker may be told that the attempt is bound.
  */
 export function envelopeMessage(
   task: TaskRecord,
   attempt: Attempt,
-  isRemote: boolean,
+  { isRemote, isBound }: { readonly isRemote: boolean; readonly isBound: boolean },
   now: UnixMs,
 ): TaskMessage {
   return {
     type: 'remote_task_envelope',
-    idempotency_key: task.idempotencyKey,
-    exec_lease_id: attempt.leaseId,
+    ...attemptFields(task.idempotencyKey, attempt),
     task_id: Number(task.taskId),
     repository_id: task.scope,
     capability_requirements_json: '{}',
@@ -31,38 +32,36 @@ export function envelopeMessage(
     lease_ttl_ms: attempt.ttlMs,
     lease_start: attempt.leaseStart,
     attached_ttl_ms: task.attached && isRemote ? attempt.ttlMs : undefined,
+    ...(isBound && { bound: true }),
     traceparent: task.traceparent,
     deadline_unix_ms: task.deadlineUnixMs,
     deadline_in_ms: task.deadlineUnixMs === undefined ? undefined : Math.max(0, task.deadlineUnixMs - now),
   }
 }
 
-export function cancelMessage(task: TaskRecord, leaseId: LeaseId | undefined, reason: string): TaskMessage {
+/** `superseded`: the attempt has to end, and its output is still wanted. `stale_lease`: nothing of it is wanted. */
+export function cancelMessage(
+  task: TaskRecord,
+  attempt: AttemptName,
+  reason: 'cancelled_by_user' | 'superseded' | 'stale_lease',
+): TaskMessage {
   return {
     type: 'remote_task_cancel',
-    idempotency_key: task.idempotencyKey,
-    exec_lease_id: leaseId,
+    ...attemptFields(task.idempotencyKey, attempt),
     task_id: Number(task.taskId),
     reason,
   }
 }
 
 export function renewedMessage(renew: Extract<TaskMessage, { type: 'remote_task_renew' }>): TaskMessage {
-  return { type: 'remote_task_renewed', ...attemptOf(renew), sequence: renew.sequence }
+  return { type: 'remote_task_renewed', ...sameAttempt(renew), sequence: renew.sequence }
 }
 
 /** @param bytes passed on in all. */
 export function outputAckMessage(output: TaskMessage, bytes: number): TaskMessage {
-  return { type: 'remote_task_output_ack', ...attemptOf(output), bytes }
+  return { type: 'remote_task_output_ack', ...sameAttempt(output), bytes }
 }
 
 export function resultAckMessage(result: TaskMessage): TaskMessage {
-  return { type: 'remote_task_result_ack', ...attemptOf(result) }
-}
-
-function attemptOf({
-  idempotency_key,
-  exec_lease_id,
-}: TaskMessage): Pick<TaskMessage, 'idempotency_key' | 'exec_lease_id'> {
-  return { idempotency_key, exec_lease_id }
+  return { type: 'remote_task_result_ack', ...sameAttempt(result) }
 }

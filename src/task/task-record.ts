@@ -9,6 +9,7 @@ import {
   type TaskId,
   type UnixMs,
 } from '../base/index.ts'
+import type { BindCause } from './binding.ts'
 import { meetingSchema } from './group-messages.ts'
 import { leaseStartSchema } from './lease-start.ts'
 import { endCauseSchema, outcomeSchema } from './messages.ts'
@@ -29,7 +30,7 @@ const TASK_STATES = [
 ] as const
 export type TaskState = (typeof TASK_STATES)[number]
 
-const FALLBACKS = ['local', 'none'] as const
+const FALLBACKS = ['local', 'none', 'wait'] as const
 export type Fallback = (typeof FALLBACKS)[number]
 
 export function isFinal(state: TaskState): boolean {
@@ -44,7 +45,11 @@ const reason = z.string().transform((value) => value as Reason)
 const attemptSchema = z.object({
   peer: branded<PeerId>(),
   nodeId: branded<NodeId>(),
+  /** Counts the offers of the task from 1. Absent until this one is made. */
+  number: z.number().optional(),
   leaseId: leaseId.optional(),
+  /** Names a bound attempt that has no lease. */
+  serial: z.number().optional(),
   ttlMs: z.number().optional(),
   leaseStart: leaseStartSchema.optional(),
   started: z.boolean(),
@@ -57,6 +62,20 @@ const attemptSchema = z.object({
   outputBase: z.number().default(0),
   /** True from the sending of the offer until the worker is known to be quiet, by a report or by the clocks. */
   mayExecute: z.boolean().default(true),
+  /** The task and its worker allow binding (`binding.ts`). */
+  canBind: z.boolean().optional(),
+  bound: z
+    .string()
+    .transform((value) => value as BindCause)
+    .optional(),
+  /** Set while the worker of a bound attempt is out of reach. */
+  awaySinceUnixMs: unixMs.optional(),
+  /** An admin has revoked its lease. */
+  isRevoked: z.boolean().optional(),
+  /** It is certain that the command was never started. */
+  isUnbegun: z.boolean().optional(),
+  /** The worker's report of an end that did not end the task. */
+  outcome: outcomeSchema.optional(),
 })
 
 const changeSchema = z.object({
@@ -85,6 +104,17 @@ const comeHomeSchema = z.object({
   error: z.object({ code: z.string(), message: z.string(), hint: z.string() }).optional(),
 })
 export type ComeHome = z.output<typeof comeHomeSchema>
+
+/** An attempt that was given up (`earlier-attempts.ts`). `outputBytes` is the part of its output in the task's log. */
+const earlierSchema = attemptSchema
+  .pick({ peer: true, nodeId: true, leaseId: true, serial: true, outcome: true })
+  .extend({
+    number: z.number(),
+    outputBase: z.number(),
+    outputBytes: z.number(),
+    home: comeHomeSchema.optional(),
+  })
+export type EarlierAttempt = Readonly<z.output<typeof earlierSchema>>
 
 /** The folder that goes along with a task. */
 const folderSchema = z.object({
@@ -150,8 +180,13 @@ const recordSchema = z.object({
    * detached one continues while its submitter is away.
    */
   attached: z.boolean().default(true),
-  /** What happens when the chosen node cannot finish the task: `local` runs it at home, `none` lets it fail. */
+  /**
+   * What happens when the chosen node cannot finish the task: `local` runs it at home, `none` lets it fail, and `wait`
+   * waits for that node.
+   */
   fallback: z.enum(FALLBACKS).default('local'),
+  /** The user has asked for neither `local` nor `none`, so attempts may be bound. */
+  mayBind: z.boolean().optional(),
   /** W3C Trace Context. */
   traceparent: z.string().optional(),
   /** Whether `traceparent` names a span of the caller. Otherwise the trace begins with this task. */
@@ -164,8 +199,13 @@ const recordSchema = z.object({
   reason: reason.optional(),
   error: z.string().optional(),
   attempt: attemptSchema.optional(),
+  earlier: z.array(earlierSchema).optional(),
+  /** The task has ended without its worker, which may still execute it. */
+  isAbandoned: z.boolean().optional(),
   /** How often the task was offered, including at home. */
   attempts: z.number().default(0),
+  /** Offers that a machine did not take while the task waited for it. They do not count toward the limit of attempts. */
+  declined: z.number().optional(),
   /** The causes for which the mesh itself ended attempts. */
   stops: z.array(endCauseSchema).default([]),
   /** Bytes of standard input that a command has read. They are gone, so the task cannot begin again. */
@@ -241,6 +281,7 @@ export function newTaskRecord(init: {
   demand: Demand
   attached: boolean
   fallback: Fallback
+  mayBind?: boolean | undefined
   traceparent: string
   continuesTrace?: boolean
   deadlineUnixMs: UnixMs | undefined

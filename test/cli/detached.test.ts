@@ -23,6 +23,7 @@ test('submit: takes the options of run and prints the id, for a script', async (
   expect(await cli(argv, { control })).toStrictEqual({ code: 0, out: '82\n', err: '' })
   expect(control.submitted).toStrictEqual([
     {
+      awaitsStart: true,
       argv: ['train', '-q'],
       cwd: undefined,
       env: { A: '1' },
@@ -47,7 +48,7 @@ test('submit on a terminal says how to see the output; --json gives the task', a
 test.each([
   ['runs_here', 'the task runs on this machine'],
   ['waits_here', 'the task waits on this machine'],
-  ['only_voter', 'this machine alone decides about leases'],
+  ['only_voter', 'the task needs a lease, and the voters have no majority without this machine'],
 ] as const)(
   'submit: a task that does not go on while this machine sleeps (%s) says so',
   async (needsThisNode, words) => {

@@ -160,7 +160,7 @@ test.each([
   ['--deadline', '2027-02-30', `${WHEN} (2027-02 has 28 days)`],
   ['--deadline', 'later', WHEN],
   ['--deadline', '5weeks', `${WHEN} (35 d is too long)`],
-  ['--fallback', 'maybe', 'one of local, none'],
+  ['--fallback', 'maybe', 'one of wait, local, none'],
 ])('%s %s is refused, with what it accepts', async (flag, value, accepts) => {
   const control = new FakeControl()
   const { code, err } = await cli(['run', flag, value, 'x'], { control })

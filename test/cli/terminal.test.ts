@@ -65,7 +65,6 @@ test('shell: a login shell on that machine, with the window of this one, which i
   expect(control.runs).toMatchObject([
     {
       on: 'attic',
-      fallback: 'none',
       input: true,
       env: { TERM: 'xterm' },
       terminal: { columns: 91, rows: 33 },
@@ -139,7 +138,7 @@ test('exec: a command inside the execution of a running task, on its machine', a
   const { code } = await cli(['exec', '--env', 'A=1', DETAIL.taskId, '--', 'ls', '-l'], { control })
   expect(code).toBe(0)
   expect(control.runs).toMatchObject([
-    { argv: ['ls', '-l'], env: { A: '1' }, on: ATTIC, fallback: 'none', inside: `${DETAIL.taskId}-17` },
+    { argv: ['ls', '-l'], env: { A: '1' }, on: ATTIC, inside: `${DETAIL.taskId}-17` },
   ])
   control.task = async () => ({ ...running, state: 'queued' })
   expect(await cli(['exec', DETAIL.taskId, '--', 'ls'], { control })).toMatchObject({

@@ -128,11 +128,7 @@ it('submit warns of a laptop that alone decides about leases', async () => {
     endsWithinMs: 120_000,
   })
   expect((await cli(['submit', 'x'], { control })).err).toBe(
-    [
-      'populi: this machine alone decides about leases: when it sleeps, attic has to end this task within 2 min',
-      '  hint: `populi up --voter never` on this machine lets another one decide',
-      '',
-    ].join('\n'),
+    'populi: the task needs a lease, and the voters have no majority without this machine: when it sleeps, attic has to end the task within 2 min\n',
   )
 })
 

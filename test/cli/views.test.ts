@@ -229,7 +229,7 @@ test('task: what a cancelled detached one has besides', async () => {
     'kind      detached: it keeps running by itself; if no other node can run it to its end, it fails',
     'timeout   1 min 30 s',
     'deadline  2026-11-18T12:06:40.000Z',
-    'results   1, and 1 late ones that were ignored',
+    'results   1, and 1 late ones that changed nothing',
     'cancel    42 ms from the request to the end',
     'output    5000 bytes, of which the first 2000 were deleted; `populi logs 81` prints it',
   ])

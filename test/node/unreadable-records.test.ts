@@ -43,7 +43,7 @@ it('3 nodes: an attempt that its worker cannot read is not begun again, and the 
   const scene = await TaskScene.start()
   const submission = await scene.running(['sleep', '500'], { attached: false })
   const { idempotencyKey, attempt } = submission.task.record
-  const key = attemptKey(idempotencyKey, attempt?.leaseId)
+  const key = attemptKey(idempotencyKey, attempt ?? {})
   scene.mesh.kill('b')
   const b = scene.mesh.get('b')
   await onDisk(b, ({ workerJournal }) => workerJournal.write([{ key, value: OF_ANOTHER_VERSION }]))

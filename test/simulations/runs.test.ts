@@ -47,6 +47,7 @@ describe('the schedules', () => {
       'disk-fail': true,
       'disk-damage': true,
       'disk-restore': true,
+      'journal-restore': true,
       double: true,
       reset: true,
       cut: true,

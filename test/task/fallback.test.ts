@@ -180,7 +180,7 @@ describe('an attached task', () => {
   it('stops a worker that is back after its lease has ended, and does not count that as a cancel of the task', () => {
     const script = lostTask()
     script.do({ type: 'lease-expired', leaseId: L1 })
-    expect(script.say(WORKER, renew(L1))).toMatchObject([{ message: { reason: 'stale_lease' } }])
+    expect(script.say(WORKER, renew(L1))).toMatchObject([{ message: { reason: 'superseded' } }])
     script.say(WORKER, result(L1, endedBy('cancelled')))
     expect(script.task.record).toMatchObject({ state: 'fallback', refusedResults: 1 })
   })

@@ -32,7 +32,12 @@ describe('task messages', () => {
   it('tell the worker which resources the task needs', () => {
     const resources = { gpus: 2, min_vram_mib: 20_480, labels: ['fast'], same_nvlink: true }
     const record = newRecord({ demand: { resources, session: 'paper', priority: 200 } })
-    const message = envelopeMessage(record, newAttempt(WORKER, 'worker' as NodeId, 0), true, NOW.wall)
+    const message = envelopeMessage(
+      record,
+      newAttempt(WORKER, 'worker' as NodeId, 0),
+      { isRemote: true, isBound: false },
+      NOW.wall,
+    )
     if (message.type !== 'remote_task_envelope') expect.fail('no envelope')
     expect(offerFromEnvelope(message, HOME, NOW)).toMatchObject({ resources })
     expect(JSON.parse(message.payload)).toMatchObject({ session_id: 'paper' })

@@ -61,14 +61,13 @@ describe('a submitted task', () => {
     expect(script.task.record.outcome?.exitCode).toBe(0)
   })
 
-  it('asks a worker to delete results that it does not accept, but never those that it has accepted', () => {
+  it('does not take a repetition of its own result for that of an earlier attempt', () => {
     const script = new SubmitterScript()
     script.run()
     const withFiles = { ...exited(0), files: { files: 1, bytes: 5, deleted: 0 } }
     script.say(WORKER, result(L1, withFiles))
-    expect(names(script.say(WORKER, result(L1, withFiles)))).not.toContain('files-recorded')
-    expect(names(script.say(WORKER, result(L2, withFiles)))).toContain('files-recorded')
-    expect(names(script.say(WORKER, result(L2, exited(0))))).not.toContain('files-recorded')
+    expect(names(script.say(WORKER, result(L1, withFiles)))).toEqual(['journal', 'remote_task_result_ack'])
+    expect(script.task.record.earlier).toBeUndefined()
   })
 
   it('whose worker is lost waits for the key, then runs at home under a new lease', () => {

@@ -15,6 +15,18 @@ export const TASK_ERRORS = {
     '`populi files` lists what this machine keeps, and `populi files --on NODE` what another one does',
   ),
   'task.ended': entry('task {taskId} has already ended', 409, 4, 'nothing to do'),
+  'task.cancel_pending': entry(
+    'the cancel of task {taskId} is recorded, but {node} is out of reach; the task ends when {node} is back',
+    503,
+    5,
+    'if {node} is gone for good, `populi cancel --force {taskId}` gives the task up without it',
+  ),
+  'task.no_such_attempt': entry(
+    'task {taskId} has no earlier attempt {attempt} whose output is kept apart',
+    404,
+    3,
+    '`populi task {taskId}` lists such attempts, and `populi logs {taskId}` prints the output of all others',
+  ),
   'task.no_retry': entry(
     'task {taskId} is not repeated, because {why}',
     409,

@@ -1,9 +1,12 @@
 /** `populi down` stops the node of a data directory, whether a terminal, `up --detach` or the service runs it. */
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
+import type { Need } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { printable } from '../render/text.ts'
 
 const LOOK_EVERY_MS = 200
+const STOPS_NAMED_MAX = 5
 
 export function addDown(cli: Cli, program: Command): void {
   addCommand(
@@ -13,13 +16,14 @@ export function addDown(cli: Cli, program: Command): void {
     {
       summary: 'stop the node of this machine in good order',
       description:
-        'The command returns when the node has ended. The node ends the tasks that run on this machine; to let them finish first, use `populi drain NODE --wait`. A service starts again with the machine.',
+        'The command returns when the node has ended, and says what stops with it. The node ends the tasks that run on this machine; to let them finish first, use `populi drain NODE --wait`. A service starts again with the machine.',
       examples: ['populi down'],
     },
     async () => {
       const service = await cli.deps.service.status()
       const isService = service?.dataDir === cli.dataDir
       const isServed = isService && service.state !== 'stopped' && service.state !== 'failed'
+      const stops = await whatStops(cli)
       // The service comes first, because it would start the node again.
       if (isServed) await cli.deps.service.stop()
       await stopNode(cli, isServed)
@@ -27,9 +31,28 @@ export function addDown(cli: Cli, program: Command): void {
       const next = startsAtBoot
         ? ' It starts again with this machine. `populi service restart` starts it now, and `populi service remove` removes the service.'
         : ''
-      await cli.answer({ dataDir: cli.dataDir, startsAtBoot }, () => `The node has stopped.${next}\n`)
+      const answer = { dataDir: cli.dataDir, startsAtBoot, ...(stops.length > 0 && { stops }) }
+      await cli.answer(answer, () => `The node has stopped.${stopsText(stops)}${next}\n`)
     },
   )
+}
+
+/** What needs this machine to be on. A node that cannot tell is stopped all the same. */
+async function whatStops({ client }: Cli): Promise<readonly Need[]> {
+  try {
+    const { needs } = await client.depends({ node: (await client.status()).nodeId })
+    return needs.filter(({ when }) => when === 'off')
+  } catch (thrown) {
+    if (thrown instanceof CodedError) return []
+    throw thrown
+  }
+}
+
+function stopsText(stops: readonly Need[]): string {
+  if (stops.length === 0) return ''
+  const named = stops.slice(0, STOPS_NAMED_MAX).map(({ message }) => printable(message))
+  const more = stops.length > named.length ? `; and ${stops.length - named.length} more` : ''
+  return ` This needed it, and stops or waits until it is back: ${named.join('; ')}${more}.`
 }
 
 /** @throws CodedError `node.not_running`, unless the service has just stopped it */

@@ -29,8 +29,9 @@ export function addExec(cli: Cli, program: Command): void {
       if (task.state !== 'running')
         throw new CodedError('task.not_running', { taskId: id, state: task.state })
       refuseGroup(task)
-      const inside = `${task.taskId}-${task.leaseId ?? 'local'}`
-      const request = { argv, env, on: task.node, fallback: 'none' as const, inside }
+      // A node of an older version does not name the execution.
+      const inside = task.execution ?? `${task.taskId}-${task.leaseId ?? 'local'}`
+      const request = { argv, env, on: task.node, inside }
       if (tty === true) {
         cli.exitCode = await runOnTerminal(cli, request)
         return

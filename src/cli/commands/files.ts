@@ -1,10 +1,14 @@
 import type { Command } from 'commander'
 import { CodedError, type TaskId, taskId } from '../../base/index.ts'
-import type { TaskView } from '../../node/control/index.ts'
+import type { TaskDetailView, TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { FilesLine } from '../files-line.ts'
+import { refuseOlderNode } from '../older-node.ts'
+import { attemptOption } from '../options.ts'
 import { homeRemarks, homeText } from '../render/files.ts'
 import { keptText } from '../render/kept.ts'
+import { type EarlierView, earlierText } from '../render/task.ts'
+import { printable } from '../render/text.ts'
 
 const LOOK_EVERY_MS = 250
 /** As of `net.peer_unreachable`. */
@@ -13,6 +17,7 @@ const EXIT_NOT_NOW = 5
 interface FilesOptions {
   readonly on?: string
   readonly get?: boolean
+  readonly attempt?: number
   readonly delete?: boolean
 }
 
@@ -35,23 +40,42 @@ export function addFiles(cli: Cli, program: Command): void {
     .argument('[task]', 'id of a task that was submitted here')
     .option('--on <node>', 'show what this machine keeps, instead of the own one')
     .option('--get', 'bring the files of the task home')
+    .option('--attempt <n>', 'the files of this earlier attempt, which `populi task` lists', attemptOption)
     .option(
       '--delete',
       'delete the files of the task on the other machine; without a task, all copies of folders that no command uses',
     )
 }
 
-async function showKept(cli: Cli, { on, get, delete: deletes = false }: FilesOptions): Promise<void> {
+async function showKept(
+  cli: Cli,
+  { on, get, attempt, delete: deletes = false }: FilesOptions,
+): Promise<void> {
+  if (attempt !== undefined)
+    throw refused('--attempt', 'no task', 'the id of a task: `populi files 4711 --attempt 1`')
   if (get === true) throw refused('--get', 'no task', 'the id of a task: `populi files 4711 --get`')
   const kept = await cli.client.kept({ on, deletes })
   await cli.answer(kept, (view) => keptText(view, cli.io.now(), cli.look))
 }
 
 async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise<void> {
-  const { on, get = false, delete: deletes = false } = options
+  const { on, get = false, attempt, delete: deletes = false } = options
   if (on !== undefined) throw refused('--on', on, 'no value together with a task, whose machine is known')
   if (get && deletes) throw refused('--delete', '--get', 'one of the two')
-  const task = await resultsOf(cli, id, { get, deletes })
+  await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
+  const asked = await resultsOf(cli, id, { get, deletes, attempt })
+  const detail = await cli.client.task(id)
+  const earlier = earlierMeant(detail, attempt)
+  const isListed = !get && !deletes && !cli.json
+  const unfetched = (detail.earlierAttempts ?? []).filter(({ files, home }) => files?.files && !home)
+  if (isListed)
+    for (const one of unfetched)
+      await cli.io.stdout.write(`attempt ${one.attempt} on ${printable(earlierText(detail, one))}\n`)
+  if (isListed && earlier !== undefined && earlier.home === undefined) return
+  const task =
+    earlier === undefined || asked.folder === undefined
+      ? asked
+      : { ...asked, node: earlier.node, folder: { ...asked.folder, home: earlier.home } }
   const { folder, state, node = 'the other machine' } = task
   if (folder === undefined) throw new CodedError('task.files_absent', { taskId: id })
   if (get && folder.home?.state !== 'home') cli.exitCode = EXIT_NOT_NOW
@@ -67,16 +91,29 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   await cli.io.stdout.write(`task ${id}: ${text}\n`)
 }
 
+/** As the node chooses: without a number, the files of the result come before those of the newest earlier attempt. */
+function earlierMeant(task: TaskDetailView, attempt: number | undefined): EarlierView | undefined {
+  if (attempt === undefined && task.folder?.home !== undefined) return undefined
+  return task.earlierAttempts?.findLast(
+    (one) => one.files !== undefined && (attempt ?? one.attempt) === one.attempt,
+  )
+}
+
 async function resultsOf(
   cli: Cli,
   id: TaskId,
-  { get, deletes }: { readonly get: boolean; readonly deletes: boolean },
+  {
+    get,
+    deletes,
+    attempt,
+  }: { readonly get: boolean; readonly deletes: boolean; readonly attempt: number | undefined },
 ): Promise<TaskView> {
-  if (deletes) return cli.client.results(id, { does: 'delete' })
+  const which = attempt === undefined ? {} : { attempt }
+  if (deletes) return cli.client.results(id, { does: 'delete', ...which })
   if (!get) return cli.client.task(id)
   const line = new FilesLine(cli.io)
   let isOver = false
-  const getting = cli.client.results(id, { does: 'get' }).finally(() => {
+  const getting = cli.client.results(id, { does: 'get', ...which }).finally(() => {
     isOver = true
   })
   getting.catch(() => undefined)

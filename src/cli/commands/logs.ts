@@ -3,10 +3,12 @@ import { taskId, unreachable } from '../../base/index.ts'
 import { type LogEvent, type LogRequest, toJson } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { jsonOutput } from '../json-output.ts'
-import { tailOption } from '../options.ts'
+import { refuseOlderNode } from '../older-node.ts'
+import { attemptOption, tailOption } from '../options.ts'
 
 interface LogsOptions {
   readonly follow?: boolean
+  readonly attempt?: number
   readonly tail?: LogRequest['tail']
 }
 
@@ -21,8 +23,9 @@ export function addLogs(cli: Cli, program: Command): void {
         'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
       examples: ['populi logs -f 4711', 'populi logs --tail 20 4711'],
     },
-    async ({ follow = false, tail }, [id = '']) => {
-      const request = { taskId: taskId(id), follow, tail }
+    async ({ follow = false, tail, attempt }, [id = '']) => {
+      await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
+      const request = { taskId: taskId(id), follow, tail, ...(attempt === undefined ? {} : { attempt }) }
       await cli.client.logs(request, (event) => printLog(cli, `task ${request.taskId}`, event), cli.untilEnd)
     },
   )
@@ -32,6 +35,11 @@ export function addLogs(cli: Cli, program: Command): void {
       '--tail <amount>',
       'print only the end of the output: 100 means lines, 64KiB means bytes',
       tailOption,
+    )
+    .option(
+      '--attempt <n>',
+      'print the output of this earlier attempt, with what arrived after it was given up',
+      attemptOption,
     )
 }
 

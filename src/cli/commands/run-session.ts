@@ -118,7 +118,7 @@ export class RunSession {
   private cancelFailed(error: CodedError): void {
     // The task ended by itself just before, and its result will arrive.
     if (error.code === 'task.ended') return
-    this.remark(printable(error.message), 'red')
+    this.remark(printable(error.message), 'red', error.code === 'task.cancel_pending')
     this.leave.abort()
   }
 

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import type { RunRequest } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { newerOptionsOf, refuseOlderNode } from '../older-node.ts'
+import { refuseForOlderNode } from '../older-node.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
@@ -35,7 +35,7 @@ export function addRun(cli: Cli, program: Command): void {
     async (typed, argv) => {
       const options = await withProject(cli, command, typed)
       const request = requestOf(cli.io, options, argv)
-      await refuseOlderNode(cli, newerOptionsOf(request))
+      await refuseForOlderNode(cli, request)
       if (options.quiet !== true) await sayUnreplaced(cli, request)
       if (options.dryRun === true) return dryRun(cli, request)
       if (options.tty === true) {

@@ -17,7 +17,7 @@ export function addShell(cli: Cli, program: Command): void {
       examples: ['populi shell attic'],
     },
     async (_, [node]) => {
-      cli.exitCode = await runOnTerminal(cli, { argv: LOGIN_SHELL, env: {}, on: node, fallback: 'none' })
+      cli.exitCode = await runOnTerminal(cli, { argv: LOGIN_SHELL, env: {}, on: node })
     },
   ).argument('[node]', 'the machine; without it, the mesh chooses one')
 }

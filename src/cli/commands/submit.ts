@@ -1,10 +1,10 @@
 import type { Command } from 'commander'
-import { type TaskId, taskId } from '../../base/index.ts'
+import { type TaskId, taskId, toCodedError } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { FilesLine } from '../files-line.ts'
-import { newerOptionsOf, refuseOlderNode } from '../older-node.ts'
+import { refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
 import { alongText } from '../render/files.ts'
@@ -12,27 +12,24 @@ import { duration } from '../render/time.ts'
 import { trainingRisk } from '../training-risk.ts'
 import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
 
-/** A warning for a task that stops when this machine is suspended or switched off. */
-function needText({
-  needsThisNode,
-  node,
-  reason,
-  waits,
-  members,
-  endsWithinMs = 0,
-}: TaskView): string | undefined {
-  switch (needsThisNode) {
-    case 'runs_here':
-      return 'the task runs on this machine, so it stops while the machine is suspended or off'
-    case 'waits_here':
-      if (waits !== undefined || members !== undefined || reason === 'session_busy')
-        return 'this machine starts the work in its turn, so nothing starts while it is suspended or off'
-      return 'the task waits on this machine for a free node, so it does not start while the machine is suspended or off'
-    case 'only_voter':
-      return `this machine alone decides about leases: when it sleeps, ${node} has to end this task within ${duration(endsWithinMs)}\n  hint: \`populi up --voter never\` on this machine lets another one decide`
-    case undefined:
-      return undefined
-  }
+/** Says which machines have to stay on for the task. */
+function needText(task: TaskView): string | undefined {
+  const { needsThisNode, state, node, reason, waits, members, bound, endsWithinMs = 0 } = task
+  if (state === 'leasing' && members === undefined)
+    return 'the task waits on this machine for a lease, which needs a majority of the voters; `populi status` shows which are missing'
+  if (needsThisNode === 'runs_here')
+    return 'the task runs on this machine, so it stops while the machine is suspended or off'
+  if (needsThisNode === 'waits_here')
+    return waits !== undefined || members !== undefined || reason === 'session_busy'
+      ? 'this machine starts the work in its turn, so nothing starts while it is suspended or off'
+      : 'the task waits on this machine for a free node, so it does not start while the machine is suspended or off'
+  if (needsThisNode === 'only_voter')
+    return `the task needs a lease, and the voters have no majority without this machine: when it sleeps, ${node} has to end the task within ${duration(endsWithinMs)}`
+  if (state === 'offered') return `this machine has to stay on until ${node} has started the task`
+  if (state !== 'running') return undefined
+  return bound === undefined
+    ? `the task runs on ${node} and needs a majority of the voters, which they have without this machine, so it may be switched off`
+    : `the task runs on ${node}, and all other machines may be switched off`
 }
 
 const idLine = (task: TaskView): string => `${task.taskId}\n`
@@ -45,7 +42,7 @@ export function addSubmit(cli: Cli, program: Command): void {
     {
       summary: 'run a command in the background and print the id of its task',
       description:
-        'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. While the lease authority cannot be reached, the command waits. It gets no standard input.',
+        'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. A line on standard error says which machines have to stay on. The command gets no standard input.',
       examples: [
         'populi submit --on attic -- python3 train.py',
         'id=$(populi submit --deadline 8h -- make all) && populi logs -f $id && populi wait $id',
@@ -55,8 +52,9 @@ export function addSubmit(cli: Cli, program: Command): void {
       const request = {
         ...requestOf(cli.io, await withProject(cli, command, options), argv),
         ...batchOf(options),
+        ...(!cli.json && { awaitsStart: true }),
       }
-      await refuseOlderNode(cli, newerOptionsOf(request))
+      await refuseForOlderNode(cli, request)
       await sayUnreplaced(cli, request)
       const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
@@ -71,7 +69,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       ]
       for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
       if (sent !== undefined && task.members === undefined && cli.io.stderr.isTerminal)
-        await followFiles(cli, task.taskId)
+        await followFiles(cli, task)
     },
   )
   addBatchOptions(addWorkOptions(command))
@@ -84,23 +82,45 @@ export function addRetry(cli: Cli, program: Command): void {
       'Prints the id of a new task with the same command and options, except --after and --deadline. A folder goes along as it is now.',
     examples: ['populi retry 4711', 'populi retry --failed 4711'],
   }
-  addCommand<{ failed?: boolean }>(cli, program, 'retry', text, async ({ failed = false }, [id = '']) =>
-    cli.answer(await cli.client.retry(taskId(id), { onlyFailed: failed }), idLine),
+  addCommand<{ failed?: boolean; force?: boolean }>(
+    cli,
+    program,
+    'retry',
+    text,
+    async (options, [id = '']) => {
+      const { failed: onlyFailed = false, force } = options
+      await refuseOlderNode(cli, { '--force': force }, '0.3')
+      if (force === true) await giveUp(cli, taskId(id))
+      await cli.answer(await cli.client.retry(taskId(id), { onlyFailed }), idLine)
+    },
   )
     .argument('<id>', 'id of a task or array that has ended, from `populi tasks`')
     .option('--failed', 'repeat only what failed, was cancelled or never started')
+    .option(
+      '--force',
+      'first give an unfinished task up, as `populi cancel --force` does; both may then run at once',
+    )
+}
+
+async function giveUp(cli: Cli, id: TaskId): Promise<void> {
+  try {
+    await cli.client.cancel(id, { force: true })
+  } catch (thrown) {
+    if (toCodedError(thrown).code !== 'task.ended') throw thrown
+  }
 }
 
 const LOOK_EVERY_MS = 250
 
 /** Stays until this machine may sleep, or until the task has to wait for a node. Ctrl-C ends only this, not the task. */
-async function followFiles(cli: Cli, id: TaskId): Promise<void> {
+async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }: TaskView): Promise<void> {
+  if (first === 'running') return
   const line = new FilesLine(cli.io)
   for (;;) {
     const { state, node, folder } = await cli.client.task(id)
     if (state !== 'placing' && state !== 'leasing' && state !== 'offered') {
       await line.clear()
-      if (state === 'running')
+      if (state === 'running' && needsThisNode === undefined)
         await cli.say(`populi: ${node} has everything that task ${id} needs: this machine may sleep now\n`)
       return
     }

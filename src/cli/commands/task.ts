@@ -4,7 +4,15 @@ import type { TaskDetailView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { limitsText, needsText } from '../render/demand.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
-import { leftText, membersText, outcome, reasonText, sinceCreated, stateColour } from '../render/task.ts'
+import {
+  earlierText,
+  leftText,
+  membersText,
+  outcome,
+  reasonText,
+  sinceCreated,
+  stateColour,
+} from '../render/task.ts'
 import { ago, duration } from '../render/time.ts'
 
 export function addTask(cli: Cli, program: Command): void {
@@ -56,6 +64,9 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
         cancelLatencyMs === undefined ? undefined : `${cancelLatencyMs} ms from the request to the end`,
       ],
       ['output', outputText(task)],
+      ...(task.earlierAttempts ?? []).map(
+        (one) => [`attempt ${one.attempt}`, earlierText(task, one)] as const,
+      ),
       ['trace', task.traceparent],
     ],
     cli.look,
@@ -63,9 +74,11 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
   return `${fields}\n${renderTable(historyColumns(task), task.history, cli.look)}`
 }
 
-function kindText({ attached, fallback, demand, members }: TaskDetailView): string {
+function kindText({ attached, fallback, demand, members, bound, node }: TaskDetailView): string {
   const kind = attached ? 'attached: it ends when `populi run` ends' : 'detached: it keeps running by itself'
   if (members !== undefined) return `${kind}; if it fails on one of its machines, it ends on all`
+  if (!attached && bound !== undefined) return `${kind}; it is bound to ${node}, and needs no other machine`
+  if (fallback === 'wait') return `${kind}; if its node is lost, it waits for that node`
   // This node may lack the hardware that such a task needs, so the task starts again on one that has it.
   const otherwise =
     (needsText(demand) ?? limitsText(demand)) === undefined
@@ -77,7 +90,7 @@ function kindText({ attached, fallback, demand, members }: TaskDetailView): stri
 function resultsText({ finalResults, refusedResults }: TaskDetailView): string {
   return refusedResults === 0
     ? `${finalResults}`
-    : `${finalResults}, and ${refusedResults} late ones that were ignored`
+    : `${finalResults}, and ${refusedResults} late ones that changed nothing`
 }
 
 function runText(task: TaskDetailView): string | undefined {

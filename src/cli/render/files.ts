@@ -14,6 +14,10 @@ const day = (unixMs: number): string => moment(unixMs).slice(0, 10)
 
 const count = (files: number): string => (files === 1 ? '1 file' : `${files} files`)
 
+/** Such as `3 files (1.2 GB)`. */
+export const countedText = ({ files, bytes }: { files: number; bytes: number }): string =>
+  `${count(files)} (${sizeText(bytes)})`
+
 /**
  * What goes along, and what does not. A person must not have to guess why a file is missing there.
  * @param start the subfolder in which the person is, and from which `--with` counts.

@@ -1,9 +1,9 @@
 /** Describes tasks for people, in the same words in `run`, `tasks` and `task`. */
 
 import { CodedError, isLimitObstacle, REASONS } from '../../base/index.ts'
-import type { TaskState, TaskView } from '../../node/control/index.ts'
+import type { TaskDetailView, TaskState, TaskView } from '../../node/control/index.ts'
 import { inShell, mayNeedShell } from '../shell-command.ts'
-import { homeText } from './files.ts'
+import { countedText, homeText } from './files.ts'
 import type { Colour } from './paint.ts'
 import { printableLines } from './text.ts'
 import { duration } from './time.ts'
@@ -84,6 +84,18 @@ export function endText(task: TaskView, now?: number): string {
   const end = `${endOf(task)}${home === undefined ? '' : `; ${home}`}`
   // A list of reasons over several lines ends without a full stop.
   return `Task ${end}${end.includes('\n') ? '' : '.'}\n`
+}
+
+export type EarlierView = NonNullable<TaskDetailView['earlierAttempts']>[number]
+
+/** What an attempt that was given up has left, and the commands that fetch it. */
+export function earlierText({ taskId }: TaskView, { attempt, node, end, files, home }: EarlierView): string {
+  if (end === undefined)
+    return `${node} has not reported its end; its output and files can be fetched when it has`
+  const parts = [`${node}: ${end}`, `\`populi logs ${taskId} --attempt ${attempt}\` prints its output`]
+  if (home === undefined && files !== undefined && files.files > 0)
+    parts.push(`\`populi files ${taskId} --attempt ${attempt} --get\` fetches ${countedText(files)}`)
+  return parts.join('; ')
 }
 
 /** The sentence of a reason with its code, or only the code if a newer version of populi added it. */

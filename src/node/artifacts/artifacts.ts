@@ -105,9 +105,9 @@ export class Artifacts {
   private async fetch({ taskId: id, attempt }: TaskRecord): Promise<string | undefined> {
     if (attempt?.started !== true) return undefined
     const { rpc, features } = this.node()
-    const { peer, nodeId, leaseId } = attempt
+    const { peer, nodeId } = attempt
     if (features.lacks(peer, 'artifacts')) return `populi on ${nodeId} needs an update to send artifacts`
-    const execution = Buffer.from(executionIdOf({ taskId: id, leaseId }))
+    const execution = Buffer.from(executionIdOf({ ...attempt, taskId: id }))
     const [isAll] = await rpc.request(peer, 'artifacts.fetch', execution, FETCH_MS_MAX).catch(() => [])
     return isAll === 1 ? undefined : `${nodeId} may have more artifacts, and sends them as soon as it can`
   }
@@ -121,7 +121,7 @@ export class Artifacts {
     const { execution, ...piece } = decode(pieceSchema, body, 'piece of an artifact')
     const id = taskId(taskOf(execution))
     const { attempt } = this.node().submitter.find(id).task.record
-    if (attempt?.peer !== from || executionIdOf({ taskId: id, leaseId: attempt.leaseId }) !== execution)
+    if (attempt?.peer !== from || executionIdOf({ ...attempt, taskId: id }) !== execution)
       throw new CodedError('task.unknown', { taskId: id })
     await this.kept.put(id, [piece]).catch((thrown: unknown) => {
       if (toCodedError(thrown).code === 'limit.exceeded') this.lost(from, execution, 'limit.exceeded')

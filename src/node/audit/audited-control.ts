@@ -20,7 +20,8 @@ function changes(control: NodeControl, audit: Audit, who: string): Partial<NodeC
   const change = <Result>(action: string, subject: string, make: () => Result): Result =>
     audit.attempt({ who, action, subject }, make)
   return {
-    cancel: (id) => change('task.cancel', id, () => control.cancel(id)),
+    cancel: (id, options) =>
+      change(options?.force ? 'task.abandon' : 'task.cancel', id, () => control.cancel(id, options)),
     cancelAt: (task) => change('task.cancel', `${task.taskId} of ${task.node}`, () => control.cancelAt(task)),
     revoke: (lease) =>
       change(lease.force ? 'lease.force' : 'lease.revoke', `${lease.leaseId}`, () => control.revoke(lease)),

@@ -32,7 +32,13 @@ import { reactionsRequestSchema, replayRequestSchema } from './views/reaction-vi
 import { rolloutRequestSchema } from './views/rollout-view.ts'
 import { scheduleLogRequestSchema, scheduleRequestSchema } from './views/schedule-view.ts'
 import { switchRequestSchema } from './views/switch-view.ts'
-import { logRequestSchema, retryRequestSchema, runRequestSchema, windowSchema } from './views/task-view.ts'
+import {
+  cancelOptionsSchema,
+  logRequestSchema,
+  retryRequestSchema,
+  runRequestSchema,
+  windowSchema,
+} from './views/task-view.ts'
 import { wordsRequestSchema } from './views/words-view.ts'
 
 export type Fill = (stream: FrameStream) => Promise<void>
@@ -70,7 +76,8 @@ export const CALLS: Readonly<Record<ControlCall, Call>> = {
   'GET /v1/tasks/:id/explanation': (control, { id }) => control.explain(taskId(id)),
   'POST /v1/plan': (control, { body }) => control.plan(checked(runRequestSchema, body)),
   'POST /v1/tasks': (control, { body }) => control.submit(checked(runRequestSchema, body)),
-  'POST /v1/tasks/:id/cancel': (control, { id }) => control.cancel(taskId(id)),
+  'POST /v1/tasks/:id/cancel': (control, { id, body }) =>
+    control.cancel(taskId(id), checked(cancelOptionsSchema, body ?? {})),
   'POST /v1/tasks/:id/retry': (control, { id, body }) =>
     control.retry(taskId(id), checked(retryRequestSchema, body)),
   'POST /v1/tasks/:id/input': input,

@@ -47,6 +47,7 @@ import { type RolloutRequest, rolloutSchema } from './views/rollout-view.ts'
 import { type ScheduleLogRequest, type ScheduleRequest, schedulesSchema } from './views/schedule-view.ts'
 import { type SwitchRequest, switchesSchema } from './views/switch-view.ts'
 import type {
+  CancelOptions,
   LogEvent,
   LogRequest,
   RetryRequest,
@@ -84,8 +85,8 @@ export class ControlClient extends ControlRequests implements NodeControlClient 
   leases = () => this.ask(leasesSchema, { method: 'GET', path: '/v1/leases' })
   tasks = () => this.ask(tasksSchema, { method: 'GET', path: '/v1/tasks' })
   task = (id: TaskId) => this.ask(taskDetailSchema, { method: 'GET', path: `/v1/tasks/${id}` })
-  cancel = (id: TaskId) =>
-    this.ask(taskSchema, { method: 'POST', path: `/v1/tasks/${id}/cancel`, patient: true })
+  cancel = (id: TaskId, body?: CancelOptions) =>
+    this.ask(taskSchema, { method: 'POST', path: `/v1/tasks/${id}/cancel`, body, patient: true })
   cancelAt = async (body: CancelRequest): Promise<void> => {
     await this.ask(doneSchema, { method: 'POST', path: '/v1/cancel', body })
   }

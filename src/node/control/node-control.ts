@@ -24,6 +24,7 @@ import type { RolloutRequest, RolloutView } from './views/rollout-view.ts'
 import type { ScheduleLogRequest, ScheduleRequest, SchedulesView } from './views/schedule-view.ts'
 import type { SwitchesView, SwitchRequest } from './views/switch-view.ts'
 import type {
+  CancelOptions,
   LogEvent,
   LogRequest,
   RetryRequest,
@@ -109,7 +110,7 @@ export interface NodeControl {
   /** The window in which a person sees the terminal of a task has this size. @throws CodedError `task.unknown` */
   window(id: TaskId, size: WindowSize): void
   /** @throws CodedError `task.unknown`, `task.ended`. Resolves when the task has ended. */
-  cancel(id: TaskId): Promise<TaskView>
+  cancel(id: TaskId, options?: CancelOptions): Promise<TaskView>
   /**
    * Cancels a task that was submitted on another machine. Resolves when that machine has taken the request.
    * @throws CodedError `task.unknown`, `task.ended`, `task.no_such_node`, `task.elsewhere`, `role.not_allowed`, `net.*`

@@ -30,7 +30,7 @@ import { flagsOf, type NodeSettings } from '../config/index.ts'
 import type { InviteView, NodeView, OverviewView, RunEvent, StatusView } from '../control/index.ts'
 import { type EmbeddableNode, startNode } from '../start-node.ts'
 import type { NewTask } from '../submitter/new-task.ts'
-import { checkRequestedNode, usualFallback } from '../submitter/placing.ts'
+import { checkRequestedNode, fallbackOf } from '../submitter/placing.ts'
 import { workOf } from '../submitter/task-work.ts'
 import { type CommandResult, type MeshTask, SubmittedMeshTask } from './mesh-task.ts'
 import { refuseMisspelt } from './misspelt.ts'
@@ -59,8 +59,10 @@ interface TaskOptions {
   /** The hardware that the task needs, and how it waits for a place. */
   readonly demand?: Demand
   /**
-   * What happens when the chosen node cannot finish the task: `local` runs it on this node, `none` lets it fail. The
-   * default is `none` with `on` and for a function that is not registered here, and `local` otherwise.
+   * What happens when the chosen node cannot finish the task: `local` runs it on this node, `none` lets it fail, and
+   * `wait` waits for that node. By default the task acts as with `none` if it has `on` or calls a function that is not
+   * registered here, and as with `local` otherwise. Unless `local` or `none` is given, it may be bound to its node, and
+   * then needs no lease authority.
    */
   readonly fallback?: Fallback
   /**
@@ -287,7 +289,8 @@ class RunningEmbeddedNode implements EmbeddedNode {
       channel: 'program',
       demand,
       attached: call.attached ?? true,
-      fallback: call.fallback ?? (mayRunHere ? usualFallback({ on: call.on, demand }, this.nodeId) : 'none'),
+      ...fallbackOf({ ...call, demand }, this.nodeId),
+      ...(!mayRunHere && { fallback: call.fallback ?? 'none' }),
       traceparent: call.traceparent,
       deadlineUnixMs:
         call.deadline === undefined ? undefined : unixMs(valueFrom(datedTimeKind, 'deadline', call.deadline)),

@@ -56,7 +56,7 @@ export class CheckpointKeeper {
     if (!isThere) return
     this.busy.add(taskId)
     try {
-      await this.fetchNew(taskId, attempt.peer, resultsIdOf(record, attempt.leaseId))
+      await this.fetchNew(taskId, attempt.peer, resultsIdOf(record, attempt))
     } catch (thrown) {
       logger.info({ err: toCodedError(thrown), task: taskId }, 'a checkpoint could not be fetched yet')
     } finally {

@@ -10,7 +10,13 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import type { FilesClient, LookSummary } from '../../files/index.ts'
-import type { ComeHome, FilesProgress, RefusedFiles, TaskRecord } from '../../task/index.ts'
+import {
+  attemptLabel,
+  type ComeHome,
+  type EarlierAttempt,
+  type FilesProgress,
+  type TaskRecord,
+} from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import type { Homecomings } from '../submitter/submitter-context.ts'
 import type { TaskIds } from '../submitter/task-ids.ts'
@@ -95,31 +101,36 @@ export class HomeFiles implements Homecomings {
     this.init.scheduler.after(HOME_AGAIN_MS, callback)
   }
 
-  async bringHome(record: TaskRecord, report: (progress: FilesProgress) => void): Promise<ComeHome> {
+  async bringHome(
+    record: TaskRecord,
+    report: (progress: FilesProgress) => void,
+    of?: EarlierAttempt,
+  ): Promise<ComeHome> {
     const { client } = this.init
-    const { peer, nodeId, leaseId } = present(record.attempt, 'the attempt of a task that has ended')
+    const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const { path: folder, deletes } = present(record.folder, 'the folder of the task')
-    const execution = resultsIdOf(record, leaseId)
+    const execution = resultsIdOf(record, attempt)
     const task = String(record.taskId)
-    const from = await askForFiles(this.init, peer, { kind: 'held', execution })
-    const label = `${nodeId}-${leaseId ?? 'local'}`
-    const home = await client.bringHome({ task, execution, folder, from, label, deletes }, report)
+    const from = await askForFiles(this.init, attempt.peer, { kind: 'held', execution })
+    const label = `${attempt.nodeId}-${attemptLabel(attempt)}`
+    const request = { task, execution, folder, from, label, deletes: deletes && of === undefined }
+    const home = await client.bringHome({ ...request, earlierAttempt: of?.number }, report)
     return { ...home, state: 'home' }
   }
 
-  async drop(record: TaskRecord): Promise<void> {
-    const { peer, leaseId } = present(record.attempt, 'the attempt of a task that has ended')
-    await dropFiles(this.init, peer, { kind: 'held', execution: resultsIdOf(record, leaseId) })
+  async drop(record: TaskRecord, of?: EarlierAttempt): Promise<void> {
+    const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
+    await dropFiles(this.init, attempt.peer, { kind: 'held', execution: resultsIdOf(record, attempt) })
   }
 
-  refuse(record: TaskRecord, { worker, leaseId }: RefusedFiles): void {
-    this.release(worker, resultsIdOf(record, leaseId))
+  release(record: TaskRecord, of: EarlierAttempt): void {
+    this.releaseAt(of.peer, resultsIdOf(record, of))
   }
 
   forget(record: TaskRecord): void {
     const { client, logger } = this.init
     const { attempt, taskId } = record
-    if (attempt !== undefined) this.release(attempt.peer, resultsIdOf(record, attempt.leaseId))
+    if (attempt !== undefined) this.releaseAt(attempt.peer, resultsIdOf(record, attempt))
     client
       .forget({ task: taskId })
       .catch((thrown: unknown) =>
@@ -128,12 +139,12 @@ export class HomeFiles implements Homecomings {
   }
 
   /** A worker that does not hear this keeps the results for a month. */
-  private release(peer: PeerId, execution: string, triesLeft = RELEASE_TRIES_MAX): void {
+  private releaseAt(peer: PeerId, execution: string, triesLeft = RELEASE_TRIES_MAX): void {
     const { logger, scheduler } = this.init
     dropFiles(this.init, peer, { kind: 'held', execution }).catch((thrown: unknown) => {
       const error = toCodedError(thrown)
       if (triesLeft > 1 && isLostLink(error))
-        scheduler.after(RELEASE_AGAIN_MS, () => this.release(peer, execution, triesLeft - 1))
+        scheduler.after(RELEASE_AGAIN_MS, () => this.releaseAt(peer, execution, triesLeft - 1))
       else logger.info({ err: error, peer }, 'results that are home stay at their worker for a while')
     })
   }

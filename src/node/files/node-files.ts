@@ -143,7 +143,7 @@ const WITHOUT_FILES: NodeFiles = {
   atHome: {
     bringHome: async () => present<ComeHome>(undefined, 'the files of a simulated node'),
     drop: async () => undefined,
-    refuse: () => undefined,
+    release: () => undefined,
     later: () => undefined,
     lookAgain: async () => undefined,
     forget: () => undefined,

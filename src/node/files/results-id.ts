@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import type { LeaseId, TaskId } from '../../base/index.ts'
+import type { TaskId } from '../../base/index.ts'
+import { type AttemptName, attemptLabel } from '../../task/index.ts'
 
 /**
  * Names the results of an execution at its worker. The idempotency key is random, and only the submitter and the worker of a task know
@@ -7,10 +8,10 @@ import type { LeaseId, TaskId } from '../../base/index.ts'
  */
 export function resultsIdOf(
   { taskId, idempotencyKey }: { readonly taskId: number | string; readonly idempotencyKey: string },
-  leaseId: LeaseId | undefined,
+  attempt: AttemptName,
 ): string {
   const proof = createHash('sha256').update(idempotencyKey).digest('base64url').slice(0, 22)
-  return `${taskId}-${leaseId ?? 'local'}-${proof}`
+  return `${taskId}-${attemptLabel(attempt)}-${proof}`
 }
 
 /** The task whose results have this name. The rest of the name is a secret. */

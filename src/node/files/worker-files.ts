@@ -101,7 +101,7 @@ export class WorkerFiles implements TaskFiles {
 
   async collect(record: OfferRecord, isCancelled: boolean, signal: AbortSignal): Promise<Outcome['files']> {
     const { client, scheduler, logger } = this.init
-    const results = resultsIdOf(record, record.leaseId)
+    const results = resultsIdOf(record, record)
     const keptMs = isCancelled ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
     this.checkpoints.delete(results)
     const since = scheduler.now()
@@ -129,13 +129,13 @@ export class WorkerFiles implements TaskFiles {
   }
 
   async leave(record: OfferRecord): Promise<void> {
-    await this.init.client.forget({ execution: resultsIdOf(record, record.leaseId) })
+    await this.init.client.forget({ execution: resultsIdOf(record, record) })
     this.forget(record)
   }
 
   private forget(record: OfferRecord): void {
     this.folders.delete(executionIdOf(record))
-    const results = resultsIdOf(record, record.leaseId)
+    const results = resultsIdOf(record, record)
     this.taking.delete(results)
     this.checkpoints.delete(results)
     this.init.onEnded()
@@ -166,7 +166,7 @@ export class WorkerFiles implements TaskFiles {
     const from = await askForFiles(this.init, record.submitter, tree)
     signal.throwIfAborted()
     const id = workspaceOf(record.submitter, workspace)
-    const results = resultsIdOf(record, record.leaseId)
+    const results = resultsIdOf(record, record)
     this.taking.set(results, id)
     const { folder } = await client.fill({ workspace: id, name, execution: results, from }, report, signal)
     releaseFiles(this.init, record.submitter, tree)

@@ -12,7 +12,7 @@ export function ofVote({ node, self, book }: FleetContext, { peer, nodeId }: Mac
   return [
     {
       ...{ kind: 'vote', name: nodeId, when: 'off' },
-      message: `the voters have no majority without ${nodeId}, so schedules and submitted tasks stop`,
+      message: `the voters have no majority without ${nodeId}, so tasks that are not bound and schedules without --on stop`,
       hint:
         missing.length > 0
           ? `start ${missing.map((voter) => book.nodeIdOf(voter) ?? voter).join(' or ')}`

@@ -96,6 +96,7 @@ const request = {
   'takeover.is_new': ADMIN,
   'takeover.look': ADMIN,
   'worker.clock': ALL,
+  'worker.tasks': GIVES,
 } as const satisfies Record<string, Roles>
 
 /** What `files.serve` and `files.release` ask for. */
@@ -122,6 +123,7 @@ const task = {
   remote_task_window: GIVES,
   remote_task_result_ack: GIVES,
   remote_task_cancel: GIVES,
+  remote_task_bind: GIVES,
   remote_task_ack: RUNS,
   remote_task_started: RUNS,
   remote_task_renew: RUNS,

@@ -1,7 +1,7 @@
 /** What a stage has shown. Ended tasks and events are added one by one, because the journal of a busy node forgets them within a week. */
 import { z } from 'zod'
 import { LIMITS, type NodeId } from '../../base/index.ts'
-import { cancelLatencyMs, type TaskRecord } from '../../task/index.ts'
+import { cancelLatencyMs, type TaskChange, type TaskRecord } from '../../task/index.ts'
 import type { NodeEvent } from '../control/views/event-view.ts'
 import { list, number, optional, text } from '../control/views/fields.ts'
 import { tallySchema } from '../control/views/rollout-view.ts'
@@ -60,7 +60,9 @@ export function figuresOfTask(record: TaskRecord, self: NodeId): Figures {
 function violationOf(record: TaskRecord, self: NodeId): string | undefined {
   const { taskId, finalResults, fallback, on = self, attempt } = record
   if (finalResults > 1) return `task ${taskId} has ${finalResults} final results`
-  if (offersToOthers(record, self).some(({ leaseId }) => leaseId === undefined))
+  const isUnleased = ({ leaseId, reason }: TaskChange): boolean =>
+    leaseId === undefined && reason !== 'bound_without_lease'
+  if (offersToOthers(record, self).some(isUnleased))
     return `task ${taskId} went to another machine without a lease`
   const isAgainstPolicy =
     fallback === 'none' && on.toLowerCase() !== self && attempt?.nodeId === self && attempt.started

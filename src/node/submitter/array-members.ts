@@ -90,7 +90,7 @@ function memberOf(array: TaskRecord, position: number): NewTask {
   const index = indexAt(present(array.array, 'the members of an array'), position)
   const suffix = `[${index}]`
   return {
-    ...{ on, demand, fallback, deadlineUnixMs, folder, retries, attached: false },
+    ...{ on, demand, fallback, mayBind: array.mayBind, deadlineUnixMs, folder, retries, attached: false },
     work: { command: { ...command, env: { ...command.env, POPULI_ARRAY_INDEX: String(index) } } },
     name: name.slice(0, LIMITS.taskNameCharsMax - suffix.length).toWellFormed() + suffix,
     traceparent: array.continuesTrace === true ? array.traceparent : undefined,

@@ -1,14 +1,20 @@
 /** How a task stands, in one sentence for people, for each state that a task can have. */
 
-import { REASONS, type Reason, unreachable } from '../../base/index.ts'
+import { REASONS, unreachable } from '../../base/index.ts'
+import { momentText } from '../../base/values/index.ts'
 import type { PlacementPlan } from '../../placement/index.ts'
-import { holdOf, machinesText, type TaskRecord } from '../../task/index.ts'
+import { BIND_CAUSES, holdOf, machinesText, type TaskRecord } from '../../task/index.ts'
 import type { ExplanationView } from '../control/views/explanation-view.ts'
 
 export function stateText(record: TaskRecord): string {
   const { state, attempt, error, fallback, cancelRequested, history } = record
   const node = attempt?.nodeId ?? (machinesText(record) || 'an unknown node')
   const why = record.reason === undefined ? '' : `: ${REASONS[record.reason]?.sentence ?? record.reason}`
+  const away = attempt?.awaySinceUnixMs
+  if (away !== undefined && (state === 'offered' || state === 'running')) {
+    const next = cancelRequested ? 'ends' : 'gets its result'
+    return `is bound to ${node}, which has been out of reach since ${momentText(away)}, and ${next} when ${node} is back${whyBound(record)}`
+  }
   switch (state) {
     case 'queued':
       if (record.reason === 'session_busy')
@@ -25,7 +31,7 @@ export function stateText(record: TaskRecord): string {
     case 'offered':
       return `was offered to ${node}, which has not started it yet${why}`
     case 'running':
-      return cancelRequested ? `is being ended on ${node}` : `runs on ${node}${why}`
+      return cancelRequested ? `is being ended on ${node}` : `runs on ${node}${why}${whyBound(record)}`
     case 'fallback': {
       const next = cancelRequested
         ? 'it ends'
@@ -49,19 +55,16 @@ export function stateText(record: TaskRecord): string {
   }
 }
 
-/** A task keeps the reason for its place, which says nothing about its failure. */
-const ABOUT_PLACE: ReadonlySet<string | undefined> = new Set<Reason | undefined>([
-  undefined,
-  'requested_node',
-  'populi_remote_lease_hold',
-  'local_queue_default',
-  'local_queue_fallback_insufficient_vram',
-])
+function whyBound({ attempt }: TaskRecord): string {
+  if (attempt?.bound === undefined) return ''
+  return `; it is bound to ${attempt.nodeId} because ${BIND_CAUSES[attempt.bound] ?? attempt.bound}`
+}
 
-function failureText({ error, outcome, attempt, reason }: TaskRecord, why: string): string {
+function failureText({ error, outcome, attempt }: TaskRecord, why: string): string {
   const code = outcome?.exitCode === undefined ? undefined : `exit code ${outcome.exitCode}`
   const message = error ?? outcome?.error
-  if (message === undefined && code !== undefined && ABOUT_PLACE.has(reason))
+  // The task keeps the reason for its place, which says nothing about the failure of its command.
+  if (message === undefined && code !== undefined)
     return `has failed on ${attempt?.nodeId ?? 'an unknown node'} with ${code}`
   return [`has failed${why}`, message ?? code].filter((part) => part !== undefined).join('; ')
 }

@@ -24,6 +24,7 @@ export function acceptedGroup(
       '--interactive': input === true,
       '--checkpoint': folder?.checkpoint !== undefined,
       '--fallback local': fallback === 'local',
+      '--fallback wait': fallback === 'wait',
       'populi exec': inside !== undefined,
     }).find(([, isGiven]) => isGiven) ?? []
   if (option !== undefined) throw new CodedError('task.not_for_groups', { option })

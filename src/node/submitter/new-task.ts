@@ -15,6 +15,7 @@ export interface NewTask extends Batch {
   readonly demand: Demand
   readonly attached: boolean
   readonly fallback: Fallback
+  readonly mayBind?: boolean | undefined
   /** From the caller. Anything but a valid W3C traceparent is ignored, and a new trace begins here. */
   readonly traceparent: string | undefined
   readonly group?: TaskRecord['group']

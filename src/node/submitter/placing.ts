@@ -52,11 +52,19 @@ export function policyOf(config: NodeConfig): Omit<PlacementPolicy, 'exclude'> {
 }
 
 /**
- * The default for a task that no other node can finish. A task for a named machine fails rather than run on this one
- * (ADR 0032). A task that needs certain hardware never moves here by itself.
+ * The policy of a task whose user may have named none. By default, a task for a named machine fails rather than run on
+ * this one (ADR 0032), and a task that needs certain hardware never moves here by itself.
  */
-export function usualFallback({ on, demand }: Pick<AboutTask, 'on' | 'demand'>, self: NodeId): Fallback {
-  return on === undefined || on === self || asksForResources({ demand }) ? 'local' : 'none'
+export function fallbackOf(
+  {
+    on,
+    demand = {},
+    fallback,
+  }: Partial<Pick<AboutTask, 'on' | 'demand'>> & { fallback?: Fallback | undefined },
+  self: NodeId,
+): Pick<TaskRecord, 'fallback' | 'mayBind'> {
+  const usual = on === undefined || on === self || asksForResources({ demand }) ? 'local' : 'none'
+  return { fallback: fallback ?? usual, ...((fallback ?? 'wait') === 'wait' && { mayBind: true }) }
 }
 
 /** @throws CodedError `task.no_such_node`, `input.invalid`. */

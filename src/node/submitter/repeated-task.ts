@@ -9,7 +9,8 @@ import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
  * @throws CodedError `task.no_retry`
  */
 export function repeatedTask(record: TaskRecord, { onlyFailed }: RetryRequest): RunRequest {
-  const { taskId, array, group, name, on, demand, fallback, retries, folder } = record
+  const { taskId, array, group, name, on, demand, retries, folder } = record
+  const fallback = record.mayBind === true && record.fallback !== 'wait' ? undefined : record.fallback
   const refused = (why: string): CodedError => new CodedError('task.no_retry', { taskId, why })
   const command = commandOf(record.work)
   if (command === undefined) throw refused('it is a call of a function')

@@ -6,6 +6,7 @@
  */
 
 import {
+  CodedError,
   type LeaseId,
   LIMITS,
   type Logger,
@@ -15,6 +16,8 @@ import {
 } from '../../base/index.ts'
 import {
   type Attempt,
+  attemptFields,
+  attemptNameIn,
   commandOf,
   encodeTaskRecord,
   hasTerminal,
@@ -23,6 +26,7 @@ import {
   type SubmittedTask,
   type SubmitterEffect,
   type SubmitterEvent,
+  sameAttempt,
   type TaskChange,
   type TaskMessage,
   type TaskRecord,
@@ -30,6 +34,7 @@ import {
 } from '../../task/index.ts'
 import type { FilesMoved, WindowSize } from '../control/views/task-view.ts'
 import type { StopTimer } from '../transport/ports.ts'
+import { LateOutput, type ReadableLog } from './late-output.ts'
 import { canSend, SETTLING_MS, type SubmitterContext } from './submitter-context.ts'
 import { needsNewLook, TaskHomecoming } from './task-homecoming.ts'
 import { TaskInput } from './task-input.ts'
@@ -48,6 +53,7 @@ export interface SubmissionContext extends SubmitterContext {
 export class Submission {
   readonly task: SubmittedTask
   readonly output: TaskOutput
+  readonly lateOutput: LateOutput
   /** Standard input for the command; `undefined` when it reads from `/dev/null`. */
   readonly input: TaskInput | undefined
   readonly homecoming: TaskHomecoming
@@ -69,6 +75,7 @@ export class Submission {
   /** Effects that wait for the disk. */
   private readonly waiting: OrderedEffect[] = []
   private isWriting = false
+  private writing: Promise<void> | undefined
   private isProceeding = false
   private settled = false
   private stopUnseen: StopTimer | undefined
@@ -85,7 +92,7 @@ export class Submission {
     this.reader = new TaskReader(reader, this.logger)
     this.lease = new TaskLease({
       context,
-      task: task.record,
+      record: () => task.record,
       // A terminal outlives almost an hour without the authority, such as the sleep of the only voter.
       ttlMs: hasTerminal(task.record.work) ? LIMITS.leaseTtlMsMax : context.leaseTtlMs,
       logger: this.logger,
@@ -96,6 +103,7 @@ export class Submission {
       key: taskId,
       grown: () => this.tellFollowers(),
     })
+    this.lateOutput = new LateOutput(context.outputs, taskId)
     const command = commandOf(task.record.work)
     this.isTyped = command?.terminal?.streams.includes('stdin') === true
     this.input = command?.input === true ? new TaskInput(this.isTyped, task.record.inputRead) : undefined
@@ -105,7 +113,8 @@ export class Submission {
       context,
       record: () => this.task.record,
       report: (progress) => this.filesMoved({ way: 'home', ...progress }),
-      told: (home) => this.handle({ type: 'files-home', home: { ...home, atUnixMs: context.clock.wall() } }),
+      told: (home, attempt) =>
+        this.handle({ type: 'files-home', home: { ...home, atUnixMs: context.clock.wall() }, attempt }),
     })
     this.done = this.ended.then(() => this.home()).then(() => this.reader.settled)
     if (this.isEnded) this.settle()
@@ -138,6 +147,20 @@ export class Submission {
   news(): Promise<void> {
     this.nextNews ??= Promise.withResolvers()
     return this.nextNews.promise
+  }
+
+  /** The output of the task, or of one of its earlier attempts. @throws CodedError `task.no_such_attempt` */
+  async log(attempt: number | undefined): Promise<ReadableLog> {
+    const main = await this.output.open()
+    if (attempt === undefined) return main
+    const earlier = this.task.record.earlier?.find(({ number }) => number === attempt)
+    if (earlier !== undefined) return await this.lateOutput.whole(earlier, main)
+    throw new CodedError('task.no_such_attempt', { taskId: this.task.taskId, attempt })
+  }
+
+  /** Resolves when the record is on disk with all changes so far that asked for that. */
+  async written(): Promise<void> {
+    while (this.isWriting && !this.context.isStopped()) await this.writing
   }
 
   handle(event: SubmitterEvent): void {
@@ -173,8 +196,7 @@ export class Submission {
   ): void {
     const { idempotencyKey, attempt } = this.task.record
     if (attempt === undefined || this.isEnded) return
-    const names = { idempotency_key: idempotencyKey, exec_lease_id: attempt.leaseId }
-    this.context.link.send(attempt.peer, { ...news, ...names })
+    this.context.link.send(attempt.peer, { ...news, ...attemptFields(idempotencyKey, attempt) })
   }
 
   /** A terminal without a window ends after a while. Each new window begins that time again. */
@@ -208,8 +230,9 @@ export class Submission {
   }
 
   /** A lease for this task has ended: a grant that waits for the end of the old lease is requested at once. */
-  leaseEnded(leaseId: LeaseId, how: 'released' | 'expired'): void {
-    if (how === 'expired') this.handle({ type: 'lease-expired', leaseId })
+  leaseEnded(leaseId: LeaseId, how: 'released' | 'expired' | 'forced'): void {
+    if (how === 'forced') this.handle({ type: 'lease-revoked', leaseId, isForced: true })
+    if (how !== 'released') this.handle({ type: 'lease-expired', leaseId })
     this.lease.wake()
   }
 
@@ -230,6 +253,7 @@ export class Submission {
       case 'journal':
       case 'send':
       case 'output':
+      case 'late-output':
       case 'output-missing':
       case 'give-input':
       case 'input-read':
@@ -264,7 +288,11 @@ export class Submission {
   private carryOut(effect: OrderedEffect): void {
     switch (effect.type) {
       case 'journal':
-        this.write(effect.record).catch((thrown: unknown) => this.context.fatal(toCodedError(thrown)))
+        this.writing = this.write(effect.record).catch((thrown: unknown) => {
+          this.context.fatal(toCodedError(thrown))
+          // Nothing is written after a failed write.
+          return new Promise<void>(() => undefined)
+        })
         return
       case 'send':
         return this.send(effect.to, effect.message)
@@ -273,6 +301,8 @@ export class Submission {
           const { acknowledgement: ack } = effect
           if (ack !== undefined) this.context.link.send(ack.to, ack.message)
         })
+      case 'late-output':
+        return this.takeLate(effect)
       case 'output-missing':
         void this.reader.say({ type: 'output', stream: 'stderr', chunk: gapText(effect.bytes) })
         return this.output.skip(effect.bytes)
@@ -283,12 +313,13 @@ export class Submission {
         void this.reader.say({ type: 'input', readBytes: effect.bytes })
         return
       case 'changed':
+        if (effect.change.state === 'offered' && !this.task.record.attached) this.context.binder.watch()
         this.logChange(effect.change)
         return this.tell(effect.change)
       case 'noted':
         return this.tell(effect.change)
       case 'files-recorded':
-        return this.homecoming.recorded(effect.refused)
+        return this.homecoming.recorded(effect.attempt)
       case 'cancelling':
         return this.context.events.taskCancelling(this.task.record)
       case 'ended':
@@ -301,6 +332,7 @@ export class Submission {
     this.isWriting = true
     // No worker is asked again for the output of a task that has its result.
     if (isFinal(record.state)) await this.output.kept
+    if (this.lateOutput.kept !== undefined) await this.lateOutput.kept
     if (this.context.isStopped()) return
     await this.context.journal.write([{ key: record.taskId, value: encodeTaskRecord(record) }])
     this.onDisk = record
@@ -322,8 +354,8 @@ export class Submission {
     const { link } = this.context
     if (message.type === 'remote_task_result_ack') return link.sendSoon(to, message)
     const lost = (): void => {
-      const { type, exec_lease_id: leaseId } = message
-      if (type === 'remote_task_envelope') this.handle({ type: 'offer-unsent', leaseId })
+      if (message.type === 'remote_task_envelope')
+        this.handle({ type: 'offer-unsent', ...attemptNameIn(message) })
     }
     if (canSend(this.context, this.task.record, to, message)) link.send(to, message, lost)
     else lost()
@@ -334,12 +366,21 @@ export class Submission {
     this.output.take({ stream, chunk }, read, acknowledge)
   }
 
-  private giveInput({ peer, leaseId, nodeId }: Attempt): void {
+  private takeLate({ of, message }: Extract<OrderedEffect, { type: 'late-output' }>): void {
+    const acknowledge = (bytes: number): void =>
+      this.context.link.send(of.peer, { type: 'remote_task_output_ack', ...sameAttempt(message), bytes })
+    this.lateOutput
+      .take(of, message)
+      .then(acknowledge, (err: unknown) => this.logger.warn({ err }, 'late output could not be kept'))
+  }
+
+  private giveInput(to: Attempt): void {
+    const { peer, nodeId } = to
     const { link, takesInput } = this.context
     // After a restart of this node, the record of that node may not be here yet. A terminal only runs where input is known.
     if (!hasTerminal(this.task.record.work) && !takesInput(peer))
       return void this.reader.say({ type: 'input-unused', node: nodeId })
-    const attempt = { idempotency_key: this.task.record.idempotencyKey, exec_lease_id: leaseId }
+    const attempt = attemptFields(this.task.record.idempotencyKey, to)
     this.input?.begin((piece) => link.send(peer, { type: 'remote_task_input', ...attempt, ...piece }))
   }
 

@@ -1,10 +1,11 @@
-import type { Clock, CodedError, Logger, PeerId } from '../../base/index.ts'
+import type { Clock, CodedError, Logger, PeerId, TaskId } from '../../base/index.ts'
 import type {
+  Binding,
   ComeHome,
+  EarlierAttempt,
   FilesProgress,
   JournalStore,
   OutputLogs,
-  RefusedFiles,
   SubmitterEvent,
   TaskMessage,
   TaskRecord,
@@ -26,16 +27,29 @@ export const SETTLING_MS = 3000
 export interface Homecomings {
   /** Calls back after a while, unless the node stops. */
   later(callback: () => void): void
-  /** @throws CodedError */
-  bringHome(record: TaskRecord, report: (progress: FilesProgress) => void): Promise<ComeHome>
+  /** @param of an earlier attempt instead of the one that has ended the task. @throws CodedError */
+  bringHome(
+    record: TaskRecord,
+    report: (progress: FilesProgress) => void,
+    of?: EarlierAttempt,
+  ): Promise<ComeHome>
   /** The folder of a task that no node executes goes along as it is now. @throws CodedError */
   lookAgain(record: TaskRecord): Promise<void>
   /** Deletes them at the worker. @throws CodedError */
-  drop(record: TaskRecord): Promise<void>
-  /** The task has the results of another attempt, so this worker need not keep its own. */
-  refuse(record: TaskRecord, files: RefusedFiles): void
+  drop(record: TaskRecord, of?: EarlierAttempt): Promise<void>
+  /** The worker of an earlier attempt need not keep its files any more. */
+  release(record: TaskRecord, of: EarlierAttempt): void
   /** The files of the task are home, so neither the worker nor this node has to keep them. */
   forget(record: TaskRecord): void
+}
+
+/** See `Binder`. */
+interface Bindings {
+  judge(record: TaskRecord, worker: PeerId, hasLeader: boolean): Binding | undefined
+  canBind(record: TaskRecord, worker: PeerId): boolean
+  readonly isMajorityAway: boolean
+  watch(): void
+  bindAll(): Promise<void>
 }
 
 /** The parts of the node that all submissions share. */
@@ -63,6 +77,13 @@ export interface SubmitterContext {
   readonly takesInput: (peer: PeerId) => boolean
   readonly runsSchedulesOf: (author: PeerId) => boolean
   readonly homecomings: Homecomings
+  readonly binder: Bindings
+  /** See `RollCall`. */
+  readonly rollCall: {
+    start(unfinished: readonly TaskRecord[]): void
+    isSettled(task: TaskId): boolean
+    obstacleOf(task: TaskId): Promise<string | undefined>
+  }
   readonly fatal: (error: CodedError) => void
   /** The stores are about to be closed, so nothing new may begin. */
   readonly isStopped: () => boolean

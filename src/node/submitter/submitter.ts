@@ -24,6 +24,7 @@ import {
   newTraceparent,
   readableRecords,
   SubmittedTask,
+  sameAttempt,
   type TaskMessage,
   type TaskRecord,
   takesTurns,
@@ -37,6 +38,7 @@ import { followDependency } from './dependencies.ts'
 import { memberReader } from './group-output.ts'
 import { groupFields } from './group-request.ts'
 import { driveGroup } from './group-round.ts'
+import { lateLogKey } from './late-output.ts'
 import { LeaseReturns } from './lease-returns.ts'
 import { batchFields, type NewTask } from './new-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
@@ -57,6 +59,9 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'i
   readonly spanMs: (ttlMs: number) => number
   readonly rights: Pick<Rights, 'role'>
 }
+
+const lateLogsOf = ({ taskId, earlier = [] }: TaskRecord): readonly string[] =>
+  earlier.map((attempt) => lateLogKey(taskId, attempt))
 
 export class Submitter {
   private readonly init: SubmitterInit
@@ -102,8 +107,10 @@ export class Submitter {
     })
     records.sort((a, b) => (a.endedUnixMs ?? a.createdUnixMs) - (b.endedUnixMs ?? b.createdUnixMs))
     const logs = new Set(await outputs.keys())
-    for (const key of unreadable) logs.delete(key)
+    for (const key of logs) if (unreadable.includes(key.replace(/-.*/, ''))) logs.delete(key)
+    this.init.rollCall.start(records.filter(({ endedUnixMs }) => endedUnixMs === undefined))
     for (const record of records) {
+      for (const key of lateLogsOf(record)) logs.delete(key)
       const submission = this.adopt(record, undefined)
       const known = knownOutputEndOf(record)
       const hasOutput = logs.delete(record.taskId) || known > 0
@@ -114,6 +121,7 @@ export class Submitter {
       if (hasTerminal(record.work)) submission.endUnseen()
     }
     for (const submission of this.unfinished()) this.awaitOthers(submission, SETTLING_MS)
+    if (this.open.size > 0) this.init.binder.watch()
     await Promise.all([...logs].map((key) => outputs.remove(key)))
   }
 
@@ -124,11 +132,11 @@ export class Submitter {
    */
   submit(request: RunRequest, reader?: Report): Submission {
     const { on, demand = {}, attached = true, fallback = 'local', traceparent, deadlineUnixMs } = request
-    const { name, names, folder } = request
+    const { name, names, folder, mayBind } = request
     const work = workOf(request)
     const batch = batchFields(request)
     const followsChanges = Object.keys(batch).length > 0
-    const task = { work, name, on, demand, attached, fallback, traceparent, deadlineUnixMs, names }
+    const task = { work, name, on, demand, attached, fallback, mayBind, traceparent, deadlineUnixMs, names }
     return this.submitWork(
       {
         ...task,
@@ -210,13 +218,21 @@ export class Submitter {
     return this.unfinished().flatMap(({ task }) => task.record.attempt?.peer ?? [])
   }
 
-  leaseEnded(key: ScopeKey, leaseId: LeaseId, how: 'released' | 'expired'): void {
-    this.open.get(key.slice('task:'.length) as TaskId)?.leaseEnded(leaseId, how)
+  leaseEnded(key: ScopeKey, leaseId: LeaseId, how: 'released' | 'expired' | 'forced'): void {
+    this.openWith(key)?.leaseEnded(leaseId, how)
+  }
+
+  leaseRevoked(key: ScopeKey, leaseId: LeaseId): void {
+    this.openWith(key)?.handle({ type: 'lease-revoked', leaseId, isForced: false })
+  }
+
+  private openWith(key: ScopeKey): Submission | undefined {
+    return this.open.get(key.slice('task:'.length) as TaskId)
   }
 
   /** Whether the key is that of a task of this node that was never offered to any. So nobody has used a lease for it. */
   isNew(key: ScopeKey): boolean {
-    return this.open.get(key.slice('task:'.length) as TaskId)?.task.record.attempts === 0
+    return this.openWith(key)?.task.record.attempts === 0
   }
 
   /** Reports ended leases in bulk, when it is no longer known how each of them ended. */
@@ -228,7 +244,7 @@ export class Submitter {
   }
 
   /**
-   * Attached tasks end with their submitter. Detached tasks go on, and this node continues them after its restart.
+   * Attached tasks end with their submitter. Detached tasks are bound and go on, and this node continues them after its restart.
    * Resolves when all attached tasks have ended, or have been asked to and `patience` has passed. After that nothing
    * new begins.
    */
@@ -236,7 +252,8 @@ export class Submitter {
     this.stage = 'stopping'
     const attached = this.unfinished().filter(({ task }) => task.record.attached)
     for (const submission of attached) submission.cancel()
-    await Promise.race([Promise.all(attached.map(({ ended }) => ended)), patience])
+    const ends = attached.map(({ ended }) => ended)
+    await Promise.race([Promise.all([this.init.binder.bindAll(), ...ends]), patience])
     this.stage = 'stopped'
     this.context.returns.flush()
   }
@@ -293,14 +310,17 @@ export class Submitter {
 
   private receive(from: PeerId, message: TaskMessage): void {
     const submission = this.byKey.get(message.idempotency_key)
-    if (submission !== undefined) submission.handle({ type: 'message', from, message })
-    else if (this.stage !== 'stopped') this.dismiss(from, message)
+    if (submission === undefined) return this.stage === 'stopped' ? undefined : this.dismiss(from, message)
+    const { taskId, attempt } = submission.task.record
+    // A copy of this node must not extend the only lease of an attempt. The worker asks again.
+    const isOnlyLease = message.type === 'remote_task_renew' && attempt?.bound !== undefined
+    if (!isOnlyLease || this.init.rollCall.isSettled(taskId))
+      submission.handle({ type: 'message', from, message })
   }
 
   /** A worker reports on a task that was removed long ago: the worker may stop it and forget it, too. */
   private dismiss(from: PeerId, message: TaskMessage): void {
-    const { idempotency_key, exec_lease_id } = message
-    const attempt = { idempotency_key, exec_lease_id }
+    const attempt = sameAttempt(message)
     if (message.type === 'remote_task_result') {
       this.init.link.send(from, { type: 'remote_task_result_ack', ...attempt })
     } else if (
@@ -344,9 +364,10 @@ export class Submitter {
     }
     const { journal, outputs, logger } = this.init
     const ids = oldest.map(({ task }) => task.taskId)
+    const logs = [...ids, ...oldest.flatMap(({ task }) => lateLogsOf(task.record))]
     journal
       .write(ids.map((key) => ({ key, value: undefined })))
-      .then(() => Promise.all(ids.map((id) => outputs.remove(id))))
+      .then(() => Promise.all(logs.map((key) => outputs.remove(key))))
       .catch((error: unknown) =>
         logger.warn({ err: error }, 'old tasks could not be deleted from the journal'),
       )

@@ -1,22 +1,49 @@
 /**
- * Whether a detached task needs the node that it was submitted to. The user may be about to close the lid of that
- * laptop, and is told first what happens to the task then.
+ * Which machines a detached task needs. The user may be about to close the lid of the laptop that it was submitted to, and
+ * is told first what happens to the task then.
  */
 
 import type { PeerId } from '../../base/index.ts'
 import { isFinal, type TaskRecord } from '../../task/index.ts'
 import type { TaskView } from '../control/views/task-view.ts'
+import type { Scheduler } from '../transport/ports.ts'
+import type { Submission } from './submission.ts'
 
-/** @param voters the voters of the authority. @param leaseTtlMs how long a lease is valid without renewal. */
+/** Longer than the wait for a first lease. */
+const START_MS_MAX = 6000
+
+interface Voters {
+  readonly all: readonly PeerId[]
+  /** Those that this node can reach, itself included. */
+  readonly there: readonly PeerId[]
+}
+
+/** @param leaseTtlMs how long a lease is valid without renewal. */
 export function dependenceOf(
   { state, attempt, group }: TaskRecord,
   self: PeerId,
-  voters: readonly PeerId[],
+  { voters, willBeBound }: { readonly voters: Voters; readonly willBeBound: boolean },
   leaseTtlMs: number,
 ): Pick<TaskView, 'needsThisNode' | 'endsWithinMs'> {
   if (isFinal(state)) return {}
   if (state === 'queued' || state === 'placing' || group !== undefined) return { needsThisNode: 'waits_here' }
   if (attempt?.peer === self) return { needsThisNode: 'runs_here' }
-  const isOnlyVoter = voters.length === 1 && voters[0] === self
-  return isOnlyVoter ? { needsThisNode: 'only_voter', endsWithinMs: leaseTtlMs } : {}
+  if (attempt?.bound !== undefined || (state === 'leasing' && willBeBound)) return {}
+  const others = voters.there.filter((voter) => voter !== self)
+  const needsThisVote = voters.all.includes(self) && 2 * others.length <= voters.all.length
+  return needsThisVote ? { needsThisNode: 'only_voter', endsWithinMs: leaseTtlMs } : {}
+}
+
+/** Resolves when the task runs, uploads its folder, or has to wait for something. */
+export async function untilStarted(submission: Submission, scheduler: Scheduler): Promise<void> {
+  const late = Promise.withResolvers<'late'>()
+  const stopTimer = scheduler.after(START_MS_MAX, () => late.resolve('late'))
+  while (isStarting(submission.task.record))
+    if ((await Promise.race([submission.news(), late.promise])) === 'late') break
+  stopTimer()
+}
+
+function isStarting({ state, folder, history }: TaskRecord): boolean {
+  if (state === 'leasing') return history.at(-1)?.reason !== 'lease_unavailable'
+  return state === 'placing' || (state === 'offered' && folder === undefined)
 }

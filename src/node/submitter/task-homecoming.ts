@@ -1,17 +1,23 @@
 /**
  * Brings the files home that a task has made or changed. It begins when the result is final, and goes on over restarts. While the worker cannot be
- * reached, it tries again now and then, and at once when a user waits for the task.
+ * reached, it tries again now and then, and at once when a user waits for the task. The files of earlier attempts come only on request.
  */
 import { CodedError, LIMITS, toCodedError } from '../../base/index.ts'
-import type { ComeHome, FilesProgress, RefusedFiles, TaskRecord } from '../../task/index.ts'
+import {
+  type ComeHome,
+  type EarlierAttempt,
+  type FilesProgress,
+  type TaskRecord,
+  withUnfetchedFiles,
+} from '../../task/index.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
 interface TaskHomecomingInit {
   readonly context: Pick<SubmitterContext, 'homecomings' | 'isStopped'>
   readonly record: () => TaskRecord
   readonly report: (progress: FilesProgress) => void
-  /** Called after each try. */
-  readonly told: (home: ComeHome) => void
+  /** Called after each try. @param attempt the number of the earlier attempt whose files are meant. */
+  readonly told: (home: ComeHome, attempt?: number) => void
 }
 
 /** Whether the folder is looked at again before the task is placed. */
@@ -21,6 +27,8 @@ export const needsNewLook = ({ folder, attempts }: TaskRecord): boolean =>
 export class TaskHomecoming {
   private readonly init: TaskHomecomingInit
   private trying: Promise<void> | undefined
+  /** One download at a time, because they share the folder. */
+  private earlierTry: Promise<unknown> = Promise.resolve()
 
   constructor(init: TaskHomecomingInit) {
     this.init = init
@@ -41,30 +49,52 @@ export class TaskHomecoming {
     return this.trying
   }
 
-  /** For a user who wants files that would stay at the worker. @throws CodedError `task.files_absent` */
-  async get(): Promise<void> {
-    this.requireFiles()
+  /** For a user who wants files that would stay at the worker. @throws CodedError `task.files_absent`, and `net.*` for an earlier attempt */
+  async get(attempt?: number): Promise<void> {
+    const earlier = this.earlierMeant(attempt)
+    if (earlier !== undefined) return await this.getEarlier(earlier.number)
     if (this.init.record().folder?.home?.state !== 'home') await this.try(true)
   }
 
   /** Deletes the files at the worker. @throws CodedError `task.files_absent`, `net.*` */
-  async drop(): Promise<void> {
-    this.requireFiles()
-    if (this.init.record().folder?.home?.state === 'home') return
-    await this.init.context.homecomings.drop(this.init.record())
-    this.init.told(homeWith({ state: 'home' }))
+  async drop(attempt?: number): Promise<void> {
+    const { context, record, told } = this.init
+    const earlier = this.earlierMeant(attempt)
+    if ((earlier ?? record().folder)?.home?.state === 'home') return
+    await context.homecomings.drop(record(), earlier)
+    told(homeWith({ state: 'home' }), earlier?.number)
   }
 
-  private requireFiles(): void {
-    const { outcome, taskId } = this.init.record()
-    if (outcome?.files === undefined) throw new CodedError('task.files_absent', { taskId })
+  /** Without a number: the files of the result, or else the newest ones that an earlier attempt has left. */
+  private earlierMeant(attempt: number | undefined): EarlierAttempt | undefined {
+    const record = this.init.record()
+    const { outcome, taskId, earlier = [] } = record
+    const isOfResult = attempt === undefined || attempt === record.attempt?.number
+    if (isOfResult && outcome?.files !== undefined) return undefined
+    const withFiles = earlier.filter((one) => one.outcome?.files !== undefined)
+    const meant = withFiles.findLast(({ number }) => attempt === undefined || number === attempt)
+    if (meant === undefined) throw new CodedError('task.files_absent', { taskId })
+    return meant
+  }
+
+  private getEarlier(number: number): Promise<void> {
+    const { context, record, report, told } = this.init
+    const bring = async (): Promise<void> => {
+      const earlier = withUnfetchedFiles(record()).find((one) => one.number === number)
+      if (earlier !== undefined) told(await context.homecomings.bringHome(record(), report, earlier), number)
+    }
+    const done = this.earlierTry.then(bring)
+    this.earlierTry = done.catch(() => undefined)
+    return done
   }
 
   /** The record on disk says what became of the files. Until then a crash would make this node ask for them again. */
-  recorded(refused?: RefusedFiles): void {
-    const { context, record } = this.init
-    if (refused !== undefined) return context.homecomings.refuse(record(), refused)
-    if (record().folder?.home?.state === 'home') context.homecomings.forget(record())
+  recorded(attempt?: number): void {
+    const { context } = this.init
+    const record = this.init.record()
+    const earlier = record.earlier?.find(({ number }) => number === attempt)
+    if (earlier !== undefined) context.homecomings.release(record, earlier)
+    else if (record.folder?.home?.state === 'home') context.homecomings.forget(record)
   }
 
   private async bring(isAsked: boolean): Promise<void> {

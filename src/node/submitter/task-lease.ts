@@ -12,7 +12,7 @@ import {
   type ScopeKey,
   toCodedError,
 } from '../../base/index.ts'
-import type { ClockReading, SubmitterEvent, TaskRecord } from '../../task/index.ts'
+import type { LeaseTerms, SubmitterEvent, TaskRecord } from '../../task/index.ts'
 import { obstacleOfRefusal } from '../members/order-bars.ts'
 import type { SubmitterContext } from './submitter-context.ts'
 
@@ -39,7 +39,7 @@ const WITHDRAWN: SubmitterEvent = {
 
 interface TaskLeaseInit {
   readonly context: SubmitterContext
-  readonly task: Pick<TaskRecord, 'taskId' | 'schedule'>
+  readonly record: () => TaskRecord
   readonly ttlMs: number
   readonly logger: Logger
   readonly tell: (event: SubmitterEvent) => void
@@ -98,13 +98,18 @@ export class TaskLease {
   }
 
   private async grant(holder: PeerId): Promise<SubmitterEvent | undefined> {
-    const { context, ttlMs: leaseTtlMs } = this.init
-    const { taskId, schedule } = this.init.task
+    const { context } = this.init
+    const record = this.init.record()
+    const { taskId, schedule } = record
     const scopeKey = `task:${taskId}` as ScopeKey
     if (schedule !== undefined && !context.runsSchedulesOf(schedule.author)) return WITHDRAWN
-    const ttlMs = Math.min(leaseTtlMs, LIMITS.firstLeaseTtlMsMax)
-    const reading = await this.readClock(holder, ttlMs * READING_AGE_PART)
-    if ('type' in reading) return reading
+    const obstacle = await context.rollCall.obstacleOf(taskId)
+    if (obstacle !== undefined) return { type: 'lease-held', detail: obstacle }
+    const terms = await this.termsFor(holder)
+    if ('type' in terms) return terms
+    const { ttlMs } = terms.start
+    if (context.binder.canBind(record, holder) && context.binder.isMajorityAway)
+      return await this.unavailable(holder, new CodedError('authority.no_leader').message)
     try {
       context.returns.flush()
       // The request may be applied from this point on, so the clock reading must be older.
@@ -115,8 +120,8 @@ export class TaskLease {
       const askedAt = context.scheduler.now()
       const { answer } = await context.authority.execute(command, FIRST_LEASE_DEADLINE_MS)
       context.events.counts.leaseGrant.observe((context.scheduler.now() - askedAt) / 1000)
-      const start = { ...reading, ttlMs }
-      return { type: 'lease-granted', leaseId: answer.id as LeaseId, ttlMs: leaseTtlMs, start }
+      const binding = context.binder.judge(record, holder, true)
+      return { type: 'lease-granted', leaseId: answer.id as LeaseId, ...terms, binding }
     } catch (thrown) {
       const { code, message: detail } = toCodedError(thrown)
       if (code === 'node.stopping') return undefined
@@ -124,14 +129,25 @@ export class TaskLease {
       if (code === 'schedule.changed' || code === 'schedule.unknown') return WITHDRAWN
       const reason = obstacleOfRefusal(code)
       if (reason !== undefined) return { type: 'holder-barred', reason, detail }
-      return { type: 'lease-unavailable', detail }
+      return await this.unavailable(holder, detail)
     }
   }
 
-  /** A worker that does not answer this question cannot use a lease either. */
-  private async readClock(holder: PeerId, ageMsMax: number): Promise<ClockReading | SubmitterEvent> {
+  /** The clock is read again, because a bound attempt must start within the first span too. */
+  private async unavailable(holder: PeerId, detail: string): Promise<SubmitterEvent> {
+    const cause = this.init.context.binder.judge(this.init.record(), holder, false)?.cause
+    if (cause === undefined) return { type: 'lease-unavailable', detail }
+    const terms = await this.termsFor(holder)
+    return 'type' in terms ? terms : { type: 'lease-unavailable', detail, unleased: { ...terms, cause } }
+  }
+
+  /** Reads the clock of the worker. One that does not answer this question cannot use a lease either. */
+  private async termsFor(holder: PeerId): Promise<LeaseTerms | SubmitterEvent> {
+    const { context, ttlMs } = this.init
+    const firstTtlMs = Math.min(ttlMs, LIMITS.firstLeaseTtlMsMax)
     try {
-      return await this.init.context.clocks.read(holder, ageMsMax)
+      const reading = await context.clocks.read(holder, firstTtlMs * READING_AGE_PART)
+      return { ttlMs, start: { ...reading, ttlMs: firstTtlMs } }
     } catch (thrown) {
       return { type: 'holder-barred', reason: 'worker_lost', detail: toCodedError(thrown).message }
     }

@@ -5,8 +5,9 @@
  */
 
 import { CodedError, LIMITS, present } from '../../base/index.ts'
-import type { OutputLog } from '../../task/index.ts'
+
 import type { LogEvent, LogRequest } from '../control/views/task-view.ts'
+import type { ReadableLog } from './late-output.ts'
 
 /** The task whose output is read. */
 export interface PrintingTask {
@@ -25,7 +26,7 @@ const LOOK_BACK_BYTES = 64 * 1024
  * @throws CodedError `node.stopping` when `signal` aborted before the end
  */
 export async function readTaskLog(
-  log: OutputLog,
+  log: ReadableLog,
   task: PrintingTask,
   { follow, tail }: Omit<LogRequest, 'taskId'>,
   report: (event: LogEvent) => Promise<void>,
@@ -50,7 +51,7 @@ export async function readTaskLog(
 
 /** Reports a part of the output between `at` and `end`. @returns the position after that part */
 export async function readOn(
-  log: OutputLog,
+  log: ReadableLog,
   at: number,
   end: number,
   report: (event: LogEvent) => Promise<void>,
@@ -75,7 +76,7 @@ export async function readOn(
  * The position to read from. If the tail reaches further back than the log does, this is a position that was removed,
  * so that the reader is told about the gap.
  */
-export async function beginning(log: OutputLog, end: number, tail: LogRequest['tail']): Promise<number> {
+export async function beginning(log: ReadableLog, end: number, tail: LogRequest['tail']): Promise<number> {
   if (tail === undefined) return 0
   if ('from' in tail) return tail.from
   if ('bytes' in tail) return Math.max(0, end - tail.bytes)
@@ -93,7 +94,7 @@ export async function beginning(log: OutputLog, end: number, tail: LogRequest['t
  * The starts of at least the last `count` lines: after every line feed before the last byte, and at the first byte that
  * the task printed.
  */
-async function lineStarts(log: OutputLog, from: number, end: number, count: number): Promise<number[]> {
+async function lineStarts(log: ReadableLog, from: number, end: number, count: number): Promise<number[]> {
   const starts = from === 0 ? [0] : []
   for (let at = from; at < end; ) {
     const pieces = await log.read(at, LIMITS.outputReadBytesMax)

@@ -1,7 +1,10 @@
 import {
+  attemptLabel,
   cancelLatencyMs,
+  type EarlierAttempt,
   hasTerminal,
   holdOf,
+  mayBeRunning,
   type OutputLog,
   type TaskRecord,
   timeoutMsOf,
@@ -25,6 +28,9 @@ export function taskView(record: TaskRecord): TaskView {
       members: record.group.members.map(({ taskId, nodeId: node }) => ({ taskId, node })),
     }),
     leaseId: attempt?.leaseId,
+    ...(attempt?.bound && record.state !== 'queued' && { bound: attempt.bound }),
+    ...(attempt?.awaySinceUnixMs &&
+      record.endedUnixMs === undefined && { awaySinceUnixMs: attempt.awaySinceUnixMs }),
     reason: record.reason,
     createdUnixMs: record.createdUnixMs,
     endedUnixMs: record.endedUnixMs,
@@ -33,7 +39,7 @@ export function taskView(record: TaskRecord): TaskView {
     error: record.error,
     errorCode: outcome?.errorCode,
     left: outcome?.left,
-    ...(outcome?.quiet === false ? { mayBeRunning: true } : {}),
+    ...(mayBeRunning(record) ? { mayBeRunning: true } : {}),
     ...(record.folder === undefined
       ? {}
       : { folder: { path: record.folder.path, home: record.folder.home } }),
@@ -67,7 +73,21 @@ export function taskDetailView(
     starts: record.starts,
     finalResults: record.finalResults,
     refusedResults: record.refusedResults,
+    ...(record.attempt && { execution: `${record.taskId}-${attemptLabel(record.attempt)}` }),
+    ...(record.earlier && { earlierAttempts: record.earlier.map(earlierView) }),
     outputBytes: output.end,
     outputBytesKept: output.end - output.begin,
   }
+}
+
+function earlierView({
+  number: attempt,
+  nodeId: node,
+  outcome,
+  home,
+}: EarlierAttempt): NonNullable<TaskDetailView['earlierAttempts']>[number] {
+  if (outcome === undefined) return { attempt, node }
+  const { exitCode, signal, error, files } = outcome
+  const end = error ?? (signal === undefined ? `exit code ${exitCode}` : `ended by ${signal}`)
+  return { attempt, node, end, exitCode, files: files && { files: files.files, bytes: files.bytes }, home }
 }

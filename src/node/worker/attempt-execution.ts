@@ -65,7 +65,8 @@ export class AttemptExecution {
   begin(record: OfferRecord): void {
     const { context, leases } = this.init
     // The offer may have travelled for so long that the work would have to stop as soon as it began.
-    const lost = leases?.tick(context.clock.now())
+    const now = context.clock.now()
+    const lost = leases?.isOfferStale(now) === true ? 'lease-lost' : leases?.tick(now)
     if (lost !== undefined) return this.notStarted(lost, 'the offer came too late: its lease is nearly over')
     if (record.work !== undefined && isMember(record.work))
       this.seat = present(context.groups, 'the groups of a worker').take(record, this.init.stop)
@@ -101,6 +102,11 @@ export class AttemptExecution {
     }
     const close = (): void => this.init.context.artifacts?.close(executionIdOf(record))
     void Promise.resolve(this.execution?.ended).then(close)
+  }
+
+  /** Keeps what the command had made when this node stopped. */
+  async recoverFiles(): Promise<Outcome['files']> {
+    return await this.files?.recover()
   }
 
   extend(deadline: ExecutionDeadline): void {

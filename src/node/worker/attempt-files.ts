@@ -12,7 +12,7 @@ import {
 } from '../../task/index.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-/** Stops after which the task may run elsewhere, so that nobody wants what this attempt has made. */
+/** Stops that end the task. After any other it may run elsewhere, so its end does not wait for a full disk. */
 const GIVES_RESULTS: ReadonlySet<StopCause | 'stopped'> = new Set([
   'cancelled',
   'timeout',
@@ -95,8 +95,9 @@ export class AttemptFiles {
     // A command that ended by itself just before a stop keeps its result.
     const isOwn = outcome.cause === 'exited' || this.stopped === undefined
     const isWanted = isOwn || (this.stopped !== undefined && GIVES_RESULTS.has(this.stopped))
-    const isOver = outcome.quiet && isWanted && outcome.cause !== 'lease-lost'
-    void (isOver ? this.withFiles(outcome) : this.withoutFiles(outcome)).then((told) => {
+    const isResult = isWanted && outcome.cause !== 'lease-lost'
+    const collected = isResult ? () => this.withFiles(outcome) : () => this.withLeftFiles(outcome)
+    void (outcome.quiet ? collected() : Promise.resolve(outcome)).then((told) => {
       this.settled.resolve()
       ended(told)
     })
@@ -116,12 +117,23 @@ export class AttemptFiles {
     }
   }
 
-  /** The next command in this folder can have the copy. */
-  private async withoutFiles(outcome: Outcome): Promise<Outcome> {
+  private async withLeftFiles(outcome: Outcome): Promise<Outcome> {
+    const files = await this.recover()
+    return files === undefined ? outcome : { ...outcome, files }
+  }
+
+  /** Keeps what an interrupted command has made, so that its user can fetch it. The next command in this folder can have the copy. */
+  async recover(): Promise<Outcome['files']> {
     const { context, record } = this.init
+    try {
+      const files = await context.files.collect(record, false, AbortSignal.abort())
+      if (files !== undefined && files.files > 0) return files
+    } catch (thrown) {
+      context.logger.warn({ err: toCodedError(thrown) }, 'the files of an interrupted task could not be kept')
+    }
     const warn = (thrown: unknown): void =>
       context.logger.warn({ err: toCodedError(thrown) }, 'the copy of a folder could not be given back')
-    if (outcome.quiet) await context.files.leave(record).catch(warn)
-    return outcome
+    await context.files.leave(record).catch(warn)
+    return undefined
   }
 }

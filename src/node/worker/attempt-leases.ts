@@ -4,11 +4,14 @@
  * its own span, which `HeldLease` counts from the moment when the renewal request was sent, and each is renewed after a
  * third of it. The execution must be quiet before the earlier one ends.
  *
+ * A bound attempt does not depend on the authority's lease, and may have none. It renews the lease as long as that exists,
+ * so that admins see it and can revoke it.
+ *
  * A request to the submitter is numbered with the time at which it was sent, by this node's own clock, rounded down.
  * The answer repeats the number and so tells from when the new span counts. A number that was never used lies in the
  * past and changes nothing, or lies in the future and is dropped.
  */
-import { HeldLease, type StopBudget } from '../../authority/index.ts'
+import { HeldLease, planLease, type StopBudget } from '../../authority/index.ts'
 import {
   type BootMs,
   bootMs,
@@ -17,7 +20,7 @@ import {
   type Logger,
   toCodedError,
 } from '../../base/index.ts'
-import type { ExecutionDeadline } from '../../exec/index.ts'
+import { type ExecutionDeadline, NO_DEADLINE } from '../../exec/index.ts'
 import type { LeaseStart } from '../../task/index.ts'
 
 export interface Renewed {
@@ -26,7 +29,8 @@ export interface Renewed {
 }
 
 interface AttemptLeasesInit {
-  readonly leaseId: LeaseId
+  readonly leaseId: LeaseId | undefined
+  readonly isBound: boolean
   /** Length of the submitter's lease; `undefined` for a detached task. */
   readonly attachedTtlMs: number | undefined
   readonly driftRatio: number
@@ -45,6 +49,8 @@ interface AttemptLeasesInit {
 const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
 /** A task that still runs after this time gets its full lease. A shorter task costs the authority no renewal. */
 const FULL_LEASE_AFTER_MS = 250
+/** How long one try to renew an overdue lease looks for a leader. The majority may be away all night. */
+const OVERDUE_TRY_MS = 2000
 
 export class AttemptLeases {
   private readonly init: AttemptLeasesInit
@@ -53,17 +59,35 @@ export class AttemptLeases {
   private lastSequence = -1
   private wasRenewed = false
   private isOver = false
+  private isBound: boolean
+  /** An offer that is taken up after this time has travelled for too long. */
+  private staleAt = NEVER
+  /** The span of a bound attempt has ended without a renewal. A new leader gives every lease a full span, so it may still exist. */
+  private overdue: { readonly ttlMs: number; readonly tryAt: BootMs } | undefined
 
   constructor(init: AttemptLeasesInit) {
     this.init = init
+    this.isBound = init.isBound
   }
 
   /** Starts both leases. @param fullTtlMs the TTL to renew with; the lease is granted for a shorter time (ADR 0028). */
   begin({ clockMs, ttlMs }: LeaseStart, fullTtlMs: number): void {
-    const { attachedTtlMs, now } = this.init
+    const { leaseId, attachedTtlMs, now, driftRatio, stopBudget } = this.init
     const isShort = ttlMs < fullTtlMs
-    this.authority = this.held(clockMs, ttlMs, isShort ? bootMs(now() + FULL_LEASE_AFTER_MS) : undefined)
+    if (this.isBound) this.staleAt = planLease(clockMs, ttlMs, driftRatio, stopBudget).termAt
+    if (leaseId !== undefined)
+      this.authority = this.held(clockMs, ttlMs, isShort ? bootMs(now() + FULL_LEASE_AFTER_MS) : undefined)
     if (attachedTtlMs !== undefined) this.submitter = this.held(clockMs, attachedTtlMs)
+  }
+
+  /** A worker forgets finished attempts after a while, so only the age of an offer shows that it is a late repetition. */
+  isOfferStale(now: BootMs): boolean {
+    return now >= this.staleAt
+  }
+
+  bind(): void {
+    this.isBound = true
+    this.tellDeadline()
   }
 
   /** Keeps the lease of an attempt that ended before this node restarted, until its result is acknowledged. */
@@ -82,6 +106,8 @@ export class AttemptLeases {
   /** The earlier end of the leases; `undefined` before they have started. */
   get deadline(): ExecutionDeadline | undefined {
     const [one, other] = [this.authority?.plan, this.submitter?.plan]
+    if (this.isBound)
+      return other === undefined ? NO_DEADLINE : { termAt: other.termAt, killAt: other.killAt }
     if (one === undefined) return undefined
     return {
       termAt: bootMs(Math.min(one.termAt, other?.termAt ?? NEVER)),
@@ -92,14 +118,16 @@ export class AttemptLeases {
   /** The lease that ends first. The guardian may notice the end before this node does. */
   get first(): 'lease-lost' | 'submitter-lost' {
     const { authority, submitter } = this
-    const isSubmitters = submitter !== undefined && submitter.plan.termAt < (authority?.plan.termAt ?? NEVER)
+    const authorityEndsAt = this.isBound ? NEVER : (authority?.plan.termAt ?? NEVER)
+    const isSubmitters = submitter !== undefined && submitter.plan.termAt < authorityEndsAt
     return isSubmitters ? 'submitter-lost' : 'lease-lost'
   }
 
   /** `tick` has nothing to do before this time. */
   get dueAt(): BootMs {
     if (this.isOver) return NEVER
-    return bootMs(Math.min(this.authority?.dueAt ?? NEVER, this.submitter?.dueAt ?? NEVER))
+    const authorityAt = this.authority?.dueAt ?? this.overdue?.tryAt ?? NEVER
+    return bootMs(Math.min(authorityAt, this.submitter?.dueAt ?? NEVER))
   }
 
   /** Renews the leases that are due. @returns the lease that cannot be kept, once; after that nothing is renewed. */
@@ -107,7 +135,15 @@ export class AttemptLeases {
     if (this.isOver) return undefined
     const { authority } = this
     const [byAuthority, bySubmitter] = [authority?.tick(now), this.submitter?.tick(now)]
-    if (byAuthority === 'lost' || byAuthority === 'revoked') return this.lost('lease-lost')
+    if (byAuthority === 'revoked' || (byAuthority === 'lost' && !this.isBound)) return this.lost('lease-lost')
+    if (authority && byAuthority === 'lost') {
+      this.authority = undefined
+      this.overdue = { ttlMs: authority.ttlMs, tryAt: now }
+    }
+    // A quarantined node may use the rest of its lease, and no more.
+    if (this.isBound && this.authority === undefined && !this.init.mayRenew()) return this.lost('lease-lost')
+    if (this.overdue !== undefined && now >= this.overdue.tryAt)
+      void this.renewOverdue(now, this.overdue.ttlMs)
     if (bySubmitter === 'lost') return this.lost('submitter-lost')
     if (authority && byAuthority === 'renew' && this.init.mayRenew()) void this.renew(authority)
     if (bySubmitter === 'renew') this.send(now)
@@ -127,6 +163,7 @@ export class AttemptLeases {
    */
   keep(): void {
     this.submitter = undefined
+    this.overdue = undefined
   }
 
   /** Stops all renewals. */
@@ -154,7 +191,8 @@ export class AttemptLeases {
   }
 
   private held(from: BootMs, ttlMs: number, renewAt?: BootMs): HeldLease {
-    const { leaseId, driftRatio, stopBudget: budget } = this.init
+    // The submitter's lease has no id of its own.
+    const { leaseId = 0 as LeaseId, driftRatio, stopBudget: budget } = this.init
     return new HeldLease({ leaseId, ttlMs, from, driftRatio, budget, ...(renewAt && { renewAt }) })
   }
 
@@ -171,6 +209,25 @@ export class AttemptLeases {
       if (error.code === 'lease.revoked') this.revoked()
       else if (isGone(error)) authority.refused()
       this.init.logger.warn({ err: error }, 'a lease could not be renewed')
+    }
+  }
+
+  private async renewOverdue(now: BootMs, ttlMs: number): Promise<void> {
+    this.overdue = { ttlMs, tryAt: bootMs(now + ttlMs / 3) }
+    this.wasRenewed = true
+    try {
+      const renewed = await this.init.renew(Math.min(OVERDUE_TRY_MS, ttlMs / 3))
+      if (this.overdue === undefined) return
+      this.overdue = undefined
+      this.takeUp(renewed)
+    } catch (thrown) {
+      const error = toCodedError(thrown)
+      if (!isGone(error) || this.overdue === undefined) return
+      this.overdue = undefined
+      if (error.code !== 'lease.revoked')
+        return this.init.logger.info({ err: error }, 'a bound task continues without its lease')
+      this.authority = this.held(now, ttlMs)
+      this.revoked()
     }
   }
 

@@ -18,6 +18,8 @@ import {
   type RemainingProcess,
 } from '../../exec/index.ts'
 import {
+  type AttemptName,
+  attemptLabel,
   type Command,
   type FunctionCall,
   type OfferRecord,
@@ -26,15 +28,12 @@ import {
 } from '../../task/index.ts'
 
 /** The id of the single execution that an attempt can have. */
-export function executionIdOf({
-  taskId,
-  leaseId,
-}: Pick<OfferRecord, 'leaseId'> & { taskId: number | string }): ExecutionId {
-  return `${taskId}-${leaseId ?? 'local'}` as ExecutionId
+export function executionIdOf(attempt: AttemptName & { readonly taskId: number | string }): ExecutionId {
+  return `${attempt.taskId}-${attemptLabel(attempt)}` as ExecutionId
 }
 
 /**
- * @param deadline `undefined`: the task runs on the node that it was submitted to, until that node ends it.
+ * @param deadline `undefined`: no lease limits the execution.
  * @param given variables of the node, such as those that select GPUs. The task's own variables cannot override them.
  */
 export function commandSpec(

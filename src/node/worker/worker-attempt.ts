@@ -15,6 +15,8 @@ import {
 } from '../../base/index.ts'
 import type { WindowSize } from '../../exec/index.ts'
 import {
+  type AttemptFields,
+  attemptFields,
   attemptKey,
   commandOf,
   encodeOfferRecord,
@@ -69,7 +71,7 @@ export class WorkerAttempt {
     this.context = context
     this.task = task
     const { record } = task
-    this.key = attemptKey(record.idempotencyKey, record.leaseId)
+    this.key = attemptKey(record.idempotencyKey, record)
     const traceId = traceIdOf(record.traceparent)
     this.logger = context.logger.child({
       task: record.taskId,
@@ -77,7 +79,7 @@ export class WorkerAttempt {
       ...(traceId === undefined ? {} : { traceId }),
     })
     this.watch = new AttemptWatch(context.clock, context.standing, record)
-    this.leases = record.leaseId === undefined ? undefined : this.createLeases(record.leaseId)
+    this.leases = (record.leaseId ?? record.serial) === undefined ? undefined : this.createLeases()
     // An echo must not wait for the disk, and nobody reads a terminal later.
     const isKept = this.isDetached && !this.hasTerminal
     this.spool = isKept || hasSpool ? this.createSpool(hasSpool) : undefined
@@ -114,7 +116,8 @@ export class WorkerAttempt {
   /** @param quiet whether everything that had started before the restart is proven to be gone. */
   async recover(quiet: boolean): Promise<void> {
     await this.spool?.recover()
-    await this.handle({ type: 'recovered', quiet, outputBytes: this.output.totalBytes })
+    const files = quiet && this.task.record.starts > 0 ? await this.execution.recoverFiles() : undefined
+    await this.handle({ type: 'recovered', quiet, outputBytes: this.output.totalBytes, files })
   }
 
   acknowledgeOutput(bytes: number): void {
@@ -225,6 +228,8 @@ export class WorkerAttempt {
         return this.begin()
       case 'end-execution':
         return this.execution.end(this.task.record.stopCause ?? 'stopped')
+      case 'bind':
+        return this.leases?.bind()
       case 'release-lease':
         return this.giveBack(effect.leaseId)
       case 'keep-lease':
@@ -284,9 +289,9 @@ export class WorkerAttempt {
     this.say({ type: 'remote_task_input_read', ...this.names(), bytes })
   }
 
-  private names(): Pick<TaskMessage, 'idempotency_key' | 'exec_lease_id'> {
-    const { idempotencyKey, leaseId } = this.task.record
-    return { idempotency_key: idempotencyKey, exec_lease_id: leaseId }
+  private names(): AttemptFields {
+    const { record } = this.task
+    return attemptFields(record.idempotencyKey, record)
   }
 
   private async renew(deadlineMs: number): Promise<Renewed> {
@@ -349,11 +354,11 @@ export class WorkerAttempt {
     this.context.forget(this)
   }
 
-  private createLeases(leaseId: LeaseId): AttemptLeases {
+  private createLeases(): AttemptLeases {
+    const { leaseId, isBound = false, attachedTtlMs } = this.task.record
     const { clock, driftRatio, stopBudget } = this.context
     return new AttemptLeases({
-      leaseId,
-      attachedTtlMs: this.task.record.attachedTtlMs,
+      ...{ leaseId, isBound, attachedTtlMs },
       driftRatio,
       stopBudget,
       logger: this.logger,

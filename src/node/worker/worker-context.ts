@@ -98,7 +98,7 @@ export interface WorkerContext {
   readonly devices: TaskDevices
   readonly files: TaskFiles
   readonly artifacts?: ArtifactFolders
-  readonly config: Pick<NodeConfig, 'paths'>
+  readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks'>
   readonly groups?: GroupSeats
   readonly authority: AuthorityClient
   readonly journal: OfferJournal

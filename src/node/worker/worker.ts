@@ -16,6 +16,7 @@ import { isFunctionHost, type Leftover } from '../../exec/index.ts'
 import { isDrainOver, obstacleOf } from '../../membership/index.ts'
 import {
   attemptKey,
+  attemptNameIn,
   deadlineLeftMs,
   decodeOfferRecord,
   type Envelope,
@@ -26,6 +27,8 @@ import {
   offerFromCancel,
   offerFromEnvelope,
   readableRecords,
+  type StopCause,
+  sameAttempt,
   type TaskMessage,
 } from '../../task/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
@@ -43,7 +46,11 @@ type CancelMessage = Extract<TaskMessage, { type: 'remote_task_cancel' }>
 /**
  * With these reasons the submitter says that the attempt no longer counts. Every other reason is a wish of its user.
  */
-const GIVEN_UP: ReadonlySet<string> = new Set(['stale_lease', 'unknown_task'])
+const GIVEN_UP: ReadonlyMap<string, StopCause> = new Map([
+  ['stale_lease', 'given-up'],
+  ['unknown_task', 'given-up'],
+  ['superseded', 'superseded'],
+])
 
 interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget' | 'taskAround'> {
   readonly journal: JournalStore
@@ -157,8 +164,9 @@ export class Worker {
       void (attempt.ended ? attempt.handle({ type: 'acknowledged' }) : attempt.stop('given-up'))
   }
 
-  runningFor(submitter: PeerId): number {
-    return [...this.book.of(submitter)].filter(({ ended }) => !ended).length
+  /** The ids of the submitter's tasks that have an attempt under way here. */
+  runningFor(submitter: PeerId): readonly number[] {
+    return [...this.book.live].flatMap(({ task }) => (task.submitter === submitter ? task.record.taskId : []))
   }
 
   /** The owner of this machine wants to use a device that this execution has. */
@@ -178,9 +186,9 @@ export class Worker {
   }
 
   private takeUpFinished(records: readonly OfferRecord[]): void {
-    const finished = records.flatMap(({ idempotencyKey, leaseId, state, finishedUnixMs: at, mayBeLeft }) =>
+    const finished = records.flatMap(({ state, finishedUnixMs: at, ...record }) =>
       state === 'finished' && at !== undefined
-        ? [{ key: attemptKey(idempotencyKey, leaseId), at, mayBeLeft: mayBeLeft === true }]
+        ? [{ key: attemptKey(record.idempotencyKey, record), at, mayBeLeft: record.mayBeLeft === true }]
         : [],
     )
     for (const { key, at, mayBeLeft } of finished.sort((one, other) => one.at - other.at))
@@ -241,6 +249,9 @@ export class Worker {
       case 'remote_task_result_ack':
         void this.attemptOf(from, message)?.handle({ type: 'acknowledged' })
         return
+      case 'remote_task_bind':
+        if (this.init.config.bindsTasks) void this.attemptOf(from, message)?.handle({ type: 'bound' })
+        return
       case 'remote_task_cancel':
         return this.onCancel(from, message)
       case 'remote_task_ack':
@@ -286,7 +297,7 @@ export class Worker {
     this.init.events.offerRefused({ submitter: from, taskId, leaseId }, reason)
     this.sayRefused(from, envelope, reason)
     // The submitter returns the lease, so nothing may start under it, even if it is offered again.
-    if (leaseId !== undefined)
+    if (isOfOneLife(envelope))
       this.finished.add(keyOf(envelope), { at: this.init.clock.wall(), mayBeLeft: false })
   }
 
@@ -295,9 +306,8 @@ export class Worker {
     if (!mayBeLeft) this.sayRefused(to, message, 'lease_expired')
   }
 
-  private sayRefused(to: PeerId, { idempotency_key, exec_lease_id }: TaskMessage, detail: Reason): void {
-    const attempt = { idempotency_key, exec_lease_id }
-    this.init.link.send(to, { type: 'remote_task_ack', ...attempt, accepted: false, detail })
+  private sayRefused(to: PeerId, message: TaskMessage, detail: Reason): void {
+    this.init.link.send(to, { type: 'remote_task_ack', ...sameAttempt(message), accepted: false, detail })
   }
 
   private refusal(from: PeerId, envelope: Envelope): Reason | undefined {
@@ -307,14 +317,21 @@ export class Worker {
     const obstacle = obstacleOf(this.init.standing())
     if (obstacle !== undefined) return obstacle
     if (remote && (!this.init.remote.lends || this.init.ignoresFreeze?.(from))) return 'worker_refuses_remote'
-    if (remote && leaseId === undefined) return 'lease_unavailable'
-    if (leaseId !== undefined && this.isOfThePast(envelope)) return 'lease_expired'
+    if (remote && !this.isLeasedEnough(envelope)) return 'lease_unavailable'
+    if (isOfOneLife(envelope) && this.isOfThePast(envelope)) return 'lease_expired'
     // There is one attempt per lease, whatever another message says.
     if (this.book.get(keyOf(envelope)) !== undefined) return 'lease_expired'
     if (leaseId !== undefined && this.book.underLease(leaseId) !== undefined) return 'lease_expired'
+    // No lease keeps a submitter whose journal was restored from offering a bound task a second time.
+    if (this.runningFor(from).includes(envelope.task_id)) return 'attempt_running'
     if ((deadlineLeftMs(envelope, this.init.clock.wall()) ?? 1) <= 0) return 'timed_out'
     if (this.stage !== 'running' || this.running >= LIMITS.workerTasksMax) return 'worker_full'
     return undefined
+  }
+
+  private isLeasedEnough({ bound, exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean {
+    if (bound !== true) return leaseId !== undefined
+    return this.init.config.bindsTasks && (leaseId ?? serial) !== undefined
   }
 
   /** The offer was made before this node restarted, or its lease counts from a reading that this run has not made. */
@@ -326,8 +343,8 @@ export class Worker {
    * Before the restart the node may have started it without a trace in the journal. Then the submitter must not hear
    * that nothing of it executes.
    */
-  private mayBeLeft({ task_id, exec_lease_id: leaseId }: Envelope | CancelMessage): boolean {
-    const id = executionIdOf({ taskId: task_id, leaseId })
+  private mayBeLeft(message: Envelope | CancelMessage): boolean {
+    const id = executionIdOf({ taskId: message.task_id, ...attemptNameIn(message) })
     return this.unquiet.some(({ executionId }) => executionId === id || isFunctionHost(executionId))
   }
 
@@ -336,10 +353,11 @@ export class Worker {
    * is the same as to its offer.
    */
   private onCancel(from: PeerId, cancel: CancelMessage): void {
-    const isGivenUp = GIVEN_UP.has(cancel.reason)
+    const givenUp = GIVEN_UP.get(cancel.reason)
     const known = this.attemptOf(from, cancel)
-    if (known !== undefined) return void known.stop(isGivenUp ? 'given-up' : 'cancelled')
-    if (isGivenUp || this.stage !== 'running') return
+    if (known !== undefined) return void known.stop(givenUp ?? 'cancelled')
+    // The submitter of a revoked attempt waits for an answer.
+    if (givenUp === 'given-up' || this.stage !== 'running') return
     const { exec_lease_id: leaseId } = cancel
     const isTaken = this.book.get(keyOf(cancel)) !== undefined
     if (isTaken || (leaseId !== undefined && this.book.underLease(leaseId) !== undefined)) return
@@ -404,6 +422,10 @@ function isLeft(record: OfferRecord, unquiet: readonly Leftover[]): boolean {
   )
 }
 
+/** Whether only the run of this node whose clock the offer names may start it. */
+const isOfOneLife = ({ exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean =>
+  (leaseId ?? serial) !== undefined
+
 function keyOf(message: TaskMessage): string {
-  return attemptKey(message.idempotency_key, message.exec_lease_id)
+  return attemptKey(message.idempotency_key, attemptNameIn(message))
 }

@@ -123,8 +123,14 @@ it('the worker is told that the results are home until it has heard that', async
   expect(released).toHaveLength(3)
 })
 
-it('a worker whose results the task does not need is told as well', async () => {
-  home.refuse(RECORD, { worker: 'nas' as PeerId, leaseId: undefined })
+it('the worker of an earlier attempt is told as well', async () => {
+  home.release(RECORD, {
+    number: 1,
+    peer: 'nas' as PeerId,
+    nodeId: 'nas' as never,
+    outputBase: 0,
+    outputBytes: 0,
+  })
   await time.run(10)
   expect(released).toHaveLength(1)
 })

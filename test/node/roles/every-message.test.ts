@@ -101,6 +101,7 @@ const MESSAGES: {
   },
   remote_task_result_ack: attempt,
   remote_task_cancel: { ...attempt, task_id: 1, reason: '' },
+  remote_task_bind: attempt,
 }
 
 const [leaseId, ttlMs, scopeKey, nodeId] = [1 as LeaseId, 3000, 'task:1' as ScopeKey, 'old']

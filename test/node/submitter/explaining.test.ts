@@ -16,7 +16,7 @@ const SENTENCES: Readonly<Record<(typeof TASK_STATES)[number], string>> = {
   fallback:
     'was lost on attic (worker_lost); as soon as it is certain that it does not run there any more, it starts again, here or on another node',
   completed: 'has completed on attic',
-  failed: 'has failed: the worker stopped answering while it had the task; exit code 3',
+  failed: 'has failed on attic with exit code 3',
   cancelled: 'was cancelled by its owner',
 }
 

@@ -48,6 +48,8 @@ async function start(disk = new MemoryDisk(), create = true) {
   const submitter = new Submitter({
     self: { peer: HOME, nodeId: 'home' as NodeId },
     scope: 'scope',
+    binder: { canBind: () => false, judge: () => undefined, watch: () => undefined },
+    rollCall: { start: () => undefined, obstacleOf: async () => undefined },
     transport: { self: HOME, onPeer: () => undefined, canReach: () => !world.isAway },
     clock: time,
     scheduler: time,

@@ -14,5 +14,13 @@ test.each([
   ['it runs elsewhere, and only that one votes', at(WORKER), [WORKER], undefined],
   ['it has ended', newRecord({ state: 'completed' }), [HOME], undefined],
 ] as const)('a detached task needs the node that it was given to: %s', (_, record, voters, expected) => {
-  expect(dependenceOf(record, HOME, voters, 1).needsThisNode).toBe(expected)
+  const facts = { voters: { all: voters, there: voters }, willBeBound: false }
+  expect(dependenceOf(record, HOME, facts, 1).needsThisNode).toBe(expected)
+})
+
+test('3 voters of which one is off: a task under a lease needs the vote of its submitter, and a bound one does not', () => {
+  const facts = { voters: { all: [HOME, WORKER, OTHER], there: [HOME, WORKER] }, willBeBound: false }
+  const attempt = { ...newAttempt(WORKER, 'x' as NodeId, 0), bound: 'named_node' } as const
+  expect(dependenceOf(at(WORKER), HOME, facts, 1).needsThisNode).toBe('only_voter')
+  expect(dependenceOf(newRecord({ state: 'running', attempt }), HOME, facts, 1)).toEqual({})
 })

@@ -23,7 +23,7 @@ function ended(tries: (ComeHome | CodedError)[], cause: 'exited' | 'cancelled' =
           return next
         },
         drop: async () => undefined,
-        refuse: () => undefined,
+        release: () => undefined,
         forget: () => undefined,
         later: (callback) => void timers.push(callback),
       },

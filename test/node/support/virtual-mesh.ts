@@ -159,6 +159,7 @@ export interface VirtualNode {
 
 export const TEST_CONFIG = {
   leaseTtlMs: 3000,
+  bindsTasks: true,
   driftRatio: 0.01,
   stopGraceMs: 500,
   remote: { remoteExecute: true, leaseGating: true, lends: true, because: [] },

@@ -93,11 +93,13 @@ describe('a lease for a task', () => {
         events,
         leaseTtlMs: 120_000,
         returns,
+        rollCall: { obstacleOf: async () => undefined },
+        binder: { canBind: () => false, judge: () => undefined },
         scheduler: time,
       }
       const lease = new TaskLease({
         context: context as unknown as SubmitterContext,
-        task: { taskId: taskId('1') },
+        record: () => ({ taskId: taskId('1') }) as never,
         ttlMs: 120_000,
         logger: silentLogger,
         tell,

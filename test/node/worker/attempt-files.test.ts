@@ -33,16 +33,23 @@ it('what the command has made is part of its outcome', async () => {
   expect(await attempt().end(EXITED)).toEqual({ ...EXITED, files: FILES })
 })
 
-it.each([
-  ['lease-lost', 'leave'],
-  ['node-stopping', 'leave'],
-  ['cancelled', 'collect'],
-  ['timeout', 'collect'],
-] as const)('after the stop %s, the attempt asks to %s', async (cause, wanted) => {
-  const { made, asked, end } = attempt()
-  made.stop(cause)
-  await end({ ...EXITED, cause: 'cancelled' })
-  expect(asked).toEqual([wanted])
+it.each(['lease-lost', 'node-stopping', 'cancelled', 'timeout'] as const)(
+  'after the stop %s, what the command has made is kept',
+  async (cause) => {
+    const { made, asked, end } = attempt()
+    made.stop(cause)
+    expect(await end({ ...EXITED, cause: 'cancelled' })).toMatchObject({ files: FILES })
+    expect(asked).toEqual(['collect'])
+  },
+)
+
+it('an interrupted command whose files cannot be kept gives its copy back, and keeps its cause', async () => {
+  const { made, asked, end } = attempt({
+    collect: async () => Promise.reject(new CodedError('files.process_lost')),
+  })
+  made.stop('node-stopping')
+  expect(await end({ ...EXITED, cause: 'cancelled' })).toEqual({ ...EXITED, cause: 'cancelled' })
+  expect(asked).toEqual(['leave'])
 })
 
 it('a folder that may still be written to is neither collected nor given away', async () => {

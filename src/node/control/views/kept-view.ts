@@ -28,5 +28,5 @@ export const keptSchema = z.object({
 export type KeptView = z.infer<typeof keptSchema>
 
 /** What to do with the results of a task that wait at its worker. */
-export const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']) })
+export const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']), attempt: optional(count) })
 export type ResultsRequest = z.infer<typeof resultsRequestSchema>

@@ -31,7 +31,7 @@ export const TASK_STATES = [
 export type TaskState = (typeof TASK_STATES)[number]
 
 export const taskState = z.enum(TASK_STATES)
-const fallback = z.enum(['local', 'none'])
+const fallback = z.enum(['local', 'none', 'wait'])
 
 const filesCount = { files: count, bytes: count }
 
@@ -90,6 +90,10 @@ export const taskSchema = z.object({
   members: optional(list(z.object({ taskId: taskIdField, node: nodeIdField }))),
   /** For people: the task, the retry or the members that it waits for. */
   waits: optional(text),
+  /** Why the task is bound to its node, as a code such as `named_node`. It then needs no lease authority, and does not move. */
+  bound: optional(text),
+  /** Since when the node of a bound task has been out of reach. */
+  awaySinceUnixMs: optional(unixMsField),
   /** Whether the command has a terminal. */
   terminal: optional(z.boolean()),
   /** A code of the reason vocabulary: why the task is where it is. */
@@ -108,7 +112,7 @@ export const taskSchema = z.object({
   mayBeRunning: optional(z.literal(true)),
   /**
    * In the answer to `submit`, when the task stops while this node sleeps or is off: it runs here, it waits here for a place, or
-   * this node is the only voter, so that nobody else can renew the task's lease.
+   * the voters have no majority without this node, so that nobody else can renew the task's lease.
    */
   needsThisNode: optional(z.enum(['runs_here', 'waits_here', 'only_voter'])),
   /** With `only_voter`: when this node sleeps for longer, the other one has to end the task. */
@@ -164,6 +168,23 @@ export const taskDetailSchema = taskSchema.extend({
   finalResults: count,
   /** Results that were refused because a newer attempt had replaced theirs. */
   refusedResults: count,
+  /** The name of the newest attempt's execution at its node. */
+  execution: optional(text),
+  /** Attempts that were given up, and whose output or files are kept apart from those of the task. */
+  earlierAttempts: optional(
+    list(
+      z.object({
+        attempt: count,
+        node: nodeIdField,
+        /** How it ended, for people. Absent until its node has reported that. */
+        end: optional(text),
+        exitCode: optional(number),
+        files: optional(z.object(filesCount)),
+        /** Set once the files were fetched or deleted. */
+        home: optional(comeHomeSchema),
+      }),
+    ),
+  ),
   /** Everything that the task has printed. */
   outputBytes: count,
   /** The newest part of the output, which this node still keeps. */
@@ -235,8 +256,10 @@ export const runRequestSchema = z.object({
   demand: optional(demandSchema),
   /** The command is ended after running for this long. */
   timeoutMs: absent(z.int().positive().max(LIMITS.commandTimeoutMsMax)),
-  /** When the chosen node cannot finish the task: `local` runs it here, `none` lets it fail. The default is `none` with `on`, else `local`. */
+  /** When the chosen node cannot finish the task: `local` runs it here, `none` lets it fail, `wait` waits for that node. Without it, the task may be bound. */
   fallback: optional(fallback),
+  /** `submit` answers only when the task has started or has to wait, so that the answer says which machines it needs. */
+  awaitsStart: optional(z.boolean()),
   /** The W3C Trace Context of the caller. Without a valid one, a trace begins with the task. */
   traceparent: optional(text.max(LIMITS.traceparentCharsMax)),
   /** The task is not started after this time, and is ended when it comes. */
@@ -253,7 +276,7 @@ export const runRequestSchema = z.object({
   array: optional(z.object({ indices: indicesSchema, atOnce: count.min(1).max(LIMITS.arrayAtOnceMax) })),
   /** Standard input follows in a call of its own. Only for `run`. */
   input: optional(z.boolean()),
-  /** The execution of another task, in whose folder and environment the command runs: `TASK-LEASE`, or `TASK-local` without a lease. */
+  /** The execution of another task, in whose folder and environment the command runs: `execution` of its detailed view. */
   inside: optional(text.max(LIMITS.idBytesMax)),
   /** The command gets a terminal for these of its streams, and starts only once. Only for `run`. */
   terminal: optional(windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1) })),
@@ -277,6 +300,7 @@ export const runRequestSchema = z.object({
 export type RunRequest = z.infer<typeof runRequestSchema> & {
   /** Set by `run` and `submit` themselves. */
   readonly attached?: boolean | undefined
+  readonly mayBind?: boolean | undefined
   /** Chosen before the task, because its folder is looked at first. */
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey: string } | undefined
   /** The size of `folder`, after a look at it. */
@@ -286,8 +310,14 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
 export const retryRequestSchema = z.object({ onlyFailed: z.boolean() })
 export type RetryRequest = z.infer<typeof retryRequestSchema>
 
+/** `force`: the task ends even if its node does not confirm that. */
+export const cancelOptionsSchema = z.object({ force: optional(z.boolean()) })
+export type CancelOptions = z.infer<typeof cancelOptionsSchema>
+
 /** The address of the call names the task. */
 export const logRequestSchema = z.object({
+  /** The output of this earlier attempt alone. */
+  attempt: optional(count),
   follow: z.boolean(),
   /** Only the newest part, or what follows after a position. Absent: everything that is kept. */
   tail: absent(

@@ -1,0 +1,187 @@
+/**
+ * Gives `task/binding.ts` what this node knows of the mesh: when a task is offered, and again every second while a worker
+ * has a detached task, because the voters come and go.
+ */
+import type { PeerId } from '../../base/index.ts'
+import { canPass } from '../../placement/index.ts'
+import type { RaftCore } from '../../raft/index.ts'
+import { type Binding, bindCauseOf, isPlacedAnew, type TaskRecord } from '../../task/index.ts'
+import type { AuthorityDriver } from '../authority/authority-driver.ts'
+import type { FeatureGate } from '../authority/feature-gate.ts'
+import type { NodeConfig } from '../config/index.ts'
+import type { MembershipDriver } from '../members/membership-driver.ts'
+import type { RosterBook } from '../members/roster-book.ts'
+import type { Rights } from '../roles/rights.ts'
+import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
+import type { WorkerClocks } from '../transport/worker-clocks.ts'
+import type { PlacementQueue } from './placement-queue.ts'
+import type { RollCall } from './roll-call.ts'
+import type { Submission } from './submission.ts'
+import { SETTLING_MS } from './submitter-context.ts'
+
+/** A task must be bound before its lease runs out, so a short lease is reviewed more often. */
+const REVIEW_MS_MAX = 1000
+const REVIEWS_PER_LEASE = 8
+/** How long a node that stops or falls asleep waits for its workers to confirm. */
+const CONFIRM_MS = 1000
+const CONFIRM_POLL_MS = 20
+
+interface BinderInit {
+  readonly config: Pick<NodeConfig, 'bindsTasks' | 'leaseTtlMs'>
+  readonly transport: Pick<Transport, 'self' | 'isConnected' | 'canReach'>
+  readonly scheduler: Scheduler
+  readonly book: Pick<RosterBook, 'isAdmitted'>
+  readonly clocks: WorkerClocks
+}
+
+/** Parts of the node that are created after the binder. */
+interface BinderParts {
+  readonly core: Pick<RaftCore, 'status'>
+  readonly authority: Pick<AuthorityDriver, 'leader'>
+  readonly features: Pick<FeatureGate, 'knows'>
+  readonly membership: Pick<MembershipDriver, 'member' | 'isThere'>
+  readonly queue: Pick<PlacementQueue, 'planFor'>
+  readonly rights: Pick<Rights, 'role'>
+  readonly rollCall: Pick<RollCall, 'isSettled'>
+  readonly submitter: { unfinished(): readonly Submission[] }
+}
+
+export class Binder {
+  private readonly init: BinderInit
+  private readonly node: BinderParts
+  private readonly startedAt: number
+  /** Tasks whose worker is being asked for a sign of life. */
+  private readonly asking = new Set<Submission>()
+  private stopReviews: StopTimer | undefined
+  private isStopped = false
+
+  constructor(init: BinderInit, node: BinderParts) {
+    this.init = init
+    this.node = node
+    this.startedAt = init.scheduler.now()
+  }
+
+  /** @returns `undefined` when an attempt of the task at this worker cannot be bound. */
+  judge(record: TaskRecord, worker: PeerId, hasLeader: boolean): Binding | undefined {
+    if (!this.canBind(record, worker)) return undefined
+    const { membership } = this.node
+    const voters = this.voters.map((peer) => {
+      const { laptop, fleet_role: role } = membership.member(peer)?.record ?? {}
+      const sleeps = laptop === true || role === 'workstation'
+      return { isThere: this.isThere(peer), sleeps, isWorker: peer === worker }
+    })
+    const isAtHome = worker === this.init.transport.self
+    const hasOtherNode = (): boolean => this.hasOtherNode(record, worker)
+    return { cause: bindCauseOf(record, { isAtHome, hasLeader, voters, hasOtherNode }) }
+  }
+
+  canBind({ mayBind }: Pick<TaskRecord, 'mayBind'>, worker: PeerId): boolean {
+    const { features, membership } = this.node
+    if (mayBind !== true || !this.init.config.bindsTasks || !features.knows(worker, 'bound_tasks'))
+      return false
+    return membership.member(worker)?.record?.needs_leases !== true
+  }
+
+  /** Whether it is pointless to wait for a leader. A node that does not follow the log cannot tell. */
+  get isMajorityAway(): boolean {
+    const { transport, scheduler } = this.init
+    const { leader } = this.node.authority
+    const { voters } = this
+    if (voters.length === 0 || scheduler.now() - this.startedAt < SETTLING_MS) return false
+    if (leader !== undefined && leader !== transport.self && transport.canReach(leader)) return false
+    return 2 * voters.filter((peer) => this.isThere(peer)).length <= voters.length
+  }
+
+  /** A worker has a detached task. */
+  watch(): void {
+    const { scheduler, config } = this.init
+    if (this.isStopped) return
+    const everyMs = Math.min(REVIEW_MS_MAX, config.leaseTtlMs / REVIEWS_PER_LEASE)
+    this.stopReviews ??= scheduler.every(everyMs, () => this.reviewAll())
+  }
+
+  /** This machine is about to stop or sleep, so it could not move a task anyway. Resolves when the workers know that, or soon. */
+  async bindAll(): Promise<void> {
+    const watched = this.watched()
+    for (const submission of watched) {
+      const worker = this.stateOf(submission)
+      submission.handle({ type: 'reviewed', worker, bindCause: 'submitter_leaves' })
+    }
+    const untold = watched.filter((one) => one.task.isBindingUntold && this.stateOf(one) === 'there')
+    const { scheduler } = this.init
+    const until = scheduler.now() + CONFIRM_MS
+    await Promise.all(watched.map((submission) => submission.written()))
+    while (untold.some(({ task }) => task.isBindingUntold) && scheduler.now() < until)
+      await new Promise<void>((resolve) => scheduler.after(CONFIRM_POLL_MS, resolve))
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.stopReviews?.()
+  }
+
+  private reviewAll(): void {
+    const watched = this.watched()
+    for (const submission of watched) {
+      const worker = this.stateOf(submission)
+      submission.handle({ type: 'reviewed', worker })
+      if (worker === 'there' && this.causeFor(submission) !== undefined) void this.bindIfAlive(submission)
+    }
+    if (watched.length > 0) return
+    this.stopReviews?.()
+    this.stopReviews = undefined
+  }
+
+  /** The voter that has just gone may be the worker itself. Its task has to move, and must not be bound to it. */
+  private async bindIfAlive(submission: Submission): Promise<void> {
+    const { attempt } = submission.task.record
+    if (attempt === undefined || this.asking.has(submission)) return
+    this.asking.add(submission)
+    const isAlive = await this.init.clocks.read(attempt.peer, 0).then(
+      () => true,
+      () => false,
+    )
+    this.asking.delete(submission)
+    if (!isAlive || submission.task.record.attempt?.number !== attempt.number) return
+    const worker = this.stateOf(submission)
+    submission.handle({ type: 'reviewed', worker, bindCause: this.causeFor(submission) })
+  }
+
+  private causeFor({ task: { record } }: Submission): Binding['cause'] {
+    const { attempt, state } = record
+    if (attempt?.canBind !== true || attempt.bound !== undefined || state === 'fallback') return undefined
+    const hasLeader = this.voters.length === 0 || this.node.authority.leader !== undefined
+    return this.judge(record, attempt.peer, hasLeader)?.cause
+  }
+
+  private watched(): readonly Submission[] {
+    return this.node.submitter
+      .unfinished()
+      .filter(({ task: { record } }) => !record.attached && record.attempt?.mayExecute === true)
+  }
+
+  /** A copy of this node must not make promises, so nothing is bound before a copy would have been noticed. */
+  private stateOf({ task: { record } }: Submission): 'there' | 'unknown' | 'expelled' {
+    const { transport, book } = this.init
+    const peer = record.attempt?.peer ?? transport.self
+    if (peer === transport.self) return 'there'
+    if (!book.isAdmitted(peer)) return 'expelled'
+    return transport.isConnected(peer) && this.node.rollCall.isSettled(record.taskId) ? 'there' : 'unknown'
+  }
+
+  private hasOtherNode(record: TaskRecord, worker: PeerId): boolean {
+    const runsNothing = this.node.rights.role === 'submitter'
+    if (record.fallback === 'local' && !isPlacedAnew(record, { runsNothing })) return true
+    return this.node.queue
+      .planFor(record)
+      .verdicts.some(({ peer, reasons }) => peer !== worker && this.isThere(peer) && reasons.every(canPass))
+  }
+
+  private isThere(peer: PeerId): boolean {
+    return peer === this.init.transport.self || this.node.membership.isThere(peer)
+  }
+
+  private get voters(): readonly PeerId[] {
+    return this.node.core.status.committedConfiguration.voters
+  }
+}

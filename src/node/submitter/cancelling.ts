@@ -1,0 +1,48 @@
+/** `populi cancel`: waits for the end of a task, unless that needs a worker which is out of reach. */
+import { CodedError } from '../../base/index.ts'
+import { isArrayAtWork, memberId } from '../../task/index.ts'
+import type { Scheduler } from '../transport/ports.ts'
+import type { Tasks } from './array-members.ts'
+import type { Submission } from './submission.ts'
+
+const POLL_MS = 100
+/** With `force`, a worker that is connected gets this long besides the grace period to end the task in order. */
+const ORDERLY_MS = 3000
+
+interface CancelContext {
+  readonly tasks: Pick<Tasks, 'get'>
+  readonly scheduler: Scheduler
+  readonly stopGraceMs: number
+}
+
+/** @throws CodedError `task.cancel_pending` */
+export async function cancelAndWait(
+  { tasks, scheduler, stopGraceMs }: CancelContext,
+  submission: Submission,
+  force: boolean,
+): Promise<void> {
+  const orderlyUntil = scheduler.now() + stopGraceMs + ORDERLY_MS
+  submission.cancel()
+  while (!submission.isEnded) {
+    const open = [submission, ...openMembers(tasks, submission)]
+    const away = open.filter(({ task }) => task.record.attempt?.awaySinceUnixMs !== undefined)
+    const node = away[0]?.task.record.attempt?.nodeId
+    if (force)
+      for (const one of scheduler.now() < orderlyUntil ? away : open) one.handle({ type: 'abandoned' })
+    else if (node !== undefined) {
+      await submission.written()
+      throw new CodedError('task.cancel_pending', { taskId: submission.task.taskId, node })
+    }
+    const pause = Promise.withResolvers<void>()
+    const stopPause = scheduler.after(POLL_MS, pause.resolve)
+    await Promise.race([submission.ended, pause.promise])
+    stopPause()
+  }
+  await submission.ended
+}
+
+function openMembers(tasks: CancelContext['tasks'], { task: { record } }: Submission): readonly Submission[] {
+  const positions = isArrayAtWork(record) ? (record.array?.open ?? []) : []
+  const members = positions.flatMap((position) => tasks.get(memberId(record.taskId, position)) ?? [])
+  return members.filter(({ isEnded }) => !isEnded)
+}

@@ -1,0 +1,50 @@
+/**
+ * Output that the worker of an earlier attempt delivers after the task has gone on without it. The task's log has moved
+ * on too, so each such attempt gets a log of its own, with the offsets of its worker.
+ */
+import type { TaskId } from '../../base/index.ts'
+import type { EarlierAttempt, OutputLog, OutputLogs, OutputPiece } from '../../task/index.ts'
+
+export const lateLogKey = (taskId: TaskId, { number }: EarlierAttempt): string => `${taskId}-${number}`
+
+export type ReadableLog = Pick<OutputLog, 'begin' | 'end' | 'read'>
+
+export class LateOutput {
+  private readonly logs: OutputLogs
+  private readonly taskId: TaskId
+  /** Resolves when everything taken so far is on disk or lost for good; `undefined` when nothing was taken. */
+  kept: Promise<unknown> | undefined
+
+  constructor(logs: OutputLogs, taskId: TaskId) {
+    this.logs = logs
+    this.taskId = taskId
+  }
+
+  /** @returns how many bytes of the attempt's output this node has. */
+  take(of: EarlierAttempt, { stream, offset, chunk }: OutputPiece): Promise<number> {
+    const taken = Promise.resolve(this.kept).then(async () => {
+      const log = await this.logs.open(lateLogKey(this.taskId, of))
+      const from = Math.max(offset, of.outputBytes, log.end)
+      if (from > log.end) await log.skip(from - log.end)
+      if (from < offset + chunk.length) await log.append(stream, chunk.subarray(from - offset))
+      return log.end
+    })
+    this.kept = taken.catch(() => undefined)
+    return taken
+  }
+
+  /** All output of the attempt: its part of the task's log, and then what came late. */
+  async whole(of: EarlierAttempt, main: ReadableLog): Promise<ReadableLog> {
+    const late = await this.logs.open(lateLogKey(this.taskId, of))
+    const { outputBase: base, outputBytes: early } = of
+    const read: ReadableLog['read'] = async (from, bytesMax) => {
+      const pieces = from < early ? await main.read(base + from, bytesMax) : []
+      const own = pieces
+        .map((piece) => ({ ...piece, offset: piece.offset - base }))
+        .filter(({ offset }) => offset < early)
+        .map((piece) => ({ ...piece, chunk: piece.chunk.subarray(0, early - piece.offset) }))
+      return own.length > 0 ? own : await late.read(Math.max(from, early), bytesMax)
+    }
+    return { begin: 0, end: Math.max(early, late.end), read }
+  }
+}

@@ -1,0 +1,135 @@
+/**
+ * After a start, the journal may be an older copy, or another process may be running on a copy of it. It then lacks
+ * attempts that no lease protects. So a task from the journal begins a new attempt only after the other machines have said
+ * that they do not run it (ADR 0070). A task that names its machine needs no roll call: that worker refuses a second attempt.
+ */
+import { z } from 'zod'
+import { decode, encode, LIMITS, type PeerId, type TaskId } from '../../base/index.ts'
+import { sizeOfRanges } from '../../base/values/index.ts'
+import type { MetaStore } from '../../store/index.ts'
+import type { TaskRecord } from '../../task/index.ts'
+import type { RosterBook } from '../members/roster-book.ts'
+import type { Scheduler, Transport } from '../transport/ports.ts'
+import type { Rpc } from '../transport/rpc.ts'
+import { SETTLING_MS } from './submitter-context.ts'
+
+const ANSWER_MS = 2000
+/** Two processes with one identity take each other's connections until one of them ends, which takes less than this (ADR 0027). */
+const COPY_NOTICED_MS = 30_000
+/** Present from the moment when peers remember more than this disk, until every machine has answered. */
+const RESTORED_KEY = 'restored'
+
+const answerSchema = z.array(z.number()).max(LIMITS.workerTasksMax * 2)
+
+interface RollCallInit {
+  readonly rpc: Rpc
+  readonly transport: Pick<Transport, 'self' | 'connectedPeers' | 'onPeer'>
+  readonly scheduler: Scheduler
+  readonly book: Pick<RosterBook, 'list' | 'isAdmitted' | 'nodeIdOf' | 'roleOf'>
+  readonly meta: MetaStore
+  /** The tasks of this submitter that the worker of this node runs. */
+  readonly runningFor: (submitter: PeerId) => readonly number[]
+  /** Whether the peer is known to be too old for bound tasks. */
+  readonly isTooOld: (peer: PeerId) => boolean
+  readonly isDiskOlder: () => boolean
+  readonly failed: (thrown: unknown) => void
+}
+
+export class RollCall {
+  private readonly init: RollCallInit
+  /** The first and last id of each task from the journal. The members of an array follow its own id. */
+  private inherited: readonly (readonly [number, number])[] = []
+  private readonly running = new Map<PeerId, ReadonlySet<number>>()
+  private readonly asking = new Set<PeerId>()
+  private startedAt = 0
+  private hasLostConnection = false
+  private isRestored: boolean
+
+  constructor(init: RollCallInit) {
+    this.init = init
+    this.isRestored = init.meta.get(RESTORED_KEY)?.[0] === 1
+    init.rpc.handle('worker.tasks', async (from) => encode(init.runningFor(from)))
+    init.transport.onPeer(({ type }) => {
+      if (type === 'disconnected') this.hasLostConnection = true
+    })
+  }
+
+  /** @param unfinished the tasks in the journal. */
+  start(unfinished: readonly TaskRecord[]): void {
+    this.startedAt = this.init.scheduler.now()
+    this.inherited = unfinished
+      .filter(({ mayBind, on }) => mayBind === true && on === undefined)
+      .map(({ taskId, array }) => [
+        Number(taskId),
+        Number(taskId) + (array ? sizeOfRanges(array.indices) : 0),
+      ])
+  }
+
+  /** The other machines may have told this node that its disk is older than they remember. */
+  observe(): void {
+    if (this.isRestored || this.inherited.length === 0 || !this.init.isDiskOlder()) return
+    this.setRestored(true)
+  }
+
+  /** Whether a second process on a copy of this journal would have been noticed by now. */
+  isSettled(task: TaskId): boolean {
+    if (!this.isInherited(task)) return true
+    const sinceMs = this.init.scheduler.now() - this.startedAt
+    return sinceMs >= (this.hasLostConnection ? COPY_NOTICED_MS : SETTLING_MS)
+  }
+
+  /** @returns what a new attempt of the task has to wait for, as text for people. */
+  async obstacleOf(task: TaskId): Promise<string | undefined> {
+    if (!this.isInherited(task)) return undefined
+    if (!this.isSettled(task)) return 'waiting for the connections to settle after the restart of this node'
+    const { transport, book } = this.init
+    const connected = transport.connectedPeers()
+    const workers = book
+      .list()
+      .map(({ peer }) => peer)
+      .filter((peer) => peer !== transport.self && book.isAdmitted(peer) && book.roleOf(peer) !== 'submitter')
+    const mayRunIt = (peer: PeerId): boolean =>
+      !this.init.isTooOld(peer) && this.running.get(peer)?.has(Number(task)) !== false
+    await Promise.all(workers.filter((peer) => connected.includes(peer) && mayRunIt(peer)).map(this.ask))
+    this.observe()
+    const open = workers.filter(mayRunIt)
+    if (this.isRestored && workers.every((peer) => this.hasNothing(peer))) this.setRestored(false)
+    const awaited = open.filter(
+      (peer) => this.isRestored || this.running.has(peer) || connected.includes(peer),
+    )
+    if (awaited.length === 0) return undefined
+    const names = awaited.map((peer) => book.nodeIdOf(peer) ?? peer).join(' and ')
+    const why = this.isRestored ? ', because the data directory of this node is an older copy' : ''
+    return `waiting for ${names} to confirm that no other attempt of the task runs there${why}`
+  }
+
+  private hasNothing(peer: PeerId): boolean {
+    return this.init.isTooOld(peer) || this.running.get(peer)?.size === 0
+  }
+
+  /** A worker reports its attempts when it connects, and this node cancels those that it does not know. */
+  private readonly ask = async (peer: PeerId): Promise<void> => {
+    if (this.asking.has(peer)) return
+    this.asking.add(peer)
+    try {
+      const body = await this.init.rpc.request(peer, 'worker.tasks', new Uint8Array(), ANSWER_MS)
+      const before = this.running.get(peer)
+      const now = decode(answerSchema, body, 'list of tasks')
+      // Attempts that this process has begun since the first answer are in its journal.
+      this.running.set(peer, new Set(now.filter((id) => before?.has(id) !== false)))
+    } catch {
+      // The task asks again.
+    }
+    this.asking.delete(peer)
+  }
+
+  private isInherited(task: TaskId): boolean {
+    const id = Number(task)
+    return this.inherited.some(([first, last]) => first <= id && id <= last)
+  }
+
+  private setRestored(isRestored: boolean): void {
+    this.isRestored = isRestored
+    this.init.meta.put(RESTORED_KEY, Uint8Array.of(Number(isRestored))).catch(this.init.failed)
+  }
+}

@@ -1,0 +1,40 @@
+/** How the attempts of one task are told apart: in messages, in both journals, and in the names of executions and results. */
+import type { LeaseId } from '../base/index.ts'
+
+/** An attempt has a lease, a serial number, or neither: an attached task that is not bound may run once at its submitter without a lease. */
+export interface AttemptName {
+  readonly leaseId?: LeaseId | undefined
+  /** The number of a bound attempt that began without a lease. */
+  readonly serial?: number | undefined
+}
+
+/** The fields with which a message names its attempt. */
+export interface AttemptFields {
+  readonly idempotency_key: string
+  readonly exec_lease_id?: LeaseId | undefined
+  readonly attempt_serial?: number | undefined
+}
+
+export const attemptLabel = ({ leaseId, serial }: AttemptName): string =>
+  String(leaseId ?? (serial === undefined ? 'local' : `n${serial}`))
+
+export const attemptKey = (idempotencyKey: string, name: AttemptName): string =>
+  `${idempotencyKey}/${attemptLabel(name)}`
+
+export const isSameAttempt = (one: AttemptName, other: AttemptName): boolean =>
+  attemptLabel(one) === attemptLabel(other)
+
+export const attemptNameIn = (fields: AttemptFields): AttemptName => ({
+  leaseId: fields.exec_lease_id,
+  serial: fields.attempt_serial,
+})
+
+export const attemptFields = (idempotencyKey: string, { leaseId, serial }: AttemptName): AttemptFields => ({
+  idempotency_key: idempotencyKey,
+  exec_lease_id: leaseId,
+  ...(serial === undefined ? {} : { attempt_serial: serial }),
+})
+
+/** The fields for an answer to `message`. */
+export const sameAttempt = (message: AttemptFields): AttemptFields =>
+  attemptFields(message.idempotency_key, attemptNameIn(message))

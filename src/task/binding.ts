@@ -1,0 +1,66 @@
+/**
+ * Decides when an attempt is *bound* (promise P10, ADR 0070): its submitter has written into its journal that no other
+ * attempt begins until this worker has reported the end of this one. Stopping it would then protect nothing, so it needs
+ * no lease of the authority to start or to continue.
+ */
+
+/** Why an attempt is bound. Each sentence follows "because". */
+export const BIND_CAUSES = {
+  fallback_wait: 'it was submitted with `--fallback wait`',
+  named_node: 'it names that machine',
+  attached: 'the lease of its submitter is enough for an attached task',
+  own_machine: 'it runs on the machine where it was submitted',
+  no_other_node: 'no other machine could run it',
+  no_leader: 'the lease authority had no leader',
+  voters_sleep: 'the majority of the voters needs a machine that sleeps',
+  no_spare_voter: 'one more absent voter would have ended the majority',
+  submitter_leaves: 'the machine where it was submitted was about to stop or sleep',
+  submitter_restarted: 'the node where it was submitted was restarted',
+} as const
+export type BindCause = keyof typeof BIND_CAUSES
+
+interface VoterFacts {
+  readonly isThere: boolean
+  /** It has a battery, or is a workstation. */
+  readonly sleeps: boolean
+  readonly isWorker: boolean
+}
+
+/** What the submitter knows of the mesh. */
+interface BindFacts {
+  readonly isAtHome: boolean
+  readonly hasLeader: boolean
+  /** Empty for a node that does not follow the log. */
+  readonly voters: readonly VoterFacts[]
+  readonly hasOtherNode: () => boolean
+}
+
+/** @returns `undefined` while the task is better off with a lease, which lets it move when its worker is lost. */
+export function bindCauseOf(
+  {
+    fallback,
+    on,
+    attached,
+  }: { readonly fallback: string; readonly on?: string | undefined; readonly attached: boolean },
+  { isAtHome, hasLeader, voters, hasOtherNode }: BindFacts,
+): BindCause | undefined {
+  if (fallback === 'wait') return 'fallback_wait'
+  if (on !== undefined) return 'named_node'
+  if (attached) return 'attached'
+  if (isAtHome) return 'own_machine'
+  if (!hasLeader) return 'no_leader'
+  return riskOfVoters(voters) ?? (hasOtherNode() ? undefined : 'no_other_node')
+}
+
+function riskOfVoters(voters: readonly VoterFacts[]): BindCause | undefined {
+  if (voters.length === 0) return undefined
+  const isMajority = (count: number): boolean => 2 * count > voters.length
+  const there = voters.filter(({ isThere }) => isThere)
+  if (!isMajority(there.filter(({ sleeps, isWorker }) => isWorker || !sleeps).length)) return 'voters_sleep'
+  return isMajority(there.length - 1) ? undefined : 'no_spare_voter'
+}
+
+/** What an offer says about binding. `cause` is absent while the attempt may only be bound later. */
+export interface Binding {
+  readonly cause: BindCause | undefined
+}

@@ -1,0 +1,102 @@
+/**
+ * The submitter's side of a detached attempt that is bound, or may become so (`binding.ts`). No clock and no authority
+ * can tell that a bound attempt is over, so the task waits for its worker however long that is out of reach. The promise
+ * is given up only by a person: with `cancel --force`, a deadline, a forced revocation or an expulsion.
+ */
+import { LIMITS, type Reason, unixMs } from '../base/index.ts'
+import { momentText } from '../base/values/index.ts'
+import { BIND_CAUSES, type BindCause } from './binding.ts'
+import type { FallbackWait } from './fallback-wait.ts'
+import type { NewestAttempt } from './newest-attempt.ts'
+import type { RecordKeeper } from './record-keeper.ts'
+import type { Review } from './submitter-events.ts'
+
+export class BoundAttempt {
+  private readonly book: RecordKeeper
+  private readonly attempt: NewestAttempt
+  private readonly fallback: FallbackWait
+  /** The boot clock at which this node, awake, began to wait for the worker of a task whose deadline has passed. */
+  private overdueSince: number | undefined
+
+  constructor(book: RecordKeeper, attempt: NewestAttempt, fallback: FallbackWait) {
+    this.book = book
+    this.attempt = attempt
+    this.fallback = fallback
+  }
+
+  /** Makes the promise. It is on disk before the worker hears of it. */
+  bind(cause: BindCause): void {
+    const { canBind, bound, nodeId } = this.attempt.current
+    if (canBind !== true || bound !== undefined || !this.attempt.mayExecute) return
+    this.attempt.change({ bound: cause })
+    this.book.mustWrite()
+    this.book.note({ detail: `bound to ${nodeId}, because ${BIND_CAUSES[cause]}` })
+  }
+
+  workerAway(): void {
+    const { awaySinceUnixMs, nodeId } = this.attempt.current
+    this.attempt.offerAgainOnContact()
+    if (awaySinceUnixMs !== undefined) return
+    const { wall, sleptMs = 0 } = this.book.now
+    const since = unixMs(Math.max(wall - sleptMs, this.book.record.createdUnixMs))
+    this.attempt.change({ awaySinceUnixMs: since })
+    const detail = `${nodeId} has been out of reach since ${momentText(since)}; the task is bound to it and waits for it`
+    this.tell('worker_away', detail)
+  }
+
+  workerBack(): void {
+    const { awaySinceUnixMs, nodeId } = this.attempt.current
+    if (awaySinceUnixMs === undefined) return
+    this.overdueSince = undefined
+    this.attempt.change({ awaySinceUnixMs: undefined })
+    if (!this.fallback.isWaiting) this.tell(this.attempt.reason, `${nodeId} is back`)
+  }
+
+  review({ worker, bindCause }: Review): void {
+    if (!this.attempt.mayExecute) return
+    if (worker === 'expelled') return this.workerExpelled()
+    if (worker === 'there' && !this.fallback.isWaiting && this.attempt.isWanted) {
+      if (bindCause !== undefined) this.bind(bindCause)
+      this.attempt.tellBound()
+    }
+    this.endWhenOverdue()
+  }
+
+  /** Ends the task without proof that nothing of it runs. Its worker ends it when it is back. */
+  abandon(state: 'cancelled' | 'failed', reason: Reason, why: string): void {
+    const { nodeId } = this.attempt.current
+    this.book.update({ isAbandoned: true })
+    const error = `${why}; the command may run on ${nodeId} until that machine is back`
+    this.book.finish(state, { reason, error })
+  }
+
+  /** The worker ends the command at the deadline. One that is back soon may still bring a result from before it. */
+  private endWhenOverdue(): void {
+    const { deadlineUnixMs = Number.POSITIVE_INFINITY, cancelRequested } = this.book.record
+    const { awaySinceUnixMs, nodeId } = this.attempt.current
+    const { wall, boot, sleptMs } = this.book.now
+    if (awaySinceUnixMs === undefined || wall < deadlineUnixMs || sleptMs !== undefined) {
+      this.overdueSince = undefined
+      return
+    }
+    this.overdueSince ??= boot
+    if (boot - this.overdueSince < LIMITS.overdueWorkerMsMax) return
+    const why = `the deadline passed while ${nodeId} was out of reach`
+    if (cancelRequested) this.abandon('cancelled', this.book.cancelReason, why)
+    else this.abandon('failed', 'timed_out', why)
+  }
+
+  /** A worker that hears of its expulsion stops within one lease, so the task waits that long, as one with a lease does. */
+  private workerExpelled(): void {
+    if (!this.attempt.needsReport) return
+    this.attempt.awaitOneLease()
+    const { nodeId } = this.attempt.current
+    this.fallback.begin('worker_lost', `${nodeId} was expelled, so the task is not bound to it any more`)
+  }
+
+  private tell(reason: Reason, detail: string): void {
+    this.book.update({ reason })
+    this.book.mustWrite()
+    this.book.note({ reason, detail })
+  }
+}

@@ -1,0 +1,66 @@
+/**
+ * Attempts that were given up, and whose output or files are still of use. They never change the result of their task
+ * (promise P2). A worker that returns delivers the rest of the output, and keeps the files until somebody fetches them.
+ */
+import { LIMITS, type PeerId } from '../base/index.ts'
+import { attemptNameIn, isSameAttempt } from './attempt-name.ts'
+import type { TaskMessage } from './messages.ts'
+import type { RecordKeeper } from './record-keeper.ts'
+import { cancelMessage, resultAckMessage } from './submitter-messages.ts'
+import type { ComeHome, EarlierAttempt, TaskRecord } from './task-record.ts'
+
+/** Adds the newest attempt to the earlier ones, unless nothing more can come of it. */
+export function setAttemptAside(book: RecordKeeper): void {
+  const { attempt, earlier = [] } = book.record
+  if (attempt?.number === undefined || attempt.isUnbegun === true) return
+  const { number, peer, nodeId, leaseId, serial, outputBase, outputBytes, outcome } = attempt
+  if (outcome !== undefined && (outcome.files?.files ?? 0) === 0) return
+  if (earlier.some((one) => one.number === number)) return
+  const kept = { number, peer, nodeId, leaseId, serial, outputBase, outputBytes, outcome }
+  book.update({ earlier: [...earlier, kept].slice(-LIMITS.earlierAttemptsMax) })
+}
+
+/** Fencing: a message of another attempt, or one that arrives after the end, does not change the state of the task. */
+export function takeLateMessage(book: RecordKeeper, from: PeerId, message: TaskMessage): void {
+  const name = attemptNameIn(message)
+  const earlier = book.record.earlier?.find((one) => one.peer === from && isSameAttempt(one, name))
+  if (message.type === 'remote_task_result') {
+    if (earlier !== undefined && earlier.outcome === undefined)
+      change(book, earlier.number, { outcome: message.outcome })
+    book.update({ refusedResults: book.record.refusedResults + 1 })
+    book.mustWrite()
+    book.do({ type: 'send', to: from, message: resultAckMessage(message) })
+  } else if (message.type === 'remote_task_output' && earlier !== undefined) {
+    book.do({ type: 'late-output', of: earlier, message })
+  } else if (
+    message.type === 'remote_task_started' ||
+    message.type === 'remote_task_renew' ||
+    message.type === 'remote_task_files' ||
+    message.type === 'remote_task_output'
+  ) {
+    const reason = earlier === undefined ? 'stale_lease' : 'superseded'
+    book.do({ type: 'send', to: from, message: cancelMessage(book.record, name, reason) })
+  }
+}
+
+export function noteEarlierFiles(book: RecordKeeper, number: number, home: ComeHome): void {
+  change(book, number, { home })
+  book.mustWrite()
+  book.do({ type: 'files-recorded', attempt: number })
+}
+
+/** The earlier attempts whose files are still at their workers. */
+export const withUnfetchedFiles = ({ earlier = [] }: TaskRecord): readonly EarlierAttempt[] =>
+  earlier.filter(({ outcome, home }) => (outcome?.files?.files ?? 0) > 0 && home?.state !== 'home')
+
+/** The task has ended, and nothing proves that all of its processes have. */
+export function mayBeRunning({ outcome, isAbandoned, attempt, earlier = [] }: TaskRecord): boolean {
+  if (isAbandoned !== true) return outcome?.quiet === false
+  return earlier.find(({ number }) => number === attempt?.number)?.outcome?.quiet !== true
+}
+
+function change(book: RecordKeeper, number: number, changed: Partial<EarlierAttempt>): void {
+  book.update({
+    earlier: book.record.earlier?.map((one) => (one.number === number ? { ...one, ...changed } : one)),
+  })
+}
