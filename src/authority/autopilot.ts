@@ -1,7 +1,7 @@
 /**
  * Chooses the machines that vote. The leader runs it and carries out one change at a time.
  *
- * The group has 1, 3 or 5 voters. An even number tolerates no more failures than the next smaller odd one, but has one
+ * The group has 1, 3 or 5 voters (`voter-seats.ts`). An even number tolerates no more failures than the next smaller odd one, but has one
  * machine more that can fail, so a second machine does not vote. With the third, two are promoted in one joint change. Every
  * admitted and connected machine first gets the log as a *learner*. It is promoted only when it has caught up and has been
  * connected for `stabilizationMs`, so the group never has to wait for a new voter.
@@ -16,6 +16,7 @@
  * | the leader's own policy is `never`                  | it hands leadership over first                           |
  * | a stable machine's policy is `always`               | it takes the place of an `auto` voter                    |
  * | a voter has been far away for `deadVoterDelayMs`    | a nearer stable machine takes its place                  |
+ * | a desktop is stable, and laptops vote               | they lose their votes, except as third voter             |
  *
  * A machine that loses its vote stays a learner, so it can be promoted again automatically.
  *
@@ -27,7 +28,8 @@
  *
  * *Why nothing oscillates.* A present voter outranks a candidate of the same policy, so equally good machines never swap
  * places. Promotion and removal both have delays that are longer than a flapping machine stays in one state. `always`
- * outranks `auto`, but only the owner changes it.
+ * outranks `auto`, but only the owner changes it. A leader of an older version would promote laptops again, so they keep their
+ * votes while such a machine may vote.
  *
  * Rejected: promoting at the first connection (a flapping laptop would join the quorum each time it wakes up); removing dead
  * voters without replacement at once, as Consul and Nomad do (with three machines, two sleeping laptops would leave all
@@ -37,10 +39,8 @@
  */
 import { type BootMs, LIMITS, type PeerId } from '../base/index.ts'
 import type { AutopilotOptions, CandidateView, VoterPlan, VoterView } from './voter-plan.ts'
+import { isDesktop, isLaptop, isOutdated, oddAtMost, seatsWithLaptopsLast } from './voter-seats.ts'
 import { truthOf } from './voter-truth.ts'
-
-/** More voters would make every commit slower, to tolerate failures that do not occur in a personal mesh. */
-const VOTERS_MAX = 5
 
 /** An admitted peer or a present voter, with its place in the present configuration. */
 interface Member extends CandidateView {
@@ -62,6 +62,8 @@ class Planner {
   private readonly options: AutopilotOptions
   private readonly members: readonly Member[]
   private readonly truth: string
+  /** A desktop votes or could vote now, and every possible leader knows what follows from that. */
+  private readonly areLaptopsLast: boolean
 
   constructor(view: VoterView, now: BootMs, options: AutopilotOptions) {
     this.view = view
@@ -69,6 +71,8 @@ class Planner {
     this.options = options
     this.members = membersOf(view, now - options.deadVoterDelayMs)
     this.truth = truthOf(this.members)
+    const able = this.members.filter((member) => policyOf(member) !== 'never')
+    this.areLaptopsLast = this.candidates().some(isDesktop) && !able.some(isOutdated)
   }
 
   plan(): VoterPlan {
@@ -86,19 +90,36 @@ class Planner {
 
   private wantedVoters(): readonly Member[] {
     const voters = this.members.filter(({ isVoter }) => isVoter)
-    const kept = voters.filter((member) => this.keepsVote(member))
-    const fresh = this.members.filter((member) => this.isPromotable(member))
-    const ranked = [...kept, ...fresh].sort(bySeat)
-    const seats = oddAtMost(ranked.length)
+    const ranked = this.candidates().sort(
+      (left, right) => Number(this.givesWay(left)) - Number(this.givesWay(right)) || bySeat(left, right),
+    )
+    const seats = this.seatsFor(ranked)
     const seatsNow = oddAtMost(voters.length)
     const best = ranked.slice(0, seats)
     if (seats >= seatsNow || this.mayShrinkTo(best)) return best
     // The group may not shrink yet, so some leaving voters keep their votes. Connected ones come first, even if their policy
     // is `never`.
     const leaving = voters
-      .filter((member) => !kept.includes(member))
+      .filter((member) => !ranked.includes(member))
       .sort((left, right) => Number(right.isConnected) - Number(left.isConnected) || bySeat(left, right))
-    return [...ranked, ...leaving].slice(0, seatsNow)
+    // If a laptop replaced an absent desktop here, the next plan would shrink the group without waiting for that desktop.
+    const staying = ranked.filter((member) => member.isVoter || !this.givesWay(member))
+    return [...staying, ...leaving].slice(0, seatsNow)
+  }
+
+  /** The voters that may keep their votes, and the learners that may get one. */
+  private candidates(): Member[] {
+    return this.members.filter((member) =>
+      member.isVoter ? this.keepsVote(member) : this.isPromotable(member),
+    )
+  }
+
+  private seatsFor(members: readonly Member[]): number {
+    return this.areLaptopsLast ? seatsWithLaptopsLast(members) : oddAtMost(members.length)
+  }
+
+  private givesWay(member: Member): boolean {
+    return this.areLaptopsLast && isLaptop(member)
   }
 
   /** Whether a voter keeps its vote: its policy allows it, and it has not been away for long. */
@@ -121,7 +142,7 @@ class Planner {
 
   /**
    * Whether the group may shrink without a replacement. All remaining voters must be healthy, and no leaving voter may be
-   * expected back soon.
+   * expected back soon. A laptop is not waited for if it would have no vote after its return.
    */
   private mayShrinkTo(best: readonly Member[]): boolean {
     const leaving = this.members.filter((member) => member.isVoter && !best.includes(member))
@@ -132,6 +153,7 @@ class Planner {
         (member) =>
           member.isConnected ||
           policyOf(member) === 'never' ||
+          (this.givesWay(member) && this.seatsFor([...this.candidates(), member]) === best.length) ||
           this.isAway(member, this.options.shrinkDelayMs),
       )
     )
@@ -207,6 +229,7 @@ class Planner {
   private whyDemoted(member: Member): string {
     if (!member.isAdmitted) return 'does not belong to the authority any more'
     if (policyOf(member) === 'never') return 'may not vote according to its settings'
+    if (this.givesWay(member) && member.isConnected) return 'has a battery, so it may sleep'
     if (member.isConnected)
       return member.isFar ? 'is farther away than others' : 'is replaced by a better voter'
     return `has been unreachable for ${Math.round((this.now - member.connectionSince) / 1000)} s`
@@ -259,6 +282,7 @@ const NOT_ADMITTED = {
   isAdmitted: false,
   policy: 'never',
   isWitness: false,
+  kind: 'other',
   isConnected: false,
   connectionSince: Number.NEGATIVE_INFINITY as BootMs,
   caughtUpSince: undefined,
@@ -298,12 +322,6 @@ const trustedSince = ({ isConnected, connectionSince }: Member): number =>
 
 const compare = <Value extends number | string>(left: Value, right: Value): number =>
   left < right ? -1 : left > right ? 1 : 0
-
-/** The largest odd number of voters out of `count`: 0, 1, 3 or 5. */
-function oddAtMost(count: number): number {
-  const most = Math.min(count, VOTERS_MAX)
-  return most % 2 === 1 ? most : Math.max(0, most - 1)
-}
 
 const peersOf = (members: readonly Member[]): readonly PeerId[] => members.map(({ peer }) => peer).sort()
 const namesOf = (members: readonly Member[]): string => members.map(({ name }) => name).join(', ')

@@ -50,6 +50,7 @@ export { isTakeoverWait } from './takeover-wait.ts'
 export type {
   AutopilotOptions,
   CandidateView,
+  MachineKind,
   VoterPlan,
   VoterPolicy,
   VoterView,

@@ -5,9 +5,17 @@ import type { Health } from './peer-health.ts'
 /**
  * - `auto`: votes when there is a place for it.
  * - `always`: gets a vote before machines with `auto`.
- * - `never`: follows as a learner and never votes. Meant for machines that are carried around.
+ * - `never`: follows as a learner and never votes. Meant for machines that are often off.
  */
 export type VoterPolicy = 'auto' | 'always' | 'never'
+
+/**
+ * - `desktop`: has no battery and is expected to stay, so it may take the votes of laptops.
+ * - `laptop`: has a battery, and its owner has set no policy. It votes only where the desktops need it.
+ * - `outdated`: as a leader it would give laptops their votes back, so they keep them until it is updated.
+ * - `other`: neither takes the votes of laptops nor gives way to desktops, such as a rented machine or an unknown one.
+ */
+export type MachineKind = 'desktop' | 'laptop' | 'outdated' | 'other'
 
 export interface CandidateView extends Health {
   readonly peer: PeerId
@@ -16,6 +24,7 @@ export interface CandidateView extends Health {
   readonly policy: VoterPolicy
   /** A witness votes but never executes tasks. Its owner set it up for that, so its policy counts as `always`. */
   readonly isWitness: boolean
+  readonly kind: MachineKind
 }
 
 export interface VoterView {

@@ -1,12 +1,14 @@
 /**
  * The sentence that tells the owner how many machines vote, how many of them may be away, and what would improve that.
  */
-import type { VoterPolicy } from './voter-plan.ts'
+import type { MachineKind, VoterPolicy } from './voter-plan.ts'
+import { isDesktop, isLaptop, isOutdated, seatsWithLaptopsLast } from './voter-seats.ts'
 
 interface Fact {
   readonly name: string
   readonly policy: VoterPolicy
   readonly isWitness: boolean
+  readonly kind: MachineKind
   readonly isAdmitted: boolean
   readonly isVoter: boolean
   readonly isConnected: boolean
@@ -16,22 +18,45 @@ export function truthOf(members: readonly Fact[]): string {
   const voters = members.filter(({ isVoter }) => isVoter)
   const [first] = voters
   if (first === undefined) return 'the lease authority has no voter'
-  return voters.length === 1 ? aloneTruth(first, members) : groupTruth(voters)
+  const admitted = members.filter(({ isAdmitted }) => isAdmitted)
+  const able = admitted.filter(({ policy, isWitness }) => isWitness || policy !== 'never')
+  if (voters.length === 1) return aloneTruth(first, admitted, able)
+  return [groupTruth(voters), ...updateTruth(able)].join('; ')
 }
 
-function aloneTruth(voter: Fact, members: readonly Fact[]): string {
-  const admitted = members.filter(({ isAdmitted }) => isAdmitted)
+function aloneTruth(voter: Fact, admitted: readonly Fact[], able: readonly Fact[]): string {
   const alone = `${voter.name} is the only voter: while it is away, no node can get a lease`
   if (admitted.length <= 1) return `${alone}; with two more machines, there would be three voters`
-  const able = admitted.filter(({ policy, isWitness }) => isWitness || policy !== 'never')
+  return [alone, laptopTruth(voter, able) ?? growthTruth(able), ...updateTruth(able)].join('; ')
+}
+
+/** `undefined` unless laptops are the reason for a single voter, or one of them is about to lose its vote. */
+function laptopTruth(voter: Fact, able: readonly Fact[]): string | undefined {
+  const desktop = able.find(isDesktop)
+  if (desktop === undefined || able.some(isOutdated) || seatsWithLaptopsLast(able) > 1) return undefined
+  if (isLaptop(voter))
+    return `it has a battery, so the vote moves to ${desktop.name} as soon as that machine is connected and up to date`
+  const laptops = able.filter(isLaptop)
+  if (laptops.length < 2) return undefined
+  return `${namesOf(laptops)} have batteries and do not vote, because the mesh would stop while they sleep: for three voters, add a machine without a battery or a witness`
+}
+
+/** One clause if an older version may be the reason why laptops vote, and none otherwise. */
+function updateTruth(able: readonly Fact[]): readonly string[] {
+  const outdated = able.filter(isOutdated)
+  if (outdated.length === 0 || !able.some((one) => one.isVoter && isLaptop(one))) return []
+  return [`update populi on ${namesOf(outdated)}, so that machines without a battery are preferred as voters`]
+}
+
+function growthTruth(able: readonly Fact[]): string {
   if (able.length >= 3)
-    return `${alone}; there will be three voters as soon as two other machines are connected and up to date`
+    return 'there will be three voters as soon as two other machines are connected and up to date'
   const isAskedOfBoth =
     able.length === 2 && able.every(({ policy, isWitness }) => isWitness || policy === 'always')
   const reason = isAskedOfBoth
     ? 'both machines are set to vote, but two voters cannot decide when either is away, so only one votes'
     : 'a second voter would not help, because two voters cannot decide when either is away'
-  return `${alone}; ${reason}: add a third machine or a witness`
+  return `${reason}: add a third machine or a witness`
 }
 
 function groupTruth(voters: readonly Fact[]): string {
@@ -40,9 +65,11 @@ function groupTruth(voters: readonly Fact[]): string {
   const group = `there are ${voters.length} voters`
   if (away.length === 0) return `${group}: ${spare} of them may be away`
   const left = spare - away.length
-  const names = away.map(({ name }) => name).join(', ')
+  const names = namesOf(away)
   const isOrAre = away.length === 1 ? 'is' : 'are'
   return left > 0
     ? `${group}, and ${names} ${isOrAre} away: ${left} more may be away`
     : `${group}, and ${names} ${isOrAre} away: no other may be away`
 }
+
+const namesOf = (facts: readonly Fact[]): string => facts.map(({ name }) => name).join(', ')

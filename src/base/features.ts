@@ -22,6 +22,7 @@ export const FEATURES = {
   groups: 'The node holds a command back until all machines of its task have agreed.',
   overview: 'The node tells the others its load and the names of its tasks, for the overview of the mesh.',
   switch_orders: 'The node switches remote work off when an admin orders that for all machines.',
+  laptop_votes: 'As the leader, the node moves votes from machines with a battery to machines without one.',
   metrics: 'The node sends its figures for Prometheus to other nodes.',
   bound_tasks: 'The node starts and continues bound tasks without a lease of the authority.',
   models: 'The node can answer requests of other nodes with its model servers.',

@@ -172,6 +172,8 @@ export const nodeRecordSchema = z
     running_tasks: count,
     /** `auto`, `always` or `never`: whether the owner is willing to vote in the authority. Missing means `auto`. */
     voter_policy: text,
+    /** `authority.voter` was set on the machine, so its battery does not count. */
+    voter_policy_set: flag,
     /**
      * `older` or `lost`: the node's disk has forgotten votes or entries, and it may not vote until the group has taken
      * it back.

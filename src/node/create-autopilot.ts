@@ -5,7 +5,7 @@ import type { AuthorityDriver } from './authority/authority-driver.ts'
 import { AutopilotDriver } from './authority/autopilot-driver.ts'
 import type { FeatureGate } from './authority/feature-gate.ts'
 import type { RaftDriver } from './authority/raft-driver.ts'
-import { type VoterWish, voterWish, wishOfRecord } from './authority/voter-wish.ts'
+import { kindOf, type VoterWish, voterWish, wishOfRecord } from './authority/voter-wish.ts'
 import type { ExpulsionDuties } from './joining/expulsion-duties.ts'
 import type { MembershipDriver } from './members/membership-driver.ts'
 import type { OrdersDriver } from './members/orders-driver.ts'
@@ -51,6 +51,12 @@ export function createAutopilot(
     // A peer without a record, such as a client of the authority, is no machine that can keep the log.
     isConnected: (peer) => node.membership.isThere(peer) && node.features.canReadState(peer),
     wishOf,
+    kindOf: (peer) =>
+      kindOf(
+        node.membership.member(peer)?.record,
+        node.orders.standing(peer),
+        book.endOf(peer) !== undefined,
+      ),
     isBarred: (peer) =>
       obstacleOf(node.orders.standing(peer)) !== undefined || node.schedules.leader.isUnfit(peer),
     mayFollow: (peer) => book.isAdmin(peer) && !node.orders.isOut(peer),

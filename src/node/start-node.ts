@@ -347,6 +347,7 @@ function describe(
     running_tasks: now.runningTasks,
     // Leaders with version 0.1 know no roles.
     voter_policy: isAdmin ? config.voterPolicy : 'never',
+    ...(config.isVoterPolicySet && { voter_policy_set: true }),
     witness: isAdmin && config.witness,
     features: Object.keys(FEATURES),
     ...withheldFields(now.withheld),

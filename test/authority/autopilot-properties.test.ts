@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest'
 import {
   type AutopilotOptions,
   type CandidateView,
+  type MachineKind,
   PeerHealth,
   planVoters,
   type VoterPlan,
@@ -17,6 +18,7 @@ const SELF = 'peer-0' as PeerId
 
 const since = fc.integer({ min: 0, max: 12_000 }).map((ago) => bootMs(NOW - ago))
 const policy = fc.constantFrom<VoterPolicy>('auto', 'auto', 'auto', 'always', 'never')
+const kind = fc.constantFrom<MachineKind>('desktop', 'desktop', 'laptop', 'laptop', 'laptop', 'other')
 
 interface Drawn extends Omit<CandidateView, 'peer' | 'name'> {
   readonly place: 'voter' | 'learner' | 'neither'
@@ -26,6 +28,7 @@ interface Drawn extends Omit<CandidateView, 'peer' | 'name'> {
 const drawn: fc.Arbitrary<Drawn> = fc.record({
   policy,
   isWitness: fc.boolean(),
+  kind: fc.oneof({ arbitrary: kind, weight: 15 }, fc.constant('outdated' as const)),
   isConnected: fc.nat({ max: 3 }).map((one) => one > 0),
   connectionSince: since,
   caughtUpSince: fc.option(since, { nil: undefined, freq: 4 }),
@@ -36,7 +39,7 @@ const drawn: fc.Arbitrary<Drawn> = fc.record({
 
 /** Any view that a leader may have: it votes, is admitted and sees itself. */
 const anyView: fc.Arbitrary<VoterView> = fc
-  .tuple(fc.record({ policy, since }), fc.array(drawn, { maxLength: 8 }))
+  .tuple(fc.record({ policy, kind, since }), fc.array(drawn, { maxLength: 8 }))
   .map(([self, others]): VoterView => {
     const named = others.map((other, at) => ({ ...other, peer: `peer-${at + 1}` as PeerId }))
     const peersAt = (place: Drawn['place']) =>
@@ -52,6 +55,7 @@ const anyView: fc.Arbitrary<VoterView> = fc
           name: 'self',
           policy: self.policy,
           isWitness: false,
+          kind: self.kind,
           isConnected: true,
           connectionSince: self.since,
           caughtUpSince: self.since,
@@ -142,6 +146,7 @@ describe('from any view', () => {
           if (one !== undefined) expect(plan.learners).toContain(peer)
           if (policyOf(one) === 'never' || isMended || isDisplaced) continue
           if (isFar(peer) && isNearerChosen) continue
+          if (one?.kind === 'laptop' && view.peers.some((other) => other.kind === 'desktop')) continue
           const enough = shrinks && awayMs(one) > 0 ? OPTIONS.shrinkDelayMs : OPTIONS.deadVoterDelayMs
           if (!shrinks || awayMs(one) > 0) expect(awayMs(one)).toBeGreaterThanOrEqual(enough)
         }
@@ -203,8 +208,11 @@ class Mesh {
   readonly isUp = new Map<PeerId, boolean>()
   now: BootMs = bootMs(0)
   private readonly health = new PeerHealth()
+  private readonly kinds: readonly MachineKind[]
 
-  constructor(voters: number, learners: number) {
+  /** @param kinds of the machines in their order; the others are desktops. */
+  constructor(voters: number, learners: number, kinds: readonly MachineKind[] = []) {
+    this.kinds = kinds
     const peers = Array.from({ length: voters + learners }, (_, at) => `peer-${at}` as PeerId)
     for (const peer of peers) this.isUp.set(peer, true)
     this.view = {
@@ -225,17 +233,23 @@ class Mesh {
       isFar: false,
     }))
     this.health.observe(sightings, this.now)
-    const peers = sightings.flatMap(({ peer }) => {
+    const peers = sightings.flatMap(({ peer }, at) => {
+      const kind = this.kindSeen(this.kinds[at] ?? 'desktop')
       const health = this.health.of(peer)
       return health === undefined
         ? []
-        : [{ ...health, peer, name: peer, policy: 'auto' as const, isWitness: false }]
+        : [{ ...health, peer, name: peer, policy: 'auto' as const, isWitness: false, kind }]
     })
     this.view = { ...this.view, peers }
     const plan = planVoters(this.view, this.now, OPTIONS)
     if (plan.type === 'none') return
     this.changes.push(plan.why)
     this.view = after(this.view, plan)
+  }
+
+  /** A leader of an older version treats all machines alike. */
+  private kindSeen(kind: MachineKind): MachineKind {
+    return this.kinds[[...this.isUp.keys()].indexOf(this.view.self)] === 'outdated' ? 'other' : kind
   }
 
   run(ms: number): void {
@@ -276,8 +290,8 @@ describe('machines that come and go', () => {
 
   it('after any history, a mesh without further changes settles and stays settled', () => {
     fc.assert(
-      fc.property(fc.integer(), fc.integer({ min: 0, max: 7 }), (seed, joining) => {
-        const mesh = new Mesh(1, joining)
+      fc.property(fc.integer(), fc.array(kind, { minLength: 1, maxLength: 8 }), (seed, kinds) => {
+        const mesh = new Mesh(1, kinds.length - 1, kinds)
         const random = new Random(seed)
         for (let at = 0; at < 30; at++) {
           for (const peer of [...mesh.isUp.keys()].filter((one) => one !== mesh.view.self)) {
@@ -293,5 +307,51 @@ describe('machines that come and go', () => {
       }),
       { numRuns: 30 },
     )
+  })
+})
+
+const mixesOf = (size: number, kinds: readonly MachineKind[]): readonly (readonly MachineKind[])[] =>
+  size === 0 ? [[]] : mixesOf(size - 1, kinds).flatMap((mix) => kinds.map((one) => [...mix, one]))
+
+describe('every mix of machines that are all on', () => {
+  const settled = (voters: number, kinds: readonly MachineKind[]): Mesh => {
+    const mesh = new Mesh(voters, kinds.length - voters, kinds)
+    mesh.run(3 * OPTIONS.stabilizationMs)
+    return mesh
+  }
+
+  it('up to 6 desktops and laptops, from 1, 3 or 5 voters: the desktops are a majority without the laptops', () => {
+    /** Rows: desktops from 0. Columns: laptops from 0. `2+1`: two desktops and one laptop vote. */
+    const expected = [
+      ['', '0+1', '0+1', '0+3', '0+3', '0+5', '0+5'],
+      ['1+0', '1+0', '1+0', '1+0', '1+0', '1+0'],
+      ['1+0', '2+1', '2+1', '2+1', '2+1'],
+      ['3+0', '3+0', '3+0', '3+0'],
+      ['3+0', '3+0', '3+0'],
+      ['5+0', '5+0'],
+      ['5+0'],
+    ]
+    const count = (kinds: readonly MachineKind[]) =>
+      ['desktop', 'laptop'].map((wanted) => kinds.filter((one) => one === wanted).length)
+    for (const kinds of [1, 2, 3, 4, 5, 6].flatMap((size) => mixesOf(size, ['desktop', 'laptop'])))
+      for (const voters of [1, 3, 5].filter((one) => one <= kinds.length)) {
+        const { view } = settled(voters, kinds)
+        const [desktops = 0, laptops = 0] = count(kinds)
+        const voting = view.peers.filter(({ peer }) => view.voters.includes(peer)).map((one) => one.kind)
+        expect(count(voting).join('+'), `${kinds} from ${voters}`).toBe(expected[desktops]?.[laptops])
+      }
+  })
+
+  it('up to 5 machines, older versions among them: the voters stay the same, whichever of them leads', () => {
+    const all: readonly MachineKind[] = ['desktop', 'laptop', 'other', 'outdated']
+    for (const kinds of [2, 3, 4, 5].flatMap((size) => mixesOf(size, all))) {
+      const mesh = settled(1, kinds)
+      const changes = [...mesh.changes]
+      for (const self of mesh.view.voters) {
+        mesh.view = { ...mesh.view, self }
+        mesh.look()
+      }
+      expect(mesh.changes, `${kinds}`).toEqual(changes)
+    }
   })
 })

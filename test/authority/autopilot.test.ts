@@ -19,6 +19,7 @@ function machine(name: string, about: Partial<Peer> = {}): Peer {
     name,
     policy: 'auto',
     isWitness: false,
+    kind: 'desktop',
     isConnected: true,
     connectionSince: bootMs(0),
     caughtUpSince: bootMs(0),
@@ -263,6 +264,96 @@ describe('the policies of the owner', () => {
 
   it('never at every machine: the only voter keeps its vote, because the group needs one', () => {
     expect(plan(view('a', 'b', [never('a'), never('b')]))).toBe('none')
+  })
+})
+
+describe('laptops', () => {
+  const laptop = (name: string): Peer => machine(name, { kind: 'laptop' })
+  const asleep = (name: string, forMs: number): Peer => away(name, forMs, { kind: 'laptop' })
+  const other = (name: string): Peer => machine(name, { kind: 'other' })
+  const truth = (given: VoterView) => planVoters(given, bootMs(NOW), OPTIONS).truth
+  const household = [laptop('a'), machine('b'), laptop('c')]
+
+  it('2 machines: the only vote moves from a laptop to a desktop when that is stable, and stays there', () => {
+    expect(plan(view('a', 'b', [laptop('a'), machine('b', { caughtUpSince: bootMs(NOW - 99) })]))).toBe(
+      'none',
+    )
+    expect(plan(view('a', 'b', [laptop('a'), machine('b')]))).toBe('b + a')
+    expect(plan(view('b', 'a', [laptop('a'), machine('b')], 'b'))).toBe('none')
+  })
+
+  it('3 voters, two of them laptops: the desktop leads and then votes alone, also while a laptop sleeps', () => {
+    expect(plan(view('abc', '', household))).toBe('transfer to b')
+    expect(plan(view('abc', '', household, 'b'))).toBe('b + ac')
+    expect(plan(view('abc', '', [laptop('a'), machine('b'), asleep('c', 5000)], 'b'))).toBe('b + ac')
+  })
+
+  it('3 voters: the leader waits for an absent machine that it does not know, because it may be a desktop', () => {
+    const unknown = (forMs: number) => [machine('a'), laptop('b'), away('c', forMs, { kind: 'other' })]
+    expect(plan(view('abc', '', unknown(5)))).toBe('none')
+    expect(plan(view('abc', '', unknown(9999)))).toBe('none')
+    expect(plan(view('abc', '', unknown(10_000)))).toBe('a + bc')
+    expect(plan(view('a', 'bc', unknown(5)))).toBe('none')
+  })
+
+  it('3 voters: two laptops keep their votes while the desktop is off', () => {
+    for (const forMs of [5, 9999])
+      expect(plan(view('abc', '', [laptop('a'), away('b', forMs), laptop('c')]))).toBe('none')
+    expect(plan(view('abc', '', [laptop('a'), away('b', 10_000), laptop('c')]))).toBe('a + bc')
+  })
+
+  it('2 desktops: a laptop is the third voter, and keeps its vote over night unless another one is awake', () => {
+    const night = [machine('a'), machine('b'), asleep('c', 9999)]
+    expect(plan(view('abc', '', night))).toBe('none')
+    expect(plan(view('abc', 'd', [...night, laptop('d')]))).toBe('abd + c')
+  })
+
+  it('2 desktops: one that is off keeps its vote until the long delay has passed, although a laptop is free', () => {
+    const withB = (forMs: number) => [machine('a'), away('b', forMs), laptop('c'), laptop('d')]
+    expect(plan(view('abc', 'd', withB(9999)))).toBe('none')
+    expect(plan(view('abc', 'd', withB(10_000)))).toBe('a + bcd')
+  })
+
+  it('3 desktops: a laptop votes while one of them is off', () => {
+    expect(plan(view('abc', 'd', [machine('a'), machine('b'), away('c', 1000), laptop('d')]))).toBe('abd + c')
+    expect(plan(view('abd', 'c', [...abc, laptop('d')]))).toBe('abc + d')
+  })
+
+  it('a far desktop comes before a near laptop, because a travelling laptop sees every desktop as far', () => {
+    expect(plan(view('a', 'b', [laptop('a'), machine('b', { farSince: bootMs(0) })]))).toBe('b + a')
+  })
+
+  it('a rented machine or a witness takes no votes from laptops, but counts beside a desktop', () => {
+    const witness = machine('c', { kind: 'other', isWitness: true })
+    expect(plan(view('a', 'b', [laptop('a'), other('b')]))).toBe('none')
+    expect(plan(view('a', 'bc', [laptop('a'), laptop('b'), other('c')]))).toBe('abc + ')
+    expect(plan(view('a', 'bc', [laptop('a'), laptop('b'), witness]))).toBe('abc + ')
+    expect(plan(view('a', 'bcde', [machine('a'), laptop('b'), witness, laptop('d'), laptop('e')]))).toBe(
+      'abc + de',
+    )
+  })
+
+  it('a desktop with `never` takes no votes from laptops', () => {
+    expect(plan(view('a', 'b', [laptop('a'), never('b')]))).toBe('none')
+  })
+
+  it('they keep their votes while a machine of an older version may vote, and the owner is told', () => {
+    const old = machine('c', { kind: 'outdated' })
+    const given = view('abc', '', [machine('a'), laptop('b'), old])
+    expect(truth(given)).toBe(
+      'there are 3 voters: 1 of them may be away; update populi on c, so that machines without a battery are preferred as voters',
+    )
+    expect(plan(view('abc', 'd', [...given.peers, machine('d')]))).toBe('none')
+    expect(plan(view('a', 'bc', [laptop('a'), machine('b'), { ...old, policy: 'never' }]))).toBe('b + ac')
+  })
+
+  it('the owner is told why one machine votes alone, and where the vote will move', () => {
+    expect(truth(view('b', 'ac', household, 'b'))).toBe(
+      'b is the only voter: while it is away, no node can get a lease; a, c have batteries and do not vote, because the mesh would stop while they sleep: for three voters, add a machine without a battery or a witness',
+    )
+    expect(truth(view('a', 'b', [laptop('a'), away('b', 5)]))).toBe(
+      'a is the only voter: while it is away, no node can get a lease; it has a battery, so the vote moves to b as soon as that machine is connected and up to date',
+    )
   })
 })
 

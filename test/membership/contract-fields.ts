@@ -125,6 +125,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'remote_off',
   'running_tasks',
   'voter_policy',
+  'voter_policy_set',
   'witness',
   'functions',
   'path_names',

@@ -7,6 +7,7 @@ import {
   type AuthorityStateMachine,
   type AutopilotOptions,
   type CandidateView,
+  type MachineKind,
   PeerHealth,
   planVoters,
   type VoterPlan,
@@ -32,6 +33,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlaceInit, 'rpc' | 'member'> {
   /** Whether this node has a connection to the peer, or gets one when it needs it. */
   readonly isConnected: (peer: PeerId) => boolean
   readonly wishOf: (peer: PeerId) => VoterWish
+  readonly kindOf: (peer: PeerId) => MachineKind
   /** An admin order keeps new work from this node, or its clock is too wrong for schedules, so it should not lead if another one can. */
   readonly isBarred: (peer: PeerId) => boolean
   /** Only admins that are not expelled have a place in the configuration. */
@@ -210,13 +212,13 @@ export class AutopilotDriver {
   }
 
   private view(): Parameters<typeof planVoters>[0] {
-    const { core, machine, wishOf, mayFollow } = this.init
+    const { core, machine, wishOf, kindOf, mayFollow } = this.init
     const { self, configuration, transferTo } = core.status
     const peers = machine.roster().flatMap(({ peer, nodeId }): CandidateView[] => {
       const health = this.health.of(peer)
       return health === undefined || !mayFollow(peer)
         ? []
-        : [{ ...health, ...wishOf(peer), peer, name: nodeId }]
+        : [{ ...health, ...wishOf(peer), kind: kindOf(peer), peer, name: nodeId }]
     })
     const isPending = !this.isFinal || transferTo !== undefined
     const { voters, learners } = configuration

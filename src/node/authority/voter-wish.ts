@@ -1,5 +1,5 @@
-import type { VoterPolicy } from '../../authority/index.ts'
-import type { NodeRecord, Standing } from '../../membership/index.ts'
+import type { MachineKind, VoterPolicy } from '../../authority/index.ts'
+import { knowsFeature, type NodeRecord, obstacleOf, type Standing } from '../../membership/index.ts'
 
 /** The part in the authority that a node's record asks for. */
 export interface VoterWish {
@@ -17,4 +17,22 @@ export function wishOfRecord(record: NodeRecord | undefined): VoterWish {
   const text = record?.voter_policy
   const policy = text === 'always' || text === 'never' ? text : 'auto'
   return { policy, isWitness: record?.witness === true }
+}
+
+/**
+ * Only a machine that will stay counts as a desktop, because a mesh that loses its only voter needs `populi expel` to go on.
+ * A witness is none either: it was added to be the third voter.
+ * @param record `undefined` for a machine that has been away since this node started, or for long.
+ * @param isTemporary its membership has an end.
+ */
+export function kindOf(
+  record: NodeRecord | undefined,
+  standing: Standing,
+  isTemporary: boolean,
+): MachineKind {
+  if (record === undefined) return 'other'
+  if (!knowsFeature(record, 'laptop_votes')) return 'outdated'
+  if (record.witness) return 'other'
+  if (record.laptop) return record.voter_policy_set || record.voter_policy === 'always' ? 'other' : 'laptop'
+  return record.provider || isTemporary || obstacleOf(standing) !== undefined ? 'other' : 'desktop'
 }

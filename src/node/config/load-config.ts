@@ -6,7 +6,7 @@ import { type FacadeConfig, facadeConfig } from './facade-config.ts'
 import { FLEET_DEFAULTS, type FleetRole } from './fleet-role.ts'
 import { MODELS_TABLES, type ModelsConfig, modelsConfig } from './models-settings.ts'
 import type { OtelConfig } from './otel-settings.ts'
-import { type Layers, readSetting } from './read-setting.ts'
+import { type Layers, readSetting, sourceOf } from './read-setting.ts'
 import { type RemoteUse, readRemoteUse } from './remote-use.ts'
 import type { Setting } from './setting.ts'
 import { type Lending, SETTINGS, STOP_GRACE_PART_MAX, type VoterPolicy } from './settings.ts'
@@ -78,6 +78,8 @@ export interface MetricsConfig {
 export interface WholeConfig extends NodeConfig {
   readonly otel: OtelConfig
   readonly meshEnabled: boolean
+  /** `voterPolicy` was given, and is no default. */
+  readonly isVoterPolicySet: boolean
   readonly metrics: MetricsConfig
   readonly models: ModelsConfig
   readonly facade: FacadeConfig
@@ -178,7 +180,7 @@ function partInFleet(
   flags: ConfigFlags,
   layers: Layers,
   isWitness: boolean,
-): Pick<NodeConfig, 'fleetRole' | 'voterPolicy' | 'lending'> {
+): Pick<WholeConfig, 'fleetRole' | 'voterPolicy' | 'isVoterPolicySet' | 'lending'> {
   const fleetRole = readSetting(SETTINGS.fleetRole, flags.fleetRole, layers)
   const usual = fleetRole && FLEET_DEFAULTS[fleetRole]
   const read = <Value>(setting: Setting<Value>, flag: unknown, ofRole: Value | undefined): Value =>
@@ -186,6 +188,7 @@ function partInFleet(
   return {
     fleetRole,
     voterPolicy: isWitness ? 'always' : read(SETTINGS.voterPolicy, flags.voterPolicy, usual?.voterPolicy),
+    isVoterPolicySet: sourceOf(SETTINGS.voterPolicy, flags.voterPolicy, layers) !== undefined,
     lending: read(SETTINGS.lending, flags.lending, usual?.lending),
   }
 }

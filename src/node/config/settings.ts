@@ -138,7 +138,8 @@ export const SETTINGS = {
     flag: 'voter',
     kind: choiceKind(VOTER_POLICIES),
     default: 'auto',
-    doc: 'Whether this node votes in the lease authority. With `auto` it votes if it is needed to have 1, 3 or 5 voters. With `always` it is preferred to nodes with `auto`. With `never` it follows the log without a vote, which suits laptops and other machines that are often suspended.',
+    defaultText: '`auto`, but a machine with a battery leaves its vote to machines without one',
+    doc: 'Whether this node votes in the lease authority. With `auto` it votes if it is needed to have 1, 3 or 5 voters. With `always` it is preferred to nodes with `auto`. With `never` it follows the log without a vote, which suits machines that are often off. If this is set, also to `auto`, a battery does not count ([how many machines vote](../operating.md#how-many-machines)).',
   }),
   witness: setting({
     key: 'authority.witness',
@@ -283,7 +284,7 @@ export const SETTINGS = {
     kind: nameKind,
     default: undefined,
     defaultText: 'none',
-    doc: 'Kind of machine, such as `workstation`. It is shown to people and to older programs.',
+    doc: 'Kind of machine, such as `workstation`. It is shown to people and to older programs. It also replaces the detection of a battery for votes and rules: with `laptop` the machine counts as having one, and with any other value as having none.',
   }),
   advertiseGpu: setting<boolean | undefined>({
     key: 'advertise.gpu',

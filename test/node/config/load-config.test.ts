@@ -53,6 +53,7 @@ describe('layers', () => {
       driftRatio: 0.01,
       stopGraceMs: 2000,
       voterPolicy: 'auto',
+      isVoterPolicySet: false,
       witness: false,
       remote: { remoteExecute: true, leaseGating: true, lends: false, because: [] },
       lending: 'normal',

@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest'
+import type { NodeRecord, Standing } from '../../../src/membership/index.ts'
+import { kindOf } from '../../../src/node/authority/voter-wish.ts'
+
+const IN_SERVICE = { isQuarantined: false, isRetired: false, maintenance: undefined } as Standing
+const record = (fields: Partial<NodeRecord>) => ({ features: ['laptop_votes'], ...fields }) as NodeRecord
+
+test.for<[string, Partial<NodeRecord>, string]>([
+  ['a machine without a battery', {}, 'desktop'],
+  ['a machine without a battery, set to `auto`', { voter_policy_set: true }, 'desktop'],
+  ['a machine with a battery', { laptop: true, voter_policy: 'auto' }, 'laptop'],
+  ['a laptop that is set to `auto`', { laptop: true, voter_policy: 'auto', voter_policy_set: true }, 'other'],
+  ['a laptop with the fleet role `production`', { laptop: true, voter_policy: 'always' }, 'other'],
+  ['a rented machine', { provider: 'runpod' }, 'other'],
+  ['a witness', { witness: true }, 'other'],
+  ['a laptop of an older version', { laptop: true, features: ['models'] }, 'outdated'],
+])('the kind of %s', ([, fields, kind]) => {
+  expect(kindOf(record(fields), IN_SERVICE, false)).toBe(kind)
+})
+
+test('a machine that is unknown, quarantined or a member for some time takes no votes from laptops', () => {
+  expect(kindOf(undefined, IN_SERVICE, false)).toBe('other')
+  expect(kindOf(record({}), { ...IN_SERVICE, isQuarantined: true }, false)).toBe('other')
+  expect(kindOf(record({}), IN_SERVICE, true)).toBe('other')
+})
