@@ -78,8 +78,12 @@ export default defineConfig({
     maxWorkers: 2,
     setupFiles: ['test/setup.ts'],
     sequence: { sequencer: LongestFirst },
-    // Programs that tests start share their compiled sources, instead of compiling them in a thousand processes.
-    env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/populi') },
+    env: {
+      // Programs that tests start share their compiled sources, instead of compiling them in a thousand processes.
+      NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/populi'),
+      // The nodes of tests take no sleep locks on the machine of a developer.
+      POPULI_KEEP_AWAKE: 'false',
+    },
     projects: [
       { extends: true, test: { name: 'rooms', include: LIGHT, exclude: LONG, isolate: false } },
       {

@@ -4,6 +4,7 @@
  */
 
 import { ARTIFACT_LIMITS } from './limits-of/artifact.ts'
+import { AWAKE_LIMITS } from './limits-of/awake.ts'
 import { BACKUP_LIMITS } from './limits-of/backup.ts'
 import { BATCH_LIMITS } from './limits-of/batch.ts'
 import { DOCTOR_LIMITS } from './limits-of/doctor.ts'
@@ -90,6 +91,7 @@ export const LIMITS = {
 
   // node/doctor
   ...DOCTOR_LIMITS,
+  ...AWAKE_LIMITS,
 
   // node/submitter
   ...BATCH_LIMITS,

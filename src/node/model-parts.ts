@@ -1,6 +1,7 @@
 /** Connects the drivers for models with the parts of the node that they use. */
 import { knowsFeature } from '../membership/index.ts'
 import type { MeshNetwork } from '../net/index.ts'
+import type { KeepAwake } from './awake/keep-awake.ts'
 import type { WholeConfig } from './config/index.ts'
 import type { NodeControl } from './control/index.ts'
 import type { ExecutionParts } from './execution-parts.ts'
@@ -12,7 +13,7 @@ import type { OpenedNode } from './open-node.ts'
 const DRIVER_PATIENCE_MS = 1000
 
 export function createModels(
-  opened: OpenedNode,
+  opened: OpenedNode & { readonly awake: KeepAwake },
   node: MeshNode,
   network: MeshNetwork,
   { gpus, devices, guardian }: ExecutionParts,
@@ -36,6 +37,7 @@ export function createModels(
     },
     runTask: (...task) => control().run(...task),
     refreshRecord: () => membership.refreshRecord(),
+    awakeDuring: (request) => opened.awake.during(request),
   }
   return new Models(context, { dataDir: opened.dataDir, readConfig: () => readConfig().models })
 }

@@ -20,6 +20,7 @@ import type { MeshNetwork } from '../net/index.ts'
 import { freePort } from '../net/index.ts'
 import { Artifacts } from './artifacts/artifacts.ts'
 import { audited } from './audit/audited-control.ts'
+import type { KeepAwake } from './awake/keep-awake.ts'
 import { copyOfMesh } from './backup/mesh-copy.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
 import { createControlServer, type NodeControl, type StatusView } from './control/index.ts'
@@ -51,6 +52,7 @@ import { MeshOverview } from './overview/mesh-overview.ts'
 import { createRules } from './reacting.ts'
 import type { RuleControl } from './reactions/rule-control.ts'
 import { rolloutParts } from './rolling-out.ts'
+import { createKeepAwake } from './staying-awake.ts'
 import { noSuchNode } from './submitter/placing.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
 import { startTracing } from './tracing.ts'
@@ -113,6 +115,7 @@ interface Composed extends ExecutionParts, FleetParts {
   readonly node: MeshNode
   readonly forwards: Forwards
   readonly models: Models
+  readonly awake: KeepAwake
   readonly listening: Listening
   readonly dashboard: Dashboard
   readonly artifacts: Artifacts
@@ -143,7 +146,9 @@ async function bringUp(
   lifecycle.onStop(() => network.stop())
   const { listening } = composed
   await listening.add(peerDoor(network, config), { host: config.peerHost })
+  lifecycle.onStop(async () => composed.awake.stop())
   await node.start(await executor.proveLeftovers(leftovers))
+  composed.awake.notice()
   lifecycle.onStop(() => node.stop(lifecycle.patience()))
   await composed.artifacts.start()
   lifecycle.onStop(async () => composed.artifacts.outbox.stop())
@@ -229,7 +234,8 @@ async function compose(
   const metrics = createMetrics(opened, node, network, execution, otel, rules)
   const facade = createNodeFacade({ ...opened, node, enrolment, words, metrics })
   keepConnected(network, node, opened)
-  const models: Models = createModels(opened, node, network, execution, readConfig, () => control)
+  const awake = createKeepAwake(opened, node, async () => undefined)
+  const models = createModels({ ...opened, awake }, node, network, execution, readConfig, () => control)
   const forwards = createForwards(opened, network, node, facadeUrls, models)
   const listening = new Listening(opened)
   const fleet = fleetParts(opened, { node, models, network, listening })
@@ -256,7 +262,7 @@ async function compose(
     ...{ version: VERSION, dataDir, facadeUrls, peerAddresses },
     stop: () => void lifecycle.stop(),
   })
-  const services = { ...fleet, forwards, artifacts, dashboard, models, rules }
+  const services = { ...fleet, forwards, artifacts, dashboard, models, rules, awake }
   return { ...execution, ...services, network, facade, node, listening, control }
 }
 

@@ -23,6 +23,7 @@ const NODE_FOLDERS = [
   'transport',
   'text-files',
   'battery',
+  'awake',
   'config',
   'identity',
   'control',

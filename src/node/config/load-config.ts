@@ -78,6 +78,7 @@ export interface MetricsConfig {
 export interface WholeConfig extends NodeConfig {
   readonly otel: OtelConfig
   readonly meshEnabled: boolean
+  readonly keepsAwake: boolean
   /** `voterPolicy` was given, and is no default. */
   readonly isVoterPolicySet: boolean
   readonly metrics: MetricsConfig
@@ -145,6 +146,7 @@ export function loadConfig(init: {
     ...partInFleet(flags, layers, witness),
     witness,
     meshEnabled: readSetting(SETTINGS.meshEnabled, flags.meshEnabled, layers),
+    keepsAwake: readSetting(SETTINGS.keepsAwake, flags.keepsAwake, layers),
     remote: readRemoteUse(flags, layers, witness),
     labels: readSetting(SETTINGS.labels, flags.labels, layers),
     provider: readSetting(SETTINGS.provider, flags.provider, layers),

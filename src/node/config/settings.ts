@@ -211,6 +211,14 @@ export const SETTINGS = {
     defaultText: 'none, which means your own machine',
     doc: 'Name of the company from which this machine is rented. A rented machine gets only tasks that request it by name ([work types](work-types.md)).',
   }),
+  keepsAwake: setting({
+    key: 'node.keepAwake',
+    env: ['POPULI_KEEP_AWAKE'],
+    flag: 'keep-awake',
+    kind: switchKind,
+    default: true,
+    doc: 'Whether this node [keeps its machine from suspending](../operating.md#keep-a-machine-awake) while it has work and is not on battery power. If this is off, the node takes no sleep locks at all.',
+  }),
   gatesOpen: setting({
     key: 'placement.openGates',
     env: ['VOX_ORCHESTRATOR_MESH_TRAINING_ROUTING_EXPERIMENTAL'],

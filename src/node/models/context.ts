@@ -23,6 +23,8 @@ export interface ModelsContext extends Omit<ForwardContext, 'remote'> {
   readonly versionAt: (peer: PeerId) => number | undefined
   readonly runTask: NodeControl['run']
   readonly refreshRecord: () => void
+  /** Keeps the machine awake until the request has settled, and settles like it. */
+  readonly awakeDuring: (request: Promise<void>) => Promise<void>
 }
 
 export const pause = (scheduler: Scheduler, ms: number): Promise<void> =>

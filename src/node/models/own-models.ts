@@ -85,7 +85,8 @@ export class OwnModels {
     if (objection !== undefined) throw this.refusal(objection.text)
     if (runsModel(call.path) && !model.isLoaded && this.sharing.clearFor(server))
       throw this.refusal('another model has to leave the GPU first')
-    await server.ask(from, model, call, sink, cancel).finally(() => this.sharing.giveWay(server))
+    const answered = server.ask(from, model, call, sink, cancel).finally(() => this.sharing.giveWay(server))
+    await (runsModel(call.path) ? this.context.awakeDuring(answered) : answered)
   }
 
   warnings(): readonly string[] {

@@ -63,6 +63,7 @@ describe('layers', () => {
       bindsTasks: true,
       isScored: true,
       meshEnabled: true,
+      keepsAwake: true,
       gpuLookEveryMs: 5000,
       gpuDesktopMib: 1536,
       gpuQuarantineMs: 3_600_000,

@@ -38,6 +38,7 @@ beforeEach(async () => {
     desktopMib: 1536,
   } as never)
   const context = {
+    awakeDuring: (request: Promise<void>) => request,
     ...shared,
     gpus,
     config: { gpuDesktopMib: 1536 },

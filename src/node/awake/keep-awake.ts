@@ -1,0 +1,138 @@
+/**
+ * Keeps the machine from suspending while the node has work, and lets the node prepare for a suspend while its tasks are
+ * unfinished (ADR 0072). Locks are taken and released only by a timer, which runs only while there is or just was work.
+ */
+import { LIMITS, type Logger } from '../../base/index.ts'
+import type { Scheduler, StopTimer } from '../transport/ports.ts'
+import { Demand } from './demand.ts'
+import type { LockKind, TakeLock } from './sleep-locks.ts'
+
+interface KeepAwakeInit {
+  readonly isOn: boolean
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  readonly takeLock: TakeLock
+  readonly isOnBattery: () => boolean
+  readonly runsTasks: () => boolean
+  /** Whether tasks that were submitted here are unfinished. */
+  readonly hasOpenTasks: () => boolean
+  /** Whether one of them has yet to start. This may look at all of them. */
+  readonly hasWaitingTasks: () => boolean
+  readonly beforeSleep: () => Promise<void>
+}
+
+export class KeepAwake {
+  private readonly init: KeepAwakeInit
+  private readonly work = new Demand()
+  private readonly openTasks = new Demand()
+  private readonly held = new Map<LockKind, () => void>()
+  /** For locks that have failed before. */
+  private readonly retryAt = new Map<LockKind, number>()
+  private requests = 0
+  private isOn: boolean
+  private stopPolling: StopTimer | undefined
+  /** Set while a suspend waits for `beforeSleep`. */
+  private stopWaiting: StopTimer | undefined
+
+  constructor(init: KeepAwakeInit) {
+    this.init = init
+    this.isOn = init.isOn
+  }
+
+  /** Call this whenever work may have begun. It takes constant time. */
+  notice(): void {
+    if (!this.isOn) return
+    const { scheduler, runsTasks, hasOpenTasks } = this.init
+    const now = scheduler.now()
+    if (this.requests > 0 || runsTasks()) this.work.note(now)
+    if (hasOpenTasks()) this.openTasks.note(now)
+    if (this.isActive(now)) this.stopPolling ??= scheduler.every(LIMITS.sleepLockPollMsMax, () => this.poll())
+  }
+
+  /** Counts as work until `request` has settled. */
+  async during(request: Promise<void>): Promise<void> {
+    this.requests += 1
+    this.notice()
+    try {
+      await request
+    } finally {
+      this.notice()
+      this.requests -= 1
+    }
+  }
+
+  stop(): void {
+    this.isOn = false
+    this.stopPolling?.()
+    this.stopWaiting?.()
+    for (const kind of [...this.held.keys()]) this.release(kind)
+  }
+
+  private isActive(now: number): boolean {
+    return this.work.isRecent(now) || this.openTasks.isRecent(now)
+  }
+
+  private poll(): void {
+    const { scheduler, hasWaitingTasks, isOnBattery } = this.init
+    this.notice()
+    const now = scheduler.now()
+    if (hasWaitingTasks()) this.work.note(now)
+    const blocks = this.work.needsLock(now) && !isOnBattery()
+    this.hold('logind', blocks, now)
+    this.hold('gnome', blocks, now)
+    this.hold('delay', this.openTasks.needsLock(now), now)
+    if (this.isActive(now)) return
+    this.stopPolling?.()
+    this.stopPolling = undefined
+  }
+
+  private hold(kind: LockKind, isWanted: boolean, now: number): void {
+    if (!isWanted) return this.release(kind)
+    if (this.held.has(kind) || now < (this.retryAt.get(kind) ?? now)) return
+    const release = this.init.takeLock(kind, {
+      lost: (reason, isMissing) => this.lost(kind, reason, isMissing),
+      sleepAnnounced: () => this.prepareForSleep(),
+    })
+    this.held.set(kind, release)
+  }
+
+  private release(kind: LockKind): void {
+    this.held.get(kind)?.()
+    this.held.delete(kind)
+  }
+
+  private lost(kind: LockKind, reason: string, isMissing: boolean): void {
+    const { scheduler, logger } = this.init
+    // Most machines have no GNOME session, and nothing depends on the delay.
+    const level = kind === 'logind' && !this.retryAt.has(kind) ? 'info' : 'debug'
+    logger[level](
+      { lock: kind, reason },
+      'this node has no sleep lock, so the machine may suspend while it works',
+    )
+    this.held.delete(kind)
+    this.retryAt.set(
+      kind,
+      isMissing ? Number.POSITIVE_INFINITY : scheduler.now() + LIMITS.sleepLockRetryMsMin,
+    )
+  }
+
+  /** The next poll takes the lock again. Logind refuses it until the machine has resumed. */
+  private prepareForSleep(): void {
+    const { scheduler, logger, beforeSleep } = this.init
+    if (this.stopWaiting !== undefined) return
+    logger.info({}, 'the machine is about to suspend')
+    const letSleep = (): void => {
+      if (this.stopWaiting !== stopTimer) return
+      stopTimer()
+      this.stopWaiting = undefined
+      this.release('delay')
+    }
+    const stopTimer = scheduler.after(LIMITS.beforeSleepMsMax, letSleep)
+    this.stopWaiting = stopTimer
+    void beforeSleep()
+      .catch((error: unknown) =>
+        logger.warn({ err: error }, 'the tasks could not be prepared for the suspend'),
+      )
+      .then(letSleep)
+  }
+}

@@ -1,0 +1,117 @@
+/**
+ * Takes sleep locks through the programs of the system (ADR 0072). Each program holds its lock until its standard input
+ * closes. The kernel closes that when the node dies, so no lock outlives the node.
+ */
+import { execFile, spawn } from 'node:child_process'
+import { createInterface } from 'node:readline'
+import { LIMITS } from '../../base/index.ts'
+import { hasBattery } from '../battery/index.ts'
+
+/**
+ * - `logind` blocks a suspend.
+ * - `gnome` stops GNOME's idle timer. Before version 257, logind ignores a lock when the same account asks to suspend.
+ * - `delay` makes logind announce a suspend and wait for the release of the lock.
+ */
+export type LockKind = 'logind' | 'gnome' | 'delay'
+
+export interface LockListener {
+  /** The lock was refused or has ended by itself. @param isMissing the machine lacks the program. */
+  lost(reason: string, isMissing: boolean): void
+  sleepAnnounced(): void
+}
+
+/** @returns a function that releases the lock. The listener is not called after that. */
+export type TakeLock = (kind: LockKind, listener: LockListener) => () => void
+
+const WHO = 'Populi Mesh'
+const WHY = 'Tasks or requests for models are running or waiting'
+const SLEEP = ['--what=sleep', `--who=${WHO}`]
+const EXIT_NOT_FOUND = 127
+
+/**
+ * KDE handles the lid itself, and since version 257 logind refuses that suspend under `block`. `block-weak` lets it
+ * through. Older versions do not know that mode, and their `block` behaves like it.
+ */
+const WEAKEST_BLOCK =
+  'systemd-inhibit --mode=block-weak "$@" 2>/dev/null || exec systemd-inhibit --mode=block "$@"'
+
+/**
+ * The end of the input ends the monitor. The end of the monitor ends the lock, because a lock that nobody releases would
+ * delay every suspend.
+ */
+const MONITOR =
+  'exec 3<&0; { read -r _ <&3; kill 0; } & gdbus monitor --system --dest org.freedesktop.login1; kill 0'
+const SLEEP_SIGNAL = 'org.freedesktop.login1.Manager.PrepareForSleep (true,)'
+
+function commandOf(kind: LockKind): readonly [string, ...string[]] {
+  switch (kind) {
+    case 'logind': {
+      const lock = [...SLEEP, `--why=${WHY}`, 'cat']
+      return hasBattery()
+        ? ['sh', '-c', WEAKEST_BLOCK, 'sh', ...lock]
+        : ['systemd-inhibit', '--mode=block', ...lock]
+    }
+    case 'gnome':
+      return ['gnome-session-inhibit', '--inhibit', 'suspend', '--app-id', WHO, '--reason', WHY, 'cat']
+    case 'delay':
+      return [
+        'systemd-inhibit',
+        '--mode=delay',
+        ...SLEEP,
+        '--why=Tasks are bound to their machines first',
+        'sh',
+        '-c',
+        MONITOR,
+      ]
+  }
+}
+
+/** The programs need none of the node's secrets, and their errors have to be in English. */
+function environment(): NodeJS.ProcessEnv {
+  const { PATH, XDG_RUNTIME_DIR, DBUS_SESSION_BUS_ADDRESS, DBUS_SYSTEM_BUS_ADDRESS } = process.env
+  return { PATH, XDG_RUNTIME_DIR, DBUS_SESSION_BUS_ADDRESS, DBUS_SYSTEM_BUS_ADDRESS, LC_ALL: 'C' }
+}
+
+export const takeLock: TakeLock = (kind, listener) => {
+  const [program, ...args] = commandOf(kind)
+  // In a process group of its own, `kill 0` does not reach the node, and Ctrl-C does not reach the lock.
+  const child = spawn(program, args, { env: environment(), cwd: '/', detached: true })
+  let isOver = false
+  let errors = ''
+  const release = (): void => {
+    isOver = true
+    for (const pipe of child.stdio ?? []) pipe?.destroy()
+    child.unref()
+  }
+  const lose = (reason: string, isMissing: boolean): void => {
+    if (isOver) return
+    release()
+    listener.lost(reason, isMissing)
+  }
+  child.on('error', ({ code, message }: NodeJS.ErrnoException) => lose(message, code === 'ENOENT'))
+  // A program that could not be started may have no pipes.
+  if (child.pid === undefined) return release
+  child.on('close', (code, signal) =>
+    lose(errors.trim() || `${program} ended with ${code ?? signal}`, code === EXIT_NOT_FOUND),
+  )
+  child.stderr.on('data', (chunk: Buffer) => {
+    errors = `${errors}${chunk}`.slice(0, LIMITS.sleepLockErrorCharsMax)
+  })
+  createInterface(child.stdout).on('line', (line) => {
+    if (!isOver && line.endsWith(SLEEP_SIGNAL)) listener.sleepAnnounced()
+  })
+  return release
+}
+
+/** Whether logind runs and refuses this process the lock that blocks a suspend. */
+export function isBlockingDenied(): Promise<boolean> {
+  const args = ['--mode=block', ...SLEEP, '--why=populi doctor tries the lock', 'true']
+  return new Promise((resolve) => {
+    execFile(
+      'systemd-inhibit',
+      args,
+      { env: environment(), timeout: LIMITS.sleepLockProbeMsMax },
+      (_failure, _out, errors) => resolve(/^Failed to inhibit: .*(denied|authentication)/im.test(errors)),
+    )
+  })
+}
