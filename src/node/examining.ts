@@ -12,6 +12,7 @@ import type { EventLog } from './events/event-log.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import type { Listening } from './listening.ts'
 import type { MeshNode } from './mesh-node.ts'
+import type { Models } from './models/models.ts'
 import type { OpenedNode } from './open-node.ts'
 import { noSuchNode } from './submitter/placing.ts'
 import { warningsOf } from './warnings.ts'
@@ -20,6 +21,7 @@ interface ExaminingInit extends OpenedNode {
   readonly node: MeshNode
   readonly network: MeshNetwork
   readonly listening: Listening
+  readonly models: Pick<Models, 'version'>
   readonly lifecycle: Pick<Lifecycle, 'onStop'>
 }
 
@@ -34,9 +36,10 @@ export function examiningParts(parts: ExaminingInit): {
 }
 
 function createExamination(parts: ExaminingInit): Examination {
-  const { dataDir, book, identity, clock, events, node, network, listening } = parts
+  const { dataDir, config, book, identity, clock, events, node, network, listening, models } = parts
   const since = clock.wall()
-  const machine = () => ownMachine(dataDir)
+  const worksForOthers = (): boolean => config.remote.lends || models.version !== undefined
+  const machine = () => ownMachine(dataDir, config.keepsAwake && worksForOthers())
   const callBacks = new CallBacks({
     rpc: node.rpc,
     clock,

@@ -254,7 +254,7 @@ async function compose(
     ...{ enrolment, words, rules, backup: () => copyOfMesh(opened, node, peerAddresses()) },
     expelling: new Expelling({ ...opened, node }),
     ...rolloutParts(opened, { node, network, listening, facade, otel, rules, artifacts, lifecycle }),
-    ...examiningParts({ ...opened, node, network, listening, lifecycle }),
+    ...examiningParts({ ...opened, node, network, listening, lifecycle, models }),
     hub: new HubImport({ ...opened, node, ...config, messagesMax: config.facade.messagesMax }),
     ...{ devices: execution.devices, gpus: execution.gpus },
     ...{ config, readConfig, clock, book, events },

@@ -164,6 +164,12 @@ test.each<[string, Case, string, RegExp]>([
     /^desk: The disk that holds \/data is full/,
   ],
   [
+    'polkit refuses the sleep lock',
+    { examination: { machine: { dataDir: '/data', isDiskFull: false, sleepLockDeniedTo: 'kim' } } },
+    'sleep.lock_denied',
+    /inhibit-block-sleep" && subject\.user == "kim".* \| sudo tee \/etc\/polkit-1\/rules\.d\/50-populi-kim\.rules`/,
+  ],
+  [
     'the GPU driver does not answer',
     {
       here: {

@@ -68,6 +68,12 @@ export const DOCTOR_ERRORS = {
     1,
     'on {node}, run `sudo tailscale up --force-reauth`, or switch the expiry off for this machine in the admin console of Tailscale',
   ),
+  'sleep.lock_denied': entry(
+    'polkit does not let the account {user} keep {node} awake, so the machine may suspend in the middle of a task',
+    503,
+    1,
+    'on {node}, run {command}; if this machine never suspends, set `node.keepAwake = false` instead',
+  ),
   'service.not_at_boot': entry(
     'the node runs only while you are logged in',
     503,

@@ -51,7 +51,7 @@ function clockFindings({ status, nodes, about }: Facts): readonly Finding[] {
 function machineFindings(
   { nodes, nowUnixMs }: Facts,
   node: string,
-  { dataDir, isDiskFull, tailscale }: MachineView,
+  { dataDir, isDiskFull, tailscale, sleepLockDeniedTo: user }: MachineView,
 ): readonly Finding[] {
   const withheld = nodes.find(({ nodeId }) => nodeId === node)?.gpusWithheld ?? []
   // A node of a newer version may have reasons that are unknown here, and `populi nodes` shows them.
@@ -66,7 +66,17 @@ function machineFindings(
     ...(days < KEY_NOTICE_DAYS
       ? [finding(node, 'tailscale.key_expires', { node, days: Math.max(0, days) })]
       : []),
+    ...(user === undefined
+      ? []
+      : [finding(node, 'sleep.lock_denied', { node, user, command: allowSleepLock(user) })]),
   ]
+}
+
+/** The command that adds a polkit rule for this one action and account. Polkit reads a new file at once. */
+function allowSleepLock(user: string): string {
+  const applies = `action.id == "org.freedesktop.login1.inhibit-block-sleep" && subject.user == "${user}"`
+  const rule = `polkit.addRule(function (action, subject) { if (${applies}) return polkit.Result.YES; });`
+  return `\`echo '${rule}' | sudo tee /etc/polkit-1/rules.d/50-populi-${user}.rules\``
 }
 
 const isReason = (code: string): code is keyof typeof REASONS => Object.hasOwn(REASONS, code)

@@ -1,9 +1,15 @@
 /** What a machine tells about itself. */
 import { isDiskFull } from '../../store/index.ts'
 import type { MachineView } from '../control/views/doctor-view.ts'
+import { accountWithoutSleepLock } from './sleep-lock.ts'
 import { askTailscale } from './tailscale.ts'
 
-export async function ownMachine(dataDir: string): Promise<MachineView> {
-  const [isFull, tailscale] = await Promise.all([isDiskFull(dataDir), askTailscale()])
-  return { dataDir, isDiskFull: isFull, tailscale }
+/** @param hasToStayAwake others rely on this machine, and its owner allows sleep locks. */
+export async function ownMachine(dataDir: string, hasToStayAwake: boolean): Promise<MachineView> {
+  const [isFull, tailscale, sleepLockDeniedTo] = await Promise.all([
+    isDiskFull(dataDir),
+    askTailscale(),
+    hasToStayAwake ? accountWithoutSleepLock() : undefined,
+  ])
+  return { dataDir, isDiskFull: isFull, tailscale, sleepLockDeniedTo }
 }

@@ -57,6 +57,8 @@ export const machineSchema = z.object({
   isDiskFull: z.boolean(),
   /** Absent where Tailscale does not run. */
   tailscale: optional(tailscale),
+  /** The account of a node that works for others and may not block a suspend. The name becomes part of a shell command. */
+  sleepLockDeniedTo: optional(short.regex(/^[\w.@-]+$/)),
 })
 export type MachineView = z.infer<typeof machineSchema>
 
