@@ -16,7 +16,8 @@ const PACKAGES = ['systemd-sysv', 'dbus', 'dbus-user-session', 'libpam-systemd',
  * Later runs take the system from here, because making it downloads 50 MB and takes a minute. The name lists the packages, so that a change
  * of them makes another system.
  */
-const SYSTEM = join(tmpdir(), `populi-debian-12-${PACKAGES.join('-')}.tar`)
+const systemWith = (packages: readonly string[]): string =>
+  join(tmpdir(), `populi-debian-12-${packages.join('-')}.tar`)
 
 /** Says why this machine cannot run the lab. */
 export function obstacle(): string | undefined {
@@ -38,9 +39,16 @@ export class Lab {
     this.folder = folder
   }
 
-  /** @param release the folder with the packages, which becomes /srv/release. */
-  static async boot(release: string, accounts: readonly string[]): Promise<Lab> {
-    const lab = new Lab(await unpackSystem(release, accounts))
+  /**
+   * @param release the folder with the packages, which becomes /srv/release.
+   * @param more further packages of Debian.
+   */
+  static async boot(
+    release: string,
+    accounts: readonly string[],
+    more: readonly string[] = [],
+  ): Promise<Lab> {
+    const lab = new Lab(await unpackSystem(release, accounts, more))
     try {
       await lab.start()
       return lab
@@ -105,31 +113,37 @@ export class Lab {
 }
 
 /** @returns a new folder with the system, the packages in /srv/release, and the accounts. */
-export async function unpackSystem(release: string, accounts: readonly string[]): Promise<string> {
-  if (!existsSync(SYSTEM)) await makeSystem()
+export async function unpackSystem(
+  release: string,
+  accounts: readonly string[],
+  more: readonly string[] = [],
+): Promise<string> {
+  const packages = [...PACKAGES, ...more]
+  const system = systemWith(packages)
+  if (!existsSync(system)) await makeSystem(packages)
   const folder = await mkdtemp(join(tmpdir(), 'populi-lab-'))
-  await run('tar', ['-xf', SYSTEM, '-C', folder])
+  await run('tar', ['-xf', system, '-C', folder])
   await cp(release, join(folder, 'srv/release'), { recursive: true })
   for (const name of accounts)
     await run('chroot', [folder, 'useradd', '--create-home', '--shell=/bin/bash', name])
   return folder
 }
 
-async function makeSystem(): Promise<void> {
+async function makeSystem(packages: readonly string[]): Promise<void> {
   if (!existsSync('/usr/sbin/debootstrap')) {
     await run('apt-get', ['-qq', 'update'])
     await run('apt-get', ['-qq', 'install', '-y', 'debootstrap'])
   }
   const folder = await mkdtemp(join(tmpdir(), 'populi-debian-'))
   try {
-    const options = ['--variant=minbase', `--include=${PACKAGES.join()}`]
+    const options = ['--variant=minbase', `--include=${packages.join()}`]
     await run('debootstrap', [...options, 'bookworm', folder], { maxBuffer: 2 ** 26 })
     // Only root may enter a temporary folder, but this one becomes the root folder for all accounts.
     await chmod(folder, 0o755)
     await rm(join(folder, 'var/cache/apt/archives'), { recursive: true })
     const unfinished = `${folder}.tar`
     await run('tar', ['-cf', unfinished, '-C', folder, '.'])
-    await rename(unfinished, SYSTEM)
+    await rename(unfinished, systemWith(packages))
   } finally {
     await rm(folder, { recursive: true, force: true })
   }
