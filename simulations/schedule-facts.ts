@@ -17,6 +17,8 @@ export interface ScheduleFact {
   readonly times: number
   readonly key: string | undefined
   readonly why: string | undefined
+  /** A machine may run the schedule by itself. */
+  readonly isAnchored?: boolean
 }
 
 export function scheduleFact(node: PeerId, index: number, row: Schedule): ScheduleFact {
@@ -34,6 +36,7 @@ export function scheduleFact(node: PeerId, index: number, row: Schedule): Schedu
     doneUntilUnixMs,
     ...newest,
     why: ended?.result.why,
+    isAnchored: row.anchor !== undefined,
   }
 }
 

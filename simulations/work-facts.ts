@@ -39,6 +39,8 @@ interface CommandSpawned {
   readonly node: PeerId
   readonly key: ScopeKey
   readonly leaseId: LeaseOrNone
+  /** Set for a run of a schedule. */
+  readonly due?: { readonly schedule: string; readonly time: string }
   /** The mark in its output. */
   readonly mark: string
 }

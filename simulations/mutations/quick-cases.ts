@@ -44,6 +44,10 @@ export const QUICK_CASES: readonly QuickCase[] = [
     ['true-result', 'every-exit-is-a-success', 2],
     ['told-tasks', 'fallback-without-a-reason', 2],
   ]),
+  ...cases('households', [
+    ['bound-stays', 'promise-before-it-is-on-disk', 1],
+    ['work-goes-on', 'bound-task-stops', 1],
+  ]),
   ...cases('schedules', [['due-times', 'last-due-time-forgotten', 1]]),
   ...cases('legacy', [['kept-mail', 'mail-key-forgotten', 2]]),
 ]

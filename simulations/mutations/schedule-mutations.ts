@@ -12,6 +12,19 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
     scenarios,
   },
   {
+    name: 'own-run-unknown-to-the-leader',
+    why: 'A leader begins a due time again that the named machine has run by itself.',
+    edits: [
+      {
+        file: 'src/node/schedules/due-times.ts',
+        find: 'place.peer === row.anchor',
+        replace: 'place.peer === undefined',
+      },
+      { file: 'src/node/schedules/anchors.ts', find: 'if (oldest === undefined) return', replace: 'return' },
+    ],
+    scenarios,
+  },
+  {
     name: 'missed-times-not-listed',
     why: 'The newest due time is made up for, and those before it vanish.',
     edits: [

@@ -50,7 +50,7 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/submitted-task.ts',
-          find: 'return wasOffered && attempt?.peer === from && attempt.leaseId === exec_lease_id',
+          find: 'return wasOffered && attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))',
           replace: 'return wasOffered && attempt !== undefined',
         },
       ],
@@ -67,8 +67,8 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
         },
         {
           file: 'src/task/submitted-task.ts',
-          find: 'return wasOffered && attempt?.peer === from && attempt.leaseId === exec_lease_id',
-          replace: 'return attempt?.peer === from && attempt.leaseId === exec_lease_id',
+          find: 'return wasOffered && attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))',
+          replace: 'return attempt?.peer === from && isSameAttempt(attempt, attemptNameIn(message))',
         },
       ],
       scenarios: ['tasks'],
@@ -297,13 +297,18 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/submitter-messages.ts',
-          find: '    idempotency_key: task.idempotencyKey,\n    exec_lease_id: attempt.leaseId,',
+          find: "envelope',\n    ...attemptFields(task.idempotencyKey, attempt),",
           replace:
-            "    idempotency_key: task.idempotencyKey + (task.runs.length || ''),\n    exec_lease_id: attempt.leaseId,",
+            "envelope',\n    ...attemptFields(task.idempotencyKey + (task.runs.length || ''), attempt),",
         },
         {
           file: 'src/node/worker/worker.ts',
           find: "    if (leaseId !== undefined && this.book.underLease(leaseId) !== undefined) return 'lease_expired'\n",
+          replace: '',
+        },
+        {
+          file: 'src/node/worker/worker.ts',
+          find: "if (this.runningFor(from).includes(envelope.task_id)) return 'attempt_running'",
           replace: '',
         },
       ],

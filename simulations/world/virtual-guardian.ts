@@ -151,7 +151,15 @@ export class VirtualGuardian {
     }
     this.running.add(guarded)
     const { key, leaseId, mark } = guarded
-    observe({ type: 'command-spawned', node, key, leaseId, mark })
+    const { POPULI_SCHEDULE: schedule, POPULI_DUE_TIME: time = '' } = env
+    observe({
+      type: 'command-spawned',
+      node,
+      key,
+      leaseId,
+      mark,
+      ...(schedule && { due: { schedule, time } }),
+    })
     this.count(guarded)
     this.cancelLooks ??= process.every(LOOK_MS, () => this.look())
     return guarded

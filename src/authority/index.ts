@@ -33,6 +33,7 @@ export {
   type EndedRun,
   isInDoubt,
   keyOfPlace,
+  lastDueRunOf,
   type OpenRun,
   type RunPlace,
   type RunResult,

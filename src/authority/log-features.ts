@@ -25,6 +25,9 @@ export const LOG_FEATURES: LogFeatures = {
         return command.feature
       case 'invite.create':
         return command.admits === undefined ? undefined : 'own_keys'
+      case 'schedule.anchor':
+      case 'schedule.report':
+        return 'own_schedules'
       // Add a case for each new kind of command, and for a known one whose field holds more than version 0.1 accepts.
       default:
         return isAboutSchedule(command) ? 'schedules' : undefined

@@ -14,6 +14,7 @@ import {
   type EndedRun,
   isInDoubt,
   keyOfPlace,
+  lastDueRunOf,
   type OpenRun,
   type Schedule,
   type ScheduleCommand,
@@ -48,6 +49,12 @@ export function executeSchedule(context: ApplyContext, command: ScheduleCommand)
     case 'schedule.move':
     case 'schedule.end':
       return leavePlace(context, row, command)
+    case 'schedule.anchor': {
+      const { anchor: _anchor, ...free } = row
+      return store(context, command.peer === undefined ? free : { ...free, anchor: command.peer })
+    }
+    case 'schedule.report':
+      return report(context, row, command)
     default:
       return unreachable(command)
   }
@@ -100,6 +107,24 @@ function passDueTime(
     })
   const missed = { ...nextRun(context, row), dueUnixMs, result, times: command.times }
   return store(context, withEnded({ ...row, runs: missed.number }, missed))
+}
+
+/** A leader that could not reach the anchor may have listed the due time as missed. */
+function report(context: ApplyContext, row: Schedule, command: CommandOf<'schedule.report'>): Answer {
+  const { version, dueUnixMs, beganUnixMs, place, result } = command
+  if (row.open !== undefined || row.anchor !== place.peer || dueUnixMs <= lastDueRunOf(row))
+    return changed(row)
+  const wrong = row.ended.findLast(
+    (run) => run.result.state === 'missed' && run.version === version && (run.dueUnixMs ?? 0) >= dueUnixMs,
+  )
+  const ended = row.ended.flatMap((run) => {
+    if (run !== wrong) return run
+    return (run.times ?? 1) > 1 ? { ...run, times: (run.times ?? 1) - 1 } : []
+  })
+  const number = row.runs + 1
+  const doneUntilUnixMs = unixMs(Math.max(row.doneUntilUnixMs, dueUnixMs))
+  const run = { number, version, dueUnixMs, beganUnixMs, place, leases: 1, result }
+  return store(context, withEnded({ ...row, ended, runs: number, doneUntilUnixMs }, run))
 }
 
 function open(

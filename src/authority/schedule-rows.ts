@@ -62,6 +62,8 @@ const schedule = z.object({
   doneUntilUnixMs: unixMs,
   /** The log may lack what another leader did before this time (ADR 0050). */
   takenOverUnixMs: unixMs.optional(),
+  /** The machine that may be running the schedule by itself (ADR 0071). */
+  anchor: peer.optional(),
   /** The number of the newest run. */
   runs: count,
   open: openRun.optional(),
@@ -80,6 +82,13 @@ export const keyOfPlace = (at: RunPlace): ScopeKey => `task:${at.taskId}` as Sco
 /** The run began before a takeover, so a lost part of the log may have moved it or ended it. */
 export const isInDoubt = ({ open, takenOverUnixMs }: Schedule): boolean =>
   open !== undefined && takenOverUnixMs !== undefined && open.beganUnixMs <= takenOverUnixMs
+
+/** The newest due time that is listed with a run, or 0. */
+export const lastDueRunOf = ({ open, ended }: Schedule): number =>
+  Math.max(
+    open?.dueUnixMs ?? 0,
+    ...ended.map(({ dueUnixMs = 0, result }) => (result.state === 'missed' ? 0 : dueUnixMs)),
+  )
 
 export const SCHEDULE_COMMANDS = [
   /** `replaces`: the number of the present version, or 0 for a new schedule. `pauses`: no due time can come between this version and its pause. */
@@ -110,6 +119,15 @@ export const SCHEDULE_STEPS = [
   z.object({ type: z.literal('schedule.miss'), ...due, times: positive, why }),
   z.object({ type: z.literal('schedule.move'), ...seen, place }),
   z.object({ type: z.literal('schedule.end'), ...seen, result: runResultSchema }),
+  z.object({ type: z.literal('schedule.anchor'), name, peer: peer.optional() }),
+  /** A run that the anchor has begun by itself, and that has ended. */
+  z.object({
+    type: z.literal('schedule.report'),
+    ...due,
+    beganUnixMs: unixMs,
+    place,
+    result: runResultSchema,
+  }),
 ] as const
 
 export type ScheduleStep = z.output<(typeof SCHEDULE_STEPS)[number]>

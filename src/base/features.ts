@@ -25,6 +25,8 @@ export const FEATURES = {
   laptop_votes: 'As the leader, the node moves votes from machines with a battery to machines without one.',
   metrics: 'The node sends its figures for Prometheus to other nodes.',
   bound_tasks: 'The node starts and continues bound tasks without a lease of the authority.',
+  own_schedules:
+    'The node runs schedules that name it while there is no leader, and reports their runs later.',
   models: 'The node can answer requests of other nodes with its model servers.',
 } as const satisfies Record<string, string>
 

@@ -168,6 +168,7 @@ export class MeshNode {
     await this.worker.start(leftovers)
     await this.submitter.start()
     this.link.open()
+    this.schedules.own.start()
     this.disks.start()
     this.membership.start()
     this.wishes.start()
@@ -181,6 +182,7 @@ export class MeshNode {
   async stop(patience: Promise<void>): Promise<void> {
     this.stopping = true
     this.schedules.observe(false)
+    this.schedules.own.stop()
     this.disks.stop()
     this.files.stop()
     await this.submitter.stop(patience)

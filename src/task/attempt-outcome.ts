@@ -13,6 +13,7 @@ import { type EndCause, isAboutTheTask, type Outcome } from './messages.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
 import type { Result } from './offer-events.ts'
 import type { RecordKeeper } from './record-keeper.ts'
+import { LATE_MS } from './run-states.ts'
 import { filesOf, isMember } from './work.ts'
 
 interface OutcomeParts {
@@ -48,7 +49,7 @@ export class AttemptOutcome {
     const isFinal = isAboutTheTask(outcome.cause) && (outcome.cause !== 'cancelled' || mayBeCancelled)
     if (!isFinal) attempt.change({ outcome })
     if (!isFinal && !attempt.mayExecute) return false
-    const { ended_ago_ms: agoMs } = result
+    const agoMs = this.ageOf(result)
     if (result.starts > 0) attempt.started(agoMs && agoMs + (outcome.ranMs ?? 0))
     if (result.starts > 0 && book.record.state === 'offered') book.enter('running', {})
     attempt.endOutput(outcome.outputBytes)
@@ -58,6 +59,16 @@ export class AttemptOutcome {
     else this.goOnAfter(outcome)
     attempt.acknowledge(result)
     return true
+  }
+
+  /** The message may itself have waited in a connection to a machine that slept, so the known start counts as well. */
+  private ageOf({ ended_ago_ms: toldMs = 0, outcome: { ranMs } }: Result): number | undefined {
+    const { book, attempt } = this.parts
+    const start = attempt.current.started
+      ? book.record.runs.findLast(({ state }) => state === 'start')
+      : undefined
+    const agoMs = Math.max(toldMs, start && ranMs !== undefined ? book.now.wall - start.atUnixMs - ranMs : 0)
+    return agoMs < LATE_MS ? undefined : agoMs
   }
 
   private complete(outcome: Outcome, agoMs: number | undefined): void {

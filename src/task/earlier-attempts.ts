@@ -27,8 +27,12 @@ export function takeLateMessage(book: RecordKeeper, from: PeerId, message: TaskM
   if (message.type === 'remote_task_result') {
     if (earlier !== undefined && earlier.outcome === undefined)
       change(book, earlier.number, { outcome: message.outcome })
-    book.update({ refusedResults: book.record.refusedResults + 1 })
-    book.mustWrite()
+    const { attempt, outcome, refusedResults } = book.record
+    const isRepetition = outcome !== undefined && attempt?.peer === from && isSameAttempt(attempt, name)
+    if (!isRepetition) {
+      book.update({ refusedResults: refusedResults + 1 })
+      book.mustWrite()
+    }
     book.do({ type: 'send', to: from, message: resultAckMessage(message) })
   } else if (message.type === 'remote_task_output' && earlier !== undefined) {
     book.do({ type: 'late-output', of: earlier, message })

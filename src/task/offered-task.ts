@@ -38,11 +38,8 @@ import { type AttemptFields, attemptFields } from './attempt-name.ts'
 import { isAboutTheTask, type Outcome, type TaskMessage } from './messages.ts'
 import type { Result, WorkerEffect, WorkerEvent } from './offer-events.ts'
 import type { OfferRecord } from './offer-record.ts'
-import { cancelLatencyMs, type RunChange, type RunState, ranMsOf } from './run-states.ts'
+import { cancelLatencyMs, LATE_MS, type RunChange, type RunState, ranMsOf } from './run-states.ts'
 import { STOPS, type StopCause } from './stop-causes.ts'
-
-/** A report that is older than this says its age. */
-const LATE_MS = 1000
 
 export class OfferedTask {
   private current: OfferRecord

@@ -8,6 +8,9 @@ import type { UnixMs } from '../base/index.ts'
 const RUN_STATES = ['start', 'cancel_requested', 'cancelled', 'complete', 'error'] as const
 export type RunState = (typeof RUN_STATES)[number]
 
+/** A start or end that is reported later than this keeps its own time, and not that of the report. */
+export const LATE_MS = 1000
+
 export const runChangeSchema = z.object({
   state: z.enum(RUN_STATES),
   atUnixMs: z.number().transform((value) => value as UnixMs),

@@ -158,7 +158,14 @@ const recordSchema = z.object({
   /** What the user calls the task. */
   name: z.string().optional(),
   /** The task is a run of this schedule, and gets a lease only while this machine has that run. */
-  schedule: z.object({ name: z.string(), author: branded<PeerId>() }).optional(),
+  schedule: z
+    .object({
+      name: z.string(),
+      author: branded<PeerId>(),
+      /** Set for a due time of a schedule that names this machine. `isOwn`: no leader has begun the run, so it gets no lease. */
+      due: z.object({ version: z.number(), atUnixMs: unixMs, isOwn: z.boolean() }).optional(),
+    })
+    .optional(),
   /** Set for a task of the program that embeds the node. */
   channel: z.enum(['cli', 'program']).optional(),
   /** `failedOn`: the node of each failure so far. `atUnixMs`: the end of the pause, during one. */

@@ -140,6 +140,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'rejoining',
   'copy_at',
   'laptop',
+  'needs_leases',
   'rules',
   'models_version',
   'record_version',

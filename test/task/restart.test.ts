@@ -119,12 +119,12 @@ describe('after a restart of its submitter', () => {
     expect(next.state).toBe('cancelled')
   })
 
-  it('a repeated result of an ended task is acknowledged and counted', () => {
+  it('a repeated result of an ended task is acknowledged, and does not count as a late one', () => {
     const script = running()
     script.say(WORKER, result(L1, exited(0)))
     const next = restarted(script)
-    expect(names(next.say(WORKER, result(L1, exited(0))))).toEqual(['journal', 'remote_task_result_ack'])
-    expect(next.task.record).toMatchObject({ state: 'completed', finalResults: 1, refusedResults: 1 })
+    expect(names(next.say(WORKER, result(L1, exited(0))))).toEqual(['remote_task_result_ack'])
+    expect(next.task.record).toMatchObject({ state: 'completed', finalResults: 1, refusedResults: 0 })
   })
 
   it('an execution at home: the offer is repeated to this node’s own worker, which knows how it ended', () => {

@@ -52,11 +52,12 @@ describe('a submitted task', () => {
     expect(script.task.record.outcome?.exitCode).toBe(3)
   })
 
-  it('has one final result: a repeated or late one is acknowledged and counted, and changes nothing else', () => {
+  it('has one final result: a repeated one is acknowledged, a late one is counted too, and changes nothing else', () => {
     const script = new SubmitterScript()
     script.run()
     script.say(WORKER, result(L1, exited(0)))
-    expect(names(script.say(WORKER, result(L1, exited(1))))).toEqual(['journal', 'remote_task_result_ack'])
+    expect(names(script.say(WORKER, result(L1, exited(1))))).toEqual(['remote_task_result_ack'])
+    expect(names(script.say(WORKER, result(L2, exited(1))))).toEqual(['journal', 'remote_task_result_ack'])
     expect(script.task.record).toMatchObject({ state: 'completed', finalResults: 1, refusedResults: 1 })
     expect(script.task.record.outcome?.exitCode).toBe(0)
   })
@@ -66,8 +67,8 @@ describe('a submitted task', () => {
     script.run()
     const withFiles = { ...exited(0), files: { files: 1, bytes: 5, deleted: 0 } }
     script.say(WORKER, result(L1, withFiles))
-    expect(names(script.say(WORKER, result(L1, withFiles)))).toEqual(['journal', 'remote_task_result_ack'])
-    expect(script.task.record.earlier).toBeUndefined()
+    expect(names(script.say(WORKER, result(L1, withFiles)))).toEqual(['remote_task_result_ack'])
+    expect([script.task.record.earlier, script.task.record.refusedResults]).toEqual([undefined, 0])
   })
 
   it('whose worker is lost waits for the key, then runs at home under a new lease', () => {

@@ -13,7 +13,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { EXIT_FAILED, exitCodeOf } from '../exit-code.ts'
 import { envOption, numberOption, tailOption } from '../options.ts'
 import { sayUnreplaced } from '../path-notes.ts'
-import { outlookText, renderSchedule, renderSchedules, resultText } from '../render/schedule.ts'
+import { outlookText, renderSchedule, renderSchedules, resultText, unheardText } from '../render/schedule.ts'
 import { printable } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
 import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
@@ -166,8 +166,9 @@ function addChanges(cli: Cli, group: Command): void {
     group,
     ['remove', 'delete a schedule with its versions and its list of runs'],
     async (name) => {
-      await cli.client.schedules({ does: 'remove', name })
-      await cli.answer({ name, removed: true }, () => `${printable(name)} was removed.\n`)
+      const { unheardBy } = await cli.client.schedules({ does: 'remove', name })
+      await cli.answer({ name, removed: true, unheardBy }, () => `${printable(name)} was removed.\n`)
+      await sayUnheard(cli, name, unheardBy)
     },
   )
 }
@@ -181,9 +182,15 @@ async function ask(
 ): Promise<ScheduleView> {
   const view = await cli.client.schedules(request)
   const schedule = present(view.schedules[0], 'the schedule in the answer')
-  await cli.answer({ ...schedule, noLeaderSinceUnixMs: view.noLeaderSinceUnixMs }, render)
+  const { noLeaderSinceUnixMs, unheardBy } = view
+  await cli.answer({ ...schedule, noLeaderSinceUnixMs, unheardBy }, render)
+  await sayUnheard(cli, schedule.name, unheardBy)
   await sayObstacles(cli, view)
   return schedule
+}
+
+async function sayUnheard(cli: Cli, name: string, node: string | undefined): Promise<void> {
+  if (node !== undefined && !cli.json) await cli.say(`populi: ${unheardText(name, node)}\n`)
 }
 
 async function sayObstacles(
@@ -193,7 +200,7 @@ async function sayObstacles(
   if (cli.json) return
   if (since !== undefined)
     return cli.say(
-      `populi: this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. No run begins without a majority of the voters; \`populi status\` names them.\n`,
+      `populi: this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. Without a majority of the voters, only schedules with --on run, and their runs are listed later; \`populi status\` names the voters.\n`,
     )
   for (const { name, obstacle } of schedules)
     if (obstacle !== undefined) await cli.say(`populi: ${printable(`${name} cannot run now: ${obstacle}`)}\n`)

@@ -34,7 +34,7 @@ export async function apply(
     if (!cli.json && paused === undefined && change.before?.paused === true)
       await cli.say(`populi: ${name} stays paused; \`paused = false\` in the file resumes it\n`)
   }
-  if (yes) await makeChanges(cli.client, changes)
+  if (yes) await makeChanges(cli, changes)
   return { changes: changes.filter(isDue).length, applied: yes, schedules }
 }
 

@@ -1,6 +1,13 @@
 /** Finds what differs between the schedules of a mesh and those of a file, and makes them equal. */
 import { CodedError, LIMITS, present } from '../../base/index.ts'
-import type { NodeControlClient, SchedulePlanView, ScheduleView } from '../../node/control/index.ts'
+import type {
+  NodeControlClient,
+  SchedulePlanView,
+  SchedulesView,
+  ScheduleView,
+} from '../../node/control/index.ts'
+import type { Cli } from '../command.ts'
+import { unheardText } from '../render/schedule.ts'
 import type { WantedSchedule } from './read-mesh-file.ts'
 
 /** One schedule of the file, of the mesh, or of both. `keep`: the file does not have it, and it stays. */
@@ -47,10 +54,10 @@ async function changeFor(client: NodeControlClient, wanted: WantedSchedule): Pro
 export const isDue = ({ action }: Change): boolean => action !== 'none' && action !== 'keep'
 
 /** Stops at the first error, which then says how far it came. */
-export async function makeChanges(client: NodeControlClient, changes: readonly Change[]): Promise<void> {
+export async function makeChanges(cli: Cli, changes: readonly Change[]): Promise<void> {
   const due = changes.filter(isDue)
-  for (const [made, change] of due.entries())
-    await make(client, change).catch((thrown: unknown) => {
+  for (const [made, change] of due.entries()) {
+    const unheardBy = await make(cli.client, change).catch((thrown: unknown) => {
       if (!(thrown instanceof CodedError)) throw thrown
       const message = `stopped at ${change.name}, after ${made} of ${due.length} changes: ${thrown.message}`
       throw CodedError.fromShape({
@@ -59,15 +66,27 @@ export async function makeChanges(client: NodeControlClient, changes: readonly C
         hint: `${thrown.hint}; then repeat this command`,
       })
     })
+    if (unheardBy !== undefined && !cli.json)
+      await cli.say(`populi: ${unheardText(change.name, unheardBy)}\n`)
+  }
 }
 
-async function make(client: NodeControlClient, change: Change): Promise<void> {
+/** @returns the machine that has not heard of the change. */
+async function make(client: NodeControlClient, change: Change): Promise<string | undefined> {
   const { name } = change
-  if (!('wanted' in change)) return void (await client.schedules({ does: 'remove', name }))
+  if (!('wanted' in change)) return (await client.schedules({ does: 'remove', name })).unheardBy
   const { settings, paused } = change.wanted
   const { before, plan } = change
+  let view: SchedulesView | undefined
   if (plan.effect !== 'none')
-    await client.schedules({ does: 'add', name, settings, replaces: before !== undefined, pauses: paused })
+    view = await client.schedules({
+      does: 'add',
+      name,
+      settings,
+      replaces: before !== undefined,
+      pauses: paused,
+    })
   if (before !== undefined && paused === !before.paused)
-    await client.schedules({ does: paused ? 'pause' : 'resume', name })
+    view = await client.schedules({ does: paused ? 'pause' : 'resume', name })
+  return view?.unheardBy
 }

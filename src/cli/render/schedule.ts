@@ -59,6 +59,11 @@ export function resultText({
 const colourOf = ({ state }: ScheduleRunView): Colour =>
   state === 'missed' || state === 'waiting' ? 'yellow' : stateColour(state)
 
+export const unheardText = (name: string, node: string): string =>
+  printable(
+    `${node} is out of reach and has not heard of this change; if it is on, it runs ${name} as before`,
+  )
+
 /** The answer to a change. */
 export function outlookText(schedule: ScheduleView): string {
   const { name, version, paused, nextUnixMs, machines, settings } = schedule

@@ -1,6 +1,7 @@
 /** Decides what becomes of the due times of a schedule that has no open run. Only the newest one can begin a run. */
+import { createHash } from 'node:crypto'
 import type { RunPlace, Schedule, ScheduleStep } from '../../authority/index.ts'
-import { LIMITS, type UnixMs } from '../../base/index.ts'
+import { LIMITS, type TaskId, taskId, type UnixMs } from '../../base/index.ts'
 import type { Reading, Settings } from './schedule-text.ts'
 
 /** A run within this time counts as punctual, so that an election never makes a schedule miss one. */
@@ -10,6 +11,12 @@ const STAGGER_MS = 60_000
 
 export const lastChanceOf = (dueUnixMs: UnixMs, { lateMs }: Settings): number =>
   dueUnixMs + Math.max(lateMs, PUNCTUAL_MS)
+
+/** The leader and the anchor of a schedule give the run of a due time the same task, so it runs once whichever of them begins it. */
+export function taskOfDueTime(schedule: string, dueUnixMs: number): TaskId {
+  const hash = createHash('sha256').update(`${schedule}\n${dueUnixMs}`).digest()
+  return taskId(String(hash.readUIntBE(0, 6) + 1))
+}
 
 export const shortWhy = (text: string): string => text.slice(0, LIMITS.scheduleWhyCharsMax).toWellFormed()
 
@@ -51,5 +58,7 @@ export function stepWhenDue(
   if (older !== undefined) return miss(older, obstacle)
   if (now - dueUnixMs > PUNCTUAL_MS && leftMs > STAGGER_MS && situation.isHeldUp()) return undefined
   const place = situation.findPlace()
-  return place && { type: 'schedule.begin', name, version, dueUnixMs, place }
+  if (place === undefined) return undefined
+  const task = place.peer === row.anchor ? taskOfDueTime(name, dueUnixMs) : place.taskId
+  return { type: 'schedule.begin', name, version, dueUnixMs, place: { ...place, taskId: task } }
 }

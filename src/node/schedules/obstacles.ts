@@ -1,11 +1,11 @@
 /** Which machine gets a run, and what keeps a run from starting. The leader decides by this, and every admin explains by it. */
-import type { RunPlace, ScheduleVersion } from '../../authority/index.ts'
+import type { RunPlace, Schedule, ScheduleVersion } from '../../authority/index.ts'
 import { CodedError, isLimitObstacle, LIMITS, type PeerId, REASONS } from '../../base/index.ts'
 import { type Candidate, canPass, choose, place } from '../../placement/index.ts'
 import { placementTaskOf } from '../submitter/placing.ts'
 import { workOf } from '../submitter/task-work.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
-import type { Settings } from './schedule-text.ts'
+import { readingOf, type Settings } from './schedule-text.ts'
 
 interface Wish {
   readonly name: string
@@ -76,6 +76,21 @@ export function prospectsOf(context: ScheduleContext, wish: Wish): Prospects {
     return main === 'not_requested_node' ? [] : [`${nodeId}: ${REASONS[main].sentence}${remedy}`]
   })
   return { machines, obstacle: clauses.join('; ') || REASONS[reason].sentence }
+}
+
+/** The machine that the present version names with `--on`. */
+export function namedMachineOf({ book }: ScheduleContext, { versions }: Schedule): PeerId | undefined {
+  const reading = readingOf(versions[0].text)
+  const on = reading instanceof CodedError ? undefined : reading.settings.on
+  const peer = on === undefined ? undefined : book.peerOf(on)
+  return peer !== undefined && book.isAdmitted(peer) ? peer : undefined
+}
+
+/** The machine that may be running the schedule by itself, if it cannot hear of a change now. */
+export function absentAnchorOf(context: ScheduleContext, { anchor }: Schedule): string | undefined {
+  const { self, node, book } = context
+  const isAway = anchor !== undefined && anchor !== self && !node.membership.isThere(anchor)
+  return isAway && book.isAdmitted(anchor) ? nameOf(context, anchor) : undefined
 }
 
 /** A thief may have written it, so a version ends with the membership of its author. */

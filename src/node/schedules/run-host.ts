@@ -1,15 +1,24 @@
 /**
  * The machine that has a run submits it to itself, as a detached task. So the run needs no other machine but a majority of the
- * voters, and its result and output are on this disk. The leader asks about a run until it has ended, and its first question starts it.
+ * voters, or none at all if the schedule names this machine, and its result and output are on this disk. The leader asks about a run until it has ended, and its first question starts it.
  */
 import { z } from 'zod'
 import { runResultSchema, scheduleTextSchema } from '../../authority/index.ts'
-import { CodedError, decode, encode, LIMITS, type PeerId, taskId } from '../../base/index.ts'
+import {
+  CodedError,
+  decode,
+  encode,
+  LIMITS,
+  type PeerId,
+  taskId,
+  type UnixMs,
+  unixMs,
+} from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import { batchFields } from '../submitter/new-task.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { workOf } from '../submitter/task-work.ts'
-import { shortWhy } from './due-times.ts'
+import { shortWhy, taskOfDueTime } from './due-times.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { isGenuine, settingsOf } from './schedule-text.ts'
 
@@ -22,6 +31,8 @@ const questionSchema = z.object({
   dueUnixMs: z.int().min(0).max(DATE_MS_MAX),
   text: scheduleTextSchema,
   cancels: z.boolean(),
+  /** The version of the schedule. Leaders before 0.3 do not send it. */
+  version: z.int().positive().optional(),
 })
 export type RunQuestion = z.output<typeof questionSchema>
 
@@ -33,10 +44,19 @@ export const runAnswerSchema = z.discriminatedUnion('type', [
 ])
 export type RunAnswer = z.output<typeof runAnswerSchema>
 
+/** See `OwnSchedules`. */
+interface Own {
+  has(schedule: string): boolean
+  hasRun(schedule: string, dueUnixMs: number): boolean
+  ran(schedule: string, dueUnixMs: UnixMs): void
+}
+
 export class RunHost {
   private readonly context: ScheduleContext
+  private readonly own: () => Own
 
-  constructor(context: ScheduleContext) {
+  constructor(context: ScheduleContext, own: () => Own) {
+    this.own = own
     this.context = context
     context.node.rpc.handle('schedules.run', async (_, body) =>
       encode(await this.answer(decode(questionSchema, body, 'question about a run'))),
@@ -63,11 +83,19 @@ export class RunHost {
     return author === self || (config.remote.lends && book.isAdmitted(author))
   }
 
+  /** Whether a run of the schedule has not ended here. */
+  isBusy(name: string): boolean {
+    return this.context.node.submitter.unfinished().some(({ task }) => task.record.schedule?.name === name)
+  }
+
   private async answer(question: RunQuestion): Promise<RunAnswer> {
-    const { name, cancels } = question
+    const { name, cancels, dueUnixMs } = question
     const known = this.context.node.submitter.get(taskId(question.taskId))
     if (known === undefined && cancels) return { type: 'ended', result: { state: 'cancelled' } }
-    const submission = known ?? this.submit(question)
+    if (known === undefined && isOfDueTime(question) && this.own().hasRun(name, dueUnixMs))
+      return { type: 'ended', result: { state: 'missed', why: 'its machine has run a later due time' } }
+    if (known === undefined && this.own().has(name) && this.isBusy(name)) return { type: 'unfinished' }
+    const submission = known ?? this.submit(question, false)
     if (submission.task.record.schedule?.name !== name) throw new CodedError('schedule.changed', { name })
     if (cancels) submission.cancel()
     if (!submission.isEnded) return { type: 'unfinished' }
@@ -75,7 +103,9 @@ export class RunHost {
     return answerOf(submission.task.record)
   }
 
-  private submit({ name, text, dueUnixMs, taskId: id }: RunQuestion): Submission {
+  /** @param isOwn no leader has begun the run. @throws CodedError */
+  submit(question: Omit<RunQuestion, 'cancels'>, isOwn: boolean): Submission {
+    const { name, text, dueUnixMs, taskId: id, version = 1 } = question
     const { node, self, keys } = this.context
     const on = nameOf(this.context, self)
     // Without the signature, another admin could pass its own command off as one of this machine.
@@ -83,19 +113,39 @@ export class RunHost {
       throw new CodedError('schedule.not_lent', { node: on })
     const settings = settingsOf(text)
     const due = new Date(dueUnixMs).toISOString().replace(/\.\d+/, '')
-    return node.submitter.submitWork({
+    // No other machine gets a run of such a schedule before this one has reported its own.
+    const mayBind = this.own().has(name) && settings.on !== undefined
+    const atUnixMs = unixMs(dueUnixMs)
+    const submission = node.submitter.submitWork({
       work: workOf({ ...settings, env: { ...settings.env, POPULI_SCHEDULE: name, POPULI_DUE_TIME: due } }),
       // A run waits at the leader, where every machine can get it.
       demand: { ...settings.demand, noWait: true },
       ...{ name, on, attached: false, fallback: 'local', traceparent: undefined, deadlineUnixMs: undefined },
       names: { taskId: taskId(id) },
       ...batchFields(settings),
-      schedule: { name, author: text.author },
+      mayBind,
+      schedule: {
+        name,
+        author: text.author,
+        ...(isOfDueTime(question) && { due: { version, atUnixMs, isOwn } }),
+      },
     })
+    if (isOfDueTime(question)) void submission.accepted.then(() => this.own().ran(name, atUnixMs))
+    return submission
   }
 }
 
-function answerOf({ state, outcome, reason, error, runs, endedUnixMs }: TaskRecord): RunAnswer {
+const isOfDueTime = ({ name, dueUnixMs, taskId: id }: Omit<RunQuestion, 'cancels'>): boolean =>
+  id === taskOfDueTime(name, dueUnixMs)
+
+export function answerOf({
+  state,
+  outcome,
+  reason,
+  error,
+  runs,
+  endedUnixMs,
+}: TaskRecord): Exclude<RunAnswer, { type: 'unfinished' }> {
   if (outcome === undefined && state !== 'cancelled')
     return { type: 'given-up', why: shortWhy(error ?? state) }
   const { exitCode, signal, errorCode } = outcome ?? {}

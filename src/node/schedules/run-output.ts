@@ -58,7 +58,7 @@ export class RunOutput {
       const run = runOf(row, number, true)
       const isLast = !request.follow || 'result' in run
       const { place } = run
-      if (place !== undefined && run.leases > 0) {
+      if (place !== undefined && hasStarted(run)) {
         if (!positions.has(place.taskId)) positions.set(place.taskId, request.tail ?? { from: 0 })
         await this.readSoFar(place, positions, report, signal).catch((thrown: unknown) => {
           if (!(thrown instanceof CodedError)) throw thrown
@@ -116,10 +116,14 @@ export class RunOutput {
   }
 }
 
+/** A bound run may have started without a lease. */
+const hasStarted = (run: OpenRun | EndedRun): boolean =>
+  run.leases > 0 || ('result' in run && run.result.tookMs !== undefined)
+
 /** @param waits whether a run counts that has not started. */
 function runOf(row: Schedule, number: number | undefined, waits: boolean): OpenRun | EndedRun {
   const runs = runsOf(row).filter(
-    (run) => run.leases > 0 || (waits && (run === row.open || run.number === number)),
+    (run) => hasStarted(run) || (waits && (run === row.open || run.number === number)),
   )
   const found = runs.find((run) => number === undefined || run.number === number)
   if (found !== undefined) return found

@@ -107,7 +107,7 @@ export class RunWatch {
   ): Promise<Heard> {
     const { node, scheduler } = this.context
     const { text, dueUnixMs = run.beganUnixMs } = run
-    const question: RunQuestion = { name, taskId, dueUnixMs, text, cancels }
+    const question: RunQuestion = { name, taskId, dueUnixMs, text, cancels, version: run.version }
     try {
       const body = await node.rpc.request(peer, 'schedules.run', encode(question), ANSWER_MS)
       const answer = decode(runAnswerSchema, body, 'answer about a run')

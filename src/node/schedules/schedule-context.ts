@@ -1,5 +1,6 @@
 import type { Clock, Logger, PeerId } from '../../base/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
+import type { MetaStore } from '../../store/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -7,6 +8,7 @@ import type { EventSink } from '../events/node-events.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrderKeys } from '../members/order-judge.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import type { Binder } from '../submitter/binder.ts'
 import type { PlacementQueue } from '../submitter/placement-queue.ts'
 import type { Submitter } from '../submitter/submitter.ts'
 import type { TaskIds } from '../submitter/task-ids.ts'
@@ -20,6 +22,7 @@ export interface ScheduleContext {
   readonly keys: OrderKeys
   readonly config: NodeConfig
   readonly book: RosterBook
+  readonly meta: MetaStore
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly taskIds: TaskIds
@@ -32,6 +35,7 @@ export interface ScheduleContext {
     readonly client: AuthorityClient
     readonly membership: MembershipDriver
     readonly queue: PlacementQueue
+    readonly binder: Pick<Binder, 'isMajorityAway'>
     readonly submitter: Submitter
     readonly wallClocks: WallClocks
   }

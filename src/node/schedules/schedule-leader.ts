@@ -11,6 +11,7 @@ import {
 } from '../../authority/index.ts'
 import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../base/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
+import { Anchors } from './anchors.ts'
 import { holdsOthersUp, stepWhenDue } from './due-times.ts'
 import { authorGone, hasWrongClock, placeFor, prospectsOf } from './obstacles.ts'
 import { RunWatch } from './run-watch.ts'
@@ -35,9 +36,11 @@ interface Care {
 export class ScheduleLeader {
   private readonly context: ScheduleContext
   private readonly cares = new Map<string, Care>()
+  private readonly anchors: Anchors
   private leads = false
 
   constructor(context: ScheduleContext) {
+    this.anchors = new Anchors(context)
     this.context = context
   }
 
@@ -46,6 +49,7 @@ export class ScheduleLeader {
     this.leads = on
     for (const { stopTimer } of this.cares.values()) stopTimer?.()
     this.cares.clear()
+    this.anchors.forget()
     this.tick()
   }
 
@@ -53,6 +57,7 @@ export class ScheduleLeader {
     const { machine } = this.context.node.authority
     for (const name of this.cares.keys()) if (machine.schedule(name) === undefined) this.cares.delete(name)
     for (const { name } of machine.schedules()) this.look(name)
+    if (this.leads) this.anchors.tick()
   }
 
   heard(event: AuthorityEvent): void {
@@ -107,6 +112,10 @@ export class ScheduleLeader {
     care.run = row?.open
     // During the wait, a run may still execute under a lease that this log lacks.
     if (row === undefined || machine.takeoverWait !== undefined) return undefined
+    const ofAnchor = await this.anchors.step(row, this.isWaiting(row, care))
+    if (ofAnchor === 'wait') care.obstacle = 'its machine had not reported its own runs'
+    if (ofAnchor !== undefined) return ofAnchor === 'wait' ? undefined : ofAnchor
+    if (machine.schedule(name) !== row) return undefined
     if (row.open === undefined) return this.stepWhileIdle(row, care)
     if (care.watch?.number !== row.open.number) care.watch = new RunWatch(this.context, row.open.number)
     care.obstacle = `run ${row.open.number} had not ended`
@@ -128,6 +137,13 @@ export class ScheduleLeader {
     })
     if (step?.type === 'schedule.begin') care.run = { dueUnixMs: step.dueUnixMs, beganUnixMs: now }
     return step
+  }
+
+  /** Whether a due time of a schedule with an anchor waits for a run. */
+  private isWaiting(row: Schedule, care: Care): boolean {
+    if (row.anchor === undefined || row.isPaused || row.open !== undefined) return false
+    const reading = readingOf(row.versions[0].text)
+    return !(reading instanceof CodedError) && this.isDue(row, reading, care, this.context.clock.wall())
   }
 
   /** Sets the timer if the schedule is due soon. */
@@ -163,12 +179,13 @@ export class ScheduleLeader {
         type: 'task:schedule_missed',
         detail: { schedule, times: step.times, why: step.why },
       })
-    if (step.type === 'schedule.end') {
+    if (step.type === 'schedule.end' || step.type === 'schedule.report') {
       const { state, exitCode } = step.result
+      const run = 'run' in step ? step.run : this.context.node.authority.machine.schedule(schedule)?.runs
       events.record({
         kind: 'task',
         type: 'task:schedule_ended',
-        detail: { schedule, run: step.run, state, exitCode },
+        detail: { schedule, run, state, exitCode },
       })
     }
   }

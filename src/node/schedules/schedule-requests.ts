@@ -4,7 +4,7 @@ import { CodedError, type UnixMs } from '../../base/index.ts'
 import { nameAmong, nearest, valueFrom } from '../../base/values/index.ts'
 import type { GivenSchedule, ScheduleRequest, SchedulesView } from '../control/views/schedule-view.ts'
 import { noSuchNode, policyOf } from '../submitter/placing.ts'
-import { authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
+import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { SCHEDULE_NAME } from './schedule-name.ts'
 import { planOf } from './schedule-plan.ts'
@@ -48,10 +48,13 @@ export class ScheduleRequests {
     const wrong = wrongClockOfLeader(this.context)
     if (wrong !== undefined && (command.type === 'schedule.put' || command.type === 'schedule.pause'))
       throw wrong
+    const before = this.named(request.name)
+    const unheardBy = before && request.does !== 'run' ? absentAnchorOf(this.context, before) : undefined
+    const unheard = unheardBy === undefined ? {} : { unheardBy }
     await client.execute(command, CHANGE_MS)
-    if (request.does === 'remove') return this.view([], true)
+    if (request.does === 'remove') return { ...this.view([], true), ...unheard }
     if (!(await this.catchUp())) throw new CodedError('authority.no_leader')
-    return this.view([this.find(request.name)], true)
+    return { ...this.view([this.find(request.name)], true), ...unheard }
   }
 
   /** @returns whether this node's copy has everything that was acknowledged before the call. Without a leader it cannot know. */

@@ -8,7 +8,7 @@ import {
 } from '../../authority/index.ts'
 import { CodedError, type UnixMs, unixMs } from '../../base/index.ts'
 import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../control/views/schedule-view.ts'
-import { authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
+import { absentAnchorOf, authorGone, namedMachineOf, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { readingOf, type Settings } from './schedule-text.ts'
 
@@ -21,6 +21,7 @@ export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleV
     name: row.name,
     ...versionView(context, version),
     paused: row.isPaused,
+    ...(row.anchor && row.anchor === namedMachineOf(context, row) && { runsWithoutLeader: true }),
     ...outlookOf(context, row),
     runs: runsOf(row).map((run) => runView(context, run)),
     olderVersions: older.map((one) => versionView(context, one)),
@@ -51,11 +52,18 @@ function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
     nextUnixMs: timeOf(oldest > now ? oldest : timetable.next(now)),
     dueSinceUnixMs: oldest > now ? undefined : timeOf(oldest),
     machines,
-    obstacle: obstacleAtLeader(context) ?? (isRunning ? undefined : obstacle),
+    obstacle: obstacleAtLeader(context) ?? formerMachine(context, row) ?? (isRunning ? undefined : obstacle),
   }
 }
 
 const timeOf = (time: number): UnixMs | undefined => (Number.isFinite(time) ? unixMs(time) : undefined)
+
+function formerMachine(context: ScheduleContext, row: Schedule): string | undefined {
+  const former = row.anchor === namedMachineOf(context, row) ? undefined : absentAnchorOf(context, row)
+  return (
+    former && `${former} may still run the former version; this one begins when ${former} is back or expelled`
+  )
+}
 
 function obstacleAtLeader(context: ScheduleContext): string | undefined {
   const { machine } = context.node.authority

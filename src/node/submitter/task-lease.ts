@@ -108,7 +108,8 @@ export class TaskLease {
     const terms = await this.termsFor(holder)
     if ('type' in terms) return terms
     const { ttlMs } = terms.start
-    if (context.binder.canBind(record, holder) && context.binder.isMajorityAway)
+    const { binder } = context
+    if (binder.canBind(record, holder) && (binder.isMajorityAway || schedule?.due?.isOwn === true))
       return await this.unavailable(holder, new CodedError('authority.no_leader').message)
     try {
       context.returns.flush()

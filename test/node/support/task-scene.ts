@@ -20,11 +20,12 @@ export class TaskScene {
   static async start(
     config: Partial<NodeConfig> = {},
     wallAheadMs: Readonly<Record<string, number>> = {},
+    names = ['a', 'b', 'c'],
   ): Promise<TaskScene> {
-    const mesh = await VirtualMesh.start(['a', 'b', 'c'], config, wallAheadMs)
-    await mesh.time.until('3 voters', () => {
+    const mesh = await VirtualMesh.start(names, config, wallAheadMs)
+    await mesh.time.until('all vote', () => {
       const agreed = mesh.leader()?.node.core.status.committedConfiguration
-      return agreed?.votersOutgoing.length === 0 && agreed.voters.length === 3
+      return agreed?.votersOutgoing.length === 0 && agreed.voters.length === names.length
     })
     await mesh.time.until('everybody is alive to everybody', () =>
       mesh.nodes.every(({ node }) => node.membership.members().every(({ status }) => status === 'alive')),
@@ -113,9 +114,9 @@ export class TaskScene {
   }
 }
 
-/** The content of the task's log. */
-export async function printed(submission: Submission): Promise<string> {
-  const log = await submission.output.open()
+/** The content of the task's log, or the output of an earlier attempt. */
+export async function printed(submission: Submission, attempt?: number): Promise<string> {
+  const log = await submission.log(attempt)
   let text = ''
   for (let at = log.begin; at < log.end; ) {
     const pieces = await log.read(at, LIMITS.outputReadBytesMax)

@@ -56,6 +56,8 @@ export type ScheduleVersionView = z.infer<typeof versionSchema>
 const scheduleSchema = versionSchema.extend({
   name: text,
   paused: z.boolean(),
+  /** Its machine begins the runs by itself while there is no leader. */
+  runsWithoutLeader: optional(z.literal(true)),
   nextUnixMs: absent(unixMsField),
   /** The oldest due time that has passed and is neither a run nor missed yet. */
   dueSinceUnixMs: absent(unixMsField),
@@ -84,6 +86,8 @@ export const schedulesSchema = z.object({
   schedules: list(scheduleSchema),
   /** In the answer to `plan`, beside the schedule as it is now. */
   plan: optional(planSchema),
+  /** In the answer to a change: the machine that may be running the schedule by itself, and is out of reach. */
+  unheardBy: optional(text),
   /** Present while this node reaches no leader. The schedules are then those of its own copy. */
   noLeaderSinceUnixMs: absent(unixMsField),
 })
