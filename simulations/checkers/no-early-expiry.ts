@@ -5,6 +5,10 @@
  * only the second is checked, because its span begins before its entry is applied. The real clock rates are used, and
  * the suite omits this checker in runs that exceed the drift bound. It does not judge the lease of a machine that follows an
  * earlier log than the others (`takeovers.ts`).
+ *
+ * An answer does not tell from which log it comes. A takeover applies the uncommitted entries of its copy, and its leader
+ * answers a repeated renewal among them without a new entry, while the old log may never get that renewal. So an answer binds
+ * only the newest log at its time, and later ones.
  */
 import type { LeaseId, PeerId } from '../../src/base/index.ts'
 import type { Observation, Observed } from '../observation.ts'
@@ -24,6 +28,8 @@ interface Span {
   spanMs: number
   /** Beginning of the span, on the holder's clock. */
   fromMs: number
+  /** When the holder sent the last request that was answered, by the first index of the newest log at the time of the answer. */
+  readonly sentMs: Map<number, number>
   expiredMs: number | undefined
   /** The first index of the log in which the lease expired. It may go on in another one. */
   expiredIn: number | undefined
@@ -90,6 +96,7 @@ export class NoEarlyExpiry implements Checker {
       log: this.takeovers.logOf(index),
       spanMs: this.spanOf(ttlMs),
       fromMs: isClient(holder) ? Number.NEGATIVE_INFINITY : this.clocks.localMs(holder, atMs),
+      sentMs: new Map(),
       expiredMs: undefined,
       expiredIn: undefined,
     })
@@ -109,11 +116,13 @@ export class NoEarlyExpiry implements Checker {
 
   private expired({ leaseId, node, index, atMs }: Observed<'lease-ended'>): void {
     const span = this.spans.get(leaseId)
+    const log = this.takeovers.logOf(index)
     // The leader of an earlier log does not know that the lease goes on in a later one.
-    if (span === undefined || this.takeovers.logOf(index) < span.log) return
+    if (span === undefined || log < span.log) return
     span.expiredMs = this.clocks.localMs(span.holder, atMs)
-    span.expiredIn = this.takeovers.logOf(index)
-    this.judge(leaseId, span, span.fromMs, 'it was granted or renewed', node, atMs)
+    span.expiredIn = log
+    const binding = [...span.sentMs].filter(([answeredIn]) => answeredIn <= log).map(([, sentMs]) => sentMs)
+    this.judge(leaseId, span, Math.max(span.fromMs, ...binding), 'it was granted or renewed', node, atMs)
   }
 
   private invoked({ client, op, node, call, atMs }: Observed<'op-invoked'>): void {
@@ -131,8 +140,9 @@ export class NoEarlyExpiry implements Checker {
     const leaseId = sent.leaseId ?? outcome.leaseId
     const span = leaseId === undefined ? undefined : this.spans.get(leaseId)
     if (leaseId === undefined || span === undefined || span.holder !== node) return
-    if (span.expiredMs === undefined) span.fromMs = Math.max(span.fromMs, sent.localMs)
-    else if (span.expiredIn === span.log)
+    const log = this.takeovers.newestLog
+    span.sentMs.set(log, Math.max(span.sentMs.get(log) ?? sent.localMs, sent.localMs))
+    if (span.expiredIn === log)
       this.judge(leaseId, span, sent.localMs, 'its holder sent a request that succeeded', node, atMs)
   }
 

@@ -28,6 +28,11 @@ export class Takeovers implements Observer {
     return this.all.some(({ silent }) => silent === undefined)
   }
 
+  /** The first index of the newest log that has begun, and 0 for the first log. */
+  get newestLog(): number {
+    return this.all.at(-1)?.index ?? 0
+  }
+
   /** The first index of the log to which an index or a term belongs, and 0 for the first log. */
   logOf(indexOrTerm: number): number {
     return this.all.findLast(({ index }) => index <= indexOrTerm)?.index ?? 0

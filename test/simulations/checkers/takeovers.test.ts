@@ -122,3 +122,50 @@ describe('tokens and owners', () => {
     expect(told.tell({ type: 'lease-ended', node: cyd, ...ended }).judged()).toEqual(found)
   })
 })
+
+describe('a renewal that is answered without an entry of its own', () => {
+  const SENT_MS = 900
+  const tooEarly = (passedMs: number, since: string) =>
+    `no-early-expiry: lease 2 expired ${passedMs}.000 ms (clock of ada) after ${since}; its span is 990.000 ms`
+
+  /** A takeover applies the uncommitted entries of its copy, and its leader answers their repetitions from the session table. */
+  function adaRenews(order: readonly ('takeover' | 'answer' | 'expiry')[], index: number, expiryMs: number) {
+    const told = adaLeads().at(0).granted(2, ada).at(SENT_MS)
+    const op = told.asks(ada, { kind: 'renew', key: key(), leaseId: lease(2) })
+    const ended = { index: logIndex(index), key: key(), leaseId: lease(2), how: 'expired' } as const
+    for (const step of order) {
+      if (step === 'takeover') cydTakesOver(told, { expelled: [bob] })
+      else if (step === 'answer') told.answers(ada, op, { ok: true })
+      else told.at(expiryMs).tell({ type: 'lease-ended', node: index > AT ? cyd : bob, ...ended })
+    }
+    return told.judged({ historiesComplete: false })
+  }
+
+  test.each([
+    ['after', ['takeover', 'answer', 'expiry']],
+    ['before', ['takeover', 'expiry', 'answer']],
+  ] as const)(
+    '3 voters: an answer after a takeover does not bind the old log, in which the lease expires %s it',
+    (_, order) => {
+      expect(adaRenews(order, 3, 1100)).toEqual([])
+    },
+  )
+
+  test('3 voters: the old log is still bound by its grant, and by an answer before the takeover', () => {
+    expect(adaRenews(['takeover', 'answer', 'expiry'], 3, 980)).toEqual([
+      tooEarly(980, 'it was granted or renewed'),
+    ])
+    expect(adaRenews(['answer', 'takeover', 'expiry'], 3, 1100)).toEqual([
+      tooEarly(200, 'it was granted or renewed'),
+    ])
+  })
+
+  test.each([
+    [['answer', 'takeover', 'expiry'], 'it was granted or renewed'],
+    [['takeover', 'answer', 'expiry'], 'it was granted or renewed'],
+    [['takeover', 'expiry', 'answer'], 'its holder sent a request that succeeded'],
+  ] as const)('3 voters: the new log is bound by every answer, in the order %j', (order, since) => {
+    expect(adaRenews(order, AT + 2, 1100)).toEqual([tooEarly(200, since)])
+    expect(adaRenews(order, AT + 2, SENT_MS + TTL_MS)).toEqual([])
+  })
+})
