@@ -38,6 +38,7 @@ const LONG = [
   'test/exec/functions/inline.test.ts',
   // The short form of the benchmarks.
   'test/bootstrap/bench/bench.test.ts',
+  'test/bootstrap/bench/load-process.test.ts',
   // A thousand damaged stores, each opened.
   'test/store/two-bytes.test.ts',
   // More seeds, and runs that failed once; test/simulations/runs.test.ts has a seed of each scenario.

@@ -4,7 +4,7 @@
  */
 import { present } from '../../src/base/index.ts'
 import { BenchFailure } from './bench-failure.ts'
-import { createKey, deleteKey, leaseGrant, leaseRevoke } from './etcd-client.ts'
+import { createKey, deleteKey, leaseGrant, leaseRevoke, status } from './etcd-client.ts'
 import { GrpcChannel } from './grpc.ts'
 import { HELD_TTL_MS, type LockService, type LockServiceSpec } from './lock-service.ts'
 
@@ -28,6 +28,9 @@ export async function openEtcdLockService(spec: EtcdSpec): Promise<LockService> 
   const members = new Members(spec)
   return {
     acquire: spec.form === 'txn' ? await underHeldLease(members) : leasePerGrant(members),
+    connected: async () => {
+      await Promise.all(spec.servers.map((_, server) => status(members.channel(server), DEADLINE_MS)))
+    },
     connectionLost: (server) => members.channel(server).closed,
     close: () => members.close(),
   }

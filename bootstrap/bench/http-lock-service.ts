@@ -28,12 +28,16 @@ export function openHttpLockService({ server, operation }: HttpSpec): LockServic
       clients.set(key, client)
       return client.take()
     },
-    connectionLost: () => Promise.reject(new BenchFailure('over HTTP no failover is measured')),
+    connected: refuseFailover,
+    connectionLost: refuseFailover,
     close: async () => {
       for (const client of clients.values()) client.close()
     },
   }
 }
+
+const refuseFailover = (): Promise<never> =>
+  Promise.reject(new BenchFailure('over HTTP no failover is measured'))
 
 async function openClient(
   server: string,

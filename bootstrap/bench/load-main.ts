@@ -35,7 +35,7 @@ async function answer(call: LoadCall): Promise<unknown> {
     case 'grant':
       return load.grant(call.clients, call.count)
     case 'start':
-      return load.start(call.clients)
+      return load.warmUp(call.clients)
     case 'watch':
       return load.watch(call.server)
     case 'recovered':

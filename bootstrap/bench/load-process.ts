@@ -18,8 +18,8 @@ export type LoadCall =
   | { readonly type: 'recovered' }
   | { readonly type: 'stop' }
 
-/** If it takes longer, no server takes over, or the bench has watched another server than the one it killed. */
-const RECOVERED_WITHIN_MS = 60_000
+/** Far longer than an election, and than the longest pause between two dials. */
+const TIMEOUT_MS = 60_000
 
 export class LoadProcess {
   private readonly process = new CalledProcess<LoadCall>(new URL('./load-main.ts', import.meta.url))
@@ -47,8 +47,9 @@ export class LoadProcess {
     await this.process.call({ type: 'grant', clients, count })
   }
 
+  /** As `Load.warmUp`. */
   async startLoad(clients: number): Promise<void> {
-    await this.process.call({ type: 'start', clients })
+    await this.callInTime({ type: 'start', clients }, 'connect to every server and get a grant')
   }
 
   async watch(server: number): Promise<void> {
@@ -56,11 +57,8 @@ export class LoadProcess {
   }
 
   recovered(): Promise<Recovery> {
-    const late = new Promise<never>((_, reject) => {
-      const failure = new BenchFailure(`no grant within ${RECOVERED_WITHIN_MS} ms`)
-      setTimeout(() => reject(failure), RECOVERED_WITHIN_MS).unref()
-    })
-    return Promise.race([this.process.call({ type: 'recovered' }) as Promise<Recovery>, late])
+    const goal = 'lose its connection to the killed server and get a grant from another one'
+    return this.callInTime({ type: 'recovered' }, goal) as Promise<Recovery>
   }
 
   async stopLoad(): Promise<void> {
@@ -69,5 +67,13 @@ export class LoadProcess {
 
   async end(): Promise<void> {
     await this.process.end()
+  }
+
+  private callInTime(call: LoadCall, goal: string): Promise<unknown> {
+    const late = new Promise<never>((_, reject) => {
+      const failure = new BenchFailure(`the load process did not ${goal} within ${TIMEOUT_MS} ms`)
+      setTimeout(() => reject(failure), TIMEOUT_MS).unref()
+    })
+    return Promise.race([this.process.call(call), late])
   }
 }

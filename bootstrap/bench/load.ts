@@ -81,6 +81,16 @@ export class Load {
     for (let client = 0; client < clients; client += 1) this.clients.push(this.run(`bench/${client}`))
   }
 
+  /**
+   * Starts the clients, and resolves when a server may be killed: every server is connected, so that `watch` notices its loss, and a grant has
+   * succeeded since, so that the time to open a session does not count as failover.
+   */
+  async warmUp(clients: number): Promise<void> {
+    this.start(clients)
+    await this.service.connected()
+    await this.nextGrant()
+  }
+
   /** @throws any error of a client. */
   async stop(): Promise<void> {
     this.stopping = true
@@ -103,11 +113,15 @@ export class Load {
   private async recover(server: number): Promise<Recovery> {
     await this.service.connectionLost(server)
     const lostAtMs = machineMs()
+    await this.nextGrant()
+    return { lostAtMs, grantedAtMs: machineMs() }
+  }
+
+  private async nextGrant(): Promise<void> {
     await new Promise<void>((resolve) => {
       this.onGrant = () => resolve()
     })
     this.onGrant = () => undefined
-    return { lostAtMs, grantedAtMs: machineMs() }
   }
 
   private async run(key: string): Promise<void> {

@@ -5,9 +5,11 @@
 export interface LockService {
   /** Resolves when the right to `key` is committed. The result releases it, and resolves when that is committed. */
   acquire(key: string): Promise<() => Promise<void>>
+  /** Resolves when there is a connection to every server. */
+  connected(): Promise<void>
   /**
-   * Resolves when the connection to this server is closed. Streams keep their order, so everything that the server had
-   * answered was read by then, and later successes come from another server.
+   * Resolves when the connection to this server, which must exist, is closed. Streams keep their order, so everything that
+   * the server had answered was read by then, and later successes come from another server.
    */
   connectionLost(server: number): Promise<void>
   close(): Promise<void>

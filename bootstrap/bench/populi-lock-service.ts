@@ -68,6 +68,15 @@ export async function openPopuliLockService(spec: PopuliSpec): Promise<LockServi
         await client.execute({ type: 'lease.release', leaseId }, DEADLINE_MS)
       }
     },
+    // The peer with the higher id waits for a second or more before it dials, and a killed server is dialled with back-off.
+    connected: () =>
+      new Promise((resolve) => {
+        const check = (): void => {
+          if (peers.every(({ peer }) => network.isConnected(peer))) resolve()
+        }
+        network.onPeer(check)
+        check()
+      }),
     connectionLost: (server) =>
       new Promise((resolve) => {
         network.onPeer(({ type, peer }) => {

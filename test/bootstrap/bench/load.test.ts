@@ -7,6 +7,7 @@ class FakeService implements LockService {
   readonly held = new Set<string>()
   grants = 0
   mostHeld = 0
+  connect: () => void = () => undefined
   lose: () => void = () => undefined
 
   async acquire(key: string): Promise<() => Promise<void>> {
@@ -19,6 +20,12 @@ class FakeService implements LockService {
       await turn()
       this.held.delete(key)
     }
+  }
+
+  connected(): Promise<void> {
+    return new Promise((resolve) => {
+      this.connect = resolve
+    })
   }
 
   connectionLost(): Promise<void> {
@@ -61,6 +68,22 @@ test('only grants within the measured time count, and the clients have stopped a
 test('a measurement without a grant fails', async () => {
   const load = new Load(new FakeService(), () => Promise.resolve())
   await expect(load.measure(1, 1, 1)).rejects.toThrow(/no grant within 11 ms/)
+})
+
+test('the warm-up before a kill lasts until every server is connected and a grant has followed', async () => {
+  const service = new FakeService()
+  const load = new Load(service)
+  let grantsWhenWarm: number | undefined
+  const warm = load.warmUp(1).then(() => {
+    grantsWhenWarm = service.grants
+  })
+  while (service.grants < 10) await turn()
+  expect(grantsWhenWarm).toBeUndefined()
+  const { grants } = service
+  service.connect()
+  await warm
+  expect(grantsWhenWarm).toBeGreaterThan(grants)
+  await load.stop()
 })
 
 test('a grant before the connection to the dead server closed does not count as recovery', async () => {
