@@ -1,6 +1,6 @@
 /**
  * `bench start`: how long a node takes from `populi up` until it is ready, and how much memory it has after a rest. The peer is the last
- * release, started from its sources, as its users start it.
+ * release, started from its sources, while ours is the built program.
  */
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -122,8 +122,8 @@ export class DemoNode {
   }
 
   /** Runs one CLI command on this node and returns its stdout. @throws CliFailure when it fails. */
-  async cli(args: readonly string[], input?: string): Promise<string> {
-    const child = this.start(args)
+  async cli(args: readonly string[], input?: string, cwd?: string): Promise<string> {
+    const child = this.start(args, cwd)
     child.stdin.end(input ?? '')
     const [out, err, [code]] = await Promise.all([
       text(child.stdout),

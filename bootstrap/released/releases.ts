@@ -1,6 +1,6 @@
 /**
- * The released versions of this program. The tests in `test/upgrade` run once for each of them. Each release adds one line, with a comment if
- * something about that version is special.
+ * The released versions of this program, the oldest first. A test in `test/upgrade` runs once for each of them to which it applies. Each release
+ * adds one line, with a comment if something about that version is special.
  */
 export interface Release {
   readonly version: string
@@ -10,4 +10,9 @@ export interface Release {
 
 export const RELEASES: readonly Release[] = [
   { version: '0.1.0', commit: '52036eaf7e35bac3c66dfcd1883040a55acf6a30' },
+  { version: '0.2.0', commit: '7f633e348ae94ecd3cb24e6bff7d91fdb55ef292' },
 ]
+
+/** Version 0.1 has no features, no own keys and no expulsions, and stores neither schedules nor files nor the state of rules. */
+export const BEFORE_0_2 = RELEASES.filter(({ version }) => version.startsWith('0.1.'))
+export const SINCE_0_2 = RELEASES.filter((release) => !BEFORE_0_2.includes(release))

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { BEFORE_0_2 } from '../../bootstrap/released/releases.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
@@ -11,7 +11,7 @@ const names = z.array(z.string())
 const outcome = z.looseObject({ confirmed: names, outdated: names, silent: names })
 const nodes = z.array(z.looseObject({ nodeId: z.string(), orders: z.looseObject({ retired: z.boolean() }) }))
 
-describe.each(RELEASES)('a machine is expelled, and one of the others has version $version', (release) => {
+describe.each(BEFORE_0_2)('a machine is expelled, and one of the others has version $version', (release) => {
   let released: ReleasedMachines
   let old: Machine
   let desk: Machine

@@ -3,14 +3,14 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { BEFORE_0_2 } from '../../bootstrap/released/releases.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
 const STEP_MS = 600_000
 const ADD = ['schedule', 'add', 'note', '--cron', '0 0 29 2 *', '--on', 'attic', '--', 'echo', 'scheduled']
 
-describe.each(RELEASES)('a leader and worker of version $version', (release) => {
+describe.each(BEFORE_0_2)('a leader and worker of version $version', (release) => {
   let released: ReleasedMachines
   let attic: Machine
   let desk: Machine

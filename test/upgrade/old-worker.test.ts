@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { BEFORE_0_2 } from '../../bootstrap/released/releases.ts'
 import { ControlClient, type TaskView } from '../../src/node/control/index.ts'
 import { PATIENT } from '../e2e/support/mesh.ts'
 import type { Machine } from './support/machine.ts'
@@ -11,7 +11,7 @@ import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 const STEP_MS = 600_000
 const TERMINAL = { columns: 80, rows: 24, streams: ['stdin' as const, 'stdout' as const] }
 
-describe.each(RELEASES)('a worker of version $version', (release) => {
+describe.each(BEFORE_0_2)('a worker of version $version', (release) => {
   let released: ReleasedMachines
   let desk: Machine
 

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { BEFORE_0_2 } from '../../bootstrap/released/releases.ts'
 import { encode, nodeId, silentLogger, unixMs } from '../../src/base/index.ts'
 import { issueCredential, SigningKey } from '../../src/node/identity/index.ts'
 import { peerIdOfPublicKey } from '../../src/node/identity/signing-key.ts'
@@ -17,7 +17,7 @@ const STEP_MS = 600_000
 const made = z.looseObject({ invite: z.string() })
 const nodes = z.array(z.looseObject({ nodeId: z.string(), peerId: z.string() }))
 
-describe.each(RELEASES)('a mesh of version $version gets own keys', (release) => {
+describe.each(BEFORE_0_2)('a mesh of version $version gets own keys', (release) => {
   let released: ReleasedMachines
   /** The first three vote. */
   let all: readonly Machine[]

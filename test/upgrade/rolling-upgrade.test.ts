@@ -1,7 +1,7 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { BEFORE_0_2, RELEASES } from '../../bootstrap/released/releases.ts'
 import { LegacyProgram } from './support/legacy-program.ts'
 import { type Machine, PATIENT, type Past } from './support/machine.ts'
 import { PrintingTask } from './support/printing-task.ts'
@@ -79,10 +79,10 @@ describe.each(RELEASES)('3 real nodes of version $version, upgraded one after th
     async () => {
       await upgrade(b)
       await expectLeader('a', 'c')
-      const { port } = new URL((await c.status()).facadeUrls[0] ?? '')
-      await expect(b.cli(['forward', 'c', `0:${port}`])).rejects.toThrow(
-        'version of populi on c cannot forward ports',
-      )
+      if (BEFORE_0_2.includes(release)) {
+        const forward = b.cli(['forward', 'c', `0:${new URL(c.facadeUrl).port}`])
+        await expect(forward).rejects.toThrow('version of populi on c cannot forward ports')
+      } else await b.expectForwards(c)
       await steady.expectRenewal(all)
       await moving.expectOn('c')
       await expectAllAsBefore()

@@ -3,7 +3,9 @@
  * version that is installed, as its user would.
  */
 import { once } from 'node:events'
+import { type AddressInfo, connect, createServer } from 'node:net'
 import { join } from 'node:path'
+import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
 import { expect, vi } from 'vitest'
 import { z } from 'zod'
@@ -19,6 +21,7 @@ const LEASE_TTL_MS = '15000'
 const inviteShape = z.looseObject({ invite: z.string() })
 const nodesShape = z.array(z.looseObject({ nodeId: z.string(), peerId: z.string() }))
 const tasksShape = z.array(z.looseObject({ taskId: z.string(), endedUnixMs: z.number().nullish() }))
+const forwardShape = z.looseObject({ localPort: z.number() })
 const runShape = z.looseObject({
   base64: z.string().nullish(),
   task: z.looseObject({ state: z.string() }).nullish(),
@@ -40,12 +43,10 @@ export class Machine extends DemoNode {
   /** The address of the façade. It changes with each start. */
   facadeUrl = ''
 
-  constructor(folder: string, name: string, program: string) {
+  constructor(folder: string, name: string, program: string, peerPort: number) {
     // The released program lies in another folder in each run, so its compiled code must not go into the cache of this repository.
-    super(folder, name, {
-      POPULI_LEASE_TTL_MS: LEASE_TTL_MS,
-      NODE_COMPILE_CACHE: join(folder, 'compile-cache'),
-    })
+    const env = { POPULI_LEASE_TTL_MS: LEASE_TTL_MS, NODE_COMPILE_CACHE: join(folder, 'compile-cache') }
+    super(folder, name, env, { peer: peerPort, facade: 0 })
     this.program = program
   }
 
@@ -132,6 +133,24 @@ export class Machine extends DemoNode {
         output: `${words}\n`,
       })
     }, PATIENT)
+  }
+
+  /** Checks that `populi forward` brings a port of `from` to this machine. */
+  async expectForwards(from: Machine): Promise<void> {
+    const server = createServer((socket) => socket.end('forwarded')).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const child = this.start(['forward', from.name, `0:${(server.address() as AddressInfo).port}`, '--json'])
+    const closed = once(child, 'close')
+    try {
+      const { value = '{}' } = await createInterface({ input: child.stdout })[Symbol.asyncIterator]().next()
+      expect(JSON.parse(value)).toMatchObject({ type: 'open' })
+      const { localPort } = forwardShape.parse(JSON.parse(value))
+      expect(await text(connect(localPort, '127.0.0.1'))).toBe('forwarded')
+    } finally {
+      child.kill()
+      server.close()
+      await closed
+    }
   }
 
   /** Checks that `on` refuses a command of this machine because `on` is in maintenance. */

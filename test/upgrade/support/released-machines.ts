@@ -11,7 +11,8 @@ export const TODAY = fileURLToPath(new URL('../../../src/cli/main.ts', import.me
 
 export class ReleasedMachines {
   readonly folder: string
-  private readonly program: string
+  /** The released program. */
+  readonly program: string
   private readonly machines: Machine[] = []
 
   private constructor(folder: string, program: string) {
@@ -26,9 +27,9 @@ export class ReleasedMachines {
     return new ReleasedMachines(folder, await unpackProgram(release, unpacked))
   }
 
-  /** @param program by default the released one. */
-  add(name: string, program = this.program): Machine {
-    const machine = new Machine(this.folder, name, program)
+  /** @param peerPort by default another one at each start. */
+  add(name: string, program = this.program, peerPort = 0): Machine {
+    const machine = new Machine(this.folder, name, program, peerPort)
     this.machines.push(machine)
     return machine
   }
