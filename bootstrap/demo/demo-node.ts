@@ -17,6 +17,8 @@ const CLI = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 export const NODE_FLAGS = ['--max-semi-space-size=16']
 const MEMORY = { MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '131072' }
 
+export const DEMO_LEASE_TTL_MS = 5000
+
 /**
  * Remote execution is off by default, so it is switched on here. Leases are short, so that the fallback does not take
  * minutes.
@@ -24,7 +26,7 @@ const MEMORY = { MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '1310
 const DEMO_ENV = {
   VOX_ORCHESTRATOR_MESH_REMOTE_EXECUTE_EXPERIMENTAL: '1',
   VOX_ORCHESTRATOR_MESH_REMOTE_LEASE_GATING_ENABLED: '1',
-  POPULI_LEASE_TTL_MS: '5000',
+  POPULI_LEASE_TTL_MS: `${DEMO_LEASE_TTL_MS}`,
 }
 
 /** One line of `run --json`: an event, or the error that ended the run. */
@@ -201,12 +203,18 @@ export class DemoNode {
     this.process?.stderr?.destroy()
   }
 
+  /** SIGSTOP plays a machine that sleeps: its connections stay open, and nothing answers. */
+  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    this.process?.kill(signal)
+  }
+
   async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     const child = this.process
     this.process = undefined
     if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
     const exited = once(child, 'exit')
     child.kill(signal)
+    child.kill('SIGCONT')
     await exited
   }
 }

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { parseArgs } from 'node:util'
 import { DemoNode } from './demo-node.ts'
+import { outlastNight } from './night.ts'
 import { formMesh, loseWorker, workRemotely } from './scenario.ts'
 import { loseTrainer } from './training.ts'
 
@@ -39,9 +40,11 @@ async function demo(nodes: readonly [DemoNode, DemoNode, DemoNode]): Promise<boo
   const leader = await formMesh(desk, [attic, nas], say)
   const tasks = await workRemotely(desk, [attic, nas], say)
   const { ok: fellBack, ...fallback } = await loseWorker(desk, attic, say)
+  const night = await outlastNight(desk, nas, attic, say)
   await show(desk)
-  const ok = fellBack && tasks.every((task) => task.ok)
-  const report = { ok, nodes: nodes.map(({ name }) => name), leader, tasks, fallback, elapsedMs: elapsedMs() }
+  const ok = night.ok && fellBack && tasks.every((task) => task.ok)
+  const names = nodes.map(({ name }) => name)
+  const report = { ok, nodes: names, leader, tasks, fallback, night, elapsedMs: elapsedMs() }
   if (options.json) process.stdout.write(`${JSON.stringify(report)}\n`)
   else say(ok ? 'done: everything held' : 'FAILED: see above')
   return ok

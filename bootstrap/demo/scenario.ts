@@ -59,12 +59,14 @@ export async function enrol(member: DemoNode, node: DemoNode): Promise<void> {
  * Enrols `others` with real invites, starts all nodes, and waits until they know each other and enough of them vote.
  *
  * @param signal stops the function before the next step when it aborts.
+ * @param voting how many of them vote in the end. By default, the largest odd number.
  */
 export async function formMesh(
   founder: DemoNode,
   others: readonly DemoNode[],
   say: Say,
   signal?: AbortSignal,
+  voting: number = others.length + 1 - (others.length % 2),
 ): Promise<string> {
   await founder.cli(['init', '--node-id', founder.name])
   await founder.up()
@@ -76,8 +78,6 @@ export async function formMesh(
     say(`${node.name} joined with an invite of its own and is up`)
   }
   const size = others.length + 1
-  // An even number of voters tolerates no more failures than the odd number below it.
-  const voting = size % 2 === 1 ? size : size - 1
   const until = Date.now() + READY_WITHIN_MS
   for (;;) {
     signal?.throwIfAborted()

@@ -45,10 +45,16 @@ export class TestMesh {
     this.nodes = nodes
   }
 
-  /** Starts and enrols nodes with these names; the first is the founder. @param env for all of them, or for each. */
+  /**
+   * Starts and enrols nodes with these names; the first is the founder.
+   *
+   * @param env for all of them, or for each.
+   * @param voting how many of them vote in the end, if not the largest odd number.
+   */
   static async form(
     names: readonly string[],
     env: Environment | ((name: string) => Environment) = {},
+    voting?: number,
   ): Promise<TestMesh> {
     const folder = await mkdtemp(join(tmpdir(), 'populi-e2e-'))
     const mesh = new TestMesh(
@@ -59,7 +65,7 @@ export class TestMesh {
     if (founder === undefined) throw new RangeError('a mesh has a founder')
     try {
       // Must end before the timeout of the hook, because vitest would go on then and leave the nodes running.
-      await formMesh(founder, others, () => undefined, AbortSignal.timeout(FORMED_WITHIN_MS))
+      await formMesh(founder, others, () => undefined, AbortSignal.timeout(FORMED_WITHIN_MS), voting)
     } catch (failure) {
       await mesh.end()
       throw failure
