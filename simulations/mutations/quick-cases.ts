@@ -45,7 +45,7 @@ export const QUICK_CASES: readonly QuickCase[] = [
     ['told-tasks', 'fallback-without-a-reason', 2],
   ]),
   ...cases('households', [
-    ['bound-stays', 'promise-before-it-is-on-disk', 1],
+    ['bound-stays', 'promise-before-it-is-on-disk', 3],
     ['work-goes-on', 'bound-task-stops', 1],
   ]),
   ...cases('schedules', [['due-times', 'last-due-time-forgotten', 1]]),

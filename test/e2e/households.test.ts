@@ -38,7 +38,7 @@ interface Household {
 
 const HOUSEHOLDS: readonly Household[] = [
   {
-    title: 'a desktop that founded the mesh, and a laptop',
+    title: 'desktop (founder) and laptop',
     ...{
       machines: ['desk', 'laptop'],
       voters: ['desk'],
@@ -48,7 +48,7 @@ const HOUSEHOLDS: readonly Household[] = [
     },
   },
   {
-    title: 'a laptop that founded the mesh, and a desktop',
+    title: 'laptop (founder) and desktop',
     ...{
       machines: ['laptop', 'desk'],
       voters: ['desk'],
@@ -58,7 +58,7 @@ const HOUSEHOLDS: readonly Household[] = [
     },
   },
   {
-    title: 'a laptop that works while the only voter is off',
+    title: 'laptop while the only voter is off',
     ...{
       machines: ['desk', 'laptop'],
       voters: ['desk'],
@@ -68,17 +68,17 @@ const HOUSEHOLDS: readonly Household[] = [
     },
   },
   {
-    title: 'a desktop and two laptops',
+    title: 'desktop and two laptops',
     machines: ['laptop', 'laptop2', 'desk'],
     ...{ voters: ['desk'], worker: 'desk', submitter: 'laptop', way: 'SIGSTOP' },
   },
   {
-    title: 'a desktop and two laptops that vote',
+    title: 'desktop and two laptops that vote',
     machines: ['laptop', 'laptop2', 'desk'],
     ...{ voters: ['desk', 'laptop', 'laptop2'], worker: 'desk', submitter: 'laptop', way: 'SIGSTOP' },
   },
   {
-    title: 'four machines of which two voters are off',
+    title: 'four machines, two voters off',
     machines: ['desk', 'nas', 'attic', 'shed'],
     ...{
       voters: ['attic', 'desk', 'nas'],

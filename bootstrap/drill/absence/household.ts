@@ -83,10 +83,12 @@ export class Household {
     await this.until('the laptop has left', async () =>
       (await controlOf(laptop).nodes()).every(({ link }) => link?.path === undefined),
     )
+    // The task for the laptop itself is kept only if it needs a lease.
+    const places = [[laptop.name, '--fallback', 'none'], [server.name]]
     await Promise.all([
       laptop.cli(['run', '--', ...this.writing(OFFLINE)]),
       ...KEPT.map((name, at) =>
-        laptop.cli(['submit', '--on', (at === 0 ? laptop : server).name, '--', ...this.writing(name)]),
+        laptop.cli(['submit', '--on', ...(places[at] ?? []), '--', ...this.writing(name)]),
       ),
     ])
     await laptop.end('SIGKILL')
