@@ -10,9 +10,32 @@ import type { World } from '../world/world.ts'
 const onDisk = ({ running }: Machine): readonly TaskRecord[] =>
   running?.submitter.unfinished().flatMap((submission) => submission.onDisk ?? []) ?? []
 
-/** @param restart called when the node was killed. */
+const POLL_MS = 5
+const POLLS_MAX = 600
+
+/**
+ * The copy is made when a task that names its machine has no attempt yet, if that happens soon. Such a moment is short,
+ * and the restored submitter then offers a task that is already running.
+ *
+ * @param restart called when the node was killed.
+ */
 export function restoreJournal(world: World, machine: Machine, afterMs: number, restart: () => void): void {
-  const copy = onDisk(machine)
+  const poll = (polls: number): void => {
+    const copy = onDisk(machine)
+    const hasUnbegun = copy.some(({ on, attempt, attached }) => on !== undefined && !attempt && !attached)
+    if (hasUnbegun || polls === POLLS_MAX) restore(world, machine, copy, afterMs, restart)
+    else world.queue.after(POLL_MS, () => poll(polls + 1))
+  }
+  poll(0)
+}
+
+function restore(
+  world: World,
+  machine: Machine,
+  copy: readonly TaskRecord[],
+  afterMs: number,
+  restart: () => void,
+): void {
   world.queue.after(afterMs, () => {
     const { running } = machine
     if (running === undefined) return

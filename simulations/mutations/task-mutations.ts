@@ -297,9 +297,9 @@ const ENDS: Readonly<Record<'submitter' | 'worker' | 'guardian', readonly Mutati
       edits: [
         {
           file: 'src/task/submitter-messages.ts',
-          find: "envelope',\n    ...attemptFields(task.idempotencyKey, attempt),",
+          find: "'remote_task_envelope',\n    ...attemptFields(task.idempotencyKey, attempt),",
           replace:
-            "envelope',\n    ...attemptFields(task.idempotencyKey + (task.runs.length || ''), attempt),",
+            "'remote_task_envelope',\n    ...attemptFields(task.idempotencyKey + (task.runs.length || ''), attempt),",
         },
         {
           file: 'src/node/worker/worker.ts',
