@@ -54,7 +54,7 @@ describe('3 real nodes', () => {
   it('kill -9 of a node that was named: the task fails, and does not start on another node', async () => {
     await untilItWorks('a', 'b')
     const a = mesh.get('a')
-    const id = (await a.cli(['submit', '--on', 'b', '--', 'sleep', '1000'])).trim()
+    const id = (await a.cli(['submit', '--on', 'b', '--fallback', 'none', '--', 'sleep', '1000'])).trim()
     await vi.waitFor(async () => expect(await processesOf(id)).not.toEqual([]), PATIENT)
     await mesh.get('b').end('SIGKILL')
     await expect(a.cli(['wait', id])).rejects.toThrow('ended with 1')

@@ -40,8 +40,10 @@ export function addDown(cli: Cli, program: Command): void {
 /** What needs this machine to be on. A node that cannot tell is stopped all the same. */
 async function whatStops({ client }: Cli): Promise<readonly Need[]> {
   try {
-    const { needs } = await client.depends({ node: (await client.status()).nodeId })
-    return needs.filter(({ when }) => when === 'off')
+    const [{ nodeId }, nodes] = await Promise.all([client.status(), client.nodes()])
+    const { needs } = await client.depends({ node: nodeId })
+    // The only machine of a mesh has the only vote, and no other machine misses it.
+    return needs.filter(({ when, kind }) => when === 'off' && (kind !== 'vote' || nodes.length > 1))
   } catch (thrown) {
     if (thrown instanceof CodedError) return []
     throw thrown
