@@ -29,6 +29,7 @@ export type { LegacyNode, Letter } from './legacy-rows.ts'
 export { LOG_FEATURES, type LogFeatures, neededByEntry } from './log-features.ts'
 export { PeerHealth } from './peer-health.ts'
 export type { Lease } from './rows.ts'
+export { isAtAnchor, withReport } from './schedule-commands.ts'
 export {
   type EndedRun,
   isInDoubt,

@@ -29,7 +29,7 @@ export function executeSchedule(context: ApplyContext, command: ScheduleCommand)
   if (row === undefined) return refused('schedule.unknown', { name })
   switch (command.type) {
     case 'schedule.remove':
-      if (isLeased(tables, row)) return running(row)
+      if (isLeased(tables, row) || isAtAnchor(row)) return running(row)
       tables.schedules.delete(name)
       return accepted()
     case 'schedule.pause':
@@ -53,8 +53,10 @@ export function executeSchedule(context: ApplyContext, command: ScheduleCommand)
       const { anchor: _anchor, ...free } = row
       return store(context, command.peer === undefined ? free : { ...free, anchor: command.peer })
     }
-    case 'schedule.report':
-      return report(context, row, command)
+    case 'schedule.report': {
+      const reported = withReport(row, command)
+      return reported === undefined ? changed(row) : store(context, reported)
+    }
     default:
       return unreachable(command)
   }
@@ -109,11 +111,15 @@ function passDueTime(
   return store(context, withEnded({ ...row, runs: missed.number }, missed))
 }
 
-/** A leader that could not reach the anchor may have listed the due time as missed. */
-function report(context: ApplyContext, row: Schedule, command: CommandOf<'schedule.report'>): Answer {
-  const { version, dueUnixMs, beganUnixMs, place, result } = command
-  if (row.open !== undefined || row.anchor !== place.peer || dueUnixMs <= lastDueRunOf(row))
-    return changed(row)
+/**
+ * A leader that could not reach the anchor may have listed the due time as missed.
+ * @returns `undefined` when the row cannot take the run.
+ */
+export function withReport(
+  row: Schedule,
+  { version, dueUnixMs, beganUnixMs, place, result }: Omit<CommandOf<'schedule.report'>, 'type' | 'name'>,
+): Schedule | undefined {
+  if (row.open !== undefined || row.anchor !== place.peer || dueUnixMs <= lastDueRunOf(row)) return undefined
   const wrong = row.ended.findLast(
     (run) => run.result.state === 'missed' && run.version === version && (run.dueUnixMs ?? 0) >= dueUnixMs,
   )
@@ -123,9 +129,16 @@ function report(context: ApplyContext, row: Schedule, command: CommandOf<'schedu
   })
   const number = row.runs + 1
   const doneUntilUnixMs = unixMs(Math.max(row.doneUntilUnixMs, dueUnixMs))
-  const run = { number, version, dueUnixMs, beganUnixMs, place, leases: 1, result }
-  return store(context, withEnded({ ...row, ended, runs: number, doneUntilUnixMs }, run))
+  const run = { number, version, dueUnixMs, beganUnixMs, place, leases: 1 }
+  const next = { ...row, ended, runs: number, doneUntilUnixMs }
+  if (result !== undefined) return withEnded(next, { ...run, result })
+  const { text } = row.versions.find((one) => one.number === version) ?? row.versions[0]
+  return { ...next, open: { ...run, text, isCancelled: false } }
 }
+
+/** Whether the open run has started at the anchor, where it goes on without a lease. */
+export const isAtAnchor = ({ open: run, anchor }: Schedule): boolean =>
+  run !== undefined && run.leases > 0 && anchor !== undefined && run.place?.peer === anchor
 
 function open(
   context: ApplyContext,

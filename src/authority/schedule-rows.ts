@@ -120,13 +120,13 @@ export const SCHEDULE_STEPS = [
   z.object({ type: z.literal('schedule.move'), ...seen, place }),
   z.object({ type: z.literal('schedule.end'), ...seen, result: runResultSchema }),
   z.object({ type: z.literal('schedule.anchor'), name, peer: peer.optional() }),
-  /** A run that the anchor has begun by itself, and that has ended. */
+  /** A run that the anchor has begun by itself. Without a result, it becomes the open run. */
   z.object({
     type: z.literal('schedule.report'),
     ...due,
     beganUnixMs: unixMs,
     place,
-    result: runResultSchema,
+    result: runResultSchema.optional(),
   }),
 ] as const
 

@@ -35,7 +35,7 @@ export class NodeSchedules {
     this.leader = new ScheduleLeader(context)
     this.host = new RunHost(context, () => this.own)
     this.own = new OwnSchedules(context, this.host)
-    this.requests = new ScheduleRequests(context)
+    this.requests = new ScheduleRequests(context, this.own)
     this.output = new RunOutput(context, this.requests)
   }
 

@@ -3,8 +3,8 @@
  * gives it a copy of each, and asks for the runs when it is back. They are tasks in this node's journal.
  */
 import { z } from 'zod'
-import { runResultSchema, scheduleTextSchema } from '../../authority/index.ts'
-import { CodedError, decode, encode, LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
+import { runResultSchema, type Schedule, scheduleTextSchema, withReport } from '../../authority/index.ts'
+import { CodedError, decode, encode, LIMITS, taskId, type UnixMs, unixMs } from '../../base/index.ts'
 import { savedItems } from '../../store/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { lastChanceOf, taskOfDueTime } from './due-times.ts'
@@ -37,9 +37,9 @@ const runSchema = z.object({
   dueUnixMs: time,
   beganUnixMs: time,
   taskId: z.string().max(LIMITS.idBytesMax),
-  result: runResultSchema,
+  result: runResultSchema.optional(),
 })
-/** `runs`: the ended runs of due times that this machine remembers, the oldest first. */
+/** `runs`: the runs of due times that this machine remembers, the oldest first. */
 export const ownRunsSchema = z.object({
   isBusy: z.boolean(),
   runs: z.array(runSchema).max(LIMITS.scheduleRunsKeptMax),
@@ -111,20 +111,40 @@ export class OwnSchedules {
   }
 
   private async sync({ index, name: schedule, copy }: OwnSync): Promise<OwnRuns> {
-    const { node, scheduler, config } = this.context
+    const { scheduler, config } = this.context
     this.refuseStale(index, schedule)
     this.heardAt.set(schedule, scheduler.now())
     await this.keep(schedule, config.bindsTasks ? copy : undefined)
-    const runs = node.submitter.records().flatMap((record) => {
+    return { isBusy: this.host.isBusy(schedule), runs: this.runsOf(schedule) }
+  }
+
+  /** The row as it will be when a leader has heard of this machine's runs. */
+  withOwnRuns(row: Schedule): Schedule {
+    const { self: peer } = this.context
+    if (row.anchor !== peer) return row
+    return this.runsOf(row.name).reduce((known, { taskId: id, ...run }) => {
+      const { open, ...closed } = known
+      const { result } = run
+      if (open?.place?.taskId === id && result !== undefined)
+        return { ...closed, ended: [{ ...open, result }, ...known.ended] }
+      return withReport(known, { ...run, place: { peer, taskId: taskId(id) } }) ?? known
+    }, row)
+  }
+
+  private runsOf(schedule: string): OwnRuns['runs'] {
+    const { submitter } = this.context.node
+    const runs = submitter.records().flatMap((record): OwnRuns['runs'] => {
       const due = record.schedule?.name === schedule ? record.schedule.due : undefined
-      if (due === undefined || node.submitter.get(record.taskId)?.isSettled !== true) return []
-      const answer = answerOf(record)
-      const result = answer.type === 'ended' ? answer.result : ({ state: 'failed', why: answer.why } as const)
+      if (due === undefined) return []
       const { version, atUnixMs: dueUnixMs } = due
-      return { version, dueUnixMs, beganUnixMs: record.createdUnixMs, taskId: record.taskId, result }
+      const run = { version, dueUnixMs, beganUnixMs: record.createdUnixMs, taskId: record.taskId }
+      if (submitter.get(record.taskId)?.isSettled !== true) return record.starts > 0 ? [run] : []
+      const answer = answerOf(record)
+      return [
+        { ...run, result: answer.type === 'ended' ? answer.result : { state: 'failed', why: answer.why } },
+      ]
     })
-    runs.sort((one, other) => one.dueUnixMs - other.dueUnixMs)
-    return { isBusy: this.host.isBusy(schedule), runs: runs.slice(-LIMITS.scheduleRunsKeptMax) }
+    return runs.sort((one, other) => one.dueUnixMs - other.dueUnixMs).slice(-LIMITS.scheduleRunsKeptMax)
   }
 
   /** A leader that was replaced must not bring an older version back. @throws CodedError `schedule.changed` */

@@ -88,13 +88,22 @@ export class RunHost {
     return this.context.node.submitter.unfinished().some(({ task }) => task.record.schedule?.name === name)
   }
 
+  /** A bound run needs no lease, so only this machine keeps another run from beginning beside it. */
+  private hasBoundRun(name: string): boolean {
+    const unfinished = this.context.node.submitter.unfinished()
+    return unfinished.some(
+      ({ task: { record } }) => record.schedule?.name === name && record.mayBind === true,
+    )
+  }
+
   private async answer(question: RunQuestion): Promise<RunAnswer> {
     const { name, cancels, dueUnixMs } = question
     const known = this.context.node.submitter.get(taskId(question.taskId))
     if (known === undefined && cancels) return { type: 'ended', result: { state: 'cancelled' } }
     if (known === undefined && isOfDueTime(question) && this.own().hasRun(name, dueUnixMs))
       return { type: 'ended', result: { state: 'missed', why: 'its machine has run a later due time' } }
-    if (known === undefined && this.own().has(name) && this.isBusy(name)) return { type: 'unfinished' }
+    const isBusy = this.own().has(name) ? this.isBusy(name) : this.hasBoundRun(name)
+    if (known === undefined && isBusy) return { type: 'unfinished' }
     const submission = known ?? this.submit(question, false)
     if (submission.task.record.schedule?.name !== name) throw new CodedError('schedule.changed', { name })
     if (cancels) submission.cancel()

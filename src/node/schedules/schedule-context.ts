@@ -35,7 +35,7 @@ export interface ScheduleContext {
     readonly client: AuthorityClient
     readonly membership: MembershipDriver
     readonly queue: PlacementQueue
-    readonly binder: Pick<Binder, 'isMajorityAway'>
+    readonly binder: Pick<Binder, 'isMajorityAway' | 'answers'>
     readonly submitter: Submitter
     readonly wallClocks: WallClocks
   }

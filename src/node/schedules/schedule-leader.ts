@@ -179,7 +179,7 @@ export class ScheduleLeader {
         type: 'task:schedule_missed',
         detail: { schedule, times: step.times, why: step.why },
       })
-    if (step.type === 'schedule.end' || step.type === 'schedule.report') {
+    if ('result' in step && step.result !== undefined) {
       const { state, exitCode } = step.result
       const run = 'run' in step ? step.run : this.context.node.authority.machine.schedule(schedule)?.runs
       events.record({

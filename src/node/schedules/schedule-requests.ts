@@ -5,6 +5,7 @@ import { nameAmong, nearest, valueFrom } from '../../base/values/index.ts'
 import type { GivenSchedule, ScheduleRequest, SchedulesView } from '../control/views/schedule-view.ts'
 import { noSuchNode, policyOf } from '../submitter/placing.ts'
 import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
+import type { OwnSchedules } from './own-schedules.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { SCHEDULE_NAME } from './schedule-name.ts'
 import { planOf } from './schedule-plan.ts'
@@ -22,8 +23,13 @@ type Draft = Extract<ScheduleRequest, { does: 'add' | 'plan' }>
 export class ScheduleRequests {
   private readonly context: ScheduleContext
   private noLeaderSince: UnixMs | undefined
+  /** What the last `catchUp` has found. */
+  private isLeaderless = false
 
-  constructor(context: ScheduleContext) {
+  private readonly own: Pick<OwnSchedules, 'withOwnRuns'>
+
+  constructor(context: ScheduleContext, own: ScheduleRequests['own']) {
+    this.own = own
     this.context = context
     this.noLeaderSince = context.clock.wall()
   }
@@ -40,6 +46,8 @@ export class ScheduleRequests {
     const { client, authority } = this.context.node
     const isCurrent = await this.catchUp()
     if (request.does === 'list') return this.view([...authority.machine.schedules()], isCurrent)
+    if (request.does === 'cancel' && !isCurrent && this.cancelHere(this.find(request.name)))
+      return this.view([this.find(request.name)], false)
     if (request.does !== 'show' && !isCurrent) throw new CodedError('authority.no_leader')
     if (request.does === 'plan') return this.plan(request)
     const command = this.commandOf(request)
@@ -49,12 +57,29 @@ export class ScheduleRequests {
     if (wrong !== undefined && (command.type === 'schedule.put' || command.type === 'schedule.pause'))
       throw wrong
     const before = this.named(request.name)
-    const unheardBy = before && request.does !== 'run' ? absentAnchorOf(this.context, before) : undefined
-    const unheard = unheardBy === undefined ? {} : { unheardBy }
     await client.execute(command, CHANGE_MS)
+    const unheardBy = before && request.does !== 'run' ? await this.silentAnchorOf(before) : undefined
+    const unheard = unheardBy === undefined ? {} : { unheardBy }
     if (request.does === 'remove') return { ...this.view([], true), ...unheard }
     if (!(await this.catchUp())) throw new CodedError('authority.no_leader')
     return { ...this.view([this.find(request.name)], true), ...unheard }
+  }
+
+  private async silentAnchorOf(row: Schedule): Promise<string | undefined> {
+    const { self, book, node } = this.context
+    const { anchor } = row
+    if (anchor === undefined || anchor === self || !book.isAdmitted(anchor)) return undefined
+    const isThere = absentAnchorOf(this.context, row) === undefined && (await node.binder.answers(anchor))
+    return isThere ? undefined : nameOf(this.context, anchor)
+  }
+
+  /** @returns whether the open run is a task of this machine that needs no leader. */
+  private cancelHere({ open, anchor }: Schedule): boolean {
+    const { self, node } = this.context
+    const submission = open?.place?.peer === self ? node.submitter.get(open.place.taskId) : undefined
+    if (anchor !== self || submission === undefined) return false
+    submission.cancel()
+    return true
   }
 
   /** @returns whether this node's copy has everything that was acknowledged before the call. Without a leader it cannot know. */
@@ -62,19 +87,25 @@ export class ScheduleRequests {
     const { client, authority } = this.context.node
     try {
       await authority.applied(await client.readIndex(READ_MS), READ_MS)
-      return true
+      this.isLeaderless = false
     } catch (thrown) {
-      if (thrown instanceof CodedError && thrown.code === 'authority.no_leader') return false
-      throw thrown
+      if (!(thrown instanceof CodedError && thrown.code === 'authority.no_leader')) throw thrown
+      this.isLeaderless = true
     }
+    return !this.isLeaderless
   }
 
   /** @throws CodedError `schedule.unknown` */
   find(name: string): Schedule {
     const row = this.named(name)
-    if (row !== undefined) return row
+    if (row !== undefined) return this.newest(row)
     const meant = nearest(name, this.names())
     throw new CodedError('schedule.unknown', { name, ...(meant === undefined ? {} : { meant }) })
+  }
+
+  /** Without a leader, the log lacks the runs of this machine. */
+  private newest(row: Schedule): Schedule {
+    return this.isLeaderless ? this.own.withOwnRuns(row) : row
   }
 
   private named(typed: string): Schedule | undefined {
@@ -89,7 +120,7 @@ export class ScheduleRequests {
     return {
       schedules: rows
         .toSorted((a, b) => (a.name < b.name ? -1 : 1))
-        .map((row) => scheduleView(this.context, row)),
+        .map((row) => scheduleView(this.context, this.newest(row))),
       noLeaderSinceUnixMs: isCurrent ? undefined : (this.noLeaderSince ?? this.context.clock.wall()),
     }
   }

@@ -1,6 +1,7 @@
 /** A row of the replicated state as people see it. */
 import {
   type EndedRun,
+  isAtAnchor,
   keyOfPlace,
   type OpenRun,
   type Schedule,
@@ -23,7 +24,7 @@ export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleV
     paused: row.isPaused,
     ...(row.anchor && row.anchor === namedMachineOf(context, row) && { runsWithoutLeader: true }),
     ...outlookOf(context, row),
-    runs: runsOf(row).map((run) => runView(context, run)),
+    runs: runsOf(row).map((run) => runView(context, run, isAtAnchor(row))),
     olderVersions: older.map((one) => versionView(context, one)),
   }
 }
@@ -47,7 +48,7 @@ function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
   const now = wallClocks.nowAt(authority.leader)
   const oldest = timetable.next(row.doneUntilUnixMs)
   // A run may use the GPU that the next one needs.
-  const isRunning = row.open !== undefined && isLeased(context, row.open)
+  const isRunning = row.open !== undefined && (isLeased(context, row.open) || isAtAnchor(row))
   return {
     nextUnixMs: timeOf(oldest > now ? oldest : timetable.next(now)),
     dueSinceUnixMs: oldest > now ? undefined : timeOf(oldest),
@@ -89,13 +90,13 @@ export function settingsView(settings: Settings): NonNullable<ScheduleView['sett
 const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>
   place !== undefined && node.authority.machine.leaseOf(keyOfPlace(place)) !== undefined
 
-function runView(context: ScheduleContext, run: OpenRun | EndedRun): ScheduleRunView {
+function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boolean): ScheduleRunView {
   const { number, version, dueUnixMs, beganUnixMs, place, leases } = run
   const ended = 'result' in run ? run : undefined
   const { state, tookMs, exitCode, signal, reason, errorCode, why } = ended?.result ?? {}
   return {
     run: number,
-    state: state ?? (isLeased(context, run) ? 'running' : 'waiting'),
+    state: state ?? (isBound || isLeased(context, run) ? 'running' : 'waiting'),
     ...{ version, dueUnixMs, times: ended?.times, beganUnixMs, tookMs },
     ...{ node: place && nameOf(context, place.peer), taskId: place?.taskId, attempts: leases },
     ...{ exitCode, signal, reason, errorCode, error: why },

@@ -92,6 +92,14 @@ export class Binder {
     return 2 * voters.filter((peer) => this.isThere(peer)).length <= voters.length
   }
 
+  /** A machine that has just fallen asleep still counts as alive, so this asks it. */
+  answers(peer: PeerId): Promise<boolean> {
+    return this.init.clocks.read(peer, 0).then(
+      () => true,
+      () => false,
+    )
+  }
+
   /** A worker has a detached task. */
   watch(): void {
     const { scheduler, config } = this.init
@@ -137,10 +145,7 @@ export class Binder {
     const { attempt } = submission.task.record
     if (attempt === undefined || this.asking.has(submission)) return
     this.asking.add(submission)
-    const isAlive = await this.init.clocks.read(attempt.peer, 0).then(
-      () => true,
-      () => false,
-    )
+    const isAlive = await this.answers(attempt.peer)
     this.asking.delete(submission)
     if (!isAlive || submission.task.record.attempt?.number !== attempt.number) return
     const worker = this.stateOf(submission)

@@ -96,12 +96,42 @@ it('3 voters: a run that a leader has begun continues when the majority goes', a
   expect([scene.results(), scene.starts.length]).toEqual([['completed'], 1])
 })
 
+async function ownRunBegun(): Promise<Scene> {
+  const scene = await Scene.start(THREE)
+  await scene.add('desk', '--on box -- sleep 600000', '50 13 * * * *')
+  await scene.mesh.time.run(3000)
+  off(scene)
+  await scene.untilStarts(1)
+  await scene.mesh.time.run(1000)
+  return scene
+}
+
+it('3 voters: a run that began without a leader is listed, blocks a second one, and can be cancelled', async () => {
+  const scene = await ownRunBegun()
+  await on(scene)
+  await scene.mesh.time.run(5000)
+  expect((await scene.type('desk', 'show job')).out).toContain('running')
+  await scene.type('desk', 'pause job')
+  for (const does of ['run', 'remove']) expect((await scene.type('desk', `${does} job`)).code).not.toBe(0)
+  expect((await scene.type('desk', 'cancel job')).code).toBe(0)
+  await scene.untilResults(1)
+  expect([scene.results(), scene.starts.length]).toEqual([['cancelled'], 1])
+})
+
+it('3 voters, two off: the machine itself shows and cancels its run', async () => {
+  const scene = await ownRunBegun()
+  expect((await scene.type('box', 'show job')).out).toContain('running')
+  expect((await scene.type('box', 'logs job')).code).toBe(0)
+  expect((await scene.type('box', 'cancel job')).code).toBe(0)
+  await scene.mesh.time.run(3000)
+  expect((await scene.type('box', 'show job')).out).toContain('cancelled')
+})
+
 it.each(['pause', 'remove'])(
   '3 voters: %s says that the machine has not heard it, which stops when it has',
   async (does) => {
     const scene = await night(THREE)
     cutBox(scene)
-    await scene.mesh.time.run(3000)
     expect((await scene.type('desk', `${does} job`)).err).toContain(
       'box is out of reach and has not heard of this',
     )
