@@ -1,8 +1,8 @@
 /** A result that has no other place lies beside the file of the user, under a name that tells where it comes from: `notes.from-attic-98.md`. */
 import { shortenedName } from './names.ts'
 
-/** A node id and the number of its lease, and a counter if several results need the same name. */
-const ORIGIN = /\.from-[a-z0-9][a-z0-9-]*-[0-9]+(~[0-9]+)?(\.[^.]*)?$/
+/** A node id and the label of its attempt, and a counter if several results need the same name. */
+const ORIGIN = /\.from-[a-z0-9][a-z0-9-]*-n?[0-9]+(~[0-9]+)?(\.[^.]*)?$/
 
 const NAME_BYTES_MAX = 255
 

@@ -15,6 +15,10 @@ test.each([
   expect(isConflictName(name)).toBe(false)
 })
 
+test('the second version from an attempt without a lease is recognised too', () => {
+  expect(isConflictName(conflictName('model.pt', 'attic-n1', 1))).toBe(true)
+})
+
 test('the name of a conflict is cut between characters, so that a disk accepts it', () => {
   const name = conflictName(`${'é'.repeat(126)}.md`, 'attic-98', 1)
   expect(name).toMatch(/^é+\.from-attic-98\.md$/)
