@@ -50,6 +50,7 @@ export class AttemptOutcome {
     if (!isFinal) attempt.change({ outcome })
     if (!isFinal && !attempt.mayExecute) return false
     const agoMs = this.ageOf(result)
+    if (!isFinal && agoMs !== undefined) attempt.change({ isReportedLate: true })
     if (result.starts > 0) attempt.started(agoMs && agoMs + (outcome.ranMs ?? 0))
     if (result.starts > 0 && book.record.state === 'offered') book.enter('running', {})
     attempt.endOutput(outcome.outputBytes)

@@ -31,6 +31,10 @@ export const waitsForItsMachine = ({ mayBind, attached, on, work }: TaskRecord):
 /** The machine was lost or restarted, and no person has ended the work. */
 const LOSSES: ReadonlySet<Reason | undefined> = new Set(['worker_lost', 'machine_slept', 'lease_expired'])
 
+/** Whether the worker itself has reported that a restart or shutdown ended the attempt. */
+export const wasRestarted = ({ attempt }: TaskRecord): boolean =>
+  attempt?.outcome?.cause === 'worker-restarted' || attempt?.outcome?.cause === 'node-stopping'
+
 /** Whether a task that names its machine begins there again. A command that has run is repeated only if its user is prepared for that. */
 export function returnsToItsMachine(record: TaskRecord): boolean {
   const { attempt, reason, retries, work } = record

@@ -9,7 +9,7 @@
  * asked for until that is over. A detached task runs here without a lease only if it is bound (ADR 0013, ADR 0070).
  */
 import type { Reason } from '../base/index.ts'
-import { mayBeginAgain, returnsToItsMachine } from './beginning-again.ts'
+import { mayBeginAgain, returnsToItsMachine, wasRestarted } from './beginning-again.ts'
 import type { Binding } from './binding.ts'
 import type { GrantedLease } from './lease-start.ts'
 import { type Home, isPlacedAnew, type NewestAttempt } from './newest-attempt.ts'
@@ -141,13 +141,17 @@ export class FallbackWait {
     if (this.book.endsAtDeadline()) return true
     const mayMove = fallback === 'local' || (fallback === 'wait' && on === undefined)
     const mayGoOn = (mayMove || returnsToItsMachine(record)) && mayBeginAgain(record)
-    if (mayGoOn && fallback === 'local' && !isPlacedAnew(record, this.home)) return false
+    const { peer, nodeId, bound, outcome, isReportedLate } = this.attempt.current
+    const isRestart = record.mayBind === true && wasRestarted(record)
+    const isBack = isRestart && (outcome?.cause === 'worker-restarted' || isReportedLate === true)
+    // The user of a bound task was told that this machine may be off, so the work is not moved here needlessly.
+    const isPlaced = isPlacedAnew(record, this.home) || (isBack && bound !== undefined && !record.attached)
+    if (mayGoOn && fallback === 'local' && !isPlaced) return false
     if (!mayGoOn) this.book.finish('failed', { reason, error })
     else {
       // The task returns to this worker only after a wait in the queue, unless the worker is back from a restart.
-      const { peer, outcome } = this.attempt.current
-      const isBack = record.mayBind === true && outcome?.cause === 'worker-restarted'
-      this.book.update({ refusedBy: isBack ? refusedBy : [...refusedBy, peer] })
+      const returnsTo = isRestart && fallback === 'wait' && !record.attached ? nodeId : undefined
+      this.book.update({ refusedBy: isBack ? refusedBy : [...refusedBy, peer], returnsTo })
       this.placeAnew()
     }
     return true

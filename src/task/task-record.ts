@@ -74,6 +74,8 @@ const attemptSchema = z.object({
   isRevoked: z.boolean().optional(),
   /** It is certain that the command was never started. */
   isUnbegun: z.boolean().optional(),
+  /** The worker reported the end long after it, so it has been restarted or has come back since. */
+  isReportedLate: z.boolean().optional(),
   /** The worker's report of an end that did not end the task. */
   outcome: outcomeSchema.optional(),
 })
@@ -181,6 +183,8 @@ const recordSchema = z.object({
   group: groupSchema.optional(),
   /** The node that the user asked for. */
   on: z.string().optional(),
+  /** With `--fallback wait`: the node that had to stop the task, and for which it waits. */
+  returnsTo: z.string().optional(),
   demand: demandSchema.default({}),
   /**
    * An attached task has a reader at its submitter, and holds a lease of the submitter besides the authority's. A

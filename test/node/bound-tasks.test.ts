@@ -311,6 +311,33 @@ describe('3 voters: the worker restarts', () => {
     expect(await scene.finish(task)).toMatchObject({ state: 'completed', retries: { failedOn: [] } })
   })
 
+  it('a task with --fallback wait waits for a worker that was shut down in order', async () => {
+    await start()
+    const task = await running(['sleep', '5000'], { fallback: 'wait' })
+    const worker = present(recordOf(task).attempt, 'an attempt').nodeId
+    await done(scene.mesh, scene.mesh.get(worker).node.stop(new Promise(() => undefined)))
+    scene.mesh.kill(worker)
+    await run(20_000)
+    expect(recordOf(task).state).toBe('queued')
+    await scene.mesh.boot(worker)
+    await scene.finish(task)
+    expect(places(task)).toEqual([worker, worker])
+  })
+
+  it('a task that was bound to it does not begin again at its submitter', async () => {
+    await start()
+    const task = await running(['sleep', '5000'])
+    const worker = present(recordOf(task).attempt, 'an attempt').nodeId
+    await done(scene.mesh, scene.mesh.get('a').node.binder.bindAll())
+    await run(500)
+    scene.mesh.kill(worker)
+    await run(20_000)
+    await scene.mesh.boot(worker)
+    await scene.finish(task)
+    expect(places(task)).toHaveLength(2)
+    expect(places(task)).not.toContain('a')
+  })
+
   it('a task without them fails with that reason', async () => {
     await start()
     const task = await running(['sleep', '5000'], { on: 'b' })

@@ -14,9 +14,19 @@ import type { NodeConfig } from '../config/index.ts'
 import { workBytes } from './task-work.ts'
 
 /** The part of the record that placement needs. */
-export type AboutTask = Pick<TaskRecord, 'taskId' | 'on' | 'work' | 'demand' | 'channel' | 'group'>
+export type AboutTask = Pick<
+  TaskRecord,
+  'taskId' | 'on' | 'work' | 'demand' | 'channel' | 'group' | 'returnsTo'
+>
 
-export function placementTaskOf({ taskId, on, work, demand, group }: AboutTask): PlacementTask {
+export function placementTaskOf({
+  taskId,
+  returnsTo,
+  on = returnsTo,
+  work,
+  demand,
+  group,
+}: AboutTask): PlacementTask {
   const { resources = {} } = demand
   return {
     id: taskId,
