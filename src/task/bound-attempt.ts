@@ -6,6 +6,7 @@
 import { LIMITS, type Reason, unixMs } from '../base/index.ts'
 import { momentText } from '../base/values/index.ts'
 import { BIND_CAUSES, type BindCause } from './binding.ts'
+import { mayRunText } from './earlier-attempts.ts'
 import type { FallbackWait } from './fallback-wait.ts'
 import type { NewestAttempt } from './newest-attempt.ts'
 import type { RecordKeeper } from './record-keeper.ts'
@@ -66,8 +67,7 @@ export class BoundAttempt {
   abandon(state: 'cancelled' | 'failed', reason: Reason, why: string): void {
     const { nodeId } = this.attempt.current
     this.book.update({ isAbandoned: true })
-    const error = `${why}; the command may run on ${nodeId} until that machine is back`
-    this.book.finish(state, { reason, error })
+    this.book.finish(state, { reason, error: `${why}; ${mayRunText(nodeId)}` })
   }
 
   /** The worker ends the command at the deadline. One that is back soon may still bring a result from before it. */

@@ -4,7 +4,7 @@
  */
 import { LIMITS, type PeerId } from '../base/index.ts'
 import { attemptNameIn, isSameAttempt } from './attempt-name.ts'
-import type { TaskMessage } from './messages.ts'
+import type { Outcome, TaskMessage } from './messages.ts'
 import type { RecordKeeper } from './record-keeper.ts'
 import { cancelMessage, resultAckMessage } from './submitter-messages.ts'
 import type { ComeHome, EarlierAttempt, TaskRecord } from './task-record.ts'
@@ -25,8 +25,7 @@ export function takeLateMessage(book: RecordKeeper, from: PeerId, message: TaskM
   const name = attemptNameIn(message)
   const earlier = book.record.earlier?.find((one) => one.peer === from && isSameAttempt(one, name))
   if (message.type === 'remote_task_result') {
-    if (earlier !== undefined && earlier.outcome === undefined)
-      change(book, earlier.number, { outcome: message.outcome })
+    if (earlier !== undefined && earlier.outcome === undefined) takeOutcome(book, earlier, message.outcome)
     const { attempt, outcome, refusedResults } = book.record
     const isRepetition = outcome !== undefined && attempt?.peer === from && isSameAttempt(attempt, name)
     if (!isRepetition) {
@@ -46,6 +45,17 @@ export function takeLateMessage(book: RecordKeeper, from: PeerId, message: TaskM
     book.do({ type: 'send', to: from, message: cancelMessage(book.record, name, reason) })
   }
 }
+
+function takeOutcome(book: RecordKeeper, { number, nodeId }: EarlierAttempt, outcome: Outcome): void {
+  change(book, number, { outcome })
+  const { isAbandoned, attempt, error = '' } = book.record
+  if (isAbandoned !== true || attempt?.number !== number || !outcome.quiet) return
+  const how = outcome.cause === 'exited' ? ` with ${outcome.signal ?? `exit code ${outcome.exitCode}`}` : ''
+  book.update({ error: error.replace(mayRunText(nodeId), `${nodeId} has since reported its end${how}`) })
+}
+
+export const mayRunText = (node: string): string =>
+  `the command may run on ${node} until that machine is back`
 
 export function noteEarlierFiles(book: RecordKeeper, number: number, home: ComeHome): void {
   change(book, number, { home })

@@ -113,10 +113,12 @@ it('3 real nodes: a cancel waits for the worker, and retry --force does not', as
 
   const again = (await laptop.cli(['retry', '--force', id])).trim()
   expect(await task(id)).toMatchObject({ state: 'cancelled', mayBeRunning: true })
+  expect((await typed(laptop, 'files', id, '--get')).err).toContain('desk has not reported the end')
   await laptop.cli(['cancel', again])
   desk.signal('SIGCONT')
   await expect.poll(() => processesOf(id), PATIENT).toEqual([])
   await expect.poll(async () => (await task(id)).mayBeRunning, PATIENT).not.toBe(true)
+  expect((await task(id)).error).toContain('desk has since reported its end')
 })
 
 it('3 real nodes: `task` names the commands that fetch what a lost attempt has made', async () => {
@@ -146,7 +148,7 @@ it('3 real nodes: submit and down say what has to stay on', async () => {
     'populi: the task runs on desk, and all other machines may be switched off\n',
   )
   expect(await submit('--on', 'desk', '--fallback', 'none')).toContain('needs a majority of the voters')
-  expect(await desk.cli(['down'])).toMatch(/stops or waits until it is back: .*task/)
+  expect(await desk.cli(['down'])).toMatch(/has ended 2 tasks\. This needed it: .*task/)
   await nas.end('SIGKILL')
   await expect.poll(async () => (await laptop.status()).members.alive, PATIENT).toBe(1)
 

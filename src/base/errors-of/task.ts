@@ -8,6 +8,12 @@ export const TASK_ERRORS = {
     3,
     '`populi tasks` lists the tasks that were submitted on this node',
   ),
+  'task.files_unreported': entry(
+    '{node} has not reported the end of task {taskId}, so its files cannot be fetched yet',
+    503,
+    5,
+    'switch {node} on, then repeat `populi files {taskId} --get`',
+  ),
   'task.files_absent': entry(
     'task {taskId} has left no files on another machine',
     404,

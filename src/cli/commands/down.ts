@@ -23,7 +23,7 @@ export function addDown(cli: Cli, program: Command): void {
       const service = await cli.deps.service.status()
       const isService = service?.dataDir === cli.dataDir
       const isServed = isService && service.state !== 'stopped' && service.state !== 'failed'
-      const stops = await whatStops(cli)
+      const { stops, runningHere } = await whatStops(cli)
       // The service comes first, because it would start the node again.
       if (isServed) await cli.deps.service.stop()
       await stopNode(cli, isServed)
@@ -32,20 +32,23 @@ export function addDown(cli: Cli, program: Command): void {
         ? ' It starts again with this machine. `populi service restart` starts it now, and `populi service remove` removes the service.'
         : ''
       const answer = { dataDir: cli.dataDir, startsAtBoot, ...(stops.length > 0 && { stops }) }
-      await cli.answer(answer, () => `The node has stopped.${stopsText(stops)}${next}\n`)
+      const ended =
+        runningHere === 0 ? '' : `, and has ended ${runningHere === 1 ? '1 task' : `${runningHere} tasks`}`
+      await cli.answer(answer, () => `The node has stopped${ended}.${stopsText(stops)}${next}\n`)
     },
   )
 }
 
 /** What needs this machine to be on. A node that cannot tell is stopped all the same. */
-async function whatStops({ client }: Cli): Promise<readonly Need[]> {
+async function whatStops({ client }: Cli): Promise<{ stops: readonly Need[]; runningHere: number }> {
   try {
-    const [{ nodeId }, nodes] = await Promise.all([client.status(), client.nodes()])
+    const [{ nodeId, runningHere }, nodes] = await Promise.all([client.status(), client.nodes()])
     const { needs } = await client.depends({ node: nodeId })
     // The only machine of a mesh has the only vote, and no other machine misses it.
-    return needs.filter(({ when, kind }) => when === 'off' && (kind !== 'vote' || nodes.length > 1))
+    const stops = needs.filter(({ when, kind }) => when === 'off' && (kind !== 'vote' || nodes.length > 1))
+    return { stops, runningHere }
   } catch (thrown) {
-    if (thrown instanceof CodedError) return []
+    if (thrown instanceof CodedError) return { stops: [], runningHere: 0 }
     throw thrown
   }
 }
@@ -54,7 +57,7 @@ function stopsText(stops: readonly Need[]): string {
   if (stops.length === 0) return ''
   const named = stops.slice(0, STOPS_NAMED_MAX).map(({ message }) => printable(message))
   const more = stops.length > named.length ? `; and ${stops.length - named.length} more` : ''
-  return ` This needed it, and stops or waits until it is back: ${named.join('; ')}${more}.`
+  return ` This needed it: ${named.join('; ')}${more}.`
 }
 
 /** @throws CodedError `node.not_running`, unless the service has just stopped it */

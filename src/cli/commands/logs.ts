@@ -5,6 +5,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { jsonOutput } from '../json-output.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { attemptOption, tailOption } from '../options.ts'
+import { sayIfAway } from './wait.ts'
 
 interface LogsOptions {
   readonly follow?: boolean
@@ -26,6 +27,7 @@ export function addLogs(cli: Cli, program: Command): void {
     async ({ follow = false, tail, attempt }, [id = '']) => {
       await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
       const request = { taskId: taskId(id), follow, tail, ...(attempt === undefined ? {} : { attempt }) }
+      if (follow) await sayIfAway(cli, request.taskId)
       await cli.client.logs(request, (event) => printLog(cli, `task ${request.taskId}`, event), cli.untilEnd)
     },
   )

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { type TaskId, taskId, toCodedError } from '../../base/index.ts'
-import type { TaskView } from '../../node/control/index.ts'
+import type { RunRequest, TaskView } from '../../node/control/index.ts'
 import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { FilesLine } from '../files-line.ts'
@@ -13,23 +13,25 @@ import { trainingRisk } from '../training-risk.ts'
 import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
 
 /** Says which machines have to stay on for the task. */
-function needText(task: TaskView): string | undefined {
+function needText(task: TaskView, { on, retries = 0, folder }: RunRequest): string | undefined {
   const { needsThisNode, state, node, reason, waits, members, bound, endsWithinMs = 0 } = task
   if (state === 'leasing' && members === undefined)
     return 'the task waits on this machine for a lease, which needs a majority of the voters; `populi status` shows which are missing'
   if (needsThisNode === 'runs_here')
-    return 'the task runs on this machine, so it stops while the machine is suspended or off'
+    return 'the task runs on this machine, so it stops while the machine is suspended or off, and begins again after a restart'
   if (needsThisNode === 'waits_here')
     return waits !== undefined || members !== undefined || reason === 'session_busy'
       ? 'this machine starts the work in its turn, so nothing starts while it is suspended or off'
-      : 'the task waits on this machine for a free node, so it does not start while the machine is suspended or off'
+      : `the task waits on this machine for ${on ?? 'a free node'}, so it does not start while this machine is suspended or off`
   if (needsThisNode === 'only_voter')
     return `the task needs a lease, and the voters have no majority without this machine: when it sleeps, ${node} has to end the task within ${duration(endsWithinMs)}`
   if (state === 'offered') return `this machine has to stay on until ${node} has started the task`
   if (state !== 'running') return undefined
+  const repeats = retries > 0 || folder?.checkpoint !== undefined
+  const again = repeats ? '; another attempt would begin only when this machine is on' : ''
   return bound === undefined
-    ? `the task runs on ${node} and needs a majority of the voters, which they have without this machine, so it may be switched off`
-    : `the task runs on ${node}, and all other machines may be switched off`
+    ? `the task runs on ${node} and needs a majority of the voters, which they have without this machine, so it may be switched off${again}`
+    : `the task runs on ${node}, and all other machines may be switched off${again}`
 }
 
 const idLine = (task: TaskView): string => `${task.taskId}\n`
@@ -62,7 +64,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       const { sent } = task.folder ?? {}
       const remarks = [
         sent && alongText(sent, request.folder?.inside),
-        needText(task),
+        needText(task, request),
         await trainingRisk(cli, request, task.taskId),
         // A script needs only the id.
         cli.io.stdout.isTerminal ? `\`populi logs -f ${task.taskId}\` shows its output` : undefined,

@@ -4,7 +4,7 @@ import { TASK_STATES, type TaskState, type TaskView } from '../../node/control/i
 import { addCommand, type Cli } from '../command.ts'
 import { choiceOption } from '../options.ts'
 import { type Column, renderTable } from '../render/table.ts'
-import { outcome, stateColour } from '../render/task.ts'
+import { awayText, outcome, stateColour } from '../render/task.ts'
 import { ago } from '../render/time.ts'
 
 /** Ended tasks that are listed by default: the list should fit on a screen. */
@@ -60,7 +60,7 @@ const columns = (now: number): readonly Column<TaskView>[] => [
   { title: 'LEASE', align: 'right', cell: (task) => task.leaseId },
   { title: 'CREATED', cell: (task) => ago(now - task.createdUnixMs) },
   // Only the first line fits into a table. `populi task` shows all of them.
-  { title: 'OUTCOME', cell: (task) => task.waits ?? outcome(task)?.split('\n')[0] },
+  { title: 'OUTCOME', cell: (task) => task.waits ?? awayText(task) ?? outcome(task)?.split('\n')[0] },
   {
     title: 'COMMAND',
     cell: ({ name, argv }) => `${name === undefined ? '' : `${name}: `}${commandLine(argv)}`,

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
-import { taskId } from '../../base/index.ts'
+import { type TaskId, taskId } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOf } from '../exit-code.ts'
 import { homeRemarks } from '../render/files.ts'
-import { endText } from '../render/task.ts'
+import { awayText, endText } from '../render/task.ts'
 
 export function addWait(cli: Cli, program: Command): void {
   addCommand<{ quiet?: boolean }>(
@@ -24,11 +24,19 @@ export function addWait(cli: Cli, program: Command): void {
     .option('-q, --quiet', 'print nothing')
 }
 
+/** A person who waits for a machine that is off should hear that. */
+export async function sayIfAway(cli: Cli, id: TaskId): Promise<void> {
+  if (cli.json || !cli.io.stderr.isTerminal) return
+  const away = awayText(await cli.client.task(id))
+  if (away !== undefined) await cli.say(`populi: task ${id} waits for its machine: ${away}\n`)
+}
+
 async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<number> {
   const leave = new AbortController()
   try {
     const codes = await Promise.all(
       ids.map(async (id) => {
+        if (!quiet) await sayIfAway(cli, taskId(id))
         const task = await cli.client.wait(taskId(id), leave.signal)
         if (!quiet) await cli.answer(task, (ended) => endText(ended, cli.io.now()))
         if (!quiet && !cli.json) for (const remark of homeRemarks(task)) await cli.say(`populi: ${remark}\n`)

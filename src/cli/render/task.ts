@@ -6,7 +6,7 @@ import { inShell, mayNeedShell } from '../shell-command.ts'
 import { countedText, homeText } from './files.ts'
 import type { Colour } from './paint.ts'
 import { printableLines } from './text.ts'
-import { duration } from './time.ts'
+import { duration, moment } from './time.ts'
 
 const STATE_COLOURS: Readonly<Record<TaskState, Colour>> = {
   queued: 'dim',
@@ -31,6 +31,10 @@ export function outcome(task: TaskView): string | undefined {
   if (task.exitCode !== undefined) return `exit code ${task.exitCode}`
   return task.endedUnixMs === undefined ? undefined : task.state
 }
+
+/** Says that a bound task waits for its machine. */
+export const awayText = ({ awaySinceUnixMs: since, node }: TaskView): string | undefined =>
+  since === undefined ? undefined : `${node} has been out of reach since ${moment(since)}`
 
 /** Such as `81 failed on attic: exit code 3`, for the end of a sentence. */
 export function endOf(task: TaskView): string {

@@ -46,6 +46,10 @@ function ofTask(
     return need('off', `${record.state === 'running' ? 'runs on' : 'waits for'} ${nodeId}`)
   if (peer === self.peer) {
     if (place === undefined) return need('off', `waits in the queue of ${nodeId}`)
+    if (record.state === 'leasing' || record.state === 'fallback')
+      return need('off', `waits on ${nodeId} for a lease`)
+    if (record.cancelRequested)
+      return need('off', `is cancelled, but only ${nodeId} can tell that to ${place.nodeId}`)
     if (attached) return need('off', `runs on ${place.nodeId}, and ends with \`populi run\` on ${nodeId}`)
     return need('removed', `runs on ${place.nodeId}, and only ${nodeId} takes its result`)
   }

@@ -73,8 +73,13 @@ export class TaskHomecoming {
     if (isOfResult && outcome?.files !== undefined) return undefined
     const withFiles = earlier.filter((one) => one.outcome?.files !== undefined)
     const meant = withFiles.findLast(({ number }) => attempt === undefined || number === attempt)
-    if (meant === undefined) throw new CodedError('task.files_absent', { taskId })
-    return meant
+    if (meant !== undefined) return meant
+    const away = earlier.findLast(
+      (one) => one.outcome === undefined && (attempt ?? one.number) === one.number,
+    )
+    if (away === undefined || record.folder === undefined)
+      throw new CodedError('task.files_absent', { taskId })
+    throw new CodedError('task.files_unreported', { taskId, node: away.nodeId })
   }
 
   private getEarlier(number: number): Promise<void> {
