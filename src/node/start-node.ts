@@ -257,8 +257,7 @@ async function compose(
     ...examiningParts({ ...opened, node, network, listening, lifecycle, models }),
     hub: new HubImport({ ...opened, node, ...config, messagesMax: config.facade.messagesMax }),
     ...{ devices: execution.devices, gpus: execution.gpus },
-    ...{ config, readConfig, clock, book, events },
-    self: identity,
+    ...{ config, readConfig, clock, book, events, self: identity },
     ...{ version: VERSION, dataDir, facadeUrls, peerAddresses },
     stop: () => void lifecycle.stop(),
   })
