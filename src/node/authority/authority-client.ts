@@ -87,6 +87,8 @@ export class AuthorityClient {
   private readonly forwarding: AuthorityForwarding
   private session: Session | undefined
   private hint: PeerId | undefined
+  /** The leader that this node knew at the last request. When it learns of another one, the hint is older than that. */
+  private lastKnown: PeerId | undefined
   private stopped = false
 
   constructor(init: AuthorityClientInit) {
@@ -217,15 +219,19 @@ export class AuthorityClient {
   }
 
   /**
-   * The leader that this node knows, else the one that the last answer named, else any peer that follows the log, because
+   * The leader that the last answer named, else the one that this node knows, else any peer that follows the log, because
    * it redirects to the leader.
    */
   private whomToAsk(): PeerId | undefined {
     const { transport, random, mayKnowLeader = () => true } = this.init
     const usable = (peer: PeerId | undefined): peer is PeerId =>
       peer !== undefined && (peer === transport.self || transport.canReach(peer))
-    if (usable(this.hint)) return this.hint
     const known = this.init.knownLeader()
+    if (known !== undefined && known !== this.lastKnown) {
+      this.lastKnown = known
+      this.hint = undefined
+    }
+    if (usable(this.hint)) return this.hint
     if (usable(known)) return known
     const peers = transport.connectedPeers().filter(mayKnowLeader)
     return peers.length === 0 ? undefined : peers[random.integer(0, peers.length - 1)]
