@@ -36,6 +36,8 @@ interface LeasePlan {
 
 /** The part of the TTL after which the holder renews. There is time for more tries before the end. */
 const RENEW_PART = 1 / 3
+/** The part of the TTL after which a renewal without an answer is repeated. */
+export const RETRY_PART = 1 / 12
 /**
  * The part of the TTL during which the work is never ended because of a missing answer, however long the grace. A
  * renewal has had its chance by then.
@@ -148,7 +150,7 @@ export class HeldLease {
     if (now >= this.current.termAt) this.end ??= 'lost'
     if (this.end !== undefined) return this.end
     if (now < this.nextAttemptAt) return 'none'
-    this.nextAttemptAt = bootMs(now + this.currentTtlMs / 12)
+    this.nextAttemptAt = bootMs(now + this.currentTtlMs * RETRY_PART)
     return 'renew'
   }
 }

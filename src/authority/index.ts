@@ -21,7 +21,7 @@ export {
   type RosterEntry,
   rosterEntrySchema,
 } from './commands.ts'
-export { HeldLease, planLease, type StopBudget } from './held-lease.ts'
+export { HeldLease, planLease, RETRY_PART, type StopBudget } from './held-lease.ts'
 export { isFarOff, majorityDistanceMs, nearerVoter } from './leader-place.ts'
 export { expirySpanMs, LeaseExpiry } from './lease-expiry.ts'
 export { legacyPeer, sinceOf } from './legacy-peer.ts'

@@ -14,6 +14,7 @@ export const BIND_CAUSES = {
   no_leader: 'the lease authority had no leader',
   voters_sleep: 'the majority of the voters needs a machine that sleeps',
   no_spare_voter: 'one more absent voter would have ended the majority',
+  not_renewed: 'its lease could not be renewed',
   submitter_leaves: 'the machine where it was submitted was about to stop or sleep',
   submitter_restarted: 'the node where it was submitted was restarted',
 } as const

@@ -18,6 +18,8 @@ export class BoundAttempt {
   private readonly fallback: FallbackWait
   /** The boot clock at which this node, awake, began to wait for the worker of a task whose deadline has passed. */
   private overdueSince: number | undefined
+  /** The number of the attempt whose worker could not renew its lease. The next review binds it. */
+  private unrenewed: number | undefined
 
   constructor(book: RecordKeeper, attempt: NewestAttempt, fallback: FallbackWait) {
     this.book = book
@@ -32,6 +34,10 @@ export class BoundAttempt {
     this.attempt.change({ bound: cause })
     this.book.mustWrite()
     this.book.note({ detail: `bound to ${nodeId}, because ${BIND_CAUSES[cause]}` })
+  }
+
+  notRenewed(): void {
+    this.unrenewed = this.attempt.current.number
   }
 
   workerAway(): void {
@@ -58,6 +64,7 @@ export class BoundAttempt {
     if (worker === 'expelled') return this.workerExpelled()
     if (worker === 'there' && !this.fallback.isWaiting && this.attempt.isWanted) {
       if (bindCause !== undefined) this.bind(bindCause)
+      if (this.unrenewed === this.attempt.current.number) this.bind('not_renewed')
       this.attempt.tellBound()
     }
     this.endWhenOverdue()

@@ -104,6 +104,8 @@ const started = z.object({
   pid: z.number().int(),
   /** Additive: the worker knows that the attempt is bound. */
   bound: z.literal(true).optional(),
+  /** Additive: the worker cannot renew its lease, and asks the submitter to bind the attempt. */
+  unrenewed: z.literal(true).optional(),
   /** Additive: the age of the start, for a submitter that hears of it late. */
   started_ago_ms: count.optional(),
 })

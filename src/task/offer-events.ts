@@ -9,6 +9,8 @@ export type WorkerEvent =
   | { readonly type: 'started'; readonly pid: number }
   /** The submitter has bound the attempt after its offer. */
   | { readonly type: 'bound' }
+  /** The authority does not renew the lease, so the execution will end unless the submitter binds it. */
+  | { readonly type: 'unrenewed' }
   | { readonly type: 'stop'; readonly cause: StopCause }
   | { readonly type: 'ended'; readonly outcome: Outcome }
   /** The submitter has acknowledged the result. */

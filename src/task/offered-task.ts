@@ -75,6 +75,9 @@ export class OfferedTask {
       case 'bound':
         this.onBound()
         break
+      case 'unrenewed':
+        if (this.current.state === 'running') this.sayStarted({ unrenewed: true })
+        break
       case 'stop':
         this.onStop(event.cause)
         break
@@ -260,12 +263,12 @@ export class OfferedTask {
     this.effects.push({ type: 'report', message })
   }
 
-  private sayStarted(): void {
+  private sayStarted(more: { readonly unrenewed?: true } = {}): void {
     const { pid, isBound, runs } = this.current
     if (pid === undefined) return
     const start = runs.find(({ state }) => state === 'start')
     const facts = { pid, ...(isBound && { bound: isBound }), ...this.age('started_ago_ms', start) }
-    this.send({ type: 'remote_task_started', ...this.attempt(), ...facts })
+    this.send({ type: 'remote_task_started', ...this.attempt(), ...facts, ...more })
   }
 
   /** Nothing for a change of this moment. */

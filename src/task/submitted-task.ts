@@ -358,6 +358,7 @@ export class SubmittedTask {
 
   private onStarted(message: Extract<TaskMessage, { type: 'remote_task_started' }>): void {
     this.attempt.started(message.started_ago_ms)
+    if (message.unrenewed === true) this.bound.notRenewed()
     if (message.bound === true) {
       // A copy of this node may have made the promise.
       this.bound.bind('submitter_restarted')

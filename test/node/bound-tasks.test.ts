@@ -121,6 +121,17 @@ describe('a running task', () => {
     expect(await scene.finish(task)).toMatchObject({ state: 'completed', starts: 1 })
   })
 
+  it('3 voters: it is bound when its worker reaches the submitter, but gets no renewal', async () => {
+    await start()
+    const task = await running(['sleep', '30000'])
+    expect(recordOf(task).attempt?.bound).toBeUndefined()
+    scene.mesh.get(present(places(task)[0], 'a worker')).node.client.execute = () =>
+      new Promise(() => undefined)
+    await run(10_000)
+    expect(recordOf(task).attempt?.bound).toBe('not_renewed')
+    expect(await scene.finish(task)).toMatchObject({ state: 'completed', starts: 1 })
+  })
+
   it('3 voters: a submitter that is about to sleep binds it', async () => {
     await start()
     const task = await running(['sleep', '30000'])

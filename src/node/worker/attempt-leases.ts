@@ -11,7 +11,7 @@
  * The answer repeats the number and so tells from when the new span counts. A number that was never used lies in the
  * past and changes nothing, or lies in the future and is dropped.
  */
-import { HeldLease, planLease, type StopBudget } from '../../authority/index.ts'
+import { HeldLease, planLease, RETRY_PART, type StopBudget } from '../../authority/index.ts'
 import {
   type BootMs,
   bootMs,
@@ -42,6 +42,8 @@ interface AttemptLeasesInit {
   /** Whether the admin orders that this node knows allow it to go on. */
   readonly mayRenew: () => boolean
   readonly askSubmitter: (sequence: number) => void
+  /** The authority does not renew the lease of a detached attempt that is not bound. Called with each further try. */
+  readonly unrenewed: () => void
   /** Called when the execution may run until a later deadline. */
   readonly extended: (deadline: ExecutionDeadline) => void
 }
@@ -145,7 +147,7 @@ export class AttemptLeases {
     if (this.overdue !== undefined && now >= this.overdue.tryAt)
       void this.renewOverdue(now, this.overdue.ttlMs)
     if (bySubmitter === 'lost') return this.lost('submitter-lost')
-    if (authority && byAuthority === 'renew' && this.init.mayRenew()) void this.renew(authority)
+    if (authority && byAuthority === 'renew' && this.init.mayRenew()) void this.renew(authority, now)
     if (bySubmitter === 'renew') this.send(now)
     return undefined
   }
@@ -196,7 +198,9 @@ export class AttemptLeases {
     return new HeldLease({ leaseId, ttlMs, from, driftRatio, budget, ...(renewAt && { renewAt }) })
   }
 
-  private async renew(authority: HeldLease): Promise<void> {
+  private async renew(authority: HeldLease, now: BootMs): Promise<void> {
+    const isRepeated = now >= authority.plan.renewAt + authority.ttlMs * RETRY_PART
+    if (isRepeated && !this.isBound && this.init.attachedTtlMs === undefined) this.init.unrenewed()
     this.wasRenewed = true
     try {
       const { sentAt, ttlMs } = await this.init.renew(authority.ttlMs / 3)

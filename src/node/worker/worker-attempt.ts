@@ -366,6 +366,7 @@ export class WorkerAttempt {
       renew: (deadlineMs) => this.renew(deadlineMs),
       mayRenew: () => this.watch.mayRenew,
       askSubmitter: (sequence) => this.say({ type: 'remote_task_renew', ...this.names(), sequence }),
+      unrenewed: () => void this.handle({ type: 'unrenewed' }),
       extended: (deadline) => this.execution.extend(deadline),
     })
   }
