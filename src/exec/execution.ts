@@ -68,7 +68,7 @@ export const NO_DEADLINE: ExecutionDeadline = {
 
 /**
  * - `exited`: the main process ended by itself, whatever its exit code or signal.
- * - `killed-on-order`: `end` was called, or the reader of the output failed.
+ * - `killed-on-order`: `end` or `interrupt` was called, or the reader of the output failed.
  * - `deadline`: `termAt` passed.
  * - `guardian-lost`: the guardian process ended, and the node ended the commands that it had started.
  * - `spawn-failed`: nothing ran; `error` says why.
@@ -134,6 +134,11 @@ export interface Execution {
    * log.
    */
   end(reason: string): void
+  /**
+   * Sends INT to the process group, and gives the command `execInterruptMsMax` to end by itself before `end` follows.
+   * Until then its deadline applies and can be extended. Function calls cannot be interrupted.
+   */
+  interrupt?(): void
 }
 
 /** An execution whose input the node writes. */

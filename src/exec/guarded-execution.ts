@@ -9,11 +9,15 @@
  * have half a second to finish, such as a `tee` that writes the last lines. Then they are killed. When the command was
  * told to end, the rest of its group got TERM too and keeps the grace time: a shell dies of TERM at once, while the
  * program that it runs may still be saving its work. Processes that left the group get no grace.
+ *
+ * An interrupt sends INT, and the command counts as running while it saves its work: its deadline applies and can be
+ * extended. TERM follows when the command has ended, or after `execInterruptMsMax` (ADR 0073).
  */
 import { setTimeout as pause } from 'node:timers/promises'
-import { bootMs, type Clock, LIMITS } from '../base/index.ts'
+import { type BootMs, bootMs, type Clock, LIMITS } from '../base/index.ts'
 import type { ExecutionDeadline, LeftProcess } from './execution.ts'
 import { InputPump } from './input-pump.ts'
+import { interruptGroup } from './interrupt.ts'
 import {
   commandLineOf,
   isAlive,
@@ -32,6 +36,8 @@ import type { SpawnedCommand } from './spawn-command.ts'
 /** Interval of `GuardedExecution.look`, and so the longest delay before a deadline is noticed, also after a suspend. */
 export const LOOK_MS = 50
 
+const SAVING_POLL_MS = 10
+
 type EndCause = Exclude<EndedEvent['cause'], 'spawn-failed'>
 
 interface ExecutionParts {
@@ -39,6 +45,13 @@ interface ExecutionParts {
   readonly send: (event: GuardianEvent) => void
   /** See `ProcessCriteria.ownerOfOrphan`. */
   readonly ownerOfOrphan: (orphan: ProcessInfo) => OrphanOwner
+}
+
+interface Interruption {
+  readonly until: BootMs
+  readonly graceMs: number
+  /** The processes that had a handler for INT when it was sent. */
+  handlers: readonly ProcessIdentity[]
 }
 
 export class GuardedExecution {
@@ -58,6 +71,7 @@ export class GuardedExecution {
   private deadline: ExecutionDeadline
   /** `undefined` while the command runs and was not told to end. */
   private cause: EndCause | undefined
+  private interruption: Interruption | undefined
   private killing = false
   private left: readonly LeftProcess[] = []
 
@@ -103,6 +117,7 @@ export class GuardedExecution {
     const now = this.clock.now()
     if (now >= this.deadline.killAt) this.kill('deadline')
     else if (now >= this.deadline.termAt) void this.stop('deadline')
+    else if (now >= (this.interruption?.until ?? Number.POSITIVE_INFINITY)) this.endInterrupted()
     this.output.look()
     this.inputPump?.look()
   }
@@ -141,6 +156,14 @@ export class GuardedExecution {
     const killAt = Math.min(now + graceMs, this.deadline.killAt)
     this.deadline = { termAt: now, killAt: bootMs(killAt) }
     void this.stop('killed-on-order')
+  }
+
+  interrupt(graceMs: number): void {
+    if (this.cause !== undefined) return this.end(graceMs)
+    if (this.interruption !== undefined) return
+    const until = bootMs(this.clock.now() + LIMITS.execInterruptMsMax)
+    this.interruption = { until, graceMs, handlers: [] }
+    void this.sendInterrupt(this.interruption)
   }
 
   acknowledge(credit: number): void {
@@ -220,9 +243,30 @@ export class GuardedExecution {
     }
   }
 
+  private async sendInterrupt(interruption: Interruption): Promise<void> {
+    const { found } = await this.search.look()
+    if (this.cause === undefined) interruption.handlers = interruptGroup(this.leader.pid, found)
+  }
+
+  private endInterrupted(): void {
+    if (this.cause === undefined && this.interruption !== undefined) this.end(this.interruption.graceMs)
+  }
+
   private onExit(): void {
-    if (this.cause === undefined) void this.letFinish()
-    else void this.outlast(this.cause)
+    if (this.cause !== undefined) void this.outlast(this.cause)
+    else if (this.interruption !== undefined) void this.letSave(this.interruption)
+    else void this.letFinish()
+  }
+
+  /**
+   * The main process has ended after INT. A wrapper such as `flock` dies of INT at once, while its child is still saving.
+   * A background job of a shell ignores INT, and is not waited for.
+   */
+  private async letSave({ handlers }: Interruption): Promise<void> {
+    const saving = this.exit.signal === 'SIGINT' ? handlers : []
+    while (this.cause === undefined && saving.some(isAlive)) await pause(SAVING_POLL_MS)
+    this.endInterrupted()
+    await this.outlast('killed-on-order')
   }
 
   /** The main process has ended by itself. What it has left has a moment to finish, unless `killAt` comes first. */

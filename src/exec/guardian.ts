@@ -71,6 +71,8 @@ export class Guardian {
         return this.guardNode(command.killAt, command.label)
       case 'end':
         return this.executions.get(command.executionId)?.end(command.graceMs)
+      case 'interrupt':
+        return this.executions.get(command.executionId)?.interrupt(command.graceMs)
       case 'acknowledge':
         return this.executions.get(command.executionId)?.acknowledge(command.credit)
       case 'ping':

@@ -88,6 +88,18 @@ export function isAlive({ pid, startTicks }: ProcessIdentity): boolean {
   return now?.startTicks === startTicks && now.alive
 }
 
+/** The name of the program, and whether it has a handler for INT. `undefined` when the process has ended. */
+export function readStatus(
+  pid: number,
+): { readonly name: string; readonly handlesInterrupt: boolean } | undefined {
+  const status = orUndefined(() => readFileSync(`/proc/${pid}/status`, 'utf8'))
+  if (status === undefined) return undefined
+  const field = (name: string): string => new RegExp(`^${name}:\t(.*)$`, 'm').exec(status)?.[1] ?? ''
+  // The mask is hexadecimal, and its lowest bit stands for signal 1. INT is signal 2.
+  const caught = Number.parseInt(field('SigCgt').slice(-1), 16)
+  return { name: field('Name'), handlesInterrupt: (caught & 0b10) !== 0 }
+}
+
 /** Where systemd mounts the control groups. */
 export const GROUPS_FOLDER = '/sys/fs/cgroup'
 
@@ -155,7 +167,10 @@ export function parseStat(stat: string): ProcessInfo {
  * @param target a pid, or minus the pid of a group's leader.
  * @returns false when no such process exists, or this user may not signal it.
  */
-export function sendSignal(target: number, signal: 'SIGHUP' | 'SIGTERM' | 'SIGCONT' | 'SIGKILL'): boolean {
+export function sendSignal(
+  target: number,
+  signal: 'SIGHUP' | 'SIGINT' | 'SIGTERM' | 'SIGCONT' | 'SIGKILL',
+): boolean {
   try {
     return process.kill(target, signal)
   } catch {

@@ -84,6 +84,12 @@ export const commandSchema = z.discriminatedUnion('kind', [
     executionId: executionIdSchema,
     graceMs: z.number().int().min(0),
   }),
+  /** Sends INT. `end` with this grace period follows when the command has ended, or after `execInterruptMsMax`. */
+  z.strictObject({
+    kind: z.literal('interrupt'),
+    executionId: executionIdSchema,
+    graceMs: z.number().int().min(0),
+  }),
   /** The reader took a piece of output, whose credit (`creditOf`) returns to the window. */
   z.strictObject({
     kind: z.literal('acknowledge'),

@@ -80,6 +80,14 @@ export class TrackedExecution implements FedExecution {
     else this.finish({ exitCode: undefined, signal: undefined, cause: 'killed-on-order', quiet: true })
   }
 
+  interrupt(): void {
+    if (!this.isGuarded || this.isOver) return this.end('interrupted')
+    const { executionId } = this
+    this.init.logger.info({ executionId }, 'the command is interrupted')
+    this.isHurried = true
+    this.init.send({ kind: 'interrupt', executionId, graceMs: this.init.stopGraceMs })
+  }
+
   /** Whether the execution still waits for a guardian, so that nothing of it has left the node. */
   get isWaiting(): boolean {
     return !this.isGuarded && this.result === undefined

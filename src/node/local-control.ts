@@ -102,11 +102,11 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     return view.folder === undefined ? view : { ...view, folder: { ...view.folder, moved } }
   }
 
-  async cancel(id: TaskId, { force = false }: CancelOptions = {}): Promise<TaskView> {
+  async cancel(id: TaskId, options: CancelOptions = {}): Promise<TaskView> {
     const { node, config, scheduler } = this.init
     const submission = node.submitter.find(taskId(id))
     if (submission.isEnded) throw new CodedError('task.ended', { taskId: id })
-    await cancelAndWait({ ...config, scheduler, tasks: node.submitter }, submission, force)
+    await cancelAndWait({ ...config, scheduler, tasks: node.submitter }, submission, options)
     return taskView(submission.task.record)
   }
 

@@ -59,6 +59,7 @@ export {
   type Fallback,
   isFinal,
   knownOutputEndOf,
+  maySave,
   newTaskRecord,
   type TaskChange,
   type TaskRecord,

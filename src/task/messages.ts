@@ -249,6 +249,8 @@ const cancel = z.object({
   ...attempt,
   task_id: z.number().int().positive(),
   reason: z.string(),
+  /** Additive: the command gets INT first, and time to end by itself. A later cancel without this field ends that time. */
+  interrupt: z.literal(true).optional(),
 })
 
 const schemas = [

@@ -11,7 +11,7 @@
  * The authority's lease says nothing about a bound attempt (`binding.ts`). If it is detached, only its worker can tell
  * that it is over.
  */
-import { type BootMs, bootMs, type NodeId, type PeerId, present, type Reason } from '../base/index.ts'
+import { type BootMs, bootMs, LIMITS, type NodeId, type PeerId, present, type Reason } from '../base/index.ts'
 import { attemptFields } from './attempt-name.ts'
 import type { Binding } from './binding.ts'
 import { setAttemptAside } from './earlier-attempts.ts'
@@ -28,7 +28,14 @@ import {
   renewedMessage,
   resultAckMessage,
 } from './submitter-messages.ts'
-import { type Attempt, asksForResources, newAttempt, outputEndOf, type TaskRecord } from './task-record.ts'
+import {
+  type Attempt,
+  asksForResources,
+  maySave,
+  newAttempt,
+  outputEndOf,
+  type TaskRecord,
+} from './task-record.ts'
 import { commandOf, isMember } from './work.ts'
 
 /** The node that a task was given to. */
@@ -60,6 +67,8 @@ export class NewestAttempt {
   private knowsBinding = false
   /** The journal does not say yet that the attempt has started. */
   private isStartUnsaved = false
+  /** After an interrupt, renewals are answered until this time. A restart of this node ends that. */
+  private savingEndsAt: BootMs | undefined
 
   constructor(book: RecordKeeper, home: Home) {
     this.book = book
@@ -198,6 +207,18 @@ export class NewestAttempt {
   renew(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
     this.beginSpan()
     this.send(renewedMessage(message))
+  }
+
+  beginSaving(): void {
+    this.savingEndsAt = bootMs(this.book.now.boot + LIMITS.execInterruptMsMax)
+  }
+
+  /** A cancelled attempt gets no renewals, but a short lease would then end an interrupted command while it saves. */
+  renewWhileSaving(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
+    const isInTime = this.savingEndsAt !== undefined && this.book.now.boot < this.savingEndsAt
+    if (!isInTime || !maySave(this.book.record) || !this.mayExecute) return
+    this.renew(message)
+    this.awaitSpan()
   }
 
   /** Asks the driver to wake this task at the end of the span. */

@@ -12,6 +12,8 @@ export type WorkerEvent =
   /** The authority does not renew the lease, so the execution will end unless the submitter binds it. */
   | { readonly type: 'unrenewed' }
   | { readonly type: 'stop'; readonly cause: StopCause }
+  /** A cancel that lets the command save its work first. */
+  | { readonly type: 'interrupt' }
   | { readonly type: 'ended'; readonly outcome: Outcome }
   /** The submitter has acknowledged the result. */
   | { readonly type: 'acknowledged' }
@@ -33,6 +35,7 @@ export type WorkerEffect =
   | { readonly type: 'note' }
   | { readonly type: 'execute' }
   | { readonly type: 'end-execution' }
+  | { readonly type: 'interrupt-execution' }
   /** The end of the authority's lease does not end the execution any more. */
   | { readonly type: 'bind' }
   | { readonly type: 'release-lease'; readonly leaseId: LeaseId }

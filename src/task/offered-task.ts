@@ -47,6 +47,7 @@ export class OfferedTask {
   private effects: WorkerEffect[] = []
   private now = 0 as UnixMs
   private isReleased = false
+  private isInterrupted = false
 
   /** @param nextEnd returns rising numbers for the ends at this worker. */
   constructor(record: OfferRecord, nextEnd: () => number) {
@@ -60,6 +61,11 @@ export class OfferedTask {
 
   get submitter(): PeerId {
     return this.current.submitter
+  }
+
+  /** Whether the execution was interrupted, and no stop has followed. Every cause that stops a running one still applies. */
+  get isSaving(): boolean {
+    return this.isInterrupted && this.current.state === 'ending'
   }
 
   handle(event: WorkerEvent, now: UnixMs): readonly WorkerEffect[] {
@@ -80,6 +86,9 @@ export class OfferedTask {
         break
       case 'stop':
         this.onStop(event.cause)
+        break
+      case 'interrupt':
+        this.onInterrupt()
         break
       case 'ended':
         this.onEnded(event.outcome)
@@ -155,6 +164,18 @@ export class OfferedTask {
     }
   }
 
+  /** The submitter repeats its cancel, and a repetition must not end the time to save. */
+  private onInterrupt(): void {
+    if (this.isSaving) return
+    const { state } = this.current
+    if (state !== 'starting' && state !== 'running') return this.onStop('cancelled')
+    this.isInterrupted = true
+    this.enter('cancel_requested')
+    this.current = { ...this.current, stopCause: 'cancelled' }
+    this.effects.push({ type: 'interrupt-execution' })
+    this.become('ending', 'note')
+  }
+
   private onStop(cause: StopCause): void {
     switch (this.current.state) {
       case 'new':
@@ -170,6 +191,8 @@ export class OfferedTask {
         // The execution is already ending and keeps its cause. The request is recorded all the same, so that the time
         // until the cancel took effect is known.
         if (cause === 'cancelled' && !this.has('cancel_requested')) this.enter('cancel_requested')
+        if (this.isInterrupted) this.effects.push({ type: 'end-execution' })
+        this.isInterrupted = false
         return
       case 'ended':
       case 'finished':

@@ -135,6 +135,8 @@ export class SubmittedTask {
         return this.fallback.spanOver()
       case 'cancel-requested':
         return this.onCancel(event.replacedBy)
+      case 'interrupt-requested':
+        return this.onInterrupt()
       case 'hold-checked':
       case 'dependency-ended':
         return endsHold(this.book, event) ? this.place({}) : undefined
@@ -376,6 +378,7 @@ export class SubmittedTask {
   }
 
   private onRenew(message: Extract<TaskMessage, { type: 'remote_task_renew' }>): void {
+    this.attempt.renewWhileSaving(message)
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
     this.fallback.resume(this.attempt.current.started ? 'running' : 'offered')
     this.attempt.renew(message)
@@ -409,8 +412,23 @@ export class SubmittedTask {
 
   // Cancel, restart, end
 
-  private onCancel(replacedBy: TaskId | undefined): void {
+  private onInterrupt(): void {
     if (this.record.cancelRequested) return
+    this.book.update({ isInterrupted: true })
+    this.attempt.beginSaving()
+    this.onCancel(undefined)
+  }
+
+  private escalate(): void {
+    if (this.record.isInterrupted !== true || this.record.isEscalated === true) return
+    this.book.update({ isEscalated: true })
+    this.book.mustWrite()
+    this.book.note({ detail: 'cancelled again, so the command gets SIGTERM now' })
+    if (this.attempt.mayExecute) this.attempt.sendCancel()
+  }
+
+  private onCancel(replacedBy: TaskId | undefined): void {
+    if (this.record.cancelRequested) return this.escalate()
     this.book.update({ cancelRequested: true, ...(replacedBy && { replacedBy }) })
     this.book.addRunState('cancel_requested')
     this.book.do({ type: 'cancelling' })

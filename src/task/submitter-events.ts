@@ -54,6 +54,8 @@ export type SubmitterEvent =
   /** The time of a `wake-at` effect has come. */
   | { readonly type: 'span-over' }
   | { readonly type: 'cancel-requested'; readonly replacedBy?: TaskRecord['taskId'] }
+  /** Ctrl-C: a cancel that lets the command save its work first. It has no effect on a task that is cancelled already. */
+  | { readonly type: 'interrupt-requested' }
   /** `cancel --force`: a cancelled task ends without its worker. */
   | { readonly type: 'abandoned' }
   /** Repeated while the task is held (`holds.ts`), because its pause or its deadline may have passed. */

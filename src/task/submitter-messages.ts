@@ -1,7 +1,7 @@
 import type { UnixMs } from '../base/index.ts'
 import { type AttemptName, attemptFields, sameAttempt } from './attempt-name.ts'
 import type { TaskMessage } from './messages.ts'
-import type { Attempt, TaskRecord } from './task-record.ts'
+import { type Attempt, maySave, type TaskRecord } from './task-record.ts'
 import { describeWork } from './work.ts'
 
 /**
@@ -50,6 +50,7 @@ export function cancelMessage(
     ...attemptFields(task.idempotencyKey, attempt),
     task_id: Number(task.taskId),
     reason,
+    ...(reason === 'cancelled_by_user' && maySave(task) && { interrupt: true }),
   }
 }
 

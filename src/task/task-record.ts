@@ -223,6 +223,10 @@ const recordSchema = z.object({
   inputRead: z.number().optional(),
   refusedBy: z.array(branded<PeerId>()),
   cancelRequested: z.boolean(),
+  /** The cancel began with Ctrl-C, so the command gets INT and time to save its work (ADR 0073). It is never reset. */
+  isInterrupted: z.boolean().optional(),
+  /** A plain cancel has followed the interrupt, and has ended the time to save. */
+  isEscalated: z.boolean().optional(),
   /** The newer task of its session for which it is cancelled. */
   replacedBy: branded<TaskId>().optional(),
   /** The first change and the newest ones, `LIMITS.taskHistoryMax` in all. */
@@ -277,6 +281,10 @@ export function knownOutputEndOf(record: TaskRecord): number {
 export function asksForResources({ demand }: Pick<TaskRecord, 'demand'>): boolean {
   return Object.keys(demand.resources ?? {}).length > 0
 }
+
+/** Whether the task was interrupted, and neither a plain cancel nor a revocation has followed. */
+export const maySave = ({ isInterrupted, isEscalated, attempt }: TaskRecord): boolean =>
+  isInterrupted === true && isEscalated !== true && attempt?.isRevoked !== true
 
 export type TaskChange = TaskRecord['history'][number]
 

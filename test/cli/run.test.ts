@@ -1,8 +1,8 @@
 import { Writable } from 'node:stream'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { CodedError, type LeaseId, MiB, taskId } from '../../src/base/index.ts'
 import { type Sink, streamSink } from '../../src/cli/index.ts'
-import type { RunEvent, TaskView } from '../../src/node/control/index.ts'
+import type { NodeControl, RunEvent, TaskView } from '../../src/node/control/index.ts'
 import {
   ATTIC,
   abortOf,
@@ -215,7 +215,7 @@ test('Ctrl-C cancels the task and waits for its end', async () => {
     code: 130,
     out: '',
     err: `populi: task 81 running
-populi: cancelling task 81; press Ctrl-C again to return without waiting
+populi: cancelling task 81: its command gets SIGINT and 30 s to end; press Ctrl-C again to return without waiting
 populi: task 81 cancelled on attic: ended by SIGTERM
 `,
   })
@@ -235,6 +235,20 @@ test.each([
   await control.started.promise
   call.interrupt(signal)
   expect((await call.ended).code).toBe(code)
+})
+
+test.each([
+  ['SIGINT', true],
+  ['SIGTERM', undefined],
+  ['SIGHUP', undefined],
+] as const)('%s: the cancel asks for an interrupt: %s', async (signal, interrupt) => {
+  const control = new CancellableControl([stateEvent({ state: 'running' })], result({ state: 'cancelled' }))
+  const cancel = vi.spyOn(control as NodeControl, 'cancel')
+  const call = calling(['run', 'x'], { control })
+  await control.started.promise
+  call.interrupt(signal)
+  expect((await call.ended).err.includes('gets SIGINT')).toBe(interrupt === true)
+  expect(cancel.mock.calls.map(([, options]) => options?.interrupt)).toEqual([interrupt])
 })
 
 test('Ctrl-C on a task that never ran: exit code 130', async () => {

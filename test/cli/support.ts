@@ -190,7 +190,7 @@ function clientOf(control: NodeControl): NodeControlClient {
     keys: (id, pieces) => control.keys(id, pieces),
     leave: async (id) => control.leave(id),
     window: async (id, size) => control.window(id, size),
-    cancel: (id) => control.cancel(id),
+    cancel: (id, options) => control.cancel(id, options),
     revoke: (request) => control.revoke(request),
     events: async (query) => control.events(query),
     followEvents: (query, report, signal) => control.followEvents(query, report, signal),

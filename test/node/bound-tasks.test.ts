@@ -46,7 +46,7 @@ const cancel = (submission: Submission, force: boolean) => {
   const { node, time } = scene.mesh.get('a')
   return done(
     scene.mesh,
-    cancelAndWait({ tasks: node.submitter, scheduler: time, stopGraceMs: 500 }, submission, force),
+    cancelAndWait({ tasks: node.submitter, scheduler: time, stopGraceMs: 500 }, submission, { force }),
   )
 }
 

@@ -19,6 +19,8 @@ export const EXEC_LIMITS = {
   execDrainMsMax: 2000,
   /** Time that the processes which a command leaves running get to finish by themselves: enough for a `tee` that writes the last lines, and short for a person who waits. After it, they are ended. */
   execLeftMsMax: 500,
+  /** Time that a command has to end by itself after Ctrl-C in `populi run` has sent it SIGINT: enough to save a checkpoint of a few GiB. After it, the command gets TERM, the grace period and KILL. */
+  execInterruptMsMax: 30_000,
   /** Processes that are named because a command has left them running. Their children are not named. Above the limit, only the first ones found are listed. */
   leftProcessesMax: 16,
   /** The command line of such a process. The rest is cut off. */

@@ -2,7 +2,14 @@
  * One call of `populi run`, which turns the events of the node into output, messages and an exit code. It requests the next event after
  * the last one was written, so that a slow reader of the output slows the command down.
  */
-import { type CodedError, type Reason, type TaskId, toCodedError, unreachable } from '../../base/index.ts'
+import {
+  type CodedError,
+  LIMITS,
+  type Reason,
+  type TaskId,
+  toCodedError,
+  unreachable,
+} from '../../base/index.ts'
 import { type RunEvent, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from '../exit-code.ts'
@@ -51,6 +58,7 @@ export class RunSession {
   private lastWhy: string | undefined
   private readonly filesLine: FilesLine
   private node: string | undefined
+  private isRunning = false
   private request: RunRequest | undefined
   /** The node that lost the task, and the reason. */
   private givenUp: Pick<StateEvent, 'node' | 'detail'> | undefined
@@ -111,8 +119,16 @@ export class RunSession {
       this.leave.abort()
       return
     }
-    this.remark(`cancelling task ${task}; press Ctrl-C again to return without waiting`, 'yellow')
-    this.cli.client.cancel(task).catch((thrown: unknown) => this.cancelFailed(toCodedError(thrown)))
+    // A command with a terminal gets Ctrl-C as a key, and a shell in it would ignore the signal.
+    const interrupt = signal === 'SIGINT' && this.terminal === undefined
+    const how =
+      interrupt && this.isRunning
+        ? `: its command gets SIGINT and ${LIMITS.execInterruptMsMax / 1000} s to end`
+        : ''
+    this.remark(`cancelling task ${task}${how}; press Ctrl-C again to return without waiting`, 'yellow')
+    this.cli.client
+      .cancel(task, interrupt ? { interrupt } : undefined)
+      .catch((thrown: unknown) => this.cancelFailed(toCodedError(thrown)))
   }
 
   private cancelFailed(error: CodedError): void {
@@ -192,6 +208,7 @@ export class RunSession {
     // `tellResult` prints these states together with the result.
     if (event.state === 'completed' || event.state === 'failed' || event.state === 'cancelled') return
     this.node = event.node
+    this.isRunning = event.state === 'running'
     const { reason } = event
     const why =
       event.detail ?? (reason === undefined || USUAL_REASONS.has(reason) ? undefined : reasonText(reason))

@@ -25,7 +25,7 @@ export function addRun(cli: Cli, program: Command): void {
     {
       summary: 'run a command on a node of the mesh and stream its output',
       description:
-        'Prints the output of the command and returns its exit code: 128 + signal number if a signal ended it, 124 if it reached its time limit, 127 if the node has no such program, or 126 if the program cannot be started. Messages about the task are printed on standard error. Standard input from a pipe or a file is passed on, and what the command does not read of the first 16 KiB is still there afterwards. Put `< /dev/null` behind the command to pass none. Ctrl-C cancels the command and waits until it has ended. A second Ctrl-C returns at once, while the node still ends the command. Closing the terminal also cancels it. To start a command that keeps running after you log out, use `populi submit`.',
+        'Prints the output of the command and returns its exit code: 128 + signal number if a signal ended it, 124 if it reached its time limit, 127 if the node has no such program, or 126 if the program cannot be started. Messages about the task are printed on standard error. Standard input from a pipe or a file is passed on, and what the command does not read of the first 16 KiB is still there afterwards. Put `< /dev/null` behind the command to pass none. Ctrl-C sends SIGINT to the command and waits until it has ended; after 30 seconds it gets SIGTERM. A second Ctrl-C returns at once, and the command keeps that time. Closing the terminal cancels it with SIGTERM. To start a command that keeps running after you log out, use `populi submit`.',
       examples: [
         'populi run -- nvidia-smi',
         'tar c photos | populi run --on attic -- tar x',

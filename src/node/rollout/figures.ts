@@ -42,9 +42,12 @@ export const p95 = (values: readonly number[]): number | undefined =>
 export const offersToOthers = ({ history }: TaskRecord, self: NodeId): TaskRecord['history'] =>
   history.filter(({ state, node }) => state === 'offered' && node !== self)
 
-/** The cancel of a task that never ran takes no time, and would only make the figures look good. */
-export const cancelsOf = ({ starts, runs }: TaskRecord): readonly number[] =>
-  starts === 0 ? [] : [cancelLatencyMs(runs) ?? []].flat()
+/**
+ * The cancel of a task that never ran takes no time, and would only make the figures look good. After Ctrl-C the command
+ * decides how long it takes.
+ */
+export const cancelsOf = ({ starts, runs, isInterrupted }: TaskRecord): readonly number[] =>
+  starts === 0 || isInterrupted === true ? [] : [cancelLatencyMs(runs) ?? []].flat()
 
 /** @param record of a task that has ended. */
 export function figuresOfTask(record: TaskRecord, self: NodeId): Figures {

@@ -1,6 +1,7 @@
 /** `populi cancel`: waits for the end of a task, unless that needs a worker which is out of reach. */
 import { CodedError } from '../../base/index.ts'
 import { isArrayAtWork, memberId } from '../../task/index.ts'
+import type { CancelOptions } from '../control/views/task-view.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { Tasks } from './array-members.ts'
 import type { Submission } from './submission.ts'
@@ -19,10 +20,11 @@ interface CancelContext {
 export async function cancelAndWait(
   { tasks, scheduler, stopGraceMs }: CancelContext,
   submission: Submission,
-  force: boolean,
+  { force = false, interrupt = false }: CancelOptions,
 ): Promise<void> {
   const orderlyUntil = scheduler.now() + stopGraceMs + ORDERLY_MS
-  submission.cancel()
+  if (interrupt && !force) submission.interrupt()
+  else submission.cancel()
   while (!submission.isEnded) {
     const open = [submission, ...openMembers(tasks, submission)]
     const away = open.filter(({ task }) => task.record.attempt?.awaySinceUnixMs !== undefined)

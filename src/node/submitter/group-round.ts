@@ -3,6 +3,7 @@ import { LIMITS, present, toCodedError } from '../../base/index.ts'
 import {
   type GroupMember,
   isInRound,
+  maySave,
   membersOf,
   obstacleOfMember,
   type RoundObstacle,
@@ -148,10 +149,14 @@ class GroupRound {
   private async followCancel(): Promise<void> {
     while (!this.group.isEnded && !this.record.cancelRequested) await this.group.news()
     this.cancel()
+    while (!this.group.isEnded && maySave(this.record)) await this.group.news()
+    this.cancel()
   }
 
   private cancel(): void {
-    for (const submission of this.made.values()) submission.cancel()
+    for (const submission of this.made.values())
+      if (maySave(this.record)) submission.interrupt()
+      else submission.cancel()
   }
 
   /** Resolves when the members of this round, and their agreement if there is one, are on disk. */

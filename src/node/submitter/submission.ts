@@ -217,16 +217,20 @@ export class Submission {
     this.handle({ type: 'cancel-requested' })
   }
 
+  interrupt(): void {
+    this.handle({ type: 'interrupt-requested' })
+  }
+
   /** The reader is gone. The task continues, and nothing waits for the reader. */
   leave(): void {
     this.reader.leave()
     if (hasTerminal(this.task.record.work)) this.endUnseen()
   }
 
-  /** The reader is gone, and the task ends with it. */
+  /** The reader is gone, and the task ends with it. An interrupted command keeps its time to save. */
   abandon(): void {
     this.leave()
-    this.cancel()
+    if (this.task.record.isInterrupted !== true) this.cancel()
   }
 
   /** A lease for this task has ended: a grant that waits for the end of the old lease is requested at once. */

@@ -119,6 +119,14 @@ export class AttemptExecution {
     if (this.seat?.close() === true) this.notStarted('cancelled', 'it was ended before its start')
   }
 
+  /** A member stops watching the others, because one that has saved sooner must not end it. */
+  interrupt(): void {
+    if (this.execution?.interrupt === undefined) return this.end('cancelled')
+    this.files?.stop('cancelled')
+    this.execution.interrupt()
+    this.seat?.close()
+  }
+
   /** @throws CodedError `node.stopping`, `limit.exceeded` */
   private start(record: OfferRecord): Execution {
     const { context, logger, leases } = this.init

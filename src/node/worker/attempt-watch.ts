@@ -4,7 +4,7 @@
  */
 import { type BootMs, bootMs, type Clock } from '../../base/index.ts'
 import { isDrainOver, type Standing } from '../../membership/index.ts'
-import { hasTerminal, type OfferRecord, type StopCause } from '../../task/index.ts'
+import { hasTerminal, type OfferedTask, type OfferRecord, type StopCause } from '../../task/index.ts'
 
 const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
 
@@ -39,8 +39,8 @@ export class AttemptWatch {
   }
 
   /** @param isUnderWay whether an execution has started. */
-  tick(now: BootMs, record: OfferRecord, isUnderWay: boolean): StopCause | undefined {
-    if (record.stopCause !== undefined) return undefined
+  tick(now: BootMs, { record, isSaving }: OfferedTask, isUnderWay: boolean): StopCause | undefined {
+    if (record.stopCause !== undefined && !isSaving) return undefined
     if (now >= this.dueAt) return 'deadline'
     if (!isUnderWay) return undefined
     const cause = this.barredBy

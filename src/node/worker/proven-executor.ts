@@ -44,6 +44,7 @@ export class ProvenExecutor implements Executor {
         execution.extend(next)
       },
       end: (reason) => execution.end(reason),
+      ...(execution.interrupt && { interrupt: () => execution.interrupt?.() }),
     }
   }
 

@@ -181,7 +181,7 @@ export class WorkerAttempt {
       if (now >= this.keptUntil) void this.handle({ type: 'kept-long-enough' })
       return
     }
-    const ordered = this.watch.tick(now, this.task.record, this.execution.isUnderWay)
+    const ordered = this.watch.tick(now, this.task, this.execution.isUnderWay)
     if (ordered !== undefined) void this.stop(ordered)
     if (lost !== undefined) void this.stop(lost === 'lease-lost' ? this.watch.leaseLost : lost)
   }
@@ -228,6 +228,8 @@ export class WorkerAttempt {
         return this.begin()
       case 'end-execution':
         return this.execution.end(this.task.record.stopCause ?? 'stopped')
+      case 'interrupt-execution':
+        return this.execution.interrupt()
       case 'bind':
         return this.leases?.bind()
       case 'release-lease':
@@ -379,7 +381,11 @@ export class WorkerAttempt {
         this.say({ type: 'remote_task_files', ...this.names(), ...going }),
       ),
       onStarted: (pid) => this.handle({ type: 'started', pid }),
-      onEnded: (outcome) => void this.handle({ type: 'ended', outcome }),
+      onEnded: (outcome) => {
+        // An interrupt leaves the output open, so that nothing is dropped while the command saves.
+        if (this.task.isSaving) this.output.close()
+        void this.handle({ type: 'ended', outcome })
+      },
       stop: (cause) => void this.stop(cause),
     })
   }

@@ -355,6 +355,7 @@ export class Worker {
   private onCancel(from: PeerId, cancel: CancelMessage): void {
     const givenUp = GIVEN_UP.get(cancel.reason)
     const known = this.attemptOf(from, cancel)
+    if (known !== undefined && cancel.interrupt === true) return void known.handle({ type: 'interrupt' })
     if (known !== undefined) return void known.stop(givenUp ?? 'cancelled')
     // The submitter of a revoked attempt waits for an answer.
     if (givenUp === 'given-up' || this.stage !== 'running') return

@@ -41,7 +41,10 @@ import { VirtualGpus } from './virtual-gpus.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
 import { Life, VirtualTime } from './virtual-time.ts'
 
-/** Commands are functions of virtual time: `sleep MS`, `fail MS`, `takes MIB`, `forever`, `print N CHUNK_BYTES`, `lines N EVERY_MS`. */
+/**
+ * Commands are functions of virtual time: `sleep MS`, `fail MS`, `takes MIB`, `forever`, `print N CHUNK_BYTES`, `lines N EVERY_MS`.
+ * An interrupt ends them at once, except for `saves MS N CHUNK_BYTES`, which then prints and ends after that time.
+ */
 export class VirtualExecutor {
   /** Spans in which something was executed, by the clock of this machine, for the check that a task has one owner. */
   readonly spans: { key: string; from: number; to: number | undefined }[] = []
@@ -109,12 +112,19 @@ export class VirtualExecutor {
         killAt = deadline.killAt
       },
       end: () => void this.time.after(1, () => finish('killed-on-order')),
+      interrupt: () => void this.save(spec, onOutput).then(() => finish('killed-on-order', 0)),
     }
   }
 
   /** The machine is gone, or its guardian saw the node die: everything ends now. */
   killAll(): void {
     for (const stop of [...this.stops]) stop('guardian-lost')
+  }
+
+  private async save({ argv }: ExecutionSpec, onOutput: OutputReader): Promise<void> {
+    const [ms = 1, count = 0, size = 0] = argv[0] === 'saves' ? argv.slice(1).map(Number) : []
+    await this.print(count, size, onOutput)
+    await new Promise<void>((resolve) => this.time.after(ms, resolve))
   }
 
   /** `1`, `2`, … on lines of their own. */

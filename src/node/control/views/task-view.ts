@@ -310,8 +310,11 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
 export const retryRequestSchema = z.object({ onlyFailed: z.boolean() })
 export type RetryRequest = z.infer<typeof retryRequestSchema>
 
-/** `force`: the task ends even if its node does not confirm that. */
-export const cancelOptionsSchema = z.object({ force: optional(z.boolean()) })
+/** `force`: the task ends even if its node does not confirm that. `interrupt`: the command gets SIGINT first, and time to save. */
+export const cancelOptionsSchema = z.object({
+  force: optional(z.boolean()),
+  interrupt: optional(z.boolean()),
+})
 export type CancelOptions = z.infer<typeof cancelOptionsSchema>
 
 /** The address of the call names the task. */
