@@ -160,7 +160,8 @@ export class TaskClient {
     const { taskId: task, record } = submission.task
     const { state, reason, error, outcome, finalResults, attempt, starts } = record
     const { cause, exitCode, outputBytes } = outcome ?? {}
-    const fields = [state, reason, error, finalResults, cause, exitCode, outputBytes]
+    // The message of a task that was given up later says that its worker has reported the end.
+    const fields = [state, reason, record.isAbandoned ?? error, finalResults, cause, exitCode, outputBytes]
     const result = digestOf(Buffer.from(JSON.stringify(fields)))
     // A result that arrives again is reported only if it differs.
     if (this.finished.get(task) === result) return
