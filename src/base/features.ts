@@ -27,6 +27,8 @@ export const FEATURES = {
   bound_tasks: 'The node starts and continues bound tasks without a lease of the authority.',
   own_schedules:
     'The node runs schedules that name it while there is no leader, and reports their runs later.',
+  live_results:
+    'The node keeps results in its copy of a folder, and serves the files and checkpoints of a running task one by one.',
   models: 'The node can answer requests of other nodes with its model servers.',
 } as const satisfies Record<string, string>
 

@@ -1,32 +1,51 @@
 /** The options of `run` and `submit` about the folder that goes along with the command. */
-import { relative } from 'node:path'
+import { relative, sep } from 'node:path'
 import type { Command } from 'commander'
 import { CodedError } from '../base/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { absolutePath, type CliIo } from './io.ts'
+import { homeOf } from './project/find-project.ts'
 import type { Setup } from './project/read-project.ts'
 
 export interface FolderOptions {
   readonly files?: boolean
   readonly with?: readonly string[]
+  readonly keep?: readonly string[]
   readonly delete?: boolean
   readonly checkpoint?: string
   readonly cwd?: string
   /** The folder with a `populi.project.toml`, which goes along instead of the current one. */
-  readonly projectFolder?: { readonly path: string; readonly setup: Setup | undefined }
+  readonly projectFolder?: {
+    readonly path: string
+    readonly setup: Setup | undefined
+    /** Paths of `with` in that file which do not exist yet. */
+    readonly unmade: readonly string[]
+  }
 }
 
-export function addFolderOptions(command: Command): Command {
+const repeated = (path: string, before: readonly string[] = []): string[] => [...before, path]
+
+/** The options that say what the copy of the folder has. */
+export function addCopyOptions(command: Command): Command {
   return command
     .option(
       '--files',
-      'take the current folder along, or the one above it that has a `populi.project.toml`, and bring back what the command makes or changes in it; what belongs to this machine or is named in a `.gitignore` stays here',
+      'take the current folder along, or the one above it that has a `populi.project.toml`, and bring back what the command makes or changes in it; what belongs to this machine or is ignored by git stays here',
     )
     .option(
       '--with <path>',
-      'take this path of the folder along as well, although a `.gitignore` names it; can be repeated, and includes --files',
-      (path: string, before: readonly string[] = []) => [...before, path],
+      'take this path of the folder along as well, such as ignored data or `.git`; can be repeated, and includes --files',
+      repeated,
     )
+    .option(
+      '--keep <path>',
+      'this path of the folder stays on the other machine: it is neither uploaded, deleted nor downloaded; can be repeated, and includes --files',
+      repeated,
+    )
+}
+
+export function addFolderOptions(command: Command): Command {
+  return addCopyOptions(command)
     .option(
       '--checkpoint <folder>',
       'the command keeps its checkpoints in this folder: they travel while it runs, and if its machine is lost, the next one begins with them; includes --files',
@@ -34,10 +53,11 @@ export function addFolderOptions(command: Command): Command {
     .option('--delete', 'with --files, also delete here what the command deletes')
 }
 
-/** @throws CodedError `input.invalid` */
-export function folderOf(io: Pick<CliIo, 'cwd'>, options: FolderOptions): Pick<RunRequest, 'folder'> {
-  const { files = false, with: also = [], delete: deletes = false, checkpoint, cwd, projectFolder } = options
-  if (!files && also.length === 0 && checkpoint === undefined) {
+/** @throws CodedError `input.invalid`, `files.whole_home` */
+export function folderOf(io: Pick<CliIo, 'cwd' | 'env'>, options: FolderOptions): Pick<RunRequest, 'folder'> {
+  const { files = false, with: also = [], keep = [], delete: deletes = false } = options
+  const { checkpoint, cwd, projectFolder } = options
+  if (!files && also.length + keep.length === 0 && checkpoint === undefined) {
     if (deletes)
       throw new CodedError('input.invalid', {
         field: '--delete',
@@ -53,12 +73,21 @@ export function folderOf(io: Pick<CliIo, 'cwd'>, options: FolderOptions): Pick<R
       accepts: 'no value together with --files: the command starts in the copy of the current folder',
     })
   const here = absolutePath(io, '.')
-  const { path = here, setup } = projectFolder ?? {}
+  const { path = here, setup, unmade = [] } = projectFolder ?? {}
+  if (path === sep || `${homeOf(io)}${sep}`.startsWith(`${path}${sep}`))
+    throw new CodedError('files.whole_home', { path })
   const start = relative(path, here)
+  const all = (field: string, paths: readonly string[]): string[] =>
+    paths.map((one) => inside(io, path, field, one))
   return {
     folder: {
       path,
-      also: also.map((one) => inside(io, path, '--with', one)),
+      also: all(
+        '--with',
+        also.filter((one) => !unmade.includes(one)),
+      ),
+      ...(unmade.length > 0 && { alsoIfThere: all('--with', unmade) }),
+      ...(keep.length > 0 && { keep: all('--keep', keep) }),
       deletes,
       ...(checkpoint !== undefined && { checkpoint: inside(io, path, '--checkpoint', checkpoint) }),
       ...(start !== '' && { inside: start }),

@@ -23,7 +23,11 @@ export async function refuseOlderNode(
 /** @throws CodedError `control.older_node` */
 export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise<void> {
   await refuseOlderNode(cli, newerOptionsOf(request))
-  await refuseOlderNode(cli, { '--fallback wait': request.fallback === 'wait' || undefined }, '0.3')
+  const newest = {
+    '--fallback wait': request.fallback === 'wait' || undefined,
+    '--keep': request.folder?.keep,
+  }
+  await refuseOlderNode(cli, newest, '0.3')
 }
 
 /** The options without which a command would do something else than its owner wants. */

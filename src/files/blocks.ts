@@ -22,9 +22,15 @@ const NONCE = Buffer.alloc(12)
  * blocks have the same tag with a probability below 2^-100, because the key is new for each transfer: no content can have been chosen for it. The tags
  * travel enciphered, so all blocks can have the same nonce.
  */
-export function tagOf(block: Uint8Array, key: Uint8Array): Buffer {
+function tagOf(block: Uint8Array, key: Uint8Array): Buffer {
   const cipher = createCipheriv('aes-128-gcm', key, NONCE)
   cipher.setAAD(block)
   cipher.final()
   return cipher.getAuthTag()
 }
+
+export type Tagger = (block: Uint8Array) => Buffer
+
+/** The source knows the key, and could compute 16 bytes of a receiver's block from its plain tag. So version 2 sends a hash of the tag. */
+export const taggerOf = (key: Uint8Array, version: number): Tagger =>
+  version === 1 ? (block) => tagOf(block, key) : (block) => sha256(tagOf(block, key)).subarray(0, TAG_BYTES)

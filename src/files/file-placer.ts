@@ -1,6 +1,8 @@
 import {
+  chmodSync,
   closeSync,
   constants,
+  copyFileSync,
   fchmodSync,
   fstatSync,
   ftruncateSync,
@@ -16,77 +18,117 @@ import type { IncomingContent } from './content.ts'
 import { KIND, malformed } from './wire.ts'
 import { writeError } from './write-error.ts'
 
-const { O_CREAT, O_EXCL, O_NOFOLLOW, O_WRONLY } = constants
+const { COPYFILE_FICLONE, O_CREAT, O_EXCL, O_NOFOLLOW, O_WRONLY } = constants
 /** Smaller files are written at once. */
 const SMALL_BYTES = 256 * KiB
 const ZEROS = Buffer.alloc(64 * KiB)
-const [USER_EXECUTES, ALL_EXECUTE, ALL_READ] = [0o100, 0o111, 0o444]
+
+/** The modification time for a file. @param hasChanged its content differs from that of `present`. */
+export type MtimeOf = (file: WantedFile, hasChanged: boolean) => number
+
+interface FilePlacerInit {
+  readonly folder: string
+  readonly content: IncomingContent
+  readonly mtimeOf: MtimeOf | undefined
+  /** Is told of all content, also of what did not have to travel. */
+  readonly onBytes: (bytes: number) => void
+}
 
 /** Writes the wanted files into a folder. Nothing is synced: what a transfer that broke off has written is compared again. */
 export class FilePlacer {
-  private readonly folder: string
-  private readonly content: IncomingContent
-  private readonly onBytes: (bytes: number) => void
+  /** What was found in the basis of a file. */
+  basisBytes = 0
+  private readonly init: FilePlacerInit
+  private file: number | undefined
+  private hasChanged = false
 
-  /** @param onBytes is told of all content, also of what did not have to travel. */
-  constructor(folder: string, content: IncomingContent, onBytes: (bytes: number) => void) {
-    this.folder = folder
-    this.content = content
-    this.onBytes = onBytes
+  constructor(init: FilePlacerInit) {
+    this.init = init
   }
 
-  /** @param keepsOld the file that lies here has some of the content. */
-  async place({ entry, present }: WantedFile, keepsOld: boolean): Promise<Stats> {
-    const location = `${this.folder}/${entry.path}`
-    let file: number | undefined
+  /**
+   * @param keepsOld the present file has some of the content.
+   * @returns `undefined` for a file that is equal to its basis, and so was not written.
+   */
+  async place(wanted: WantedFile, keepsOld: boolean): Promise<Stats | undefined> {
+    const { entry, present, basis } = wanted
+    const { content, mtimeOf } = this.init
+    this.hasChanged = !keepsOld || present?.size !== entry.size
     try {
-      if (present !== undefined && !keepsOld) unlinkSync(location)
-      file = open(location, entry.isExecutable, keepsOld)
-      const whole = entry.size <= SMALL_BYTES && !keepsOld ? this.content.takeWhole(entry.size) : undefined
-      if (whole === undefined) await this.receive(file, entry, keepsOld)
-      else if (whole.length > 0) this.write(file, whole, 0)
+      const whole = entry.size <= SMALL_BYTES && !keepsOld ? content.takeWhole(entry.size) : undefined
+      if (whole === undefined) await this.receive(wanted, keepsOld)
+      else this.write(this.open(wanted, false), whole, 0)
+      if (basis !== undefined && !this.hasChanged) return undefined
+      const file = this.open(wanted, keepsOld)
+      if (whole === undefined) ftruncateSync(file, entry.size)
       const nowMs = Date.now()
       // `make` and others stumble over times in the future.
-      futimesSync(file, nowMs / 1000, Math.min(entry.mtimeMs, nowMs) / 1000)
+      const mtimeMs = Math.min(mtimeOf?.(wanted, this.hasChanged) ?? entry.mtimeMs, nowMs)
+      futimesSync(file, nowMs / 1000, mtimeMs / 1000)
       return fstatSync(file)
     } catch (cause) {
       throw writeError(cause, entry.path)
     } finally {
-      if (file !== undefined) closeSync(file)
+      if (this.file !== undefined) closeSync(this.file)
+      this.file = undefined
     }
   }
 
-  private async receive(file: number, entry: FileEntry, keepsOld: boolean): Promise<void> {
-    let position = 0
-    while (position < entry.size) {
-      const part = await this.content.next(entry.size - position)
+  private async receive(wanted: WantedFile, keepsOld: boolean): Promise<void> {
+    const { content, onBytes } = this.init
+    const { size } = wanted.entry
+    for (let position = 0; position < size; ) {
+      const part = await content.next(size - position)
       if (part.kind === KIND.data) {
-        this.write(file, part.bytes, position)
+        this.hasChanged = true
+        this.write(this.open(wanted, keepsOld), part.bytes, position)
         position += part.bytes.length
         continue
       }
       if (part.kind === KIND.same && !keepsOld) throw malformed('there is no older version of a file')
-      if (part.kind === KIND.zeros && keepsOld) writeZeros(file, position, part.length)
+      if (part.kind === KIND.same && wanted.basis !== undefined) this.basisBytes += part.length
+      if (part.kind === KIND.zeros && keepsOld) {
+        this.hasChanged = true
+        writeZeros(this.open(wanted, true), position, part.length)
+      }
       position += part.length
-      this.onBytes(part.length)
+      onBytes(part.length)
     }
-    ftruncateSync(file, entry.size)
+  }
+
+  /** A basis is copied only when the first difference arrives. */
+  private open({ entry, present, basis }: WantedFile, keepsOld: boolean): number {
+    if (this.file !== undefined) return this.file
+    const location = `${this.init.folder}/${entry.path}`
+    if (!keepsOld) {
+      if (present !== undefined && basis === undefined) unlinkSync(location)
+      const mode = (entry.isExecutable ? 0o777 : 0o666) & (entry.isPrivate ? 0o700 : 0o777)
+      this.file = openSync(location, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, mode)
+      return this.file
+    }
+    if (basis !== undefined) {
+      copyFileSync(basis, location, COPYFILE_FICLONE)
+      chmodSync(location, 0o600)
+    }
+    this.file = openSync(location, O_WRONLY | O_NOFOLLOW)
+    const { mode } = fstatSync(this.file)
+    if (modeFor(entry, mode) !== (mode & 0o777)) fchmodSync(this.file, modeFor(entry, mode))
+    return this.file
   }
 
   private write(file: number, bytes: Buffer, position: number): void {
     writeAll(file, bytes, position)
-    this.onBytes(bytes.length)
+    this.init.onBytes(bytes.length)
   }
 }
 
-function open(location: string, isExecutable: boolean, keepsOld: boolean): number {
-  if (!keepsOld)
-    return openSync(location, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, isExecutable ? 0o777 : 0o666)
-  const file = openSync(location, O_WRONLY | O_NOFOLLOW)
-  const mode = fstatSync(file).mode & 0o777
-  if (((mode & USER_EXECUTES) !== 0) !== isExecutable)
-    fchmodSync(file, isExecutable ? mode | ((mode & ALL_READ) >> 2) : mode & ~ALL_EXECUTE)
-  return file
+/** A file keeps the permissions of the one that it replaces, unless it is private. A program can be executed by those who can read it. */
+export function modeFor(
+  { isExecutable, isPrivate }: Pick<FileEntry, 'isExecutable' | 'isPrivate'>,
+  before: number,
+): number {
+  const mode = (before & 0o666) | (isExecutable ? (before & 0o444) >> 2 : 0)
+  return isPrivate ? mode & 0o700 : mode
 }
 
 function writeAll(file: number, bytes: Buffer, position: number): void {

@@ -75,6 +75,11 @@ export class FilesClient {
     return this.call('look', request, { signal })
   }
 
+  /** Gives a task the folder that another one has. */
+  async share(request: Request<'share'>): Promise<void> {
+    await this.call('share', request)
+  }
+
   /** Repeated calls for the same tree give the same answer while it is served. */
   async serve(tree: Tree): Promise<Served> {
     const served = await this.call('serve', tree)
@@ -97,8 +102,30 @@ export class FilesClient {
    * Moves what a command has made or changed out of its workspace. Nothing of the command may be left running.
    * @param keptMs how long it is kept.
    */
-  collect(execution: string, keptMs: number = LIMITS.resultsKeptMs): Promise<Held> {
-    return this.call('collect', { execution, keptMs })
+  collect(execution: string, keptMs: number = LIMITS.resultsKeptMs, hasExited = false): Promise<Held> {
+    return this.call('collect', { execution, keptMs, hasExited })
+  }
+
+  /** Puts the checkpoints of earlier attempts into the copy of an execution. */
+  async restore(
+    request: Request<'restore'>,
+    report: (progress: Progress) => void,
+    signal?: AbortSignal,
+  ): Promise<void> {
+    await this.call('restore', request, { report, signal })
+  }
+
+  locate(request: Request<'locate'>): Promise<string> {
+    return this.call('locate', request)
+  }
+
+  /** @returns the newest checkpoint, if any has arrived. */
+  async syncCheckpoints(request: Request<'syncCheckpoints'>): Promise<string | undefined> {
+    return (await this.call('syncCheckpoints', request)) ?? undefined
+  }
+
+  placeCheckpoints(request: Request<'placeCheckpoints'>): Promise<Home> {
+    return this.call('placeCheckpoints', request)
   }
 
   /** Puts the results of an execution into the user's folder. */

@@ -7,8 +7,9 @@
 import { flushCompileCache } from 'node:module'
 import { resolve } from 'node:path'
 import { CodedError, conform, present, toCodedError } from '../base/index.ts'
-import { FilesWork, type Running } from './files-work.ts'
+import { FilesWork } from './files-work.ts'
 import { type Answer, type Question, questionSchema } from './messages.ts'
+import type { Running } from './transfer.ts'
 
 const work = new FilesWork(resolve(present(process.argv[2], 'the folder')))
 const running = new Map<number, AbortController>()

@@ -1,46 +1,33 @@
 import { join } from 'node:path'
-import { CodedError, conform, LIMITS } from '../base/index.ts'
-import type { Entry } from '../folder/index.ts'
+import { conform } from '../base/index.ts'
+import { sha256 } from './blocks.ts'
 import { Checkpoints } from './checkpoints.ts'
-import { collectResults } from './collect.ts'
 import { copyTree } from './copy.ts'
+import { Homecomings } from './homecomings.ts'
 import { KeptFiles } from './kept-files.ts'
-import { type KeptTree, KeptTrees } from './kept-trees.ts'
-import { lookAt } from './look.ts'
 import {
-  type Filled,
-  type FillRequest,
-  type Held,
-  type Home,
-  type HomeRequest,
+  type CleanedUp,
+  type CleanUpRequest,
+  type Copied,
+  type CopyRequest,
   type LookRequest,
   type LookSummary,
   OPERATIONS,
   type OperationName,
-  type Progress,
   type Request,
   type Result,
   type Served,
   type Tree,
 } from './operations.ts'
 import { pathTree } from './path-tree.ts'
-import { placeHome } from './place-home.ts'
-import { PlacedTree } from './placed.ts'
 import { PlacedResults } from './placed-results.ts'
-import { pull } from './pull.ts'
-import { type SentHashes, ServedTree } from './served-tree.ts'
+import { SentFolders } from './sent-folders.ts'
+import type { ServedTree, TreeSource } from './served-tree.ts'
 import { settledIn } from './settled.ts'
-import { Staging } from './staging.ts'
+import type { Running } from './transfer.ts'
 import { TreeServer } from './tree-server.ts'
-import type { SentEntry } from './versions.ts'
-import { Workspaces } from './workspaces.ts'
+import { WorkerCopies } from './worker-copies.ts'
 import { fullDiskOr } from './write-error.ts'
-
-/** What an operation gets besides its request. */
-export interface Running {
-  readonly signal: AbortSignal
-  readonly report: (progress: Progress) => void
-}
 
 type Operations = {
   readonly [Name in OperationName]: (
@@ -52,10 +39,9 @@ type Operations = {
 /** The operations of the files process. */
 export class FilesWork {
   private readonly folder: string
-  private readonly sent: KeptTrees
-  private readonly held: KeptTrees
-  private readonly workspaces: Workspaces
-  private readonly results: PlacedResults
+  private readonly sent: SentFolders
+  private readonly copies: WorkerCopies
+  private readonly homecomings: Homecomings
   private readonly kept: KeptFiles
   private readonly checkpoints: Checkpoints
   private readonly server = new TreeServer()
@@ -64,28 +50,33 @@ export class FilesWork {
 
   private readonly operations: Operations = {
     look: (request) => this.look(request),
+    share: ({ task, like }) => this.sent.share(task, like),
     serve: (tree) => this.serve(tree),
     stopServing: ({ id }) => this.stopServing(id),
-    fill: (request, running) => this.fill(request, running),
-    collect: ({ execution, keptMs }) => this.collect(execution, keptMs),
-    bringHome: (request, running) => this.bringHome(request, running),
-    copy: async (request, { report, signal }) => sizeOf(await copyTree(request, report, signal)),
+    fill: (request, running) => this.copies.fill(request, running),
+    restore: (request, running) => this.copies.restore(request, running),
+    collect: (request) => this.copies.collect(request),
+    locate: (request) => this.copies.locate(request),
+    bringHome: (request, running) => this.homecomings.bring(request, running),
+    placeCheckpoints: (request) => this.homecomings.placeCheckpoints(request),
+    copy: (request, running) => this.copy(request, running),
+    syncCheckpoints: (request, running) => this.checkpoints.sync(request, running),
     settled: ({ folder }) => [...settledIn(folder, Date.now())],
-    keepCheckpoint: (request, { report, signal }) => this.checkpoints.keep(request, report, signal),
+    keepCheckpoint: (request, running) => this.checkpoints.keep(request, running),
     forget: (what) => this.forget(what),
     kept: () => this.kept.list(),
-    cleanUp: (request) => this.kept.cleanUp(request),
+    cleanUp: (request) => this.cleanUp(request),
   }
 
   /** @param folder `files` in the data directory. */
   constructor(folder: string) {
+    const results = new PlacedResults(join(folder, 'results'))
     this.folder = folder
-    this.sent = new KeptTrees(join(folder, 'sent'))
-    this.held = new KeptTrees(join(folder, 'held'))
-    this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
-    this.workspaces = new Workspaces(join(folder, 'workspaces'))
-    this.results = new PlacedResults(join(folder, 'results'))
     this.kept = new KeptFiles(folder)
+    this.sent = new SentFolders(folder, results)
+    this.copies = new WorkerCopies(folder, this.kept)
+    this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
+    this.homecomings = new Homecomings(this.sent, results, this.checkpoints)
   }
 
   async execute(operation: OperationName, request: unknown, running: Running): Promise<unknown> {
@@ -98,36 +89,44 @@ export class FilesWork {
     }
   }
 
-  private async look({ task, folder, also }: LookRequest): Promise<LookSummary> {
+  private async look(request: LookRequest): Promise<LookSummary> {
     // A worker that was lost has not said that it needs the earlier look no more.
-    const earlier = await this.served.get(JSON.stringify({ kind: 'sent', task }))
+    const earlier = await this.served.get(JSON.stringify({ kind: 'sent', task: request.task }))
     if (earlier !== undefined) await this.stopServing(earlier.id)
-    const { entries, leftOut } = lookAt(folder, also)
-    const results = this.results.unchangedIn(folder)
-    this.sent.keep(task, { folder, entries, deleted: [], hashes: new Map(), results })
-    return { ...sizeOf(entries), leftOut }
+    return await this.sent.look(request)
   }
 
   private serve(tree: Tree): Promise<Served> {
     const name = JSON.stringify(tree)
     const running = this.served.get(name)
     if (running !== undefined) return running
-    const served = this.server.serve(this.treeOf(tree))
+    const served = this.server.serve(this.sourceOf(tree))
     this.served.set(name, served)
     served.catch(() => this.served.delete(name))
     return served
   }
 
-  private treeOf(tree: Tree): ServedTree {
+  /** A tree that can change is listed now, so that the node hears of an error, and again for each later transfer. */
+  private sourceOf(tree: Tree): TreeSource {
+    if (tree.kind === 'sent') return this.sent.source(tree.task)
+    let listed: ServedTree | undefined = this.treeOf(tree)
+    return () => {
+      const served = listed ?? this.treeOf(tree)
+      listed = undefined
+      return served
+    }
+  }
+
+  private treeOf(tree: Exclude<Tree, { kind: 'sent' }>): ServedTree {
     switch (tree.kind) {
-      case 'sent': {
-        const kept = this.sent.get(tree.task)
-        return new ServedTree({ ...kept, keep: () => this.sent.keep(tree.task, kept) })
-      }
       case 'held':
-        return new ServedTree(this.held.get(tree.execution))
+        return this.copies.heldTree(tree.execution)
+      case 'made':
+        return this.copies.madeTree(tree.execution)
+      case 'complete':
+        return this.copies.checkpointTree(tree.execution, tree.below)
       case 'checkpoints':
-        return pathTree(this.checkpoints.completeOf(tree.task))
+        return this.checkpoints.tree(tree.task)
       case 'path':
         return pathTree(tree.path)
     }
@@ -139,74 +138,24 @@ export class FilesWork {
     return null
   }
 
-  private async fill(
-    { workspace, name, execution, from }: FillRequest,
-    { report, signal }: Running,
-  ): Promise<Filled> {
-    const { folder, record } = this.workspaces.take(workspace, name, execution)
-    try {
-      const { files, bytes } = await pull(from, { folder, record, keepsMachineFiles: true }, report, signal)
-      return { folder, files, bytes }
-    } catch (thrown) {
-      // The next execution continues with what has arrived.
-      this.workspaces.giveBack(execution)
-      throw thrown
-    }
-  }
-
-  private collect(execution: string, keptMs: number): Held {
-    const held = this.held.find(execution) ?? this.hold(execution)
-    this.kept.keepUntil(execution, Date.now() + keptMs)
-    this.workspaces.giveBack(execution)
-    return { ...sizeOf(held.entries), deleted: held.deleted.slice(0, LIMITS.deletedNamesMax) }
-  }
-
-  private hold(execution: string): KeptTree {
-    const workspace = this.workspaces.of(execution)
-    if (workspace === undefined) throw new CodedError('files.forgotten', { id: execution })
-    const folder = join(this.held.folderOf(execution), 'tree')
-    const placed = PlacedTree.read(workspace.record)?.stamps() ?? new Map()
-    const results = collectResults(workspace.folder, placed, folder)
-    return this.held.keep(execution, { folder, hashes: new Map(), ...results })
-  }
-
-  private async bringHome(request: HomeRequest, { report, signal }: Running): Promise<Home> {
-    const { task, folder, from, deletes, label, earlierAttempt } = request
-    const staging = new Staging(folder, earlierAttempt === undefined ? task : `${task}-${earlierAttempt}`)
-    const target = { folder: staging.folder, record: staging.record, keepsMachineFiles: false }
-    const came = staging.complete ?? staging.finish(await pull(from, target, report, signal))
-    const kept = this.sent.find(task)
-    const known = [...(kept?.results ?? []), ...(kept?.entries ?? [])]
-    const sent = new Map(known.map((entry) => [entry.path, withHash(entry, kept?.hashes)]))
-    const placed: string[] = []
-    const onPlaced = (path: string): void => void placed.push(path)
-    try {
-      const home = placeHome({ ...came, folder, staging: staging.folder, sent, deletes, label, onPlaced })
-      staging.remove()
-      return home
-    } finally {
-      this.results.note(folder, placed)
-    }
+  private async copy(request: CopyRequest, running: Running): Promise<Copied> {
+    const records = join(this.folder, 'copies', sha256(Buffer.from(request.to)).toString('hex').slice(0, 32))
+    return (await copyTree({ ...request, records }, running)).copied
   }
 
   private forget(what: Request<'forget'>): null {
-    if ('task' in what) {
-      this.sent.forget(what.task)
+    if ('execution' in what) this.copies.forget(what.execution, what.isHome === true)
+    else if (what.only === 'snapshot') this.sent.snapshots.forget(what.task)
+    else {
+      if (what.only === undefined) this.sent.forget(what.task)
       this.checkpoints.forget(what.task)
-    } else {
-      this.workspaces.giveBack(what.execution)
-      this.held.forget(what.execution)
     }
     return null
   }
-}
 
-function sizeOf(entries: readonly Entry[]): { files: number; bytes: number } {
-  const files = entries.filter((entry) => entry.kind === 'file')
-  return { files: files.length, bytes: files.reduce((sum, { size }) => sum + size, 0) }
-}
-
-function withHash(entry: Entry, hashes: SentHashes | undefined): SentEntry {
-  const sha256 = hashes?.get(entry.path)
-  return sha256 === undefined ? entry : { ...entry, sha256 }
+  private cleanUp(request: CleanUpRequest): Promise<CleanedUp> {
+    this.copies.collectAllBut(request.executions)
+    this.sent.snapshots.cleanUp(request.unfinished ?? request.tasks)
+    return this.kept.cleanUp(request)
+  }
 }

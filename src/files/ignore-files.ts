@@ -1,9 +1,10 @@
 /** Finds and reads the files that name what does not go along. */
 import { type Dirent, lstatSync, readFileSync, type Stats } from 'node:fs'
-import { basename, dirname, resolve } from 'node:path'
+import { dirname, relative, resolve } from 'node:path'
 import { CodedError, fileTrouble } from '../base/index.ts'
 import { IgnoreFile, type IgnoreFiles } from '../folder/index.ts'
 
+const GLOBAL_FILE = 'the global ignore file of git'
 const NONE: IgnoreFiles = { git: [], populi: [] }
 
 type Find = (name: string) => Pick<Dirent, 'isFile'> | undefined
@@ -20,19 +21,28 @@ export function ignoreFilesIn(folder: string, shown: string, find: Find): Ignore
   return { git: [...read(excludeFileOf(folder), `${shown}.git/info/exclude`), ...git], populi }
 }
 
+/** The root of the repository in which a folder lies. */
+export function repositoryOf(folder: string): string | undefined {
+  if (find(folder, '.git') !== undefined) return folder
+  return folder === dirname(folder) ? undefined : repositoryOf(dirname(folder))
+}
+
 /** The ignore files of a folder and of those above it, up to the root of its repository, which comes first. */
-export function ignoreFilesAbove(folder: string): { levels: IgnoreFiles[]; names: string[] } {
-  const below: string[] = []
-  for (let at = folder; find(at, '.git') === undefined; at = dirname(at)) {
-    // Without a repository, only the folder itself counts.
-    if (at === dirname(at)) return { levels: [ignoreFilesAt(folder, '')], names: [] }
-    below.unshift(basename(at))
-  }
-  const levels = [...below, ''].map((_, depth) => {
-    const up = '../'.repeat(below.length - depth)
-    return ignoreFilesAt(resolve(folder, up), up)
+export function ignoreFilesAbove(
+  folder: string,
+  globalFile?: string,
+): { levels: IgnoreFiles[]; names: string[] } {
+  // Without a repository, only the folder itself counts.
+  const names = relative(repositoryOf(folder) ?? folder, folder)
+    .split('/')
+    .filter(Boolean)
+  const global = globalFile === undefined ? [] : read(globalFile, GLOBAL_FILE)
+  const levels = [...names, ''].map((_, depth) => {
+    const up = '../'.repeat(names.length - depth)
+    const files = ignoreFilesAt(resolve(folder, up), up)
+    return depth === 0 ? { ...files, git: [...global, ...files.git] } : files
   })
-  return { levels, names: below }
+  return { levels, names }
 }
 
 const ignoreFilesAt = (folder: string, shown: string): IgnoreFiles =>

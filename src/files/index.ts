@@ -23,3 +23,4 @@ export {
   servedSchema,
   type Tree,
 } from './operations.ts'
+export type { GitState } from './wire.ts'

@@ -2,22 +2,14 @@
  * What lies in the folder of the files process: copies of folders in which commands run, results that wait for their submitters, and descriptions of
  * folders that were sent along with tasks.
  */
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
-import { rm } from 'node:fs/promises'
+import { mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../base/index.ts'
 import { chooseDeletions, roomFor } from '../folder/index.ts'
 import { diskOf } from './disk-of.ts'
+import { namesIn, textOf } from './moves.ts'
 import type { CleanedUp, CleanUpRequest, KeptList } from './operations.ts'
+import { removeTree, removeTreeSlowly } from './remove-tree.ts'
 import { folderNameOf } from './safe-name.ts'
 import { sizeOnDisk } from './size-on-disk.ts'
 
@@ -57,17 +49,15 @@ export class KeptFiles {
   }
 
   /** Deletes what is due, and what must go to make room. */
-  async cleanUp({ executions, workspaces, tasks, copiesMin }: CleanUpRequest): Promise<CleanedUp> {
-    // A copy whose execution was lost together with its node can be used again.
-    for (const id of namesIn(this.at('workspaces'))) {
-      const holder = this.holderOf(id)
-      if (holder !== undefined && !executions.includes(holder))
-        rmSync(this.at('workspaces', id, NOTES, HOLDER))
-    }
+  async cleanUp({ workspaces, tasks, copiesMin }: CleanUpRequest): Promise<CleanedUp> {
+    for (const id of namesIn(this.at('copies')))
+      if ((changedAt(this.at('copies', id)) ?? 0) < Date.now() - LIMITS.reusedRecordsKeptMs)
+        rmSync(this.at('copies', id), { recursive: true })
     const sent = new Set(tasks.map(folderNameOf))
-    for (const id of namesIn(this.at('sent')))
-      if (!sent.has(id) && (changedAt(this.at('sent', id)) ?? 0) < Date.now() - LIMITS.sentFolderUnknownMsMax)
-        this.discard('sent', id)
+    for (const kind of ['sent', 'checkpoints'] as const)
+      for (const id of namesIn(this.at(kind)))
+        if (!sent.has(id) && (changedAt(this.at(kind, id)) ?? 0) < Date.now() - LIMITS.sentFolderUnknownMsMax)
+          this.discard(kind, id)
     const kept = await this.list()
     // Half of a copy that is on its way belongs to nobody after a lost connection.
     const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
@@ -77,7 +67,7 @@ export class KeptFiles {
     const gone = copies.filter(({ id }) => chosen.copies.includes(id) && this.holderOf(id) === undefined)
     for (const { id } of gone) this.discard('workspaces', id)
     for (const id of chosen.results) this.discard('held', id)
-    await rm(this.at('deleted'), { recursive: true, force: true })
+    await removeTreeSlowly(this.at('deleted'))
     return {
       copies: gone.length,
       bytes: gone.reduce((sum, { bytes }) => sum + bytes, 0),
@@ -100,8 +90,9 @@ export class KeptFiles {
   }
 
   /** Deleting a large folder takes a while, and nobody may use half of one meanwhile. */
-  private discard(kind: 'workspaces' | 'held' | 'sent', id: string): void {
+  private discard(kind: 'workspaces' | 'held' | 'sent' | 'checkpoints', id: string): void {
     mkdirSync(this.at('deleted'), { recursive: true })
+    removeTree(this.at('deleted', `${kind}-${id}`))
     renameSync(this.at(kind, id), this.at('deleted', `${kind}-${id}`))
   }
 
@@ -114,11 +105,3 @@ const changedAt = (path: string): number | undefined => {
   const found = statSync(path, { throwIfNoEntry: false })
   return found && Math.floor(found.mtimeMs)
 }
-
-function namesIn(folder: string): string[] {
-  return existsSync(folder) ? readdirSync(folder) : []
-}
-
-/** A full disk leaves an empty file, which says nothing. */
-const textOf = (path: string): string | undefined =>
-  (existsSync(path) && readFileSync(path, 'utf8')) || undefined

@@ -1,22 +1,34 @@
 /** Trees that a node keeps for later: the user's folder as it was sent with a task, and the results of an execution. */
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode } from '../base/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../folder/index.ts'
-import { type PlacedResult, resultsSchema } from './placed-results.ts'
+import { staysSchema } from './operations.ts'
+import { removeTree } from './remove-tree.ts'
 import { folderNameOf } from './safe-name.ts'
 import type { SentHashes } from './served-tree.ts'
+import { aboutSchema } from './wire.ts'
 
-const treeSchema = z.strictObject({
+const notesSchema = z.object({
+  about: aboutSchema.optional(),
+  /** Of a sent folder: the stamps under which workers know its files that were results, four numbers for each entry. */
+  origins: bytesSchema.optional(),
+  /** Of results: files that were changed after this time may be incomplete. */
+  completeUntilMs: z.number().optional(),
+  /** Of results: what the command has made that stays in its copy. */
+  stays: z.array(staysSchema).optional(),
+})
+type Notes = Readonly<z.infer<typeof notesSchema>>
+
+const treeSchema = notesSchema.extend({
   folder: z.string(),
   manifest: bytesSchema,
   deleted: z.array(z.string()),
   hashes: z.array(z.tuple([z.string(), z.string()])),
-  results: resultsSchema,
 })
 
-export interface KeptTree {
+export interface KeptTree extends Notes {
   /** Where its files lie. */
   readonly folder: string
   readonly entries: readonly Entry[]
@@ -24,8 +36,6 @@ export interface KeptTree {
   readonly manifest: Uint8Array
   readonly deleted: readonly string[]
   readonly hashes: SentHashes
-  /** Results of earlier commands, which lay in the folder at that time. */
-  readonly results?: readonly PlacedResult[]
 }
 
 /** One folder for each task or execution, with a file that describes its tree. */
@@ -43,11 +53,11 @@ export class KeptTrees {
   }
 
   keep(id: string, tree: Omit<KeptTree, 'manifest'>): KeptTree {
-    const { folder, entries, deleted, hashes, results = [] } = tree
+    const { entries, hashes, ...rest } = tree
     mkdirSync(this.folderOf(id), { recursive: true })
     const path = join(this.folderOf(id), 'manifest')
     const manifest = encodeManifest(entries)
-    writeFileSync(`${path}.new`, encode({ folder, manifest, deleted, hashes: [...hashes], results }))
+    writeFileSync(`${path}.new`, encode({ ...rest, manifest, hashes: [...hashes] }))
     renameSync(`${path}.new`, path)
     this.newest = { id, tree: { ...tree, manifest } }
     return this.newest.tree
@@ -75,6 +85,6 @@ export class KeptTrees {
 
   forget(id: string): void {
     if (this.newest?.id === id) this.newest = undefined
-    rmSync(this.folderOf(id), { recursive: true, force: true })
+    removeTree(this.folderOf(id))
   }
 }

@@ -3,6 +3,8 @@ import {
   linkSync,
   lstatSync,
   mkdirSync,
+  readdirSync,
+  readFileSync,
   readlinkSync,
   renameSync,
   type Stats,
@@ -33,7 +35,7 @@ export interface Moves {
   /** Replaces whatever has the new name. */
   move(from: string, to: string): void
   remove(path: string): void
-  makeFolder(path: string): void
+  makeFolder(path: string, mode?: number): void
 }
 
 export class DiskMoves implements Moves {
@@ -72,8 +74,8 @@ export class DiskMoves implements Moves {
     unlinkSync(path)
   }
 
-  makeFolder(path: string): void {
-    mkdirSync(path, { recursive: true })
+  makeFolder(path: string, mode?: number): void {
+    mkdirSync(path, { recursive: true, mode })
   }
 }
 
@@ -110,4 +112,12 @@ function bindRename(): RenameWith {
     // This system has no such call, or koffi does not support it.
     return () => 'ENOSYS'
   }
+}
+
+/** None if the folder does not exist. */
+export const namesIn = (folder: string): string[] => (look(folder) === undefined ? [] : readdirSync(folder))
+
+/** A full disk leaves an empty file, which says nothing. */
+export function textOf(path: string): string | undefined {
+  return (look(path) && readFileSync(path, 'utf8')) || undefined
 }

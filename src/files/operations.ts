@@ -3,6 +3,7 @@
  * processes, and parts of them come from other machines.
  */
 import { z } from 'zod'
+import { gitStateSchema } from './wire.ts'
 
 /** The tree that a source serves. */
 const treeSchema = z.discriminatedUnion('kind', [
@@ -10,6 +11,10 @@ const treeSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('sent'), task: z.string() }),
   /** The results of an execution. */
   z.strictObject({ kind: z.literal('held'), execution: z.string() }),
+  /** What a running execution has made so far. */
+  z.strictObject({ kind: z.literal('made'), execution: z.string() }),
+  /** The complete files in the folder `below` that an execution has made, whether it runs or has ended. */
+  z.strictObject({ kind: z.literal('complete'), execution: z.string(), below: z.string() }),
   /** The checkpoints that are kept for a task of this node. */
   z.strictObject({ kind: z.literal('checkpoints'), task: z.string() }),
   /** A file or folder, for `populi cp`. */
@@ -22,6 +27,8 @@ export const servedSchema = z.strictObject({
   id: z.string().regex(/^[\w-]{1,64}$/),
   port: z.int().min(1).max(65_535),
   key: z.string().regex(/^[\w-]{43}$/),
+  /** The version of the transfer protocol. Absent: 1. */
+  version: z.int().positive().optional(),
 })
 export type Served = z.infer<typeof servedSchema>
 
@@ -52,9 +59,44 @@ const leftOutSchema = z.strictObject({
   because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
   /** The file that names it, such as `.gitignore`. */
   by: z.string().optional(),
+  /** Set for large results of earlier commands: the machines whose copies have them. */
+  madeOn: z.array(z.string()).optional(),
 })
 
 const paths = z.array(z.string())
+
+/** Something that a command has made, and that stays in its copy. */
+export const staysSchema = z.strictObject({
+  path: z.string(),
+  because: z.enum(['machine', 'kept', 'leads_out', 'too_deep']),
+})
+export type Stays = z.infer<typeof staysSchema>
+
+const homeSchema = z.strictObject({
+  files: count,
+  bytes: count,
+  /** The largest 20, beginning with the largest. */
+  names: paths,
+  /** Conflicts: both versions lie in the folder. Without `because`, the file was changed here as well. */
+  beside: z.array(
+    z.strictObject({ path: z.string(), as: z.string(), because: z.enum(['unseen', 'steers']).optional() }),
+  ),
+  /** Conflicts that `beside` does not list. */
+  moreBeside: count.optional(),
+  /** Deleted by the command, but kept here. */
+  stayed: paths,
+  /** Results that may not be written where they belong. */
+  refused: paths.optional(),
+})
+
+const homeRequest = {
+  task: z.string(),
+  folder: z.string(),
+  /** Names the origin in the name of a conflict, such as `attic-98`. */
+  label: z.string(),
+  /** The worker. */
+  node: z.string().optional(),
+}
 
 const size = { files: count, bytes: count }
 
@@ -77,11 +119,31 @@ const keptSchema = z.strictObject({
 })
 
 export const OPERATIONS = {
-  /** `also` has the paths of `--with`, relative to the folder. */
   look: {
-    request: z.strictObject({ task: z.string(), folder: z.string(), also: paths }),
-    result: z.strictObject({ files: count, bytes: count, leftOut: z.array(leftOutSchema) }),
+    request: z.strictObject({
+      task: z.string(),
+      folder: z.string(),
+      /** The paths of `--with`, relative to the folder, and those that need not exist. */
+      also: paths,
+      alsoIfThere: paths.optional(),
+      keep: paths.optional(),
+      /** The first and last ids of the tasks whose results go along whatever their size. */
+      after: z.array(z.tuple([z.number(), z.number()])).optional(),
+      /** A path that the command needs. */
+      start: z.string().optional(),
+      isDryRun: z.boolean().optional(),
+    }),
+    result: z.strictObject({
+      ...size,
+      leftOut: z.array(leftOutSchema),
+      git: gitStateSchema.optional(),
+      /** What is not in the snapshot. */
+      unsaved: z.strictObject(size).optional(),
+      hasStart: z.boolean().optional(),
+    }),
   },
+  /** Gives a task the folder that another one has. */
+  share: { request: z.strictObject({ task: z.string(), like: z.string() }), result: z.null() },
   serve: { request: treeSchema, result: servedSchema },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
   fill: {
@@ -93,52 +155,84 @@ export const OPERATIONS = {
       from: sourceSchema,
     }),
     /** `folder` is absolute, and `bytes` have travelled. */
-    result: z.strictObject({ folder: z.string(), files: count, bytes: count }),
+    result: z.strictObject({
+      folder: z.string(),
+      ...size,
+      git: gitStateSchema.optional(),
+      /** Sentences for the user: how the copy differs from the folder as it was submitted. */
+      notes: paths.optional(),
+    }),
+  },
+  /** Puts the checkpoints of earlier attempts into the folder `below` of a copy. */
+  restore: {
+    request: z.strictObject({ execution: z.string(), below: z.string(), from: sourceSchema }),
+    result: z.null(),
   },
   collect: {
-    request: z.strictObject({ execution: z.string(), keptMs: count }),
-    /** What the command made or changed, and at most 100 files that it deleted. */
-    result: z.strictObject({ files: count, bytes: count, deleted: paths }),
+    /** `hasExited`: the command has closed its files itself. */
+    request: z.strictObject({ execution: z.string(), keptMs: count, hasExited: z.boolean().optional() }),
+    /** The files and links that the command made or changed, and at most 100 that it deleted. */
+    result: z.strictObject({
+      ...size,
+      deleted: paths,
+      /** New folders without content. */
+      folders: count.optional(),
+      stays: z.array(staysSchema).optional(),
+    }),
+  },
+  /** Where a path of an execution lies now: in its copy, or among its results. */
+  locate: {
+    request: z.strictObject({ workspace: z.string(), execution: z.string(), path: z.string() }),
+    result: z.string(),
   },
   bringHome: {
     request: z.strictObject({
-      task: z.string(),
+      ...homeRequest,
       execution: z.string(),
-      folder: z.string(),
       from: sourceSchema,
-      /** Names the origin in the name of a conflict, such as `attic-98`. */
-      label: z.string(),
       /** The files are those of this attempt, and not the result of the task. */
       earlierAttempt: z.number().optional(),
+      /** The command still runs, and its later results may replace these. */
+      isInterim: z.boolean().optional(),
       deletes: z.boolean(),
     }),
-    result: z.strictObject({
-      files: count,
-      bytes: count,
-      /** The largest 20, beginning with the largest. */
-      names: paths,
-      /** Conflicts: both versions lie in the folder. */
-      beside: z.array(z.strictObject({ path: z.string(), as: z.string() })),
-      /** Deleted by the command, but kept here. */
-      stayed: paths,
-    }),
+    result: homeSchema,
   },
+  /** Puts the checkpoints that are kept for a task into the folder `below` of the user's folder. */
+  placeCheckpoints: { request: z.strictObject({ ...homeRequest, below: z.string() }), result: homeSchema },
   copy: {
-    request: z.strictObject({ from: sourceSchema, to: z.string() }),
-    result: z.strictObject({ files: count, bytes: count }),
+    request: z.strictObject({
+      from: sourceSchema,
+      to: z.string(),
+      /** Names the machine and the path that are copied. */
+      source: z.string().optional(),
+      /** A folder that is there must be an earlier copy of the source. */
+      mustRenew: z.boolean().optional(),
+    }),
+    /** The files that have changed, and their bytes without those that the target had. */
+    result: z.strictObject({ ...size, unchanged: count.optional(), skipped: paths.optional() }),
   },
-  /** What a running program has finished writing in the folder of its checkpoints. */
+  /** Fetches the checkpoints that differ from those that are kept for the task. @returns the newest one, if any has arrived. */
+  syncCheckpoints: {
+    request: z.strictObject({ task: z.string(), from: sourceSchema }),
+    result: z.string().nullable(),
+  },
+  /** For submitters of version 0.2: what a running program has finished writing in the folder of its checkpoints. */
   settled: {
     request: z.strictObject({ folder: z.string() }),
     result: z.array(z.strictObject({ name: z.string(), stamp: z.string() })),
   },
-  /** Replaces the checkpoint with this name. */
+  /** For workers of version 0.2: replaces the checkpoint with this name. */
   keepCheckpoint: {
     request: z.strictObject({ task: z.string(), name: z.string(), from: sourceSchema }),
     result: z.null(),
   },
   forget: {
-    request: z.union([z.strictObject({ task: z.string() }), z.strictObject({ execution: z.string() })]),
+    request: z.union([
+      z.strictObject({ task: z.string(), only: z.enum(['snapshot', 'checkpoints']).optional() }),
+      /** `isHome`: the results go back into their copy, for the next command. */
+      z.strictObject({ execution: z.string(), isHome: z.boolean().optional() }),
+    ]),
     result: z.null(),
   },
   /** What the node keeps. `id` names the folder of each. */
@@ -151,6 +245,8 @@ export const OPERATIONS = {
       workspaces: paths,
       /** Tasks that need the description of the folder that was sent with them. */
       tasks: paths,
+      /** Those of them that may still start. */
+      unfinished: paths.optional(),
       /** How many copies must go, even if there is enough room. */
       copiesMin: count,
     }),

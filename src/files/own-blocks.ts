@@ -3,7 +3,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import { MiB } from '../base/index.ts'
 import type { WantedFile } from '../folder/index.ts'
-import { blockBytes, tagOf } from './blocks.ts'
+import { blockBytes, type Tagger } from './blocks.ts'
 
 /** Content is compared in steps, so that new content is received meanwhile. */
 const STEP_BYTES = 2 * MiB
@@ -21,19 +21,19 @@ export function comparableBlocks({ entry, present }: WantedFile): number {
 export async function sendTags(
   folder: string,
   files: readonly WantedFile[],
-  key: Uint8Array,
+  tagOf: Tagger,
   socket: TLSSocket,
 ): Promise<void> {
   for (const file of files) {
     const { path, size } = file.entry
     const buffer = Buffer.allocUnsafe(Math.min(blockBytes(size), size))
-    const descriptor = openSync(`${folder}/${path}`, 'r')
+    const descriptor = openSync(file.basis ?? `${folder}/${path}`, 'r')
     try {
       let tags: Buffer[] = []
       const blocks = comparableBlocks(file)
       for (let block = 0, read = 0; block < blocks && !socket.destroyed; block++) {
         const bytes = readSync(descriptor, buffer, 0, buffer.length, block * buffer.length)
-        tags.push(tagOf(buffer.subarray(0, bytes), key))
+        tags.push(tagOf(buffer.subarray(0, bytes)))
         read += bytes
         if (read < STEP_BYTES && block < blocks - 1) continue
         socket.write(Buffer.concat(tags))

@@ -1,11 +1,20 @@
-import { readdirSync, rmdirSync, statSync } from 'node:fs'
+import { readdirSync, rmdirSync } from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, fileTrouble, LIMITS } from '../base/index.ts'
-import { type Entry, escapedName } from '../folder/index.ts'
-import { codeOf, DiskMoves, look, type Moves } from './moves.ts'
+import {
+  type Entry,
+  escapedName,
+  isRepositoryName,
+  isSteeringName,
+  nameOf,
+  parentOf,
+} from '../folder/index.ts'
+import { Landing } from './landing.ts'
+import { codeOf, DiskMoves, type Moves } from './moves.ts'
 import type { Home } from './operations.ts'
 import { ResultPlacer } from './result-placer.ts'
 import type { SentEntry } from './versions.ts'
+import { walk } from './walk.ts'
 
 export interface HomeComing {
   readonly folder: string
@@ -13,7 +22,10 @@ export interface HomeComing {
   readonly staging: string
   /** All that came back. */
   readonly entries: readonly Entry[]
+  /** The versions that the command has seen. */
   readonly sent: ReadonlyMap<string, SentEntry>
+  /** Whether a link in the folder was made by a command. */
+  readonly isResult?: (path: string) => boolean
   /** Files that were sent, and that the command has deleted. */
   readonly deleted: readonly string[]
   /** Whether they are deleted here as well. */
@@ -21,7 +33,7 @@ export interface HomeComing {
   /** Names the origin in the name of a conflict, such as `attic-98`. */
   readonly label: string
   /** Is told of each result that has got its own name. */
-  readonly onPlaced?: (path: string) => void
+  readonly onPlaced?: (entry: Entry) => void
 }
 
 /** What a disk says about a name that it does not accept. */
@@ -41,6 +53,7 @@ class Placement {
   private readonly request: HomeComing
   private readonly moves: Moves
   private readonly placer: ResultPlacer
+  private readonly landing: Landing
   /** Where the content of each folder goes. It has another name if a file of the user has that of the folder. */
   private readonly folders = new Map([['', '']])
   private readonly placed: { readonly name: string; readonly bytes: number }[] = []
@@ -49,12 +62,17 @@ class Placement {
   constructor(request: HomeComing, moves: Moves) {
     this.request = request
     this.moves = moves
-    this.placer = new ResultPlacer(request, moves)
+    this.landing = new Landing(request)
+    this.placer = new ResultPlacer(
+      { ...request, isHeldBack: (result, path) => this.landing.steers(result, path) },
+      moves,
+    )
   }
 
   run(): Home {
     const { deleted, entries, folder } = this.request
-    for (const path of deleted) this.attempt(path, () => this.delete(path))
+    for (const path of deleted.filter((one) => this.mayBeDeleted(one)))
+      this.attempt(path, () => this.delete(path))
     for (const entry of entries) this.attempt(entry.path, () => this.place(entry))
     this.placer.end()
     if (this.failure === undefined) return { ...this.home, names: this.largest() }
@@ -79,15 +97,25 @@ class Placement {
     }
   }
 
+  /** The list is the word of another machine. */
+  private mayBeDeleted(path: string): boolean {
+    return this.request.sent.has(path) && !path.split('/').some(isRepositoryName)
+  }
+
   private place(entry: Entry): void {
-    const { dir, base } = posix.parse(entry.path)
-    const path = posix.join(this.folders.get(dir) ?? dir, base)
+    const dir = this.folders.get(parentOf(entry.path))
+    // Its folder was refused, or could not be made.
+    if (dir === undefined) return
+    const path = posix.join(dir, nameOf(entry.path))
+    if (!this.landing.accepts(entry, path)) return this.refuse(path)
+    if (entry.kind !== 'folder' && this.request.deletes) this.removeIfOnlyFolders(path)
     const as = this.withAcceptedName(path, (accepted) =>
       entry.kind === 'folder'
-        ? this.placeFolder(accepted)
+        ? this.placeFolder(accepted, entry.isPrivate ? 0o700 : 0o777)
         : this.placer.place(`${this.request.staging}/${entry.path}`, accepted),
     )
-    if (as !== path) this.home.beside.push({ path, as })
+    if (as === entry.path) this.request.onPlaced?.(entry)
+    if (as !== path) this.noteBeside(path, as)
     if (entry.kind === 'folder') this.folders.set(entry.path, as)
     else {
       const bytes = entry.kind === 'file' ? entry.size : 0
@@ -95,6 +123,23 @@ class Placement {
       this.home.bytes += bytes
       this.placed.push({ name: as, bytes })
     }
+  }
+
+  private refuse(path: string): void {
+    this.home.refused = [...(this.home.refused ?? []), path].slice(0, LIMITS.namedPathsMax)
+  }
+
+  /** A file that steers populi is always named, so that many conflicts cannot hide it. */
+  private noteBeside(path: string, as: string): void {
+    const { home } = this
+    const steers = isSteeringName(nameOf(path))
+    const isUnseen = !this.request.sent.has(path) && this.placer.look(path) !== undefined
+    const because = steers ? 'steers' : isUnseen ? 'unseen' : undefined
+    if (steers) home.beside.unshift({ path, as, because })
+    else home.beside.push({ path, as, ...(because && { because }) })
+    if (home.beside.length <= LIMITS.namedPathsMax) return
+    home.beside.pop()
+    home.moreBeside = (home.moreBeside ?? 0) + 1
   }
 
   private withAcceptedName(path: string, place: (path: string) => string): string {
@@ -107,18 +152,17 @@ class Placement {
     }
   }
 
-  private placeFolder(path: string): string {
-    for (let count = 0; ; count++) {
+  private placeFolder(path: string, mode: number): string {
+    for (let count = isSteeringName(nameOf(path)) ? 1 : 0; ; count++) {
       const as = count === 0 ? path : this.placer.besideName(path, count)
-      if (this.placer.look(as) === undefined) this.makeFolder(as)
-      // The user may have put a symbolic link there, which leads to another disk.
-      if (look(this.placer.at(as), statSync)?.isDirectory() === true) return as
+      if (this.placer.look(as) === undefined) this.makeFolder(as, mode)
+      if (this.landing.enters(as)) return as
     }
   }
 
-  private makeFolder(path: string): void {
+  private makeFolder(path: string, mode: number): void {
     try {
-      this.moves.makeFolder(this.placer.at(path))
+      this.moves.makeFolder(this.placer.at(path), mode)
     } catch (thrown) {
       // A file got the name in this very moment.
       if (codeOf(thrown) !== 'EEXIST') throw thrown
@@ -126,9 +170,19 @@ class Placement {
   }
 
   private delete(path: string): void {
-    if (!this.request.deletes || !this.placer.delete(path)) {
+    if (!this.request.deletes || isSteeringName(nameOf(path)) || !this.placer.delete(path)) {
       if (this.placer.look(path)?.isDirectory() === false) this.home.stayed.push(path)
     } else this.removeEmpty(posix.dirname(path))
+  }
+
+  /** The command has put a file in the place of a folder, whose files were deleted before. */
+  private removeIfOnlyFolders(path: string): void {
+    if (this.request.sent.get(path)?.kind !== 'folder' || this.placer.look(path)?.isDirectory() !== true)
+      return
+    const inside = walk(this.placer.at(path))
+    if (inside.some(({ kind }) => kind !== 'folder')) return
+    for (const one of inside.reverse()) rmdirSync(this.placer.at(`${path}/${one.path}`))
+    rmdirSync(this.placer.at(path))
   }
 
   private removeEmpty(path: string): void {

@@ -1,7 +1,7 @@
 import { readFileSync, renameSync, writeFileSync } from 'node:fs'
 import { z } from 'zod'
 import { bytesSchema, decode, encode } from '../base/index.ts'
-import { decodeManifest, type Entry, type PlacedFile, type Stamps } from '../folder/index.ts'
+import { decodeManifest, type Entry, type FileEntry, type PlacedFile, type Stamps } from '../folder/index.ts'
 
 const STAMPS = 4
 
@@ -68,6 +68,10 @@ export class PlacedTree {
     renameSync(`${path}.new`, path)
   }
 
+  unset(index: number): void {
+    this.set(index, { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 0 }, false)
+  }
+
   set(index: number, { size, mtimeMs, ctimeMs, ino }: Stamps, isSettled: boolean): void {
     this.local.set([size, mtimeMs, ctimeMs, ino], index * STAMPS)
     this.settled[index] = isSettled ? 1 : 0
@@ -100,6 +104,14 @@ export class PlacedTree {
       (index + 1) * STAMPS,
     )
     return { size, mtimeMs, ctimeMs, ino }
+  }
+
+  /** The optional files that were not placed. */
+  missing(): FileEntry[] {
+    return this.entries.filter(
+      (entry, index): entry is FileEntry =>
+        entry.kind === 'file' && entry.isOptional === true && this.localAt(index).ino === 0,
+    )
   }
 
   /** The stamps of all files and links that were placed. */

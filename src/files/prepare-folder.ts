@@ -1,12 +1,18 @@
-import { mkdirSync, rmdirSync, rmSync, symlinkSync, unlinkSync } from 'node:fs'
-import type { compareFolder, Entry } from '../folder/index.ts'
+import { chmodSync, lstatSync, mkdirSync, readdirSync, rmdirSync, symlinkSync, unlinkSync } from 'node:fs'
+import { type Entry, type FolderChanges, isDisposable } from '../folder/index.ts'
+import { codeOf } from './moves.ts'
+import { removeTree } from './remove-tree.ts'
 import { writeError } from './write-error.ts'
 
-/** Makes a folder ready for the files of a tree: deletes what is not in it, and makes its folders and links. */
+/**
+ * Makes a folder ready for the files of a tree: deletes what is not in it, and makes its folders and links.
+ * @param moveAway makes way when a folder whose name is needed has something of this machine in it.
+ */
 export function prepareFolder(
   folder: string,
-  { remove, folders, links }: ReturnType<typeof compareFolder>,
+  { remove, folders, links }: FolderChanges,
   wanted: readonly Entry[],
+  moveAway: (path: string) => void = (path) => removeTree(`${folder}/${path}`),
 ): void {
   const attempt = (path: string, change: (location: string) => void): void => {
     try {
@@ -15,24 +21,31 @@ export function prepareFolder(
       throw writeError(cause, path)
     }
   }
-  for (const entry of remove)
-    attempt(entry.path, (location) => {
-      if (entry.kind === 'folder') removeFolder(location, () => isInTheWay(entry.path, wanted))
-      else unlinkSync(location)
+  // A command may have left read-only folders.
+  for (const { kind, path } of remove) if (kind === 'folder') attempt(path, makeWritable)
+  for (const { kind, path } of remove)
+    attempt(path, (location) => {
+      if (kind !== 'folder') unlinkSync(location)
+      else if (!removeFolder(location) && wanted.some((entry) => entry.path === path)) moveAway(path)
     })
-  for (const path of folders) attempt(path, (location) => mkdirSync(location))
+  for (const { path, isPrivate } of folders)
+    attempt(path, (location) => mkdirSync(location, isPrivate ? 0o700 : 0o777))
   for (const { path, target } of links) attempt(path, (location) => symlinkSync(target, location))
 }
 
-/** A folder that still has something of this machine in it stays, unless its name is needed. */
-function removeFolder(location: string, mustGo: () => boolean): void {
+export function makeWritable(location: string): void {
+  const { mode } = lstatSync(location)
+  if ((mode & 0o700) !== 0o700) chmodSync(location, mode | 0o700)
+}
+
+/** Python would still import a folder that has only its `__pycache__` left. @returns `false` if it has more, and stays. */
+function removeFolder(location: string): boolean {
   try {
     rmdirSync(location)
   } catch (cause) {
-    if (!(cause instanceof Error && 'code' in cause && cause.code === 'ENOTEMPTY')) throw cause
-    if (mustGo()) rmSync(location, { recursive: true })
+    if (codeOf(cause) !== 'ENOTEMPTY') throw cause
+    if (!readdirSync(location).every(isDisposable)) return false
+    removeTree(location)
   }
+  return true
 }
-
-const isInTheWay = (path: string, wanted: readonly Entry[]): boolean =>
-  wanted.some((entry) => entry.path === path)

@@ -16,15 +16,18 @@ import {
 import { posix } from 'node:path'
 import { LIMITS } from '../base/index.ts'
 import { conflictName, decidePlacing } from '../folder/index.ts'
+import { modeFor } from './file-placer.ts'
 import { look, type Moves } from './moves.ts'
 import { isAsSent, isUntouched, relationOf, type SentEntry } from './versions.ts'
+import { isPrivate } from './walk.ts'
 
 interface Init {
   readonly folder: string
   readonly staging: string
   readonly sent: ReadonlyMap<string, SentEntry>
   readonly label: string
-  readonly onPlaced?: (path: string) => void
+  /** Whether a result must not get its own name, unless the same is there already. */
+  readonly isHeldBack: (result: string, path: string) => boolean
 }
 
 /** Ends the name of a copy that is not complete yet. */
@@ -117,19 +120,23 @@ export class ResultPlacer {
         here && {
           isAsSent: () => this.isAsSent(path),
           relation: () => relationOf(this.at(path), result),
+          mayHaveGrown: this.mayHaveGrown(path, here),
         },
       )
       if (placing === 'beside') break
+      if (placing !== 'drop' && this.init.isHeldBack(result, path)) break
       if (placing === 'drop') {
         this.moves.remove(result)
         return path
       }
-      if (here ? this.replace(result, path, here, lookedAtMs) : this.name(result, path)) {
-        this.init.onPlaced?.(path)
-        return path
-      }
+      if (here ? this.replace(result, path, here, lookedAtMs) : this.name(result, path)) return path
     }
     return this.placeBeside(result, path)
+  }
+
+  private mayHaveGrown(path: string, { size }: Stats): boolean {
+    const sent = this.init.sent.get(path)
+    return sent?.kind === 'file' && size >= sent.size
   }
 
   private placeBeside(result: string, path: string): string {
@@ -173,10 +180,10 @@ export class ResultPlacer {
 
   /** Whether a version that came out of the folder is as it was sent, or is contained in the one that has its place. */
   private mayGo(aside: string, path: string): boolean {
+    if (this.isAsSent(path, aside)) return true
+    const relation = this.look(path) && relationOf(aside, this.at(path))
     return (
-      this.isAsSent(path, aside) ||
-      (this.look(path) !== undefined &&
-        ['same', 'beginning_of_result'].includes(relationOf(aside, this.at(path))))
+      relation === 'same' || (relation === 'beginning_of_result' && this.mayHaveGrown(path, lstatSync(aside)))
     )
   }
 
@@ -222,9 +229,11 @@ export class ResultPlacer {
   }
 }
 
-/** The result gets the permissions of the file that it replaces. A program can be executed by those who can read it. */
 function keepPermissions(path: string, own: number, here: number): void {
-  const mode = (here & 0o666) | ((own & 0o100) === 0 ? 0 : (here & 0o444) >> 2)
+  const mode = modeFor(
+    { isExecutable: (own & 0o100) !== 0, ...(isPrivate(own) && { isPrivate: true }) },
+    here,
+  )
   if ((own & 0o777) !== mode) chmodSync(path, mode)
 }
 

@@ -1,13 +1,14 @@
 import { lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs'
-import { isEnvironment, isMachineName, readColumns } from '../folder/index.ts'
+import { isMachineFolder, isMachineName, readColumns } from '../folder/index.ts'
 import type { PlacedTree } from './placed.ts'
 import { inFolder } from './working-folder.ts'
 
 /**
  * Whether a folder is still as a transfer has left it. This is the usual case for a command that runs again, so the folder is only compared with the record,
  * and no list of it is made.
+ * @param kept paths that may be there besides, like those that belong to this machine.
  */
-export function isAsPlaced(folder: string, placed: PlacedTree, keepsMachineFiles: boolean): boolean {
+export function isAsPlaced(folder: string, placed: PlacedTree, kept: ReadonlySet<string>): boolean {
   const { kinds, texts } = readColumns(placed.manifest)
   let [index, text] = [0, 0]
 
@@ -29,15 +30,15 @@ export function isAsPlaced(folder: string, placed: PlacedTree, keepsMachineFiles
       const path = prefix + name
       const stats = lstatSync(path, { throwIfNoEntry: false })
       if (stats === undefined) return false
-      if (path === texts[text] ? isSame(path, stats) : keepsMachineFiles && isOfMachine(name, path, stats))
-        continue
+      if (path === texts[text] ? isSame(path, stats) : isOfMachine(name, path, stats)) continue
       return false
     }
     return true
   }
 
   const isOfMachine = (name: string, path: string, stats: Stats): boolean =>
-    isMachineName(name) || (stats.isDirectory() && isEnvironment(readdirSync(path)))
+    !path.startsWith('.git/') &&
+    (isMachineName(name) || kept.has(path) || (stats.isDirectory() && isMachineFolder(readdirSync(path))))
 
   return inFolder(folder, () => isContentSame('')) && index === kinds.length
 }

@@ -53,6 +53,7 @@ function dialOne(
     },
   }
   const socket = connect(options)
+  socket.setNoDelay(true)
   reader.attach(socket, true)
   const abort = (): void => void socket.destroy()
   signal.addEventListener('abort', abort, { once: true })

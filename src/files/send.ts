@@ -5,10 +5,10 @@ import type { TLSSocket } from 'node:tls'
 import { pipe } from 'it-pipe'
 import { CodedError, decode, encode, KiB, LIMITS, toCodedError } from '../base/index.ts'
 import type { FileEntry } from '../folder/index.ts'
-import { blockBytes, sha256, TAG_BYTES, tagOf } from './blocks.ts'
+import { blockBytes, sha256, TAG_BYTES, type Tagger, taggerOf } from './blocks.ts'
 import { ByteReader } from './byte-reader.ts'
 import { Outgoing } from './outgoing.ts'
-import type { ServedTree } from './served-tree.ts'
+import type { ServedTree, TreeFiles, TreeSource } from './served-tree.ts'
 import { helloSchema, KIND, malformed, message, wantedSchema } from './wire.ts'
 
 /** Larger files are read in pieces, so that zeros are found and other transfers get their turn. */
@@ -24,21 +24,25 @@ interface Wanted {
 }
 
 /** Serves one pull. Resolves when the receiver has everything, and rejects when the connection breaks. */
-export async function sendTree(tree: ServedTree, socket: TLSSocket): Promise<void> {
+export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<void> {
   const reader = new ByteReader()
   reader.attach(socket, false)
   try {
     const hello = await reader.payload(await lengthOf(reader, KIND.hello), KiB)
-    const { has } = decode(helloSchema, hello, 'greeting of a transfer')
-    const { hash, deleted, isFile, manifest } = tree
+    const { has, version } = decode(helloSchema, hello, 'greeting of a transfer')
+    const tree = source(version)
+    const { hash, deleted, isFile, manifest, about } = tree
     const key = randomBytes(TAG_BYTES)
     const told = { hash, deleted, isFile, key, nowMs: Date.now(), ...(has === hash ? {} : { manifest }) }
-    socket.write(message(KIND.tree, encode(told)))
+    socket.write(message(KIND.tree, encode(version === 1 ? told : { ...told, about })))
     const wanted = readWanted(
       tree,
       await reader.payload(await lengthOf(reader, KIND.wanted), WANTED_BYTES_MAX),
     )
-    await pipe(new Content(tree, wanted, reader, key), (packs) => writePacks(packs, socket))
+    using files = tree.files()
+    await pipe(new Content(files, wanted, reader, taggerOf(key, version)), (packs) =>
+      writePacks(packs, socket),
+    )
     socket.end()
   } catch (thrown) {
     if (!socket.destroyed) socket.end(message(KIND.failed, encode(toCodedError(thrown).toShape())))
@@ -90,18 +94,18 @@ async function writePacks(packs: AsyncIterable<Buffer>, socket: TLSSocket): Prom
 
 /** The content of all wanted files, in packs that `Outgoing` uses again. */
 class Content implements AsyncIterable<Buffer> {
-  private readonly tree: ServedTree
+  private readonly tree: TreeFiles
   private readonly wanted: Wanted
   private readonly tags: ByteReader
-  private readonly key: Uint8Array
+  private readonly tagOf: Tagger
   private readonly outgoing = new Outgoing()
   private toldMs = performance.now()
 
-  constructor(tree: ServedTree, wanted: Wanted, tags: ByteReader, key: Uint8Array) {
+  constructor(tree: TreeFiles, wanted: Wanted, tags: ByteReader, tagOf: Tagger) {
     this.tree = tree
     this.wanted = wanted
     this.tags = tags
-    this.key = key
+    this.tagOf = tagOf
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
@@ -163,7 +167,7 @@ class Content implements AsyncIterable<Buffer> {
   }
 
   private async isThere(block: Buffer): Promise<boolean> {
-    const own = tagOf(block, this.key)
+    const own = this.tagOf(block)
     await this.tags.wait(TAG_BYTES)
     return own.equals(this.tags.take(TAG_BYTES))
   }

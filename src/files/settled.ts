@@ -1,5 +1,5 @@
 /** Finds checkpoints that are complete: a program may be writing to the newest one at this moment. */
-import { lstatSync, readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { constants, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../base/index.ts'
 
@@ -18,7 +18,7 @@ export function settledIn(folder: string, nowMs: number): readonly Settled[] {
     return isSettled ? [{ name, stamp: `${count} ${bytes} ${newestMs}` }] : []
   })
   if (found.length === 0) return []
-  const written = filesOpenForWriting(folder)
+  const written = [...filesOpenForWriting(folder).keys()]
   return found.filter(({ name }) => {
     const path = join(folder, name)
     return !written.some((file) => file === path || file.startsWith(`${path}/`))
@@ -68,21 +68,27 @@ const add = (one: Size, other: Size): Size => ({
 /** Access mode bits of `open`: 0 is reading only. */
 const ACCESS_MODE = 0o3
 
+/** By their paths. */
+export type OpenFiles = ReadonlyMap<string, 'writes' | 'appends'>
+
 /** Linux tells this of the processes of one's own account. Elsewhere the time since the last change has to do. */
-function filesOpenForWriting(folder: string): readonly string[] {
-  const processes = namesOf('/proc').filter((name) => /^\d+$/.test(name))
-  return processes.flatMap((pid) =>
-    namesOf(`/proc/${pid}/fd`).flatMap((fd) => {
+export function filesOpenForWriting(folder: string): OpenFiles {
+  const real = realpathSync(folder)
+  const open = new Map<string, 'writes' | 'appends'>()
+  for (const pid of namesOf('/proc').filter((name) => /^\d+$/.test(name)))
+    for (const fd of namesOf(`/proc/${pid}/fd`))
       try {
         const file = readlinkSync(`/proc/${pid}/fd/${fd}`)
-        if (!file.startsWith(`${folder}/`)) return []
-        const [, flags = '0'] = /flags:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8')) ?? []
-        return (Number.parseInt(flags, 8) & ACCESS_MODE) === 0 ? [] : [file]
+        if (!file.startsWith(`${real}/`)) continue
+        const [, digits = '0'] =
+          /flags:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8')) ?? []
+        const flags = Number.parseInt(digits, 8)
+        if ((flags & ACCESS_MODE) !== 0)
+          open.set(folder + file.slice(real.length), flags & constants.O_APPEND ? 'appends' : 'writes')
       } catch {
-        return []
+        // It was closed meanwhile.
       }
-    }),
-  )
+  return open
 }
 
 function namesOf(path: string): readonly string[] {

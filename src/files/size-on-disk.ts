@@ -1,4 +1,4 @@
-import { lstatSync, readdirSync } from 'node:fs'
+import { lstatSync, readdirSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
 import { setImmediate } from 'node:timers/promises'
 
@@ -14,7 +14,7 @@ export async function sizeOnDisk(folder: string): Promise<{ files: number; bytes
   for (let next = folders.pop(); next !== undefined; next = folders.pop())
     for (const name of namesIn(next)) {
       const path = join(next, name)
-      const found = lstatSync(path, { throwIfNoEntry: false })
+      const found = statsOf(path)
       if (found?.isDirectory() === true) folders.push(path)
       else if (found !== undefined) size.files += 1
       size.bytes += (found?.blocks ?? 0) * BLOCK_BYTES
@@ -22,6 +22,15 @@ export async function sizeOnDisk(folder: string): Promise<{ files: number; bytes
       if (looks % LOOKS_AT_ONCE === 0) await setImmediate()
     }
   return size
+}
+
+/** A command can leave paths that are too long, or folders that cannot be entered. */
+function statsOf(path: string): Stats | undefined {
+  try {
+    return lstatSync(path, { throwIfNoEntry: false })
+  } catch {
+    return undefined
+  }
 }
 
 function namesIn(folder: string): string[] {

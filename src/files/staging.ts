@@ -1,11 +1,11 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { OWN_FOLDER } from '../folder/index.ts'
 import { type KeptTree, KeptTrees } from './kept-trees.ts'
-import type { Pulled } from './pull.ts'
+import type { Told } from './transfer.ts'
 import { writeError } from './write-error.ts'
 
-/** Commands leave this folder alone, and its own `.gitignore` hides it from git. */
-const FOLDER = '.populi'
+/** It hides the folder from git. */
 const IGNORE = '.gitignore'
 
 /** A place in a folder of the user where files arrive before they get their names. After an interruption, the same id gives the same place. */
@@ -19,7 +19,7 @@ export class Staging {
   private readonly trees: KeptTrees
 
   constructor(parent: string, id: string) {
-    this.root = join(parent, FOLDER)
+    this.root = join(parent, OWN_FOLDER)
     this.id = id
     this.trees = new KeptTrees(this.root)
     this.folder = join(this.trees.folderOf(id), 'tree')
@@ -38,11 +38,12 @@ export class Staging {
   }
 
   /** Notes that everything has arrived, so that it need not be asked for again. */
-  finish({ placed, deleted }: Pulled): KeptTree {
+  finish({ placed, deleted, about }: Told): KeptTree {
     return this.trees.keep(this.id, {
       folder: this.folder,
       entries: placed.entries,
       deleted,
+      about,
       hashes: new Map(),
     })
   }

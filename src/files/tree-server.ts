@@ -5,15 +5,16 @@ import { CodedError, LIMITS, present } from '../base/index.ts'
 import type { Served } from './operations.ts'
 import { TLS } from './secure-channel.ts'
 import { sendTree } from './send.ts'
-import type { ServedTree } from './served-tree.ts'
+import type { TreeSource } from './served-tree.ts'
 import { endWhenSilent } from './silence.ts'
+import { VERSION } from './wire.ts'
 
 const ID_BYTES = 16
 const KEY_BYTES = 32
 const HANDSHAKE_MS = 10_000
 
 interface Offer {
-  readonly tree: ServedTree
+  readonly tree: TreeSource
   readonly served: Served
   readonly connections: Set<TLSSocket>
 }
@@ -26,7 +27,7 @@ export class TreeServer {
   private server: Server | undefined
   private listening: Promise<number> | undefined
 
-  async serve(tree: ServedTree): Promise<Served> {
+  async serve(tree: TreeSource): Promise<Served> {
     if (this.offers.size >= LIMITS.filesServedMax)
       throw new CodedError('limit.exceeded', {
         what: 'the number of offered folders',
@@ -35,7 +36,8 @@ export class TreeServer {
       })
     const id = randomBytes(ID_BYTES).toString('base64url')
     this.listening ??= this.listen()
-    const served = { id, port: await this.listening, key: randomBytes(KEY_BYTES).toString('base64url') }
+    const key = randomBytes(KEY_BYTES).toString('base64url')
+    const served = { id, port: await this.listening, key, version: VERSION }
     this.offers.set(id, { tree, served, connections: new Set() })
     return served
   }
@@ -56,6 +58,7 @@ export class TreeServer {
     const server = createServer({
       ...TLS,
       handshakeTimeout: HANDSHAKE_MS,
+      noDelay: true,
       pskCallback: (socket, id) => {
         const offer = this.offers.get(id)
         if (offer === undefined) return null

@@ -60,7 +60,37 @@ export const malformed = (reason: string): CodedError =>
 
 const hash = z.string().regex(/^[0-9a-f]{64}$/)
 
-export const helloSchema = z.strictObject({ version: z.literal(1), has: hash.optional() })
+/** Populi 0.2 speaks version 1, and refuses fields that it does not know. A receiver learns the version of a source from its node. */
+export const VERSION = 2
+
+export const helloSchema = z.strictObject({ version: z.literal([1, VERSION]), has: hash.optional() })
+
+const path = z.string().max(LIMITS.copyPathCharsMax)
+const paths = z.array(path).max(LIMITS.folderEntriesMax)
+
+export const gitStateSchema = z.object({
+  commit: z.string().regex(/^[0-9a-f]{40,64}$/),
+  isDirty: z.boolean(),
+})
+export type GitState = z.infer<typeof gitStateSchema>
+
+/** What a source says about a tree besides its entries. */
+export const aboutSchema = z.object({
+  /** Of a user's folder: the paths that stay on the worker, the commit, and files that are newer than the task. */
+  keep: z.array(path).max(LIMITS.keptPathsMax).optional(),
+  git: gitStateSchema.optional(),
+  newer: paths.optional(),
+  /** Of results: the hash of the tree with which the command began, and the optional files of it that the copy lacked. */
+  basis: hash.optional(),
+  unseen: paths.optional(),
+  /** Of checkpoints: files that exist and are not in the tree, and those of them that will be complete soon. */
+  withheld: paths.optional(),
+  writing: paths.optional(),
+  /** Of a copied folder: whether only its owner has any permission, and what cannot be copied. */
+  isPrivate: z.boolean().optional(),
+  skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
+})
+export type About = z.infer<typeof aboutSchema>
 
 export const treeSchema = z.strictObject({
   hash,
@@ -74,6 +104,8 @@ export const treeSchema = z.strictObject({
   key: bytesSchema.refine(({ length }) => length === TAG_BYTES),
   /** The tree is a single file, which the receiver may call otherwise. */
   isFile: z.boolean(),
+  /** From version 2 on. */
+  about: aboutSchema.optional(),
 })
 
 /** Pairs of 32-bit numbers: `whole` has ranges of the manifest (first, count), and `partly` a file and how many of its blocks have tags. */

@@ -1,12 +1,14 @@
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
 import { CodedError, LIMITS } from '../base/index.ts'
+import { OWN_FOLDER as NOTES } from '../folder/index.ts'
 import { folderNameOf, requireName } from './safe-name.ts'
 
-/** What populi notes of a workspace, beside the folder of the command. */
-const NOTES = '.populi'
-
-interface Workspace {
+export interface Workspace {
+  /** The name of its place among all workspaces. */
+  readonly place: string
+  /** The path of a file that populi keeps beside the folder. */
+  readonly note: (name: 'kept' | 'returned' | 'filling' | 'filled' | 'ended' | 'last' | 'alive') => string
   /** The folder in which the command runs. */
   readonly folder: string
   /** The record of what was placed in it. */
@@ -21,6 +23,11 @@ interface Workspace {
  *   <id>/.populi/placed      what was placed in it
  *   <id>/.populi/execution   to which execution it belongs
  *   <id>/.populi/name        the name of the folder, because a command can write beside it
+ *   <id>/.populi/last        the execution that has had it last
+ *   <id>/.populi/kept        paths that stay in it although they were not sent
+ *   <id>/.populi/returned    results that were put back after their download
+ *   <id>/.populi/filling     exists while files arrive; the times of `filled` and `ended` are those of the last command
+ *   <id>/.populi/alive       is touched while a command with checkpoints runs
  */
 export class Workspaces {
   private readonly root: string
@@ -46,6 +53,9 @@ export class Workspaces {
     if (before !== undefined && before !== name) renameSync(join(root, before), folder)
     mkdirSync(folder, { recursive: true })
     writeFileSync(join(root, NOTES, 'name'), name)
+    // Whatever lies there is no result of this execution, also after a crash at this point.
+    if (own === undefined) writeFileSync(join(root, NOTES, 'filling'), '')
+    writeFileSync(join(root, NOTES, 'last'), execution)
     writeFileSync(join(root, NOTES, 'execution'), execution)
     return workspaceAt(root, name)
   }
@@ -53,7 +63,31 @@ export class Workspaces {
   /** The workspace that belongs to an execution. */
   of(execution: string): Workspace | undefined {
     const place = this.places().find((candidate) => this.holderOf(candidate) === execution)
-    if (place === undefined) return undefined
+    return place === undefined ? undefined : this.at(place)
+  }
+
+  /** The workspace at a place, if no execution has it. */
+  ifFree(place: string): Workspace | undefined {
+    return this.holderOf(place) === undefined ? this.at(place) : undefined
+  }
+
+  /** The copies of a folder, beginning with the one that an execution has had. */
+  copiesOf(id: string, execution: string): Workspace[] {
+    const places = this.placesOf(id).filter((place) => existsSync(join(this.root, place)))
+    const own = places.filter((place) => this.note(place, 'last') === execution)
+    return [...new Set([...own, ...places])].flatMap((place) => this.at(place) ?? [])
+  }
+
+  isCopyOf(place: string, id: string): boolean {
+    return this.placesOf(id).includes(place)
+  }
+
+  /** The executions that have a workspace. */
+  holders(): string[] {
+    return this.places().flatMap((place) => this.holderOf(place) ?? [])
+  }
+
+  private at(place: string): Workspace | undefined {
     const name = this.note(place, 'name')
     return name === undefined ? undefined : workspaceAt(join(this.root, place), name)
   }
@@ -84,7 +118,7 @@ export class Workspaces {
     return this.note(place, 'execution')
   }
 
-  private note(place: string, what: 'execution' | 'name'): string | undefined {
+  private note(place: string, what: 'execution' | 'name' | 'last'): string | undefined {
     try {
       // A full disk leaves an empty file.
       return readFileSync(join(this.root, place, NOTES, what), 'utf8') || undefined
@@ -95,6 +129,8 @@ export class Workspaces {
 }
 
 const workspaceAt = (root: string, name: string): Workspace => ({
+  place: basename(root),
+  note: (note) => join(root, NOTES, note),
   folder: join(root, name),
   record: join(root, NOTES, 'placed'),
 })

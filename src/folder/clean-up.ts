@@ -54,6 +54,12 @@ export function roomFor({ copies, results, disk }: Kept): number {
   return Math.max(0, -excessBytes({ copies: taken, results, disk: { ...disk, freeBytes } }))
 }
 
+/** What may be written to a disk of the user. It leaves a reserve, or half of the free space where that is less. */
+export function usableBytes({ totalBytes, freeBytes }: Disk): number {
+  const reserve = Math.min(totalBytes * LIMITS.keptFilesDiskReserve, LIMITS.downloadReserveBytesMax)
+  return Math.max(freeBytes - reserve, freeBytes / 2)
+}
+
 function excessBytes({ copies, results, disk }: Kept): number {
   const { totalBytes, freeBytes } = disk
   const aboveShare = sizeOf(copies) + sizeOf(results) - totalBytes * LIMITS.keptFilesDiskShare

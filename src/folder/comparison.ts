@@ -9,10 +9,10 @@ export interface PlacedFile {
 }
 
 /** What makes a folder equal to a list of entries. */
-interface FolderChanges {
+export interface FolderChanges {
   /** Entries whose content, or whose name in the way, must go. What lies in a folder comes before the folder. */
   readonly remove: readonly Entry[]
-  readonly folders: readonly string[]
+  readonly folders: readonly (Entry & { kind: 'folder' })[]
   readonly links: readonly (Entry & { kind: 'link' })[]
   readonly files: readonly WantedFile[]
   /** Those that are here as they were placed. */
@@ -25,6 +25,8 @@ export interface WantedFile {
   readonly entry: FileEntry
   /** A file lies here that may have some of the content: an older version, or half a transfer. */
   readonly present: FileEntry | undefined
+  /** Where `present` lies, if not at the place to which the file is written. It is only read. */
+  readonly basis?: string
 }
 
 /**
@@ -38,7 +40,7 @@ export function compareFolder(
 ): FolderChanges {
   const there = new Map(found.map((entry) => [entry.path, entry]))
   const remove: Entry[] = []
-  const folders: string[] = []
+  const folders: (Entry & { kind: 'folder' })[] = []
   const links: (Entry & { kind: 'link' })[] = []
   const files: WantedFile[] = []
   const unchanged: { index: number; present: FileEntry }[] = []
@@ -46,7 +48,7 @@ export function compareFolder(
     const old = there.get(entry.path)
     if (old?.kind === entry.kind) there.delete(entry.path)
     if (entry.kind === 'folder') {
-      if (old?.kind !== 'folder') folders.push(entry.path)
+      if (old?.kind !== 'folder') folders.push(entry)
     } else if (entry.kind === 'link') {
       if (old?.kind === 'link' && old.target === entry.target) continue
       if (old?.kind === 'link') there.set(entry.path, old)
@@ -59,7 +61,7 @@ export function compareFolder(
   return { remove: remove.reverse(), folders, links, files, unchanged }
 }
 
-const isUnchanged = (entry: FileEntry, old: FileEntry, placed: PlacedFile | undefined): boolean =>
+export const isUnchanged = (entry: FileEntry, old: Stamps, placed: PlacedFile | undefined): boolean =>
   placed?.isSettled === true &&
   !entry.isFresh &&
   haveSameStamps(placed.source, entry) &&

@@ -6,7 +6,7 @@ const ORIGIN = /\.from-[a-z0-9][a-z0-9-]*-n?[0-9]+(~[0-9]+)?(\.[^.]*)?$/
 
 const NAME_BYTES_MAX = 255
 
-/** Files with such names never go out. */
+/** Files with such names are uploaded only on request. */
 export const isConflictName = (name: string): boolean => name.includes('.from-') && ORIGIN.test(name)
 
 /** `count` is 1 for the first name that is tried. */

@@ -12,6 +12,10 @@ export interface FileEntry extends Stamps {
   readonly isExecutable: boolean
   /** It was modified shortly before the look, so it may change once more without a trace in its stamps. */
   readonly isFresh: boolean
+  /** Only its owner has any permission. */
+  readonly isPrivate?: true
+  /** A large result of an earlier command. A copy keeps it up to date if it has it, and does not download it otherwise. */
+  readonly isOptional?: true
 }
 
 /**
@@ -19,9 +23,32 @@ export interface FileEntry extends Stamps {
  * before its content, and the names in one folder are sorted by their UTF-16 code units.
  */
 export type Entry =
-  | { readonly kind: 'folder'; readonly path: string }
+  | { readonly kind: 'folder'; readonly path: string; readonly isPrivate?: true }
   | FileEntry
   | { readonly kind: 'link'; readonly path: string; readonly target: string }
+
+export const nameOf = (path: string): string => path.slice(path.lastIndexOf('/') + 1)
+
+/** Empty for a name at the top of the tree. */
+export const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf('/')))
+
+/** All folders above the paths. */
+export function foldersAbove(paths: Iterable<string>): Set<string> {
+  const folders = new Set<string>()
+  for (const path of paths)
+    for (let at = parentOf(path); at !== '' && !folders.has(at); at = parentOf(at)) folders.add(at)
+  return folders
+}
+
+export const isAtOrBelow = (path: string, root: string): boolean =>
+  path === root || path.startsWith(`${root}/`)
+
+/** The files and links that pass the test, with the folders above them. */
+export function selected(entries: readonly Entry[], passes: (entry: Entry) => boolean): Entry[] {
+  const chosen = new Set(entries.filter((entry) => entry.kind !== 'folder' && passes(entry)))
+  const folders = foldersAbove(Array.from(chosen, ({ path }) => path))
+  return entries.filter((entry) => chosen.has(entry) || folders.has(entry.path))
+}
 
 /**
  * Whether a symbolic link cannot lead out of its tree, whatever other links of the tree it passes. So `..` may only stand at the beginning: after a

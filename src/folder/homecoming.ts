@@ -12,21 +12,18 @@ export type Relation =
 interface HereNow {
   readonly isAsSent: () => boolean
   readonly relation: () => Relation
+  /** The command has seen a version of the file, and the one here is at least as long. */
+  readonly mayHaveGrown: boolean
 }
 
-/** `place`: there is nothing in its way. `replace`: what is here may go. `drop`: what is here stays alone. `beside`: both stay. */
+/** `place`: there is nothing in its way. `replace`: what is here may go. `drop`: the same is here already. `beside`: both stay. */
 type Placing = 'place' | 'replace' | 'drop' | 'beside'
 
+/** A file is replaced only by a command that has seen it. */
 export function decidePlacing(here: HereNow | undefined): Placing {
   if (here === undefined) return 'place'
   if (here.isAsSent()) return 'replace'
-  switch (here.relation()) {
-    case 'beginning_of_result':
-      return 'replace'
-    case 'same':
-    case 'continues_result':
-      return 'drop'
-    case 'other':
-      return 'beside'
-  }
+  const relation = here.relation()
+  if (relation === 'same') return 'drop'
+  return relation === 'beginning_of_result' && here.mayHaveGrown ? 'replace' : 'beside'
 }

@@ -15,6 +15,8 @@ interface IgnoreRule {
   readonly glob: Glob
   /** For patterns like `*.log`, which are common: the end of the name. */
   readonly ending: string | undefined
+  /** The one path that the line names, if it has no wildcard. */
+  readonly spelled: string | undefined
   /** The most slashes that a path may have which the pattern names. */
   readonly slashesMax: number
 }
@@ -58,6 +60,11 @@ export class IgnoreFile {
     )
   }
 
+  /** Whether a line names exactly this path, or something below it, without a pattern. */
+  spellsOut(path: string, below: boolean): boolean {
+    return this.rules.some(({ spelled }) => (below ? spelled?.startsWith(`${path}/`) : spelled === path))
+  }
+
   /** Returns the rule that decides about a path, which begins at the folder of this file. Both are byte strings. */
   ruleFor(name: string, path: string, isFolder: boolean): IgnoreRule | undefined {
     const named = (isFolder ? this.folderNames : this.fileNames).get(name) ?? -1
@@ -95,7 +102,9 @@ function parseRule(line: string): IgnoreRule | undefined {
   const slashesMax = glob.some(({ kind }) => kind === 'deep' || kind === 'folders')
     ? Number.POSITIVE_INFINITY
     : countSlashes(path)
-  return { text, isNegated, isForFolders, isForNames, literal, glob, ending, slashesMax }
+  const isSpelled = glob.every(({ kind }) => kind === 'byte')
+  const spelled = isSpelled ? path.replace(/\\(.)/gs, '$1') : undefined
+  return { text, isNegated, isForFolders, isForNames, literal, glob, ending, spelled, slashesMax }
 }
 
 const countSlashes = (path: string): number => path.split('/').length - 1

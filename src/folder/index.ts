@@ -2,15 +2,32 @@
  * folder: which files of a folder travel with a command, and what happens to each file that comes back. It decides from lists of entries, and reads
  * no disk: `files` looks at folders and moves the bytes.
  */
-export { chooseDeletions, type KeptCopy, roomFor } from './clean-up.ts'
-export { compareFolder, haveSameStamps, type PlacedFile, type WantedFile } from './comparison.ts'
+export { type CheckpointFile, judgeCheckpoints } from './checkpoint-files.ts'
+export { chooseDeletions, type KeptCopy, roomFor, usableBytes } from './clean-up.ts'
+export {
+  compareFolder,
+  type FolderChanges,
+  haveSameStamps,
+  isUnchanged,
+  type PlacedFile,
+  type WantedFile,
+} from './comparison.ts'
 export { conflictName } from './conflict-name.ts'
 export type { Entry, FileEntry, Stamps } from './entry.ts'
-export { linkStaysInside } from './entry.ts'
+export { foldersAbove, isAtOrBelow, linkStaysInside, nameOf, parentOf, selected } from './entry.ts'
 export { decidePlacing, type Relation } from './homecoming.ts'
 export { IgnoreFile, lineFor } from './ignore-file.ts'
 export { largestFolder } from './largest-folder.ts'
-export { isEnvironment, isMachineName } from './machine.ts'
+export {
+  CACHE_TAG,
+  isDisposable,
+  isEnvironment,
+  isMachineFolder,
+  isMachineName,
+  isRepositoryName,
+  NODE_FILES,
+  OWN_FOLDER,
+} from './machine.ts'
 export { decodeManifest, encodeManifest, readColumns } from './manifest.ts'
 export {
   type DiskNames,
@@ -18,4 +35,6 @@ export {
   findCollision,
   textNameOf,
 } from './names.ts'
-export { FolderRules, type IgnoreFiles, type LeftOutReason } from './rules.ts'
+export { FolderRules, type IgnoreFiles, type LeftOutReason, MACHINE } from './rules.ts'
+export { smallestWithin } from './smallest.ts'
+export { isHarmless, isSteeringName } from './steering.ts'

@@ -11,6 +11,9 @@ const KIND = { folder: 0, file: 1, link: 2 } as const
 const KIND_BITS = 3
 const EXECUTABLE = 4
 const FRESH = 8
+/** Version 0.2 ignores these two. */
+const PRIVATE = 16
+const OPTIONAL = 32
 const NUMBERS = 4
 
 const columnsSchema = z.strictObject({
@@ -28,10 +31,9 @@ export function encodeManifest(entries: readonly Entry[]): Uint8Array {
   let at = 0
   for (const [index, entry] of entries.entries()) {
     texts.push(entry.path)
-    kinds[index] = KIND[entry.kind]
+    kinds[index] = flagsOf(entry)
     if (entry.kind === 'link') texts.push(entry.target)
     if (entry.kind !== 'file') continue
-    kinds[index] = KIND.file | (entry.isExecutable ? EXECUTABLE : 0) | (entry.isFresh ? FRESH : 0)
     numbers[at++] = entry.size
     numbers[at++] = entry.mtimeMs
     numbers[at++] = entry.ctimeMs
@@ -43,6 +45,18 @@ export function encodeManifest(entries: readonly Entry[]): Uint8Array {
     texts: new TextEncoder().encode(texts.join('\0')),
     numbers: new Uint8Array(numbers.buffer, 0, at * Float64Array.BYTES_PER_ELEMENT),
   })
+}
+
+function flagsOf(entry: Entry): number {
+  if (entry.kind === 'link') return KIND.link
+  const flags = KIND[entry.kind] | (entry.isPrivate ? PRIVATE : 0)
+  if (entry.kind === 'folder') return flags
+  return (
+    flags |
+    (entry.isExecutable ? EXECUTABLE : 0) |
+    (entry.isFresh ? FRESH : 0) |
+    (entry.isOptional ? OPTIONAL : 0)
+  )
 }
 
 /** The columns of a manifest. Its texts are those of all entries in a row, and so are its numbers. */
@@ -85,7 +99,8 @@ export function decodeManifest(bytes: Uint8Array): Entry[] {
     const path = text()
     const flag = flags[index] ?? 0
     order.take(path, kind === 'folder')
-    if (kind === 'folder') entries.push({ kind, path })
+    const privacy = (flag & PRIVATE) === 0 ? undefined : ({ isPrivate: true } as const)
+    if (kind === 'folder') entries.push({ kind, path, ...privacy })
     else if (kind === 'link') entries.push({ kind, path, target: safeTarget(path, text()) })
     else
       entries.push({
@@ -97,6 +112,8 @@ export function decodeManifest(bytes: Uint8Array): Entry[] {
         mtimeMs: number(),
         ctimeMs: number(),
         ino: number(),
+        ...privacy,
+        ...((flag & OPTIONAL) !== 0 && { isOptional: true }),
       })
   }
   if (word !== texts.length - 1 || value !== numbers.length)

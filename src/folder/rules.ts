@@ -1,11 +1,11 @@
 /**
- * Which names of a folder go along with a command. `.populiignore` has the last word over `.gitignore`, and `--with` over both; what belongs to one
- * machine never goes. There is one `FolderRules` for each folder of the walk.
+ * Which names of a folder go along with a command. `.populiignore` has the last word over `.gitignore`, and `--with` over both. What belongs to one
+ * machine goes only if `--with` spells it out. There is one `FolderRules` for each folder of the walk.
  */
 import { isConflictName } from './conflict-name.ts'
 import { toBytes } from './glob.ts'
 import type { IgnoreFile } from './ignore-file.ts'
-import { isMachineName } from './machine.ts'
+import { isMachineName, OWN_FOLDER } from './machine.ts'
 
 /** Why a name does not go along. */
 export interface LeftOutReason {
@@ -40,7 +40,9 @@ interface Place {
   readonly inherited: LeftOutReason | undefined
 }
 
-const MACHINE: LeftOutReason = { because: 'machine' }
+export const MACHINE: LeftOutReason = { because: 'machine' }
+/** A name such as `notes.from-attic-98.md`. No file names it. */
+const SECOND_VERSION: LeftOutReason = { because: 'ignored' }
 
 export class FolderRules {
   private readonly place: Place
@@ -76,7 +78,9 @@ export class FolderRules {
 
   /** Returns why a name stays here, or undefined when it goes along. */
   reasonAgainst(name: string, isFolder: boolean): LeftOutReason | undefined {
-    if (isMachineName(name) || isConflictName(name)) return MACHINE
+    const special = isMachineName(name) ? MACHINE : isConflictName(name) ? SECOND_VERSION : undefined
+    if (special !== undefined)
+      return name !== OWN_FOLDER && this.isSpelledOut(name, false) ? undefined : special
     const { git, populi, asked, isAsked, inherited } = this.place
     const bytes = toBytes(name)
     const path = this.place.path + bytes
@@ -86,6 +90,12 @@ export class FolderRules {
     if (inherited !== undefined || isAsked) return inherited
     const decision = decide(git, bytes, path, isFolder)
     return decision === 'goes' ? undefined : decision
+  }
+
+  /** Whether `--with` names this very path, or with `below` one in it. */
+  isSpelledOut(name: string, below: boolean): boolean {
+    const { file, base } = this.place.asked
+    return file.rules.length > 0 && file.spellsOut((this.place.path + toBytes(name)).slice(base), below)
   }
 
   /** Whether something below a folder that stays here may go along all the same. */

@@ -236,8 +236,9 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
 
   async results(id: TaskId, { does, attempt }: ResultsRequest): Promise<TaskView> {
     const { homecoming, task } = this.init.node.submitter.find(taskId(id))
-    await (does === 'get' ? homecoming.get(attempt) : homecoming.drop(attempt))
-    return taskView(task.record)
+    const home = await (does === 'get' ? homecoming.get(attempt) : homecoming.drop(attempt))
+    const view = taskView(task.record)
+    return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
   }
 
   explain(id: TaskId): ExplanationView {
@@ -302,8 +303,12 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     }
   }
 
-  readonly retry: NodeControl['retry'] = async (id, request) =>
-    this.submit(repeatedTask(this.init.node.submitter.find(taskId(id)).task.record, request))
+  readonly retry: NodeControl['retry'] = async (id, request) => {
+    const { task, homecoming } = this.init.node.submitter.find(taskId(id))
+    const repeated = repeatedTask(task.record, request)
+    await homecoming.checkpoints(true)
+    return this.submit(repeated)
+  }
 
   /** @returns the request as this node executes it: a task for an old worker runs here and is handed over. */
   private accepted(asked: RunRequest): RunRequest {

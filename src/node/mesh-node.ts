@@ -135,6 +135,7 @@ export class MeshNode {
     this.files = nodeFiles({
       ...{ ...init, rights, rpc: this.rpc, orders: this.orders, logger: logger.child({ room: 'files' }) },
       isTooOld: (peer) => this.features.lacks(peer, 'files'),
+      lacksLiveResults: (peer) => this.features.lacks(peer, 'live_results'),
     })
     this.worker = this.createWorker()
     this.queue = new PlacementQueue(init, this)

@@ -223,7 +223,22 @@ export const outcomeSchema = z.object({
   /** Additive: how long the worker slept or stood still shortly before this end. */
   sleptMs: z.number().int().positive().optional(),
   /** Additive: what the command made or changed in the folder that went along. The worker keeps it for the submitter. */
-  files: z.object({ files: count, bytes: count, deleted: count }).optional(),
+  files: z
+    .object({
+      ...{ files: count, bytes: count, deleted: count },
+      /** New folders without content, and what stays in the copy. */
+      folders: count.optional(),
+      stays: z
+        .array(
+          z.object({
+            path: z.string().max(LIMITS.copyPathCharsMax),
+            because: z.string().max(LIMITS.idBytesMax),
+          }),
+        )
+        .max(LIMITS.placedNamesMax)
+        .optional(),
+    })
+    .optional(),
 })
 export type Outcome = z.output<typeof outcomeSchema>
 

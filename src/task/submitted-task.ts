@@ -31,6 +31,7 @@ import { type Home, isPlacedAnew, NewestAttempt } from './newest-attempt.ts'
 import { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
 import { isArrayAtWork, memberEnded } from './task-array.ts'
+import { noteFolder } from './task-folder.ts'
 import { beginRound, isInRound, onRoundEvent } from './task-group.ts'
 import type { TaskRecord } from './task-record.ts'
 import { isMember, membershipOf } from './work.ts'
@@ -90,6 +91,7 @@ export class SubmittedTask {
     this.book.begin(now)
     if (event.type === 'files-home' && event.attempt !== undefined)
       noteEarlierFiles(this.book, event.attempt, event.home)
+    else if (event.type === 'folder-noted') noteFolder(this.book, event.change)
     else if (this.book.isEnded) this.afterEnd(event)
     else this.dispatch(event)
     if (this.book.isEnded && this.record.outcome === undefined) setAttemptAside(this.book)
@@ -147,6 +149,7 @@ export class SubmittedTask {
       case 'round-ended':
         return onRoundEvent(this.book, event, (why) => this.place(why))
       case 'files-home':
+      case 'folder-noted':
         return undefined
       case 'recovered':
         return hasMembers(this.record) ? undefined : this.onRecovered(event.outputEnd)

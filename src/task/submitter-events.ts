@@ -71,6 +71,11 @@ export type SubmitterEvent =
       readonly position: number
       readonly isCompleted: boolean
       readonly how: string
+      readonly home?: ComeHome | undefined
+    }
+  | {
+      readonly type: 'folder-noted'
+      readonly change: Pick<NonNullable<TaskRecord['folder']>, 'git' | 'checkpoint'>
     }
   /** All members of the group have their leases, GPUs and files, and reach each other. */
   | { readonly type: 'round-agreed'; readonly meeting: Meeting }

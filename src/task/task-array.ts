@@ -6,7 +6,8 @@ import { present, type TaskId, taskId } from '../base/index.ts'
 import { numbersOf, type Ranges, rangesText, sizeOfRanges } from '../base/values/index.ts'
 import type { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
-import type { TaskRecord } from './task-record.ts'
+import { addHomes } from './task-folder.ts'
+import type { ComeHome, TaskRecord } from './task-record.ts'
 
 type TaskArray = NonNullable<TaskRecord['array']>
 
@@ -49,7 +50,7 @@ export function progressText({ indices, next, open, failed }: TaskArray): string
 
 export function memberEnded(
   book: RecordKeeper,
-  { position, isCompleted, how }: Extract<SubmitterEvent, { type: 'member-ended' }>,
+  { position, isCompleted, how, home }: Extract<SubmitterEvent, { type: 'member-ended' }>,
 ): void {
   const { array: before, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = book.record
   if (before?.open.includes(position) !== true) return
@@ -60,9 +61,14 @@ export function memberEnded(
   const open = [...before.open.filter((one) => one !== position), ...made]
   const failed = isCompleted ? before.failed : [...before.failed, index]
   const array = { ...before, next: next + made.length, open, failed }
+  const { folder } = book.record
   book.update({ array })
+  if (folder !== undefined && home?.state === 'home')
+    book.update({
+      folder: { ...folder, home: folder.home === undefined ? home : addHomes(folder.home, home) },
+    })
   book.mustWrite()
-  print(book, `${index}: ${how}`)
+  print(book, `${index}: ${how}${besideText(home)}`)
   if (open.length > 0) return
   const missing = notCompleted(array)
   if (missing.length === 0) return book.finish('completed', { reason: 'array_ended' })
@@ -76,6 +82,12 @@ export function memberEnded(
   const error = `${missing.length} of ${sizeOfRanges(indices)} members did not complete; \`populi logs ${book.record.taskId}\` names them`
   if (cancelRequested) book.cancelled(error)
   else book.finish('failed', { reason: isLate ? 'timed_out' : 'array_ended', error })
+}
+
+function besideText(home: ComeHome | undefined): string {
+  const [first, ...others] = home?.beside ?? []
+  if (first === undefined) return ''
+  return `; its ${first.path} was saved as ${first.as}${others.length === 0 ? '' : `, with ${others.length} more conflicts`}`
 }
 
 function print(book: RecordKeeper, line: string): void {

@@ -11,6 +11,7 @@ import { LIMITS, present, type Reason, type TaskId } from '../base/index.ts'
 import type { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
 import { memberId } from './task-array.ts'
+import { addHomes } from './task-folder.ts'
 import type { ComeHome, TaskRecord } from './task-record.ts'
 import type { GroupMember } from './work.ts'
 
@@ -134,12 +135,3 @@ function homeOf(members: readonly TaskRecord[]): ComeHome | undefined {
   )
   return first && others.reduce(addHomes, first)
 }
-
-const addHomes = (one: ComeHome, other: ComeHome): ComeHome => ({
-  ...other,
-  files: one.files + other.files - other.names.filter((name) => one.names.includes(name)).length,
-  bytes: one.bytes + other.bytes,
-  names: [...new Set([...one.names, ...other.names])],
-  beside: [...one.beside, ...other.beside],
-  stayed: [...new Set([...one.stayed, ...other.stayed])],
-})

@@ -98,7 +98,11 @@ const comeHomeSchema = z.object({
   /** The largest of them. */
   names: z.array(z.string()).default([]),
   /** Files that were changed here as well, and the names under which the results lie beside them. */
-  beside: z.array(z.object({ path: z.string(), as: z.string() })).default([]),
+  beside: z.array(z.object({ path: z.string(), as: z.string(), because: z.string().optional() })).default([]),
+  /** Conflicts that `beside` does not list. */
+  moreBeside: z.number().optional(),
+  /** Results that may not be written where they belong. */
+  refused: z.array(z.string()).optional(),
   /** Files that the command deleted, and that are still here. */
   stayed: z.array(z.string()).default([]),
   atUnixMs: unixMs.optional(),
@@ -125,6 +129,18 @@ const folderSchema = z.object({
   deletes: z.boolean(),
   /** Paths that go along although they are ignored, for another look at the folder. */
   also: z.array(z.string()).readonly().optional(),
+  keep: z.array(z.string()).readonly().optional(),
+  /** The first and last ids of the tasks that it comes after, directly or not. Their results go along whatever their size. */
+  after: z
+    .array(z.tuple([z.number(), z.number()]).readonly())
+    .readonly()
+    .optional(),
+  /** The commit with which the folder went along. */
+  git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional(),
+  /** The newest checkpoint that this node has fetched. `home` is set once they were put into the folder. */
+  checkpoint: z
+    .object({ path: z.string(), atUnixMs: unixMs, attempt: z.number(), home: comeHomeSchema.optional() })
+    .optional(),
   /** Each attempt takes the folder as it is then, because people and other tasks go on working in it. */
   followsChanges: z.boolean().optional(),
   /** Absent until the results have been asked for. */

@@ -27,7 +27,7 @@ it.each([
   expect(control.copied).toEqual([{ from, to }])
 })
 
-it.each([[['', '.']], [['attic:', '.']], [['a', '']], [['a']], [['a', 'b', 'nas:']]])(
+it.each([[['', '.']], [['attic:', '.']], [['a', '']], [['a']], [['a/x', 'b/x', 'nas:']]])(
   '%j is wrong use',
   async (args) => {
     const control = new FakeControl()

@@ -80,7 +80,7 @@ env = { STEPS = 500, DEBUG = true, NAME = "a=b" }
       path: root,
       inside: 'src',
       deletes: true,
-      also: ['data', 'models'],
+      alsoIfThere: ['data', 'models'],
       setup: { run: 'uv sync', when: ['uv.lock', 'src/pyproject.toml'] },
     },
   })
@@ -93,7 +93,7 @@ test('options on the command line win, and --env and --with add', async () => {
     on: 'nas',
     env: { A: '1', B: '2' },
     demand: { resources: { gpus: 2, labels: ['fast'] } },
-    folder: { also: ['data', 'src/deep'] },
+    folder: { also: ['src/deep'], alsoIfThere: ['data'] },
   })
 })
 
@@ -154,10 +154,28 @@ test('a file that Windows has saved is read', async () => {
   expect((await asked())?.on).toBe('nas')
 })
 
+test('R26: the home folder and the folders above it are refused', async () => {
+  for (const cwd of [home, join(home, '..'), '/']) {
+    const { code, err } = await run(['--files'], { cwd })
+    expect([code, err]).toEqual([2, expect.stringContaining('your whole home folder')])
+  }
+  expect(control.runs).toEqual([])
+})
+
+test('`keep` adds up, and `with` of the file may name what does not exist yet', async () => {
+  write('keep = ["target"]\nwith = ["src", "data"]')
+  expect((await asked(['--keep', 'deep'], { cwd: join(root, 'src') }))?.folder).toMatchObject({
+    keep: ['target', 'src/deep'],
+    also: ['src'],
+    alsoIfThere: ['data'],
+  })
+})
+
 test('the search ends at the home folder, whose own file counts only there', async () => {
   write('', home)
   expect((await asked())?.folder).toBeUndefined()
-  expect((await asked([], { cwd: home }))?.folder?.path).toBe(home)
+  write('on = "attic"\nfiles = false', home)
+  expect((await asked([], { cwd: home }))?.on).toBe('attic')
   // The nearest file counts.
   write('', join(home, 'work'))
   write('', join(root, 'src'))

@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from 'vitest'
@@ -69,14 +69,13 @@ describe('2 real nodes run the commands of a folder with a populi.project.toml',
     const setup = (name: string) => `mkdir -p ${name} && touch ${name}/made`
     const told = (name: string) => `populi: setup: ${setup(name)}\n`
     const list = (name: string) => run(`ls ${name}`)
-    for (const [name, again] of [
-      ['build', told('build')],
-      ['node_modules', ''],
-    ] as const) {
+    for (const name of ['node_modules', 'build']) {
       await project(`on = "b"\nsetup = "${setup(name)}"`)
       expect(await list(name)).toStrictEqual({ code: 0, out: 'made\n', err: told(name) })
-      expect(await list(name)).toStrictEqual({ code: 0, out: 'made\n', err: again })
+      expect(await list(name)).toStrictEqual({ code: 0, out: 'made\n', err: '' })
     }
+    await rm(join(folder, 'build'), { recursive: true })
+    expect(await list('build')).toStrictEqual({ code: 0, out: 'made\n', err: told('build') })
   })
 
   it('a program of a virtual environment runs when the setup makes it there', async () => {

@@ -59,7 +59,7 @@ test('what belongs to the machine, and links that lead out, are no results', () 
   symlinkSync('/etc', join(folder, 'out'))
   symlinkSync(join(folder, 'runs/8'), join(folder, 'runs/latest'))
   const { entries } = collectResults(folder, new Map(), into)
-  expect(paths(entries)).toEqual(['runs', 'runs/8', 'runs/8/loss.csv', 'runs/latest', 'src'])
+  expect(paths(entries)).toEqual(['runs', 'runs/8', 'runs/8/loss.csv', 'runs/latest'])
   expect(entries.at(3)).toMatchObject({ target: '8' })
 })
 

@@ -83,8 +83,8 @@ it('makes room by the copy that has been unused longest, but not while a command
   ).toMatchObject({ copies: 1 })
   const left = ['taken', 'half', 'old', 'new'].map((id) => exists(`workspaces/${id}`))
   expect(left).toEqual([true, true, false, true])
-  // The execution of this copy was lost together with its node.
-  expect(exists('workspaces/lost/.populi/execution')).toBe(false)
+  // The execution of this copy was lost together with its node, and its results are still in it.
+  expect(exists('workspaces/lost')).toBe(true)
 })
 
 it('deletes the descriptions of sent folders whose tasks are over', async () => {

@@ -30,7 +30,7 @@ const going = (also: readonly string[] = [], at = folder): string[] =>
   )
 
 describe('what belongs to one machine', () => {
-  test('stays here, also if --with names it', () => {
+  test('stays here, and --with is refused for a virtual environment', () => {
     write({
       '.git/HEAD': '',
       'env/pyvenv.cfg': '',
@@ -40,7 +40,8 @@ describe('what belongs to one machine', () => {
       'notes.from-attic-98.md': '',
       'notes.md': '',
     })
-    const { entries, leftOut } = lookAt(folder, ['env'])
+    expect(() => lookAt(folder, ['env'])).toThrow('env is made for this machine')
+    const { entries, leftOut } = lookAt(folder, [])
     expect(entries.map(({ path }) => path)).toEqual(['notes.md', 'web'])
     expect(leftOut).toContainEqual({ path: 'env', because: 'machine', bytes: 6 })
   })

@@ -315,7 +315,7 @@ describe('a file that comes home', () => {
     })
     const other = mkdtempSync(join(existsSync('/dev/shm') ? '/dev/shm' : tmpdir(), 'populi-other-'))
     onTestFinished(() => rmSync(other, { recursive: true }))
-    write(other, { b: 'ne' })
+    write(other, { b: 'new' })
     symlinkSync(other, join(request.folder, 'runs'))
     expect(placeHome(request)).toMatchObject({ files: 2, beside: [] })
     expect(read(other)).toEqual({ a: 'new', b: 'new' })
@@ -326,7 +326,7 @@ describe('a file that comes home', () => {
   test('lies in a folder with another name when a file here has that of its folder', () => {
     const { folder, home } = place({ here: { runs: 'mine' }, back: { 'runs/7/a': '1' } })
     expect(read(folder)).toEqual({ runs: 'mine', 'runs.from-attic-98/7/a': '1' })
-    expect(home.beside).toEqual([{ path: 'runs', as: 'runs.from-attic-98' }])
+    expect(home.beside).toEqual([{ path: 'runs', as: 'runs.from-attic-98', because: 'unseen' }])
   })
 
   const failing = (code: string, isFailing: (path: string) => boolean): Moves => {

@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs'
 import { type AddressInfo, createServer } from 'node:net'
-import { join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { contentOf, Pair, temporaryFolder, write } from './support.ts'
 
@@ -56,7 +56,8 @@ describe('a folder that is sent to another machine', () => {
     await pair.send({ execution: 'second' })
     const kept = { '.venv/': 'folder', 'node_modules/': 'folder' }
     const found = contentOf(folder)
-    expect(found).toMatchObject({ ...contentOf(pair.folder), ...kept })
+    // A changed file is newer than what the first command has built from it.
+    expect(found).toMatchObject({ ...contentOf(pair.folder), ...kept, 'a.txt': { content: 'A' } })
     expect(Object.keys(found).filter((path) => /made|d\.txt/.test(path))).toEqual([])
   })
 
@@ -123,18 +124,6 @@ describe('a folder that is sent to another machine', () => {
 })
 
 describe('a transfer fails with a reason', () => {
-  test.each([
-    ['changed', (path: string) => writeFileSync(path, 'new')],
-    ['deleted', (path: string) => rmSync(path)],
-  ])('when a file was %s after the look', async (_, change) => {
-    const pair = new Pair()
-    write(pair.folder, { 'b/notes.md': 'old', a: 'a' })
-    const from = await pair.offer()
-    change(join(pair.folder, 'b/notes.md'))
-    const failure = expect(pair.fill(from)).rejects
-    await failure.toMatchObject({ code: 'files.changed', message: expect.stringContaining('b/notes.md') })
-  })
-
   test('when the disk has no room for the files', async () => {
     const pair = new Pair()
     write(pair.folder, { huge: '' })
@@ -226,7 +215,9 @@ describe('a copy to a path of the user', () => {
     const to = join(temporaryFolder(), 'llama.gguf')
     write(pair.folder, { 'model.gguf': bytes(MIB) })
     const from = await pair.offer({ kind: 'path', path: join(pair.folder, 'model.gguf') })
-    for (const _ of [1, 2]) expect(await pair.copy(from, to)).toEqual({ files: 1, bytes: MIB })
+    write(dirname(to), { [basename(to)]: 'old' })
+    expect(await pair.copy(from, to)).toEqual({ files: 1, bytes: MIB })
+    expect(await pair.copy(from, to)).toEqual({ files: 0, bytes: 0, unchanged: 1 })
     expect(readFileSync(to).equals(bytes(MIB))).toBe(true)
     expect(existsSync(join(to, '../.populi'))).toBe(false)
   })

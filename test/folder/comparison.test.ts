@@ -52,5 +52,5 @@ test('what is not wanted goes, content before its folder, and also what has the 
   const order = remove.map(({ path }) => path)
   expect(order.toSorted()).toEqual(['a', 'a/b', 'a/b/c', 'd', 'e'])
   expect(order.filter((path) => path.startsWith('a'))).toEqual(['a/b/c', 'a/b', 'a'])
-  expect({ links, folders }).toEqual({ links: [link('d', 'y')], folders: ['e'] })
+  expect({ links, folders }).toEqual({ links: [link('d', 'y')], folders: [{ kind: 'folder', path: 'e' }] })
 })

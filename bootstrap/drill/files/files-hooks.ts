@@ -16,11 +16,7 @@ const arriving = hook('file-placer.ts', { class: 'FilePlacer', method: 'place' }
 
 export const FILES_HOOKS = {
   // Everything was looked at, and nothing is noted.
-  'folder seen': hook(
-    'placed-results.ts',
-    { class: 'PlacedResults', method: 'unchangedIn' },
-    { isBlocking: true },
-  ),
+  'folder seen': hook('snapshots.ts', { class: 'Snapshots', method: 'take' }, { isBlocking: true }),
   'file arriving at the worker': arriving,
   // All results have left the copy, and no list of them is there.
   'results moved, not noted': hook(

@@ -46,10 +46,10 @@ export const FILES_ERRORS = {
     '`populi tasks` shows the tasks whose files are kept',
   ),
   'files.changed': entry(
-    '{path} was changed or deleted before it was sent',
+    '{path} was changed or deleted while it was sent',
     409,
     4,
-    'try again when no program writes to it, or name it in `.populiignore` so that it stays here',
+    'try again when no program rewrites it',
   ),
   'files.disk_full': entry(
     'there is no room for {path}: the disk is full',
@@ -62,6 +62,36 @@ export const FILES_ERRORS = {
     507,
     6,
     'free some space on that disk, or choose another machine with `--on`',
+  ),
+  'files.no_room_here': entry(
+    'the files need {needed} MB, which would leave too little of the {free} MB of free space on the disk that holds {path}',
+    507,
+    6,
+    'free some space on that disk; the files wait, and `populi files TASK --get` downloads them at once',
+  ),
+  'files.folder_gone': entry(
+    'the folder {folder} does not exist any more',
+    404,
+    3,
+    'move it back or make it anew; the files wait, and `populi files TASK --get` downloads them at once',
+  ),
+  'files.not_with': entry(
+    '--with cannot upload {path}: {why}',
+    400,
+    2,
+    'leave the option out; `populi cp` copies single files and folders to another machine',
+  ),
+  'files.whole_home': entry(
+    '{path} would be uploaded with your whole home folder, including your keys',
+    400,
+    2,
+    'change to the folder of the project with `cd`, or copy single paths with `populi cp`',
+  ),
+  'files.ambiguous_target': entry(
+    '{path} is a folder with the name of the source, and is not known as an earlier copy of it',
+    409,
+    2,
+    'name {path}/ with the slash to copy into that folder, or {parent}/ to write over its files',
   ),
   'files.no_room_there': entry(
     '{node} has {room} of room for files, and this folder needs {needed}',
@@ -92,7 +122,7 @@ export const FILES_ERRORS = {
     '{folder} has more than {max} files and folders, most of them in {largest}',
     413,
     4,
-    'if the command does not need {largest}, name it in `.populiignore`',
+    'if the command does not need {largest}, name it in `.populiignore`; if commands have made it, name it with `--keep`',
   ),
   'files.same_name': entry(
     '{path} and {other} are one name on the disk of the other machine',
@@ -129,6 +159,18 @@ export const FILES_ERRORS = {
     409,
     4,
     'update populi on {node} and start it again',
+  ),
+  'files.needs_update': entry(
+    'the version of populi on {node} cannot reach into the folder of a task',
+    409,
+    4,
+    'update populi on {node}; until then, `populi exec TASK -- cat FILE` prints a file of a running task',
+  ),
+  'files.not_running': entry(
+    'task {taskId} is {state}, so it has no folder that could be used',
+    409,
+    4,
+    '`populi task {taskId}` shows its state; files can be copied into a task only while it runs',
   ),
   'files.all_here': entry(
     'both paths are on this machine',

@@ -18,8 +18,38 @@ export const FILES_LIMITS = {
   placedNamesMax: 20,
   /** Files that a command has deleted, and that a message names. */
   deletedNamesMax: 100,
-  /** Results of earlier commands that are remembered for one folder, so that the next command can replace them. They take 1 MB. Above the limit, the oldest are forgotten, and a new version lies beside them. */
-  placedResultsMax: 10_000,
+  /** Results of earlier commands that are remembered for one folder, so that the next command sees them although git ignores them. Above the limit, the oldest are forgotten and are named as left out. */
+  placedResultsMax: 400_000,
+  /** Ignored results of earlier commands that are uploaded to a machine which lacks them, the smallest first. The others are named, and `--with` uploads them. */
+  resultsUploadedBytesMax: 100 * MiB,
+  /** Tasks before a task with `--after` whose results are uploaded whatever their size. Beyond the limit, the earliest count like any other results. */
+  resultsNeededTasksMax: 256,
+  /** Paths that `--keep` can name for one task. */
+  keptPathsMax: 256,
+  /** Length of the path of a result within its folder. Deeper ones stay in the copy and are named, because Linux opens no path above 4096 bytes. */
+  resultPathBytesMax: 3000,
+  /** Conflicts, and paths that were not downloaded, that the record of one task names. The others are only counted. */
+  namedPathsMax: 100,
+  /** Files that are examined to tell whether a command has written into a folder that stays on the worker. */
+  keptFolderProbesMax: 300,
+  /** A file above this size is in the snapshot of a task only where the file system can clone it. Otherwise the task gets it as it is at the upload, and says so. */
+  folderSnapshotFileBytesMax: 16 * MiB,
+  /** What is copied for the snapshot of one folder, the smallest files first. The others are treated like large files. */
+  folderSnapshotBytesMax: 256 * MiB,
+  /** All snapshots of a node together. Unchanged files are shared between them. Beyond the limit, changed files are treated like large ones. */
+  folderSnapshotsBytesMax: 4096 * MiB,
+  /** Files on disk that one snapshot consists of. Above the limit it is written anew, and further large files are not cloned. */
+  folderSnapshotPacksMax: 64,
+  /** The newest snapshot of a folder, and the record of a `populi cp`, speed up the next one for this long. */
+  reusedRecordsKeptMs: 14 * 24 * 3_600_000,
+  /** Free space that a download leaves on a disk of more than 20 GiB. Results that would take it wait at their worker. */
+  downloadReserveBytesMax: 1024 * MiB,
+  /** What a command has saved after Ctrl-C is downloaded at once up to this size. More waits for `populi files --get`. */
+  interruptedResultsBytesMax: 256 * MiB,
+  /** Time for each call of git. After it, the folder is uploaded without git's view of it. */
+  gitCallMsMax: 30_000,
+  /** A file that is still being written holds back the other checkpoints in its subfolder until it is this old. Then it counts as a log. */
+  checkpointWriteMsMax: 600_000,
   /** Attempts to place a result while a program keeps changing the file that is there. After them, both versions stay. */
   placeAttemptsMax: 5,
   /** Copies by `populi cp` that a node makes or offers for others at a time. Above the limit, new ones are refused with `limit.exceeded`. */

@@ -1,11 +1,13 @@
+import { posix } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, unreachable } from '../../base/index.ts'
+import { CodedError, toCodedError, unreachable } from '../../base/index.ts'
 import { type CopyNotice, type CopyRequestView, toJson } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { FilesLine } from '../files-line.ts'
 import { absolutePath, type CliIo } from '../io.ts'
-import { copiedText } from '../render/files.ts'
+import { copiedText, namedText } from '../render/files.ts'
 import { paintFor } from '../render/paint.ts'
+import { printable } from '../render/text.ts'
 
 type End = CopyRequestView['from']
 
@@ -15,34 +17,63 @@ export function addCp(cli: Cli, program: Command): void {
     program,
     'cp',
     {
-      summary: 'copy a file or folder from one machine to another',
+      summary: 'copy files and folders between machines, or from and to a task',
       description:
-        'Relative paths on another machine begin in its home folder. A target that is a folder gets the copy into it. If the connection breaks, the copy continues when it is back; after Ctrl-C, the same command continues it. The other machine must lend itself (`populi lend on`).',
+        'Relative paths on another machine begin in its home folder, and those of a task where its command runs. A target that is a folder gets the copy into it. Only what differs from the target is sent. If the connection breaks, the copy continues when it is back; after Ctrl-C, the same command continues it. The other machine must lend itself (`populi lend on`).',
       examples: [
         'populi cp attic:models/llama.gguf .',
         'populi cp data nas:',
         'populi cp attic:runs/7 nas:backup/',
+        'populi cp 4711:runs/loss.csv .',
       ],
     },
-    async (_, [source = '', target = '']) => {
-      const from = endOf(cli.io, source)
-      if (from.path === '')
-        throw refused(
-          'source',
-          source,
-          'a file or folder, such as attic:notes.txt; attic:~ is the home folder',
-        )
+    async (_, paths) => {
+      const sources = paths.slice(0, -1).map((typed) => sourceOf(cli.io, typed))
+      const target = paths.at(-1) ?? ''
       if (target === '') throw refused('target', target, 'a path, such as . or attic:')
-      await copy(cli, { from, to: endOf(cli.io, target) })
+      const to = endOf(cli.io, target)
+      await copyAll(
+        cli,
+        sources,
+        sources.length === 1 || /(^|\/)$/.test(to.path) ? to : { ...to, path: `${to.path}/` },
+      )
     },
   )
-    .argument('<source>', 'a path here, or NODE:PATH; a name with a colon here is written ./a:b')
-    .argument('<target>', 'the same; `attic:` is the home folder of attic')
+    .argument('<source>', 'a path here, NODE:PATH or TASK:PATH; a name with a colon here is written ./a:b')
+    .argument(
+      '<target...>',
+      'the same; `attic:` is the home folder of attic. With more paths, the last one is a folder that gets all others',
+    )
     .option('-r, --recursive', 'accepted like that of `cp`: folders are always copied with what is in them')
 }
 
 const refused = (field: string, got: string, accepts: string): CodedError =>
   new CodedError('input.invalid', { field, got, accepts })
+
+function sourceOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
+  const from = endOf(io, typed)
+  if (from.path !== '') return from
+  throw refused('source', typed, 'a file or folder, such as attic:notes.txt; attic:~ is the home folder')
+}
+
+/** As with `cp`, a source that is missing does not hold back the others. */
+async function copyAll(cli: Cli, sources: readonly End[], to: End): Promise<void> {
+  for (const [name, same] of Map.groupBy(sources, ({ path }) => posix.basename(path)))
+    if (same.length > 1)
+      throw refused('source', name, 'different names, because one copy would replace the other')
+  let missing: CodedError | undefined
+  for (const from of sources) {
+    try {
+      await copy(cli, { from, to })
+    } catch (thrown) {
+      const error = toCodedError(thrown)
+      if (error.code !== 'files.absent') throw thrown
+      if (missing !== undefined) await cli.say(`populi: ${printable(missing.message)}\n`)
+      missing = error
+    }
+  }
+  if (missing !== undefined) throw missing
+}
 
 /** `C:\` begins a path and names no node. */
 function endOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
@@ -73,6 +104,11 @@ async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
       case 'waiting':
         return say(`${notice.node} cannot be reached; the copy continues when it is back`, 'yellow')
       case 'copied':
+        if (notice.skipped !== undefined)
+          await say(
+            `skipped what is neither a file, a folder nor a link to one: ${namedText(notice.skipped)}`,
+            'yellow',
+          )
         return say(copiedText(notice, here, cli.io.now() - begunMs), 'green')
       default:
         return unreachable(notice)

@@ -5,7 +5,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { FilesLine } from '../files-line.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { attemptOption } from '../options.ts'
-import { homeRemarks, homeText } from '../render/files.ts'
+import { homeRemarks, homeText, staysText } from '../render/files.ts'
 import { keptText } from '../render/kept.ts'
 import { type EarlierView, earlierText } from '../render/task.ts'
 import { printable } from '../render/text.ts'
@@ -29,7 +29,7 @@ export function addFiles(cli: Cli, program: Command): void {
     {
       summary: 'show what a machine keeps of the folders and results of tasks',
       description:
-        'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when their room is needed. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get brings them home.',
+        'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when their room is needed. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get brings them home. For a running task, --get fetches what it has made so far.',
       examples: ['populi files --on nas', 'populi files 62290318 --get'],
     },
     async (options, [task]) => {
@@ -65,7 +65,8 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
   const asked = await resultsOf(cli, id, { get, deletes, attempt })
   const detail = await cli.client.task(id)
-  const earlier = earlierMeant(detail, attempt)
+  const isInterim = get && attempt === undefined && asked.state === 'running'
+  const earlier = isInterim ? undefined : earlierMeant(detail, attempt)
   const isListed = !get && !deletes && !cli.json
   const unfetched = (detail.earlierAttempts ?? []).filter(({ files, home }) => files?.files && !home)
   if (isListed)
@@ -76,18 +77,30 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
     earlier === undefined || asked.folder === undefined
       ? asked
       : { ...asked, node: earlier.node, folder: { ...asked.folder, home: earlier.home } }
-  const { folder, state, node = 'the other machine' } = task
+  await sayResults(cli, task, options)
+}
+
+async function sayResults(
+  cli: Cli,
+  task: TaskView,
+  { get = false, delete: deletes }: FilesOptions,
+): Promise<void> {
+  const { taskId: id, folder, state, node = 'the other machine' } = task
   if (folder === undefined) throw new CodedError('task.files_absent', { taskId: id })
   if (get && folder.home?.state !== 'home') cli.exitCode = EXIT_NOT_NOW
   if (cli.json) return cli.answer(task, () => '')
-  const remarks = homeRemarks(task)
+  const remarks = [staysText(task, true) ?? [], homeRemarks(task)].flat()
   for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
   const home = folder.home && homeText(folder.home, cli.io.now())
   if (deletes) return cli.io.stdout.write(`${node} has deleted the files of task ${id}.\n`)
   if (home !== undefined) return cli.io.stdout.write(`${home}\n`)
   if (remarks.length > 0) return
-  const isOver = folder.home !== undefined || task.endedUnixMs !== undefined
-  const text = isOver ? 'it has made no files' : `it is ${state}, and its files come home when it has ended`
+  const isOver = task.endedUnixMs !== undefined
+  const now = state === 'running' ? `; \`populi files ${id} --get\` fetches what it has made so far` : ''
+  const text =
+    isOver || folder.home !== undefined
+      ? `it has made no files${isOver ? '' : ' so far'}`
+      : `it is ${state}, and its files come home when it has ended${now}`
   await cli.io.stdout.write(`task ${id}: ${text}\n`)
 }
 

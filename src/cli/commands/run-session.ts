@@ -18,7 +18,7 @@ import type { HomeTerminal } from '../home-terminal.ts'
 import type { EndingSignal } from '../io.ts'
 import { jsonOutput } from '../json-output.ts'
 import type { PassedInput } from '../passed-input.ts'
-import { alongText, homeRemarks, homeText } from '../render/files.ts'
+import { alongText, homeRemarks, homeText, staysText } from '../render/files.ts'
 import { type Colour, paintFor } from '../render/paint.ts'
 import { endOf, hintFor, leftText, reasonText, stateColour } from '../render/task.ts'
 import { printable, printableLines } from '../render/text.ts'
@@ -260,7 +260,10 @@ export class RunSession {
     const home = task.folder?.home && homeText(task.folder.home)
     const came = home === undefined ? '' : `; ${home}`
     const isNews = !ran || task.mayBeRunning === true || task.reason === 'out_of_memory'
-    await this.tell(`task ${endOf(task)}${came}${more}`, stateColour(task.state), isNews)
+    const isShown = isNews || (this.terminal !== undefined && home !== undefined)
+    await this.tell(`task ${endOf(task)}${came}${more}`, stateColour(task.state), isShown)
+    const stays = staysText(task)
+    if (stays !== undefined) await this.tell(stays, 'cyan')
     for (const remark of homeRemarks(task)) await this.tell(remark, 'yellow', true)
     if (!this.quiet) await this.tellLeft()
   }

@@ -7,7 +7,7 @@ import { FilesLine } from '../files-line.ts'
 import { refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
-import { alongText } from '../render/files.ts'
+import { alongText, unsavedText } from '../render/files.ts'
 import { duration } from '../render/time.ts'
 import { trainingRisk } from '../training-risk.ts'
 import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
@@ -64,6 +64,8 @@ export function addSubmit(cli: Cli, program: Command): void {
       const { sent } = task.folder ?? {}
       const remarks = [
         sent && alongText(sent, request.folder?.inside),
+        // A task that comes after others takes the folder as it is then.
+        sent && task.state !== 'running' && task.waits === undefined ? unsavedText(sent) : undefined,
         needText(task, request),
         await trainingRisk(cli, request, task.taskId),
         // A script needs only the id.

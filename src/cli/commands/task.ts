@@ -32,6 +32,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
   const since = (atUnixMs: number): string =>
     `${ago(cli.io.now() - atUnixMs)} (${new Date(atUnixMs).toISOString()})`
   const { deadlineUnixMs, endedUnixMs, cancelLatencyMs, timeoutMs } = task
+  const { git, checkpoint } = task.folder ?? {}
   const fields = renderFields(
     [
       ['task', task.taskId, 'bold'],
@@ -64,6 +65,8 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
         cancelLatencyMs === undefined ? undefined : `${cancelLatencyMs} ms from the request to the end`,
       ],
       ['output', outputText(task)],
+      ['commit', git && `${git.commit}${git.isDirty ? ', with uncommitted changes' : ''}`],
+      ['checkpoint', checkpoint && `${checkpoint.path}, fetched ${since(checkpoint.atUnixMs)}`],
       ...(task.earlierAttempts ?? []).map(
         (one) => [`attempt ${one.attempt}`, earlierText(task, one)] as const,
       ),

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { type TaskId, taskId } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOf } from '../exit-code.ts'
-import { homeRemarks } from '../render/files.ts'
+import { homeRemarks, staysText } from '../render/files.ts'
 import { awayText, endText } from '../render/task.ts'
 
 export function addWait(cli: Cli, program: Command): void {
@@ -39,7 +39,8 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
         if (!quiet) await sayIfAway(cli, taskId(id))
         const task = await cli.client.wait(taskId(id), leave.signal)
         if (!quiet) await cli.answer(task, (ended) => endText(ended, cli.io.now()))
-        if (!quiet && !cli.json) for (const remark of homeRemarks(task)) await cli.say(`populi: ${remark}\n`)
+        const remarks = quiet || cli.json ? [] : [staysText(task) ?? [], homeRemarks(task)].flat()
+        for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
         return exitCodeOf(task)
       }),
     )

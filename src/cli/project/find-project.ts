@@ -48,7 +48,7 @@ function currentFolder(io: Place): string | undefined {
 }
 
 /** Without symbolic links, as the system names the current folder. */
-function homeOf({ env }: Place): string {
+export function homeOf({ env }: Pick<Place, 'env'>): string {
   const home = env['HOME'] || homedir()
   try {
     return realpathSync(home)

@@ -1,7 +1,8 @@
 /**
- * Adds what `populi.project.toml` says to the options of `run` and `submit`. Options that were typed win, and `--env` and `--with` add to
- * the file.
+ * Adds what `populi.project.toml` says to the options of `run` and `submit`. Options that were typed win, and `--env`, `--with` and `--keep`
+ * add to the file.
  */
+import { existsSync } from 'node:fs'
 import type { Command } from 'commander'
 import { shownText } from '../../base/values/index.ts'
 import type { Cli } from '../command.ts'
@@ -13,7 +14,7 @@ import { ProjectReader, type Setup } from './read-project.ts'
 const NOT_IN_FILE = ['json', 'data-dir', 'profile', 'dry-run', 'no-project']
 
 /** Options on the command line add to these of the file. */
-const ADDED_TO = ['env', 'with']
+const ADDED_TO = ['env', 'with', 'keep']
 
 /**
  * @param command whose options were typed.
@@ -46,7 +47,10 @@ export async function withProject<Options extends WorkOptions>(
     isUsed(name) && name !== 'files' && text !== '' ? text : [],
   )
   cli.project = effectText(path, sets, merged.files === true, setup)
-  return { ...options, ...merged, projectFolder: { path: root, setup } }
+  // A command of the project may be the one that makes them.
+  const { with: also = [] }: Partial<WorkOptions> = inFile
+  const unmade = also.filter((one) => !/[*?[]/.test(one) && !existsSync(one))
+  return { ...options, ...merged, projectFolder: { path: root, setup, unmade } }
 }
 
 /** Such as `/home/ada/net/populi.project.toml takes its folder along and sets gpus = 2`; `undefined` when the file changes nothing. */
@@ -64,13 +68,13 @@ function effectText(
 
 /** `--cwd` names a folder of the other machine, and `--files` the copy of this one. If both are given, the typed one counts. */
 function merge(typed: Partial<WorkOptions>, inFile: Partial<WorkOptions>): Partial<WorkOptions> {
-  const { files, with: also, delete: deletes, cwd, ...rest } = inFile
+  const { files, with: also, keep = [], delete: deletes, cwd, ...rest } = inFile
   const common = { ...rest, ...typed, env: { ...rest.env, ...typed.env } }
-  const isAsked = typed.files === true || typed.with !== undefined
+  const isAsked = typed.files === true || typed.with !== undefined || typed.keep !== undefined
   const isInFile = files ?? (cwd === undefined || also !== undefined)
   const isAlong = isAsked || (isInFile && typed.cwd === undefined)
   const place = cwd === undefined || isAsked ? {} : { cwd }
   if (!isAlong) return { ...place, ...common }
-  const paths = [...(also ?? []), ...(typed.with ?? [])]
-  return { ...place, ...(deletes !== undefined && { delete: deletes }), ...common, files: true, with: paths }
+  const paths = { with: [...(also ?? []), ...(typed.with ?? [])], keep: [...keep, ...(typed.keep ?? [])] }
+  return { ...place, ...(deletes !== undefined && { delete: deletes }), ...common, files: true, ...paths }
 }

@@ -83,7 +83,7 @@ export class ProjectReader {
 
   /** Relative paths in the file begin at its folder. */
   private placed(key: string, text: string): string {
-    if (key === 'with') return resolve(this.root, this.inside(key, text))
+    if (key === 'with' || key === 'keep') return resolve(this.root, this.inside(key, text))
     return key === 'cwd' && !text.startsWith('@') ? resolve(this.root, text) : text
   }
 

@@ -1,6 +1,6 @@
 /** Describes folders that travel with commands. */
 import { relative } from 'node:path'
-import { commandLine, LIMITS, SIZE_UNITS, sizeText } from '../../base/index.ts'
+import { commandLine, LIMITS, MiB, SIZE_UNITS, sizeText } from '../../base/index.ts'
 import type { ComeHomeView, CopyNotice, FilesMoved, LeftOutView, TaskView } from '../../node/control/index.ts'
 import { printable } from './text.ts'
 import { ago, duration, milliseconds, moment } from './time.ts'
@@ -13,6 +13,12 @@ const MINUTE_MS = 60_000
 const day = (unixMs: number): string => moment(unixMs).slice(0, 10)
 
 const count = (files: number): string => (files === 1 ? '1 file' : `${files} files`)
+
+/** Such as `a, b, c and 2 more`. @param total how many there are, if the list has only some. */
+export function namedText(paths: readonly string[], total = paths.length): string {
+  const named = paths.slice(0, NAMED_MAX).map(printable)
+  return `${named.join(', ')}${total > named.length ? ` and ${total - named.length} more` : ''}`
+}
 
 /** Such as `3 files (1.2 GB)`. */
 export const countedText = ({ files, bytes }: { files: number; bytes: number }): string =>
@@ -44,16 +50,32 @@ function mostMissed(leftOut: readonly LeftOutView[]): readonly LeftOutView[] {
   return leftOut.filter((one) => chosen.has(one))
 }
 
-function leftOutText({ path, bytes, because, by }: LeftOutView, start: string): string {
+function leftOutText({ path, bytes, because, by, madeOn }: LeftOutView, start: string): string {
+  const takes = `\`--with ${printable(commandLine([relative(`/${start}`, `/${path}`)]))}\` takes it along`
+  const ignored =
+    madeOn === undefined
+      ? `${by === undefined ? 'second versions of results' : `${printable(by)} names it`}, ${takes}`
+      : `results${madeOn.length === 0 ? '' : ` made on ${namedText(madeOn)}`}, ${takes} to another machine`
   const why = {
-    machine: undefined,
-    ignored: `${printable(by ?? 'a rule')} names it, \`--with ${printable(commandLine([relative(`/${start}`, `/${path}`)]))}\` takes it along`,
+    machine: by === undefined ? undefined : by === '--keep' ? 'each machine keeps its own' : 'a cache',
+    ignored,
     leads_out: 'a link that leads out of the folder',
     special: 'neither a file nor a folder',
     name: 'its name is not valid UTF-8',
   }[because]
   const about = [bytes === undefined ? undefined : sizeText(bytes), why].filter((part) => part !== undefined)
   return `${printable(path)}${about.length === 0 ? '' : ` (${about.join('; ')})`}`
+}
+
+/** For a task that may start later. */
+export function unsavedText({
+  unsaved,
+}: {
+  unsaved?: { files: number; bytes: number } | undefined
+}): string | undefined {
+  if (unsaved === undefined) return undefined
+  const limits = `${LIMITS.folderSnapshotFileBytesMax / MiB} MiB for a file and ${LIMITS.folderSnapshotBytesMax / MiB} MiB for a folder`
+  return `the snapshot of the task has no room for ${countedText(unsaved)}, so a change to ${unsaved.files === 1 ? 'it' : 'them'} before the upload reaches the task; it takes ${limits}, while the disk has space`
 }
 
 /** Such as `to attic: 5.7 of 9.4 GB, 31 of 240 files, 112 MB/s, 33 s left`. */
@@ -70,13 +92,15 @@ export function movedText(
 
 /** Such as `1 file (4.1 GB) came from attic in 41 s`. @param here this machine is the receiver, the sender, or neither. */
 export function copiedText(
-  { files, bytes, from, to }: Extract<CopyNotice, { type: 'copied' }>,
+  { files, bytes, from, to, unchanged = 0 }: Extract<CopyNotice, { type: 'copied' }>,
   here: 'receives' | 'sends' | undefined,
   ms: number,
 ): string {
+  if (files === 0 && unchanged > 0)
+    return `${count(unchanged)} on ${to} ${unchanged === 1 ? 'is' : 'are'} up to date`
   const ways = { receives: `came from ${from}`, sends: `went to ${to}` }
   const way = here === undefined ? `went from ${from} to ${to}` : ways[here]
-  return `${count(files)} (${sizeText(bytes)}) ${way} in ${ms < 1000 ? milliseconds(ms) : duration(Math.round(ms / 1000) * 1000)}`
+  return `${count(files)} (${sizeText(bytes)}) ${way} in ${ms < 1000 ? milliseconds(ms) : duration(Math.round(ms / 1000) * 1000)}${unchanged === 0 ? '' : `; ${unchanged} unchanged`}`
 }
 
 /** Both sizes in the unit of the larger one, which is named once. */
@@ -98,26 +122,65 @@ export function homeText(
 ): string | undefined {
   if (files === 0) return undefined
   if (state !== 'home') return undefined
-  const named = names.slice(0, NAMED_MAX).map(printable)
-  const more = files - named.length
   const passedMs = now === undefined || atUnixMs === undefined ? 0 : now - atUnixMs
   const when = passedMs < MINUTE_MS ? '' : ` ${ago(passedMs)}`
-  return `${count(files)} (${sizeText(bytes)}) came home${when}: ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
+  return `${count(files)} (${sizeText(bytes)}) came home${when}: ${namedText(names, files)}`
+}
+
+const BESIDE: Readonly<Record<string, string>> = {
+  unseen: 'exists here and the command has not seen it',
+  steers: 'decides what populi or git do',
+}
+const STAYS: Readonly<Record<string, string>> = {
+  leads_out: 'a link that leads out of the folder',
+  too_deep: 'its folders are nested too deeply',
+}
+
+/** What the command has written into caches. @param withKept also into the paths of `--keep`, of which its user knows. */
+export function staysText({ taskId, node, folder }: TaskView, withKept = false): string | undefined {
+  const paths = (folder?.stays ?? []).flatMap(({ path, because }) =>
+    because === 'machine' || (withKept && because === 'kept') ? [path] : [],
+  )
+  if (paths.length === 0) return undefined
+  return `${namedText(paths)} ${paths.length === 1 ? 'stays' : 'stay'} on ${node} for the next command; \`populi cp ${taskId}:PATH .\` fetches from there`
+}
+
+function conflictRemarks({ beside, moreBeside, refused = [] }: ComeHomeView): string[] {
+  const remarks = beside.map(
+    ({ path, as, because = '' }) =>
+      `${printable(path)} ${Object.hasOwn(BESIDE, because) ? BESIDE[because] : 'was changed here as well'}, so the result lies beside it: ${printable(as)}`,
+  )
+  if (moreBeside !== undefined)
+    remarks.push(`${moreBeside} more results lie beside files of yours, with \`.from-\` in their names`)
+  if (refused.length > 0)
+    remarks.push(
+      `not downloaded, because no other machine may write into a repository or a data directory: ${namedText(refused)}`,
+    )
+  return remarks
 }
 
 /** Everything about the files that a person should know after the end, one sentence for each. */
-export function homeRemarks({ taskId, node: worker, folder, endedUnixMs }: TaskView): readonly string[] {
-  const home = folder?.home
-  if (home === undefined) return []
-  const node = worker ?? 'the worker'
-  const { state, files, bytes, beside, stayed, error } = home
-  const remarks = beside.map(
-    ({ path, as }) =>
-      `${printable(path)} was changed here as well, so the result lies beside it: ${printable(as)}`,
+export function homeRemarks(task: TaskView): readonly string[] {
+  const { taskId, node = 'the worker', folder } = task
+  const { home, checkpoint, stays = [] } = folder ?? {}
+  const remarks = stays.flatMap(({ path, because }) =>
+    Object.hasOwn(STAYS, because) ? [`${printable(path)} stays on ${node}: ${STAYS[because]}`] : [],
   )
+  if (checkpoint?.home !== undefined && home?.state !== 'home')
+    remarks.push(
+      `its checkpoints came home: ${namedText(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them`,
+      ...conflictRemarks(checkpoint.home),
+    )
+  return home === undefined ? remarks : [...conflictRemarks(home), ...remarks, ...resultRemarks(task, home)]
+}
+
+function resultRemarks({ taskId, node: worker, endedUnixMs }: TaskView, home: ComeHomeView): string[] {
+  const node = worker ?? 'the worker'
+  const { state, files, bytes, stayed, error } = home
+  const remarks: string[] = []
   if (stayed.length > 0)
     remarks.push(
-      `the command deleted ${stayed.slice(0, NAMED_MAX).map(printable).join(', ')}${stayed.length > NAMED_MAX ? ` and ${stayed.length - NAMED_MAX} more` : ''}; here ${stayed.length === 1 ? 'it is' : 'they are'} kept, and \`--delete\` would delete ${stayed.length === 1 ? 'it' : 'them'}`,
+      `the command deleted ${namedText(stayed)}; here ${stayed.length === 1 ? 'it is' : 'they are'} kept, and \`--delete\` would delete ${stayed.length === 1 ? 'it' : 'them'}`,
     )
   const kept = `${count(files)} (${sizeText(bytes)})`
   if (state === 'kept' && files > 0)

@@ -20,7 +20,11 @@ interface CopiesInit extends OtherNodesInit {
   readonly rpc: Rpc
   readonly scheduler: Scheduler
   readonly paths: Pick<ServedPaths, 'allow'>
+  /** @returns `undefined` when the name is no id of a task. @throws CodedError */
+  readonly inTask: (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined>
 }
+
+type End = CopyRequestView['from']
 
 type Report = (notice: CopyNotice) => Promise<void>
 
@@ -42,10 +46,16 @@ export class Copies {
   }
 
   /** As `NodeControl.copy`. */
-  async run({ from, to }: CopyRequestView, report: Report, signal: AbortSignal): Promise<void> {
+  async run(request: CopyRequestView, report: Report, signal: AbortSignal): Promise<void> {
     const { transport, paths, rpc } = this.init
+    const [from, to] = [
+      await this.resolved(request.from, 'source'),
+      await this.resolved(request.to, 'target'),
+    ]
     const [source, target] = [this.nodes.at(from.node), this.nodes.at(to.node)]
-    if (source === transport.self && target === transport.self) throw new CodedError('files.all_here')
+    const isOfTask = from !== request.from || to !== request.to
+    if (source === transport.self && target === transport.self && !isOfTask)
+      throw new CodedError('files.all_here')
     for (const peer of [source, target]) this.nodes.require(peer)
     const id = randomBytes(ID_BYTES).toString('hex')
     const withdraw =
@@ -57,6 +67,12 @@ export class Copies {
       rpc.request(target, METHODS.endCopy, encode({ id }), TIMEOUT_MS).catch(() => undefined)
       withdraw()
     }
+  }
+
+  /** The name of a machine comes before the id of a task. */
+  private async resolved(end: End, use: 'source' | 'target'): Promise<End> {
+    if (end.node === undefined || this.init.peerOf(end.node) !== undefined) return end
+    return (await this.init.inTask(end.node, end.path, use)) ?? end
   }
 
   /** Asks the target again and again. When it was restarted, that starts the copy anew, at the same place. */
@@ -72,7 +88,9 @@ export class Copies {
       place = answer?.place ?? place
       if (answer?.copied !== undefined) {
         const [from, to] = [this.nodes.nameOf(source), this.nodes.nameOf(target)]
-        return report({ type: 'copied', ...answer.copied, from, to, path: place ?? '' })
+        const { unchanged, skipped } = answer
+        const rest = { ...(unchanged && { unchanged }), ...(skipped && { skipped }) }
+        return report({ type: 'copied', ...answer.copied, ...rest, from, to, path: place ?? '' })
       }
       const missing = answer === undefined ? target : answer.isWaiting ? source : undefined
       if (missing !== undefined && !isWaiting)

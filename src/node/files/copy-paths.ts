@@ -1,7 +1,7 @@
 /** Paths of `populi cp` on the machine that has them. */
 import { realpath, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
-import { basename, dirname, join, resolve } from 'node:path'
+import { basename, dirname, join, posix, resolve } from 'node:path'
 import { CodedError, fileTrouble } from '../../base/index.ts'
 
 /** Relative paths begin in the home folder, as with `scp`. */
@@ -46,6 +46,25 @@ async function placeOfCopy(
   const place = isCopy ? path : join(path, name)
   if (await isDirectory(dirname(place))) return place
   throw new CodedError('files.no_target', { node, path: dirname(place) })
+}
+
+/** Whether `placeOfCopy` has taken the target itself for the copy, where `scp -r` would copy into it. */
+export const isRenewal = (typed: string, place: string, name: string): boolean =>
+  pathHere(typed) === place && basename(place) === name
+
+/**
+ * The source says what the copy is called, and could so choose where it lands. Only `~`, `.` and `..` have a name that this machine cannot know.
+ * @throws CodedError `wire.malformed`
+ */
+export function requireNameOf(typed: string, name: string): void {
+  const known = posix.basename(
+    posix.normalize(`/${typed === '~' || typed.startsWith('~/') ? typed.slice(1) : typed}`),
+  )
+  if (known === '' ? name.startsWith('.') : name !== known)
+    throw new CodedError('wire.malformed', {
+      what: 'name of a copy',
+      reason: `${name} is not the name of ${typed}`,
+    })
 }
 
 const isDirectory = (path: string): Promise<boolean> =>

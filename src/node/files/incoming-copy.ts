@@ -1,9 +1,9 @@
 /** One file or folder that is copied from a node to this machine. It goes on when the connection was lost. */
-import { CodedError, LIMITS, type PeerId, peerId, present, toCodedError } from '../../base/index.ts'
-import type { FilesClient, Progress } from '../../files/index.ts'
+import { CodedError, LIMITS, type PeerId, peerId, toCodedError } from '../../base/index.ts'
+import type { Copied, FilesClient, Progress } from '../../files/index.ts'
 import { CHECK_MS, WANTED_MS } from '../forward/forward-rules.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { CopyPaths } from './copy-paths.ts'
+import { type CopyPaths, isRenewal, requireNameOf } from './copy-paths.ts'
 import { askForPath, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import type { CopyAnswer, CopyJob, PathRequest } from './messages.ts'
 
@@ -48,7 +48,8 @@ export class IncomingCopy {
       for (;;) {
         const copied = await this.attempt()
         if (copied === undefined) continue
-        this.state = { ...this.state, isWaiting: false, copied }
+        const { files, bytes, ...rest } = copied
+        this.state = { ...this.state, isWaiting: false, copied: { files, bytes }, ...rest }
         return
       }
     } catch (thrown) {
@@ -66,17 +67,21 @@ export class IncomingCopy {
   }
 
   /** @returns `undefined` when the connection was lost, and another attempt follows. */
-  private async attempt(): Promise<CopyAnswer['copied']> {
+  private async attempt(): Promise<Copied | undefined> {
     const { signal } = this.ending
     const { client, scheduler, transport, nameOf } = this.init
     try {
       if (this.source !== transport.self && !transport.canReach(this.source))
         throw new CodedError('net.peer_unreachable', { peer: nameOf(this.source) })
-      const { from, name, isFolder = false } = await askForPath(this.init, this.source, this.tree)
-      const place = this.state.place ?? (await this.place(present(name, 'a name'), isFolder))
+      const { from, name = '', isFolder = false } = await askForPath(this.init, this.source, this.tree)
+      const { path, to } = this.job
+      requireNameOf(path, name)
+      const place = this.state.place ?? (await this.place(name, isFolder))
       this.state = { ...this.state, place }
       signal.throwIfAborted()
-      return await client.copy({ from, to: place }, (progress) => this.hear(progress), signal)
+      const source = `${this.source} ${path.replace(/^~\/|\/+$/g, '')}`
+      const request = { from, to: place, source, mustRenew: isFolder && isRenewal(to, place, name) }
+      return await client.copy(request, (progress) => this.hear(progress), signal)
     } catch (thrown) {
       const error = toCodedError(thrown)
       const isOver = scheduler.now() - this.heardAt > LIMITS.copySilenceMsMax

@@ -34,6 +34,7 @@ interface KeptByNodesInit extends OtherNodesInit {
   readonly needs: () => ReturnType<WorkerFiles['needs']>
   /** Tasks of this node whose files are not home yet. */
   readonly openTasks: () => readonly TaskId[]
+  readonly unfinishedTasks: () => readonly TaskId[]
 }
 
 export class KeptByNodes {
@@ -69,8 +70,13 @@ export class KeptByNodes {
 
   /** Deletes what is due, and at least so many copies that no command needs. @returns how many that were, and their size. */
   async cleanUp(copiesMin: number): Promise<{ copies: number; bytes: number }> {
-    const { client, events, needs, openTasks } = this.init
-    const done = await client.cleanUp({ ...needs(), tasks: openTasks(), copiesMin })
+    const { client, events, needs, openTasks, unfinishedTasks } = this.init
+    const done = await client.cleanUp({
+      ...needs(),
+      tasks: openTasks(),
+      unfinished: unfinishedTasks(),
+      copiesMin,
+    })
     for (const execution of done?.results ?? [])
       events.record({
         ...{ kind: 'task', type: 'task:files_deleted' },

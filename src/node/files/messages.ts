@@ -7,7 +7,9 @@ export const METHODS = {
   /** Both go to the node that has the files. `release` says that the other one has them now. */
   serve: 'files.serve',
   release: 'files.release',
-  /** Goes to the worker of a running task. */
+  /** Asks a worker where a path of an execution lies. */
+  locate: 'files.locate',
+  /** Goes to a worker of version 0.2, or comes from such a submitter. */
   checkpoints: 'files.checkpoints',
   /** Both go to the node that is to get files by `populi cp`. A repeated `copy` asks how far it is. */
   copy: 'files.copy',
@@ -26,6 +28,12 @@ const name = z
   .max(LIMITS.fileNameBytesMax)
   .regex(/^(?!\.{0,2}$)[^/\0]+$/)
 
+/** A path within a folder. */
+const inside = path.refine((text) => !text.split('/').includes('..'), 'must not lead out of the folder')
+
+export const locateRequest = z.object({ workspace: id, execution: id, path: inside })
+export const locateAnswer = z.object({ path })
+
 export const checkpointsRequest = z.object({ execution: id })
 export const checkpointsAnswer = z.object({
   settled: z.array(z.object({ name, stamp: z.string().max(LIMITS.idBytesMax) })).max(LIMITS.checkpointsMax),
@@ -35,8 +43,12 @@ export const treeRequest = z.discriminatedUnion('kind', [
   /** The folder that goes along with a task of the asked node. */
   z.object({ kind: z.literal('sent'), task: id }),
   /** What an execution at the asked node has made. */
-  z.object({ kind: z.literal('held'), execution: id }),
-  /** A checkpoint of a running execution at the asked node. */
+  z.object({ kind: z.literal('held'), execution: id, isHome: z.boolean().optional() }),
+  /** The same while it runs. */
+  z.object({ kind: z.literal('made'), execution: id }),
+  /** Its complete checkpoints. */
+  z.object({ kind: z.literal('complete'), execution: id, below: inside }),
+  /** Version 0.2: one checkpoint of a running execution at the asked node. */
   z.object({ kind: z.literal('checkpoint'), execution: id, name }),
   /** The checkpoints that the asked node has kept for a task of its own. */
   z.object({ kind: z.literal('checkpoints'), task: id }),
@@ -49,7 +61,7 @@ export type PathRequest = Extract<TreeRequest, { kind: 'path' }>
 export const serveAnswer = z.object({
   ...servedSchema.shape,
   /** The last name of a path, and whether it is a folder. */
-  name: path.optional(),
+  name: name.optional(),
   isFolder: z.boolean().optional(),
 })
 export type ServeAnswer = z.output<typeof serveAnswer>
@@ -75,6 +87,9 @@ export const copyAnswer = z.object({
   isWaiting: z.boolean(),
   /** What has travelled, or why the copy has failed. Absent while it goes on. */
   copied: progressSchema.pick({ files: true, bytes: true }).optional(),
+  /** With `copied`: how many files were up to date, and what cannot be copied. */
+  unchanged: z.int().min(0).optional(),
+  skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
   error: z.object({ code: z.string().max(64), message: text, hint: text }).optional(),
 })
 export type CopyAnswer = z.output<typeof copyAnswer>

@@ -10,6 +10,7 @@ import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { RosterBook } from '../members/roster-book.ts'
 import type { Guard } from '../roles/rights.ts'
 import { noSuchNode } from '../submitter/placing.ts'
+import type { Submission } from '../submitter/submission.ts'
 import type { Submitter } from '../submitter/submitter.ts'
 import type { Homecomings } from '../submitter/submitter-context.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
@@ -26,6 +27,7 @@ import { HomeFiles, type Rooms } from './home-files.ts'
 import { KeptByNodes } from './kept-by-nodes.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
+import { taskPaths } from './task-paths.ts'
 import { WorkerFiles } from './worker-files.ts'
 
 interface NodeFilesInit extends FileLinks {
@@ -40,6 +42,8 @@ interface NodeFilesInit extends FileLinks {
   readonly orders: Pick<OrdersDriver, 'standing' | 'nameOf'>
   /** Whether the node is known to run a version that takes and gives no files. */
   readonly isTooOld: (peer: PeerId) => boolean
+  /** Whether the node is known to run version 0.2 or older. */
+  readonly lacksLiveResults: (peer: PeerId) => boolean
   readonly events: EventSink
   readonly rights: Guard
 }
@@ -78,7 +82,15 @@ export function nodeFiles({ filesClient: client, streams, ...given }: NodeFilesI
     ask: async (name) => (await kept.ask({ on: name, deletes: false })).roomBytes,
   }
   const { config, book, orders } = init
-  const home = new HomeFiles({ ...init, client, taskIds: unpredictableTaskIds, rooms })
+  const submitter = (): LaterParts['submitter'] => present(node, 'the submitter').submitter
+  const findTask = (id: TaskId): Submission => submitter().find(id)
+  const keeper = new CheckpointKeeper({
+    ...init,
+    client,
+    unfinished: () => node?.submitter.unfinished() ?? [],
+  })
+  const { catchUp } = keeper
+  const home = new HomeFiles({ ...init, client, taskIds: unpredictableTaskIds, rooms, findTask, catchUp })
   const parts = {
     ...{ ...init, client, remote: config.remote, standing: orders.standing },
     disk: COPY_PATHS,
@@ -97,12 +109,15 @@ export function nodeFiles({ filesClient: client, streams, ...given }: NodeFilesI
     makeRoom: async () => (await kept.cleanUp(1)).copies > 0,
     onEnded: () => kept.taskEnded(),
   })
-  let keeper: CheckpointKeeper | undefined
   const kept = new KeptByNodes({
     ...others,
     peers: () => book.list().map(({ peer }) => peer),
     needs: () => ofWorker.needs(),
-    openTasks: () => tasksWithFiles(present(node, 'the submitter').submitter.records()),
+    openTasks: () => tasksWithFiles(submitter().records()),
+    unfinishedTasks: () =>
+      submitter()
+        .unfinished()
+        .map(({ task }) => task.taskId),
   })
   return {
     get port() {
@@ -111,19 +126,17 @@ export function nodeFiles({ filesClient: client, streams, ...given }: NodeFilesI
     ofWorker,
     atHome: home,
     folders: home,
-    copies: new Copies({ ...others, paths }),
+    copies: new Copies({ ...others, paths, inTask: taskPaths({ ...init, client, findTask }) }),
     kept,
     serve: (parts) => {
       node = parts
-      const { submitter } = parts
       const { checkpointsOf } = ofWorker
-      serveFiles({ ...init, client, paths, checkpointsOf, findTask: (id) => submitter.find(id) })
+      serveFiles({ ...init, client, paths, checkpointsOf, findTask, catchUp })
       serveCheckpoints({ rpc: init.rpc, client }, checkpointsOf)
-      keeper = new CheckpointKeeper({ ...init, client, unfinished: () => submitter.unfinished() })
     },
     stop: () => {
       tunnels?.stop()
-      keeper?.stop()
+      keeper.stop()
       jobs.stop()
       paths.stop()
       scheduler.end()
@@ -142,6 +155,10 @@ const WITHOUT_FILES: NodeFiles = {
   ofWorker: NO_FILES,
   atHome: {
     bringHome: async () => present<ComeHome>(undefined, 'the files of a simulated node'),
+    bringSoFar: async () => undefined,
+    bringCheckpoints: async () => undefined,
+    share: async () => undefined,
+    ended: () => undefined,
     drop: async () => undefined,
     release: () => undefined,
     later: () => undefined,

@@ -16,9 +16,11 @@ interface ServedFilesInit {
   readonly rights: Guard
   readonly client: FilesClient
   readonly paths: ServedPaths
-  /** @throws CodedError `task.unknown` */
   /** Where a running execution has its checkpoints. */
   readonly checkpointsOf: (execution: string) => string | undefined
+  /** Fetches the last checkpoints of the attempt before. */
+  readonly catchUp: (record: TaskRecord) => Promise<void>
+  /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
 }
 
@@ -29,6 +31,7 @@ export function serveFiles({
   client,
   paths,
   checkpointsOf,
+  catchUp,
   findTask,
 }: ServedFilesInit): void {
   /** The ids of trees that are served now. */
@@ -39,7 +42,7 @@ export function serveFiles({
   }
   const refuse = (from: PeerId, tree: TaskTree): void => {
     // Only the submitter of an execution can name it.
-    if (tree.kind === 'held' || tree.kind === 'checkpoint') return
+    if ('execution' in tree) return
     const { state, attempt, folder } = findTask(taskId(tree.task)).task.record
     const isWorker = !isFinal(state) && attempt?.peer === from && folder !== undefined
     if (!isWorker) throw new CodedError('task.ended', { taskId: tree.task })
@@ -54,7 +57,8 @@ export function serveFiles({
     refuseRole(from, tree.kind === 'path' && paths.isGiven(from, tree) ? 'given path' : tree.kind)
     if (tree.kind === 'path') return encode(await paths.serve(from, tree))
     refuse(from, tree)
-    const answer = await client.serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : tree)
+    if (tree.kind === 'checkpoints') await catchUp(findTask(taskId(tree.task)).task.record)
+    const answer = await client.serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree))
     served.set(keyOf(tree), answer.id)
     return encode(answer)
   })
@@ -70,11 +74,14 @@ export function serveFiles({
     served.delete(keyOf(tree))
     if (id !== undefined) await client.stopServing(id)
     // What went along is needed once more when the results come home.
-    if (tree.kind === 'held') await client.forget({ execution: tree.execution })
+    if (tree.kind === 'held') await client.forget({ execution: tree.execution, isHome: tree.isHome })
     return encode({})
   })
 }
 
 type TaskTree = Exclude<TreeRequest, PathRequest>
 
-const keyOf = (tree: TaskTree): string => JSON.stringify(tree)
+const plain = <Asked extends TaskTree>(tree: Asked) =>
+  tree.kind === 'held' ? { kind: tree.kind, execution: tree.execution } : tree
+
+const keyOf = (tree: TaskTree): string => JSON.stringify(plain(tree))

@@ -1,5 +1,6 @@
 /** The folders that came along with commands of other nodes, and what the commands have made of them. */
-import { join } from 'node:path'
+import { writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
 import {
   type CodedError,
   type ExecutionId,
@@ -9,7 +10,7 @@ import {
   present,
   toCodedError,
 } from '../../base/index.ts'
-import type { FilesClient } from '../../files/index.ts'
+import type { FilesClient, Filled } from '../../files/index.ts'
 import {
   type Command,
   type FilesProgress,
@@ -17,7 +18,7 @@ import {
   type OfferRecord,
   type Outcome,
 } from '../../task/index.ts'
-import type { Scheduler } from '../transport/ports.ts'
+import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
 import type { TaskFiles } from '../worker/worker-context.ts'
 import { askForFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
@@ -29,6 +30,9 @@ const SILENCE_MS_MAX = 600_000
 /** A disk is often full for a moment only. Its owner should soon hear of it otherwise. */
 const FULL_MS_MAX = 10_000
 const RETRY_MS = 2000
+/** A file that is not in the snapshot of its task can shrink while it is read. The next try gets it as it is then. */
+const CHANGED_TRIES_MAX = 3
+const ALIVE_EVERY_MS = 5000
 /** How often the submitter hears how far its files are. */
 const REPORT_MS = 250
 
@@ -44,11 +48,11 @@ interface WorkerFilesInit extends FileLinks {
 export class WorkerFiles implements TaskFiles {
   private readonly init: WorkerFilesInit
   /** The copies of running executions. */
-  private readonly folders = new Map<ExecutionId, string>()
+  private readonly folders = new Map<ExecutionId, Pick<Filled, 'folder' | 'git'>>()
   /** Executions that have a copy or are getting one: the names of their results, and of their workspaces. */
   private readonly taking = new Map<string, string>()
   /** Where running executions have their checkpoints, by the id of their results. */
-  private readonly checkpoints = new Map<string, string>()
+  private readonly checkpoints = new Map<string, { readonly folder: string; readonly stop: StopTimer }>()
 
   constructor(init: WorkerFilesInit) {
     this.init = init
@@ -60,10 +64,16 @@ export class WorkerFiles implements TaskFiles {
   }
 
   inFolder(record: OfferRecord, around: OfferRecord | undefined, command: Command): Command {
-    const root = this.folders.get(executionIdOf(around ?? record))
+    const { folder: root, git } = this.folders.get(executionIdOf(around ?? record)) ?? {}
     if (root === undefined || command.cwd !== undefined) return command
+    const env = {
+      // Git must not find a repository above the copy, such as one for the home folder.
+      GIT_CEILING_DIRECTORIES: dirname(root),
+      ...(git && { POPULI_GIT_COMMIT: git.commit, POPULI_GIT_DIRTY: git.isDirty ? '1' : '0' }),
+      ...command.env,
+    }
     const along = filesOf(present((around ?? record).work, 'the work of what runs'))
-    const inside = { ...command, cwd: join(root, along?.inside ?? ''), at_home: false }
+    const inside = { ...command, env, cwd: join(root, along?.inside ?? ''), at_home: false }
     return around === undefined && along?.setup !== undefined ? afterSetup(inside, root, along.setup) : inside
   }
 
@@ -71,8 +81,9 @@ export class WorkerFiles implements TaskFiles {
     record: OfferRecord,
     report: (progress: FilesProgress) => void,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<readonly string[]> {
     const { scheduler, logger, transport } = this.init
+    let changes = 0
     let heardAt = scheduler.now()
     let toldAt = Number.NEGATIVE_INFINITY
     const hear = (progress: FilesProgress): void => {
@@ -87,6 +98,7 @@ export class WorkerFiles implements TaskFiles {
       } catch (thrown) {
         const error = toCodedError(thrown)
         if (error.code === 'files.no_room' && !signal.aborted && (await this.init.makeRoom())) continue
+        if (error.code === 'files.changed' && !signal.aborted && ++changes < CHANGED_TRIES_MAX) continue
         const patienceMs = patienceWith(error)
         if (signal.aborted || scheduler.now() - heardAt >= patienceMs) {
           this.forget(record)
@@ -99,17 +111,23 @@ export class WorkerFiles implements TaskFiles {
     }
   }
 
-  async collect(record: OfferRecord, isCancelled: boolean, signal: AbortSignal): Promise<Outcome['files']> {
+  async collect(
+    record: OfferRecord,
+    end: Pick<Outcome, 'cause' | 'exitCode'>,
+    signal: AbortSignal,
+  ): Promise<Outcome['files']> {
     const { client, scheduler, logger } = this.init
     const results = resultsIdOf(record, record)
-    const keptMs = isCancelled ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
-    this.checkpoints.delete(results)
+    const keptMs = end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
+    // A shell gives 128 and more for a program that a signal has ended.
+    const hasExited = end.exitCode !== undefined && end.exitCode < 128
+    this.endCheckpoints(results)
     const since = scheduler.now()
     try {
       for (;;) {
         try {
-          const { files, bytes, deleted } = await client.collect(results, keptMs)
-          return { files, bytes, deleted: deleted.length }
+          const { deleted, ...held } = await client.collect(results, keptMs, hasExited)
+          return { ...held, deleted: deleted.length }
         } catch (thrown) {
           const error = toCodedError(thrown)
           // The work is done, so this has more patience with a full disk than the way out.
@@ -137,18 +155,39 @@ export class WorkerFiles implements TaskFiles {
     this.folders.delete(executionIdOf(record))
     const results = resultsIdOf(record, record)
     this.taking.delete(results)
-    this.checkpoints.delete(results)
+    this.endCheckpoints(results)
     this.init.onEnded()
   }
 
-  readonly checkpointsOf = (execution: string): string | undefined => this.checkpoints.get(execution)
+  readonly checkpointsOf = (execution: string): string | undefined => this.checkpoints.get(execution)?.folder
+
+  /** After a loss of power, the time of the file `alive` tells which checkpoints were complete. */
+  private watchCheckpoints(execution: string, copy: string, below: string): void {
+    const alive = join(dirname(copy), '.populi', 'alive')
+    const stop = this.init.scheduler.every(
+      ALIVE_EVERY_MS,
+      () => void writeFile(alive, '').catch(() => undefined),
+    )
+    this.endCheckpoints(execution)
+    this.checkpoints.set(execution, { folder: join(copy, below), stop })
+  }
+
+  private endCheckpoints(execution: string): void {
+    this.checkpoints.get(execution)?.stop()
+    this.checkpoints.delete(execution)
+  }
 
   /** Puts the checkpoints of a lost attempt in their place. */
-  private async restore(record: OfferRecord, to: string, signal: AbortSignal): Promise<void> {
+  private async restore(
+    record: OfferRecord,
+    below: string,
+    report: (progress: FilesProgress) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
     const tree = { kind: 'checkpoints', task: String(record.taskId) } as const
     try {
       const from = await askForFiles(this.init, record.submitter, tree)
-      await this.init.client.copy({ from, to }, () => undefined, signal)
+      await this.init.client.restore({ execution: resultsIdOf(record, record), below, from }, report, signal)
       releaseFiles(this.init, record.submitter, tree)
     } catch (thrown) {
       if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
@@ -159,23 +198,23 @@ export class WorkerFiles implements TaskFiles {
     record: OfferRecord,
     report: (progress: FilesProgress) => void,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<readonly string[]> {
     const { client } = this.init
-    const { workspace, name } = present(record.work && filesOf(record.work), 'the folder')
+    const { workspace, name, checkpoint } = present(record.work && filesOf(record.work), 'the folder')
     const tree = { kind: 'sent', task: String(record.taskId) } as const
     const from = await askForFiles(this.init, record.submitter, tree)
     signal.throwIfAborted()
     const id = workspaceOf(record.submitter, workspace)
     const results = resultsIdOf(record, record)
     this.taking.set(results, id)
-    const { folder } = await client.fill({ workspace: id, name, execution: results, from }, report, signal)
+    const filled = await client.fill({ workspace: id, name, execution: results, from }, report, signal)
     releaseFiles(this.init, record.submitter, tree)
-    const checkpoint = checkpointsIn(record, folder)
     if (checkpoint !== undefined) {
-      await this.restore(record, checkpoint, signal)
-      this.checkpoints.set(results, checkpoint)
+      await this.restore(record, checkpoint, report, signal)
+      this.watchCheckpoints(results, filled.folder, checkpoint)
     }
-    this.folders.set(executionIdOf(record), folder)
+    this.folders.set(executionIdOf(record), filled)
+    return filled.notes ?? []
   }
 }
 
@@ -185,13 +224,9 @@ function patienceWith(error: CodedError): number {
   return error.code === 'files.disk_full' ? FULL_MS_MAX : 0
 }
 
-function checkpointsIn({ work }: OfferRecord, folder: string): string | undefined {
-  const checkpoint = work && filesOf(work)?.checkpoint
-  return checkpoint === undefined ? undefined : join(folder, checkpoint)
-}
-
 /** Two machines may have a folder of the same name. */
-const workspaceOf = (submitter: PeerId, workspace: string): string => `${ownerMark(submitter)}-${workspace}`
+export const workspaceOf = (submitter: PeerId, workspace: string): string =>
+  `${ownerMark(submitter)}-${workspace}`
 const ownerMark = (submitter: PeerId): string => submitter.slice(-12)
 
 /** The node whose folder a workspace is a copy of. */

@@ -64,6 +64,7 @@ const request = {
   'files.copy': ADMIN,
   'files.end_copy': ADMIN,
   'files.kept': ADMIN,
+  'files.locate': ADMIN,
   'files.release': ALL,
   'files.serve': ALL,
   'fleet.needs': ADMIN,
@@ -109,6 +110,8 @@ const tree = {
   /** The results and checkpoints of a task, for its submitter. */
   held: GIVES,
   checkpoint: GIVES,
+  made: GIVES,
+  complete: GIVES,
   /** Any file, for `populi cp`. */
   path: ADMIN,
   /** A file that the user of the asked machine is copying to the asking one. */

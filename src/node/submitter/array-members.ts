@@ -1,11 +1,18 @@
 /** Makes the members that the record of an array asks for, and tells the array of their ends (`task/task-array.ts`). */
 import { LIMITS, present, type TaskId, toCodedError } from '../../base/index.ts'
-import { commandOf, indexAt, isArrayAtWork, memberId, type TaskRecord } from '../../task/index.ts'
+import {
+  type ComeHome,
+  commandOf,
+  indexAt,
+  isArrayAtWork,
+  memberId,
+  type TaskRecord,
+} from '../../task/index.ts'
 import { nameOfWork } from '../events/task-facts.ts'
 import { stateText } from './explaining.ts'
 import type { NewTask } from './new-task.ts'
 import type { Submission } from './submission.ts'
-import type { SubmitterContext } from './submitter-context.ts'
+import type { Git, SubmitterContext } from './submitter-context.ts'
 
 /** How often a member is tried while the node has as many unfinished tasks as it can have. */
 const ROOM_AGAIN_MS = 1000
@@ -61,9 +68,9 @@ export class ArrayMembers {
     for (let known = this.tasks.get(taskId); ; ) {
       if (known !== undefined) return known
       try {
-        await homecomings.lookAgain({ ...task.record, taskId })
+        const git = await homecomings.lookAgain({ ...task.record, taskId })
         if (task.record.cancelRequested) return 'the array was cancelled'
-        known = this.tasks.submitWork(memberOf(task.record, position))
+        known = this.tasks.submitWork(memberOf(task.record, position, git))
       } catch (thrown) {
         const { code, message } = toCodedError(thrown)
         const canPass = code === 'task.too_many' || code === 'node.stopping'
@@ -74,18 +81,24 @@ export class ArrayMembers {
   }
 }
 
-function endOf(member: Submission | string): { readonly isCompleted: boolean; readonly how: string } {
+function endOf(member: Submission | string): {
+  readonly isCompleted: boolean
+  readonly how: string
+  readonly home?: ComeHome | undefined
+} {
   if (typeof member === 'string') return { isCompleted: false, how: `it was not started: ${member}` }
   const { record } = member.task
   const files = member.homecoming.isExpected ? '; its files still wait there' : ''
   return {
     isCompleted: record.state === 'completed',
+    home: record.folder?.home,
     how: `task ${record.taskId} ${stateText(record).split('\n')[0]}${files}`,
   }
 }
 
-function memberOf(array: TaskRecord, position: number): NewTask {
-  const { on, demand, fallback, deadlineUnixMs, folder, retries, name = nameOfWork(array.work) } = array
+function memberOf(array: TaskRecord, position: number, git: Git): NewTask {
+  const folder = array.folder && { ...array.folder, git, home: undefined }
+  const { on, demand, fallback, deadlineUnixMs, retries, name = nameOfWork(array.work) } = array
   const command = present(commandOf(array.work), 'the command of an array')
   const index = indexAt(present(array.array, 'the members of an array'), position)
   const suffix = `[${index}]`

@@ -36,7 +36,7 @@ async function failureOf(
   while (earlier.homecoming.isExpected && !later.isEnded)
     await new Promise<void>((resolve) => homecomings.later(resolve))
   try {
-    if (!later.isEnded) await homecomings.lookAgain(later.task.record)
+    if (!later.isEnded) await later.lookAgain()
     return undefined
   } catch (thrown) {
     return `its folder cannot go along after task ${taskId}: ${toCodedError(thrown).message}`

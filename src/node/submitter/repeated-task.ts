@@ -23,13 +23,16 @@ export function repeatedTask(record: TaskRecord, { onlyFailed }: RetryRequest): 
     ...{ argv, cwd, env, timeoutMs, name, on, demand, fallback },
     ...(group && { machines: group.size, on: group.on?.join(',') }),
     retries: retries?.max,
+    folderSeen: folder?.after && { after: folder.after },
     array: array && {
       indices: rangesOf(onlyFailed ? notCompleted(array) : numbersOf(array.indices)),
       atOnce: array.atOnce,
     },
     folder: folder && {
       path: folder.path,
-      also: folder.also ?? [],
+      also: [],
+      alsoIfThere: folder.also,
+      keep: folder.keep,
       deletes: folder.deletes,
       inside,
       setup,

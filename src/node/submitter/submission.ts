@@ -115,6 +115,7 @@ export class Submission {
       report: (progress) => this.filesMoved({ way: 'home', ...progress }),
       told: (home, attempt) =>
         this.handle({ type: 'files-home', home: { ...home, atUnixMs: context.clock.wall() }, attempt }),
+      noted: (change) => this.handle({ type: 'folder-noted', change }),
     })
     this.done = this.ended.then(() => this.home()).then(() => this.reader.settled)
     if (this.isEnded) this.settle()
@@ -140,7 +141,13 @@ export class Submission {
   /** Resolves when the task has ended and its files are home, or when it is known why they are not. */
   readonly home = async (): Promise<void> => {
     await this.ended
-    if (this.homecoming.isExpected) await this.homecoming.try()
+    await this.homecoming.afterEnd()
+  }
+
+  /** The folder goes along as it is now. @throws CodedError */
+  async lookAgain(): Promise<void> {
+    const git = await this.context.homecomings.lookAgain(this.task.record)
+    if (git !== undefined) this.handle({ type: 'folder-noted', change: { git } })
   }
 
   /** Resolves when the task has changed or its log has grown. */
@@ -349,8 +356,7 @@ export class Submission {
     const look = (): void => this.handle(this.context.place(this.task.record, exclude))
     if (patient) this.context.scheduler.after(SETTLING_MS, look)
     // If the folder cannot be read, the attempt fails and says so.
-    else if (needsNewLook(this.task.record))
-      this.context.homecomings.lookAgain(this.task.record).then(look, look)
+    else if (needsNewLook(this.task.record)) this.lookAgain().then(look, look)
     else look()
   }
 
@@ -423,8 +429,12 @@ export class Submission {
     const isKept = outcome?.quiet === true && outcome.cause !== 'cancelled'
     if (isKept && attempt?.leaseId !== undefined) this.lease.giveBack(attempt.leaseId)
     const sayResult = (): void => void this.reader.say({ type: 'result', task: taskView(this.task.record) })
-    if (this.homecoming.isExpected) void this.homecoming.try().then(sayResult)
-    else sayResult()
+    const { record } = this.task
+    if (record.folder === undefined) sayResult()
+    else {
+      void this.homecoming.afterEnd().then(sayResult)
+      this.context.homecomings.ended(record)
+    }
     this.context.ended(this)
     // The end of the output may be missing. The log learns that at the same time, so settling waits for it.
     void Promise.resolve(this.output.kept).then(() => this.settle())

@@ -23,6 +23,8 @@ import type { LeaseReturns } from './lease-returns.ts'
  */
 export const SETTLING_MS = 3000
 
+export type Git = NonNullable<TaskRecord['folder']>['git']
+
 /** Brings the files home that tasks have made or changed. */
 export interface Homecomings {
   /** Calls back after a while, unless the node stops. */
@@ -33,8 +35,19 @@ export interface Homecomings {
     report: (progress: FilesProgress) => void,
     of?: EarlierAttempt,
   ): Promise<ComeHome>
+  /**
+   * What the newest attempt has made so far, or has left without a report. It stays at the worker, too.
+   * @returns `undefined` when the worker has nothing of it. @throws CodedError
+   */
+  bringSoFar(record: TaskRecord, report: (progress: FilesProgress) => void): Promise<ComeHome | undefined>
+  /** Puts the checkpoints of a task that has ended into its folder. @returns `undefined` when there are none. @throws CodedError */
+  bringCheckpoints(record: TaskRecord): Promise<ComeHome | undefined>
   /** The folder of a task that no node executes goes along as it is now. @throws CodedError */
-  lookAgain(record: TaskRecord): Promise<void>
+  lookAgain(record: TaskRecord): Promise<Git>
+  /** A member gets the folder of its group. @throws CodedError */
+  share(group: TaskRecord, member: TaskId): Promise<void>
+  /** The task will not start again, and needs no snapshot of its folder. */
+  ended(record: TaskRecord): void
   /** Deletes them at the worker. @throws CodedError */
   drop(record: TaskRecord, of?: EarlierAttempt): Promise<void>
   /** The worker of an earlier attempt need not keep its files any more. */

@@ -142,7 +142,10 @@ export class Submitter {
         ...task,
         ...batch,
         ...groupFields(request),
-        folder: folder && { path: folder.path, also: folder.also, deletes: folder.deletes, followsChanges },
+        folder: folder && {
+          ...{ path: folder.path, deletes: folder.deletes, keep: folder.keep, followsChanges },
+          ...{ also: [...folder.also, ...(folder.alsoIfThere ?? [])], ...request.folderSeen },
+        },
       },
       reader,
     )

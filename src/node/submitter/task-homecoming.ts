@@ -7,6 +7,8 @@ import {
   type ComeHome,
   type EarlierAttempt,
   type FilesProgress,
+  filesOf,
+  isFinal,
   type TaskRecord,
   withUnfetchedFiles,
 } from '../../task/index.ts'
@@ -18,6 +20,7 @@ interface TaskHomecomingInit {
   readonly report: (progress: FilesProgress) => void
   /** Called after each try. @param attempt the number of the earlier attempt whose files are meant. */
   readonly told: (home: ComeHome, attempt?: number) => void
+  readonly noted: (change: Pick<NonNullable<TaskRecord['folder']>, 'checkpoint'>) => void
 }
 
 /** Whether the folder is looked at again before the task is placed. */
@@ -27,6 +30,7 @@ export const needsNewLook = ({ folder, attempts }: TaskRecord): boolean =>
 export class TaskHomecoming {
   private readonly init: TaskHomecomingInit
   private trying: Promise<void> | undefined
+  private placingCheckpoints: Promise<ComeHome | undefined> | undefined
   /** One download at a time, because they share the folder. */
   private earlierTry: Promise<unknown> = Promise.resolve()
 
@@ -41,6 +45,41 @@ export class TaskHomecoming {
     return isMissing && outcome?.files !== undefined
   }
 
+  /** Brings what comes by itself when the task has ended. A failure is in the record. */
+  async afterEnd(): Promise<void> {
+    if (this.isExpected) await this.try()
+    await this.checkpoints(false).catch(() => undefined)
+  }
+
+  /**
+   * Puts the checkpoints that this node has fetched into the folder, unless the results of the task are there, which are newer.
+   * @param isAsked a user needs them. Version 0.2 has fetched checkpoints without a word in the record.
+   */
+  checkpoints(isAsked: boolean): Promise<ComeHome | undefined> {
+    const { context, record, noted } = this.init
+    const { folder, work, state, earlier = [] } = record()
+    const { checkpoint, home } = folder ?? {}
+    const mayHaveAny = isAsked || checkpoint !== undefined || earlier.some(({ outcome }) => outcome?.files)
+    const isOutdated = home?.state === 'home' || checkpoint?.home !== undefined || state === 'completed'
+    if (filesOf(work)?.checkpoint === undefined || !isFinal(state) || !mayHaveAny || isOutdated)
+      return this.placingCheckpoints ?? Promise.resolve(undefined)
+    this.placingCheckpoints ??= context.homecomings
+      .bringCheckpoints(record())
+      .then((placed) => {
+        const [path = ''] = placed?.names ?? []
+        const { endedUnixMs, createdUnixMs: atUnixMs, attempts: attempt } = record()
+        if (placed !== undefined)
+          noted({
+            checkpoint: { path, atUnixMs: endedUnixMs ?? atUnixMs, attempt, ...checkpoint, home: placed },
+          })
+        return placed
+      })
+      .finally(() => {
+        this.placingCheckpoints = undefined
+      })
+    return this.placingCheckpoints
+  }
+
   /** Resolves when the files are home, or when this try has failed. @param isAsked a user wants files that would stay at the worker. */
   try(isAsked = false): Promise<void> {
     this.trying ??= this.bring(isAsked).finally(() => {
@@ -49,45 +88,77 @@ export class TaskHomecoming {
     return this.trying
   }
 
-  /** For a user who wants files that would stay at the worker. @throws CodedError `task.files_absent`, and `net.*` for an earlier attempt */
-  async get(attempt?: number): Promise<void> {
-    const earlier = this.earlierMeant(attempt)
-    if (earlier !== undefined) return await this.getEarlier(earlier.number)
-    if (this.init.record().folder?.home?.state !== 'home') await this.try(true)
+  /**
+   * For a user who wants files that would stay at the worker.
+   * @returns what has come, if the record does not say it. @throws CodedError `task.files_absent`, `task.files_unreported`, `net.*`
+   */
+  async get(attempt?: number): Promise<ComeHome | undefined> {
+    const { state, attempt: newest, folder } = this.init.record()
+    if (state === 'running' && (attempt ?? newest?.number) === newest?.number && folder !== undefined)
+      return (await this.soFar()) ?? homeWith({ state: 'home' })
+    const meant = this.meant(attempt)
+    if (meant === undefined) return await this.getUnreported(attempt)
+    if (meant !== 'result') await this.getEarlier(meant.number)
+    else if (folder?.home?.state !== 'home') await this.try(true)
+    return undefined
   }
 
   /** Deletes the files at the worker. @throws CodedError `task.files_absent`, `net.*` */
-  async drop(attempt?: number): Promise<void> {
+  async drop(attempt?: number): Promise<undefined> {
     const { context, record, told } = this.init
-    const earlier = this.earlierMeant(attempt)
+    const meant = this.meant(attempt)
+    if (meant === undefined) throw this.absence(attempt)
+    const earlier = meant === 'result' ? undefined : meant
     if ((earlier ?? record().folder)?.home?.state === 'home') return
     await context.homecomings.drop(record(), earlier)
     told(homeWith({ state: 'home' }), earlier?.number)
   }
 
   /** Without a number: the files of the result, or else the newest ones that an earlier attempt has left. */
-  private earlierMeant(attempt: number | undefined): EarlierAttempt | undefined {
-    const record = this.init.record()
-    const { outcome, taskId, earlier = [] } = record
-    const isOfResult = attempt === undefined || attempt === record.attempt?.number
-    if (isOfResult && outcome?.files !== undefined) return undefined
-    const withFiles = earlier.filter((one) => one.outcome?.files !== undefined)
-    const meant = withFiles.findLast(({ number }) => attempt === undefined || number === attempt)
-    if (meant !== undefined) return meant
-    const away = earlier.findLast(
-      (one) => one.outcome === undefined && (attempt ?? one.number) === one.number,
+  private meant(attempt: number | undefined): EarlierAttempt | 'result' | undefined {
+    const { outcome, attempt: newest, earlier = [] } = this.init.record()
+    if ((attempt === undefined || attempt === newest?.number) && outcome?.files !== undefined) return 'result'
+    return earlier.findLast(
+      ({ number, outcome }) => outcome?.files !== undefined && (attempt ?? number) === number,
     )
-    if (away === undefined || record.folder === undefined)
-      throw new CodedError('task.files_absent', { taskId })
-    throw new CodedError('task.files_unreported', { taskId, node: away.nodeId })
+  }
+
+  /** No worker has reported files. There may be checkpoints here, or files of a command whose end could not be proven. */
+  private async getUnreported(attempt: number | undefined): Promise<ComeHome> {
+    const { attempt: newest, folder, state } = this.init.record()
+    const absence = this.absence(attempt)
+    if (folder === undefined || !isFinal(state) || (attempt ?? newest?.number) !== newest?.number)
+      throw absence
+    const checkpoints = (await this.checkpoints(true)) ?? folder.checkpoint?.home
+    const mayHaveLeft = newest?.started === true && absence.code === 'task.files_absent'
+    const home = (mayHaveLeft ? await this.soFar() : undefined) ?? checkpoints
+    if (home === undefined) throw absence
+    return home
+  }
+
+  private absence(attempt: number | undefined): CodedError {
+    const { taskId, earlier = [], folder } = this.init.record()
+    const away = earlier.findLast(
+      ({ outcome, number }) => outcome === undefined && (attempt ?? number) === number,
+    )
+    if (away === undefined || folder === undefined) return new CodedError('task.files_absent', { taskId })
+    return new CodedError('task.files_unreported', { taskId, node: away.nodeId })
+  }
+
+  private soFar(): Promise<ComeHome | undefined> {
+    const { context, record, report } = this.init
+    return this.inTurn(() => context.homecomings.bringSoFar(record(), report))
   }
 
   private getEarlier(number: number): Promise<void> {
     const { context, record, report, told } = this.init
-    const bring = async (): Promise<void> => {
+    return this.inTurn(async () => {
       const earlier = withUnfetchedFiles(record()).find((one) => one.number === number)
       if (earlier !== undefined) told(await context.homecomings.bringHome(record(), report, earlier), number)
-    }
+    })
+  }
+
+  private inTurn<Result>(bring: () => Promise<Result>): Promise<Result> {
     const done = this.earlierTry.then(bring)
     this.earlierTry = done.catch(() => undefined)
     return done
@@ -104,16 +175,18 @@ export class TaskHomecoming {
 
   private async bring(isAsked: boolean): Promise<void> {
     const { context, record, report, told } = this.init
-    const { outcome } = record()
+    const { outcome, isInterrupted } = record()
     const files = outcome?.files
     if (files === undefined) return
     const { files: count, bytes } = files
-    if (count === 0 && files.deleted === 0) return told(homeWith({ state: 'home' }))
-    // After a cancel the prompt comes back at once.
-    const isKept = outcome?.cause === 'cancelled' || bytes > LIMITS.homecomingBytesMax
+    if (count + files.deleted + (files.folders ?? 0) === 0) return told(homeWith({ state: 'home' }))
+    // After a cancel the prompt comes back at once. After Ctrl-C, the command may have saved its work.
+    const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
+    const isKept = bytes > (outcome?.cause === 'cancelled' ? cancelledMax : LIMITS.homecomingBytesMax)
     if (isKept && !isAsked) return told(homeWith({ state: 'kept', files: count, bytes }))
     try {
-      told(await context.homecomings.bringHome(record(), report))
+      await this.placingCheckpoints?.catch(() => undefined)
+      told(await this.inTurn(() => context.homecomings.bringHome(record(), report)))
     } catch (thrown) {
       const error = toCodedError(thrown)
       if (context.isStopped()) return

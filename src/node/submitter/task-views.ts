@@ -40,10 +40,16 @@ export function taskView(record: TaskRecord): TaskView {
     errorCode: outcome?.errorCode,
     left: outcome?.left,
     ...(mayBeRunning(record) ? { mayBeRunning: true } : {}),
-    ...(record.folder === undefined
-      ? {}
-      : { folder: { path: record.folder.path, home: record.folder.home } }),
+    ...(record.folder && { folder: folderView(record.folder, outcome) }),
   }
+}
+
+function folderView(
+  { path, home, git, checkpoint }: NonNullable<TaskRecord['folder']>,
+  outcome: TaskRecord['outcome'],
+): NonNullable<TaskView['folder']> {
+  const { stays } = outcome?.files ?? {}
+  return { path, home, ...(git && { git }), ...(checkpoint && { checkpoint }), ...(stays && { stays }) }
 }
 
 export function taskDetailView(

@@ -161,14 +161,21 @@ export class AttemptExecution {
 
   private follow(execution: Execution, { work, resources }: OfferRecord): void {
     this.execution = execution
+    const { notes = '' } = this.files ?? {}
     this.started = execution.started.then(
-      ({ pid }) => this.init.onStarted(pid),
+      ({ pid }) => (notes === '' ? this.init.onStarted(pid) : this.startWith(notes, pid)),
       () => undefined, // `ended` tells why
     )
-    void execution.ended.then((end) => this.onEnded(end, resources))
+    const ended = notes === '' ? execution.ended : this.started.then(() => execution.ended)
+    void ended.then((end) => this.onEnded(end, resources))
     const timeoutMs = work && timeoutMsOf(work)
     if (timeoutMs === undefined) return
     this.cancelTimeout = this.init.context.scheduler.after(timeoutMs, () => this.init.stop('timeout'))
+  }
+
+  private async startWith(notes: string, pid: number): Promise<void> {
+    await this.init.onStarted(pid)
+    await this.init.output.take('stderr', new TextEncoder().encode(notes))
   }
 
   private notStarted(cause: Outcome['cause'], error: string, errorCode?: string): void {

@@ -50,6 +50,8 @@ export class AttemptFiles {
   private readonly leaving = new AbortController()
   private readonly unwanted = new AbortController()
   private readonly settled = Promise.withResolvers<void>()
+  /** What the user should know about the copy before the output of the command. */
+  notes = ''
   private stopped: StopCause | 'stopped' | undefined
 
   constructor(init: AttemptFilesInit) {
@@ -67,7 +69,8 @@ export class AttemptFiles {
     const { signal } = this.leaving
     context.files
       .bring(record, report, signal)
-      .then(() => {
+      .then((notes) => {
+        this.notes = notes.map((note) => `populi: ${note}\n`).join('')
         signal.throwIfAborted()
         ready()
       })
@@ -106,8 +109,7 @@ export class AttemptFiles {
   private async withFiles(outcome: Outcome): Promise<Outcome> {
     const { context, record } = this.init
     try {
-      const isCancelled = outcome.cause === 'cancelled'
-      const files = await context.files.collect(record, isCancelled, this.unwanted.signal)
+      const files = await context.files.collect(record, outcome, this.unwanted.signal)
       return files === undefined ? outcome : { ...outcome, files }
     } catch (thrown) {
       const error = toCodedError(thrown)
@@ -118,15 +120,19 @@ export class AttemptFiles {
   }
 
   private async withLeftFiles(outcome: Outcome): Promise<Outcome> {
-    const files = await this.recover()
+    const files = await this.recover(outcome.exitCode)
     return files === undefined ? outcome : { ...outcome, files }
   }
 
   /** Keeps what an interrupted command has made, so that its user can fetch it. The next command in this folder can have the copy. */
-  async recover(): Promise<Outcome['files']> {
+  async recover(exitCode?: number): Promise<Outcome['files']> {
     const { context, record } = this.init
     try {
-      const files = await context.files.collect(record, false, AbortSignal.abort())
+      const files = await context.files.collect(
+        record,
+        { cause: 'worker-restarted', exitCode },
+        AbortSignal.abort(),
+      )
       if (files !== undefined && files.files > 0) return files
     } catch (thrown) {
       context.logger.warn({ err: toCodedError(thrown) }, 'the files of an interrupted task could not be kept')

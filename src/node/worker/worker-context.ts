@@ -59,8 +59,12 @@ export const NO_DEVICES: TaskDevices = {
 
 /** The folders that go along with commands. */
 export interface TaskFiles {
-  /** Makes the copy of the submitter's folder equal to it. @throws CodedError */
-  bring(record: OfferRecord, report: (progress: FilesProgress) => void, signal: AbortSignal): Promise<void>
+  /** Makes the copy of the submitter's folder equal to it. @returns sentences for the user where it is not. @throws CodedError */
+  bring(
+    record: OfferRecord,
+    report: (progress: FilesProgress) => void,
+    signal: AbortSignal,
+  ): Promise<readonly string[]>
   /**
    * The command as it runs in the copy of the folder; unchanged for one without files.
    * @param around the task inside which it runs, whose folder it then shares.
@@ -68,11 +72,14 @@ export interface TaskFiles {
   inFolder(record: OfferRecord, around: OfferRecord | undefined, command: Command): Command
   /**
    * Keeps what the command has made or changed until its submitter has it. Called when nothing of the command is left.
-   * @param isCancelled the files stay until a user asks for them.
    * @param signal ends further tries, because the task may run elsewhere.
    * @throws CodedError when a disk stays full, …
    */
-  collect(record: OfferRecord, isCancelled: boolean, signal: AbortSignal): Promise<Outcome['files']>
+  collect(
+    record: OfferRecord,
+    end: Pick<Outcome, 'cause' | 'exitCode'>,
+    signal: AbortSignal,
+  ): Promise<Outcome['files']>
   /** The same when nobody wants what the command has made. */
   leave(record: OfferRecord): Promise<void>
 }
@@ -85,7 +92,7 @@ export interface ArtifactFolders {
 
 /** For a simulation, which has no files. */
 export const NO_FILES: TaskFiles = {
-  bring: async () => undefined,
+  bring: async () => [],
   inFolder: (_record, _around, command) => command,
   collect: async () => undefined,
   leave: async () => undefined,

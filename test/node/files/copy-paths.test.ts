@@ -2,7 +2,8 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
-import { COPY_PATHS } from '../../../src/node/files/copy-paths.ts'
+import { COPY_PATHS, requireNameOf } from '../../../src/node/files/copy-paths.ts'
+import { serveAnswer } from '../../../src/node/files/messages.ts'
 
 const { findSource, placeOfCopy } = COPY_PATHS
 const FILE = { name: 'notes', isFolder: false }
@@ -48,4 +49,13 @@ it.each(['nothing/', 'nothing/new', 'file/new'])('nothing is copied to %s', asyn
   await expect(placeOfCopy(`${folder}/${typed}`, FILE, 'attic')).rejects.toMatchObject({
     code: 'files.no_target',
   })
+})
+
+it('R23: the source of a copy cannot choose where it lands', () => {
+  const served = { id: 'a', port: 1, key: 'k'.repeat(43) }
+  expect(serveAnswer.safeParse({ ...served, name: 'f' }).success).toBe(true)
+  for (const name of ['../../x', '..', 'a/b', ''])
+    expect(serveAnswer.safeParse({ ...served, name }).success).toBe(false)
+  expect(() => requireNameOf('models/f/', 'f')).not.toThrow()
+  for (const typed of ['f', '~']) expect(() => requireNameOf(typed, '.bashrc')).toThrow('is not the name of')
 })

@@ -148,7 +148,7 @@ export class CopyScene {
     this.copies.set(
       name,
       new Copies({
-        ...{ ...parts, paths, peerOf },
+        ...{ ...parts, paths, peerOf, inTask: async () => undefined },
         noSuchNode: (node) => new CodedError('task.no_such_node', { node }),
         isTooOld: (peer) => this.tooOld.has(nameOf(peer) as Name),
       }),

@@ -48,6 +48,9 @@ beforeEach(() => {
     transport: new VirtualTransport('12D3KooWdesk' as never, new Life(time), new VirtualNetwork(time)),
     logger: silentLogger,
     taskIds: unpredictableTaskIds,
+    lacksLiveResults: () => false,
+    findTask: () => expect.unreachable(),
+    catchUp: async () => undefined,
     rooms: {
       told: () => told,
       ask: async (node) => {

@@ -51,6 +51,7 @@ function nodeAt(self: PeerId, network: VirtualNetwork): KeptByNodes {
     peerOf: (name) => [...NAMES].find(([, known]) => known === name)?.[0],
     noSuchNode: (node) => new CodedError('task.no_such_node', { node }),
     isTooOld: () => false,
+    unfinishedTasks: () => [],
     peers: () => [...NAMES.keys()],
     needs: () => ({ executions: ['7-1-key'], workspaces: ['copy'] }),
     openTasks: () => ['9' as TaskId],

@@ -49,7 +49,7 @@ beforeEach(() => {
 })
 
 async function collectFor(ms: number): Promise<void> {
-  files.collect(RECORD, false, unwanted.signal).then(
+  files.collect(RECORD, { cause: 'exited', exitCode: 0 }, unwanted.signal).then(
     (found) => {
       outcome = found
     },

@@ -75,6 +75,8 @@ const TREES: { readonly [Kind in keyof typeof ROLE_TABLE.tree]: TreeRequest } = 
   checkpoints: { kind: 'checkpoints', task: '1' },
   held: { kind: 'held', execution: '1' },
   checkpoint: { kind: 'checkpoint', execution: '1', name: 'last' },
+  made: { kind: 'made', execution: '1' },
+  complete: { kind: 'complete', execution: '1', below: 'runs' },
   path: { kind: 'path', path: '/etc', copy: '1' },
   'given path': { kind: 'path', path: '/given', copy: '1' },
 }
@@ -88,6 +90,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
     }
     serveFiles({
       ...{ rpc: serving, transport: right, rights: rightsOf(role), checkpointsOf: reach, findTask: reach },
+      catchUp: reach,
       client: { serve: async () => reach() } as unknown as FilesClient,
       paths: {
         isGiven: (_: PeerId, { path }: { path: string }) => path === '/given',

@@ -22,6 +22,10 @@ function ended(tries: (ComeHome | CodedError)[], cause: 'exited' | 'cancelled' =
             throw next ?? new CodedError('files.process_lost')
           return next
         },
+        bringSoFar: async () => undefined,
+        bringCheckpoints: async () => undefined,
+        share: async () => undefined,
+        ended: () => undefined,
         drop: async () => undefined,
         release: () => undefined,
         forget: () => undefined,
@@ -31,6 +35,7 @@ function ended(tries: (ComeHome | CodedError)[], cause: 'exited' | 'cancelled' =
     },
     record: () => record,
     report: () => undefined,
+    noted: () => undefined,
     told: (home) => {
       record = { ...record, folder: { path: '/project', deletes: false, home } }
     },

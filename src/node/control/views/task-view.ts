@@ -42,8 +42,15 @@ const comeHomeSchema = z.object({
   ...filesCount,
   /** The largest 20 of them. */
   names: list(text),
-  /** Files that were changed here as well. The results lie beside them under other names. */
-  beside: list(z.object({ path: text, as: text })),
+  /**
+   * Results that lie beside a file of the user under other names. `because`: `unseen` if the command has not seen that file, `steers` if
+   * it is read by populi or git, and absent if it was changed here as well.
+   */
+  beside: list(z.object({ path: text, as: text, because: optional(text) })),
+  /** Conflicts that `beside` does not list. */
+  moreBeside: optional(count),
+  /** Results that were not written, because they would land in a repository or in a data directory. */
+  refused: optional(list(text)),
   /** Files that the command has deleted and that are still here. */
   stayed: list(text),
   /** The time of this state. */
@@ -60,11 +67,18 @@ const leftOutSchema = z.object({
   because: z.enum(['machine', 'ignored', 'leads_out', 'special', 'name']),
   /** The file that names it. */
   by: optional(text),
+  /** Set for large results of earlier commands, which a command finds only on these machines. */
+  madeOn: optional(list(text)),
 })
 export type LeftOutView = z.infer<typeof leftOutSchema>
 
 /** What goes along with the command, and what does not. */
-const sentFolderSchema = z.object({ ...filesCount, leftOut: list(leftOutSchema) })
+const sentFolderSchema = z.object({
+  ...filesCount,
+  leftOut: list(leftOutSchema),
+  /** What is not in the snapshot of the task, and goes along as it is at the upload. */
+  unsaved: optional(z.object(filesCount)),
+})
 
 /** How far the files have travelled: out to the worker, or home. */
 const filesMovedSchema = z.object({
@@ -126,6 +140,12 @@ export const taskSchema = z.object({
       /** While files travel. */
       moved: optional(filesMovedSchema),
       home: optional(comeHomeSchema),
+      /** The commit that was checked out, and whether tracked files differed from it. */
+      git: optional(z.object({ commit: text, isDirty: z.boolean() })),
+      /** The newest checkpoint that this node has fetched. `home` is set once the checkpoints were put into the folder. */
+      checkpoint: optional(z.object({ path: text, atUnixMs: unixMsField, home: optional(comeHomeSchema) })),
+      /** What the command has written that stays in the copy, because it is `machine`, `kept`, `leads_out` or `too_deep`. */
+      stays: optional(list(z.object({ path: text, because: text }))),
     }),
   ),
 })
@@ -286,6 +306,10 @@ export const runRequestSchema = z.object({
       path: withoutNul.min(1),
       /** Paths in it that go along although a `.gitignore` names them. */
       also: z.array(withoutNul).readonly(),
+      /** The same for paths that need not exist. */
+      alsoIfThere: optional(z.array(withoutNul).readonly()),
+      /** Paths in it that stay on the worker: they are neither uploaded, deleted nor downloaded. */
+      keep: optional(z.array(withoutNul.min(1)).max(LIMITS.keptPathsMax).readonly()),
       /** Where in the folder the command starts. Absent: in the folder itself. */
       inside: optional(withoutNul.min(1)),
       /** A shell command that prepares the copy. It runs when it or one of these files has changed there. */
@@ -305,6 +329,13 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey: string } | undefined
   /** The size of `folder`, after a look at it. */
   readonly folderBytes?: number | undefined
+  /** What the record of the task says about `folder` besides. */
+  readonly folderSeen?:
+    | {
+        readonly git?: { commit: string; isDirty: boolean } | undefined
+        readonly after?: readonly (readonly [number, number])[] | undefined
+      }
+    | undefined
 }
 
 export const retryRequestSchema = z.object({ onlyFailed: z.boolean() })
