@@ -1,0 +1,66 @@
+/** The shell of a user in a new project folder. `populi` talks to the node, and `R` stands for `populi run --on attic --files --`. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { fileURLToPath } from 'node:url'
+import { expect } from 'vitest'
+import type { DemoNode } from '../../../bootstrap/demo/demo-node.ts'
+import { PATIENT } from './mesh.ts'
+
+const TODAY = fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url))
+const GIT_USER = {
+  GIT_AUTHOR_NAME: 'a',
+  GIT_AUTHOR_EMAIL: 'a@a',
+  GIT_COMMITTER_NAME: 'a',
+  GIT_COMMITTER_EMAIL: 'a@a',
+}
+
+export class UserShell {
+  readonly folder: string
+  private readonly env: NodeJS.ProcessEnv
+
+  constructor(node: DemoNode, env: Readonly<Record<string, string>> = {}) {
+    const root = dirname(node.dataDir)
+    const own = mkdtempSync(join(root, 'user-'))
+    const bin = join(own, 'bin')
+    this.folder = join(own, 'project')
+    for (const folder of [bin, this.folder]) mkdirSync(folder)
+    const populi = `exec '${process.execPath}' '${TODAY}' --data-dir '${node.dataDir}'`
+    writeFileSync(join(bin, 'populi'), `#!/bin/sh\n${populi} "$@"\n`, { mode: 0o755 })
+    writeFileSync(join(bin, 'R'), `#!/bin/sh\n${populi} run --on attic --files -- "$@"\n`, { mode: 0o755 })
+    const all = { ...process.env, ...GIT_USER, NODE_COMPILE_CACHE: join(root, 'compile-cache'), ...env }
+    this.env = { ...all, PATH: `${bin}:${env['PATH'] ?? process.env['PATH']}` }
+  }
+
+  /** Stops at the first command that fails. */
+  async type(script: string): Promise<{ code: number; out: string; err: string }> {
+    const child = spawn('bash', ['-ec', `set -o pipefail; ${script}`], {
+      ...{ cwd: this.folder, env: this.env },
+      stdio: ['ignore', 'pipe', 'pipe'],
+    })
+    const [out, err, [code]] = await Promise.all([
+      text(child.stdout),
+      text(child.stderr),
+      once(child, 'close'),
+    ])
+    return { code, out: out.trimEnd(), err }
+  }
+
+  /** The same for a script that has to succeed. */
+  async does(script: string): Promise<{ out: string; err: string }> {
+    const typed = await this.type(script)
+    expect(typed.code, `${script}\n${typed.out}\n${typed.err}`).toBe(0)
+    return typed
+  }
+
+  async out(script: string): Promise<string> {
+    return (await this.does(script)).out
+  }
+
+  /** Repeats the script until it prints this. */
+  async until(script: string, printed: string | RegExp): Promise<void> {
+    await expect.poll(async () => (await this.type(script)).out, PATIENT).toMatch(printed)
+  }
+}
