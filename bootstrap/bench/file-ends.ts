@@ -11,11 +11,14 @@ import type { SshServer } from './ssh-server.ts'
 export interface FileEnds {
   /** Makes a folder at the other end equal to this one. `place` names it there. */
   transfer(folder: string, place: string): Promise<void>
+  /** The same as `populi cp` does it. */
+  copy(folder: string, place: string): Promise<void>
   remove(place: string): Promise<void>
 }
 
 /** The files processes of two nodes. They keep running between transfers, as they do for a minute in a node. */
 export class PopuliEnds implements FileEnds {
+  private readonly folder: string
   private readonly source: FilesClient
   private readonly target: FilesClient
   /** Where the folders are at the other end. */
@@ -23,6 +26,7 @@ export class PopuliEnds implements FileEnds {
 
   constructor(folder: string) {
     const end = (name: string) => new FilesClient({ folder: join(folder, name), logger: silentLogger })
+    this.folder = folder
     this.source = end('source')
     this.target = end('target')
   }
@@ -34,6 +38,15 @@ export class PopuliEnds implements FileEnds {
     const request = { workspace: place, name: 'folder', execution: place, from }
     const filled = await this.target.fill(request, () => undefined)
     this.places.set(place, filled.folder)
+    await this.source.stopServing(served.id)
+  }
+
+  async copy(folder: string, place: string): Promise<void> {
+    const to = join(this.folder, place, 'folder')
+    await mkdir(dirname(to), { recursive: true })
+    const served = await this.source.serve({ kind: 'path', path: folder })
+    await this.target.copy({ from: { ...served, hosts: ['127.0.0.1'] }, to }, () => undefined)
+    this.places.set(place, to)
     await this.source.stopServing(served.id)
   }
 
@@ -70,6 +83,8 @@ export class RsyncEnds implements FileEnds {
     const [code] = await once(spawn('rsync', args, { stdio: ['ignore', 'ignore', 'inherit'] }), 'exit')
     if (code !== 0) throw new BenchFailure(`rsync ended with ${code}`)
   }
+
+  readonly copy = (folder: string, place: string): Promise<void> => this.transfer(folder, place)
 
   remove(place: string): Promise<void> {
     return rm(join(this.folder, place), { recursive: true })

@@ -22,7 +22,7 @@ const SMALL_BYTES_MAX = 8192
 const REST_MS = 2500
 
 interface Case {
-  readonly name: 'smallFiles' | 'largeFile' | 'unchanged' | 'oneByte'
+  readonly name: 'smallFiles' | 'largeFile' | 'unchanged' | 'oneByte' | 'copyAgain'
   readonly what: string
   /** Makes the folder. @param part the part of the usual size, from 0 to 1. */
   readonly make: (folder: string, part: number) => void
@@ -30,6 +30,7 @@ interface Case {
   readonly change?: (folder: string) => void
   /** Short transfers get more rounds, because other programs on the machine disturb them more. */
   readonly isShort?: boolean
+  readonly way?: 'copy'
 }
 
 const SHORT_ROUNDS = 5
@@ -57,6 +58,13 @@ const CASES: readonly Case[] = [
     what: 'one changed byte in 1 GiB',
     make: (folder, part) => writeLargeFile(folder, GIB * part),
     change: changeByte,
+  },
+  {
+    name: 'copyAgain',
+    what: 'cp of 25,000 unchanged files',
+    make: (folder, part) => writeSmallFiles(folder, 25_000 * part),
+    change: () => undefined,
+    way: 'copy',
   },
 ]
 
@@ -93,7 +101,7 @@ export async function reportFiles({ options, folder, say, started }: Bench): Pro
 
 /** @returns the times of each contestant in milliseconds. The first round does not count: it fills the caches and compiles the programs. */
 async function measure(
-  { name, change }: Case,
+  { name, change, way }: Case,
   source: string,
   contestants: readonly (FileEnds | undefined)[],
   rounds: number,
@@ -110,7 +118,7 @@ async function measure(
       // Nobody pays for what another one has written.
       execFileSync('sync')
       const from = performance.now()
-      await contestant?.transfer(source, place)
+      await contestant?.[way ?? 'transfer'](source, place)
       if (round > 0) times[index]?.push(performance.now() - from)
       if (change === undefined || round === rounds) await contestant?.remove(place)
     }

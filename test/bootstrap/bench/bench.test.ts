@@ -88,7 +88,13 @@ const shell = z.strictObject({
 
 const files = z.strictObject({
   bench: z.literal('files'),
-  ours: z.strictObject({ smallFiles: positive, largeFile: positive, unchanged: positive, oneByte: positive }),
+  ours: z.strictObject({
+    smallFiles: positive,
+    largeFile: positive,
+    unchanged: positive,
+    oneByte: positive,
+    copyAgain: positive,
+  }),
   peer: z.null(),
   ratio: z.null(),
   machine,
