@@ -7,7 +7,7 @@ import { outputAt, taskAt, whatIsLeft } from '../after-task.ts'
 import { ENDS_WITHIN_TTLS, PATIENCE_MS, REACHED_WITHIN_MS } from '../cell.ts'
 import type { Roles, Stage } from '../drill-mesh.ts'
 import { outcomeOf, promisesBroken, type Verdict } from '../judge.ts'
-import { TaskLife } from '../task-life.ts'
+import { type LifeOfExecution, TaskLife } from '../task-life.ts'
 import { becomes, until } from '../waiting.ts'
 import type { FilesFault } from './files-faults.ts'
 import type { FilesStep } from './files-steps.ts'
@@ -76,8 +76,7 @@ export async function playFilesCell(
       ...promisesBroken(facts),
       ...(isHome ? [] : ['`populi wait` did not return 0', ...user.complaints.slice(-2)]),
       ...project.problems(own),
-      // A killed worker forgets what it had put aside, and deletes it after a month.
-      ...(fault.name === 'kill -9 of the worker' ? [] : await resultsLeft(roles, user.taskId)),
+      ...(await notFetched(roles, user, project, facts.executions)),
     ]
     return {
       ...{ step: step.name, fault: fault.name, outcome: outcomeOf(facts), starts: facts.executions.length },
@@ -98,12 +97,23 @@ function argsOf(on: string, { env, argv }: TaskLife): readonly string[] {
   return ['--files', '--on', on, '--fallback', 'local', ...variables, '--', ...argv]
 }
 
-/** Waits until neither node keeps results of the task, because they are home. */
-async function resultsLeft({ submitter, worker }: Roles, taskId: string | undefined): Promise<string[]> {
+/** Fetches the files of all attempts, until everything that was written is in the folder and neither node keeps results of the task. */
+async function notFetched(
+  roles: Roles,
+  user: FilesUser,
+  project: Project,
+  executions: readonly LifeOfExecution[],
+): Promise<string[]> {
+  const { submitter, worker } = roles
+  const { taskId } = user
+  // An execution writes its files between its first two signs of life.
+  const writers = executions.filter(({ startMs, lastMs, isOver }) => isOver || lastMs > startMs)
   let left: string[] = []
   await becomes(
     async () => {
-      left = []
+      const task = await taskAt(roles, taskId)
+      if (task !== undefined) await user.fetchEarlier(task)
+      left = [...project.lost(writers.map(({ token, pid }) => `${token}.${pid}`))]
       for (const { control, name } of [submitter, worker]) {
         const kept = await control.kept({ on: name, deletes: false }).catch(() => undefined)
         if (kept === undefined || kept.results.some((results) => results.taskId === taskId))

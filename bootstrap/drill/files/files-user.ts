@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { z } from 'zod'
+import type { TaskDetailView } from '../../../src/node/control/index.ts'
 import type { DrillNode } from '../drill-node.ts'
 
 const AGAIN_MS = 500
@@ -32,6 +33,13 @@ export class FilesUser {
     }
     while (this.exitCode !== 0 && !this.leave.signal.aborted)
       this.exitCode = (await this.type('wait', [this.taskId ?? ''])).code
+  }
+
+  /** Fetches what the attempts before the last one have left. */
+  async fetchEarlier({ taskId, earlierAttempts = [] }: TaskDetailView): Promise<void> {
+    for (const { attempt, files, home } of earlierAttempts)
+      if (files !== undefined && home === undefined)
+        await this.type('files', [taskId, '--attempt', `${attempt}`, '--get'])
   }
 
   stop(): void {

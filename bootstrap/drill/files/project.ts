@@ -77,6 +77,27 @@ printf '%s\\n' "$me" > ${OWN}
     return found
   }
 
+  /** Promise P11, after everything was fetched. @param executions those that have written all their files. */
+  lost(executions: readonly string[]): readonly string[] {
+    const now = [...this.read()]
+    const written = [LOG, REWRITTEN, OWN, ...Array.from({ length: RESULTS }, (_, index) => `runs/7/${index}`)]
+    const versionsOf = (path: string): string[] =>
+      now.flatMap(([name, text]) => (name.replace(/\.from-[^./]+/, '') === path ? [text] : []))
+    const missing = executions.flatMap((me) =>
+      written
+        .filter((path) => !versionsOf(path).some((text) => text.split('\n').includes(me)))
+        .map((path) => `${path} of execution ${me} cannot be fetched`),
+    )
+    const own = [...this.before].filter(
+      ([path, text]) => !written.includes(path) && !versionsOf(path).includes(text),
+    )
+    return [
+      ...missing,
+      ...own.map(([path]) => `${path} of the user is lost`),
+      ...(versionsOf(OWN).includes('mine\n') ? [] : [`${OWN} of the user is lost`]),
+    ]
+  }
+
   remove(): void {
     rmSync(this.folder, { recursive: true, force: true })
   }
