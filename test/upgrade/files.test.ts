@@ -1,0 +1,119 @@
+/** Folders, results and checkpoints between version 0.2 and today's, and across an update. */
+import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { type Machine, PATIENT } from './support/machine.ts'
+import { ReleasedMachines, TODAY } from './support/released-machines.ts'
+
+const STEP_MS = 600_000
+
+describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('version $version', (release) => {
+  let released: ReleasedMachines
+  let desk: Machine
+  let attic: Machine
+  let nas: Machine
+
+  beforeAll(async () => {
+    released = await ReleasedMachines.of(release)
+    desk = released.add('desk')
+    attic = released.add('attic')
+    nas = released.add('nas', TODAY)
+    await formMesh(desk, [attic, nas], () => undefined)
+  }, STEP_MS)
+
+  afterAll(() => released?.end(), STEP_MS)
+
+  function project(name: string) {
+    const folder = join(released.folder, name)
+    mkdirSync(folder)
+    writeFileSync(join(folder, '.gitignore'), 'runs\n')
+    writeFileSync(join(folder, 'notes'), 'first\n')
+    const type = async (from: Machine, ...args: string[]) => (await from.cli(args, '', folder)).trim()
+    return {
+      folder,
+      type,
+      read: (path: string) => readFileSync(join(folder, path), 'utf8'),
+      run: (from: Machine, on: Machine, script: string) =>
+        type(from, 'run', '--on', on.name, '--files', '--', 'sh', '-c', script),
+      /** Resolves when the script has run, while its task goes on. */
+      running: async (from: Machine, on: Machine, options: string[], script: string) => {
+        const id = await type(
+          from,
+          'submit',
+          '--on',
+          on.name,
+          ...options,
+          '--',
+          'sh',
+          '-c',
+          `${script}; echo made; exec sleep 3000`,
+        )
+        await expect.poll(() => type(from, 'logs', id), PATIENT).toContain('made')
+        return id
+      },
+    }
+  }
+
+  const CHECKPOINT = 'cat runs/model && exit; mkdir runs; echo step >runs/model; touch -d -1hour runs/model'
+  const hasCheckpoint = (machine: Machine, id: string): Promise<void> =>
+    expect
+      .poll(() => readdirSync(join(machine.dataDir, 'files/checkpoints', id, 'complete')), PATIENT)
+      .toEqual(['model'])
+
+  it.each(['worker', 'submitter'])(
+    '3 real nodes: as the %s, it exchanges folders, results, checkpoints and copies with today’s version',
+    async (role) => {
+      const [from, on] = role === 'worker' ? [nas, attic] : [desk, nas]
+      const { folder, type, read, run, running } = project(role)
+      const id = await running(from, on, ['--checkpoint', 'runs'], CHECKPOINT)
+      await hasCheckpoint(from, id)
+      await type(from, 'cancel', id)
+      await type(from, 'files', id, '--get')
+      expect(read('runs/model')).toBe('step\n')
+      for (const day of ['mon', 'tue'])
+        await run(from, on, `mkdir -p runs; echo ${day} | tee -a notes >runs/${day}`)
+      expect([read('notes'), readdirSync(join(folder, 'runs'))]).toEqual([
+        'first\nmon\ntue\n',
+        ['model', 'mon', 'tue'],
+      ])
+      for (const _ of [1, 2]) await type(from, 'cp', 'runs', `${on.name}:${folder}/there`)
+      await type(from, 'cp', `${on.name}:${folder}/there/tue`, 'back')
+      expect(read('back')).toBe('tue\n')
+    },
+    STEP_MS,
+  )
+
+  it(
+    '3 real nodes: its copies, results and checkpoints are used after the update',
+    async () => {
+      const { type, read, run, running } = project('updated')
+      await run(desk, attic, 'mkdir runs node_modules; echo old >runs/log; echo built >node_modules/tool')
+      const cancelled = await running(desk, attic, ['--files'], 'echo kept >waiting')
+      await type(desk, 'cancel', cancelled)
+      const training = project('training')
+      const interrupted = await training.running(
+        desk,
+        attic,
+        ['--checkpoint', 'runs', '--fallback', 'none'],
+        CHECKPOINT,
+      )
+      await hasCheckpoint(desk, interrupted)
+      for (const machine of [attic, desk]) {
+        await machine.end(machine === attic ? 'SIGKILL' : 'SIGTERM')
+        machine.install(TODAY)
+        await machine.up()
+      }
+      await desk.expectRuns(attic)
+      expect(await run(desk, attic, 'cat runs/log node_modules/tool')).toBe('old\nbuilt')
+      await type(desk, 'files', cancelled, '--get')
+      expect(read('waiting')).toBe('kept\n')
+      await expect.poll(async () => (await desk.task(interrupted)).state, PATIENT).toBe('failed')
+      const again = await type(desk, 'retry', interrupted)
+      await type(desk, 'wait', again)
+      expect(await type(desk, 'logs', again)).toBe('step')
+    },
+    STEP_MS,
+  )
+})
