@@ -3,7 +3,7 @@ export const SIZE_UNITS = ['kB', 'MB', 'GB', 'TB'] as const
 
 /** Such as `412 MB` or `3.1 GB`. */
 export function sizeText(bytes: number): string {
-  if (bytes < 1000) return `${bytes} bytes`
+  if (bytes < 1000) return bytes === 1 ? '1 byte' : `${bytes} bytes`
   const power = Math.min(SIZE_UNITS.length, Math.floor(Math.log10(bytes) / 3))
   const value = bytes / 1000 ** power
   return `${value < 10 ? value.toFixed(1) : Math.round(value)} ${SIZE_UNITS[power - 1]}`

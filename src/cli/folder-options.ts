@@ -76,6 +76,13 @@ export function folderOf(io: Pick<CliIo, 'cwd' | 'env'>, options: FolderOptions)
   const { path = here, setup, unmade = [] } = projectFolder ?? {}
   if (path === sep || `${homeOf(io)}${sep}`.startsWith(`${path}${sep}`))
     throw new CodedError('files.whole_home', { path })
+  const pattern = keep.find((one) => /[*?]/.test(relative(path, absolutePath(io, one))))
+  if (pattern !== undefined)
+    throw new CodedError('input.invalid', {
+      field: '--keep',
+      got: pattern,
+      accepts: 'a path without `*` and `?`; repeat the option for several',
+    })
   const start = relative(path, here)
   const all = (field: string, paths: readonly string[]): string[] =>
     paths.map((one) => inside(io, path, field, one))

@@ -40,7 +40,7 @@ export interface Before {
   readonly beganMs?: number | undefined
 }
 
-export interface Changes {
+interface Changes {
   /** In the order of a walk, with the folders above them. */
   readonly entries: Entry[]
   /** The files and links that were placed, and are there no more or have changed. */

@@ -138,6 +138,10 @@ export class FilesClient {
     return this.call('copy', request, { report, signal })
   }
 
+  async noteCopied(request: Request<'noteCopied'>): Promise<void> {
+    await this.call('noteCopied', request)
+  }
+
   /** What a program has finished writing in the folder of its checkpoints. */
   settled(folder: string): Promise<Result<'settled'>> {
     return this.call('settled', { folder })

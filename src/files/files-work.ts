@@ -20,6 +20,7 @@ import {
   type Tree,
 } from './operations.ts'
 import { pathTree } from './path-tree.ts'
+import { PlacedTree } from './placed.ts'
 import { PlacedResults } from './placed-results.ts'
 import { SentFolders } from './sent-folders.ts'
 import type { ServedTree, TreeSource } from './served-tree.ts'
@@ -60,6 +61,11 @@ export class FilesWork {
     bringHome: (request, running) => this.homecomings.bring(request, running),
     placeCheckpoints: (request) => this.homecomings.placeCheckpoints(request),
     copy: (request, running) => this.copy(request, running),
+    noteCopied: (request) =>
+      this.homecomings.noteCopied(
+        request,
+        PlacedTree.read(join(this.recordsOf(request.to), 'placed'))?.entries ?? [],
+      ),
     syncCheckpoints: (request, running) => this.checkpoints.sync(request, running),
     settled: ({ folder }) => [...settledIn(folder, Date.now())],
     keepCheckpoint: (request, running) => this.checkpoints.keep(request, running),
@@ -139,8 +145,11 @@ export class FilesWork {
   }
 
   private async copy(request: CopyRequest, running: Running): Promise<Copied> {
-    const records = join(this.folder, 'copies', sha256(Buffer.from(request.to)).toString('hex').slice(0, 32))
-    return (await copyTree({ ...request, records }, running)).copied
+    return (await copyTree({ ...request, records: this.recordsOf(request.to) }, running)).copied
+  }
+
+  private recordsOf(target: string): string {
+    return join(this.folder, 'copies', sha256(Buffer.from(target)).toString('hex').slice(0, 32))
   }
 
   private forget(what: Request<'forget'>): null {

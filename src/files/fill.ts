@@ -92,7 +92,7 @@ const named = (paths: readonly string[]): string =>
   (paths.length > NAMED_MAX ? ` and ${paths.length - NAMED_MAX} more` : '')
 
 const missingText = (missing: readonly Entry[]): string =>
-  `this machine lacks ${sizeText(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads: ${named(missing.map(({ path }) => path))}`
+  `the worker lacks ${sizeText(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads: ${named(missing.map(({ path }) => path))}`
 
 class Copy {
   readonly notes: string[] = []
@@ -184,7 +184,7 @@ class Copy {
     this.save()
     renameSync(`${folder}/${path}`, `${folder}/${as}`)
     if (this.notes.length < NAMED_MAX)
-      this.notes.push(`the ${path} that was made on this machine is now called ${as}`)
+      this.notes.push(`the ${path} that was made on the worker is now called ${as}`)
   }
 
   private save(): void {

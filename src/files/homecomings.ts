@@ -1,7 +1,7 @@
 /** Puts what commands have made into the folders of the user. */
 import { constants, mkdirSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
-import { join } from 'node:path'
+import { join, relative } from 'node:path'
 import { CodedError } from '../base/index.ts'
 import { type Entry, isMachineName, type Stamps } from '../folder/index.ts'
 import type { Checkpoints } from './checkpoints.ts'
@@ -54,6 +54,18 @@ export class Homecomings {
     await cp(kept, join(staging.folder, below), options)
     const came = { entries: walk(staging.folder), deleted: [] }
     return this.place({ ...request, deletes: false, isInterim: true }, staging, came)
+  }
+
+  /** @param entries the tree that was copied. */
+  noteCopied({ task, folder, to }: Request<'noteCopied'>, entries: readonly Entry[]): null {
+    const root = relative(folder, to)
+    const files = entries.filter(({ kind }) => kind === 'file')
+    const paths = look(to)?.isDirectory() === true ? files.map(({ path }) => join(root, path)) : [root]
+    this.results.note(folder, new Map(paths.map((path) => [path, NO_STAMPS])), {
+      task: -Number(task),
+      node: '',
+    })
+    return null
   }
 
   private place(request: Placing, staging: Staging, { entries, deleted, about }: Arrived): Home {

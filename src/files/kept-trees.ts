@@ -12,11 +12,11 @@ import { aboutSchema } from './wire.ts'
 
 const notesSchema = z.object({
   about: aboutSchema.optional(),
-  /** Of a sent folder: the stamps under which workers know its files that were results, four numbers for each entry. */
+  /** A sent folder has the stamps under which workers know its files that were results, four numbers for each entry. */
   origins: bytesSchema.optional(),
-  /** Of results: files that were changed after this time may be incomplete. */
+  /** Results that were changed after this time may be incomplete. */
   completeUntilMs: z.number().optional(),
-  /** Of results: what the command has made that stays in its copy. */
+  /** What the command has made that stays in its copy. */
   stays: z.array(staysSchema).optional(),
 })
 type Notes = Readonly<z.infer<typeof notesSchema>>

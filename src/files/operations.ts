@@ -68,7 +68,7 @@ const paths = z.array(z.string())
 /** Something that a command has made, and that stays in its copy. */
 export const staysSchema = z.strictObject({
   path: z.string(),
-  because: z.enum(['machine', 'kept', 'leads_out', 'too_deep']),
+  because: z.enum(['machine', 'kept', 'leads_out', 'too_deep', 'outside']),
 })
 export type Stays = z.infer<typeof staysSchema>
 
@@ -79,7 +79,11 @@ const homeSchema = z.strictObject({
   names: paths,
   /** Conflicts: both versions lie in the folder. Without `because`, the file was changed here as well. */
   beside: z.array(
-    z.strictObject({ path: z.string(), as: z.string(), because: z.enum(['unseen', 'steers']).optional() }),
+    z.strictObject({
+      path: z.string(),
+      as: z.string(),
+      because: z.enum(['unseen', 'kind', 'steers']).optional(),
+    }),
   ),
   /** Conflicts that `beside` does not list. */
   moreBeside: count.optional(),
@@ -200,6 +204,11 @@ export const OPERATIONS = {
   },
   /** Puts the checkpoints that are kept for a task into the folder `below` of the user's folder. */
   placeCheckpoints: { request: z.strictObject({ ...homeRequest, below: z.string() }), result: homeSchema },
+  /** What `copy` has put at `to` in the folder of a running task are early versions of that task's results. */
+  noteCopied: {
+    request: z.strictObject({ task: z.string(), folder: z.string(), to: z.string() }),
+    result: z.null(),
+  },
   copy: {
     request: z.strictObject({
       from: sourceSchema,

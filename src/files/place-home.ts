@@ -115,7 +115,7 @@ class Placement {
         : this.placer.place(`${this.request.staging}/${entry.path}`, accepted),
     )
     if (as === entry.path) this.request.onPlaced?.(entry)
-    if (as !== path) this.noteBeside(path, as)
+    if (as !== path) this.noteBeside(entry, path, as)
     if (entry.kind === 'folder') this.folders.set(entry.path, as)
     else {
       const bytes = entry.kind === 'file' ? entry.size : 0
@@ -130,11 +130,13 @@ class Placement {
   }
 
   /** A file that steers populi is always named, so that many conflicts cannot hide it. */
-  private noteBeside(path: string, as: string): void {
+  private noteBeside({ kind }: Entry, path: string, as: string): void {
     const { home } = this
     const steers = isSteeringName(nameOf(path))
     const isUnseen = !this.request.sent.has(path) && this.placer.look(path) !== undefined
-    const because = steers ? 'steers' : isUnseen ? 'unseen' : undefined
+    const seen = this.request.sent.get(path)
+    const isOtherKind = seen !== undefined && (seen.kind === 'folder') !== (kind === 'folder')
+    const because = steers ? 'steers' : isUnseen ? 'unseen' : isOtherKind ? 'kind' : undefined
     if (steers) home.beside.unshift({ path, as, because })
     else home.beside.push({ path, as, ...(because && { because }) })
     if (home.beside.length <= LIMITS.namedPathsMax) return

@@ -7,7 +7,7 @@ import { sha256 } from './blocks.ts'
 import { look } from './moves.ts'
 
 /** A file, link or folder that a command has made in a folder of the user. */
-export interface PlacedResult {
+interface PlacedResult {
   /** As it was placed. All are zero for a folder. */
   readonly local: Stamps
   /** As its worker knows it. All are zero if that is not known. */

@@ -51,7 +51,12 @@ export function returnResults(
       return false
     }
   })
-  if (lines.length > 0) appendFileSync(note('returned'), `\n${lines.join('\n')}`)
+  try {
+    if (lines.length > 0) appendFileSync(note('returned'), `\n${lines.join('\n')}`)
+  } catch (thrown) {
+    // On a full disk, the next transfer compares them by their content.
+    if (codeOf(thrown) === '') throw thrown
+  }
   return moved
 }
 

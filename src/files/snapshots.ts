@@ -65,7 +65,7 @@ export interface Packed {
   readonly offset: number
 }
 
-export interface Snapshot {
+interface Snapshot {
   readonly live: readonly string[]
   readonly packed: (path: string) => Packed | undefined
 }

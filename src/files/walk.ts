@@ -48,7 +48,7 @@ function namesIn(path: string): string[] {
 }
 
 /** @returns `undefined` for what cannot travel, and for a file that was deleted meanwhile. */
-export function entryOf(location: string, path: string, beganMs: number): Entry | undefined {
+function entryOf(location: string, path: string, beganMs: number): Entry | undefined {
   const stats = lstatSync(location, { throwIfNoEntry: false })
   switch (stats && stats.mode & S_IFMT) {
     case S_IFREG:

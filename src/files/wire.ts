@@ -76,17 +76,17 @@ export type GitState = z.infer<typeof gitStateSchema>
 
 /** What a source says about a tree besides its entries. */
 export const aboutSchema = z.object({
-  /** Of a user's folder: the paths that stay on the worker, the commit, and files that are newer than the task. */
+  /** A user's folder has the paths that stay on the worker, the commit, and files that are newer than the task. */
   keep: z.array(path).max(LIMITS.keptPathsMax).optional(),
   git: gitStateSchema.optional(),
   newer: paths.optional(),
-  /** Of results: the hash of the tree with which the command began, and the optional files of it that the copy lacked. */
+  /** Results have the hash of the tree with which the command began, and the optional files of it that the copy lacked. */
   basis: hash.optional(),
   unseen: paths.optional(),
-  /** Of checkpoints: files that exist and are not in the tree, and those of them that will be complete soon. */
+  /** Checkpoints list the files that exist and are not in the tree, and those of them that will be complete soon. */
   withheld: paths.optional(),
   writing: paths.optional(),
-  /** Of a copied folder: whether only its owner has any permission, and what cannot be copied. */
+  /** A copied folder says whether only its owner has any permission, and what cannot be copied. */
   isPrivate: z.boolean().optional(),
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
 })

@@ -3,9 +3,9 @@
  * can change them until their submitter has them. Then they are moved back, for the next command.
  */
 import { appendFileSync, existsSync, rmSync, writeFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { basename, dirname, join } from 'node:path'
 import { CodedError, LIMITS } from '../base/index.ts'
-import { type Entry, haveSameStamps, isAtOrBelow, selected } from '../folder/index.ts'
+import { type Entry, haveSameStamps, isAtOrBelow, OWN_FOLDER, selected } from '../folder/index.ts'
 import { type Before, changesIn, emptyFolders } from './changes.ts'
 import { completeTree } from './checkpoints.ts'
 import { collectResults } from './collect.ts'
@@ -14,7 +14,7 @@ import { fillCopy, keptIn, writeKept } from './fill.ts'
 import type { KeptFiles } from './kept-files.ts'
 import { type KeptTree, KeptTrees } from './kept-trees.ts'
 import { codeOf, look, namesIn, textOf } from './moves.ts'
-import type { Filled, FillRequest, Held, Request } from './operations.ts'
+import type { Filled, FillRequest, Held, Request, Stays } from './operations.ts'
 import { PlacedTree } from './placed.ts'
 import { returnResults } from './returned.ts'
 import { ServedTree } from './served-tree.ts'
@@ -135,8 +135,8 @@ export class WorkerCopies {
     const own = this.workspaces.of(execution)
     if (own !== undefined) return join(own.folder, path)
     // The results are no whole folder, and theirs has another name.
-    const held = join('.', path) === '.' || path === './' ? undefined : this.held.find(execution)
-    const folders = [held, ...this.workspaces.copiesOf(id, execution)].flatMap((one) => one?.folder ?? [])
+    const held = /^\.\.?(\/|$)/.test(path) ? undefined : this.held.find(execution)
+    const folders = [held, this.workspaces.lastOf(id, execution)].flatMap((one) => one?.folder ?? [])
     const found = folders.map((folder) => join(folder, path))
     const location = found.find((one) => look(one) !== undefined) ?? found.at(-1)
     if (location === undefined) throw new CodedError('files.forgotten', { id: execution })
@@ -167,7 +167,7 @@ export class WorkerCopies {
     const completeUntilMs = hasExited
       ? Date.now() + LIMITS.checkpointSettledMs
       : (look(workspace.note('alive'))?.mtimeMs ?? 0)
-    const named = stays
+    const named = [...writtenBeside(workspace, before.beganMs), ...stays]
       .slice(0, LIMITS.placedNamesMax)
       .map((one) => ({ ...one, path: one.path.slice(0, LIMITS.fileNameBytesMax) }))
     return this.held.keep(execution, {
@@ -210,6 +210,15 @@ function stateOf(workspace: Workspace): { before: Before; about: About } {
     beganMs: look(workspace.note('filled'))?.mtimeMs,
   }
   return { before, about: { basis: placed?.hash, unseen: placed?.missing().map(({ path }) => path) } }
+}
+
+/** What a command has made as `../results`. */
+function writtenBeside({ folder }: Workspace, beganMs = 0): Stays[] {
+  const own = [basename(folder), OWN_FOLDER, 'setup']
+  return namesIn(dirname(folder))
+    .filter((name) => !own.includes(name))
+    .filter((name) => (look(join(dirname(folder), name))?.ctimeMs ?? 0) >= beganMs)
+    .map((name) => ({ path: `../${name}`, because: 'outside' }))
 }
 
 /** The setup runs again when one of the paths in its file is missing (`node/files/setup.ts`). It has written that file at its end. */

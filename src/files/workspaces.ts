@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { CodedError, LIMITS } from '../base/index.ts'
 import { OWN_FOLDER as NOTES } from '../folder/index.ts'
@@ -71,11 +71,10 @@ export class Workspaces {
     return this.holderOf(place) === undefined ? this.at(place) : undefined
   }
 
-  /** The copies of a folder, beginning with the one that an execution has had. */
-  copiesOf(id: string, execution: string): Workspace[] {
-    const places = this.placesOf(id).filter((place) => existsSync(join(this.root, place)))
-    const own = places.filter((place) => this.note(place, 'last') === execution)
-    return [...new Set([...own, ...places])].flatMap((place) => this.at(place) ?? [])
+  /** The copy of a folder that an execution has had, unless another one has had it since. */
+  lastOf(id: string, execution: string): Workspace | undefined {
+    const place = this.placesOf(id).find((one) => this.note(one, 'last') === execution)
+    return place === undefined ? undefined : this.at(place)
   }
 
   isCopyOf(place: string, id: string): boolean {

@@ -2,7 +2,7 @@
 import { LIMITS } from '../base/index.ts'
 import { parentOf } from './entry.ts'
 
-export interface CheckpointFile {
+interface CheckpointFile {
   /** Within the folder of the checkpoints. */
   readonly path: string
   /** Since its last change. */

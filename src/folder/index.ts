@@ -2,7 +2,7 @@
  * folder: which files of a folder travel with a command, and what happens to each file that comes back. It decides from lists of entries, and reads
  * no disk: `files` looks at folders and moves the bytes.
  */
-export { type CheckpointFile, judgeCheckpoints } from './checkpoint-files.ts'
+export { judgeCheckpoints } from './checkpoint-files.ts'
 export { chooseDeletions, type KeptCopy, roomFor, usableBytes } from './clean-up.ts'
 export {
   compareFolder,

@@ -62,7 +62,7 @@ describe('2 nodes: nothing is lost', () => {
     async (signal) => {
       const id = await running('--files', 'echo day >nb.ipynb')
       await restartAttic(signal)
-      await user.type(`populi wait ${id}`)
+      expect((await user.type(`populi wait ${id}`)).err).toContain(`\`populi files ${id} --get\` brings it`)
       expect(await user.out(`R true; populi files ${id} --get >/dev/null; cat nb.ipynb`)).toBe('day')
     },
   )
@@ -121,6 +121,32 @@ describe('2 nodes: nothing is lost', () => {
       `populi exec ${id} -- sh -c 'echo 0.1 >runs/loss.csv'; populi cancel ${id}; populi files ${id} --get`,
     )
     expect(await user.out('cat runs/*')).toBe('0.1')
+  })
+})
+
+describe('2 nodes: cp from a task', () => {
+  it('a file that was copied to its own place is replaced by the result', async () => {
+    const id = await running('--files', 'mkdir runs; echo 0.9 | tee runs/loss >score')
+    await user.does(
+      `populi cp ${id}:runs ${id}:score .; populi exec ${id} -- sh -c 'echo 0.1 | tee runs/loss >score'`,
+    )
+    expect(await user.out(`populi cancel ${id} >&2; populi files ${id} --get >&2; cat runs/* score*`)).toBe(
+      '0.1\n0.1',
+    )
+    expect((await user.does(`populi files ${id} --get`)).err).toContain('that was before this command')
+  })
+
+  it('what it has written beside its folder is named, and the files of a later command are not taken for its own', async () => {
+    const { err } = await user.does(
+      `mkdir sub; touch populi.project.toml; cd sub; R sh -c 'echo first | tee model >../../out'`,
+    )
+    const [, hint, id] = /`(populi cp (\d+):\S+ \.)` fetches it/.exec(err) ?? []
+    expect(await user.out(`${hint}; cat out`)).toBe('first')
+    const later = await user.type(`cd sub; R sh -c 'echo second >model'; populi cp ${id}:model m`)
+    expect([later.code, later.err]).toEqual([
+      3,
+      expect.stringContaining('a later command has used that copy'),
+    ])
   })
 })
 

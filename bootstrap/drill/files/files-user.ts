@@ -37,9 +37,8 @@ export class FilesUser {
 
   /** Fetches what the attempts before the last one have left. */
   async fetchEarlier({ taskId, earlierAttempts = [] }: TaskDetailView): Promise<void> {
-    for (const { attempt, files, home } of earlierAttempts)
-      if (files !== undefined && home === undefined)
-        await this.type('files', [taskId, '--attempt', `${attempt}`, '--get'])
+    for (const { attempt, home } of earlierAttempts)
+      if (home === undefined) await this.type('files', [taskId, '--attempt', `${attempt}`, '--get'])
   }
 
   stop(): void {

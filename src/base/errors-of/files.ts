@@ -76,7 +76,7 @@ export const FILES_ERRORS = {
     'move it back or make it anew; the files wait, and `populi files TASK --get` downloads them at once',
   ),
   'files.not_with': entry(
-    '--with cannot upload {path}: {why}',
+    '`--with` cannot upload {path}: {why}',
     400,
     2,
     'leave the option out; `populi cp` copies single files and folders to another machine',
@@ -166,6 +166,12 @@ export const FILES_ERRORS = {
     4,
     'update populi on {node}; until then, `populi exec TASK -- cat FILE` prints a file of a running task',
   ),
+  'files.copy_gone': entry(
+    '{node} no longer has the folder of task {taskId}: a later command has used that copy, or it was deleted',
+    404,
+    3,
+    '`populi files {taskId}` shows where its results are; for caches and kept paths, name the newest task of the folder',
+  ),
   'files.not_running': entry(
     'task {taskId} is {state}, so it has no folder that could be used',
     409,
@@ -188,6 +194,6 @@ export const FILES_ERRORS = {
     '{node} has no {path}',
     404,
     3,
-    'correct the path; on another machine, relative paths begin in the home folder',
+    'correct the path; on another machine, relative paths begin in the home folder, and patterns such as `*` are not expanded',
   ),
 } as const satisfies Record<string, ErrorEntry>

@@ -30,7 +30,7 @@ export function addCp(cli: Cli, program: Command): void {
     async (_, paths) => {
       const sources = paths.slice(0, -1).map((typed) => sourceOf(cli.io, typed))
       const target = paths.at(-1) ?? ''
-      if (target === '') throw refused('target', target, 'a path, such as . or attic:')
+      if (target === '' || target === '-') throw refused('target', target, 'a path, such as . or attic:')
       const to = endOf(cli.io, target)
       await copyAll(
         cli,

@@ -63,6 +63,7 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   if (on !== undefined) throw refused('--on', on, 'no value together with a task, whose machine is known')
   if (get && deletes) throw refused('--delete', '--get', 'one of the two')
   await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
+  const begunMs = cli.io.now()
   const asked = await resultsOf(cli, id, { get, deletes, attempt })
   const detail = await cli.client.task(id)
   const isInterim = get && attempt === undefined && asked.state === 'running'
@@ -78,6 +79,11 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
       ? asked
       : { ...asked, node: earlier.node, folder: { ...asked.folder, home: earlier.home } }
   await sayResults(cli, task, options)
+  const { state, files = 0, atUnixMs = begunMs } = task.folder?.home ?? {}
+  if (get && !cli.json && state === 'home' && files > 0 && atUnixMs < begunMs)
+    await cli.say(
+      `populi: that was before this command; ${task.node} keeps results only until they are home\n`,
+    )
 }
 
 async function sayResults(
@@ -89,7 +95,10 @@ async function sayResults(
   if (folder === undefined) throw new CodedError('task.files_absent', { taskId: id })
   if (get && folder.home?.state !== 'home') cli.exitCode = EXIT_NOT_NOW
   if (cli.json) return cli.answer(task, () => '')
-  const remarks = [staysText(task, true) ?? [], homeRemarks(task)].flat()
+  const remarks = [
+    staysText(task, true) ?? [],
+    homeRemarks({ ...task, folder: { ...folder, unfetched: undefined } }),
+  ].flat()
   for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
   const home = folder.home && homeText(folder.home, cli.io.now())
   if (deletes) return cli.io.stdout.write(`${node} has deleted the files of task ${id}.\n`)
@@ -108,7 +117,7 @@ async function sayResults(
 function earlierMeant(task: TaskDetailView, attempt: number | undefined): EarlierView | undefined {
   if (attempt === undefined && task.folder?.home !== undefined) return undefined
   return task.earlierAttempts?.findLast(
-    (one) => one.files !== undefined && (attempt ?? one.attempt) === one.attempt,
+    (one) => (one.files ?? one.home) !== undefined && (attempt ?? one.attempt) === one.attempt,
   )
 }
 

@@ -129,11 +129,13 @@ export function homeText(
 
 const BESIDE: Readonly<Record<string, string>> = {
   unseen: 'exists here and the command has not seen it',
+  kind: 'is a folder on one machine and not on the other',
   steers: 'decides what populi or git do',
 }
 const STAYS: Readonly<Record<string, string>> = {
   leads_out: 'a link that leads out of the folder',
   too_deep: 'its folders are nested too deeply',
+  outside: 'it lies outside of the folder, and is deleted with the copy',
 }
 
 /** What the command has written into caches. @param withKept also into the paths of `--keep`, of which its user knows. */
@@ -162,10 +164,17 @@ function conflictRemarks({ beside, moreBeside, refused = [] }: ComeHomeView): st
 /** Everything about the files that a person should know after the end, one sentence for each. */
 export function homeRemarks(task: TaskView): readonly string[] {
   const { taskId, node = 'the worker', folder } = task
-  const { home, checkpoint, stays = [] } = folder ?? {}
-  const remarks = stays.flatMap(({ path, because }) =>
-    Object.hasOwn(STAYS, because) ? [`${printable(path)} stays on ${node}: ${STAYS[because]}`] : [],
-  )
+  const { home, checkpoint, stays = [], unfetched } = folder ?? {}
+  const remarks = stays.flatMap(({ path, because }) => {
+    if (!Object.hasOwn(STAYS, because)) return []
+    const source = commandLine([`${taskId}:${relative(`/copy/${folder?.inside ?? ''}`, `/copy/${path}`)}`])
+    const hint = because === 'outside' ? `; \`populi cp ${printable(source)} .\` fetches it` : ''
+    return [`${printable(path)} stays on ${node}: ${STAYS[because]}${hint}`]
+  })
+  if (unfetched !== undefined)
+    remarks.push(
+      `${unfetched.node} keeps ${countedText(unfetched)} that the command has made; \`populi files ${taskId} --get\` brings ${unfetched.files === 1 ? 'it' : 'them'}`,
+    )
   if (checkpoint?.home !== undefined && home?.state !== 'home')
     remarks.push(
       `its checkpoints came home: ${namedText(checkpoint.home.names, checkpoint.home.files)}; \`populi retry ${taskId}\` begins with them`,
@@ -189,7 +198,7 @@ function resultRemarks({ taskId, node: worker, endedUnixMs }: TaskView, home: Co
     )
   if (state === 'waiting')
     remarks.push(
-      `${kept} of the task still ${files === 1 ? 'waits' : 'wait'} on ${node}: ${printable(error?.message ?? 'it cannot be reached')}\n  hint: ${printable(error?.hint ?? '')}`,
+      `${kept} of the task still ${files === 1 ? 'waits' : 'wait'} on ${node}: ${printable(error?.message ?? 'it cannot be reached')}\n  hint: ${printable(error?.hint?.replace('files TASK', `files ${taskId}`) ?? '')}`,
     )
   return remarks
 }

@@ -62,7 +62,7 @@ export function hintFor(task: TaskView): string | undefined {
   if (reason === 'out_of_memory' || isLimitObstacle(reason)) return REASONS[reason].hint
   if (reason !== 'cannot_start') return undefined
   if (!mayNeedShell(argv)) return hintForMissing(task, argv[0] ?? '')
-  return `this command needs a shell: \`populi run -- ${inShell(argv)}\``
+  return `this command needs a shell: \`populi run ${task.folder === undefined ? '' : '--files '}-- ${inShell(argv)}\``
 }
 
 function hintForMissing({ errorCode, node }: TaskView, program: string): string | undefined {
@@ -93,12 +93,16 @@ export function endText(task: TaskView, now?: number): string {
 export type EarlierView = NonNullable<TaskDetailView['earlierAttempts']>[number]
 
 /** What an attempt that was given up has left, and the commands that fetch it. */
-export function earlierText({ taskId }: TaskView, { attempt, node, end, files, home }: EarlierView): string {
+export function earlierText(
+  { taskId, folder }: TaskView,
+  { attempt, node, end, files, home }: EarlierView,
+): string {
+  const gets = `\`populi files ${taskId} --attempt ${attempt} --get\` fetches`
   if (end === undefined)
-    return `${node} has not reported its end; its output and files can be fetched when it has`
+    return `${node} has not reported its end; ${folder === undefined || home !== undefined ? 'its output can be fetched when it has' : `${gets} its files when that machine is back`}`
   const parts = [`${node}: ${end}`, `\`populi logs ${taskId} --attempt ${attempt}\` prints its output`]
   if (home === undefined && files !== undefined && files.files > 0)
-    parts.push(`\`populi files ${taskId} --attempt ${attempt} --get\` fetches ${countedText(files)}`)
+    parts.push(`${gets} ${countedText(files)}`)
   return parts.join('; ')
 }
 

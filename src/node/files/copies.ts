@@ -11,6 +11,7 @@ import { isLostLink } from './file-links.ts'
 import { type CopyAnswer, copyAnswer, METHODS } from './messages.ts'
 import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
 import type { ServedPaths } from './served-paths.ts'
+import type { End } from './task-paths.ts'
 
 const ID_BYTES = 16
 const TIMEOUT_MS = 10_000
@@ -23,8 +24,6 @@ interface CopiesInit extends OtherNodesInit {
   /** @returns `undefined` when the name is no id of a task. @throws CodedError */
   readonly inTask: (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined>
 }
-
-type End = CopyRequestView['from']
 
 type Report = (notice: CopyNotice) => Promise<void>
 
@@ -61,7 +60,11 @@ export class Copies {
     const withdraw =
       source === transport.self ? paths.allow(target, { copy: id, path: from.path }) : () => undefined
     try {
-      await this.follow({ id, source, target, path: from.path, to: to.path }, report, signal)
+      const noted: Report = async (notice) => {
+        if (notice.type === 'copied' && target === transport.self) await from.onCopiedHere?.(notice.path)
+        return report(notice)
+      }
+      await this.follow({ id, source, target, path: from.path, to: to.path }, noted, signal)
     } finally {
       // A node that does not hear it ends the copy when it is not asked any more.
       rpc.request(target, METHODS.endCopy, encode({ id }), TIMEOUT_MS).catch(() => undefined)

@@ -31,7 +31,14 @@ const name = z
 /** A path within a folder. */
 const inside = path.refine((text) => !text.split('/').includes('..'), 'must not lead out of the folder')
 
-export const locateRequest = z.object({ workspace: id, execution: id, path: inside })
+/** A path may begin with `../`, because commands write beside their folder too. */
+export const locateRequest = z.object({
+  ...{ workspace: id, execution: id },
+  path: path.refine(
+    (text) => inside.safeParse(text.replace(/^\.\.\//, '')).success,
+    'must not lead out of the copy',
+  ),
+})
 export const locateAnswer = z.object({ path })
 
 export const checkpointsRequest = z.object({ execution: id })

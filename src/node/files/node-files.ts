@@ -131,7 +131,8 @@ export function nodeFiles({ filesClient: client, streams, ...given }: NodeFilesI
     serve: (parts) => {
       node = parts
       const { checkpointsOf } = ofWorker
-      serveFiles({ ...init, client, paths, checkpointsOf, findTask, catchUp })
+      const isAtWork = (execution: string): boolean => ofWorker.needs().executions.includes(execution)
+      serveFiles({ ...init, client, paths, checkpointsOf, findTask, catchUp, isAtWork })
       serveCheckpoints({ rpc: init.rpc, client }, checkpointsOf)
     },
     stop: () => {

@@ -1,7 +1,15 @@
 /** Answers nodes that want files of this one: workers that run a task of it, submitters of tasks that ran here, and `populi cp`. */
 import { join } from 'node:path'
-import { CodedError, decode, encode, type PeerId, type TaskId, taskId } from '../../base/index.ts'
-import type { FilesClient, Tree } from '../../files/index.ts'
+import {
+  CodedError,
+  decode,
+  encode,
+  type PeerId,
+  type TaskId,
+  taskId,
+  toCodedError,
+} from '../../base/index.ts'
+import type { FilesClient, Served, Tree } from '../../files/index.ts'
 import { isFinal, type TaskRecord } from '../../task/index.ts'
 import type { Guard } from '../roles/rights.ts'
 import type { NameOf } from '../roles/role-table.ts'
@@ -18,6 +26,8 @@ interface ServedFilesInit {
   readonly paths: ServedPaths
   /** Where a running execution has its checkpoints. */
   readonly checkpointsOf: (execution: string) => string | undefined
+  /** Whether an execution of this life of the node has a copy. */
+  readonly isAtWork: (execution: string) => boolean
   /** Fetches the last checkpoints of the attempt before. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
   /** @throws CodedError `task.unknown` */
@@ -31,6 +41,7 @@ export function serveFiles({
   client,
   paths,
   checkpointsOf,
+  isAtWork,
   catchUp,
   findTask,
 }: ServedFilesInit): void {
@@ -52,13 +63,21 @@ export function serveFiles({
     if (folder === undefined) throw new CodedError('files.forgotten', { id: execution })
     return { kind: 'path', path: join(folder, name) }
   }
+  /** A crash can leave results in a copy before the journal knows of their execution. */
+  const serve = (tree: Tree): Promise<Served> =>
+    client.serve(tree).catch(async (thrown: unknown) => {
+      if (tree.kind !== 'held' || toCodedError(thrown).code !== 'files.forgotten' || isAtWork(tree.execution))
+        throw thrown
+      await client.collect(tree.execution)
+      return client.serve(tree)
+    })
   rpc.handle(METHODS.serve, async (from, body) => {
     const tree = decode(treeRequest, body, 'request for files')
     refuseRole(from, tree.kind === 'path' && paths.isGiven(from, tree) ? 'given path' : tree.kind)
     if (tree.kind === 'path') return encode(await paths.serve(from, tree))
     refuse(from, tree)
     if (tree.kind === 'checkpoints') await catchUp(findTask(taskId(tree.task)).task.record)
-    const answer = await client.serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree))
+    const answer = await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree))
     served.set(keyOf(tree), answer.id)
     return encode(answer)
   })

@@ -1,6 +1,14 @@
 /** `populi cp 4711:PATH`: finds the machine of a task, and the place there at which a path of its command begins. */
 import { posix } from 'node:path'
-import { CodedError, decode, encode, type PeerId, type TaskId, taskId } from '../../base/index.ts'
+import {
+  CodedError,
+  decode,
+  encode,
+  type PeerId,
+  type TaskId,
+  taskId,
+  toCodedError,
+} from '../../base/index.ts'
 import type { FilesClient } from '../../files/index.ts'
 import { commandOf, type TaskRecord } from '../../task/index.ts'
 import type { CopyRequestView } from '../control/views/copy-view.ts'
@@ -13,13 +21,16 @@ const TIMEOUT_MS = 15_000
 
 interface TaskPathsInit {
   readonly rpc: Rpc
-  readonly client: Pick<FilesClient, 'locate'>
+  readonly client: Pick<FilesClient, 'locate' | 'noteCopied'>
   readonly lacksLiveResults: (peer: PeerId) => boolean
   /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
 }
 
-type End = CopyRequestView['from']
+export type End = CopyRequestView['from'] & {
+  /** Is told where the copy of this source lies on this machine. */
+  readonly onCopiedHere?: (place: string) => Promise<void>
+}
 
 /** Also answers other nodes about the tasks that they run here. */
 export function taskPaths({
@@ -48,14 +59,20 @@ export function taskPaths({
     if (files === undefined) return { node, path: `${cwd}/${typed}` }
     if (lacksLiveResults(peer)) throw new CodedError('files.needs_update', { node })
     const path = posix.join(files.inside ?? '', typed)
-    if (path === '..' || path.startsWith('../'))
+    if (/^\.\.\/?$|^\.\.\/\.\.(\/|$)/.test(path))
       throw new CodedError('input.invalid', {
         field: 'path',
         got: typed,
         accepts: 'a path in the folder of the task',
       })
     const question = { workspace: files.workspace, execution: resultsIdOf(record, attempt), path }
-    const answer = await rpc.request(peer, METHODS.locate, encode(question), TIMEOUT_MS)
+    const answer = await rpc
+      .request(peer, METHODS.locate, encode(question), TIMEOUT_MS)
+      .catch((thrown: unknown) => {
+        throw toCodedError(thrown).code === 'files.forgotten'
+          ? new CodedError('files.copy_gone', { node, taskId: name })
+          : thrown
+      })
     const found = decode(locateAnswer, answer, 'path of a task').path.replace(/\/+$/, '')
     // The copy gets the last name of this path, so the worker must not choose it.
     const last = posix.basename(posix.join(files.name, path))
@@ -64,6 +81,17 @@ export function taskPaths({
         what: 'path of a task',
         reason: `${found} does not end with ${last}`,
       })
-    return { node, path: found + end }
+    // The later versions of the task replace a file that was fetched to its own place.
+    const onCopiedHere = async (to: string): Promise<void> => {
+      const folder = record.folder?.path
+      if (
+        state === 'running' &&
+        folder !== undefined &&
+        to === posix.resolve(folder, path) &&
+        !path.startsWith('../')
+      )
+        await client.noteCopied({ task: name, folder, to })
+    }
+    return { node, path: found + end, onCopiedHere }
   }
 }

@@ -97,6 +97,7 @@ export class TaskHomecoming {
     if (state === 'running' && (attempt ?? newest?.number) === newest?.number && folder !== undefined)
       return (await this.soFar()) ?? homeWith({ state: 'home' })
     const meant = this.meant(attempt)
+    if (meant === undefined && (await this.getSilent(attempt))) return undefined
     if (meant === undefined) return await this.getUnreported(attempt)
     if (meant !== 'result') await this.getEarlier(meant.number)
     else if (folder?.home?.state !== 'home') await this.try(true)
@@ -121,6 +122,28 @@ export class TaskHomecoming {
     return earlier.findLast(
       ({ number, outcome }) => outcome?.files !== undefined && (attempt ?? number) === number,
     )
+  }
+
+  /** A worker that has crashed right after the start knows nothing of the attempt, and reports no end. It has its files all the same. */
+  private getSilent(attempt: number | undefined): Promise<boolean> {
+    const { context, record, report, told } = this.init
+    return this.inTurn(async () => {
+      const { earlier = [], folder } = record()
+      const silent = earlier.findLast(
+        ({ outcome, number }) => outcome === undefined && (attempt ?? number) === number,
+      )
+      if (silent === undefined || folder === undefined) return false
+      try {
+        if (silent.home === undefined)
+          told(await context.homecomings.bringHome(record(), report, silent), silent.number)
+        return true
+      } catch (thrown) {
+        const { code } = toCodedError(thrown)
+        if (code === 'files.forgotten' || code.startsWith('net.') || code === 'operation.timeout')
+          return false
+        throw thrown
+      }
+    })
   }
 
   /** No worker has reported files. There may be checkpoints here, or files of a command whose end could not be proven. */

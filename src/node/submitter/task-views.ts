@@ -2,12 +2,15 @@ import {
   attemptLabel,
   cancelLatencyMs,
   type EarlierAttempt,
+  filesOf,
   hasTerminal,
   holdOf,
+  isFinal,
   mayBeRunning,
   type OutputLog,
   type TaskRecord,
   timeoutMsOf,
+  withUnfetchedFiles,
 } from '../../task/index.ts'
 import type { TaskDetailView, TaskView } from '../control/views/task-view.ts'
 
@@ -40,16 +43,23 @@ export function taskView(record: TaskRecord): TaskView {
     errorCode: outcome?.errorCode,
     left: outcome?.left,
     ...(mayBeRunning(record) ? { mayBeRunning: true } : {}),
-    ...(record.folder && { folder: folderView(record.folder, outcome) }),
+    ...(record.folder && { folder: folderView(record.folder, record) }),
   }
 }
 
 function folderView(
   { path, home, git, checkpoint }: NonNullable<TaskRecord['folder']>,
-  outcome: TaskRecord['outcome'],
+  record: TaskRecord,
 ): NonNullable<TaskView['folder']> {
-  const { stays } = outcome?.files ?? {}
-  return { path, home, ...(git && { git }), ...(checkpoint && { checkpoint }), ...(stays && { stays }) }
+  const { files } = record.outcome ?? {}
+  const last = isFinal(record.state) && files === undefined ? withUnfetchedFiles(record).at(-1) : undefined
+  const left = last?.outcome?.files
+  const { inside } = filesOf(record.work) ?? {}
+  return {
+    ...{ path, home, ...(git && { git }), ...(checkpoint && { checkpoint }), ...(inside && { inside }) },
+    ...(files?.stays && { stays: files.stays }),
+    ...(last && left && { unfetched: { node: last.nodeId, files: left.files, bytes: left.bytes } }),
+  }
 }
 
 export function taskDetailView(

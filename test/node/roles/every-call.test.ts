@@ -90,7 +90,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
     }
     serveFiles({
       ...{ rpc: serving, transport: right, rights: rightsOf(role), checkpointsOf: reach, findTask: reach },
-      catchUp: reach,
+      ...{ catchUp: reach, isAtWork: () => true },
       client: { serve: async () => reach() } as unknown as FilesClient,
       paths: {
         isGiven: (_: PeerId, { path }: { path: string }) => path === '/given',

@@ -43,7 +43,7 @@ const comeHomeSchema = z.object({
   /** The largest 20 of them. */
   names: list(text),
   /**
-   * Results that lie beside a file of the user under other names. `because`: `unseen` if the command has not seen that file, `steers` if
+   * Results that lie beside a file of the user under other names. `because`: `unseen` if the command has not seen that file, `kind` if it has put a folder in its place or the other way round, `steers` if
    * it is read by populi or git, and absent if it was changed here as well.
    */
   beside: list(z.object({ path: text, as: text, because: optional(text) })),
@@ -137,6 +137,8 @@ export const taskSchema = z.object({
       path: text,
       /** In the answer to `submit`. */
       sent: optional(sentFolderSchema),
+      /** The subfolder in which the command starts. */
+      inside: optional(text),
       /** While files travel. */
       moved: optional(filesMovedSchema),
       home: optional(comeHomeSchema),
@@ -144,7 +146,9 @@ export const taskSchema = z.object({
       git: optional(z.object({ commit: text, isDirty: z.boolean() })),
       /** The newest checkpoint that this node has fetched. `home` is set once the checkpoints were put into the folder. */
       checkpoint: optional(z.object({ path: text, atUnixMs: unixMsField, home: optional(comeHomeSchema) })),
-      /** What the command has written that stays in the copy, because it is `machine`, `kept`, `leads_out` or `too_deep`. */
+      /** The files of the last attempt that was interrupted, if the task has ended without any others. */
+      unfetched: optional(z.object({ node: nodeIdField, ...filesCount })),
+      /** What the command has written that stays in the copy, because it is `machine`, `kept`, `leads_out`, `too_deep` or `outside`. */
       stays: optional(list(z.object({ path: text, because: text }))),
     }),
   ),
