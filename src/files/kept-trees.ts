@@ -52,11 +52,10 @@ export class KeptTrees {
     return join(this.root, folderNameOf(id))
   }
 
-  keep(id: string, tree: Omit<KeptTree, 'manifest'>): KeptTree {
-    const { entries, hashes, ...rest } = tree
+  keep(id: string, tree: Omit<KeptTree, 'manifest'>, manifest = encodeManifest(tree.entries)): KeptTree {
+    const { entries: _, hashes, ...rest } = tree
     mkdirSync(this.folderOf(id), { recursive: true })
     const path = join(this.folderOf(id), 'manifest')
-    const manifest = encodeManifest(entries)
     writeFileSync(`${path}.new`, encode({ ...rest, manifest, hashes: [...hashes] }))
     renameSync(`${path}.new`, path)
     this.newest = { id, tree: { ...tree, manifest } }

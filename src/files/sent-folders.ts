@@ -16,10 +16,14 @@ import type { SentEntry } from './versions.ts'
 import { fileEntry, sizeOf } from './walk.ts'
 import type { About } from './wire.ts'
 
+/** An upload that begins this soon after the scan does not examine the files again. If it fails, the next try does. */
+const JUST_SEEN_MS = 250
+
 export class SentFolders {
   readonly snapshots: Snapshots
   private readonly trees: KeptTrees
   private readonly results: PlacedResults
+  private justSeen: { readonly task: string; readonly untilMs: number } | undefined
 
   /** @param folder `files` in the data directory. */
   constructor(folder: string, results: PlacedResults) {
@@ -33,20 +37,17 @@ export class SentFolders {
     const { view, state } = await gitViewOf(folder)
     const results = new EarlierResults(this.results.of(folder), after)
     const seen = lookAt(folder, also, { alsoIfThere, keep, results, git: view })
-    const entries = request.isDryRun ? seen.entries : this.snapshots.take(task, folder, seen.entries)
+    const taken = request.isDryRun ? undefined : this.snapshots.take(task, folder, seen.entries)
+    const { entries = seen.entries, manifest, live } = taken ?? {}
     const git = await state
     const about = { keep: [...keep], ...(git && { git }) }
-    this.trees.keep(task, {
-      folder,
-      entries,
-      about,
-      origins: results.originsOf(entries),
-      deleted: [],
-      hashes: new Map(),
-    })
+    const origins = results.originsOf(entries)
+    this.trees.keep(task, { folder, entries, about, origins, deleted: [], hashes: new Map() }, manifest)
+    this.justSeen = { task, untilMs: performance.now() + JUST_SEEN_MS }
     const uploaded = entries.filter((entry) => !isOptional(entry))
-    const live = new Set(this.snapshots.of(task)?.live ?? entries.map(({ path }) => path))
-    const unsaved = sizeOf(uploaded.filter(({ path }) => live.has(path)))
+    const unsaved = sizeOf(
+      live === undefined ? uploaded : entriesAt(entries, live).filter((entry) => !isOptional(entry)),
+    )
     return {
       ...{ ...sizeOf(uploaded), leftOut: seen.leftOut },
       ...(git && { git }),
@@ -67,7 +68,9 @@ export class SentFolders {
     this.trees.get(task)
     return (version) => {
       const snapshot = this.snapshots.of(task)
-      const kept = this.refreshed(task, snapshot?.live)
+      const isCurrent = this.justSeen?.task === task && performance.now() < this.justSeen.untilMs
+      this.justSeen = undefined
+      const kept = isCurrent ? this.trees.get(task) : this.refreshed(task, snapshot?.live)
       const isPlain = kept.origins === undefined
       const entries = isPlain
         ? kept.entries
@@ -132,6 +135,12 @@ export class SentFolders {
       origins: origins && new Uint8Array(Float64Array.from(rows.flatMap(({ origin }) => origin)).buffer),
     })
   }
+}
+
+/** @param paths in the order of the entries. */
+function entriesAt(entries: readonly Entry[], paths: readonly string[]): Entry[] {
+  let next = 0
+  return entries.filter(({ path }) => path === paths[next] && ++next > 0)
 }
 
 const isOptional = (entry: Entry): boolean => entry.kind === 'file' && entry.isOptional === true

@@ -70,6 +70,13 @@ interface Snapshot {
   readonly packed: (path: string) => Packed | undefined
 }
 
+interface Taken {
+  readonly entries: readonly Entry[]
+  /** Both are absent without a snapshot. */
+  readonly manifest?: Uint8Array
+  readonly live?: readonly string[]
+}
+
 export class Snapshots {
   private readonly root: string
 
@@ -78,15 +85,15 @@ export class Snapshots {
   }
 
   /** @returns the entries, with those that changed while they were read corrected. On a full disk, there is no snapshot. */
-  take(task: string, folder: string, entries: readonly Entry[]): readonly Entry[] {
+  take(task: string, folder: string, entries: readonly Entry[]): Taken {
     const newest = NEWEST + sha256(Buffer.from(folder)).toString('hex').slice(0, 32)
     this.remove(task)
     try {
       mkdirSync(this.at('packs'), { recursive: true })
       const before = this.read(newest)
       if (before?.isFinal === true && Buffer.compare(before.manifest, encodeManifest(entries)) === 0) {
-        this.write(task, before)
-        return entries
+        this.link(task, newest)
+        return { entries, manifest: before.manifest, live: before.live }
       }
       const reused =
         before !== undefined && before.packs.length < LIMITS.folderSnapshotPacksMax ? before : undefined
@@ -94,20 +101,19 @@ export class Snapshots {
       const taken = packing.add(entries, () => this.spaceLeft())
       this.write(task, taken.index)
       this.remove(newest)
-      this.write(newest, taken.index)
-      return taken.entries
+      this.link(newest, task)
+      return { entries: taken.entries, manifest: taken.index.manifest, live: taken.index.live }
     } catch (thrown) {
       if (codeOf(thrown) === '') throw thrown
       this.forget(task)
-      return entries
+      return { entries }
     }
   }
 
   /** Gives a task the snapshot of another one. */
   share(task: string, other: string): void {
-    const index = this.read(other)
     this.remove(task)
-    if (index !== undefined) this.write(task, index)
+    if (namesIn(this.folderOf(other)).length > 0) this.link(task, other)
   }
 
   of(task: string): Snapshot | undefined {
@@ -176,6 +182,12 @@ export class Snapshots {
     mkdirSync(folder, { recursive: true })
     for (const [name] of index.packs) linkSync(this.at('packs', name), join(folder, name))
     writeFileSync(join(folder, 'index'), encode(index))
+  }
+
+  private link(task: string, other: string): void {
+    const [from, to] = [this.folderOf(other), this.folderOf(task)]
+    mkdirSync(to, { recursive: true })
+    for (const name of namesIn(from)) linkSync(join(from, name), join(to, name))
   }
 
   private remove(task: string): void {

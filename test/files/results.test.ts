@@ -54,6 +54,7 @@ test('a file that is too large for the snapshot goes as it is at the upload, and
   truncateSync(join(mesh.folder, 'large'), LIMITS.folderSnapshotFileBytesMax + 1)
   const sent = await mesh.submit()
   write(mesh.folder, { small: 'newer', large: 'newer' })
+  mesh.restart('desk')
   const { folder, notes } = await mesh.begin('attic', sent)
   expect(read(folder, 'small')).toBe('old')
   // A file system that can clone has the large file in the snapshot too.
