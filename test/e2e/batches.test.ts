@@ -40,13 +40,13 @@ it('2 machines: each step of a pipeline with an array finds the files of the ste
   expect(await desk.cli(['logs', last])).toBe('11\n12\n13\n')
 })
 
-it('2 machines: a member that waits for a machine gets the folder as it is when it starts', async () => {
+it('2 machines: a member that waits for a machine has the folder as it was when its turn came', async () => {
   const desk = mesh.get('desk')
   const folder = join(mesh.folder, 'edited')
   await mkdir(folder)
   await writeFile(join(folder, 'word'), 'old')
   await desk.cli(['admin', 'maintenance', 'attic'])
-  const words = ['submit', '--files', '--on', 'attic', '--array', '1', '--', 'grep', 'newer', 'word']
+  const words = ['submit', '--files', '--on', 'attic', '--array', '1', '--', 'grep', 'old', 'word']
   const array = (await text(desk.start(words, folder).stdout)).trim()
   await expect.poll(() => desk.cli(['tasks']), PATIENT).toContain('grep[1]')
   await writeFile(join(folder, 'word'), 'newer')

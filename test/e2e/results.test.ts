@@ -172,7 +172,7 @@ describe('2 nodes: daily use', () => {
   it('R11: caches and kept paths stay where they were built, and can be fetched', async () => {
     await user.does(`mkdir build; echo mine >build/n; echo 'keep = ["build"]' >populi.project.toml`)
     const build = `R sh -c 'mkdir -p target build; touch target/CACHEDIR.TAG; echo x | tee -a target/n >>build/n; cat target/n build/n | wc -l'`
-    const { out, err } = await user.does(`${build}; ${build}; ls . build; cat build/n`)
+    const { out, err } = await user.does(`${build} 2>/dev/null; ${build}; ls . build; cat build/n`)
     expect(out).toBe('2\n4\n.:\nbuild\npopuli.project.toml\n\nbuild:\nn\nmine')
     const [, id] = /target stays on attic for the next command; `populi cp (\d+):PATH/.exec(err) ?? []
     expect(await user.out(`populi cp ${id}:target/n ..; cat ../n`)).toBe('x\nx')
