@@ -45,6 +45,8 @@ const LONG = [
   'test/simulations/corpus.test.ts',
   'test/simulations/more-runs.test.ts',
   'test/node/group-faults.test.ts',
+  // Ten thousand cron patterns, against another implementation.
+  'test/node/schedules/crontab.test.ts',
   'test/simulations/membership/targets.test.ts',
   // For each checker a deliberate bug that it has to find.
   'test/simulations/mutations/quick.test.ts',
@@ -84,6 +86,8 @@ export default defineConfig({
       NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/populi'),
       // The nodes of tests take no sleep locks on the machine of a developer.
       POPULI_KEEP_AWAKE: 'false',
+      // Times for people are local.
+      TZ: 'UTC',
     },
     projects: [
       { extends: true, test: { name: 'rooms', include: LIGHT, exclude: LONG, isolate: false } },

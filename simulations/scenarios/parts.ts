@@ -47,6 +47,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     nvmlLibrary: undefined,
     gpuLookEveryMs: 5000,
     gpuDesktopMib: 1536,
+    gpuIgnorePrograms: [],
     gpuYieldAfterMs: undefined,
     gpuQuarantineMs: 3_600_000,
     deviceClass: undefined,

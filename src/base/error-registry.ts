@@ -9,6 +9,7 @@ import { LEGACY_ERRORS } from './errors-of/legacy.ts'
 import { MESH_FILE_ERRORS } from './errors-of/mesh-file.ts'
 import { MODELS_ERRORS } from './errors-of/models.ts'
 import { PAGE_ERRORS } from './errors-of/page.ts'
+import { PROBLEM_ERRORS } from './errors-of/problems.ts'
 import { PROJECT_ERRORS } from './errors-of/project.ts'
 import { REACTION_ERRORS } from './errors-of/reaction.ts'
 import { ROLLOUT_ERRORS } from './errors-of/rollout.ts'
@@ -121,7 +122,7 @@ export const ERRORS = {
     'try again; `populi status` shows which node is the leader',
   ),
   'authority.no_takeover': entry(
-    'node {peer} cannot take over the lease authority, because its copy of the state is not usable, or more than half of the voters that it knows still belong to the mesh',
+    'this node cannot take over the lease authority, because its copy of the state is not usable, or more than half of the voters that it knows still belong to the mesh',
     409,
     4,
     'run the same `populi expel` on that node',
@@ -223,6 +224,7 @@ export const ERRORS = {
   ...TASK_ERRORS,
   // files
   ...FILES_ERRORS,
+  ...PROBLEM_ERRORS,
   ...PROJECT_ERRORS,
   // node/forward
   ...MESH_FILE_ERRORS,
@@ -289,6 +291,18 @@ export const ERRORS = {
     409,
     5,
     'submit the task on another node of the mesh',
+  ),
+  'node.named': entry(
+    'this machine has joined its mesh as {name}, and a name belongs to its key',
+    409,
+    4,
+    'start it with `populi up`; to rename it, run `populi leave`, and join again with `populi up --new-key --node-id {wanted}`',
+  ),
+  'drain.ended_tasks': entry(
+    '{node} runs no tasks any more, but the deadline has ended the last ones',
+    409,
+    1,
+    '`populi tasks` on their submitters shows what became of them',
   ),
   'drain.unfinished': entry(
     'the deadline has passed, but {node} is not drained yet: {state}',

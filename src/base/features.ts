@@ -26,10 +26,11 @@ export const FEATURES = {
   metrics: 'The node sends its figures for Prometheus to other nodes.',
   bound_tasks: 'The node starts and continues bound tasks without a lease of the authority.',
   own_schedules:
-    'The node runs schedules that name it while there is no leader, and reports their runs later.',
+    'The node runs schedules that name it while there is no leader, reports their runs later, and keeps a due run across a new version.',
   live_results:
     'The node keeps results in its copy of a folder, and serves the files and checkpoints of a running task one by one.',
   models: 'The node can answer requests of other nodes with its model servers.',
+  model_routes: 'The node also passes on the own routes of llama-server and vLLM, such as `/infill`.',
 } as const satisfies Record<string, string>
 
 export type Feature = keyof typeof FEATURES

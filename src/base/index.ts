@@ -20,6 +20,7 @@ export {
 export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventType, type KindOf } from './event-types.ts'
 export { FEATURES, type Feature } from './features.ts'
 export { fileTrouble } from './file-trouble.ts'
+export { isForwarded, isLocalHost } from './forwarded.ts'
 export * from './ids.ts'
 export { LIMITS } from './limits.ts'
 export { type LogFields, type Logger, silentLogger } from './logger.ts'

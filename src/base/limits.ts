@@ -82,6 +82,8 @@ export const LIMITS = {
   logBufferBytesMax: MiB,
   /** `populi.toml` or a file with a secret, which a person writes by hand. A larger file is a mistake and is refused. */
   writtenFileBytesMax: MiB,
+  /** Levels of tables and lists in a TOML file, whose settings have four. A deeper file is refused. */
+  tomlDepthMax: 32,
   /** Places that are tried to find the line of a key for an error: two for each schedule. After that, the error names the line of the table. */
   keyOccurrencesTriedMax: 400,
   /** The log of `populi up --detach`: weeks of a usual node. Above the limit, `node.log` becomes `node.log.old`, whose lines are deleted. So both take twice as much. */

@@ -226,6 +226,15 @@ export const REASONS = {
     'the GPU is being cleared for other work, so the models on it take no new requests',
     'wait until that work has ended',
   ),
+  model_server_down: reason(
+    'the model server has stopped, or refuses the requests of its node',
+    '`populi models` on its machine names the cause',
+  ),
+  model_server_loading: reason('the model server is loading a model', 'wait until it is ready'),
+  model_differs: reason(
+    'the server has another model under this name, whose vectors would not match',
+    'ask for MODEL@NODE, or give the models different names',
+  ),
   gpu_memory_taken: reason(
     'a GPU of the node has too little free memory',
     '`populi explain` shows which program holds the memory and how much it must free',
@@ -408,6 +417,10 @@ export const REASONS = {
   run_withdrawn: reason(
     'the run of the schedule was moved or ended, or this machine may not run it any more',
     '`populi schedule show NAME` shows what became of the run',
+  ),
+  run_too_late: reason(
+    'the run of the schedule was interrupted, and --late does not let it begin again',
+    '`populi schedule run NAME` begins a run now',
   ),
   submitter_restarted: reason(
     'the node where the task was submitted was restarted, and tasks of `populi run` do not survive that',

@@ -66,7 +66,19 @@ export const DOCTOR_ERRORS = {
     'the Tailscale key of {node} expires in {days} days, and the other machines cannot reach it over Tailscale from then on',
     503,
     1,
-    'on {node}, run `sudo tailscale up --force-reauth`, or switch the expiry off for this machine in the admin console of Tailscale',
+    'switch the expiry off for this machine in the admin console of Tailscale, or run `sudo tailscale up --force-reauth` at the keyboard of {node}; over SSH that command may lock you out',
+  ),
+  'tailscale.key_expired': entry(
+    'the Tailscale key of {node} has expired, so the other machines cannot reach it over Tailscale',
+    503,
+    1,
+    'on {node}, run `sudo tailscale up`, and open the address that it prints',
+  ),
+  'tailscale.down': entry(
+    'the service of Tailscale on {node} is not connected (its state is {state}), so the other machines cannot reach it that way',
+    503,
+    1,
+    'on {node}, run `sudo tailscale up`; a new machine may also need approval in the admin console of Tailscale',
   ),
   'sleep.lock_denied': entry(
     'polkit does not let the account {user} keep {node} awake, so the machine may suspend in the middle of a task',

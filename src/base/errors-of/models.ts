@@ -73,7 +73,7 @@ export const MODELS_ERRORS = {
     'the address for models does not answer under the name "{host}"',
     403,
     4,
-    'use localhost or 127.0.0.1',
+    'use localhost or 127.0.0.1; behind a proxy, start the node with POPULI_MODELS_TOKEN',
   ),
   'models.wrong_token': entry(
     'the request has no valid token',
@@ -91,6 +91,6 @@ export const MODELS_ERRORS = {
     'the address for models cannot be opened at {address}: {why}',
     503,
     5,
-    'correct that, or change `models.listen` in populi.toml; then run `populi models on`',
+    'the node keeps trying; for another address, change `models.listen` in populi.toml and run `populi models on`',
   ),
 } as const satisfies Record<string, ErrorEntry>

@@ -60,7 +60,13 @@ export const SCHEDULE_ERRORS = {
     'version {version} of the schedule {name} was written on {author}, which does not belong to the mesh any more',
     403,
     4,
-    'check it with `populi schedule show {name}`, and write it again with `populi schedule add {name} --replace …` or `populi apply`',
+    '`populi schedule adopt {name}` shows what it runs, and lets you take it over',
+  ),
+  'schedule.unread': entry(
+    'the schedule {name} was written on {author}, which does not belong to the mesh any more',
+    403,
+    4,
+    'if its command and variables are yours, run `populi schedule adopt {name} --yes`',
   ),
   'schedule.wrong_clock': entry(
     'the clock of the leader, {node}, differs from those of most voters by a minute or more',

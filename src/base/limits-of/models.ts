@@ -8,6 +8,8 @@ export const MODELS_LIMITS = {
   modelConnectionsMax: 1024,
   /** The body of a request for a model: a million tokens, or some photos. A larger one gets `limit.exceeded`. */
   modelBodyBytesMax: 32 * MiB,
+  /** Levels of lists and objects in such a body. Schemas of tools have a few dozen. A deeper one gets `limit.exceeded`. */
+  modelBodyDepthMax: 256,
   /** The bodies of all open requests at the address, and as much from other machines. Above the limit, a request gets `models.busy`. */
   modelBodiesBytesMax: 256 * MiB,
   /** An answer, or an event of a stream, is held back until it is complete, so that another server can still take over. Above the limit, it is passed on as it comes. */
@@ -24,7 +26,7 @@ export const MODELS_LIMITS = {
   modelServersMax: 16,
   /** Conversations and failures that a node remembers in order to choose a server. Above the limit, the oldest is forgotten. */
   modelMemoriesMax: 1024,
-  /** Time after which a server or machine that shows no sign of life has failed. A model may load or think for any time while its server answers health checks. */
+  /** Time after which a machine, or an ollama that answers no health check, has failed. Other servers may load or think for as long as their connection is open. */
   modelSilenceMsMax: 10_000,
   /** Time for a server of `models.start` to become ready: 100 GiB from a hard disk take a quarter of an hour. After it, the server is stopped with `models.not_started`. */
   modelStartMsMax: 30 * 60_000,

@@ -4,9 +4,9 @@ export const REACTION_LIMITS = {
   rulesMax: 64,
   /** Rules that may cause one another in a row. The next one is skipped. */
   ruleChainMax: 3,
-  /** Times that the rules of a machine may fire within a minute. One more mutes them, and their channels are told so. */
+  /** Times that a rule may fire within a minute. One more mutes it, and its channels are told so. */
   ruleFiringsPerMinuteMax: 10,
-  /** How long rules are muted after they have fired too often. */
+  /** How long a rule is muted after it has fired too often. */
   ruleFloodMuteMs: 3_600_000,
   /** The longest time in a rule, and for which rules can be muted. A longer one is refused. */
   ruleSpanMsMax: 366 * 86_400_000,
@@ -18,6 +18,8 @@ export const REACTION_LIMITS = {
   noticeAgeMsMax: 86_400_000,
   /** Time for one attempt to deliver or speak a message. Then the request or the command is ended. */
   noticeSendMsMax: 30_000,
+  /** The part of a server's explanation that is shown when it refuses a message. The rest is not read. */
+  noticeRefusalCharsMax: 200,
   /** How long a node tries to pass an event to a machine with rules. It is enough for a restart, and a laptop that wakes gets no old news. */
   eventRelayMsMax: 600_000,
 } as const

@@ -22,21 +22,43 @@ interface DurationBounds {
   readonly maxMs: number
   /** Accept a number without a unit as milliseconds. */
   readonly takesMs?: boolean
+  /** False where `01:00:00` is a time of day. */
+  readonly takesClock?: boolean
 }
 
-/** Reads `90s`, `15m`, `1h30m`, `1.5 h` or `2 days`. The result is in whole milliseconds. */
-export function durationKind({ minMs = 1, maxMs, takesMs = false }: DurationBounds): ValueKind<number> {
+/** Reads `90s`, `15m`, `1h30m`, `1.5 h`, `2 days`, `01:30:00` or `2-12:00:00`. The result is in whole milliseconds. */
+export function durationKind({
+  minMs = 1,
+  maxMs,
+  takesMs = false,
+  takesClock = true,
+}: DurationBounds): ValueKind<number> {
   const range =
     minMs <= 1 ? `at most ${durationText(maxMs)}` : `from ${durationText(minMs)} to ${durationText(maxMs)}`
   const forms = takesMs
     ? 'a duration such as 90s or 1h30m, or milliseconds'
     : 'a duration such as 90s or 1h30m'
   return wordKind(`${forms}, ${range}`, (text) => {
-    const ms = takesMs && /^\+?\d+$/.test(text) ? Number(text) : spanOf(text)
+    const ms =
+      takesMs && /^\+?\d+$/.test(text)
+        ? Number(text)
+        : ((takesClock ? clockSpanOf(text) : undefined) ?? spanOf(text))
     if (ms instanceof Refused) return ms
     if (ms > maxMs) return new Refused(`${durationText(ms)} is too long`)
     return ms >= minMs ? ms : new Refused(`${durationText(ms)} is too short`)
   })
+}
+
+/** Days, hours, minutes and seconds, as Slurm writes them. */
+function clockSpanOf(text: string): number | undefined {
+  const [, days = 0, hours, minutes, seconds] = /^(?:(\d+)-)?(\d+):([0-5]\d):([0-5]\d)$/.exec(text) ?? []
+  if (hours === undefined) return undefined
+  return (
+    Number(days) * DAY_MS +
+    Number(hours) * HOUR_MS +
+    Number(minutes) * MINUTE_MS +
+    Number(seconds) * SECOND_MS
+  )
 }
 
 function spanOf(text: string): number | Refused {

@@ -18,7 +18,7 @@ export {
 export { numbersOf, type Ranges, rangesKind, rangesOf, rangesText, sizeOfRanges } from './ranges.ts'
 export { sizeKind } from './size.ts'
 export { switchKind } from './switch.ts'
-export { datedTimeKind, momentText, timeKind } from './time.ts'
+export { datedTimeKind, localIsoText, momentText, timeKind } from './time.ts'
 export {
   acceptedBy,
   eitherKind,

@@ -25,17 +25,25 @@ export const rangesText = (numbers: readonly number[]): string =>
     .map(([first, last]) => (first === last ? first : `${first}-${last}`))
     .join(',')
 
-/** Reads `1-100`, `1..100` and `3,7-9`. A number that is named twice counts once. */
+/** Reads `1-100`, `1..100`, `3,7-9`, and `1-9:2` for every second number. A number that is named twice counts once. */
 export function rangesKind(sizeMax: number): ValueKind<Ranges> {
   return wordKind(`at most ${sizeMax} whole numbers, such as 1-100 or 3,7-9`, (text) => {
-    const given: [number, number][] = []
+    const given: { first: number; step: number; count: number }[] = []
     for (const part of text.split(/ ?, ?/)) {
-      const [, first, last = first] = /^(\d{1,15})(?: ?(?:[-–]|\.\.) ?(\d{1,15}))?$/.exec(part) ?? []
+      const [, first, last = first, step = 1] =
+        /^(\d{1,15})(?: ?(?:[-–]|\.\.) ?(\d{1,15})(?::([1-9]\d{0,14}))?)?$/.exec(part) ?? []
       if (first === undefined) return new Refused()
       if (Number(last) < Number(first)) return new Refused(`write ${last}-${first}`)
-      given.push([Number(first), Number(last)])
+      given.push({
+        first: Number(first),
+        step: Number(step),
+        count: Math.floor((Number(last) - Number(first)) / Number(step)) + 1,
+      })
     }
-    const size = sizeOfRanges(given)
-    return size > sizeMax ? new Refused(`these are ${size}`) : rangesOf(numbersOf(given))
+    const size = given.reduce((sum, { count }) => sum + count, 0)
+    if (size > sizeMax) return new Refused(`these are ${size}`)
+    return rangesOf(
+      given.flatMap(({ first, step, count }) => Array.from({ length: count }, (_, at) => first + at * step)),
+    )
   })
 }

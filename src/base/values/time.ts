@@ -19,13 +19,13 @@ interface TimeBounds {
 
 const zoneOfMachine = (unixMs: number): number => -new Date(unixMs).getTimezoneOffset()
 
-/** Reads `17:30`, `tomorrow 08:00`, `2027-01-02`, `2027-01-02 08:00` or `2027-01-02T08:00:00.000Z`. The result is in milliseconds since 1970. */
+/** Reads `17:30`, `5pm`, `tomorrow 08:00`, `2027-01-02`, `2027-01-02 08:00` or `2027-01-02T08:00:00.000Z`. The result is in milliseconds since 1970. */
 export function timeKind(bounds: TimeBounds): ValueKind<number> {
   const { now } = bounds
   const example = now === undefined ? '2027-01-02 08:00' : '17:30 or 2027-01-02 08:00'
   const accepts = `a time such as ${example}, in local time or followed by Z or +02:00`
   return wordKind(accepts, (text) => {
-    const unixMs = instantOf(text.toLowerCase(), { zoneMinutesAt: zoneOfMachine, ...bounds })
+    const unixMs = instantOf(with24Hours(text.toLowerCase()), { zoneMinutesAt: zoneOfMachine, ...bounds })
     if (unixMs instanceof Refused || bounds.in === undefined || now === undefined) return unixMs
     const aheadMs = unixMs - now
     if (aheadMs > 0 === (bounds.in === 'future')) return unixMs
@@ -42,10 +42,27 @@ export const datedTimeKind: ValueKind<number> = eitherKind(
   timeKind({}),
 )
 
-/** Prints a time in UTC, such as `2026-11-22 08:00 UTC`. `timeKind` can read the result. */
+/** Prints a time in the zone of this machine, such as `2026-11-22 09:00 +01:00` or `2026-11-22 08:00 UTC`. `timeKind` can read the result. */
 export function momentText(unixMs: number): string {
-  return `${new Date(unixMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`
+  const [, date, clock, zone] = /^(.*)T(\d+:\d+).*?([Z+-].*)$/.exec(localIsoText(unixMs)) ?? []
+  return `${date} ${clock} ${zone === 'Z' ? 'UTC' : zone}`
 }
+
+/** ISO 8601 with milliseconds, in the zone of this machine. */
+export function localIsoText(unixMs: number): string {
+  const minutes = Math.round(zoneOfMachine(unixMs))
+  return new Date(unixMs + minutes * MINUTE_MS)
+    .toISOString()
+    .replace('Z', minutes === 0 ? 'Z' : zoneText(minutes))
+}
+
+/** Turns `5pm` and `5:30 p.m.` into `17:00` and `17:30`. */
+const with24Hours = (text: string): string =>
+  text.replace(
+    /(?<![\d:])(0?[1-9]|1[0-2])((?::\d\d){0,2}) ?([ap])\.?m\.?(?= |$)/,
+    (_, hours: string, rest: string, half: string) =>
+      `${(Number(hours) % 12) + (half === 'p' ? 12 : 0)}${rest || ':00'}`,
+  )
 
 const DATE = String.raw`(?<date>\d{4}[-/]\d{1,2}[-/]\d{1,2}|today|tomorrow|yesterday)`
 const CLOCK = String.raw`(?<clock>\d{1,2}:\d{2}(?::\d{2}(?:[.,]\d{1,9})?)?)`

@@ -8,6 +8,8 @@ export interface FacadeConfig {
   readonly legacy: boolean
   /** Whether they may join and send heartbeats. */
   readonly join: boolean
+  /** `undefined`: the age of the data directory decides. */
+  readonly otherAccounts: boolean | undefined
   readonly scopeId: string | undefined
   readonly bodyBytesMax: number
   readonly staleAfterMs: number
@@ -36,6 +38,7 @@ export function facadeConfig(
   return {
     legacy: read('facadeLegacy'),
     join: read('facadeJoin'),
+    otherAccounts: read('facadeOtherAccounts'),
     scopeId: read('facadeScopeId'),
     bodyBytesMax: read('facadeBodyBytesMax'),
     staleAfterMs: read('facadeStaleAfterMs'),

@@ -58,6 +58,15 @@ export const FACADE_SETTINGS = {
     older: olderOff,
     doc: 'Whether clients of the older `populi` may join and send heartbeats here. Machines with an invite can join either way.',
   }),
+  facadeOtherAccounts: setting<boolean | undefined>({
+    key: 'facade.otherAccounts',
+    env: ['POPULI_FACADE_OTHER_ACCOUNTS'],
+    flag: 'facade-other-accounts',
+    kind: switchKind,
+    default: undefined,
+    defaultText: 'false, and true in a data directory that version 0.1 or 0.2 has made',
+    doc: 'Whether other accounts of this machine may use the routes of the older `populi` while no token is set. The account of the node and root always may.',
+  }),
   facadeScopeId: setting<string | undefined>({
     key: 'facade.scopeId',
     env: ['POPULI_FACADE_SCOPE_ID', 'VOX_MESH_SCOPE_ID'],

@@ -50,6 +50,7 @@ export interface NodeConfig {
   readonly nvmlLibrary: string | undefined
   readonly gpuLookEveryMs: number
   readonly gpuDesktopMib: number
+  readonly gpuIgnorePrograms: readonly string[]
   /** `undefined`: a task keeps its GPU to its end, even if the owner's programs use it. */
   readonly gpuYieldAfterMs: number | undefined
   readonly gpuQuarantineMs: number
@@ -156,6 +157,7 @@ export function loadConfig(init: {
     nvmlLibrary: readSetting(SETTINGS.nvmlLibrary, flags.nvmlLibrary, layers),
     gpuLookEveryMs: readSetting(SETTINGS.gpuLookEveryMs, flags.gpuLookEveryMs, layers),
     gpuDesktopMib: readSetting(SETTINGS.gpuDesktopMib, flags.gpuDesktopMib, layers),
+    gpuIgnorePrograms: readSetting(SETTINGS.gpuIgnorePrograms, flags.gpuIgnorePrograms, layers),
     gpuYieldAfterMs: readSetting(SETTINGS.gpuYieldAfterMs, flags.gpuYieldAfterMs, layers),
     gpuQuarantineMs: readSetting(SETTINGS.gpuQuarantineMs, flags.gpuQuarantineMs, layers),
     deviceClass: readSetting(SETTINGS.deviceClass, flags.deviceClass, layers),

@@ -34,8 +34,11 @@ const serverKind = mapKind(addressKind, (given) => {
     : new Refused(`${address} is not on loopback; a server of another machine is shared by the node there`)
 })
 
+/** `https://*` would let every website in. Apps and extensions have a scheme of their own, and a random host. */
 const originKind = wordKind('an origin', (text) =>
-  /^[a-z][a-z\d+.-]*:\/\/[^/*\s]+\/?$/i.test(text) ? text.toLowerCase().replace(/\/$/, '') : new Refused(),
+  /^(?!https?:\/\/\*)[a-z][a-z\d+.-]*:\/\/([^/*\s]+(:\*)?|\*)\/?$/i.test(text)
+    ? text.toLowerCase().replace(/\/$/, '')
+    : new Refused(),
 )
 
 const listOf = (item: ValueKind<string>, what: string): ValueKind<readonly string[]> =>
@@ -110,7 +113,7 @@ export const MODELS_SETTINGS = {
     flag: 'models-origins',
     kind: listOf(
       originKind,
-      'origins without a path or a wildcard, such as http://localhost:3000 or app://obsidian.md',
+      'origins without a path, such as app://obsidian.md, http://localhost:* or vscode-webview://*',
     ),
     default: [],
     defaultText: 'none',
@@ -140,6 +143,18 @@ export const MODELS_SETTINGS = {
     defaultText: 'none',
     doc: 'Model servers that this node [starts when their model is asked for](../models.md#servers-that-the-node-starts), and stops when they are idle.',
   }),
+  modelsKeyFiles: setting<Readonly<Record<string, string>>>({
+    key: 'models.keyFiles',
+    env: ['POPULI_MODELS_KEY_FILES'],
+    flag: 'models-key-files',
+    kind: byModel(
+      textKind('the path of a file', LIMITS.modelNameCharsMax),
+      'a table such as `8080 = "~/.config/llama/key"`, or a text with a line `PORT=path` for each',
+    ),
+    default: {},
+    defaultText: 'none',
+    doc: 'Files with the API keys of the model servers of this machine, by port, address or name in `[models.start]`. A key never leaves the machine.',
+  }),
   modelsWaitMs: setting({
     key: 'models.waitMs',
     env: ['POPULI_MODELS_WAIT_MS'],
@@ -162,11 +177,22 @@ export interface ModelsConfig {
   readonly origins: readonly string[]
   readonly aliases: ValueOf<'modelsAliases'>
   readonly start: readonly StartedModel[]
+  /** By the address of a found server, or the name of a started one. */
+  readonly keyFiles: Readonly<Record<string, string>>
   readonly waitMs: number
 }
 
 /** The keys of the settings whose value is a table. */
-export const MODELS_TABLES = [MODELS_SETTINGS.modelsAliases.key, MODELS_SETTINGS.modelsStart.key]
+export const MODELS_TABLES = [
+  MODELS_SETTINGS.modelsAliases.key,
+  MODELS_SETTINGS.modelsStart.key,
+  MODELS_SETTINGS.modelsKeyFiles.key,
+]
+
+function serverIdOf(name: string): string {
+  const address = serverKind.read(name)
+  return address instanceof Refused ? name : address
+}
 
 export const modelsConfig = (read: <Of extends Name>(name: Of) => ValueOf<Of>): ModelsConfig => ({
   enabled: read('modelsEnabled'),
@@ -176,5 +202,8 @@ export const modelsConfig = (read: <Of extends Name>(name: Of) => ValueOf<Of>): 
   origins: read('modelsOrigins'),
   aliases: read('modelsAliases'),
   start: Object.entries(read('modelsStart')).map(([name, table]) => startedModel(name, table)),
+  keyFiles: Object.fromEntries(
+    Object.entries(read('modelsKeyFiles')).map(([name, path]) => [serverIdOf(name), path]),
+  ),
   waitMs: read('modelsWaitMs'),
 })

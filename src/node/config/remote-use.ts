@@ -12,6 +12,8 @@ export interface RemoteUse {
   lends: boolean
   /** The settings that decide this instead of the line that `populi lend` writes, in one clause each. */
   because: readonly string[]
+  /** The command or order that has turned the switch `remote` off. */
+  switchedOffBecause?: string | undefined
 }
 
 type Deciding = 'remoteExecute' | 'leaseGating' | 'lend' | 'witness'

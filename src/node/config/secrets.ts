@@ -3,6 +3,7 @@
  * node read its `populi.toml`, and settings may be printed. So each secret comes from an environment variable, or from
  * a file that a variable names, which is how service managers pass secrets.
  */
+import { homedir } from 'node:os'
 import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
 import type { FacadeSecrets } from '../../http/index.ts'
 import { readTextFile } from '../text-files/index.ts'
@@ -64,6 +65,23 @@ export function loadSecrets(env: Readonly<Record<string, string | undefined>>): 
 /** The token for addresses for models beyond loopback. @throws CodedError `config.invalid` */
 export const loadModelsToken = (env: Readonly<Record<string, string | undefined>>): string | undefined =>
   filled(env['POPULI_MODELS_TOKEN']) ?? fromFile('POPULI_MODELS_TOKEN_FILE', env)
+
+/** The API keys of model servers, by the names of `models.keyFiles`. @throws CodedError `config.invalid` */
+export const loadServerKeys = (files: Readonly<Record<string, string>>): ReadonlyMap<string, string> =>
+  new Map(
+    Object.entries(files).map(([server, path]) => {
+      const key =
+        fromFile('models.keyFiles', { 'models.keyFiles': path.replace(/^~(?=\/)/, homedir()) }) ?? ''
+      if (/^[ -~]+$/.test(key)) return [server, key]
+      const accepts = 'a file with a key of ASCII characters'
+      throw new CodedError('config.invalid', {
+        key: 'models.keyFiles',
+        got: path,
+        source: 'populi.toml',
+        accepts,
+      })
+    }),
+  )
 
 /** The files from which the secrets come. */
 export const secretFiles = (env: Readonly<Record<string, string | undefined>>): readonly string[] =>

@@ -9,6 +9,8 @@ import {
   decimalKind,
   labelsKind,
   listenKind,
+  listKind,
+  mapKind,
   nameKind,
   sizeKind,
   switchKind,
@@ -266,7 +268,22 @@ export const SETTINGS = {
     flag: 'gpu-desktop-mib',
     kind: sizeKind({ min: 0, max: 1_048_576, unitBytes: MiB, takes: 'MiB' }),
     default: 1536,
-    doc: 'GPU memory that a program which only draws on the screen may use. If it uses more, such as a game, the GPU gets no new tasks. A program that uses the GPU for computing always keeps new tasks away.',
+    doc: 'GPU memory that a program which draws on the screen may use. If it uses more, such as a game, the GPU gets no new tasks. A program that computes without drawing keeps new tasks away whatever it uses.',
+  }),
+  gpuIgnorePrograms: setting<readonly string[]>({
+    key: 'gpu.ignorePrograms',
+    env: ['POPULI_GPU_IGNORE_PROGRAMS'],
+    flag: 'gpu-ignore-programs',
+    kind: listKind(
+      mapKind(textKind('a name', LIMITS.gpuNameCharsMax), (path) => path.replace(/.*\//, '')),
+      {
+        accepts: 'names of programs as `populi gpus` shows them, such as sunshine',
+        max: LIMITS.gpuProcessesMax,
+      },
+    ),
+    default: [],
+    defaultText: 'none',
+    doc: 'Programs that never keep tasks or models from a GPU, such as a streaming server that runs all day. Their memory still counts as used.',
   }),
   gpuYieldAfterMs: setting<number | undefined>({
     key: 'gpu.yieldAfterMs',

@@ -42,8 +42,9 @@ const valuesOf = (table: TomlTable, tables: ReadonlySet<string>): ReadonlyMap<st
   new Map(leaves(table, '', tables))
 
 function parsed(path: string, text: string, tables: ReadonlySet<string>): ReadonlyMap<string, unknown> {
-  const table = parseToml(text, ({ line, got, why }) => {
-    const accepts = 'TOML 1.0 with straight quotes around texts, such as: peer.host = "192.168.1.5"'
+  const table = parseToml(text, ({ line, got, why, expected }) => {
+    const accepts =
+      expected ?? 'TOML 1.0 with straight quotes around texts, such as: peer.host = "192.168.1.5"'
     return new CodedError('config.invalid', {
       key: `line ${line} of ${path}`,
       got: got.replace(MAY_BE_SECRET, '$1…'),

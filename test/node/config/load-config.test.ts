@@ -66,6 +66,7 @@ describe('layers', () => {
       keepsAwake: true,
       gpuLookEveryMs: 5000,
       gpuDesktopMib: 1536,
+      gpuIgnorePrograms: [],
       gpuQuarantineMs: 3_600_000,
       advertiseVulkan: false,
       advertiseWebgpu: false,

@@ -35,7 +35,7 @@ it.each([
   ['start.a = { command = ["x", "$PORT"], vram = "1GiB" }', 'vram is none of them'],
   ['start.a = { command = ["x", "$PORT"], idle = "soon" }', 'idle must be'],
   ['listen = 70000', 'invalid models.listen "70000"'],
-  ['origins = "*"', 'without a path or a wildcard'],
+  ['origins = "*"', 'without a path, such as'],
   ['aliases.gpt-4.1 = "a"', 'write a name with a dot in quotes'],
 ])('refuses %j', (toml, says) => {
   expect(() => load(toml)).toThrow(says)

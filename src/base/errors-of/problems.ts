@@ -1,0 +1,47 @@
+import { type ErrorEntry, entry } from '../error-entry.ts'
+
+/** The part of the error registry about lasting problems, which `doctor`, `status`, `top`, the page and the metrics show alike. */
+export const PROBLEM_ERRORS = {
+  'problem.quarantine': entry(
+    'it is in quarantine, so it gets no tasks',
+    503,
+    1,
+    'to end that, run `populi admin quarantine {node} --off`',
+  ),
+  'problem.maintenance': entry(
+    'it is in maintenance without an end, so it gets no tasks',
+    503,
+    1,
+    'to end that, run `populi admin maintenance {node} --off`',
+  ),
+  'problem.rollout': entry(
+    'a rollout is under way, so only some tasks of this machine go to the others',
+    503,
+    1,
+    '`populi rollout check` shows the stage, and `populi rollout end` lets all tasks go',
+  ),
+  'problem.gpu_blocked': entry(
+    'the small program {program} (pid {pid}) keeps all tasks from this GPU',
+    503,
+    1,
+    'if it is no work of yours, end it, or add "{program}" to `gpu.ignorePrograms` in populi.toml on {node} and restart the node there',
+  ),
+  'problem.schedule_failing': entry(
+    'the schedule {name} {result}',
+    503,
+    1,
+    '`populi schedule show {name}` lists its runs, and `populi schedule run -f {name}` tries it now',
+  ),
+  'problem.schedule_stuck': entry(
+    'the schedule {name} cannot run: {why}',
+    503,
+    1,
+    '`populi schedule show {name}` shows what it needs, and `populi schedule pause {name}` stops it',
+  ),
+  'problem.schedule_orphaned': entry(
+    'the schedule {name} does not run, because its author {author} has left the mesh',
+    503,
+    1,
+    '`populi schedule adopt {name}` shows what it runs, and lets you take it over',
+  ),
+} as const satisfies Record<string, ErrorEntry>
