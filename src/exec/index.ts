@@ -7,7 +7,7 @@
  *   GuardianClient ── GuardianProcess ══ pipes ══ guardian-main ── Guardian ── GuardedExecution
  *     (TrackedExecution per command)                                  (ProcessSearch, InputPump, OutputPump, ExecutionJournal)
  *
- * A command with limits also has a `CommandGroup`, below the control group that `delegation.ts` has found.
+ * A command also has a `CommandGroup`, if `delegation.ts` has found a control group.
  * `functions/` runs the functions that a program registered at its node.
  */
 export { commandDefaults } from './command-defaults.ts'
@@ -35,5 +35,6 @@ export {
 export { GuardianClient } from './guardian-client.ts'
 export type { Leftover } from './leftovers.ts'
 export { type ProcessIdentity, readProcess } from './linux-processes.ts'
+export { ancestryOf, hasSocket, isInSight } from './process-descent.ts'
 export type { ProcessOwner } from './process-owner.ts'
 export type { TerminalStart, WindowSize } from './pseudo-terminal.ts'

@@ -14,11 +14,17 @@ export type DevicePower = 'always-on' | 'awake' | 'asleep'
 export function devicePower(root = '/'): DevicePower {
   const states = addresses(root).map((address) => {
     const file = (name: string): string => read(join(root, 'sys/bus/pci/devices', address, 'power', name))
-    return file('control') === 'auto' ? file('runtime_status') : 'always-on'
+    if (file('control') !== 'auto') return 'always-on'
+    // Ubuntu sets `auto` for every NVIDIA GPU, also for those that the driver never switches off.
+    const status = file('runtime_status')
+    return status === 'suspended' || hasRuntimeD3(root, address) ? status : 'always-on'
   })
   if (states.length === 0 || states.includes('always-on')) return 'always-on'
   return states.every((state) => state === 'suspended') ? 'asleep' : 'awake'
 }
+
+const hasRuntimeD3 = (root: string, address: string): boolean =>
+  /^Runtime D3 status:\s+Enabled/m.test(read(join(root, 'proc/driver/nvidia/gpus', address, 'power')))
 
 function addresses(root: string): readonly string[] {
   try {

@@ -11,8 +11,11 @@ const SUPPORT_VERSION = 1
 const METRICS_VERSION = 1
 /** `NVML_GPM_METRIC_ANY_TENSOR_UTIL`, in percent. */
 const ANY_TENSOR = 5
-/** `nvmlGpmMetricsGet_t` with one metric: version, number of metrics, two samples; id, return code, value, three texts. */
-const REQUEST_BYTES = 64
+/**
+ * `nvmlGpmMetricsGet_t`: version, number of metrics, two samples, and `NVML_GPM_METRIC_MAX` metrics of 40 bytes (id, return
+ * code, value, three texts). The library may write to all of them. Their number grows with the driver (333, then 477).
+ */
+const REQUEST_BYTES = 24 + 1024 * 40
 const AT = { count: 4, samples: 8, metric: 24, code: 28, value: 32 } as const
 
 type Sample = bigint

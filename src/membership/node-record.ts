@@ -109,6 +109,8 @@ const gpuSchema = z.looseObject({
   reason: text,
   /** The user of the device, as text for people: a task id, or `4242 blender`. */
   held_by: text,
+  /** That is a program of the owner with less memory than a desktop may have. */
+  small_holder: flag,
   /** Devices with the same number are connected by NVLink. */
   nvlink_group: count,
   /** CUDA compute capability, such as `9.0`. */

@@ -23,6 +23,9 @@ import type { Scheduler } from './transport/ports.ts'
 import { ProvenExecutor } from './worker/proven-executor.ts'
 import { PROOF_MS } from './worker/worker-context.ts'
 
+/** Enough to start the probe process and wake a GPU. After it, an offer is decided from the last answer of the driver. */
+const DRIVER_TIMEOUT_MS = 2000
+
 export interface ExecutionParts {
   readonly guardian: GuardianClient
   readonly devices: DeviceWatch
@@ -60,17 +63,22 @@ export function createExecutionParts(init: ExecutionPartsInit, delegation: Deleg
   const logger = init.logger.child({ room: 'gpu' })
   const { meta } = init.stores
   const failed = (thrown: unknown): void => init.fatal(toCodedError(thrown))
+  const driver = new DriverClient({ library: config.nvmlLibrary, logger })
   const gpus: Gpus = new Gpus({
     ...{ clock, logger, meta, events, failed, self: identity.nodeId },
     ownerOf: (pid) => guardian.ownerOfProcess(pid),
     withheld: () => devices.withheld(),
     desktopMib: config.gpuDesktopMib,
+    ignoredPrograms: config.gpuIgnorePrograms,
+    hasDriver: () => driver.isThere,
+    renew: () => devices.renew(DRIVER_TIMEOUT_MS),
     quarantineMs: config.gpuQuarantineMs,
     yieldAfterMs: config.gpuYieldAfterMs,
   })
   const devices = new DeviceWatch({
     ...{ clock, scheduler, logger, meta, events, failed, self: identity.nodeId },
-    driver: new DriverClient({ library: config.nvmlLibrary, logger }),
+    driver,
+    desktopMib: config.gpuDesktopMib,
     livesAs: (pid) => readProcess(pid)?.startTicks,
     lookEveryMs: config.gpuLookEveryMs,
     onLook: (look) => gpus.observe(look),

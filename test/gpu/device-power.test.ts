@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { expect, it, onTestFinished } from 'vitest'
 import { devicePower } from '../../src/gpu/device-power.ts'
 
-/** Each device as `control runtime_status`. */
+/** Each device as `control runtime_status`, and what the driver says of runtime D3 if it is not enabled. */
 function machine(...devices: readonly string[]): string {
   const root = mkdtempSync(join(tmpdir(), 'populi-power-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
@@ -13,7 +13,11 @@ function machine(...devices: readonly string[]): string {
     const power = join(root, 'sys/bus/pci/devices', address, 'power')
     mkdirSync(power, { recursive: true })
     mkdirSync(join(root, 'proc/driver/nvidia/gpus', address), { recursive: true })
-    const [control = '', status = ''] = device.split(' ')
+    const [control = '', status = '', d3 = 'Enabled (fine-grained)'] = device.split(' ')
+    writeFileSync(
+      join(root, 'proc/driver/nvidia/gpus', address, 'power'),
+      `Runtime D3 status:          ${d3}\n`,
+    )
     writeFileSync(join(power, 'control'), `${control}\n`)
     writeFileSync(join(power, 'runtime_status'), `${status}\n`)
   }
@@ -24,6 +28,7 @@ it.each([
   [[], 'always-on'],
   [['on active'], 'always-on'],
   [['auto active'], 'awake'],
+  [['auto active Disabled'], 'always-on'],
   [['auto suspended'], 'asleep'],
   [['auto suspended', 'auto active'], 'awake'],
   [['auto suspended', 'on active'], 'always-on'],

@@ -13,13 +13,14 @@
  * driver's pids are not those of the namespace.
  */
 
-import { type BootMs, type Clock, LIMITS, type Logger, MiB, type NodeId } from '../../base/index.ts'
+import { type BootMs, type Clock, LIMITS, type Logger, type NodeId } from '../../base/index.ts'
 import type { ProcessIdentity } from '../../exec/index.ts'
 import type { Device, DevicePower, DriverLook } from '../../gpu/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { type Finding, findingsOf, isUnproven, uuidOf } from './device-findings.ts'
+import { isDesktop } from './gpu-users.ts'
 import { EVERY_DEVICE, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
 
 /** The driver of this machine, or its replacement in a test. */
@@ -47,6 +48,7 @@ interface DeviceWatchInit {
   readonly livesAs: (pid: number) => number | undefined
   /** Between two looks while nothing waits for an answer. */
   readonly lookEveryMs: number
+  readonly desktopMib: number
   /** Called with every answer of the driver. */
   readonly onLook: (look: DriverLook) => void
   /** Called when a device was not given back, or with `undefined` when a withheld device is free again. */
@@ -60,7 +62,6 @@ const FIRST_PAUSE_MS = 5
 const PAUSE_MS_MAX = 100
 /** Enough time for an unused device to fall asleep. */
 const FALLING_ASLEEP_MS = 30_000
-const HAND_BYTES = 64 * MiB
 /** Enough for at least one look, however late the execution ended. */
 const PROOF_MS_MIN = 100
 export class DeviceWatch {
@@ -107,7 +108,7 @@ export class DeviceWatch {
     return [...held, { ...finding, sinceUnixMs: this.init.clock.wall(), processes: [] }]
   }
 
-  /** Looks at the devices for a person. After `patienceMs` the older facts must do. */
+  /** Looks at the devices for a person, or before one is given out. After `patienceMs` the older facts must do. */
   async renew(patienceMs: number): Promise<void> {
     if (this.init.driver.isThere && !this.isSilent) await this.lookUntil(this.init.clock.now() + patienceMs)
   }
@@ -225,8 +226,9 @@ export class DeviceWatch {
 
   /** Lets devices sleep when no process uses them. */
   private mayRest(look: DriverLook): void {
-    const { driver, clock } = this.init
-    if (look.state !== 'ready' || driver.power === 'always-on' || look.devices.some(isUsed)) return
+    const { driver, clock, desktopMib } = this.init
+    if (look.state !== 'ready' || driver.power === 'always-on') return
+    if (look.devices.some((device) => isUsed(device, desktopMib))) return
     this.restsUntil = clock.now() + FALLING_ASLEEP_MS
     driver.rest()
   }
@@ -244,7 +246,7 @@ export class DeviceWatch {
  * A device of a driver that never lists processes may be in use. A display server opens every GPU and still lets it
  * sleep.
  */
-function isUsed({ processes, graphics }: Device): boolean {
+function isUsed({ processes, graphics }: Device, desktopMib: number): boolean {
   if ('missing' in processes || 'missing' in graphics) return true
-  return processes.value.length > 0 || graphics.value.some(({ usedBytes = 0 }) => usedBytes > HAND_BYTES)
+  return [...processes.value, ...graphics.value].some((one) => !isDesktop(one, graphics.value, desktopMib))
 }

@@ -1,22 +1,17 @@
 /**
- * The owner comes first: a GPU that the owner's programs use gets no new task. These programs count:
+ * The owner comes first: a GPU that the owner's programs use gets no new task. These count:
  *
- * - A program that computes on the device and is not a task that holds it, at once and however little it uses. A
- *   notebook that waits for its next cell keeps its memory there. A task that took a device without being given one
- *   counts, too. The program that embeds this node does not count, because its functions are called with the device.
- * - A program that only draws, from `desktopMib` on. Every desktop draws, and a GPU that drives a screen is not in use
- *   for that alone.
- * - Memory that belongs to no listed program, above `desktopMib`, while no task has the device. Some drivers never list
- *   programs (WSL2), and in a container they list none from outside. Memory that the device shares with the system says
- *   nothing. A driver that does list programs keeps some memory for itself, more on a large device, so the limit is
- *   higher there.
+ * - A program of the owner (`gpu-users.ts`), however little it uses: a notebook that waits for its next cell keeps its
+ *   memory there. So does a task that took a device without being given one.
+ * - Memory that belongs to no listed program, while no task has the device. WSL2 lists no program of Windows, and a
+ *   container none from outside.
  *
- * The device is free again a while after the last of these programs has gone, so that no task takes it between two
- * levels of a game or two runs of a notebook.
+ * The device is free again a while after the last of these has gone, so that no task takes it between two levels of a
+ * game or two runs of a notebook.
  */
 import { type BootMs, MiB } from '../../base/index.ts'
-import type { ProcessOwner } from '../../exec/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
+import { type GpuUser, isDesktop, isLarge, nameOf, type UserRules, usersOf } from './gpu-users.ts'
 import type { Gpu } from './inventory.ts'
 
 /** Three looks at the usual interval. */
@@ -26,40 +21,46 @@ export const QUIET_FOR_MS = 15_000
  * The driver's own part of the memory: a few hundred MiB on a desktop's GPU, up to 2 GiB on devices of 80 GiB and more.
  */
 const DRIVERS_SHARE = 1 / 32
-interface ForeignUseInit {
-  readonly ownerOf: (pid: number) => ProcessOwner
-  readonly desktopMib: number
-  /** Model servers that leave the device when a task waits do not count. */
-  readonly isModelServer: (process: DeviceProcess) => boolean
-}
+/** Where the driver accounts for no program, the memory in use is that of a whole desktop: 2.8 GiB is usual under Windows. */
+const PROGRAMS_OF_A_DESKTOP = 2
 
 interface Use {
-  readonly who: string
+  /** `undefined` for memory that belongs to no listed program. */
+  readonly process: DeviceProcess | undefined
+  readonly isSmall?: boolean
   readonly since: BootMs
   readonly seenAt: BootMs
 }
 
 export class ForeignUse {
-  private readonly init: ForeignUseInit
+  private readonly rules: UserRules
   private readonly users = new Map<string, Use>()
 
-  constructor(init: ForeignUseInit) {
-    this.init = init
+  constructor(rules: UserRules) {
+    this.rules = rules
   }
 
   /** @param isLeased whether a task has the device. If so, its use of memory says nothing about other programs. */
   observe(gpus: readonly Gpu[], isLeased: (uuid: string) => boolean, now: BootMs): void {
     for (const gpu of gpus) {
-      const who = this.userOf(gpu, isLeased(gpu.uuid))
+      const use = this.useOf(gpu, isLeased(gpu.uuid))
       const since = this.users.get(gpu.uuid)?.since ?? now
-      if (who !== undefined) this.users.set(gpu.uuid, { who, since, seenAt: now })
+      if (use !== undefined) this.users.set(gpu.uuid, { ...use, since, seenAt: now })
     }
     for (const [uuid, { seenAt }] of this.users) if (now - seenAt >= QUIET_FOR_MS) this.users.delete(uuid)
   }
 
   /** For example `4242 blender`; `undefined`: only this node's tasks use the device. */
   of(uuid: string): string | undefined {
-    return this.users.get(uuid)?.who
+    const use = this.users.get(uuid)
+    return (
+      use && (use.process === undefined ? 'a program that the driver does not name' : nameOf(use.process))
+    )
+  }
+
+  /** Whether even the largest program of the owner on the device is smaller than a desktop may be. */
+  isSmallOn(uuid: string): boolean {
+    return this.users.get(uuid)?.isSmall === true
   }
 
   /** Whether a foreign program has used the device for at least `ms` and still does. */
@@ -68,32 +69,37 @@ export class ForeignUse {
     return use?.seenAt === now && now - use.since >= ms
   }
 
-  private userOf(gpu: Gpu, isLeased: boolean): string | undefined {
-    const { ownerOf, desktopMib } = this.init
-    const { computing = [], drawing = [] } = gpu
-    const players = drawing.filter(({ usedBytes = 0 }) => usedBytes > desktopMib * MiB)
-    const isForeign = ({ pid }: DeviceProcess): boolean => {
-      const owner = ownerOf(pid)
-      return owner === 'foreign' || (owner === 'task' && !isLeased)
+  private useOf(gpu: Gpu, isLeased: boolean): Pick<Use, 'process' | 'isSmall'> | undefined {
+    const users = usersOf(gpu, this.rules)
+    const [largest] = users
+      .filter(
+        ({ kind, process }) =>
+          kind === 'owner' ||
+          (kind === 'task' && !isLeased && !isDesktop(process, gpu.drawing ?? [], this.rules.desktopMib)),
+      )
+      .toSorted((one, other) => (other.process.usedBytes ?? 0) - (one.process.usedBytes ?? 0))
+    if (largest !== undefined) {
+      const { process, kind } = largest
+      const isSmall =
+        kind === 'owner' && process.usedBytes !== undefined && !isLarge(process, this.rules.desktopMib)
+      return { process, isSmall }
     }
-    const [user] = [...computing, ...players]
-      .filter((process) => isForeign(process) && !this.init.isModelServer(process))
-      .toSorted((one, other) => (other.usedBytes ?? 0) - (one.usedBytes ?? 0))
-    if (user !== undefined) return nameOf(user)
-    return !isLeased && unnamedMib(gpu) > desktopMib ? 'a program that the driver does not name' : undefined
+    return !isLeased && hasUnlistedUser(gpu, users, this.rules.desktopMib)
+      ? { process: undefined }
+      : undefined
   }
 }
 
-/** Memory in use that no listed program accounts for, without the driver's own part. */
-function unnamedMib({ computing, drawing = [], usedMib, memoryMib, isSystemMemory }: Gpu): number {
-  if (isSystemMemory) return 0
-  if (computing === undefined) return usedMib
-  const named = [...computing, ...drawing]
-  // If the driver keeps no account of a program's memory, all of it may belong to that program.
-  if (named.some(({ usedBytes }) => usedBytes === undefined)) return 0
-  const namedMib = named.reduce((sum, { usedBytes = 0 }) => sum + usedBytes / MiB, 0)
-  const isDriversOwn = usedMib - namedMib <= memoryMib * DRIVERS_SHARE
-  return isDriversOwn ? 0 : usedMib - namedMib
+function hasUnlistedUser(gpu: Gpu, users: readonly GpuUser[], desktopMib: number): boolean {
+  const { usedMib, memoryMib, isSystemMemory } = gpu
+  // Memory that the device shares with the system says nothing.
+  if (isSystemMemory) return false
+  const unmeasured = users.filter(({ process }) => process.usedBytes === undefined)
+  // All of the memory may belong to a known program whose share the driver does not tell.
+  if (unmeasured.some(({ kind }) => kind !== 'desktop')) return false
+  const limitMib = Math.max(desktopMib, memoryMib * DRIVERS_SHARE)
+  if (unmeasured.length === users.length)
+    return usedMib > Math.max(limitMib, Math.min(PROGRAMS_OF_A_DESKTOP * desktopMib, memoryMib / 2))
+  const listedMib = users.reduce((sum, { process }) => sum + (process.usedBytes ?? 0) / MiB, 0)
+  return usedMib - listedMib > limitMib
 }
-
-export const nameOf = ({ pid, name = '' }: DeviceProcess): string => `${pid} ${name}`.trim()

@@ -1,7 +1,7 @@
 /**
  * The GPUs of this machine, for tasks that need some, for the other nodes, and for people. Each look at the driver
- * renews what is known (`observe`). A device that was given to a task counts as taken from that moment. Nothing here
- * asks the driver, so a device that hangs only makes the facts older and delays no caller.
+ * renews what is known (`observe`). A device that was given to a task counts as taken from that moment. Only `renewFor`
+ * waits for the driver, so a device that hangs makes the facts older and delays no other caller.
  */
 
 import {
@@ -31,6 +31,7 @@ import { type Gpu, inventoryOf } from './inventory.ts'
 import { LastXids } from './last-xids.ts'
 import type { MachineFacts } from './machine-record.ts'
 import { type ModelUse, type OfferedGpu, offerOf } from './offered-gpus.ts'
+import { type Variables, visibleDevices } from './visible-devices.ts'
 import type { WithheldDevice } from './withheld-devices.ts'
 
 const KEY = 'gpu-health'
@@ -44,6 +45,11 @@ interface GpusInit {
   readonly ownerOf: (pid: number) => ProcessOwner
   readonly withheld: () => readonly WithheldDevice[]
   readonly desktopMib: number
+  readonly ignoredPrograms: readonly string[]
+  /** Whether the machine has an NVIDIA driver, which may not have answered yet. */
+  readonly hasDriver: () => boolean
+  /** Asks the driver, and settles when `observe` has its answer or the driver is too slow. */
+  readonly renew: () => Promise<void>
   readonly quarantineMs: number
   /** How long a task may continue beside the owner's programs; `undefined`: to its end. */
   readonly yieldAfterMs: number | undefined
@@ -132,6 +138,10 @@ export class Gpus implements TaskDevices {
     this.refresh()
   }
 
+  renewFor({ resources }: OfferRecord): Promise<void> | undefined {
+    return (resources?.gpus ?? 0) > 0 && this.look?.state === 'ready' ? this.init.renew() : undefined
+  }
+
   take(record: OfferRecord): Reason | undefined {
     const { taskId, resources = {} } = record
     const reason = this.ledger.take(executionIdOf(record), String(taskId), resources, this.offered)
@@ -148,10 +158,11 @@ export class Gpus implements TaskDevices {
     return this.ledger.holdersOf(uuid).map(({ taskId }) => taskId)
   }
 
-  environmentOf(execution: ExecutionId): Readonly<Record<string, string>> {
-    const uuids = this.ledger.devicesOf(execution).join(',')
-    // NVIDIA's container tools read `void` as "no device".
-    return { CUDA_VISIBLE_DEVICES: uuids, NVIDIA_VISIBLE_DEVICES: uuids === '' ? 'void' : uuids }
+  environmentOf(execution: ExecutionId, asked: Variables = {}): Variables {
+    const isUnknown = (this.look === undefined || this.look.state === 'silent') && this.init.hasDriver()
+    // AMD's HIP obeys CUDA_VISIBLE_DEVICES too, so an empty value would hide GPUs that this node does not manage.
+    if (this.found.length === 0 && !isUnknown) return {}
+    return visibleDevices(this.ledger.devicesOf(execution), this.found, asked)
   }
 
   /**

@@ -39,6 +39,12 @@ export function inventoryOf({ devices }: ReadyLook): readonly Gpu[] {
     .slice(0, LIMITS.gpuDevicesMax)
 }
 
+/** Each process once, also if it both computes and draws. */
+export const processesOn = ({ computing = [], drawing = [] }: Gpu): readonly DeviceProcess[] => [
+  ...computing,
+  ...drawing.filter((one) => !computing.some(({ pid }) => pid === one.pid)),
+]
+
 function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[] {
   const { mig } = device
   const uuid = known(device.uuid) ?? ''

@@ -9,13 +9,16 @@ import type { ProcessOwner } from '../../exec/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import type { Device } from '../../placement/index.ts'
 import type { DeviceLedger } from './device-ledger.ts'
-import { type ForeignUse, nameOf } from './foreign-use.ts'
+import type { ForeignUse } from './foreign-use.ts'
 import type { Evidence } from './gpu-health.ts'
-import type { Gpu } from './inventory.ts'
+import { nameOf } from './gpu-users.ts'
+import { type Gpu, processesOn } from './inventory.ts'
 import { EVERY_DEVICE, type WithheldDevice } from './withheld-devices.ts'
 
 export interface OfferedGpu extends Device {
   readonly usedMib: number
+  /** The device is `foreign` only because of a small program. */
+  readonly isHolderSmall?: boolean
   readonly isSystemMemory: boolean
   /** Everything that the driver says of the device, or of the device that this is a part of. */
   readonly facts: Gpu['facts']
@@ -58,9 +61,10 @@ export function offerOf(gpu: Gpu, facts: GpuFacts): OfferedGpu {
   return {
     ...{ uuid, name, memoryMib, usedMib, isSystemMemory, nvlinkGroup },
     ...verdict,
+    ...(verdict.reason === 'gpu_foreign_use' && facts.foreign.isSmallOn(uuid) && { isHolderSmall: true }),
     freeMib: verdict.state === 'leased' ? 0 : freeMib(gpu, facts.ledger),
     facts: gpu.facts,
-    users: [...(gpu.computing ?? []), ...(gpu.drawing ?? [])],
+    users: processesOn(gpu),
     evidence: facts.healthOf(device)?.evidence ?? [],
   }
 }

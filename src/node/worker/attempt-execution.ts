@@ -18,7 +18,7 @@ import type { AttemptInput } from './attempt-input.ts'
 import type { AttemptLeases } from './attempt-leases.ts'
 import type { AttemptOutput } from './attempt-output.ts'
 import type { AttemptWatch } from './attempt-watch.ts'
-import { commandSpec, executionIdOf, functionSpec, outcomeOf } from './execution-spec.ts'
+import { commandSpec, executionIdOf, functionSpec, outcomeOf, overruledNotes } from './execution-spec.ts'
 import type { GroupSeat } from './group-seat.ts'
 import { withPaths } from './named-paths.ts'
 import type { WorkerContext } from './worker-context.ts'
@@ -44,6 +44,8 @@ export class AttemptExecution {
   private execution: Execution | undefined
   private seat: GroupSeat | undefined
   private started: Promise<void> = Promise.resolve()
+  /** Lines for the user, which precede the output of the command. */
+  private notes = ''
   private cancelTimeout: StopTimer | undefined
   private readonly files: AttemptFiles | undefined
 
@@ -132,13 +134,17 @@ export class AttemptExecution {
     const { context, logger, leases } = this.init
     const { executor, functions } = context
     const around = this.around(record)
-    const devices = context.devices.environmentOf(executionIdOf(around ?? record))
+    const devicesFor = (env: Command['env']): Readonly<Record<string, string>> =>
+      context.devices.environmentOf(executionIdOf(around ?? record), {
+        ...context.config.commandsEnv,
+        ...env,
+      })
     const work = present(record.work, 'the work of what starts')
     const reader: OutputReader = (stream, chunk) => this.passOn(stream, chunk)
     const call = functionOf(work)
     logger.debug({ function: call?.name, command: commandOf(work)?.argv[0] }, 'execution starts')
     if (call !== undefined)
-      return functions.run(functionSpec(record, call, leases?.deadline, devices), reader)
+      return functions.run(functionSpec(record, call, leases?.deadline, devicesFor({})), reader)
     const inFolder = context.files.inFolder(record, around, present(commandOf(work), 'a command'))
     const command = withPaths(
       within(around, { ...inFolder, env: { ...this.seat?.variables, ...inFolder.env } }),
@@ -146,8 +152,10 @@ export class AttemptExecution {
       context.config.paths,
     )
     const folder = context.artifacts?.open(executionIdOf(record), record.submitter)
-    const given = folder === undefined ? devices : { ...devices, POPULI_ARTIFACTS: folder }
-    return executor.run(commandSpec(record, command, leases?.deadline, given, this.init.input), reader)
+    const given = { ...devicesFor(command.env), ...(folder !== undefined && { POPULI_ARTIFACTS: folder }) }
+    const spec = commandSpec(record, command, leases?.deadline, given, this.init.input)
+    this.notes = overruledNotes(commandOf(work)?.env ?? {}, spec.env ?? {})
+    return executor.run(spec, reader)
   }
 
   /** The task inside which the command runs. @throws CodedError `task.ended` */
@@ -161,7 +169,7 @@ export class AttemptExecution {
 
   private follow(execution: Execution, { work, resources }: OfferRecord): void {
     this.execution = execution
-    const { notes = '' } = this.files ?? {}
+    const notes = (this.files?.notes ?? '') + this.notes
     this.started = execution.started.then(
       ({ pid }) => (notes === '' ? this.init.onStarted(pid) : this.startWith(notes, pid)),
       () => undefined, // `ended` tells why

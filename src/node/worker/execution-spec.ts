@@ -67,7 +67,22 @@ export function commandSpec(
   }
 }
 
-/** The same for the call of a function. */
+/** A line for each variable of `--env` that the node has replaced. Values stay out, because they may be secret. */
+export function overruledNotes(
+  asked: Readonly<Record<string, string>>,
+  given: Readonly<Record<string, string>>,
+): string {
+  const why = (name: string): string =>
+    /_VISIBLE_DEVICES$|^CUDA_DEVICE_ORDER$/.test(name)
+      ? 'the node assigns its GPUs; ask for them with --gpus'
+      : 'the node sets this variable'
+  return Object.keys(asked)
+    .filter((name) => given[name] !== asked[name])
+    .map((name) => `populi: --env ${name} is not used, because ${why(name)}\n`)
+    .join('')
+}
+
+/** The same as `commandSpec` for the call of a function. */
 export function functionSpec(
   record: OfferRecord,
   call: FunctionCall,

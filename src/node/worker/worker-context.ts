@@ -39,6 +39,8 @@ export const NO_FUNCTIONS: FunctionExecutor = {
 
 /** Assigns the GPUs of this machine to attempts. */
 export interface TaskDevices {
+  /** Settles when the facts for `take` are up to date; `undefined`: there is nothing to wait for. */
+  renewFor?(record: OfferRecord): Promise<void> | undefined
   /**
    * @returns the reason why the attempt cannot have the devices that its task needs; `undefined`: it holds them until
    * `giveBack`.
@@ -46,8 +48,11 @@ export interface TaskDevices {
   take(record: OfferRecord): Reason | undefined
   /** The devices are free of the attempt, or are withheld. */
   giveBack(execution: ExecutionId): void
-  /** Variables that make the command see its devices and no others. */
-  environmentOf(execution: ExecutionId): Readonly<Record<string, string>>
+  /** Variables that make the command see its devices and no others. @param asked those that it would have otherwise. */
+  environmentOf(
+    execution: ExecutionId,
+    asked?: Readonly<Record<string, string>>,
+  ): Readonly<Record<string, string>>
 }
 
 /** For a machine without GPUs. */
@@ -105,7 +110,7 @@ export interface WorkerContext {
   readonly devices: TaskDevices
   readonly files: TaskFiles
   readonly artifacts?: ArtifactFolders
-  readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks'>
+  readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv'>
   readonly groups?: GroupSeats
   readonly authority: AuthorityClient
   readonly journal: OfferJournal

@@ -40,6 +40,8 @@ import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
 
 /** Renewals are due at thirds of a TTL of at least one second, so a tenth of that is precise enough. */
 const TICK_MS = 50
+/** Before its offer is accepted, a submitter only repeats, binds or cancels it. Further messages overtake the offer. */
+const DEFERRED_MESSAGES_MAX = 16
 
 type CancelMessage = Extract<TaskMessage, { type: 'remote_task_cancel' }>
 
@@ -68,6 +70,8 @@ export class Worker {
   private readonly context: AttemptContext
   readonly book = new AttemptBook()
   private readonly finished: FinishedOffers
+  /** Offers that wait for the GPU driver, each with the messages that came after it. */
+  private readonly deferred = new Map<string, TaskMessage[]>()
   private lastEndNumber = 0
   /** Executions from before the restart that are not proven to be over. */
   private unquiet: readonly Leftover[] = []
@@ -233,6 +237,8 @@ export class Worker {
   }
 
   private receive(from: PeerId, message: TaskMessage): void {
+    const later = this.deferred.size === 0 ? undefined : this.deferred.get(`${from} ${keyOf(message)}`)
+    if (later !== undefined && later.length < DEFERRED_MESSAGES_MAX) return void later.push(message)
     switch (message.type) {
       case 'remote_task_envelope':
         return this.onEnvelope(from, message)
@@ -264,7 +270,7 @@ export class Worker {
     }
   }
 
-  private onEnvelope(from: PeerId, envelope: Envelope): void {
+  private onEnvelope(from: PeerId, envelope: Envelope, hasWaited = false): void {
     const known = this.attemptOf(from, envelope)
     if (known !== undefined) return void known.handle({ type: 'offered' })
     const finished = this.finished.get(keyOf(envelope))
@@ -285,10 +291,26 @@ export class Worker {
     const call = record.work && functionOf(record.work)
     if (call !== undefined && !this.init.functions.names.includes(call.name))
       return this.refuse(from, envelope, 'function_not_registered')
+    const mayWait = !hasWaited && this.deferred.size < LIMITS.workerTasksMax
+    const renewed = mayWait ? this.init.devices.renewFor?.(record) : undefined
+    if (renewed !== undefined) return void this.defer(from, envelope, renewed)
     const lack =
       limitObjections(record.resources, this.init.limitObstacles)[0] ?? this.init.devices.take(record)
     if (lack !== undefined) return this.refuse(from, envelope, lack)
     void this.adopt(record).handle({ type: 'offered' })
+  }
+
+  /** The owner may have taken a GPU since the last poll of the driver. */
+  private async defer(from: PeerId, envelope: Envelope, renewed: Promise<void>): Promise<void> {
+    const key = `${from} ${keyOf(envelope)}`
+    const later: TaskMessage[] = []
+    if (this.deferred.has(key)) return
+    this.deferred.set(key, later)
+    await renewed
+    this.deferred.delete(key)
+    if (this.stage === 'stopped') return
+    this.onEnvelope(from, envelope, true)
+    for (const message of later) this.receive(from, message)
   }
 
   private refuse(from: PeerId, envelope: Envelope, reason: Reason): void {

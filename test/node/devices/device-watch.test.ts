@@ -92,6 +92,7 @@ class World {
       self: nodeId('attic'),
       livesAs: (pid) => this.living.get(pid),
       lookEveryMs: AGAIN_MS,
+      desktopMib: 1536,
       onLook: (look) => this.seen.push(look.state),
       onWithheld: (finding) => this.changes.push(finding?.uuid),
       failed: (thrown) => this.failures.push(thrown),
@@ -413,7 +414,9 @@ describe('the regular looks', () => {
   it('leave devices alone that could sleep and that nobody uses, and come back when somebody has woken them', async () => {
     const world = new World()
     world.driver.power = 'awake'
-    world.driver.shows(ready([], { graphics: { value: [process(1, 4, 'Xorg')] } }))
+    const kwin = process(2, 85, 'kwin_wayland')
+    const graphics = { value: [process(1, 4, 'Xorg'), kwin] }
+    world.driver.shows(ready([], { graphics, processes: { value: [kwin] } }))
     world.watch.start()
     await world.time.run(5 * AGAIN_MS)
     expect([world.driver.looks, world.driver.rests]).toEqual([1, 1])

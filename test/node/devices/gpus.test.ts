@@ -47,6 +47,9 @@ class Machine {
       ownerOf: (pid) => OWNERS.get(pid) ?? 'foreign',
       withheld: () => this.withheld,
       desktopMib: 1536,
+      ignoredPrograms: [],
+      hasDriver: () => true,
+      renew: async () => undefined,
       quarantineMs: HOUR_MS,
       yieldAfterMs: 60_000,
       failed: (thrown) => expect.unreachable(String(thrown)),
@@ -170,6 +173,13 @@ describe('a machine with 2 GPUs', () => {
       'quarantined gpu_critical_error',
     ])
   })
+})
+
+it('without NVIDIA GPUs no variable hides those of AMD, but one does until the driver has answered', () => {
+  const machine = new Machine()
+  expect(machine.sees(1)).toBe('')
+  machine.gpus.observe({ state: 'absent', reason: 'no driver is loaded' })
+  expect(machine.sees(1)).toBeUndefined()
 })
 
 describe('a task that needs GPUs', () => {

@@ -185,7 +185,7 @@ export class WorkerWorld {
     const { life } = this
     const record = (event: NewEvent): void => void this.events.push(event)
     this.worker = new Worker({
-      config: { paths: {}, bindsTasks: true },
+      config: { paths: {}, bindsTasks: true, commandsEnv: {} },
       transport,
       link,
       executor: this.executor,

@@ -60,6 +60,7 @@ async function world(fake = FakeDriver.build()): Promise<World> {
     self: nodeId('attic'),
     livesAs: (pid) => readProcess(pid)?.startTicks,
     lookEveryMs: 5000,
+    desktopMib: 1536,
     onLook: () => undefined,
     onWithheld: () => undefined,
     failed: (thrown) => expect.unreachable(String(thrown)),

@@ -25,6 +25,8 @@ export const gpuSchema = z.object({
   reason: absent(text),
   /** A task, or a program as `4242 blender`. */
   heldBy: absent(text),
+  /** That is a program of the owner with less memory than `gpu.desktopMib`. */
+  isHolderSmall: z.boolean().optional(),
   nvlinkGroup: absent(count),
   computeCapability: absent(text),
   /** The device has no memory of its own: the figures are those of the machine's memory. */

@@ -1,0 +1,54 @@
+/**
+ * Says whose a process on a GPU is. Tasks, model servers and the power management of a GPU all decide from this one rule, which
+ * goes by descent and size. A name counts only if the owner has listed it in `gpu.ignorePrograms`.
+ */
+import { MiB } from '../../base/index.ts'
+import type { ProcessOwner } from '../../exec/index.ts'
+import type { DeviceProcess } from '../../gpu/index.ts'
+import { type Gpu, processesOn } from './inventory.ts'
+
+/** `server`: a model server that unloads for a task. `desktop`: a program that shares the GPU with anybody. */
+type UserKind = Exclude<ProcessOwner, 'foreign'> | 'server' | 'desktop' | 'ignored' | 'owner'
+
+export interface GpuUser {
+  readonly process: DeviceProcess
+  readonly kind: UserKind
+  readonly draws: boolean
+}
+
+export interface UserRules {
+  readonly ownerOf: (pid: number) => ProcessOwner
+  readonly desktopMib: number
+  readonly ignoredPrograms: readonly string[]
+  readonly isModelServer: (process: DeviceProcess) => boolean
+}
+
+export function usersOf(gpu: Gpu, rules: UserRules): readonly GpuUser[] {
+  const { drawing = [] } = gpu
+  return processesOn(gpu).map((process) => ({
+    process,
+    kind: kindOf(process, drawing, rules),
+    draws: drawing.some(({ pid }) => pid === process.pid),
+  }))
+}
+
+function kindOf(process: DeviceProcess, drawing: readonly DeviceProcess[], rules: UserRules): UserKind {
+  const owner = rules.ownerOf(process.pid)
+  if (owner !== 'foreign') return owner
+  if (rules.isModelServer(process)) return 'server'
+  if (rules.ignoredPrograms.some((name) => name.toLowerCase() === process.name?.toLowerCase()))
+    return 'ignored'
+  return isDesktop(process, drawing, rules.desktopMib) ? 'desktop' : 'owner'
+}
+
+/** Compositors and screen recorders hold a compute context too, so it does not matter whether a process also computes. */
+export const isDesktop = (
+  process: DeviceProcess,
+  drawing: readonly DeviceProcess[],
+  desktopMib: number,
+): boolean => drawing.some(({ pid }) => pid === process.pid) && !isLarge(process, desktopMib)
+
+export const isLarge = ({ usedBytes = 0 }: DeviceProcess, desktopMib: number): boolean =>
+  usedBytes > desktopMib * MiB
+
+export const nameOf = ({ pid, name = '' }: DeviceProcess): string => `${pid} ${name}`.trim()

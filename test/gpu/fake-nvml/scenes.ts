@@ -1,0 +1,99 @@
+/**
+ * Machines as public outputs of `nvidia-smi` show them. Names, types and sizes of the desktop programs are from those
+ * outputs; the totals and the games and notebooks are made up.
+ */
+const MiB = 1024n ** 2n
+/** `NVML_VALUE_NOT_AVAILABLE` */
+const NOT_AVAILABLE = 2n ** 64n - 1n
+
+type Program = readonly [type: 'C' | 'G' | 'C+G', name: string, mib?: number]
+
+export interface Scene {
+  readonly uuid?: string
+  readonly totalMib: number
+  /** Memory in use that no listed program has. */
+  readonly unlistedMib: number
+  readonly programs: readonly Program[]
+  /** Calls that answer "not supported". */
+  readonly lacks?: readonly string[]
+}
+
+const kde: Scene = {
+  totalMib: 24_564,
+  unlistedMib: 60,
+  programs: [
+    ['C+G', '/usr/bin/kwin_wayland', 85],
+    ['G', '/usr/bin/plasma-keyboard', 130],
+    ['G', '/usr/bin/Xwayland', 24],
+    ['G', '/usr/bin/plasmashell', 145],
+    ['G', '/usr/bin/xwaylandvideobridge', 3],
+  ],
+}
+const gnome: Scene = {
+  totalMib: 32_607,
+  unlistedMib: 97,
+  programs: [
+    ['G', '/usr/lib/xorg/Xorg', 213],
+    ['C+G', '/usr/libexec/gnome-remote-desktop-daemon', 504],
+    ['G', '/usr/bin/gnome-shell', 102],
+    ['G', '/usr/libexec/xdg-desktop-portal-gnome', 147],
+    ['G', '/usr/bin/nautilus', 368],
+  ],
+}
+const laptop: Scene = { totalMib: 16_376, unlistedMib: 34, programs: [['C+G', '/usr/bin/kwin_wayland', 13]] }
+const server: Scene = { totalMib: 24_576, unlistedMib: 1, programs: [] }
+/** microsoft/wslg, issue 919. The memory is that of the Windows desktop. */
+const wsl: Scene = { totalMib: 8192, unlistedMib: 2844, programs: [['G', '/Xwayland']] }
+
+export const JETSON: Scene = {
+  uuid: '54d0709b-558d-5a59-9c65-0c5fc14a21a4',
+  ...{ totalMib: 0, unlistedMib: 0, programs: [] },
+  lacks: [
+    'nvmlDeviceGetMemoryInfo',
+    'nvmlDeviceGetComputeRunningProcesses',
+    'nvmlDeviceGetGraphicsRunningProcesses',
+  ],
+}
+
+export const IDLE_SCENES: Readonly<Record<string, Scene>> = {
+  KDE: kde,
+  GNOME: gnome,
+  'a hybrid laptop': laptop,
+  'an Ubuntu server': server,
+  WSL2: wsl,
+  'a Jetson': JETSON,
+}
+
+const beside = (scene: Scene, program: Program): Scene => ({
+  ...scene,
+  programs: [...scene.programs, program],
+})
+
+/** The driver of a Jetson lists no programs and no memory, so its owner cannot be seen. */
+export const BUSY_SCENES: Readonly<Record<string, Scene>> = {
+  'KDE with a game': beside(kde, ['C+G', 'Cyberpunk2077.exe', 9800]),
+  'KDE with a notebook': beside(kde, ['C', '/usr/bin/python3', 386]),
+  'GNOME with a game': beside(gnome, ['G', 'dota2', 2600]),
+  'a hybrid laptop with a notebook': beside(laptop, ['C', '/usr/bin/python3', 120]),
+  'an Ubuntu server with a notebook': beside(server, ['C', '/usr/bin/python3', 20_480]),
+  'WSL2 with a game in Windows': { ...wsl, totalMib: 24_564, unlistedMib: 19_968 },
+  'WSL2 with a notebook': beside(wsl, ['C', '/python3.11']),
+}
+
+/** The lines for `FakeDriver.write`. @param pids of living processes, one for each program. */
+export function linesOf(scene: Scene, pids: readonly number[]): readonly string[] {
+  const { uuid = 'GPU-11111111-aaaa', totalMib, unlistedMib, programs, lacks = [] } = scene
+  const usedMib = programs.reduce((sum, [, , mib = 0]) => sum + mib, unlistedMib)
+  return [
+    `device ${uuid} ${BigInt(totalMib) * MiB} ${BigInt(usedMib) * MiB} NVIDIA`,
+    ...lacks.map((name) => `fail ${name} 3`),
+    ...programs.flatMap(([type, name, mib], at) => {
+      const process = `0 ${pids[at]} ${mib === undefined ? NOT_AVAILABLE : BigInt(mib) * MiB}`
+      return [
+        ...(type.includes('C') ? [`process ${process}`] : []),
+        ...(type.includes('G') ? [`graphics ${process}`] : []),
+        `name ${pids[at]} ${name}`,
+      ]
+    }),
+  ]
+}
