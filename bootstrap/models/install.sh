@@ -17,6 +17,8 @@ python_package() {
 
 server llama-server 'llama.cpp=9222=cpu*'
 server ollama 'ollama=0.24.0=cpu*'
+[ -x "$tools/llama-cpp-python/bin/python" ] ||
+  micromamba create --quiet --yes --prefix "$tools/llama-cpp-python" --override-channels --channel conda-forge llama-cpp-python=0.3.16 jinja2
 python_package python openai==3.76.1
 npm install --silent --ignore-scripts --prefix "$tools" openai@7.79.0
 [ "${1:-}" != litellm ] || python_package litellm 'litellm[proxy]==1.108.22'

@@ -17,10 +17,10 @@ export const toolPath = (tool: Tool): string => join(TOOLS, tool, 'bin', tool)
 export const isInstalled = (tool: Tool): boolean => existsSync(toolPath(tool))
 
 /** Writes `models/tiny.gguf` into the folder, and returns its path. */
-export function modelIn(folder: string): string {
+export function modelIn(folder: string, seed?: number): string {
   const path = join(folder, 'models', 'tiny.gguf')
   mkdirSync(dirname(path), { recursive: true })
-  if (!existsSync(path)) writeFileSync(path, tinyModel())
+  if (!existsSync(path)) writeFileSync(path, tinyModel(seed))
   return path
 }
 
@@ -88,6 +88,18 @@ export const llamaServer = (folder: string, ...args: readonly string[]): ServerP
   new ServerProcess((port) => ({
     argv: llamaCommand(...args, '--port', `${port}`),
     env: { HOME: folder, LLAMA_CACHE: join(folder, 'cache') },
+  }))
+
+const PYTHON_OF_LLAMA = join(TOOLS, 'llama-cpp-python/bin/python')
+export const hasLlamaCppPython = existsSync(PYTHON_OF_LLAMA)
+
+/** `python -m llama_cpp.server`, with the model `tiny`. */
+export const llamaCppPython = (folder: string): ServerProcess =>
+  new ServerProcess((port) => ({
+    argv: [
+      ...[PYTHON_OF_LLAMA, '-m', 'llama_cpp.server', '--model', modelIn(folder), '--model_alias', 'tiny'],
+      ...['--n_ctx', '32768', '--n_threads', '1', '--host', '127.0.0.1', '--port', `${port}`],
+    ],
   }))
 
 const ollamaEnv = (folder: string, url: string) => ({ HOME: folder, OLLAMA_HOST: url, OLLAMA_NO_CLOUD: '1' })

@@ -79,8 +79,8 @@ function tensors(random: Random): readonly Tensor[] {
   ]
 }
 
-export function tinyModel(): Buffer {
-  const all = tensors(new Random(1))
+export function tinyModel(seed = 1): Buffer {
+  const all = tensors(new Random(seed))
   const entries = Object.entries(METADATA)
   const head = [Buffer.from('GGUF'), u32(3), u64(all.length), u64(entries.length)]
   for (const [key, value] of entries) head.push(text(key), value)

@@ -1,109 +1,101 @@
-/** The HTTP server at which the programs of this machine ask for models. */
-import { once } from 'node:events'
-import type { IncomingMessage, Server, ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
+/** The model proxy: the HTTP server at which the programs of this machine ask for models. */
+import type { IncomingMessage, ServerResponse } from 'node:http'
 import { CodedError, LIMITS, sizeText, toCodedError } from '../base/index.ts'
-import { hostAndPort, isLoopback, shownText } from '../base/values/index.ts'
-import { CALL_PATHS, type CallPath } from './call.ts'
+import { shownText } from '../base/values/index.ts'
+import { type CallPath, callPathOf, PROPS } from './call.ts'
 import { type CallerRules, checkCaller } from './callers.ts'
 import { Cancel } from './cancel.ts'
-import { type ListedModel, listAt } from './lists.ts'
+import { Listeners } from './listeners.ts'
+import { type ListedModel, listAt, oneModelAt, openAiEntry, unknownModel } from './lists.ts'
 import { type Question, readQuestion } from './question.ts'
 import { Reply } from './reply.ts'
+import { readBody } from './request-body.ts'
 import { RequestRoom } from './request-room.ts'
 
 export interface ModelService {
-  list(): Promise<readonly ListedModel[]>
+  /** With a name, which may end in `@machine`: only the models that would answer for it. */
+  list(model?: string): Promise<readonly ListedModel[]>
   /** Resolves when `reply` is finished. @param cancel fires when the client leaves. */
   answer(question: Question, reply: Reply, cancel: Cancel): Promise<void>
 }
 
-const COMMENT_EVERY_MS = 10_000
-/** Longer than clients keep an unused connection, so that none is closed under a new request. */
-const KEEP_ALIVE_MS = 120_000
-
-const LISTEN_TROUBLES: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'another program uses the port',
-  EADDRNOTAVAIL: 'this machine does not have that address',
-  EACCES: 'the account of the node may not open the port',
+interface Exchange {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly reply: Reply
 }
 
+const COMMENT_EVERY_MS = 10_000
+
 export class ModelAddress {
-  readonly urls: string[] = []
+  readonly listeners: Listeners
   private readonly service: ModelService
-  private readonly rules: CallerRules
-  private readonly servers: Server[] = []
+  private rules: CallerRules = { origins: [], token: undefined }
   private readonly room = new RequestRoom()
 
-  constructor(service: ModelService, rules: CallerRules) {
+  constructor(service: ModelService) {
     this.service = service
-    this.rules = rules
-  }
-
-  /** @param address such as `127.0.0.1:9849`. @throws CodedError `models.not_listening` */
-  async listen(address: string): Promise<void> {
-    const { host, port } = hostAndPort(address)
-    if (!isLoopback(host) && this.rules.token === undefined)
-      throw new CodedError('models.not_listening', {
-        address,
-        why: 'an address beyond loopback needs the variable POPULI_MODELS_TOKEN',
-      })
-    const opened = await this.open(host, Number(port)).catch((cause: NodeJS.ErrnoException) => {
-      throw new CodedError('models.not_listening', {
-        address,
-        why: LISTEN_TROUBLES[cause.code ?? ''] ?? cause.message,
-      })
+    this.listeners = new Listeners((request, response, isOnLoopback) => {
+      // Programs that join a base URL and a path often double the slash.
+      const asked = (request.url ?? '')
+        .replace(/\?.*/, '')
+        .replace(/\/+/g, '/')
+        .replace(/(?<=.)\/$/, '')
+      const path = callPathOf(request.method ?? '', asked) ?? asked
+      const reply = new Reply(response, path)
+      this.serve({ request, response, reply }, path, isOnLoopback).catch((thrown) =>
+        reply.fail(toCodedError(thrown)),
+      )
     })
-    this.urls.push(`http://${address.replace(/\d+$/, String(opened))}`)
-    // Some programs take `localhost` for ::1 alone, which not every machine has.
-    if (host === '127.0.0.1') await this.open('::1', opened).catch(() => undefined)
   }
 
-  close(): void {
-    for (const server of this.servers.splice(0)) server.close().closeAllConnections()
+  /** Open requests go on. Calls must not overlap. */
+  follow(addresses: readonly string[], rules: CallerRules): Promise<void> {
+    this.rules = rules
+    return this.listeners.follow(addresses, rules.token !== undefined)
   }
 
-  private async open(host: string, port: number): Promise<number> {
-    const rules = isLoopback(host) ? { ...this.rules, token: undefined } : this.rules
-    const server = process
-      .getBuiltinModule('node:http')
-      .createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => {
-        // Programs that join a base URL and a path often double the slash.
-        const path = (request.url ?? '')
-          .replace(/\?.*/, '')
-          .replace(/\/+/g, '/')
-          .replace(/(?<=.)\/$/, '')
-        const reply = new Reply(response, path)
-        this.serve({ request, response, reply }, path, rules).catch((thrown) =>
-          reply.fail(toCodedError(thrown)),
-        )
-      })
-    server.maxConnections = LIMITS.modelConnectionsMax
-    await once(server.listen(port, host), 'listening')
-    // A connection that cannot be accepted must not end the node.
-    this.servers.push(server.on('error', () => undefined))
-    return (server.address() as AddressInfo).port
-  }
-
-  private async serve(exchange: Exchange, path: string, rules: CallerRules): Promise<void> {
+  private async serve(exchange: Exchange, path: string, isOnLoopback: boolean): Promise<void> {
     const { request, response, reply } = exchange
     const { method = '', headers } = request
-    checkCaller(method, headers, rules)
+    checkCaller(method, headers, this.rules, isOnLoopback)
     if (headers.origin !== undefined) allowOrigin(exchange, headers.origin)
-    const callPath = method === 'POST' ? CALL_PATHS.find((one) => one === path) : undefined
-    if (callPath !== undefined) return this.call(exchange, callPath)
+    const callPath = callPathOf(method, path)
+    if (callPath !== undefined)
+      return this.read(exchange, callPath, (question, cancel) => this.service.answer(question, reply, cancel))
     if (method === 'OPTIONS') return void response.writeHead(204).end()
-    const reads = method === 'GET' || method === 'HEAD'
-    // Programs that look for ollama compare this text.
-    if (reads && path === '/')
-      return void response.setHeader('content-type', 'text/plain').end('Ollama is running')
-    if (reads && path === '/health') return reply.json(200, { status: 'ok' })
-    const list = reads ? listAt(path) : undefined
-    if (list === undefined) throw new CodedError('models.no_route', { route: shownText(`${method} ${path}`) })
-    reply.json(200, list(await this.service.list()))
+    // `ollama run` tries to download a model that it did not find, and shows only the error of that.
+    if (method === 'POST' && path === '/api/pull')
+      await this.read(exchange, '/api/show', async ({ model = '' }) => void (await this.one(model)))
+    const answer = method === 'GET' || method === 'HEAD' ? await this.pageAt(path) : undefined
+    if (answer === undefined)
+      throw new CodedError('models.no_route', { route: shownText(`${method} ${path}`) })
+    if (typeof answer === 'string') response.setHeader('content-type', 'text/plain').end(answer)
+    else reply.json(200, answer)
   }
 
-  private async call({ request, response, reply }: Exchange, path: CallPath): Promise<void> {
+  private async pageAt(path: string): Promise<unknown> {
+    // Programs that look for ollama compare this text.
+    if (path === '/') return 'Ollama is running'
+    if (path === '/health' || path === '/v1/health') return { status: 'ok' }
+    const model = oneModelAt(path)
+    if (model !== undefined) return openAiEntry(await this.one(model))
+    const list = listAt(path)
+    return list?.(await this.service.list())
+  }
+
+  /** @throws CodedError `models.unknown` */
+  private async one(model: string): Promise<ListedModel> {
+    const [found] = await this.service.list(model)
+    if (found === undefined) throw unknownModel(model, await this.service.list())
+    return found
+  }
+
+  private async read(
+    { request, response, reply }: Exchange,
+    path: CallPath,
+    answer: (question: Question, cancel: Cancel) => Promise<void>,
+  ): Promise<void> {
     this.room.take(1, 0)
     const cancel = new Cancel()
     let bytes = 0
@@ -114,13 +106,13 @@ export class ModelAddress {
     try {
       const body = await readBody(request, (more) => {
         if (bytes + more > LIMITS.modelBodyBytesMax)
-          throw tooLarge(Number(request.headers['content-length'] ?? bytes + more))
+          throw tooLarge(Math.max(Number(request.headers['content-length'] ?? 0), bytes + more))
         this.room.take(0, more)
         bytes += more
       })
-      const question = readQuestion(path, body)
+      const question = await readQuestion(path, path === PROPS ? queryAsBody(request) : body)
       if (question.wantsEvents) comments = setInterval(() => reply.keepWaiting(), COMMENT_EVERY_MS)
-      await this.service.answer(question, reply, cancel)
+      await answer(question, cancel)
     } finally {
       clearInterval(comments)
       this.room.giveBack(1, bytes)
@@ -128,11 +120,8 @@ export class ModelAddress {
   }
 }
 
-interface Exchange {
-  readonly request: IncomingMessage
-  readonly response: ServerResponse
-  readonly reply: Reply
-}
+const queryAsBody = ({ url = '' }: IncomingMessage): Buffer =>
+  Buffer.from(JSON.stringify({ model: new URLSearchParams(url.split('?')[1]).get('model') ?? undefined }))
 
 function allowOrigin({ request, response }: Exchange, origin: string): void {
   response.setHeader('access-control-allow-origin', origin)
@@ -147,24 +136,3 @@ const tooLarge = (bytes: number): CodedError =>
     got: sizeText(bytes),
     max: sizeText(LIMITS.modelBodyBytesMax),
   })
-
-/** The rest of a refused body is read and dropped, so that the client gets the answer. @param admit throws to refuse. */
-function readBody(request: IncomingMessage, admit: (bytes: number) => void): Promise<Buffer> {
-  return new Promise((resolve, reject) => {
-    const chunks: Buffer[] = []
-    const take = (chunk: Buffer): void => {
-      try {
-        admit(chunk.length)
-        chunks.push(chunk)
-      } catch (refusal) {
-        chunks.length = 0
-        request.off('data', take).resume()
-        reject(refusal)
-      }
-    }
-    request
-      .on('data', take)
-      .on('error', reject)
-      .on('end', () => resolve(Buffer.concat(chunks.splice(0))))
-  })
-}

@@ -1,7 +1,7 @@
 /** A request on its way to a model server, and the way back for its answer. */
 
-/** No other path reaches a server, so that no machine can download or delete the models of another. */
-export const CALL_PATHS = [
+/** The routes that nodes without the feature `model_routes` accept. */
+const FIRST_PATHS = [
   '/v1/chat/completions',
   '/v1/completions',
   '/v1/embeddings',
@@ -14,15 +14,72 @@ export const CALL_PATHS = [
   '/api/embeddings',
   '/api/show',
 ] as const
+
+/** The own routes of llama-server. Their clients often name no model, because that server usually has only one. */
+const LLAMA_PATHS = [
+  '/completion',
+  '/completions',
+  '/infill',
+  '/embedding',
+  '/embeddings',
+  '/rerank',
+  '/reranking',
+  '/v1/reranking',
+  '/tokenize',
+  '/detokenize',
+  '/apply-template',
+  '/props',
+] as const
+
+/** No other path reaches a server, so that no machine can download, change or delete the models of another. */
+export const CALL_PATHS = [
+  ...FIRST_PATHS,
+  ...LLAMA_PATHS,
+  '/v1/messages/count_tokens',
+  '/v1/responses/input_tokens',
+  // vLLM
+  '/v2/rerank',
+  '/score',
+  '/v1/score',
+  '/pooling',
+  '/classify',
+  // llama-cpp-python
+  '/extras/tokenize',
+  '/extras/tokenize/count',
+  '/extras/detokenize',
+] as const
 export type CallPath = (typeof CALL_PATHS)[number]
 
+/** A POST to this path changes the settings of llama-server, so it always reaches a server as a GET. */
+export const PROPS: CallPath = '/props'
+
+/** The route for a request. Clients whose base URL lacks `/v1` work with llama-server, and so they do here. */
+export function callPathOf(method: string, path: string): CallPath | undefined {
+  const full = path === '/chat/completions' || path === '/responses' ? `/v1${path}` : path
+  return method === (full === PROPS ? 'GET' : 'POST') ? CALL_PATHS.find((one) => one === full) : undefined
+}
+
+export const isFirstPath = (path: CallPath): boolean => FIRST_PATHS.some((one) => one === path)
+
+export const mayOmitModel = (path: CallPath): boolean => LLAMA_PATHS.some((one) => one === path)
+
 export const needsOllama = (path: string): boolean => path.startsWith('/api/')
+
+/** Vectors of different models cannot be compared, and nothing in an answer shows that. */
+export const makesVectors = (path: CallPath): boolean => /\/(embed|embeddings?|pooling)$/.test(path)
 
 /** `/api/show` only reads a file. */
 export const runsModel = (path: CallPath): boolean => path !== '/api/show'
 
-/** Equal for names that mean the same model. As in ollama, case does not count and `:latest` is implied. */
-export const modelKey = (name: string): string => name.toLowerCase().replace(/:latest$/, '')
+/**
+ * Equal for names that mean the same model. As in ollama, case does not count, and `:latest` and the default registry are
+ * implied.
+ */
+export const modelKey = (name: string): string =>
+  name
+    .toLowerCase()
+    .replace(/^((https?:\/\/)?registry\.ollama\.ai\/(?=.*\/))?(library\/)?/, '')
+    .replace(/:latest$/, '')
 
 export interface ModelCall {
   readonly path: CallPath

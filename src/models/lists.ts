@@ -32,16 +32,17 @@ const LISTS: Readonly<Record<string, List>> = {
   }),
 }
 
-/** The function that answers `GET path`. It may throw `models.unknown`. */
-export function listAt(path: string): List | undefined {
-  if (!path.startsWith(ONE_MODEL)) return Object.hasOwn(LISTS, path) ? LISTS[path] : undefined
-  const wanted = process.getBuiltinModule('node:querystring').unescape(path.slice(ONE_MODEL.length))
-  return (models) => {
-    const found = models.find(({ name }) => modelKey(name) === modelKey(wanted))
-    if (found === undefined) throw unknownModel(wanted, models)
-    return openAiEntry(found)
-  }
+/** The function that answers `GET path`. llama-server answers `/models` too. */
+export function listAt(asked: string): List | undefined {
+  const path = asked === '/models' ? '/v1/models' : asked
+  return Object.hasOwn(LISTS, path) ? LISTS[path] : undefined
 }
+
+/** The name in `/v1/models/NAME`. */
+export const oneModelAt = (path: string): string | undefined =>
+  path.startsWith(ONE_MODEL)
+    ? process.getBuiltinModule('node:querystring').unescape(path.slice(ONE_MODEL.length))
+    : undefined
 
 /** More names would hide the rest of the error. */
 const NAMES_SHOWN = 20
@@ -60,7 +61,7 @@ const isOfOllama = ({ ollamaVersion }: ListedModel): boolean => ollamaVersion !=
 const distinct = (models: readonly ListedModel[]): readonly ListedModel[] =>
   [...Map.groupBy(models, ({ name }) => modelKey(name)).values()].flatMap(([first]) => first ?? [])
 
-const openAiEntry = (model: ListedModel): object => ({
+export const openAiEntry = (model: ListedModel): object => ({
   created: 0,
   ...(isOfOllama(model) ? {} : model.entry),
   ...{ id: model.name, object: 'model', owned_by: model.node },

@@ -2,7 +2,9 @@
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
 import { CodedError, LIMITS } from '../base/index.ts'
 import { hostAndPort } from '../base/values/index.ts'
-import type { AnswerSink, ModelCall } from './call.ts'
+import { answerEndOf } from './answer-end.ts'
+import { valueAt } from './body-fields.ts'
+import { type AnswerSink, type ModelCall, PROPS } from './call.ts'
 import { Cancel } from './cancel.ts'
 
 const http = process.getBuiltinModule('node:http')
@@ -22,6 +24,10 @@ interface JsonAnswer {
 export class ModelServer {
   /** Such as `127.0.0.1:11434`. */
   readonly address: string
+  /** Sent as a bearer token. */
+  key: string | undefined
+  /** Only a server that answers whatever else it is doing can be asked whether it is alive. */
+  checksHealth = false
   private readonly target: { readonly host: string; readonly port: string | undefined; readonly agent: Agent }
   private checking: Promise<boolean> | undefined
   private isClosed = false
@@ -31,12 +37,21 @@ export class ModelServer {
     this.target = { ...hostAndPort(address), agent: new http.Agent({ keepAlive: true, timeout: UNUSED_MS }) }
   }
 
+  /** The local ports of the connections of this client. */
+  get ownPorts(): readonly (number | undefined)[] {
+    const { sockets, freeSockets } = this.target.agent
+    return [sockets, freeSockets]
+      .flatMap((all) => Object.values(all).flat())
+      .map((socket) => socket?.localPort)
+  }
+
   /**
-   * Resolves when the whole answer is in `sink`. Silence is no failure while the server answers health checks, because
-   * a model can take minutes to load.
+   * Resolves when the whole answer is in `sink`. Silence alone is no failure, because a model can take minutes to load.
    * @throws CodedError `models.server_failed`, or the reason of `cancel`.
    */
   async ask({ path, body }: ModelCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
+    if (path === PROPS) return this.exchange(`${path}?model=${modelIn(body)}`, undefined, sink, cancel)
+    if (!this.checksHealth) return this.exchange(path, body, sink, cancel)
     const attempt = new Cancel()
     cancel.during((reason) => attempt.fire(reason))
     let [chunks, checkedAt] = [0, 0]
@@ -128,15 +143,22 @@ export class ModelServer {
       })
       if (this.isClosed) throw this.failure('the node has stopped using it')
       const headers = ['host', this.address, 'via', VIA]
-      if (body !== undefined)
-        headers.push('content-type', 'application/json', 'content-length', String(body.length))
+      if (this.key !== undefined) headers.push('authorization', `Bearer ${this.key}`)
+      // An idle connection would look like a request to another node of this machine (`found-server.ts`).
+      if (body === undefined) headers.push('connection', 'close')
+      else headers.push('content-type', 'application/json', 'content-length', String(body.length))
       let isAnswered = false
       request = http.request(
         { ...this.target, method: body === undefined ? 'GET' : 'POST', path, headers },
         (response) => {
           isAnswered = true
+          const brokeOff = (): void => reject(this.failure('its answer broke off'))
+          const { statusCode, headers: told } = response
+          const isFramed = told['content-length'] !== undefined || told['transfer-encoding'] !== undefined
+          const end = isFramed || statusCode !== 200 ? undefined : answerEndOf(told['content-type'] ?? '')
+          if (end !== undefined) response.on('data', (chunk: Buffer) => end.read(chunk))
           passOn(response, sink, cancel)
-          response.on('end', resolve).on('error', () => reject(this.failure('its answer broke off')))
+          response.on('end', () => (end?.isComplete === false ? brokeOff() : resolve())).on('error', brokeOff)
         },
       )
       request.on('error', ({ code }: NodeJS.ErrnoException) => {
@@ -149,6 +171,12 @@ export class ModelServer {
       request.end(body)
     })
   }
+}
+
+/** The body comes from another node, so it may be anything. */
+function modelIn(body: Buffer): string {
+  const { model } = Object(valueAt(body, [0, body.length]))
+  return encodeURIComponent(typeof model === 'string' ? model.toWellFormed() : '')
 }
 
 function passOn(response: IncomingMessage, sink: AnswerSink, cancel: Cancel): void {

@@ -4,6 +4,7 @@
  */
 import type { ServerResponse } from 'node:http'
 import { type CodedError, LIMITS } from '../base/index.ts'
+import { valueAt } from './body-fields.ts'
 import { type AnswerSink, needsOllama } from './call.ts'
 import { drained } from './drain.ts'
 
@@ -47,10 +48,15 @@ export class Reply {
     }
   }
 
+  /** The status that the last server has answered. */
+  get status(): number | undefined {
+    return this.current?.status
+  }
+
   /** The server's answer is complete. @returns false if it is an error that another server may not have. */
   finish(): boolean {
     const answer = this.current
-    if (answer === undefined || answer.status >= 500 || [401, 404, 429].includes(answer.status)) {
+    if (answer === undefined || answer.status >= 500 || [401, 404, 405, 429].includes(answer.status)) {
       this.declined = answer
       return false
     }
@@ -63,6 +69,11 @@ export class Reply {
     if (this.hasBegun) return
     this.begin(200, EVENTS)
     this.response.write(': waiting for the model\n\n')
+  }
+
+  /** The error that a server has answered is no longer the best thing to tell the client. */
+  dropDeclined(): void {
+    this.declined = undefined
   }
 
   fail({ httpStatus, message, hint, code }: CodedError): void {
@@ -103,27 +114,36 @@ export class Reply {
 
   private end({ node, status, contentType, held }: Answer): void {
     const rest = Buffer.concat(held)
-    if (status >= 300 && this.sentType !== undefined)
+    if (status >= 300 && this.sentType !== undefined) {
+      // A comment has used up the status, but clients still read the code and the message from an event.
+      const own = Object(valueAt(rest, [0, rest.length]))
+      if (own.error) return this.endStream(rest.toString().replace(/[\r\n]/g, ''))
       return this.endWithError(
         status,
         `the server on ${node} answered ${status}: ${rest}`,
         'models.server_failed',
       )
+    }
     this.begin(status, contentType, node)
     this.response.end(rest)
   }
 
   private endWithError(status: number, message: string, code: string): void {
-    const { path, response, sentType } = this
+    const { path, sentType } = this
     const type = status < 500 ? 'invalid_request_error' : 'server_error'
     const body = needsOllama(path)
       ? { error: message, code }
       : { type: 'error', error: { message, type, param: null, code } }
+    if (sentType === undefined) this.json(status, body)
+    else this.endStream(JSON.stringify(body))
+  }
+
+  private endStream(error: string): void {
+    const { path, response, sentType = '' } = this
     // The events of these two routes have names.
     const name = path === '/v1/messages' || path === '/v1/responses' ? 'event: error\n' : ''
-    if (sentType === undefined) this.json(status, body)
-    else if (sentType.startsWith(EVENTS)) response.end(`${name}data: ${JSON.stringify(body)}\n\n`)
-    else if (sentType.startsWith(LINES)) response.end(`${JSON.stringify(body)}\n`)
+    if (sentType.startsWith(EVENTS)) response.end(`${name}data: ${error}\n\n`)
+    else if (sentType.startsWith(LINES)) response.end(`${error}\n`)
     else response.destroy()
   }
 }

@@ -14,6 +14,10 @@ export interface ServerModel {
   /** The entry in ollama's list of loaded models. */
   readonly running?: Entry | undefined
   readonly ollamaVersion?: string | undefined
+  /** A further name of a model. It can be asked for, and stands in no list. */
+  readonly isUnlisted?: boolean | undefined
+  /** The file of the weights, as the server names it. It stays on this machine. */
+  readonly path?: string | undefined
 }
 
 export interface Inventory {
@@ -21,9 +25,13 @@ export interface Inventory {
   readonly models: readonly ServerModel[]
   /** The requests that unload what is loaded. Absent for a server that cannot unload. */
   readonly unloads?: readonly { readonly path: string; readonly body: object }[] | undefined
+  /** The server lists its models, but refuses requests with the key that it gets. */
+  readonly needsKey?: boolean | undefined
 }
 
 const size = z.number().nonnegative().optional().catch(undefined)
+
+const names = z.array(z.string()).optional().catch(undefined)
 
 const openAiList = z.object({
   // ollama without models answers `null`.
@@ -33,7 +41,8 @@ const openAiList = z.object({
         id: z.string(),
         owned_by: z.string().optional().catch(undefined),
         meta: z.looseObject({ size }).optional().catch(undefined),
-        status: z.object({ value: z.string() }).optional().catch(undefined),
+        aliases: names,
+        status: z.object({ value: z.string(), args: names }).optional().catch(undefined),
       }),
     )
     .nullable(),
@@ -42,45 +51,83 @@ const ollamaList = z.object({ models: z.array(z.looseObject({ name: z.string(), 
 const ollamaVersion = z.object({ version: z.string().max(LIMITS.idBytesMax) })
 const studioList = z.object({
   models: z.array(
-    z.object({ key: z.string(), size_bytes: size, loaded_instances: z.array(z.object({ id: z.string() })) }),
+    z.object({
+      key: z.string(),
+      size_bytes: size,
+      loaded_instances: z.array(z.object({ id: z.string() })),
+      variants: names,
+      selected_variant: z.string().optional().catch(undefined),
+    }),
   ),
 })
 
+type Listed = NonNullable<z.output<typeof openAiList>['data']>[number]
+
+/** Both `loading` and `unavailable` answer 503. The first does it as llama-server does until its model is in memory. */
+export type NoInventory = 'stranger' | 'loading' | 'unavailable' | 'needs_key' | 'busy'
+
 /**
- * @param known the kind at the last look, which saves requests.
- * @returns `undefined` when the program at this port is no model server.
+ * @param known the kind at the last poll, which saves requests.
+ * @param isBusy whether the server may be answering somebody. llama-cpp-python ends an answer when a request for its
+ * list of models arrives, so only servers that are known to bear that are asked for it then.
  * @throws CodedError `models.server_failed`
  */
 export async function inventoryOf(
   server: ModelServer,
   known?: Inventory['kind'],
-): Promise<Inventory | undefined> {
+  isBusy = false,
+): Promise<Inventory | NoInventory> {
+  if (isBusy && known === 'other') return 'busy'
+  const mustTell = isBusy && known === undefined
   const same =
-    known === 'ollama' ? await ofOllama(server) : known === 'LM Studio' ? await ofStudio(server) : undefined
+    (known === 'ollama' || mustTell ? await ofOllama(server) : undefined) ??
+    (known === 'LM Studio' || mustTell ? await ofStudio(server) : undefined)
   if (same !== undefined) return same
+  if (mustTell && !(await isLlamaOrVllm(server))) return 'busy'
   const { status, json } = await server.json('/v1/models')
-  if (status === 401) throw server.failure('it asks for an API key, and populi sends none')
-  if (status === 503) throw server.failure('it is not ready yet')
+  if (status === 401) return 'needs_key'
+  if (status === 503) return /load/i.test(String(Object(json).error?.message)) ? 'loading' : 'unavailable'
   const list = openAiList.safeParse(json).data
-  if (list === undefined) return undefined
+  if (list === undefined) return 'stranger'
   const listed = list.data ?? []
-  const models = listed.map(({ id, status, meta, created, max_model_len }) => ({
-    name: id,
-    isLoaded: status === undefined || status.value === 'loaded' || status.value === 'loading',
-    sizeBytes: meta?.size,
-    // The other fields stay here, because llama-server lists its command line.
-    entry: short({ created, meta, max_model_len }),
-  }))
   const owner = listed[0]?.owned_by
-  if (owner === 'llamacpp') {
-    const unloads = models
-      .filter(({ isLoaded }) => isLoaded)
-      .map(({ name }) => ({ path: '/models/unload', body: { model: name } }))
-    // Only a llama-server that was started without a model tells a status, and can unload.
-    return { kind: 'llama-server', models, unloads: listed[0]?.status && unloads }
-  }
+  if (owner === 'llamacpp') return ofLlama(server, listed)
+  const models = listed.map(modelOf)
   if (owner === 'vllm') return { kind: 'vLLM', models }
   return (await ofOllama(server)) ?? (await ofStudio(server)) ?? { kind: 'other', models }
+}
+
+const isLlamaOrVllm = async (server: ModelServer): Promise<boolean> =>
+  [200, 401, 503].includes((await server.json('/props')).status) ||
+  (await server.json('/version')).status === 200
+
+const modelOf = ({ id, status, meta, created, max_model_len }: Listed): ServerModel => ({
+  name: id,
+  isLoaded: status === undefined || status.value === 'loaded' || status.value === 'loading',
+  sizeBytes: meta?.size,
+  // The other fields stay here, because llama-server lists its command line.
+  entry: short({ created, meta, max_model_len }),
+})
+
+async function ofLlama(server: ModelServer, listed: readonly Listed[]): Promise<Inventory> {
+  // Its list of models needs no key.
+  const props = await server.json('/props')
+  const ownPath = z.object({ model_path: z.string() }).safeParse(props.json).data?.model_path
+  const models = listed.flatMap((one) => {
+    const args = one.status?.args
+    const path = args === undefined ? ownPath : args.find((_, at) => args[at - 1] === '--model')
+    return [...new Set([one.id, ...(one.aliases ?? [])])].map((name) => ({ ...modelOf(one), name, path }))
+  })
+  const unloads = listed
+    .filter((one) => modelOf(one).isLoaded)
+    .map(({ id }) => ({ path: '/models/unload', body: { model: id } }))
+  // Only a llama-server that was started without a model tells a status, and can unload.
+  return {
+    kind: 'llama-server',
+    models,
+    unloads: listed[0]?.status && unloads,
+    needsKey: props.status === 401,
+  }
 }
 
 async function ofOllama(server: ModelServer): Promise<Inventory | undefined> {
@@ -112,11 +159,21 @@ async function ofOllama(server: ModelServer): Promise<Inventory | undefined> {
 async function ofStudio(server: ModelServer): Promise<Inventory | undefined> {
   const list = await read(server, '/api/v1/models', studioList)
   if (list === undefined) return undefined
-  const models = list.models.map(({ key, size_bytes, loaded_instances }) => ({
-    name: key,
-    isLoaded: loaded_instances.length > 0,
-    sizeBytes: size_bytes,
-  }))
+  const models = list.models.flatMap(
+    ({ key, size_bytes, loaded_instances, variants = [], selected_variant }) => {
+      const instances = loaded_instances.map(({ id }) => id)
+      const isLoaded = instances.length > 0
+      const others = [...new Set([...variants, ...instances])].filter((name) => name !== key)
+      return [
+        { name: key, isLoaded, sizeBytes: size_bytes },
+        ...others.map((name) => ({
+          name,
+          isLoaded: instances.includes(name) || (isLoaded && name === selected_variant),
+          isUnlisted: name === selected_variant,
+        })),
+      ]
+    },
+  )
   const unloads = list.models.flatMap(({ loaded_instances }) =>
     loaded_instances.map(({ id }) => ({ path: '/api/v1/models/unload', body: { instance_id: id } })),
   )

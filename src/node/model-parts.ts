@@ -35,6 +35,7 @@ export function createModels(
       const record = membership.member(peer)?.record
       return knowsFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
     },
+    knowsRoutes: (peer) => knowsFeature(membership.member(peer)?.record, 'model_routes'),
     runTask: (...task) => control().run(...task),
     refreshRecord: () => membership.refreshRecord(),
     awakeDuring: (request) => opened.awake.during(request),

@@ -13,6 +13,8 @@ export interface ModelCandidate {
   >
   /** The place of the model in the list of an alias; 0 without an alias. */
   readonly preference: number
+  /** The server may have another model under the name than the one that usually answers (`model-variants.ts`). */
+  readonly isOtherVariant: boolean
   /** The request names this machine. */
   readonly isNamed: boolean
   /** Why its own machine does not let the model answer now. */
@@ -75,6 +77,7 @@ function compare(one: ModelCandidate, other: ModelCandidate): number {
     Number(one.hasFailed) - Number(other.hasFailed) ||
     Number(one.isLastResort) - Number(other.isLastResort) ||
     one.preference - other.preference ||
+    Number(one.isOtherVariant) - Number(other.isOtherVariant) ||
     Number(one.node.lending === 'last') - Number(other.node.lending === 'last') ||
     waitMs(one) - waitMs(other) ||
     (one.node.nodeId < other.node.nodeId ? -1 : 1)
@@ -94,6 +97,7 @@ function waitMs({ node, fitsGpu, loadMs, openRequests, knowsConversation }: Mode
 /** A request does not wait for a machine that is off, because its sender would wait for hours. */
 const WORTH_WAITING: ReadonlySet<Reason> = new Set<Reason>([
   'worker_suspect',
+  'model_server_loading',
   'gpu_wanted',
   'gpu_leased',
   'gpu_foreign_use',

@@ -1,11 +1,12 @@
 /** Two real nodes, with model servers whose faults the test decides. */
 import { once } from 'node:events'
-import { afterAll, beforeAll, expect, it } from 'vitest'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { type AddressInfo, createServer } from 'node:net'
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
+import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { MiB } from '../../src/base/index.ts'
 import { type Asked, EVENTS, PlayedServer } from '../models/played-server.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
-import { addressOf, answerer, chat, modelsEnv, placesOf } from './support/models.ts'
+import { addressOf, answerer, chat, modelsEnv, modelsOf, placesOf } from './support/models.ts'
 
 let mesh: TestMesh
 let desk: DemoNode
@@ -74,7 +75,6 @@ it('a model that was downloaded a moment ago answers, also with an @ in its name
 })
 
 it.each<[string, (asked: Asked) => unknown]>([
-  ['an error', ({ response }) => response.writeHead(500).end('out of memory')],
   ['a full queue', ({ response }) => response.writeHead(429).end()],
   ['half of a document', ({ response }) => response.write('{"ha', () => response.destroy())],
   [
@@ -90,6 +90,48 @@ it.each<[string, (asked: Asked) => unknown]>([
   expect(far.asked.length).toBe(before + 1)
 })
 
+it.each([500, 404])(
+  'after the status %i for one request the next server answers only that one',
+  async (status) => {
+    await deskAnswers()
+    void far.next().then(({ response }) => response.writeHead(status).end('invalid format'))
+    expect(await answerer(chat(url, 'chat'))).toBe('laptop')
+    expect(await answerer(chat(url, 'chat'))).toBe('desk')
+  },
+)
+
+it('the second turn of /v1/responses goes to the server of the first, although another one comes first', async () => {
+  const turn = (more: object) =>
+    answerer(fetch(`${url}/v1/responses`, { method: 'POST', body: JSON.stringify(more) }))
+  void near.next().then(({ response }) => response.end('{"id":"resp_1"}'))
+  expect(await turn({ model: 'small', input: 'a' })).toBe('laptop')
+  expect(await turn({ model: 'chat', input: 'b' })).toBe('desk')
+  expect(await turn({ model: 'chat', input: 'c', previous_response_id: 'resp_1' })).toBe('laptop')
+})
+
+it('a server that has stopped is named, and a request waits for one that loads', async () => {
+  await deskAnswers()
+  far.close()
+  for (let again = 0; again < 2; again++)
+    expect(await answerer(chat(url, 'big'))).toMatch(new RegExp(`^503 .*desk.*${far.address} has stopped`))
+  far.status = 503
+  await far.startAgain()
+  const waiting = [answerer(chat(url, 'big')), answerer(chat(url, 'newer'))]
+  await expect.poll(async () => (await modelsOf(laptop)).waiting, PATIENT).toBe(2)
+  far.offer('big', 'newer')
+  far.status = undefined
+  expect(await Promise.all(waiting)).toEqual(['desk', 'desk'])
+})
+
+it('a stream goes on while the settings of both machines change', async () => {
+  const { atServer, answer } = await begun('big')
+  await desk.cli(['models', 'on'])
+  await laptop.cli(['models', 'share', 'on'])
+  atServer.end('lf":1}\n\n')
+  expect(await answer.text()).toBe('data: 1\n\ndata: {"half":1}\n\n')
+  await laptop.cli(['models', 'share', 'off'])
+})
+
 it.each([
   ['chat', 400],
   ['big', 500],
@@ -97,6 +139,19 @@ it.each([
   await deskAnswers()
   void far.next().then(({ response }) => response.writeHead(status).end('its words'))
   expect(await answerer(chat(url, model))).toBe(`${status} its words`)
+})
+
+it('an address that was taken is opened when it becomes free', async () => {
+  const other = createServer().listen(0, '127.0.0.1')
+  await once(other, 'listening')
+  const { port } = other.address() as AddressInfo
+  const late = new DemoNode(mesh.folder, 'late', { ...modelsEnv(), POPULI_MODELS_LISTEN: `${port}` })
+  onTestFinished(() => late.end('SIGKILL'))
+  await late.cli(['init', '--node-id', 'late'])
+  await late.up()
+  expect((await modelsOf(late)).urls).toEqual([])
+  other.close()
+  await expect.poll(() => addressOf(late), PATIENT).toBe(`http://localhost:${port}`)
 })
 
 it('when the client leaves, the connection to the server closes, with and without a stream', async () => {
@@ -138,15 +193,6 @@ it('when the owner stops sharing, answers end and no request arrives any more', 
   await expect.poll(() => placesOf(laptop, 'big'), PATIENT).toEqual({})
   expect(far.asked.length).toBe(before)
   await desk.cli(['models', 'share', 'on'])
-})
-
-it('a request whose stream is lost before the first byte is sent to its only server again', async () => {
-  await deskAnswers()
-  const [arrived, asked] = [far.next(), chat(url, 'big')]
-  await arrived
-  // A change of the settings closes the streams.
-  await desk.cli(['models', 'on'])
-  expect(await answerer(asked)).toBe('desk')
 })
 
 it('when desk is killed, a stream ends with an error, and a request without a first byte moves', async () => {

@@ -17,13 +17,20 @@ export class PlayedServer {
   address = ''
   /** Every POST. */
   readonly asked: Asked[] = []
+  /** The path of every GET. */
+  readonly fetched: string[] = []
+  /** The status of every answer from now on, with the body that llama-server has while it loads. */
+  status: number | undefined
   /** Answers to GET by path; `undefined`: the server hangs. */
   pages: Record<string, unknown> | undefined
   private readonly takers: ((asked: Asked) => void)[] = []
   private readonly server = createServer((request, response) => {
     const { url: path = '', headers } = request
     const page = this.pages?.[path]
-    if (request.method === 'POST')
+    if (request.method === 'GET') this.fetched.push(path)
+    if (this.status !== undefined)
+      response.writeHead(this.status).end('{"error":{"message":"Loading model"}}')
+    else if (request.method === 'POST')
       void text(request).then(
         (body) => this.take({ path, body, headers, response }),
         () => undefined,
@@ -38,6 +45,10 @@ export class PlayedServer {
     await once(played.server.listen(0, '127.0.0.1'), 'listening')
     played.address = `127.0.0.1:${(played.server.address() as AddressInfo).port}`
     return played
+  }
+
+  async startAgain(): Promise<void> {
+    await once(this.server.listen(Number(this.address.split(':')[1]), '127.0.0.1'), 'listening')
   }
 
   offer(...models: readonly string[]): void {

@@ -18,7 +18,7 @@ const on = (name: string, facts: Facts): ModelCandidate => ({
     ...facts,
   },
   ...{ preference: 0, isNamed: false, objection: undefined, fitsGpu: true, loadMs: 0, openRequests: 0 },
-  ...{ hasFailed: false, isLastResort: false, knowsConversation: false, ...facts },
+  ...{ hasFailed: false, isLastResort: false, knowsConversation: false, isOtherVariant: false, ...facts },
 })
 
 it.each<[string, Facts, Facts, string]>([

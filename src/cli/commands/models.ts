@@ -6,7 +6,7 @@ import { renderModelChoice, renderModels } from '../render/models.ts'
 /** The exit code when a switch has no effect. */
 const EXIT_WITHOUT_EFFECT = 1
 const KEPT =
-  'The choice is kept in populi.toml. The node follows at once, and reads its other settings for models again; if any has changed, open requests end.'
+  'The choice is kept in populi.toml. The node follows at once, and reads its other settings for models again. Open requests go on, unless what they use is switched off.'
 
 export function addModels(cli: Cli, program: Command): void {
   const command = addCommand(

@@ -1,50 +1,110 @@
-/** Which programs of this machine listen on a port of its loopback, as Linux tells it in `/proc` (proc_pid_net(5)). */
+/** The TCP sockets of this machine and the programs that have them, as Linux tells it in `/proc` (proc_pid_net(5)). */
+
 import { readdir, readFile, readlink } from 'node:fs/promises'
+import type { Socket } from 'node:net'
 
-/** Addresses that a connection to 127.0.0.1 or ::1 reaches, in the form of `/proc/net/tcp` on little-endian machines. */
-const LOOPBACK = new Set([
-  '00000000',
-  '0100007F',
-  '0'.repeat(32),
-  `${'0'.repeat(24)}01000000`,
-  `${'0'.repeat(16)}FFFF00000100007F`,
-])
-const LISTENS = '0A'
-
-/** The inodes of listening sockets by port; `undefined` where the system does not tell. */
-export async function listeningPorts(): Promise<ReadonlyMap<number, string> | undefined> {
-  const ports = new Map<number, string>()
-  try {
-    for (const name of ['tcp', 'tcp6']) {
-      // A kernel without IPv6 has no second file.
-      const table = await readFile(`/proc/self/net/${name}`, 'utf8').catch((cause: unknown) => {
-        if (name === 'tcp') throw cause
-        return ''
-      })
-      for (const line of table.split('\n').slice(1)) {
-        const [, local = '', , state, , , , , , inode = ''] = line.trim().split(/\s+/)
-        const [address = '', port = ''] = local.split(':')
-        if (state === LISTENS && LOOPBACK.has(address)) ports.set(Number.parseInt(port, 16), inode)
-      }
-    }
-    return ports
-  } catch {
-    return undefined
-  }
+/** Addresses are hexadecimal, as the kernel writes them on little-endian machines. */
+interface SocketEnd {
+  readonly address: string
+  readonly port: number
 }
 
-/** The program that has the socket, such as `python3 (pid 4242)`. Those of other accounts cannot be told. */
-export async function holderOf(inode: string | undefined): Promise<string> {
+interface TcpSocket {
+  readonly local: SocketEnd
+  readonly remote: SocketEnd
+  readonly state: string
+  readonly uid: number
+  readonly inode: string
+}
+
+const ESTABLISHED = '01'
+const LISTENS = '0A'
+const MAPPED = /^0{16}FFFF0000/
+const IPV6_LOOPBACK = `${'0'.repeat(24)}01000000`
+/** Addresses that a connection to 127.0.0.1 or ::1 reaches. */
+const LOOPBACK = new Set(['00000000', '0100007F', '0'.repeat(32), IPV6_LOOPBACK])
+
+/** `undefined` where the system does not tell. */
+async function tcpSockets(): Promise<readonly TcpSocket[] | undefined> {
+  const [first, second = ''] = await Promise.all(
+    ['tcp', 'tcp6'].map((name) => readFile(`/proc/self/net/${name}`, 'utf8').catch(() => undefined)),
+  )
+  // A kernel without IPv6 has no second file.
+  return first === undefined ? undefined : [first, second].flatMap(rowsOf)
+}
+
+function rowsOf(table: string): readonly TcpSocket[] {
+  const endOf = (text: string): SocketEnd => {
+    const [address = '', port = ''] = text.split(':')
+    return { address: address.replace(MAPPED, ''), port: Number.parseInt(port, 16) }
+  }
+  return table
+    .trim()
+    .split('\n')
+    .slice(1)
+    .map((line) => {
+      const [, local = '', remote = '', state = '', , , , uid, , inode = ''] = line.trim().split(/\s+/)
+      return { local: endOf(local), remote: endOf(remote), state, uid: Number(uid), inode }
+    })
+}
+
+/** The inodes of the sockets that listen on loopback, by port; `undefined` where the system does not tell. */
+export async function listeningPorts(): Promise<ReadonlyMap<number, string> | undefined> {
+  const listening = (await tcpSockets())?.filter(
+    ({ state, local }) => state === LISTENS && LOOPBACK.has(local.address),
+  )
+  return listening && new Map(listening.map(({ local, inode }) => [local.port, inode]))
+}
+
+/** The ports from which clients are connected to the server at `port`. */
+export async function clientPortsOf(port: number): Promise<readonly number[]> {
+  return ((await tcpSockets()) ?? []).flatMap(({ state, local, remote }) => {
+    if (state !== ESTABLISHED) return []
+    if (local.port === port) return [remote.port]
+    // The server's end is not listed if it is in a container.
+    return remote.port === port && LOOPBACK.has(remote.address) ? [local.port] : []
+  })
+}
+
+type Connection = Pick<Socket, 'localAddress' | 'localPort' | 'remoteAddress' | 'remotePort'>
+
+/** The account that has the other end of a connection on loopback; `undefined` when the kernel does not tell. */
+export async function accountOf(socket: Connection): Promise<number | undefined> {
+  const isAt = (end: SocketEnd, address = '', port = 0): boolean =>
+    end.port === port && end.address === hexOf(address)
+  // The kernel lists a socket that its program has closed as one of root, and without an inode.
+  return (await tcpSockets())?.find(
+    ({ inode, local, remote }) =>
+      inode !== '0' &&
+      isAt(local, socket.remoteAddress, socket.remotePort) &&
+      isAt(remote, socket.localAddress, socket.localPort),
+  )?.uid
+}
+
+function hexOf(address: string): string | undefined {
+  if (address === '::1') return IPV6_LOOPBACK
+  const bytes = /^(?:::ffff:)?(127\.[\d.]+)$/.exec(address)?.[1]?.split('.').map(Number)
+  return bytes && Buffer.from(bytes.reverse()).toString('hex').toUpperCase()
+}
+
+/** A process that has the socket. Those of other accounts cannot be told. */
+export async function pidWith(inode: string | undefined): Promise<number | undefined> {
   const socket = `socket:[${inode}]`
   for (const pid of await readdir('/proc').catch(() => [])) {
     if (!/^\d+$/.test(pid)) continue
     const files = await readdir(`/proc/${pid}/fd`).catch(() => [])
     const links = await Promise.all(files.map((file) => readlink(`/proc/${pid}/fd/${file}`).catch(() => '')))
-    if (!links.includes(socket)) continue
-    if (Number(pid) === process.pid) return 'populi'
-    const name = (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => 'a program')).trim()
-    // Node.js gives its main thread this name.
-    return `${name === 'MainThread' ? 'node' : name} (pid ${pid})`
+    if (links.includes(socket)) return Number(pid)
   }
-  return 'another program'
+  return undefined
+}
+
+/** The program that has the socket, such as `python3 (pid 4242)`. */
+export async function holderOf(inode: string | undefined): Promise<string> {
+  const pid = await pidWith(inode)
+  if (pid === undefined) return 'another program'
+  if (pid === process.pid) return 'populi'
+  const name = (await readFile(`/proc/${pid}/comm`, 'utf8').catch(() => 'a program')).trim()
+  // Node.js gives its main thread this name.
+  return `${name === 'MainThread' ? 'node' : name} (pid ${pid})`
 }

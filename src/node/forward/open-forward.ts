@@ -177,7 +177,11 @@ export class OpenForward {
     if (peer === undefined) return 'task_not_running'
     if (this.knownTo !== peer) await this.introduce(peer)
     const signal = AbortSignal.any([this.ending.signal, AbortSignal.timeout(TIMEOUT_MS)])
-    const stream = await this.init.streams.open(peer, signal)
+    const stream = await this.init.streams.open(peer, signal).catch((cause: CodedError) => {
+      throw cause.code === 'net.peer_unreachable'
+        ? new CodedError(cause.code, { peer: this.init.nameOf(peer) })
+        : cause
+    })
     ignoreFailures(stream).write(this.id)
     const [answer] = (await firstBytes(stream, 1)) ?? []
     if (answer === ANSWERS.connected) return stream

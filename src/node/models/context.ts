@@ -21,6 +21,8 @@ export interface ModelsContext extends Omit<ForwardContext, 'remote'> {
   readonly nodes: () => readonly Candidate[]
   /** The field `models_version` of a node's record; `undefined` when it shares no models. */
   readonly versionAt: (peer: PeerId) => number | undefined
+  /** Whether a node has the feature `model_routes`. */
+  readonly knowsRoutes: (peer: PeerId) => boolean
   readonly runTask: NodeControl['run']
   readonly refreshRecord: () => void
   /** Keeps the machine awake until the request has settled, and settles like it. */

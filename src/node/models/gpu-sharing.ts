@@ -2,24 +2,17 @@
  * Shares the GPUs of this machine among its owner, tasks and models, in this order. A server that has to leave gets no
  * new requests, finishes its open ones, and unloads. The driver then shows when the GPU is free.
  */
-import { MiB, REASONS, type Reason, type Resources } from '../../base/index.ts'
+import { REASONS, type Reason, type Resources } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import type { ServerModel } from '../../models/index.ts'
 import { deviceObjections } from '../../placement/index.ts'
-import { nameOf } from '../devices/foreign-use.ts'
-import type { Gpu } from '../devices/inventory.ts'
+import { isLarge, nameOf } from '../devices/gpu-users.ts'
+import { type Gpu, processesOn } from '../devices/inventory.ts'
 import type { ModelUse } from '../devices/offered-gpus.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { type ModelsContext, pause } from './context.ts'
-import type { OwnServer } from './own-server.ts'
-import { OwnerUse, processesOn } from './owner-use.ts'
-
-interface Objection {
-  readonly reason: Reason
-  readonly text: string
-  /** Requests of this machine are the owner's too, so they get the server if no other one can answer. */
-  readonly sparesOwner?: boolean
-}
+import type { Objection, OwnServer } from './own-server.ts'
+import { OwnerUse } from './owner-use.ts'
 
 /** The node of a waiting task asks again every second. */
 const WANTED_MS = 3000
@@ -117,6 +110,7 @@ export class GpuSharing implements ModelUse {
   /** Why the model may not answer now. */
   objectionTo(server: OwnServer, { isLoaded }: ServerModel): Objection | undefined {
     const { inventory } = this.context.gpus
+    if (server.objection !== undefined) return server.objection
     if (server.task?.needs.gpus === 0) return undefined
     const isLeaving =
       !isLoaded || this.unloading.has(server)
@@ -232,11 +226,12 @@ export class GpuSharing implements ModelUse {
 
   /** A server without a model may keep a little memory, as a desktop does. */
   private processOf(server: OwnServer, gpu: Gpu): DeviceProcess | undefined {
-    const isLarge = ({ usedBytes = 0 }: DeviceProcess): boolean =>
-      usedBytes > this.context.config.gpuDesktopMib * MiB
+    const { gpuDesktopMib } = this.context.config
     return processesOn(gpu).find(
       (process) =>
-        server.owns(process) && !this.owner.isTask(process) && (server.hasModel || isLarge(process)),
+        server.owns(process) &&
+        !this.owner.isTask(gpu, process) &&
+        (server.hasModel || isLarge(process, gpuDesktopMib)),
     )
   }
 

@@ -28,12 +28,19 @@ const offerSchema = z.object({
   entry,
   running: entry,
   ollamaVersion: name.optional(),
+  isUnlisted: z.boolean().optional(),
+  /** `METHOD:HASH`. Two hashes of one method are equal for the same weights. */
+  weights: name.optional(),
 })
 export type Offer = Readonly<z.output<typeof offerSchema>>
 
 /** With `looks`, the node asks its servers before it answers. */
 export const listRequest = z.object({ looks: z.boolean() })
-export const listAnswer = z.object({ offers: z.array(offerSchema).max(LIMITS.modelsMax).readonly() })
+export const listAnswer = z.object({
+  offers: z.array(offerSchema).max(LIMITS.modelsMax).readonly(),
+  /** Servers that are loading a model whose name they do not tell yet. */
+  loading: z.array(name).max(LIMITS.modelServersMax).readonly().optional(),
+})
 
 /** The GPUs that a waiting task would get. */
 export const clearRequest = z.object({ uuids: z.array(name).max(LIMITS.gpuDevicesMax) })

@@ -1,13 +1,22 @@
 /** Switches models on and off. While they are off, none of their other code is loaded. */
 import type { Duplex } from 'node:stream'
 import { CodedError, encode, type PeerId } from '../../base/index.ts'
-import { loadModelsToken, type ModelsConfig, SETTINGS, writeSettings } from '../config/index.ts'
+import {
+  loadModelsToken,
+  loadServerKeys,
+  type ModelsConfig,
+  SETTINGS,
+  writeSettings,
+} from '../config/index.ts'
 import type { ModelsRequest, ModelsView } from '../control/views/models-view.ts'
 import { barred } from '../forward/forward-rules.ts'
+import type { StopTimer } from '../transport/ports.ts'
 import type { ModelsContext } from './context.ts'
 import type { RunningModels } from './running-models.ts'
 
 const OFF: ModelsView = { enabled: false, share: false, urls: [], models: [], waiting: 0, warnings: [] }
+
+const LISTEN_RETRY_MS = 2000
 
 interface ModelsInit {
   readonly dataDir: string
@@ -19,6 +28,7 @@ export class Models {
   private readonly context: ModelsContext
   private readonly init: ModelsInit
   private running: RunningModels | undefined
+  private stopRetry: StopTimer | undefined
   /** Changes of the settings happen one after the other. */
   private changing: Promise<unknown> = Promise.resolve()
 
@@ -45,7 +55,7 @@ export class Models {
   }
 
   get urls(): readonly string[] {
-    return this.running?.address.urls ?? []
+    return this.running?.address.listeners.urls ?? []
   }
 
   get warnings(): readonly string[] {
@@ -58,15 +68,14 @@ export class Models {
     else this.shared.served.serve(from, stream)
   }
 
-  /** Follows these settings. If they have changed, open requests end. @throws CodedError `config.invalid` */
+  /** Follows these settings. @throws CodedError `config.invalid` */
   follow(config: ModelsConfig): Promise<void> {
-    const changed = this.changing.then(() => this.change(config))
-    this.changing = changed.catch(() => undefined)
-    return changed
+    return this.inTurn(() => this.change(config))
   }
 
   async stop(): Promise<void> {
     await this.changing
+    this.stopRetry?.()
     this.running?.stop()
     this.running = undefined
   }
@@ -79,6 +88,20 @@ export class Models {
     if (share !== undefined) await this.write(SETTINGS.modelsShare.key, share)
     if (this.running === undefined && model !== undefined) throw new CodedError('models.off')
     return this.running?.view(model) ?? OFF
+  }
+
+  private inTurn(change: () => Promise<void>): Promise<void> {
+    const changed = this.changing.then(change).finally(() => {
+      this.stopRetry?.()
+      // An address may appear later, such as that of Docker's bridge or of a VPN.
+      if (this.warnings.length > 0)
+        this.stopRetry = this.context.scheduler.after(
+          LISTEN_RETRY_MS,
+          () => void this.inTurn(async () => this.running?.listen()),
+        )
+    })
+    this.changing = changed.catch(() => undefined)
+    return changed
   }
 
   private get shared(): RunningModels | undefined {
@@ -100,15 +123,15 @@ export class Models {
 
   private async change(given: ModelsConfig): Promise<void> {
     const config = { ...given, share: given.share && this.refusalToShare() === undefined }
-    const isOn = config.enabled || config.share
-    const isSame =
-      this.running === undefined ? !isOn : JSON.stringify(config) === JSON.stringify(this.running.config)
-    if (isSame && this.warnings.length === 0) return
-    const token = isOn ? loadModelsToken(process.env) : undefined
-    const { RunningModels } = await import('./running-models.ts')
-    this.running?.stop()
-    this.running = isOn ? new RunningModels(this.context, config, token) : undefined
-    await this.running?.start()
+    if (config.enabled || config.share) {
+      const secrets = { token: loadModelsToken(process.env), keys: loadServerKeys(config.keyFiles) }
+      const { RunningModels } = await import('./running-models.ts')
+      this.running ??= new RunningModels(this.context, config)
+      await this.running.follow(config, secrets)
+    } else if (this.running !== undefined) {
+      this.running.stop()
+      this.running = undefined
+    } else return
     this.context.refreshRecord()
   }
 }

@@ -1,4 +1,5 @@
 /** The model servers of this machine: what they offer, and the last word on each request to them. */
+import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, MiB, type PeerId } from '../../base/index.ts'
 import {
   type AnswerSink,
@@ -31,31 +32,51 @@ export class OwnModels {
   version: number
   readonly sharing: GpuSharing
   private readonly context: ModelsContext
-  private readonly areNamed: boolean
-  private readonly found: readonly FoundServer[]
-  private readonly servers: readonly OwnServer[]
+  private readonly servers: OwnServer[] = []
   private readonly stopLooks: StopTimer
   private told = ''
 
-  constructor(context: ModelsContext, config: ModelsConfig) {
-    // The GPUs tell `sharing`, which tells this object.
-    const changed = (): void => {
-      if (context.gpus.models === this.sharing) context.gpus.refresh()
-    }
+  constructor(context: ModelsContext) {
     this.context = context
     this.version = context.clock.wall()
-    this.areNamed = config.servers !== undefined
-    this.found = (config.servers ?? USUAL_SERVERS).map(
-      (address) => new FoundServer(context, address, changed),
-    )
-    this.servers = [...config.start.map((model) => new StartedServer(context, model, changed)), ...this.found]
     this.sharing = new GpuSharing(context, this.servers, () => this.changed())
     context.gpus.models = this.sharing
     this.stopLooks = context.scheduler.every(LOOK_EVERY_MS, () => {
       // A web server at a usual port is left alone.
       for (const server of this.found)
-        if (this.areNamed || server.trouble?.is !== 'stranger') void server.look()
+        if (server.bearsPolls && (server.isNamed || server.trouble?.is !== 'stranger')) void server.look()
     })
+  }
+
+  /** Servers whose settings are the same stay, with their requests. @param keys by the ids of the servers. */
+  follow(config: ModelsConfig, keys: ReadonlyMap<string, string>): void {
+    const { context } = this
+    // The GPUs tell `sharing`, which tells this object.
+    const changed = (): void => {
+      if (context.gpus.models === this.sharing) context.gpus.refresh()
+    }
+    const started = config.start.map(
+      (model) =>
+        this.servers.find((one) => one instanceof StartedServer && isDeepStrictEqual(one.model, model)) ??
+        new StartedServer(context, model, changed),
+    )
+    const found = (config.servers ?? USUAL_SERVERS).map(
+      (address) => this.found.find(({ id }) => id === address) ?? new FoundServer(context, address, changed),
+    )
+    for (const server of found) server.isNamed = config.servers !== undefined
+    const before = this.servers.splice(0, this.servers.length, ...started, ...found)
+    for (const server of before) if (!this.servers.includes(server)) server.close()
+    for (const server of this.servers) server.key = keys.get(server.id)
+    if (before.length > 0) changed()
+  }
+
+  /** The servers that are loading a model whose name they do not tell yet. */
+  get loading(): readonly string[] {
+    return this.found.filter(({ trouble }) => trouble?.is === 'loading').map(({ id }) => id)
+  }
+
+  private get found(): readonly FoundServer[] {
+    return this.servers.filter((server) => server instanceof FoundServer)
   }
 
   async look(): Promise<void> {
@@ -92,9 +113,11 @@ export class OwnModels {
   warnings(): readonly string[] {
     const count = this.servers.reduce((sum, { models }) => sum + models.length, 0)
     return [
-      ...this.found.flatMap(({ id, trouble }) =>
-        trouble !== undefined && (this.areNamed || trouble.is === 'failing')
-          ? [`the server at ${id} cannot be asked for its models: ${trouble.why}`]
+      ...this.found.flatMap(({ id, trouble, isNamed }) =>
+        trouble !== undefined && (isNamed || !['absent', 'stranger', 'unavailable'].includes(trouble.is))
+          ? [
+              `the server at ${id} cannot be ${trouble.is === 'needs_key' ? 'used' : 'asked for its models'}: ${trouble.why}`,
+            ]
           : [],
       ),
       ...(count > LIMITS.modelsMax
@@ -111,7 +134,7 @@ export class OwnModels {
   }
 
   private offerOf(server: OwnServer, model: ServerModel, to: PeerId): Offer {
-    const { name, sizeBytes, entry, running, ollamaVersion } = model
+    const { name, sizeBytes, entry, running, ollamaVersion, isUnlisted } = model
     const against = this.sharing.objectionTo(server, model)
     const isLastResort = against?.sparesOwner === true && to === this.context.transport.self
     return {
@@ -120,7 +143,9 @@ export class OwnModels {
       entry,
       running,
       ollamaVersion,
-      isLastResort,
+      isUnlisted,
+      weights: server.weightsOf(model),
+      isLastResort: isLastResort || server.isDoubtful,
       objection:
         against === undefined || isLastResort ? undefined : { reason: against.reason, text: against.text },
       server: server.id,
@@ -145,15 +170,10 @@ export class OwnModels {
 
   private changed(): void {
     const offers = this.offers(this.context.transport.self)
-    const text = JSON.stringify(offers, [
-      'name',
-      'server',
-      'state',
-      'fitsGpu',
-      'isLastResort',
-      'objection',
-      'text',
-    ])
+    const text = JSON.stringify(
+      [offers, this.loading],
+      ['weights', 'name', 'server', 'state', 'fitsGpu', 'isLastResort', 'objection', 'text'],
+    )
     if (text === this.told) return
     this.told = text
     this.version += 1

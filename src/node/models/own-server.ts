@@ -1,5 +1,5 @@
 /** A model server of this machine. It counts its requests, because ollama does not tell them, and measures loading times. */
-import type { PeerId, Resources, TaskId } from '../../base/index.ts'
+import type { PeerId, Reason, Resources, TaskId } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import {
   type AnswerSink,
@@ -14,8 +14,17 @@ import type { ModelsContext } from './context.ts'
 /** Counts for a model until its loading was measured. */
 const USUAL_LOAD_MS = 5000
 
+export interface Objection {
+  readonly reason: Reason
+  readonly text: string
+  /** Requests of this machine are the owner's too, so they get the server if no other one can answer. */
+  readonly sparesOwner?: boolean
+}
+
 export abstract class OwnServer {
   readonly id: string
+  /** Its API key, which never leaves this machine. */
+  key: string | undefined
   abstract readonly kind: string
   abstract readonly models: readonly ServerModel[]
   abstract readonly canUnload: boolean
@@ -33,6 +42,20 @@ export abstract class OwnServer {
 
   /** For a server that runs as a task: what it needs, and the task while there is one. */
   get task(): { readonly id: TaskId | undefined; readonly needs: Resources } | undefined {
+    return undefined
+  }
+
+  /** Why the server itself takes no request now. */
+  get objection(): Objection | undefined {
+    return undefined
+  }
+
+  /** It has answered no poll, so it is asked last. */
+  get isDoubtful(): boolean {
+    return false
+  }
+
+  weightsOf(_model: ServerModel): string | undefined {
     return undefined
   }
 
@@ -75,11 +98,12 @@ export abstract class OwnServer {
     const begin = scheduler.now()
     const loads = !isLoaded && runsModel(call.path)
     const answered = Promise.withResolvers<void>()
+    let isStale = false
     const head: AnswerSink['head'] = (status, contentType) => {
       // The head of an answer that is no stream comes only after its last token.
       if (loads && status === 200 && !contentType.startsWith('application/json'))
         this.loadTimes.set(name, scheduler.now() - begin)
-      if (status === 404) void this.renew()
+      isStale = status === 401 || status === 404 || status === 503
       answered.resolve()
       sink.head(status, contentType)
     }
@@ -88,10 +112,11 @@ export abstract class OwnServer {
     try {
       await (await this.reach(cancel)).ask(call, { head, data: sink.data }, cancel)
     } catch (thrown) {
-      void this.renew()
+      isStale = cancel.reason === undefined
       throw thrown
     } finally {
       this.open.delete(request)
+      if (isStale) void this.renew()
       answered.resolve()
     }
   }

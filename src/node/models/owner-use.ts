@@ -2,17 +2,11 @@
  * The owner's programs that models give way to: those with more than `gpu.desktopMib` of a GPU's memory. Tasks give way
  * to every program that computes, but a model would then never answer beside a browser or an open notebook.
  */
-import { MiB } from '../../base/index.ts'
-import type { ProcessOwner } from '../../exec/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
-import { nameOf, QUIET_FOR_MS } from '../devices/foreign-use.ts'
+import { QUIET_FOR_MS } from '../devices/foreign-use.ts'
+import { type GpuUser, isLarge, nameOf, usersOf } from '../devices/gpu-users.ts'
 import type { Gpu } from '../devices/inventory.ts'
 import type { ModelsContext } from './context.ts'
-
-export const processesOn = ({ computing = [], drawing = [] }: Gpu): readonly DeviceProcess[] => [
-  ...computing,
-  ...drawing,
-]
 
 interface Sighting {
   readonly uuid: string
@@ -25,8 +19,8 @@ export class OwnerUse {
   private readonly context: ModelsContext
   private readonly isServer: (process: DeviceProcess) => boolean
   private readonly sightings = new Map<string, Sighting>()
-  /** Finding an owner reads files, so it is done once for each look and not for each request. */
-  private readonly owners = new WeakMap<DeviceProcess, ProcessOwner>()
+  /** Finding an owner reads files, so it is done once for each poll of the driver and not for each request. */
+  private readonly users = new WeakMap<Gpu, readonly GpuUser[]>()
 
   constructor(context: ModelsContext, isServer: (process: DeviceProcess) => boolean) {
     this.context = context
@@ -37,12 +31,9 @@ export class OwnerUse {
     const { gpus, config, scheduler } = this.context
     const at = scheduler.now()
     for (const gpu of gpus.inventory)
-      for (const process of processesOn(gpu)) {
-        if ((process.usedBytes ?? 0) <= config.gpuDesktopMib * MiB || this.ownerOf(process) !== 'foreign')
-          continue
-        const draws = gpu.drawing?.includes(process) === true
-        this.sightings.set(`${gpu.uuid} ${process.pid}`, { uuid: gpu.uuid, process, draws, at })
-      }
+      for (const { process, kind, draws } of this.usersOn(gpu))
+        if (kind === 'owner' && isLarge(process, config.gpuDesktopMib))
+          this.sightings.set(`${gpu.uuid} ${process.pid}`, { uuid: gpu.uuid, process, draws, at })
     for (const [key, sighting] of this.sightings)
       if (at - sighting.at >= QUIET_FOR_MS) this.sightings.delete(key)
   }
@@ -54,13 +45,22 @@ export class OwnerUse {
     return undefined
   }
 
-  isTask(process: DeviceProcess): boolean {
-    return this.ownerOf(process) === 'task'
+  isTask(gpu: Gpu, { pid }: DeviceProcess): boolean {
+    return this.usersOn(gpu).some(({ process, kind }) => process.pid === pid && kind === 'task')
   }
 
-  private ownerOf(process: DeviceProcess): ProcessOwner {
-    const owner = this.owners.get(process) ?? this.context.ownerOf(process.pid)
-    this.owners.set(process, owner)
-    return owner
+  private usersOn(gpu: Gpu): readonly GpuUser[] {
+    const { ownerOf, config } = this.context
+    const users =
+      this.users.get(gpu) ??
+      usersOf(gpu, {
+        ownerOf,
+        desktopMib: config.gpuDesktopMib,
+        ignoredPrograms: config.gpuIgnorePrograms,
+        // A server may be recognised only after its process was seen, so `programOn` asks.
+        isModelServer: () => false,
+      })
+    this.users.set(gpu, users)
+    return users
   }
 }

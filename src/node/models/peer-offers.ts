@@ -13,6 +13,7 @@ const COUNTS_MS = 5000
 
 interface Known {
   readonly offers: readonly Offer[]
+  readonly loading?: readonly string[] | undefined
   readonly version: number | undefined
   readonly at: number
   readonly failure: string | undefined
@@ -32,6 +33,10 @@ export class PeerOffers {
     const known = this.shares(node) ? this.known.get(node.peer) : undefined
     const offers = known?.offers.filter(({ name }) => isWanted(name)) ?? []
     return this.ageMs(node) < COUNTS_MS ? offers : offers.map((offer) => ({ ...offer, othersRequests: 0 }))
+  }
+
+  loadingOn(node: Candidate): readonly string[] {
+    return this.reachable([node]).flatMap(({ peer }) => this.known.get(peer)?.loading ?? [])
   }
 
   /** Fetches the lists that have changed; `undefined` when there is nothing to wait for. */
@@ -79,12 +84,12 @@ export class PeerOffers {
     const { rpc, scheduler, versionAt } = this.context
     const version = versionAt(peer)
     try {
-      const { offers } = decode(
+      const { offers, loading } = decode(
         listAnswer,
         await rpc.request(peer, 'models.list', encode({ looks }), FETCH_MS),
         'list of models',
       )
-      this.known.set(peer, { offers, version, at: scheduler.now(), failure: undefined })
+      this.known.set(peer, { offers, loading, version, at: scheduler.now(), failure: undefined })
     } catch (thrown) {
       this.known.set(peer, {
         offers: [],

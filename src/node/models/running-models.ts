@@ -1,5 +1,5 @@
-/** Everything that runs while models are switched on, for one state of the settings. */
-import { decode, encode, type PeerId, toCodedError } from '../../base/index.ts'
+/** Everything that runs while models are switched on. */
+import { decode, encode, type PeerId } from '../../base/index.ts'
 import { ModelAddress, unknownModel } from '../../models/index.ts'
 import { mayAnswer } from '../../placement/index.ts'
 import type { ModelsConfig } from '../config/index.ts'
@@ -11,36 +11,59 @@ import { OwnModels } from './own-models.ts'
 import { Router } from './router.ts'
 import { ServedCalls } from './served-calls.ts'
 
+export interface ModelsSecrets {
+  readonly token: string | undefined
+  /** API keys by the ids of their servers. */
+  readonly keys: ReadonlyMap<string, string>
+}
+
 export class RunningModels {
-  readonly config: ModelsConfig
+  config: ModelsConfig
   readonly own: OwnModels
   readonly served: ServedCalls
   readonly address: ModelAddress
-  /** Addresses that could not be opened. The node goes on without them. */
-  readonly failures: string[] = []
+  private token: string | undefined
   private readonly catalogue: Catalogue
   private readonly router: Router
 
-  constructor(context: ModelsContext, config: ModelsConfig, token: string | undefined) {
+  constructor(context: ModelsContext, config: ModelsConfig) {
     this.config = config
-    this.own = new OwnModels(context, config)
+    this.own = new OwnModels(context)
     this.served = new ServedCalls(context, this.own)
-    this.catalogue = new Catalogue(context, this.own, config)
-    this.router = new Router(context, { own: this.own, catalogue: this.catalogue, waitMs: config.waitMs })
-    this.address = new ModelAddress(this.router, { origins: config.origins, token })
+    this.catalogue = new Catalogue(context, this.own)
+    this.router = new Router(context, {
+      own: this.own,
+      catalogue: this.catalogue,
+      waitMs: () => this.config.waitMs,
+    })
+    this.address = new ModelAddress(this.router)
   }
 
-  async start(): Promise<void> {
-    for (const address of this.config.enabled ? this.config.listen : [])
-      await this.address.listen(address).catch((thrown) => {
-        const { message, hint } = toCodedError(thrown)
-        this.failures.push(`${message}; ${hint}`)
-      })
+  /** Addresses that could not be opened. The node goes on without them. */
+  get failures(): readonly string[] {
+    return this.address.listeners.failures.map(({ message, hint }) => `${message}; ${hint}`)
+  }
+
+  /** Requests end only if what they use is switched off. Calls must not overlap. */
+  async follow(config: ModelsConfig, { token, keys }: ModelsSecrets): Promise<void> {
+    this.config = config
+    this.token = token
+    if (!config.share) this.served.stop()
+    if (!config.enabled) this.address.listeners.close()
+    this.own.follow(config, keys)
+    this.catalogue.follow(config)
+    await this.listen()
     void this.own.look()
   }
 
+  /** Opens the addresses that are not open yet. */
+  listen(): Promise<void> {
+    const { enabled, listen, origins } = this.config
+    return this.address.follow(enabled ? listen : [], { origins, token: this.token })
+  }
+
   stop(): void {
-    this.address.close()
+    this.address.listeners.close()
     this.router.stop()
     this.served.stop()
     this.own.stop()
@@ -49,7 +72,7 @@ export class RunningModels {
   /** Answers `models.list`. */
   async listFor(peer: PeerId, request: Uint8Array): Promise<Uint8Array> {
     if (decode(listRequest, request, 'request for models').looks) await this.own.look()
-    return encode({ offers: this.own.offers(peer) })
+    return encode({ offers: this.own.offers(peer), loading: this.own.loading })
   }
 
   /** Answers `models.clear`. */
@@ -64,11 +87,26 @@ export class RunningModels {
       config: { enabled, share },
     } = this
     await catalogue.look()
-    const models = catalogue.rank(model === undefined ? {} : { model }).map(viewOf)
+    const verdicts = catalogue
+      .rank(model === undefined ? {} : { model })
+      .filter(({ candidate }) => model !== undefined || candidate.offer.isUnlisted !== true)
+    const models = verdicts.map(viewOf)
     if (model === undefined) models.sort((one, other) => one.name.localeCompare(other.name, 'en'))
     else if (models.length === 0) throw unknownModel(model, catalogue.listed())
-    const warnings = [...this.failures, ...this.own.warnings(), ...catalogue.peers.warnings()]
-    return { enabled, share, urls: this.address.urls, models, waiting: this.router.waiting, warnings }
+    const warnings = [
+      ...this.failures,
+      ...this.own.warnings(),
+      ...catalogue.peers.warnings(),
+      ...catalogue.variantWarnings(verdicts),
+    ]
+    return {
+      enabled,
+      share,
+      urls: this.address.listeners.urls,
+      models,
+      waiting: this.router.waiting,
+      warnings,
+    }
   }
 }
 

@@ -37,7 +37,7 @@ class Run {
 export class StartedServer extends OwnServer {
   readonly kind: string
   readonly canUnload = true
-  private readonly model: StartedModel
+  readonly model: StartedModel
   private run: Run | undefined
   private stopIdleTimer: StopTimer | undefined
   private isClosed = false
@@ -130,6 +130,7 @@ export class StartedServer extends OwnServer {
     try {
       const port = await freePort()
       client = new ModelServer(`127.0.0.1:${port}`)
+      client.key = this.key
       void this.untilReady(run, client)
       const request = {
         name: `model ${name}`.slice(0, LIMITS.taskNameCharsMax),

@@ -30,6 +30,7 @@ export const chat = (
 ): Promise<Response> =>
   fetch(`${url}/v1/chat/completions`, {
     method: 'POST',
+    headers: { 'content-type': 'application/json' },
     body: JSON.stringify({
       model,
       messages: [{ role: 'user', content: 'my private question' }],

@@ -1,5 +1,6 @@
 /** One GPU and a server that plays ollama, in virtual time. */
-import { afterEach, beforeEach, expect, it } from 'vitest'
+import { spawn } from 'node:child_process'
+import { afterAll, afterEach, beforeEach, expect, it } from 'vitest'
 import { MiB, type PeerId, silentLogger } from '../../../src/base/index.ts'
 import type { DeviceProcess } from '../../../src/gpu/index.ts'
 import { Cancel } from '../../../src/models/index.ts'
@@ -13,8 +14,11 @@ import { played, ready } from '../devices/played-look.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 
 const [DESK, LAPTOP] = ['desk', 'laptop'] as [PeerId, PeerId]
-const RUNNER = { pid: 1, name: 'ollama', usedBytes: 9000 * MiB }
-const BLENDER = { pid: 2, name: 'blender', usedBytes: 4000 * MiB }
+/** This process listens for the played server, so its child belongs to the server, and its parent does not. */
+const child = spawn('cat')
+afterAll(() => void child.kill())
+const RUNNER = { pid: child.pid ?? 0, name: 'llama-server', usedBytes: 9000 * MiB }
+const BLENDER = { pid: process.ppid, name: 'blender', usedBytes: 4000 * MiB }
 const TASK = { taskId: 7, leaseId: 7, resources: { gpus: 1 } } as OfferRecord
 
 let time: VirtualTime
@@ -36,20 +40,19 @@ beforeEach(async () => {
     meta: { get: () => undefined, put: async () => undefined },
     withheld: () => [],
     desktopMib: 1536,
+    ignoredPrograms: [],
   } as never)
   const context = {
     awakeDuring: (request: Promise<void>) => request,
     ...shared,
     gpus,
-    config: { gpuDesktopMib: 1536 },
+    config: { gpuDesktopMib: 1536, gpuIgnorePrograms: [] },
     transport: { self: DESK },
     refreshRecord: () => undefined,
     lookAtGpus: async () => undefined,
   }
-  own = new OwnModels(
-    context as unknown as ModelsContext,
-    { servers: [server.address], start: [] } as unknown as ModelsConfig,
-  )
+  own = new OwnModels(context as unknown as ModelsContext)
+  own.follow({ servers: [server.address], start: [] } as unknown as ModelsConfig, new Map())
 })
 
 afterEach(() => {
@@ -115,7 +118,7 @@ it('no task takes the GPU while a model loads that the driver does not show yet'
 
 it('the owner gets the GPU once, and may then use the model there', async () => {
   await show(true, RUNNER, BLENDER)
-  expect(await ask()).toContain('the owner uses the GPU (2 blender)')
+  expect(await ask()).toContain(`the owner uses the GPU (${BLENDER.pid} blender)`)
   expect(await ask(DESK)).toBe('answered')
   expect(events).toEqual(['gpu:model_leaves'])
   await show(false)
@@ -131,6 +134,26 @@ it.each([
 ])('%s does not count as the owner at play', async (_, processes) => {
   await show(true, ...processes)
   expect([await ask(), events]).toEqual(['answered', []])
+})
+
+it("a server's idle helper keeps no task away, but a program that only has the server's name does", async () => {
+  await show(false, { ...RUNNER, name: 'node', usedBytes: 254 * MiB })
+  expect(gpus.facts.gpus).toMatchObject([{ state: 'free' }])
+  await show(false, { ...BLENDER, name: 'ollama' })
+  expect(gpus.take(TASK)).toBe('gpu_foreign_use')
+})
+
+it('a server of an unknown kind is never polled by the clock, and not asked for its models while it has a client', async () => {
+  await own.look()
+  const polls = (): number => server.fetched.filter((path) => path === '/v1/models').length
+  const before = polls()
+  await time.run(120_000)
+  const [arrived, direct] = [server.next(), fetch(`http://${server.address}/x`, { method: 'POST' })]
+  const { response } = await arrived
+  await own.look()
+  expect([polls(), own.offers(DESK).length]).toEqual([before, 1])
+  response.end()
+  await direct
 })
 
 it('a model that another program loads beside a task is reported once', async () => {

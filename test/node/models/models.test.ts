@@ -14,6 +14,7 @@ const CONFIG: ModelsConfig = {
   origins: [],
   aliases: {},
   start: [],
+  keyFiles: {},
   waitMs: 0,
 }
 

@@ -1,0 +1,39 @@
+/** Finds out whether servers have different models under one name, and which of these answers. */
+
+export interface VariantFacts {
+  /** `METHOD:HASH`; hashes of different methods cannot be compared. */
+  readonly weights: string | undefined
+  /** The size of the files. Servers count a few percent differently, and quantisations differ by more. */
+  readonly sizeBytes: number | undefined
+}
+
+/** `unknown`: nothing speaks for or against it. */
+type Sameness = 'same' | 'different' | 'unknown'
+
+const SIZE_TOLERANCE = 0.1
+
+export function samenessOf(one: VariantFacts, other: VariantFacts): Sameness {
+  const methodOf = ({ weights }: VariantFacts): string | undefined => weights?.split(':')[0]
+  if (one.weights !== undefined && methodOf(one) === methodOf(other))
+    return one.weights === other.weights ? 'same' : 'different'
+  const { sizeBytes: a = 0 } = one
+  const { sizeBytes: b = 0 } = other
+  return a > 0 && b > 0 && Math.abs(a - b) > SIZE_TOLERANCE * Math.max(a, b) ? 'different' : 'unknown'
+}
+
+interface Holder {
+  readonly key: string
+  readonly fitsGpu: boolean
+  readonly node: { readonly lending?: string | undefined }
+}
+
+/** The server whose model the name means. Load and the asking machine play no part, so the choice stays the same. */
+export function referenceOf<Of extends Holder>(holders: readonly Of[]): Of | undefined {
+  const isLast = ({ node }: Of): number => Number(node.lending === 'last')
+  return holders.toSorted(
+    (one, other) =>
+      isLast(one) - isLast(other) ||
+      Number(other.fitsGpu) - Number(one.fitsGpu) ||
+      (one.key < other.key ? -1 : 1),
+  )[0]
+}
