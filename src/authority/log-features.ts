@@ -25,6 +25,8 @@ export const LOG_FEATURES: LogFeatures = {
         return command.feature
       case 'invite.create':
         return command.admits === undefined ? undefined : 'own_keys'
+      case 'schedule.put':
+        return (command.keepsDue ?? command.missed) === undefined ? 'schedules' : 'own_schedules'
       case 'schedule.anchor':
       case 'schedule.report':
         return 'own_schedules'

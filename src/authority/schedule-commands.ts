@@ -74,7 +74,16 @@ function put(context: ApplyContext, row: Schedule | undefined, command: CommandO
   const isPaused = command.pauses === true || row?.isPaused === true
   if (row !== undefined) {
     const older = row.versions.slice(0, LIMITS.scheduleVersionsMax - 1)
-    return store(context, { ...fromNowOn(context, row), isPaused, versions: [version, ...older] })
+    const { keepsDue, missed } = command
+    const isMissed = missed !== undefined && missed.dueUnixMs > row.doneUntilUnixMs && row.open === undefined
+    const listed = isMissed
+      ? withMissed(context, row, { ...missed, why: 'its times were changed before it could run' })
+      : row
+    return store(context, {
+      ...(keepsDue ? row : fromNowOn(context, listed)),
+      isPaused,
+      versions: [version, ...older],
+    })
   }
   const max = LIMITS.schedulesMax
   if (context.tables.schedules.size >= max) return refused('schedule.too_many', { max })
@@ -82,7 +91,7 @@ function put(context: ApplyContext, row: Schedule | undefined, command: CommandO
   return store(context, { name, versions: [version], ...unused })
 }
 
-/** Due times before a new version, and those during a pause, are not made up for. */
+/** Due times before a version with other times, and those during a pause, are not made up for. */
 const fromNowOn = ({ proposal }: ApplyContext, row: Schedule): Schedule => ({
   ...row,
   doneUntilUnixMs: unixMs(Math.max(row.doneUntilUnixMs, proposal.atUnixMs)),
@@ -99,16 +108,21 @@ function passDueTime(
   if (before.isPaused || before.open !== undefined) return changed(before)
   const row = { ...before, doneUntilUnixMs: dueUnixMs }
   if (command.type === 'schedule.begin') return open(context, row, { text, dueUnixMs, place: command.place })
-  const result = { state: 'missed', why: command.why } as const
+  return store(context, withMissed(context, row, command))
+}
+
+function withMissed(
+  context: ApplyContext,
+  row: Schedule,
+  { dueUnixMs, times, why }: Pick<CommandOf<'schedule.miss'>, 'dueUnixMs' | 'times' | 'why'>,
+): Schedule {
+  const result = { state: 'missed', why } as const
   const [last, ...older] = row.ended
   // A machine that is off for a week must not push all real runs out of the list.
   if (last?.times !== undefined)
-    return store(context, {
-      ...row,
-      ended: [{ ...last, dueUnixMs, result, times: last.times + command.times }, ...older],
-    })
-  const missed = { ...nextRun(context, row), dueUnixMs, result, times: command.times }
-  return store(context, withEnded({ ...row, runs: missed.number }, missed))
+    return { ...row, ended: [{ ...last, dueUnixMs, result, times: last.times + times }, ...older] }
+  const missed = { ...nextRun(context, row), dueUnixMs, result, times }
+  return withEnded({ ...row, runs: missed.number }, missed)
 }
 
 /**

@@ -98,6 +98,10 @@ export const SCHEDULE_COMMANDS = [
     replaces: count,
     signed,
     pauses: z.boolean().optional(),
+    /** The new version has the same times, so those that wait stay due. */
+    keepsDue: z.literal(true).optional(),
+    /** It has other times, and these have waited in vain. */
+    missed: z.object({ dueUnixMs: unixMs, times: positive }).optional(),
   }),
   z.object({ type: z.literal('schedule.remove'), name }),
   z.object({ type: z.literal('schedule.pause'), name, on: z.boolean() }),

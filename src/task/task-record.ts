@@ -180,6 +180,8 @@ const recordSchema = z.object({
     .object({
       name: z.string(),
       author: branded<PeerId>(),
+      /** After this time, a run that was interrupted does not begin again. */
+      lastChanceUnixMs: unixMs.optional(),
       /** Set for a due time of a schedule that names this machine. `isOwn`: no leader has begun the run, so it gets no lease. */
       due: z.object({ version: z.number(), atUnixMs: unixMs, isOwn: z.boolean() }).optional(),
     })

@@ -28,21 +28,43 @@ export function addExpel(cli: Cli, program: Command): void {
           accepts: 'another machine than this one; `populi leave` takes this one out of the mesh',
         })
       const names = listed(plan.machines.map(({ node }) => node))
-      if (!yes && !(await isAgreed(cli, planText(plan, cli.io.now()), `Expel ${names} for good?`, names)))
-        return
-      await cli.answer(await cli.client.expel({ nodes }), (outcome) => outcomeText(outcome, cli.io.now()))
+      const schedules = await schedulesBy(
+        cli,
+        plan.machines.map(({ node }) => node),
+      )
+      const text = planText(plan, cli.io.now()) + orphansText(schedules)
+      if (!yes && !(await isAgreed(cli, text, `Expel ${names} for good?`, names))) return
+      const outcome = { ...(await cli.client.expel({ nodes })), schedules }
+      await cli.answer(outcome, () => outcomeText(outcome, cli.io.now()) + orphansText(schedules))
     },
   )
     .argument('<nodes...>', 'as `populi nodes` lists them')
     .option('--yes', 'do not ask')
 }
 
+/** The names of the schedules that were written on these machines. An expulsion must not fail for want of them. */
+async function schedulesBy(cli: Cli, authors: readonly string[]): Promise<readonly string[]> {
+  const view = await cli.client.schedules({ does: 'list' }).catch(() => undefined)
+  return (view?.schedules ?? []).filter(({ author }) => authors.includes(author)).map(({ name }) => name)
+}
+
+const orphansText = (schedules: readonly string[]): string =>
+  lines(
+    schedules.map((name) =>
+      printable(
+        `The schedule ${name} stops with its author. To check it and go on with it: \`populi schedule adopt ${name}\``,
+      ),
+    ),
+  )
+
+export const canAsk = ({ json, io }: Cli): boolean => !json && io.isStdinTerminal && io.stderr.isTerminal
+
 /**
  * Asks the person at the terminal. @returns whether the command may go on.
  * @throws CodedError `input.invalid` without a terminal
  */
 export async function isAgreed(cli: Cli, text: string, question: string, about: string): Promise<boolean> {
-  if (cli.json || !cli.io.isStdinTerminal || !cli.io.stderr.isTerminal)
+  if (!canAsk(cli))
     throw new CodedError('input.invalid', {
       field: 'call without a terminal for',
       got: about,

@@ -18,6 +18,7 @@ import { printable } from '../render/text.ts'
 import { ago, moment } from '../render/time.ts'
 import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
 import { inShell, needsShell } from '../shell-command.ts'
+import { canAsk, isAgreed } from './expel.ts'
 import { printLog } from './logs.ts'
 
 const NUMBER_MAX = 2 ** 32
@@ -155,12 +156,12 @@ function addChanges(cli: Cli, group: Command): void {
     'an older version, from `populi schedule show`',
     numberOption('--to', NUMBER_MAX, 1),
   )
-  addNamed(
+  addNamed<{ yes?: boolean }>(
     cli,
     group,
-    ['adopt', 'make this machine the author, so that the schedule goes on when its former author leaves'],
-    (name) => ask(cli, { does: 'adopt', name }, outlookText),
-  )
+    ['adopt', 'make this machine the author, so that the schedule goes on without its former author'],
+    (name, { yes = false }) => adopt(cli, name, yes),
+  ).option('--yes', 'do not ask before adopting from a machine that has left or was expelled')
   addNamed(
     cli,
     group,
@@ -171,6 +172,21 @@ function addChanges(cli: Cli, group: Command): void {
       await sayUnheard(cli, name, unheardBy)
     },
   )
+}
+
+/** A thief may have written the schedule of an expelled machine, so a person reads it first. */
+async function adopt(cli: Cli, name: string, yes: boolean): Promise<void> {
+  const [schedule] = (await cli.client.schedules({ does: 'show', name })).schedules
+  const seen = schedule?.isOrphaned === true ? schedule.version : undefined
+  if (schedule?.isOrphaned === true) {
+    const text = renderSchedule({ ...schedule, runs: [], olderVersions: [] }, cli.look)
+    if (!cli.json) await cli.say(text)
+    if (!yes && !canAsk(cli))
+      throw new CodedError('schedule.unread', { name: schedule.name, author: schedule.author })
+    const question = `${printable(schedule.author)} has left the mesh. Run this command in the name of this machine?`
+    if (!yes && !(await isAgreed(cli, '', question, name))) return
+  }
+  await ask(cli, { does: 'adopt', name, seen }, outlookText)
 }
 
 const newestRun = ({ name, runs }: ScheduleView): string => `Run ${runs[0]?.run} of ${name}`
@@ -202,8 +218,10 @@ async function sayObstacles(
     return cli.say(
       `populi: this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. Without a majority of the voters, only schedules with --on run, and their runs are listed later; \`populi status\` names the voters.\n`,
     )
-  for (const { name, obstacle } of schedules)
+  for (const { name, obstacle, warning } of schedules) {
     if (obstacle !== undefined) await cli.say(`populi: ${printable(`${name} cannot run now: ${obstacle}`)}\n`)
+    if (warning !== undefined) await cli.say(`populi: warning: ${printable(`${name}: ${warning}`)}\n`)
+  }
 }
 
 const printRun = (cli: Cli, request: ScheduleLogRequest): Promise<void> =>

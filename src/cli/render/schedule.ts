@@ -71,7 +71,9 @@ export function outlookText(schedule: ScheduleView): string {
   if (paused) return `${subject} is paused until \`populi schedule resume ${name}\`.\n`
   if (nextUnixMs === undefined || machines.length === 0) return `${subject} has no next run.\n`
   const where = `${machines.length === 1 ? '' : 'one of '}${listed(machines)}`
-  return `${subject} runs next on ${timeText(schedule, nextUnixMs)} (${settings?.zone}), on ${where}.\n`
+  const later = (schedule.comingUnixMs ?? []).slice(1).map((time) => timeText(schedule, time))
+  const then = later.length === 0 ? '' : `Then on ${listed(later)}.\n`
+  return `${subject} runs next on ${timeText(schedule, nextUnixMs)} (${settings?.zone}), on ${where}.\n${then}`
 }
 
 const COLUMNS: readonly Column<ScheduleView>[] = [

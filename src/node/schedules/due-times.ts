@@ -1,7 +1,7 @@
 /** Decides what becomes of the due times of a schedule that has no open run. Only the newest one can begin a run. */
 import { createHash } from 'node:crypto'
-import type { RunPlace, Schedule, ScheduleStep } from '../../authority/index.ts'
-import { LIMITS, type TaskId, taskId, type UnixMs } from '../../base/index.ts'
+import type { ClientCommand, RunPlace, Schedule, ScheduleStep } from '../../authority/index.ts'
+import { CodedError, LIMITS, type TaskId, taskId, type UnixMs } from '../../base/index.ts'
 import type { Reading, Settings } from './schedule-text.ts'
 
 /** A run within this time counts as punctual, so that an election never makes a schedule miss one. */
@@ -26,6 +26,22 @@ export const holdsOthersUp = (
   now: UnixMs,
 ): boolean =>
   dueUnixMs !== undefined && beganUnixMs - dueUnixMs > PUNCTUAL_MS && now - beganUnixMs < STAGGER_MS
+
+/** What becomes of the due times that still wait when a schedule gets its next version. */
+export function dueAcrossVersions(
+  row: Schedule,
+  before: Reading | CodedError,
+  next: Pick<Settings, 'cron' | 'zone'>,
+  now: number,
+): Pick<Extract<ClientCommand, { type: 'schedule.put' }>, 'keepsDue' | 'missed'> {
+  if (row.isPaused || before instanceof CodedError) return {}
+  const { settings, timetable } = before
+  if (settings.cron === next.cron && settings.zone === next.zone) return { keepsDue: true }
+  const dueUnixMs = timetable.newest(row.doneUntilUnixMs, now)
+  return dueUnixMs === undefined
+    ? {}
+    : { missed: { dueUnixMs, times: timetable.count(row.doneUntilUnixMs, now) } }
+}
 
 interface Situation {
   readonly now: UnixMs

@@ -18,7 +18,7 @@ import type { TaskRecord } from '../../task/index.ts'
 import { batchFields } from '../submitter/new-task.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { workOf } from '../submitter/task-work.ts'
-import { shortWhy, taskOfDueTime } from './due-times.ts'
+import { lastChanceOf, shortWhy, taskOfDueTime } from './due-times.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { isGenuine, settingsOf } from './schedule-text.ts'
 
@@ -33,6 +33,8 @@ const questionSchema = z.object({
   cancels: z.boolean(),
   /** The version of the schedule. Leaders before 0.3 do not send it. */
   version: z.int().positive().optional(),
+  /** `--late` does not apply to such a run. Leaders before 0.3 do not tell. */
+  isByHand: z.boolean().optional(),
 })
 export type RunQuestion = z.output<typeof questionSchema>
 
@@ -136,6 +138,9 @@ export class RunHost {
       schedule: {
         name,
         author: text.author,
+        ...((isOwn || question.isByHand === false) && {
+          lastChanceUnixMs: unixMs(lastChanceOf(atUnixMs, settings)),
+        }),
         ...(isOfDueTime(question) && { due: { version, atUnixMs, isOwn } }),
       },
     })

@@ -49,7 +49,7 @@ export class RunWatch {
       if (cancels) await this.ask(name, run, place, true)
       return undefined
     }
-    if (this.isTooLate(run))
+    if (run.leases === 0 && this.isPastLate(run))
       return ended(name, run, { state: 'missed', why: 'no machine started it in time' })
     const heard = place && (await this.ask(name, run, place, cancels))
     if (heard?.type === 'ended') return ended(name, run, heard.result)
@@ -61,9 +61,9 @@ export class RunWatch {
     return this.move(name, run)
   }
 
-  private isTooLate({ leases, dueUnixMs, text }: OpenRun): boolean {
+  private isPastLate({ dueUnixMs, text }: OpenRun): boolean {
     const reading = readingOf(text)
-    if (leases > 0 || dueUnixMs === undefined || reading instanceof CodedError) return false
+    if (dueUnixMs === undefined || reading instanceof CodedError) return false
     return this.context.clock.wall() > lastChanceOf(dueUnixMs, reading.settings)
   }
 
@@ -77,6 +77,8 @@ export class RunWatch {
     if (reading instanceof CodedError) return failed(name, run, reading.message)
     const wish = { name, settings: reading.settings, author: run.text.author }
     const place = placeFor(this.context, { ...wish, exclude: this.avoided(run.place) })
+    if (place !== undefined && run.leases > 0 && this.isPastLate(run))
+      return failed(name, run, 'it was interrupted, and --late does not let it begin again')
     if (place !== undefined) {
       this.silentSince = undefined
       return { type: 'schedule.move', name, run: run.number, leases: run.leases, place }
@@ -106,8 +108,16 @@ export class RunWatch {
     cancels: boolean,
   ): Promise<Heard> {
     const { node, scheduler } = this.context
-    const { text, dueUnixMs = run.beganUnixMs } = run
-    const question: RunQuestion = { name, taskId, dueUnixMs, text, cancels, version: run.version }
+    const { text, version, dueUnixMs = run.beganUnixMs } = run
+    const question: RunQuestion = {
+      name,
+      taskId,
+      dueUnixMs,
+      text,
+      cancels,
+      version,
+      isByHand: run.dueUnixMs === undefined,
+    }
     try {
       const body = await node.rpc.request(peer, 'schedules.run', encode(question), ANSWER_MS)
       const answer = decode(runAnswerSchema, body, 'answer about a run')

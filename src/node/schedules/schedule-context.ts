@@ -3,6 +3,7 @@ import type { RaftCore } from '../../raft/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
+import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
@@ -33,6 +34,7 @@ export interface ScheduleContext {
     readonly rpc: Rpc
     readonly authority: AuthorityDriver
     readonly client: AuthorityClient
+    readonly features: Pick<FeatureGate, 'isKnownToAll'>
     readonly membership: MembershipDriver
     readonly queue: PlacementQueue
     readonly binder: Pick<Binder, 'isMajorityAway' | 'answers'>

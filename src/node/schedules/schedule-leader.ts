@@ -15,7 +15,7 @@ import { Anchors } from './anchors.ts'
 import { holdsOthersUp, stepWhenDue } from './due-times.ts'
 import { authorGone, hasWrongClock, placeFor, prospectsOf } from './obstacles.ts'
 import { RunWatch } from './run-watch.ts'
-import type { ScheduleContext } from './schedule-context.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { type Reading, readingOf } from './schedule-text.ts'
 
 /** Longer than the time between two ticks. */
@@ -177,15 +177,18 @@ export class ScheduleLeader {
       events.record({
         kind: 'task',
         type: 'task:schedule_missed',
-        detail: { schedule, times: step.times, why: step.why },
+        reason: 'missed',
+        detail: { schedule, times: step.times, dueUnixMs: step.dueUnixMs, why: step.why },
       })
     if ('result' in step && step.result !== undefined) {
-      const { state, exitCode } = step.result
-      const run = 'run' in step ? step.run : this.context.node.authority.machine.schedule(schedule)?.runs
+      const { state, exitCode, tookMs: ranMs } = step.result
+      const [{ number: run, place } = {}] =
+        this.context.node.authority.machine.schedule(schedule)?.ended ?? []
       events.record({
         kind: 'task',
         type: 'task:schedule_ended',
-        detail: { schedule, run, state, exitCode },
+        reason: state,
+        detail: { schedule, run, state, exitCode, ranMs, worker: place && nameOf(this.context, place.peer) },
       })
     }
   }

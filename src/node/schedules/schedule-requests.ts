@@ -4,14 +4,15 @@ import { CodedError, type UnixMs } from '../../base/index.ts'
 import { nameAmong, nearest, valueFrom } from '../../base/values/index.ts'
 import type { GivenSchedule, ScheduleRequest, SchedulesView } from '../control/views/schedule-view.ts'
 import { noSuchNode, policyOf } from '../submitter/placing.ts'
+import { dueAcrossVersions } from './due-times.ts'
 import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import type { OwnSchedules } from './own-schedules.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { SCHEDULE_NAME } from './schedule-name.ts'
 import { planOf } from './schedule-plan.ts'
-import { type Settings, settingsOf, signSettings } from './schedule-text.ts'
-import { scheduleView } from './schedule-views.ts'
-import { CRON, ZONE } from './timetable.ts'
+import { readingOf, type Settings, settingsOf, signSettings } from './schedule-text.ts'
+import { scheduleView, withComingTimes } from './schedule-views.ts'
+import { CRON, NEW_CRON, NEW_ZONE, ZONE } from './timetable.ts'
 
 /** Longer than an election, and short enough for a person who waits. */
 const READ_MS = 2000
@@ -51,18 +52,37 @@ export class ScheduleRequests {
     if (request.does !== 'show' && !isCurrent) throw new CodedError('authority.no_leader')
     if (request.does === 'plan') return this.plan(request)
     const command = this.commandOf(request)
-    if (command === undefined) return this.view([this.find(request.name)], isCurrent)
+    if (command === undefined) return this.viewAfter(request, isCurrent)
     // Due times count from the leader's clock, so one that is ahead would silence the schedule.
     const wrong = wrongClockOfLeader(this.context)
     if (wrong !== undefined && (command.type === 'schedule.put' || command.type === 'schedule.pause'))
       throw wrong
     const before = this.named(request.name)
-    await client.execute(command, CHANGE_MS)
+    await client.execute(command.type === 'schedule.put' ? this.withDue(before, command) : command, CHANGE_MS)
     const unheardBy = before && request.does !== 'run' ? await this.silentAnchorOf(before) : undefined
     const unheard = unheardBy === undefined ? {} : { unheardBy }
     if (request.does === 'remove') return { ...this.view([], true), ...unheard }
     if (!(await this.catchUp())) throw new CodedError('authority.no_leader')
-    return { ...this.view([this.find(request.name)], true), ...unheard }
+    return { ...this.viewAfter(request, true), ...unheard }
+  }
+
+  private viewAfter({ does, name }: Change, isCurrent: boolean): SchedulesView {
+    const row = this.find(name)
+    const view = this.view([row], isCurrent)
+    return does === 'add'
+      ? { ...view, schedules: view.schedules.map((one) => withComingTimes(one, row)) }
+      : view
+  }
+
+  /** A run that waits for its machine must not vanish with a new version. */
+  private withDue(
+    row: Schedule | undefined,
+    put: Extract<ClientCommand, { type: 'schedule.put' }>,
+  ): ClientCommand {
+    const { node } = this.context
+    if (row === undefined || !node.features.isKnownToAll('own_schedules')) return put
+    const now = node.wallClocks.nowAt(node.authority.leader)
+    return { ...put, ...dueAcrossVersions(row, readingOf(row.versions[0].text), settingsOf(put.signed), now) }
   }
 
   private async silentAnchorOf(row: Schedule): Promise<string | undefined> {
@@ -125,6 +145,11 @@ export class ScheduleRequests {
     }
   }
 
+  /** All schedules as this node's own copy has them, without a question to the leader. */
+  known(): SchedulesView['schedules'] {
+    return this.view([...this.context.node.authority.machine.schedules()], true).schedules
+  }
+
   /** `undefined`: there is nothing to change. */
   private commandOf(request: Change): ClientCommand | undefined {
     if (request.does === 'add') return this.add(request)
@@ -149,7 +174,10 @@ export class ScheduleRequests {
         }
       case 'adopt':
         if (present.text.author === this.context.self) return undefined
-        return { type: 'schedule.put', name, replaces: present.number, signed: this.adopt(name, present, {}) }
+        return {
+          ...{ type: 'schedule.put', name, replaces: present.number },
+          signed: this.adopt(name, present, {}, request.seen === present.number),
+        }
       case 'rollback': {
         const wanted = versions.find(({ number }) => number === (request.version ?? present.number - 1))
         const what = request.version === undefined ? 'earlier version' : `version ${request.version}`
@@ -163,10 +191,14 @@ export class ScheduleRequests {
     const { settings } = request
     const row = this.named(request.name)
     const name = row?.name ?? valueFrom(SCHEDULE_NAME, 'name of a schedule', request.name)
+    const before = row && readingOf(row.versions[0].text)
+    const stored = before instanceof CodedError ? undefined : before?.settings
+    const [cron, zone] = [valueFrom(CRON, '--cron', settings.cron), valueFrom(ZONE, '--zone', settings.zone)]
+    // A script or a mesh.toml that repeats the pattern or zone of a stored schedule keeps its times.
     const read = {
       ...settings,
-      cron: valueFrom(CRON, '--cron', settings.cron),
-      zone: valueFrom(ZONE, '--zone', settings.zone),
+      cron: cron === stored?.cron ? cron : valueFrom(NEW_CRON, '--cron', cron),
+      zone: zone === stored?.zone ? zone : valueFrom(NEW_ZONE, '--zone', zone),
       on: settings.on === undefined ? undefined : this.machineNamed(settings.on),
     }
     return { row, name, settings: read }
@@ -207,9 +239,17 @@ export class ScheduleRequests {
     return found
   }
 
-  /** This machine becomes the author, because a variable or an older version can make a command do something else. */
-  private adopt(name: string, version: ScheduleVersion, env: Settings['env']): Omit<ScheduleText, 'author'> {
-    const gone = authorGone(this.context, name, version)
+  /**
+   * This machine becomes the author, because a variable or an older version can make a command do something else.
+   * @param isSeen a person has read this version and vouches for it.
+   */
+  private adopt(
+    name: string,
+    version: ScheduleVersion,
+    env: Settings['env'],
+    isSeen = false,
+  ): Omit<ScheduleText, 'author'> {
+    const gone = isSeen ? undefined : authorGone(this.context, name, version)
     if (gone !== undefined) throw gone
     const settings = settingsOf(version.text)
     return this.sign(name, { ...settings, env: { ...settings.env, ...env } })

@@ -8,10 +8,12 @@ import {
   type ScheduleVersion,
 } from '../../authority/index.ts'
 import { CodedError, type UnixMs, unixMs } from '../../base/index.ts'
+import { Refused } from '../../base/values/index.ts'
 import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../control/views/schedule-view.ts'
 import { absentAnchorOf, authorGone, namedMachineOf, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
-import { readingOf, type Settings } from './schedule-text.ts'
+import { type Reading, readingOf, type Settings } from './schedule-text.ts'
+import { asInCrontab, NEW_ZONE } from './timetable.ts'
 
 export const runsOf = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
   open === undefined ? ended : [open, ...ended]
@@ -23,10 +25,41 @@ export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleV
     ...versionView(context, version),
     paused: row.isPaused,
     ...(row.anchor && row.anchor === namedMachineOf(context, row) && { runsWithoutLeader: true }),
+    ...(authorGone(context, row.name, version) && { isOrphaned: true }),
+    ...warningOf(readingOf(version.text)),
     ...outlookOf(context, row),
     runs: runsOf(row).map((run) => runView(context, run, isAtAnchor(row))),
     olderVersions: older.map((one) => versionView(context, one)),
   }
+}
+
+const COMING_TIMES = 5
+
+/** Several times show a mistake in a pattern that one time hides. */
+export function withComingTimes(view: ScheduleView, { versions }: Schedule): ScheduleView {
+  const reading = readingOf(versions[0].text)
+  if (reading instanceof CodedError) return view
+  const comingUnixMs: UnixMs[] = []
+  for (
+    let due = view.nextUnixMs;
+    due !== undefined && comingUnixMs.length < COMING_TIMES;
+    due = timeOf(reading.timetable.next(due))
+  )
+    comingUnixMs.push(due)
+  return { ...view, comingUnixMs }
+}
+
+function warningOf(reading: Reading | CodedError): Pick<ScheduleView, 'warning'> {
+  if (reading instanceof CodedError) return {}
+  const { cron, zone } = reading.settings
+  const both = asInCrontab(cron)
+  if (both !== cron)
+    return {
+      warning: `'${cron}' is due when the day or the weekday fits, but a crontab needs both; for that, write '${both}'`,
+    }
+  if (!(NEW_ZONE.read(zone) instanceof Refused)) return {}
+  const { timeZone } = new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions()
+  return { warning: `the zone ${zone} is read as ${timeZone}; write the name of the zone that you mean` }
 }
 
 type Outlook = Pick<ScheduleView, 'nextUnixMs' | 'dueSinceUnixMs' | 'machines' | 'obstacle'>

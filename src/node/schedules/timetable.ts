@@ -8,12 +8,13 @@
  */
 import { Cron, CronPattern } from 'croner'
 import { LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
-import { nearest, Refused, valueFrom, wordKind } from '../../base/values/index.ts'
+import { mapKind, nearest, Refused, valueFrom, wordKind } from '../../base/values/index.ts'
 
 const SECOND_MS = 1000
 /** No zone changes its clocks twice within two days. */
 const DAY_MS = 86_400_000
 const NEVER = Number.POSITIVE_INFINITY
+const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat']
 const SYNTAX = { mode: '5-or-6-parts', sloppyRanges: true } as const
 
 export const CRON = wordKind(
@@ -42,6 +43,55 @@ export const ZONE = wordKind('a time zone such as Europe/Berlin or UTC', (text) 
     const meant = zones.find((zone) => zone.toLowerCase().endsWith(city)) ?? nearest(text, zones)
     return new Refused(meant && `did you mean ${meant}?`)
   }
+})
+
+/** ICU reads other abbreviations as Java does, so BST is Bangladesh, and EST and MST have no summer time. */
+const CLEAR_ABBREVIATIONS = /^(UTC|UCT|GMT|CET|EET|MET|WET|HST|JST|PST|PRC|ROC|ROK)$/i
+const MEANT_ZONES: Readonly<Record<string, string>> = {
+  BST: 'Europe/London',
+  CST: 'America/Chicago or Asia/Shanghai',
+  EST: 'America/New_York',
+  IST: 'Asia/Kolkata, Europe/Dublin or Asia/Jerusalem',
+  MST: 'America/Denver or America/Phoenix',
+}
+
+/** For a zone that is typed now. Stored schedules are read with `ZONE`. */
+export const NEW_ZONE = mapKind(ZONE, (zone) => {
+  if (!/^[a-z]{3}$/i.test(zone) || CLEAR_ABBREVIATIONS.test(zone)) return zone
+  const meant = MEANT_ZONES[zone.toUpperCase()]
+  return new Refused(
+    `this abbreviation can mean several zones${meant === undefined ? '' : `; write ${meant}`}`,
+  )
+})
+
+/**
+ * In a crontab, a day or weekday that begins with `*` makes both of them necessary. For `croner` either one is enough,
+ * unless the weekday begins with `+`. Released versions read that sign too, so it is stored with the pattern.
+ */
+export function asInCrontab(cron: string): string {
+  const fields = cron.split(' ')
+  const [day = '*', , weekday = '*'] = fields.slice(-3)
+  const isFree = (field: string): boolean => field === '*' || field === '?'
+  if (fields.length < 5 || isFree(day) || isFree(weekday) || weekday.startsWith('+')) return cron
+  return day.startsWith('*') || weekday.startsWith('*') ? fields.with(-1, `+${weekday}`).join(' ') : cron
+}
+
+/** Sunday is both 0 and 7, and programs disagree on which of them ends these ranges. */
+function unclearWeekday(term: string): string | undefined {
+  const [, first = '', step] = /^\+?(\w+)\/(\d+)$/.exec(term) ?? []
+  const from = /\d/.test(first) ? Number(first) : WEEKDAYS.indexOf(first)
+  if (from > 0 && (7 - from) % Number(step) === 0)
+    return `write ${from}-7/${step} to include Sunday, or list the days`
+  return /^\+?(0|sun)-sun/.test(term) ? 'write sun for that day, or * for all days' : undefined
+}
+
+/** For a pattern that is typed now. */
+export const NEW_CRON = mapKind(CRON, (cron) => {
+  const weekdays = cron.slice(cron.lastIndexOf(' ') + 1).toLowerCase()
+  const [remedy] = weekdays.split(',').flatMap((term) => unclearWeekday(term) ?? [])
+  return remedy === undefined
+    ? CRON.read(asInCrontab(cron))
+    : new Refused(`programs read the weekdays ${weekdays} differently; ${remedy}`)
 })
 
 const readingsOf = (cron: string): Cron => new Cron(cron, { ...SYNTAX, utcOffset: 0 })

@@ -37,6 +37,19 @@ const WITHDRAWN: SubmitterEvent = {
   detail: REASONS.run_withdrawn.sentence,
 }
 
+const TOO_LATE: SubmitterEvent = {
+  type: 'holder-barred',
+  reason: 'run_too_late',
+  detail: REASONS.run_too_late.sentence,
+}
+
+/** A retry follows a failure of the command, and is no interruption. */
+function isTooLateToRepeat({ schedule, attempts, starts, retries }: TaskRecord, now: number): boolean {
+  // A crash can come between the first start and its entry in the journal.
+  const begun = Math.max(starts, Math.min(attempts, 1))
+  return begun > (retries?.failedOn.length ?? 0) && now > (schedule?.lastChanceUnixMs ?? now)
+}
+
 interface TaskLeaseInit {
   readonly context: SubmitterContext
   readonly record: () => TaskRecord
@@ -103,6 +116,7 @@ export class TaskLease {
     const { taskId, schedule } = record
     const scopeKey = `task:${taskId}` as ScopeKey
     if (schedule !== undefined && !context.runsSchedulesOf(schedule.author)) return WITHDRAWN
+    if (isTooLateToRepeat(record, context.clock.wall())) return TOO_LATE
     const obstacle = await context.rollCall.obstacleOf(taskId)
     if (obstacle !== undefined) return { type: 'lease-held', detail: obstacle }
     const terms = await this.termsFor(holder)

@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
+import { settingsOf, signSettings } from '../../../src/node/schedules/schedule-text.ts'
 import { done } from '../support/expelling.ts'
+import { standInKeys } from '../support/order-keys.ts'
 import { Scene } from './scene.ts'
 
 const TWO = ['desk', 'attic']
@@ -8,7 +10,8 @@ const TWO = ['desk', 'attic']
 it('add says when and where, can be repeated, and never shows the value of a variable', async () => {
   const scene = await Scene.start(TWO)
   const line = "add Fotos-ü --cron '30 2 * * *' --zone europe/berlin --env KEY=hunter2 -- restic backup"
-  const out = 'Fotos-ü runs next on Wed 2023-11-15 02:30 (Europe/Berlin), on one of attic and desk.\n'
+  const out = `Fotos-ü runs next on Wed 2023-11-15 02:30 (Europe/Berlin), on one of attic and desk.
+Then on Thu 2023-11-16 02:30, Fri 2023-11-17 02:30, Sat 2023-11-18 02:30 and Sun 2023-11-19 02:30.\n`
   for (const at of ['desk', 'desk', 'attic'])
     expect(await scene.type(at, line)).toEqual({ code: 0, out, err: '' })
   const shown = await scene.type('attic', 'show fotos-Ü --json')
@@ -27,6 +30,8 @@ it('mistakes are refused with what to do', async () => {
     ['add job --cron @hourly -- x', 4, '--replace'],
     ["add 'a b' --cron @daily -- x", 2, 'nightly-backup'],
     ['add a -- x', 2, '--cron'],
+    ['add a --cron @daily --zone BST -- x', 2, 'Europe/London'],
+    ["add a --cron '0 9 * * 1/2' -- x", 2, '1-7/2'],
     ['add a --cron @daily --on atic -- x', 3, 'attic'],
     ['add a --cron @daily --gpus 1 -- x', 4, 'no machine can run'],
     [`add a --cron @daily -- ${'x'.repeat(LIMITS.scheduleBytesMax)}`, 4, '16384 bytes'],
@@ -43,6 +48,7 @@ it('mistakes are refused with what to do', async () => {
 
 it.each([
   ['-- restic backup /srv/photos', '/srv/photos'],
+  ["-- awk '/error/ {print}' /var/log/syslog", '/var/log/syslog'],
   ['--cwd /home/ada -- make', '/home/ada'],
   ['--env KEY=/hush -- make', 'the value of KEY'],
 ])('%s is accepted only for a named machine, or with --absolute-paths', async (rest, what) => {
@@ -53,6 +59,29 @@ it.each([
   await scene.add('desk', `--on attic ${rest}`, '@daily')
   await scene.add('desk', `--replace --absolute-paths ${rest}`, '@daily')
   expect(scene.row().versions).toHaveLength(2)
+})
+
+it.each(["awk '/error/ {print}' f", "awk '/disk full/{n++}' f", 'sed /debug/d f'])(
+  '%s has no path',
+  async (command) => (await Scene.start(TWO)).add('desk', `-- ${command}`, '@daily'),
+)
+
+it('the first Sunday of a month means that in a new schedule, and a stored one keeps its times with a warning', async () => {
+  const scene = await Scene.start(['desk'])
+  const cron = '0 9 1-7 * */7'
+  const add = (more: string) => scene.type('desk', `add job ${more} --cron '${cron}' --zone UTC -- x`)
+  expect((await add('')).out).toMatch(
+    /next on Sun 2023-12-03 .*\nThen on Sun 2024-01-07 09:00, Sun 2024-02-04/,
+  )
+  const { node, peer } = scene.mesh.get('desk')
+  const signed = signSettings(standInKeys(peer), 'job', { ...settingsOf(scene.row().versions[0].text), cron })
+  await done(
+    scene.mesh,
+    node.client.execute({ type: 'schedule.put', name: 'job', replaces: 1, signed }, 5000),
+  )
+  const { out, err } = await add('--replace')
+  expect(out).toContain('next on Sun 2023-11-19')
+  expect(err).toContain("a crontab needs both; for that, write '0 9 1-7 * +*/7'")
 })
 
 it('the path of a program may have a space', async () => {

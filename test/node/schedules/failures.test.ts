@@ -160,3 +160,35 @@ it('2 machines: after a takeover, a run that the lost leader had is not repeated
   expect(scene.row().ended[0]?.result.why).toContain('takeover')
   expect(scene.starts).toHaveLength(1)
 })
+
+it.each([
+  ['adopt job', ['completed']],
+  ["add job --replace --cron '0 14 * * * *' --zone UTC --on box --timeout 1h -- sleep 10", ['completed']],
+  ['add job --replace --cron @yearly --zone UTC --on attic -- sleep 10', ['missed']],
+])(
+  '3 voters: a run is due while its machine is off, and does not vanish with `%s`',
+  async (line, results) => {
+    const scene = await Scene.start(THREE)
+    await scene.add('desk', '--on box -- sleep 10', '0 14 * * * *')
+    await scene.mesh.time.run(2000)
+    scene.mesh.kill('box')
+    await scene.mesh.time.run(120_000)
+    expect((await scene.type('attic', line)).code).toBe(0)
+    await scene.mesh.boot('box')
+    await scene.untilResults(1)
+    expect(scene.results()).toEqual(results)
+  },
+)
+
+it.each(['', '--on desk'])(
+  '1 machine, off for hours: a run with --late 0 %s does not begin again',
+  async (on) => {
+    const scene = await Scene.start(['desk'])
+    await scene.add('desk', `--late 0 ${on} -- sleep 2000`, '30 13 22 * * *')
+    await scene.untilStarts(1)
+    await scene.blackout(3 * HOUR)
+    await scene.untilResults(1)
+    expect([scene.results(), scene.starts.length]).toEqual([['failed'], 1])
+    expect((await scene.type('desk', 'show job')).out).toContain('--late does not let it begin again')
+  },
+)

@@ -115,7 +115,7 @@ it.each(['desk', 'box'])('no schedule is added while %s has an older version', a
   expect(err).toContain(`cannot use "schedules" yet, because these machines do not know it: ${old}`)
 })
 
-it('an adopted schedule outlives its first author with its variables, and one of an expelled author cannot be adopted', async () => {
+it('an adopted schedule outlives its first author with its variables, and one of an expelled author is shown first', async () => {
   const scene = await Scene.start(THREE)
   await scene.add('box', '--env KEY=kept -- sleep 10')
   await scene.add('box', '-- sleep 10', '@yearly', 'left')
@@ -125,5 +125,7 @@ it('an adopted schedule outlives its first author with its variables, and one of
   const before = scene.results().length
   await scene.untilResults(before + 1)
   expect(scene.results().at(-1)).toBe('completed')
-  expect((await scene.type('attic', 'adopt left')).err).toContain('does not belong to the mesh any more')
+  const { code, err } = await scene.type('attic', 'adopt left')
+  expect([code, err]).toEqual([4, expect.stringMatching(/sleep 10.*does not belong.*adopt left --yes/s)])
+  expect((await scene.type('attic', 'adopt left --yes')).out).toContain('(version 2) runs next')
 })

@@ -89,6 +89,7 @@ describe('a lease for a task', () => {
       const events = { counts: { leaseGrant: { observe: () => undefined } } }
       const context = {
         authority: { execute },
+        clock: time,
         clocks,
         events,
         leaseTtlMs: 120_000,

@@ -58,7 +58,13 @@ const scheduleSchema = versionSchema.extend({
   paused: z.boolean(),
   /** Its machine begins the runs by itself while there is no leader. */
   runsWithoutLeader: optional(z.literal(true)),
+  /** Its author has left or was expelled, so it does not run. */
+  isOrphaned: optional(z.literal(true)),
+  /** Its pattern or zone was stored by an older version, and probably does not mean what its author thought. */
+  warning: optional(text),
   nextUnixMs: absent(unixMsField),
+  /** The next due times, from `nextUnixMs` on. Only in the answer to `add`. */
+  comingUnixMs: optional(list(unixMsField)),
   /** The oldest due time that has passed and is neither a run nor missed yet. */
   dueSinceUnixMs: absent(unixMsField),
   /** The machines that can run it, now or when they are back. */
@@ -102,7 +108,9 @@ const name = text
 
 export const scheduleRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.literal('list') }),
-  z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel', 'adopt']), name }),
+  z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel']), name }),
+  /** `seen`: the version that a person has read. Without it, a version of a machine that has left is not adopted. */
+  z.object({ does: z.literal('adopt'), name, seen: optional(count) }),
   z.object({
     does: z.literal('add'),
     name,
