@@ -20,7 +20,7 @@ import type { Scheduler } from '../transport/ports.ts'
 import { EventCounts } from './event-counts.ts'
 import { LeaseTurnover } from './lease-turnover.ts'
 import type { EventSink } from './node-events.ts'
-import { causeOf, nameOfWork, taskFacts } from './task-facts.ts'
+import { arrayIndexOf, causeOf, nameOfWork, taskFacts } from './task-facts.ts'
 
 type TypeOf<Kind> = { [Type in EventType]: KindOf<Type> extends Kind ? Type : never }[EventType]
 
@@ -253,6 +253,7 @@ export class EventSources {
       signal,
       quiet,
       name: attempt.work && nameOfWork(attempt.work),
+      arrayIndex: arrayIndexOf(attempt.work),
       ranMs,
       runState,
       cancelLatencyMs: cancelMs,

@@ -1,7 +1,16 @@
 /** What events tell of a task beyond its id. Other machines may learn these facts, so they contain no argument of its command. */
 import { basename } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
-import { commandOf, isFinal, ranMsOf, type TaskChange, type TaskRecord, type Work } from '../../task/index.ts'
+import { sizeOfRanges } from '../../base/values/index.ts'
+import {
+  commandOf,
+  isFinal,
+  notCompleted,
+  ranMsOf,
+  type TaskChange,
+  type TaskRecord,
+  type Work,
+} from '../../task/index.ts'
 import type { NewEvent } from './node-events.ts'
 
 /** The variable of a command that a rule has started. It names the rules that led to it, with spaces between them. */
@@ -16,11 +25,23 @@ export function nameOfWork(work: Work): string {
 export const causeOf = (work: Work | undefined): string | undefined =>
   work && commandOf(work)?.env[CAUSED_BY_VARIABLE]
 
+/** The number of a member of an array. */
+export function arrayIndexOf(work: Work | undefined): number | undefined {
+  const index = Number.parseInt((work && commandOf(work)?.env['POPULI_ARRAY_INDEX']) ?? '', 10)
+  return Number.isSafeInteger(index) ? index : undefined
+}
+
 /** The worker knows how long a task ran. A submitter that slept has seen its end too late. */
 export function taskFacts(record: TaskRecord, { state, atUnixMs }: TaskChange): NewEvent['detail'] {
   const { work, outcome, runs } = record
   const causedBy = causeOf(work)
   if (!isFinal(state) && state !== 'fallback') return { causedBy }
+  const name = record.name ?? nameOfWork(work)
+  const { array } = record
+  if (array !== undefined) {
+    const counts = { members: sizeOfRanges(array.indices), incomplete: notCompleted(array).length }
+    return { name, ranMs: Math.max(0, Math.round(atUnixMs - record.createdUnixMs)), ...counts, causedBy }
+  }
   const ranMs = outcome?.ranMs ?? ranMsOf(runs, atUnixMs)
-  return { name: record.name ?? nameOfWork(work), ranMs, exitCode: outcome?.exitCode, causedBy }
+  return { name, ranMs, exitCode: outcome?.exitCode, arrayIndex: arrayIndexOf(work), causedBy }
 }

@@ -3,6 +3,7 @@ import type { IncomingMessage } from 'node:http'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { LIMITS } from '../../base/index.ts'
+import { requestOutside } from '../transport/outbound-http.ts'
 
 export interface Destination {
   readonly url: URL
@@ -49,10 +50,8 @@ async function send(to: Destination, json: string, signal: AbortSignal): Promise
     'content-length': body.length,
     ...(isCompressed && { 'content-encoding': 'gzip' }),
   }
-  const { request } =
-    url.protocol === 'https:' ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
   return new Promise((resolve, reject) => {
-    request(url, { method: 'POST', headers, signal, ...tls }, resolve)
+    requestOutside(url, { method: 'POST', headers, signal, ...tls }, resolve)
       .on('error', reject)
       .end(body)
   })

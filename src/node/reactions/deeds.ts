@@ -85,17 +85,16 @@ export class Deeds {
     )
   }
 
-  /** Silence must not look like good news, so every channel in use gets a last message. */
+  /** Silence must not look like good news, so the channels of the rule get a last message, or else those of the others. */
   private tellOfFlood({ rule, atUnixMs }: Verdict, { rules, channels }: RuleSet): void {
     const { self, audit } = this.init
     const span = durationText(LIMITS.ruleFloodMuteMs)
-    const text = `The rules of ${self} are muted for ${span}, because they have fired more than ${LIMITS.ruleFiringsPerMinuteMax} times in a minute. To end this, run: populi reactions unmute`
+    const text = `The rule ${rule.name} of ${self} is muted for ${span}, because it has fired more than ${LIMITS.ruleFiringsPerMinuteMax} times in a minute. To end this, run: populi reactions unmute`
     audit.record({ who: `rule ${rule.name}`, action: 'rules.mute', subject: span })
-    const used = channels.filter(({ name }) =>
-      rules.some(({ notify, watch }) => !watch && notify.includes(name)),
-    )
-    const message = { id: digestOf(self, atUnixMs), text, rule: rule.name, event: undefined }
-    void this.post(used, { message, atUnixMs, claim: { key: 'flood', isUnique: false } })
+    const tellers = rule.notify.length > 0 ? [rule] : rules.filter(({ watch }) => !watch)
+    const used = channels.filter(({ name }) => tellers.some(({ notify }) => notify.includes(name)))
+    const message = { id: digestOf(self, rule.id, atUnixMs), text, rule: rule.name, event: undefined }
+    void this.post(used, { message, atUnixMs, claim: { key: `flood ${rule.id}`, isUnique: false } })
   }
 
   /** Speech follows the text, and is not tried again. */

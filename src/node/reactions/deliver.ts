@@ -1,11 +1,13 @@
 /** Makes one attempt to deliver a message. Its text travels as JSON, on standard input or as one argument, and never through a shell. */
 import { spawn } from 'node:child_process'
+import type { IncomingMessage } from 'node:http'
 import { homedir } from 'node:os'
 import { z } from 'zod'
 import { CodedError, fileTrouble, isSecretVariable, LIMITS, unreachable } from '../../base/index.ts'
 import { durationText } from '../../base/values/index.ts'
 import { toJson } from '../control/json.ts'
 import { absent } from '../control/views/fields.ts'
+import { requestOutside } from '../transport/outbound-http.ts'
 import { newsSchema } from './news.ts'
 import type { Argv, Channel } from './rule.ts'
 
@@ -42,7 +44,12 @@ function send(channel: Channel, message: Message, signal: AbortSignal): Promise<
   const { text } = message
   switch (channel.type) {
     case 'webhook':
-      return post(channel, message, signal)
+      // Slack reads `text`, Gotify `message` and Discord `content`, in which a task's name must not ping anybody.
+      return post(
+        channel,
+        { ...message, title: TITLE, message: text, content: text, allowed_mentions: { parse: [] } },
+        signal,
+      )
     case 'ntfy':
       return post(channel, { topic: channel.topic, title: TITLE, message: text }, signal)
     case 'command':
@@ -70,23 +77,16 @@ export function variablesOf({ text, rule, event }: Message): Readonly<Record<str
   )
 }
 
-async function post(
-  { name: channel, url, token }: Extract<Channel, { url: string }>,
-  body: object,
-  signal: AbortSignal,
-): Promise<void> {
-  // The first call of `fetch` loads megabytes of code, which would delay the first message.
-  const { request } = process.getBuiltinModule(url.startsWith('https:') ? 'node:https' : 'node:http')
+async function post(to: Extract<Channel, { url: string }>, body: object, signal: AbortSignal): Promise<void> {
+  const { name: channel, url, token } = to
   const headers = {
     'content-type': 'application/json',
     'user-agent': 'populi',
     ...(token !== undefined && { authorization: `Bearer ${token}` }),
   }
-  const status = await new Promise<number>((resolve, reject) => {
-    request(url, { method: 'POST', headers, signal, agent: false }, (answer) => {
-      resolve(answer.statusCode ?? 0)
-      answer.destroy()
-    })
+  // The first call of `fetch` loads megabytes of code, which would delay the first message.
+  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    requestOutside(new URL(url), { method: 'POST', headers, signal }, resolve)
       .on('error', reject)
       .end(toJson(body))
   }).catch((thrown: unknown) => {
@@ -95,14 +95,62 @@ async function post(
       why: signal.aborted ? TOO_SLOW : networkTrouble(thrown),
     })
   })
-  if (status >= 200 && status < 300) return
-  const why = `its server has answered with HTTP status ${status}`
+  const { statusCode: status = 0 } = answer
+  if (status >= 200 && status < 300) return void answer.destroy()
+  const explanation = withoutSecrets(await beginningOf(answer), to)
+  const why = `its server has answered with HTTP status ${status}${explanation === '' ? '' : `: ${explanation}`}`
   throw new CodedError(FINAL_STATUSES.includes(status) ? 'notify.refused' : 'notify.failed', { channel, why })
 }
 
+/** Reads beyond what is shown, so that no secret is cut in two. A web page explains nothing. */
+async function beginningOf(answer: IncomingMessage): Promise<string> {
+  let text = ''
+  try {
+    for await (const piece of answer.setEncoding('utf8')) {
+      text += piece
+      if (text.length > 20 * LIMITS.noticeRefusalCharsMax) break
+    }
+  } catch {
+    // The status is reason enough.
+  }
+  return /^\s*</.test(text) ? '' : text
+}
+
+/** A server may repeat any part of the address, and for Discord a part of the path is the secret. */
+function withoutSecrets(text: string, to: Extract<Channel, { url: string }>): string {
+  const { username, password, pathname, searchParams } = new URL(to.url)
+  const login = [username, password].map((part) =>
+    process.getBuiltinModule('node:querystring').unescape(part),
+  )
+  const parts = [...pathname.split('/'), ...searchParams.values()].filter(
+    (part) => !/^(api|webhooks?|message|v\d)$/.test(part),
+  )
+  const secrets = [
+    to.token,
+    'topic' in to ? to.topic : undefined,
+    username,
+    password,
+    ...login,
+    username && Buffer.from(login.join(':')).toString('base64'),
+    ...parts,
+  ]
+  return secrets
+    .flatMap((secret) => (secret ? [secret, encodeURIComponent(secret)] : []))
+    .sort((one, other) => other.length - one.length)
+    .reduce((rest, secret) => rest.replaceAll(secret, '…'), text)
+    .replace(/[\s\p{Cc}]+/gu, ' ')
+    .trim()
+    .slice(0, LIMITS.noticeRefusalCharsMax)
+    .toWellFormed()
+}
+
 /** Only the code, because the message of the error may contain the address. */
-const networkTrouble = (thrown: unknown): string =>
-  `its server cannot be reached${thrown instanceof Error && 'code' in thrown ? ` (${thrown.code})` : ''}`
+function networkTrouble(thrown: unknown): string {
+  const code = thrown instanceof Error && 'code' in thrown ? String(thrown.code) : undefined
+  if (code !== undefined && /CERT|LEAF_SIGNATURE/.test(code))
+    return `this machine does not trust the certificate of its server (${code})`
+  return `its server cannot be reached${code === undefined ? '' : ` (${code})`}`
+}
 
 function execute(
   { name: channel }: Channel,

@@ -15,6 +15,7 @@ import {
   newsSchema,
   RECOVERIES,
   RELAYED,
+  SCHEDULE_ENDS,
   subjectOf,
   TASK_ENDS,
 } from './news.ts'
@@ -24,7 +25,10 @@ const MINUTE_MS = 60_000
 /** A machine that was away has found the others again after this time. */
 const SETTLE_MS = MINUTE_MS
 
-/** `flood`: this firing was one too many, and has muted the rules. `brief`: the fault ended before `lasts`. */
+/**
+ * `flood`: this firing was one too many, and has muted its rule. `brief`: the fault ended before `lasts`. `member`: the end
+ * of the array is told instead.
+ */
 export const RULE_OUTCOMES = [
   'fired',
   'watched',
@@ -34,6 +38,7 @@ export const RULE_OUTCOMES = [
   'recursion',
   'muted',
   'flood',
+  'member',
 ] as const
 
 export interface Verdict {
@@ -50,12 +55,13 @@ export interface Surroundings {
   isAlone(): boolean
 }
 
-/** A fault that has not lasted long enough yet. */
+/** A fault that has not lasted long enough yet, or whose rule is muted. */
 const waitSchema = z.object({
   rule: z.string(),
   news: newsSchema,
   dueUnixMs: z.number(),
   wasCutOff: z.boolean(),
+  isMuted: z.boolean().optional(),
 })
 type Wait = z.infer<typeof waitSchema>
 
@@ -65,6 +71,7 @@ export const judgeStateSchema = z.object({
   told: marksSchema,
   seen: marksSchema,
   mutedUntilUnixMs: z.number(),
+  floods: marksSchema.optional(),
 })
 type JudgeState = z.infer<typeof judgeStateSchema>
 
@@ -79,7 +86,10 @@ export class Judge {
   private readonly told: Map<string, number>
   /** Relayed events, which can come twice: both its worker and its submitter may tell of the end of a task. */
   private readonly seen: Map<string, number>
-  private firings: readonly number[] = []
+  /** Until when each rule is muted that has fired too often. */
+  private readonly floods: Map<string, number>
+  /** The firings of each rule in the last minute. */
+  private readonly firings = new Map<string, readonly number[]>()
   private settledUnixMs = 0
 
   constructor(around: Surroundings, saved?: JudgeState) {
@@ -88,6 +98,7 @@ export class Judge {
     this.cooldowns = new Map(saved?.cooldowns)
     this.told = new Map(saved?.told)
     this.seen = new Map(saved?.seen)
+    this.floods = new Map(saved?.floods)
     this.mutedUntilUnixMs = saved?.mutedUntilUnixMs ?? 0
   }
 
@@ -98,6 +109,7 @@ export class Judge {
       cooldowns: [...cooldowns],
       told: [...told],
       seen: [...seen],
+      floods: [...this.floods],
       mutedUntilUnixMs,
     }
   }
@@ -112,9 +124,18 @@ export class Judge {
     return this.mutedUntilUnixMs > now ? this.mutedUntilUnixMs : undefined
   }
 
+  /** `undefined` unless the rule is muted because it has fired too often. */
+  floodedUntil({ id }: Rule, now: number): number | undefined {
+    const until = this.floods.get(id) ?? 0
+    return until > now ? until : undefined
+  }
+
+  /** Mutes all rules, in place of any earlier muting. */
   mute(untilUnixMs: number): void {
     this.mutedUntilUnixMs = untilUnixMs
-    this.firings = []
+    this.firings.clear()
+    this.floods.clear()
+    for (const wait of this.waits.values()) if (wait.isMuted === true) wait.dueUnixMs = untilUnixMs
   }
 
   use(rules: readonly Rule[]): void {
@@ -183,6 +204,7 @@ export class Judge {
     }
     if (!matches(rule, news) || this.isRepeated(rule, news, now)) return undefined
     if (rule.nodes.length === 0 && this.isNap(news)) return 'laptop'
+    if (isToldByItsArray(rule, news)) return 'member'
     const dueUnixMs = this.dueOf(rule, news, now)
     if (dueUnixMs <= now) return this.fire(rule, news, now)
     const key = keyOf(rule, news.type, news)
@@ -216,20 +238,34 @@ export class Judge {
     const last = this.cooldowns.get(key)
     // The clock may have been set back.
     if (last !== undefined && Math.abs(now - last) < rule.cooldownMs) return 'cooldown'
-    const outcome = rule.watch ? 'watched' : this.admit(now)
-    if (outcome === 'muted' || outcome === 'flood') return outcome
+    const outcome = rule.watch ? 'watched' : this.admit(rule, now)
+    if (outcome === 'muted' || outcome === 'flood') {
+      const dueUnixMs = Math.max(this.mutedUntilUnixMs, this.floods.get(rule.id) ?? 0)
+      if (Object.hasOwn(FAULTS, news.type))
+        remember(this.waits, key, { rule: rule.id, news, dueUnixMs, wasCutOff: false, isMuted: true })
+      return outcome
+    }
     if (rule.cooldownMs > 0) remember(this.cooldowns, key, now)
     if (Object.hasOwn(FAULTS, news.type)) remember(this.told, key, now)
     return outcome
   }
 
-  private admit(now: number): 'fired' | 'muted' | 'flood' {
-    if (this.mutedUntil(now) !== undefined) return 'muted'
-    this.firings = [...this.firings.filter((at) => Math.abs(now - at) < MINUTE_MS), now]
-    if (this.firings.length <= LIMITS.ruleFiringsPerMinuteMax) return 'fired'
-    this.mute(now + LIMITS.ruleFloodMuteMs)
+  private admit(rule: Rule, now: number): 'fired' | 'muted' | 'flood' {
+    if ((this.mutedUntil(now) ?? this.floodedUntil(rule, now)) !== undefined) return 'muted'
+    const firings = [...(this.firings.get(rule.id) ?? []).filter((at) => Math.abs(now - at) < MINUTE_MS), now]
+    remember(this.firings, rule.id, firings)
+    if (firings.length <= LIMITS.ruleFiringsPerMinuteMax) return 'fired'
+    remember(this.floods, rule.id, now + LIMITS.ruleFloodMuteMs)
     return 'flood'
   }
+}
+
+/** A rule that acts, or that asks for machines, reasons or single members, needs each member. */
+function isToldByItsArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: News): boolean {
+  if (detail['arrayIndex'] === undefined || !TASK_ENDS.includes(type) || type === 'task:fallback')
+    return false
+  const arrayName = String(detail['name']).replace(/\[\d+\]$/, '')
+  return acts.length + nodes.length + reasons.length === 0 && allows(tasks, arrayName)
 }
 
 const keyOf = ({ id }: Rule, type: string, news: News): string => `${id} ${type} ${subjectOf(news)}`
@@ -244,6 +280,7 @@ function matches(
   { type, node, reason, detail }: News,
 ): boolean {
   if (!allows(nodes, node) || !allows(reasons, reason)) return false
+  if (SCHEDULE_ENDS.includes(type)) return allows(tasks, detail['schedule']?.toString())
   if (!TASK_ENDS.includes(type)) return true
   return allows(tasks, detail['name']?.toString()) && Number(detail['ranMs'] ?? 0) >= ranLongerThanMs
 }

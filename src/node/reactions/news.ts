@@ -45,8 +45,13 @@ export const TASK_ENDS: readonly string[] = [
   'task:fallback',
 ] satisfies EventType[]
 
+export const SCHEDULE_ENDS: readonly string[] = [
+  'task:schedule_ended',
+  'task:schedule_missed',
+] satisfies EventType[]
+
 /** Events that only one machine records, and that it passes to the machines with rules. */
-export const RELAYED: readonly string[] = [...TASK_ENDS, 'gpu:withheld', 'gpu:released']
+export const RELAYED: readonly string[] = [...TASK_ENDS, ...SCHEDULE_ENDS, 'gpu:withheld', 'gpu:released']
 
 export const endsFaults = (type: string): boolean => ENDS_OF_FAULTS.has(type)
 
@@ -54,13 +59,18 @@ export const endsFaults = (type: string): boolean => ENDS_OF_FAULTS.has(type)
 export const isLoss = (type: string): boolean => Object.hasOwn(FAULTS, type) && type !== 'gpu:withheld'
 
 /** The machine, with the GPU or the name of the task. Cooldowns and faults are kept for each subject. */
-export const subjectOf = ({ type, node, detail }: News): string =>
-  type.startsWith('authority:') ? '' : `${node ?? ''}/${detail['uuid'] ?? detail['name'] ?? ''}`
+export function subjectOf({ type, node, reason, detail }: News): string {
+  // The success of a schedule must not hide its failure.
+  if (SCHEDULE_ENDS.includes(type)) return `${detail['schedule']} ${reason}`
+  return type.startsWith('authority:') ? '' : `${node ?? ''}/${detail['uuid'] ?? detail['name'] ?? ''}`
+}
 
 /** The same on every machine that learns of the event. Unless `isUnique`, a later event can have the same key. */
 export function identityOf(news: News): { readonly key: string; readonly isUnique: boolean } {
   const { type, node, reason, detail, sequence } = news
   const { taskId, leaseId, incarnation, uuid, on } = detail
+  if (SCHEDULE_ENDS.includes(type))
+    return { key: `${type} ${detail['schedule']} ${detail['run'] ?? detail['dueUnixMs']}`, isUnique: true }
   const id = leaseId ?? taskId ?? incarnation ?? (uuid === undefined ? undefined : sequence)
   if (id !== undefined) return { key: `${type} ${node} ${id}`, isUnique: true }
   return { key: `${type} ${node} ${on === undefined ? '' : `${reason} ${on}`}`, isUnique: false }

@@ -123,6 +123,14 @@ export class Reactions {
     return this.judge.mutedUntil(this.init.clock.wall())
   }
 
+  /** The rules that are muted because they have fired too often. */
+  get flooded(): readonly { readonly name: string; readonly untilUnixMs: number }[] {
+    return this.set.rules.flatMap((rule) => {
+      const untilUnixMs = this.judge.floodedUntil(rule, this.init.clock.wall())
+      return untilUnixMs === undefined ? [] : { name: rule.name, untilUnixMs }
+    })
+  }
+
   /** What the other machines have to know. */
   get recordFields(): Pick<NodeRecord, 'laptop' | 'rules'> {
     return {
@@ -155,6 +163,7 @@ export class Reactions {
   mute(forMs: number): Promise<void> {
     this.judge.mute(forMs === 0 ? 0 : this.init.clock.wall() + forMs)
     this.init.refreshRecord()
+    this.setTimer()
     return this.state.save()
   }
 

@@ -13,7 +13,7 @@ import {
 } from '../../base/values/index.ts'
 import type { TomlFile } from '../config/index.ts'
 import { COMMAND, Entry, NAME } from './entry.ts'
-import { FAULTS, TASK_ENDS } from './news.ts'
+import { FAULTS, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
 import { readChannels } from './read-channels.ts'
 import { type Act, type Channel, digestOf, type Rule, type RuleSet } from './rule.ts'
 
@@ -35,7 +35,7 @@ const SOME_ACTION = 'a table such as { notify = "phone" }'
 const PRIORITY_MAX = 1000
 
 /** Keys that apply to some events only. */
-const NEEDS = { task: TASK_ENDS, ranLongerThan: TASK_ENDS, lasts: Object.keys(FAULTS) }
+const NEEDS = { task: [...TASK_ENDS, ...SCHEDULE_ENDS], ranLongerThan: TASK_ENDS, lasts: Object.keys(FAULTS) }
 
 /** Rules write into the audit log, so they do not read it. They end before the node has stopped. */
 const TYPES = (Object.keys(EVENT_TYPES) as EventType[]).filter(

@@ -18,7 +18,7 @@ import { fromJson, toJson } from '../control/json.ts'
 import type { RosterBook } from '../members/roster-book.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { Rpc } from '../transport/rpc.ts'
-import { FAULTS, type News, newsSchema, RELAYED, TASK_ENDS } from './news.ts'
+import { FAULTS, type News, newsSchema, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
 import type { Rule } from './rule.ts'
 
 /** A submitter that is there has taken a result after this time. It tells of the end itself, because only it knows the task's name. */
@@ -34,6 +34,21 @@ const PUBLIC_DETAILS = [
   'causedBy',
   'uuid',
   'silentSubmitter',
+  'arrayIndex',
+  'members',
+  'incomplete',
+]
+/** Why a schedule was missed is said in the words of placement, which quote nothing. */
+const SCHEDULE_DETAILS = [
+  'schedule',
+  'run',
+  'state',
+  'exitCode',
+  'ranMs',
+  'worker',
+  'times',
+  'dueUnixMs',
+  'why',
 ]
 
 /** Ends of an execution that also end its task, with the reason that the submitter will give. */
@@ -82,7 +97,9 @@ export function publicPart({ sequence, atUnixMs, type, node, reason, detail }: N
   const cut = <Value>(value: Value): Value =>
     typeof value === 'string' ? (value.slice(0, LIMITS.eventTextCharsMax).toWellFormed() as Value) : value
   const kept = Object.entries(detail).flatMap(([name, value]) =>
-    PUBLIC_DETAILS.includes(name) ? [[name, cut(value)] as const] : [],
+    (SCHEDULE_ENDS.includes(type) ? SCHEDULE_DETAILS : PUBLIC_DETAILS).includes(name)
+      ? [[name, cut(value)] as const]
+      : [],
   )
   return { sequence, atUnixMs, type, node: cut(node), reason: cut(reason), detail: Object.fromEntries(kept) }
 }

@@ -118,6 +118,10 @@ export class RuleControl {
         ? []
         : [`no rule is in force, because of ${this.flaw.message}; ${this.flaw.hint}`]),
       ...muted.map((which) => `the rules of ${which}; to end this, run \`populi reactions unmute\``),
+      ...this.reactions.flooded.map(
+        ({ name, untilUnixMs }) =>
+          `the rule ${name} has fired too often, and is muted for another ${durationText(untilUnixMs - clock.wall())}; to end this, run \`populi reactions unmute\``,
+      ),
       ...outbox.troubles.map(({ message, hint }) => `${message}; ${hint}`),
     ]
   }

@@ -36,7 +36,7 @@ test('a webhook and ntfy get the text as JSON, with their credentials', async ()
     {
       path: '/hook?a=1',
       headers: { authorization: `Basic ${btoa('me:p@ss')}` },
-      body: { text, event: { node: 'attic' } },
+      body: { text, content: text, message: text, event: { node: 'attic' } },
     },
     { path: '/', headers: { authorization: 'Bearer tk' }, body: { topic: 'abc', message: text } },
   ])
@@ -52,6 +52,20 @@ test.each([
     code,
     message: expect.stringContaining(`status ${status}`),
   })
+})
+
+test('the explanation of a refusal is shown without the secret of the address', async () => {
+  Object.assign(receiver, { status: 400, explanation: '{"message": "Cannot send\n to hush"}' })
+  await expect(send({ name, type: 'webhook', url: `${url}/api/hush`, token: undefined })).rejects.toThrow(
+    'status 400: {"message": "Cannot send to …"}',
+  )
+})
+
+test('the proxy of the environment is used', async () => {
+  for (const variable of ['HTTP_PROXY', 'http_proxy']) vi.stubEnv(variable, url)
+  for (const variable of ['NO_PROXY', 'no_proxy']) vi.stubEnv(variable, '')
+  await send({ name, type: 'webhook', url: 'http://hooks.invalid/a', token: undefined })
+  expect(receiver.posts.at(-1)?.path).toBe('http://hooks.invalid/a')
 })
 
 test('a command gets the text as it is, and no secret of the node', async () => {

@@ -106,7 +106,7 @@ test('no rule fires for what it has caused, and a chain ends after three rules',
   ])
 })
 
-test('the eleventh firing in a minute mutes the rules for an hour, unless they only watch', () => {
+test('the eleventh firing in a minute mutes the rule for an hour, unless it only watches', () => {
   const events = [...Array.from({ length: 12 }, (_, taskId) => failed(1, { taskId })), failed(60), failed(61)]
   expect(judged(rule('on = "task:failed"'), events).slice(9)).toEqual([
     '1 fired',
@@ -116,6 +116,24 @@ test('the eleventh firing in a minute mutes the rules for an hour, unless they o
     '61 fired',
   ])
   expect(judged(rule('on = "task:failed"', 'watch = true'), events).at(11)).toBe('1 watched')
+})
+
+test('a flood mutes no other rule, and a fault that lasts through a muting is told afterwards', () => {
+  const failures = Array.from({ length: 11 }, (_, taskId) => failed(1, { taskId }))
+  const lost = news(2, 'member:dead', 'attic')
+  expect(judged(rule('on = "task:failed"') + rule(LOST), [...failures, lost]).at(-1)).toBe('2 fired')
+  expect(judged(rule('on = "task:failed, member:dead"'), [...failures, lost]).slice(-2)).toEqual([
+    '2 muted',
+    '61 fired',
+  ])
+})
+
+test('an array fires a rule once', () => {
+  const members = Array.from({ length: 12 }, (_, at) =>
+    failed(1, { taskId: at, arrayIndex: at, name: `x[${at}]` }),
+  )
+  const events = [...members, failed(2, { taskId: 99, name: 'x', members: 12, incomplete: 12 })]
+  expect(judged(rule('on = "task:failed"'), events)).toEqual([...Array(12).fill('1 member'), '2 fired'])
 })
 
 test('a higher priority goes first, and a cooldown survives a restart with reordered rules', () => {

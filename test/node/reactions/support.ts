@@ -39,11 +39,12 @@ interface Posted {
 export class Receiver {
   readonly posts: Posted[] = []
   status = 200
+  explanation = ''
   private readonly server = createServer(async (request, response) => {
     const body = (await json(request).catch(() => undefined)) as Posted['body'] | undefined
     if (body !== undefined && this.status === 200)
       this.posts.push({ path: request.url, headers: request.headers, body })
-    response.writeHead(this.status, { location: '/', connection: 'close' }).end()
+    response.writeHead(this.status, { location: '/', connection: 'close' }).end(this.explanation)
   })
 
   async listen(): Promise<string> {
