@@ -75,14 +75,16 @@ export class CLibrary {
   private readonly prctl: Call
   private readonly ioctl: Call
   private isAdopting = false
-  private readonly actions: Readonly<Record<'init' | 'open' | 'dup' | 'close' | 'chdir' | 'destroy', Call>>
+  private readonly actions: Readonly<Record<'init' | 'open' | 'dup' | 'close' | 'destroy', Call>>
+  /** Missing before glibc 2.29. */
+  private readonly addChdir: Call | undefined
   private readonly terminals: Readonly<
     Record<'open' | 'grant' | 'unlock' | 'name' | 'modes' | 'setModes', Call>
   >
   /** The process gets a session of its own, with no signal blocked or ignored. */
   private readonly attributes = Buffer.alloc(OPAQUE_BYTES)
 
-  /** @throws when this system has no FFI, or its C library lacks one of these calls (glibc before 2.29). */
+  /** @throws when this system has no FFI. */
   constructor() {
     const library = koffi.load(null)
     const bind = (name: string, ...args: string[]): Call => library.func(name, 'int', args) as Call
@@ -96,8 +98,12 @@ export class CLibrary {
       open: bind('posix_spawn_file_actions_addopen', 'void *', 'int', 'str', 'int', 'uint'),
       dup: bind('posix_spawn_file_actions_adddup2', 'void *', 'int', 'int'),
       close: bind('posix_spawn_file_actions_addclose', 'void *', 'int'),
-      chdir: bind('posix_spawn_file_actions_addchdir_np', 'void *', 'str'),
       destroy: bind('posix_spawn_file_actions_destroy', 'void *'),
+    }
+    try {
+      this.addChdir = bind('posix_spawn_file_actions_addchdir_np', 'void *', 'str')
+    } catch {
+      this.addChdir = undefined
     }
     this.terminals = {
       open: bind('posix_openpt', 'int'),
@@ -152,7 +158,9 @@ export class CLibrary {
    * @throws SystemCallError also when the program cannot be loaded.
    */
   start({ path, argv, environment, cwd, stdio, terminal }: Program): number {
-    const { init, open, dup, close, chdir, destroy } = this.actions
+    const { init, open, dup, close, destroy } = this.actions
+    // The program inherits the folder of this process, and nothing else runs here meanwhile.
+    const back = cwd !== undefined && this.addChdir === undefined ? process.cwd() : undefined
     const actions = Buffer.alloc(OPAQUE_BYTES)
     const pid = new Int32Array(1)
     succeed(init(actions))
@@ -162,10 +170,12 @@ export class CLibrary {
       if (terminal !== undefined) succeed(open(actions, spare, terminal, O_RDWR, 0))
       for (const [target, source = spare] of stdio.entries()) succeed(dup(actions, source, target))
       if (terminal !== undefined) succeed(close(actions, spare))
-      if (cwd !== undefined) succeed(chdir(actions, cwd))
+      if (cwd !== undefined && this.addChdir !== undefined) succeed(this.addChdir(actions, cwd))
+      else if (cwd !== undefined) process.chdir(cwd)
       succeed(this.posixSpawn(pid, path, actions, this.attributes, [...argv, null], [...environment, null]))
     } finally {
       destroy(actions)
+      if (back !== undefined) process.chdir(back)
     }
     return pid[0] ?? -1
   }

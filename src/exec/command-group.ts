@@ -1,5 +1,5 @@
 /**
- * The control group of one command with limits, below the group that was delegated to the node (`delegation.ts`). The kernel
+ * The control group of one command, below the group that was delegated to the node (`delegation.ts`). The kernel
  * describes the files in Documentation/admin-guide/cgroup-v2.rst.
  */
 import {

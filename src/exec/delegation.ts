@@ -2,8 +2,8 @@
  * Finds out whether systemd has delegated a control group to this process, and prepares it for commands with limits (ADR 0068).
  *
  *   populi.service    delegated; it has no processes, because only such a group can pass controllers on
- *   ├── node          the node, the guardian, and commands without limits
- *   └── command-ID    one for each command with limits (`command-group.ts`)
+ *   ├── node          the node and the guardian
+ *   └── command-ID    one for each command (`command-group.ts`)
  */
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'

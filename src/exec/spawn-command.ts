@@ -11,7 +11,7 @@ import type { RunCommand } from './protocol.ts'
 
 export interface SpawnedCommand extends StartedCommand {
   readonly identity: ProcessIdentity
-  /** Only a command with limits has one. */
+  /** Only where a control group is delegated to the node. */
   readonly controlGroup?: CommandGroup
 }
 
@@ -30,12 +30,29 @@ export function spawnCommand(command: RunCommand, start: CommandStarter, delegat
   if ([...argv, cwd, ...Object.entries(command.env).flat()].some((text) => text?.includes('\0')))
     throw spawnFailed(command, 'its arguments, environment or directory hold null bytes')
   const started =
-    limits === undefined ? startProgram(command, start) : startLimited(command, limits, start, delegated)
+    limits === undefined
+      ? startUnlimited(command, start, delegated)
+      : startLimited(command, limits, start, delegated)
   // The process can be read even if it has ended already, because its exit code was not collected yet.
   const { pid, startTicks } = present(readProcess(started.pid), 'the process that was just started')
   // Writing to a command that has ended fails. Its end is reported elsewhere.
   started.input?.pipe.on('error', () => undefined)
   return { ...started, identity: { pid, startTicks } }
+}
+
+/** systemd-oomd kills a whole group, so a greedy command must not share one with the node and the other commands. */
+function startUnlimited(
+  command: RunCommand,
+  start: CommandStarter,
+  delegated: string | undefined,
+): Omit<SpawnedCommand, 'identity'> {
+  if (delegated === undefined) return startProgram(command, start)
+  try {
+    return startLimited(command, {}, start, delegated)
+  } catch {
+    // The command can do without a group. If the fault is its own, this reports it.
+    return startProgram(command, start)
+  }
 }
 
 function startLimited(

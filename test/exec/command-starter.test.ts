@@ -1,7 +1,8 @@
 import { closeSync, mkdirSync, openSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { describe, expect, onTestFinished, test } from 'vitest'
+import koffi from 'koffi'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type CommandStarter, openStarter } from '../../src/exec/command-starter.ts'
 import { listProcesses, sendSignal } from '../../src/exec/linux-processes.ts'
 import type { RunCommand } from '../../src/exec/protocol.ts'
@@ -119,6 +120,23 @@ describe('a command begins', () => {
     await Promise.all(Array.from({ length: 100 }, () => run(client, ['true']).ended))
     expect(listProcesses().filter(({ parent }) => parent === client.guardianPid)).toEqual([])
   })
+})
+
+test('a C library before glibc 2.29 starts a command in its folder too', async () => {
+  const library = koffi.load(null)
+  const older = (name: string, ...rest: unknown[]) =>
+    Reflect.apply(library.func, library, [name.replace('addchdir_np', 'absent'), ...rest])
+  vi.spyOn(koffi, 'load').mockReturnValueOnce({ func: older } as never)
+  const [cwd, before] = [temporaryDirectory(), process.cwd()]
+  const start = openStarter((message) => expect.unreachable(message))
+  const { output } = spawnCommand({ ...commandOf(['pwd']), cwd }, start)
+  expect([await text(output.stdout), process.cwd()]).toEqual([`${cwd}\n`, before])
+})
+
+test('a command without limits enters a control group of its own, where one is delegated', async () => {
+  const start = openStarter((message) => expect.unreachable(message))
+  const { output, controlGroup } = spawnCommand(commandOf(['echo', 'hi']), start, temporaryDirectory())
+  expect([await text(output.stdout), controlGroup]).toEqual(['hi\n', expect.anything()])
 })
 
 describe('where the C library cannot be called', () => {
