@@ -16,7 +16,7 @@ sh install.sh [options]
 
   --from PLACE   the folder or the URL that has the packages, if they do not lie beside this script
   --dry-run      prints the commands that would change something, and changes nothing
-  --uninstall    removes the program and its service, and keeps the data of the node
+  --uninstall    stops the node, removes the program and its service, and keeps the data of the node
   --help         prints this text
 EOT
 }
@@ -59,7 +59,8 @@ change() {
 install() {
   check_system
   work=$(mktemp -d)
-  trap 'rm -rf "$work"' EXIT
+  unpacked=$work
+  trap 'rm -rf "$work" "$unpacked"' EXIT
   trap 'exit 1' HUP INT TERM
   if [ "$(id -u)" = 0 ] && command -v dpkg >/dev/null; then
     get_package "populi_${VERSION}_$debian.deb"
@@ -134,9 +135,12 @@ install_archive() {
   # The same version again: a node may use its folder.
   [ ! -e "$new" ] || new=$new-$$
   change mkdir -p "$programs" "$bin"
-  change tar -xzf "$package" -C "$work"
-  [ -n "$dry" ] || "$work/populi-$VERSION/bin/populi" version >/dev/null || fail 'The program does not start on this system.'
-  change mv "$work/populi-$VERSION" "$new"
+  # Not in /tmp, which may forbid to execute programs, and whose SELinux label would stay with the files.
+  unpacked=$programs/.unpacked-$$
+  change mkdir "$unpacked"
+  change tar -xzf "$package" -C "$unpacked"
+  [ -n "$dry" ] || "$unpacked/populi-$VERSION/bin/populi" version >/dev/null || fail "The program does not start from $programs on this system."
+  change mv "$unpacked/populi-$VERSION" "$new"
   # Renaming the new link over the old one leaves no moment without the command.
   change ln -s "$new/bin/populi" "$bin/populi-$$"
   change mv -f "$bin/populi-$$" "$bin/populi"
@@ -172,6 +176,31 @@ is_running() {
   ls -l /proc/[0-9]*/exe 2>/dev/null | grep -qF -- "-> $1"
 }
 
+# Stops the nodes that were started without a service. They would go on running the commands of other machines.
+stop_nodes() {
+  nodes=$(nodes_of "$programs/")
+  [ -n "$nodes" ] || return 0
+  # shellcheck disable=SC2086
+  change kill $nodes || true
+  [ -z "$dry" ] || return 0
+  for _ in $(seq 120); do
+    if [ -z "$(nodes_of "$programs/")" ]; then
+      echo 'The node was stopped.'
+      return 0
+    fi
+    sleep 1
+  done
+  fail "A node has not stopped, so nothing was removed. To end it, type: kill -9 $(nodes_of "$programs/" | xargs)"
+}
+
+# The pids of `populi up` with a program below this folder.
+nodes_of() {
+  for process in /proc/[0-9]*; do
+    case $(readlink "$process/exe" 2>/dev/null) in "$1"*) ;; *) continue ;; esac
+    if tr '\0' '\n' <"$process/cmdline" 2>/dev/null | grep -qx up; then echo "${process#/proc/}"; fi
+  done
+}
+
 uninstall() {
   if [ "$(id -u)" = 0 ] && dpkg --status populi >/dev/null 2>&1; then
     change dpkg --remove populi
@@ -182,6 +211,7 @@ uninstall() {
     case $(readlink "$bin/populi") in "$programs"/*) break ;; esac
   done
   if "$bin/populi" service status >/dev/null 2>&1; then change "$bin/populi" service remove; fi
+  stop_nodes
   change rm -rf "$bin/populi" "$programs" "${XDG_CACHE_HOME:-$HOME/.cache}/populi"
   echo "The program is removed. The data of the node, if there are any, stay in ${XDG_DATA_HOME:-$HOME/.local/share}/populi."
 }

@@ -77,8 +77,11 @@ describe.skipIf(reason !== undefined)(`on a bare Debian${reason === undefined ? 
     for (const account of [desk, attic]) await lab.login(account, 'populi service restart --now')
     await runs('login')
 
+    await lab.login(attic, 'populi down && populi up --detach')
+    const detached = await nodeOf(attic)
     for (const [account] of installs)
       expect(await lab.login(account, `sh ${INSTALL} --uninstall`)).toContain('.local/share/populi')
+    expect(await lab.login('root', `readlink /proc/${detached}/exe || true`)).toBe('')
     const data = "-path '*/.local/share/populi*'"
     expect(await lab.login('root', `find / -xdev -name '*populi*' -not -path '/srv/*' -not ${data}`)).toBe('')
     for (const account of [desk, attic])

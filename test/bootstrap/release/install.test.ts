@@ -1,14 +1,14 @@
 /** `install.sh` with small packages that only print. test/packages installs the real ones. */
-import { execFile, execFileSync } from 'node:child_process'
+import { execFile, execFileSync, spawn } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { chmod, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { chmod, cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { installer } from '../../../bootstrap/release/installer.ts'
 
 const CPU = process.arch === 'arm64' ? 'arm64' : 'x64'
@@ -37,7 +37,10 @@ async function release(version: string, url = ''): Promise<string> {
   const place = join(folder, version)
   const bin = join(place, `populi-${version}/bin`)
   await mkdir(bin, { recursive: true })
-  await writeFile(join(bin, 'populi'), `#!/bin/sh\n[ "$1" = version ] && echo ${version}\n`)
+  await writeFile(
+    join(bin, 'populi'),
+    `#!/bin/sh\necho "$0" >"$HOME/started"\n[ "$1" = version ] && echo ${version}\n`,
+  )
   await chmod(join(bin, 'populi'), 0o755)
   const name = `populi-${version}-linux-${CPU}.tar.gz`
   execFileSync('tar', ['-czf', join(place, name), '-C', place, `populi-${version}`])
@@ -88,6 +91,21 @@ test('a new version replaces the old one, and the command works at every moment'
     'share',
     'share/populi',
   ])
+})
+
+test('it starts nothing from /tmp, and stops a node without a service before it removes the program', async () => {
+  const place = await release('1.0.0')
+  await install(place)
+  expect(await readFile(join(home, 'started'), 'utf8')).toContain(`${home}/.local/lib/populi/`)
+  const program = join(home, '.local/lib/populi/1.0.0/bin/node')
+  await cp('/bin/sh', program, { dereference: true })
+  const node = spawn(program, ['-c', 'read -r line', 'up'], { argv0: 'sh' })
+  onTestFinished(() => void node.kill('SIGKILL'))
+  await once(node, 'spawn')
+  expect((await install(place, '--uninstall')).printed).toMatch(
+    /^The node was stopped\.\nThe program is removed/,
+  )
+  expect(node.signalCode).toBe('SIGTERM')
 })
 
 test('it is piped into a shell, and loads the package from its URL', async () => {
