@@ -24,6 +24,11 @@ export const REFUSALS = {
   untrustedNode: refusal(403, 'untrusted node'),
   /** Not part of the legacy interface. Without any token, a web page could otherwise use the mesh of its visitor. */
   otherHost: refusal(403, 'populi: without a token only localhost is served under its own name'),
+  /** Not part of the legacy interface either. */
+  otherAccount: refusal(
+    403,
+    'populi: without a token only the account of the node is served; set VOX_MESH_TOKEN, or facade.otherAccounts = true',
+  ),
   unknownPath: refusal(404),
   wrongMethod: refusal(405),
   contentType: refusal(415, 'Expected request with `Content-Type: application/json`'),

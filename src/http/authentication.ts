@@ -5,7 +5,8 @@
  */
 import { timingSafeEqual } from 'node:crypto'
 import type { IncomingHttpHeaders } from 'node:http'
-import type { Clock } from '../base/index.ts'
+import type { Socket } from 'node:net'
+import { type Clock, isForwarded, isLocalHost } from '../base/index.ts'
 import { REFUSALS } from '../contract/index.ts'
 import { CALLERS, type Caller, type Role } from './caller.ts'
 import { jwtCaller } from './jwt.ts'
@@ -31,6 +32,7 @@ export interface Credentials {
 interface AuthenticationParts extends Credentials {
   readonly mesh: Pick<LegacyMesh, 'useOnce'>
   readonly clock: Clock
+  readonly isOwnAccount?: ((socket: Socket) => Promise<boolean>) | undefined
 }
 
 /** Where two roles share a token, the earlier one counts. */
@@ -51,8 +53,15 @@ export class Authentication {
   }
 
   /** @throws Refused 401, 403; CodedError when the mesh cannot say whether a token was used. */
-  async callerOf(path: string, headers: IncomingHttpHeaders): Promise<Caller> {
-    if (!this.isProtected) return openCaller(headers.host)
+  async callerOf(path: string, headers: IncomingHttpHeaders, socket?: Socket): Promise<Caller> {
+    if (!this.isProtected) {
+      const caller = openCaller(headers.host)
+      const { isOwnAccount } = this.parts
+      if (isOwnAccount === undefined) return caller
+      // A proxy such as `tailscale serve` runs as root, and speaks for other machines.
+      if (socket !== undefined && !isRelayed(headers) && (await isOwnAccount(socket))) return caller
+      throw new Refused(REFUSALS.otherAccount)
+    }
     const bearer = bearerOf(headers.authorization)
     const caller =
       bearer === undefined
@@ -88,6 +97,10 @@ const LOCAL_HOST = /^(localhost|[\d.]+|\[[\da-f:.]+\])(:\d+)?$/i
 /** Whether a request was sent to an address, or to no name of another machine. */
 export const isLocalName = (host: string | undefined): boolean =>
   host === undefined || host === '' || LOCAL_HOST.test(host)
+
+/** Whether a request on loopback comes from another machine, through a reverse proxy or Tailscale in userspace. */
+export const isRelayed = (headers: IncomingHttpHeaders): boolean =>
+  isForwarded(headers) || !isLocalHost(headers.host || 'localhost')
 
 /**
  * Refuses requests with a foreign host name. A web page in a browser on this machine can reach loopback through a

@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import type { Server } from 'node:http'
+import type { Socket } from 'node:net'
 import { assert, type Clock, CodedError, LIMITS, type Logger } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import type { RouteName } from '../contract/index.ts'
@@ -51,6 +52,8 @@ interface FacadeParts {
   readonly rate?: Rate | undefined
   /** When absent, the façade serves plain HTTP. */
   readonly tls?: TlsFiles | undefined
+  /** When present and no credential is configured, only callers for which it is true get the older routes. */
+  readonly isOwnAccount?: ((socket: Socket) => Promise<boolean>) | undefined
   /** Why this machine does not serve the route. When absent, it serves all. */
   readonly refusal?: (route: RouteName) => CodedError | undefined
   /** Hears of each request to a route that needs credentials, after they were accepted. */
@@ -82,7 +85,7 @@ class HttpFacade implements Facade {
     this.parts = parts
     const { legacy, rate, clock } = parts
     this.shared = {
-      authentication: legacy && new Authentication({ ...legacy, clock }),
+      authentication: legacy && new Authentication({ ...legacy, clock, isOwnAccount: parts.isOwnAccount }),
       rateLimit: rate && new RateLimit(clock, rate, LIMITS.facadeClientsMax),
       room: new ByteRoom(LIMITS.facadeBodiesBytesMax),
       connections: new Connections(),

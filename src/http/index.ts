@@ -5,6 +5,7 @@
 
 export { auditedEnrol } from './audited-handlers.ts'
 export type { FacadeSecrets } from './authentication.ts'
+export { isProtected } from './authentication.ts'
 export { blake3Hex } from './blake3.ts'
 export type { LegacyOptions } from './endpoints.ts'
 export type { EnrolHandler } from './enrol-endpoint.ts'

@@ -71,7 +71,7 @@ export class Listener {
 
   /** Returns `undefined` when the client has disconnected. */
   private async replyTo(
-    { method, headers }: IncomingMessage,
+    { method, headers, socket }: IncomingMessage,
     path: string,
     endpoint: Endpoint | undefined,
     call: HttpCall,
@@ -81,7 +81,7 @@ export class Listener {
       const waitSeconds = rateLimit?.take(call.client) ?? 0
       if (waitSeconds > 0) return refusalReply(REFUSALS.tooMany, '', waitSeconds)
       if (endpoint?.open !== true && authentication !== undefined)
-        call.caller = await authentication.callerOf(path, headers)
+        call.caller = await authentication.callerOf(path, headers, socket)
       if (endpoint === undefined) return refusalReply(REFUSALS.unknownPath)
       if (method !== endpoint.method && !(method === 'HEAD' && endpoint.method === 'GET')) {
         const allow = endpoint.method === 'GET' ? 'GET,HEAD' : endpoint.method

@@ -5,7 +5,7 @@
 import { type Clock, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import { REFUSALS, ROUTES } from '../contract/index.ts'
-import { Authentication, type Credentials, isLocalName, isProtected } from './authentication.ts'
+import { Authentication, type Credentials, isLocalName, isProtected, isRelayed } from './authentication.ts'
 import type { Call, Endpoint } from './endpoint.ts'
 import type { LegacyMesh } from './legacy-mesh.ts'
 import { jsonReply, Refused, type Reply } from './reply.ts'
@@ -67,7 +67,7 @@ async function admit(
   credentials: Credentials,
   authentication: Authentication,
 ): Promise<void> {
-  const isHere = isLoopback(remoteAddress)
+  const isHere = isLoopback(remoteAddress) && !(isProtected(credentials) && isRelayed(headers))
   // A web page can reach loopback, but under a foreign name only.
   if (isHere && isLocalName(headers.host)) return
   if (!isHere && !isProtected(credentials))

@@ -17,11 +17,12 @@ import type {
   PageLinkRequest,
   PageLinkView,
 } from './control/views/page-view.ts'
+import { accountOf } from './forward/listening-ports.ts'
 import { Listening } from './listening.ts'
 import type { OpenedNode } from './open-node.ts'
 import { Browsers } from './page/browsers.ts'
 import { answerCall } from './page/page-calls.ts'
-import { accountOf, browserName } from './page/visitor.ts'
+import { browserName } from './page/visitor.ts'
 import type { Guard } from './roles/rights.ts'
 import type { StopTimer } from './transport/ports.ts'
 
@@ -53,7 +54,7 @@ export class Dashboard {
 
   constructor(init: DashboardInit) {
     this.init = init
-    this.browsers = new Browsers(init.stores.meta, init.clock)
+    this.browsers = new Browsers(init.stores.meta, init.clock, init.logger)
   }
 
   /** Never rejects, because a node must start without its page, too. */

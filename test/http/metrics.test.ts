@@ -59,6 +59,13 @@ describe('the routes for Prometheus', () => {
     expect(await (await fetch(`${facade.urls()[0]}/metrics`)).text()).toBe('of this node\n')
   })
 
+  it('need the token behind a proxy', async () => {
+    const { ask } = await listening({ secrets: { tokens: TOKENS }, metrics: metricsWith({ tokens: TOKENS }) })
+    const headers = { 'x-forwarded-for': '100.64.0.7' }
+    expect((await ask('/metrics', { headers })).status).toBe(401)
+    expect((await ask('/metrics', { headers, token: 'mesh-token' })).status).toBe(200)
+  })
+
   it('need no token on this machine, but a web page under a foreign name gets nothing', async () => {
     for (const [tokens, refused] of [[{}, 403] as const, [TOKENS, 401] as const]) {
       const { ask } = await listening({ secrets: { tokens }, metrics: metricsWith({ tokens }) })

@@ -37,7 +37,7 @@ export function addInvite(cli: Cli, program: Command): void {
       const left = duration(Math.round((made.expiresUnixMs - cli.io.now()) / 1000) * 1000)
       await cli.say(
         `This invite admits one machine within ${left}${membership(made.like?.role ?? role, forMs)}. Run \`populi up\` on that machine and paste the invite.\n` +
-          `${handedOn(made)}${reach(made.urls)}\n`,
+          `${handedOn(made)}${(made.like?.role ?? role) === 'submitter' ? SUBMITTER_RISK : ''}${reach(made.urls)}\n`,
       )
       const { isStdinTerminal, stdout, stderr } = cli.io
       if (isStdinTerminal && stdout.isTerminal && stderr.isTerminal) await showWords(cli, made.invite)
@@ -61,6 +61,9 @@ export function addInvite(cli: Cli, program: Command): void {
       durationOption('--for', LIMITS.credentialValidityMs),
     )
 }
+
+const SUBMITTER_RISK =
+  'Invite only somebody whom you trust like an admin: on a machine that lends itself, tasks run with the account of its node, so they can read its key and act as that machine.\n'
 
 /** Such as `, as a worker and for 7 d`. */
 function membership(role: Role | undefined, forMs: number | undefined): string {

@@ -43,7 +43,7 @@ async function changed(cli: Cli, on: boolean | undefined): Promise<Answer> {
 
 function textOf({ lends, because, nodeRuns }: Answer): string {
   const state = lends
-    ? 'This machine runs tasks of your other machines, with all that the account of its node may do.'
+    ? 'This machine runs tasks of your other machines, with all that the account of its node may do. That includes tasks of submitters, which can read the key of this node and act in its name.'
     : 'This machine runs no tasks of your other machines.'
   const reason =
     because.length === 0

@@ -7,6 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import { Readable } from 'node:stream'
 import type { z } from 'zod'
 import { CodedError, LIMITS } from '../../base/index.ts'
+import { callingTask } from './calling-task.ts'
 import { controlSocketPath, findControlSocket, systemCode } from './control-socket.ts'
 import { errorSchema, fromJson, toJson } from './json.ts'
 
@@ -56,8 +57,10 @@ export class ControlRequests {
         path: call.path,
         agent: false,
         ...NO_SERVER_NAME,
-        headers:
-          body === undefined ? {} : { 'content-type': 'application/json', 'content-length': body.length },
+        headers: {
+          ...(body !== undefined && { 'content-type': 'application/json', 'content-length': body.length }),
+          ...callingTask(process.env),
+        },
         ...(call.signal === undefined ? {} : { signal: call.signal }),
       })
       if (call.patient !== true)

@@ -10,6 +10,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { addAbortSignal } from 'node:stream'
 import { CodedError, InvariantError, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import type { Rights } from '../roles/rights.ts'
+import { taskOfCall } from './calling-task.ts'
 import { type Fill, findCall, TAKES_BYTES } from './control-calls.ts'
 import { claimControlSocket, linkControlSocket, systemCode, unlinkControlSocket } from './control-socket.ts'
 import { FrameStream } from './frame-stream.ts'
@@ -27,6 +28,8 @@ interface ControlServerInit {
   readonly dataDir: string
   readonly logger: Logger
   readonly rights: Pick<Rights, 'refusalHere'>
+  /** The control for calls from inside a task, which the audit log records under its name. */
+  readonly controlOfTask?: (taskId: string) => NodeControl | undefined
   /** Called when a call broke an invariant, so that the node has to stop. */
   readonly onFatal: (error: InvariantError) => void
 }
@@ -96,7 +99,9 @@ class HttpControlServer implements ControlServer {
       const stream = (fill: Fill): Promise<void> => this.stream(response, fill)
       // Keys have no end of their own, and would hold up the end of the node.
       if (TAKES_BYTES.has(call)) addAbortSignal(this.stopping.signal, request)
-      const answer = await call(this.control, { id, body, bytes: request, stream })
+      const task = taskOfCall(request.headers)
+      const control = (task === undefined ? undefined : this.init.controlOfTask?.(task)) ?? this.control
+      const answer = await call(control, { id, body, bytes: request, stream })
       if (answer !== undefined) send(response, 200, answer)
     } catch (thrown) {
       const error = this.coded(thrown)

@@ -34,6 +34,7 @@ import {
 } from '../identity/index.ts'
 import { saveRoster } from '../members/roster-store.ts'
 import { checkFolder } from './folder-access.ts'
+import { markOwnAccountOnly } from './own-account.ts'
 
 export interface MadeFolder {
   readonly nodeId: NodeId
@@ -158,6 +159,7 @@ async function withFreshStores(
       stores.meta,
       identity.roster.map((peer) => rosterEntryOf(identity, peer)),
     )
+    await markOwnAccountOnly(stores.meta)
     await work(stores)
   } finally {
     await stores.close()

@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net'
 import { type Clock, CodedError, type Logger, unixMs } from '../../base/index.ts'
 import { LEGACY_ROUTES, type RouteName } from '../../contract/index.ts'
 import {
@@ -10,8 +11,11 @@ import {
   type WordsHandler,
 } from '../../http/index.ts'
 import { reachableAddresses } from '../../net/interfaces/index.ts'
+import type { MetaStore } from '../../store/index.ts'
 import type { Audit } from '../audit/audit.ts'
 import { loadSecrets, type WholeConfig } from '../config/index.ts'
+import { servesOtherAccounts } from '../data-dir/own-account.ts'
+import { accountOf } from '../forward/listening-ports.ts'
 import type { RosterBook } from '../members/roster-book.ts'
 import type { Rights } from '../roles/rights.ts'
 import type { Scheduler } from '../transport/ports.ts'
@@ -27,6 +31,7 @@ interface NodeFacadeInit {
   readonly words: WordsHandler
   readonly metrics: MetricsHandler
   readonly book: RosterBook
+  readonly stores: { readonly meta: MetaStore }
   readonly audit: Audit
   readonly clients: RecentClients
   readonly switches: { isOn(name: 'clients' | 'join'): boolean }
@@ -54,12 +59,23 @@ export function createNodeFacade(init: NodeFacadeInit): Facade {
   return createFacade({
     ...{ enrol, words, legacy: legacy ? parts : undefined, rate, tls, clock, logger },
     ownAddresses: reachableAddresses,
+    isOwnAccount: servesOtherAccounts(config, init.stores.meta) ? undefined : isOwnAccount,
     metrics: { ...credentials, mesh, handler: metrics },
     refusal: (route) => node.rights.refusalHere('route', route) ?? switchedOff(init, route),
     onRequest: (route, address) => {
       if (OF_CLIENTS.has(route)) init.clients.heard(address)
     },
   })
+}
+
+/** A client sends many requests over one connection, and the kernel's table takes a millisecond to read. */
+const accounts = new WeakMap<Socket, Promise<boolean>>()
+
+function isOwnAccount(socket: Socket): Promise<boolean> {
+  const known =
+    accounts.get(socket) ?? accountOf(socket).then((uid) => uid === 0 || uid === process.geteuid?.())
+  accounts.set(socket, known)
+  return known
 }
 
 const routeName = ({ method, path }: { readonly method: string; readonly path: string }): string =>

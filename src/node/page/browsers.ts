@@ -4,7 +4,7 @@
  */
 import { hash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
-import { type Clock, CodedError, LIMITS } from '../../base/index.ts'
+import { type Clock, CodedError, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import { fromJson, toJson } from '../control/json.ts'
 import { count, text } from '../control/views/fields.ts'
@@ -51,14 +51,20 @@ export class Browsers {
   private savedAt = Number.NEGATIVE_INFINITY
   private codes: readonly Code[] = []
 
-  constructor(meta: MetaStore, clock: Clock) {
+  constructor(meta: MetaStore, clock: Clock, logger: Logger) {
     this.meta = meta
     this.clock = clock
+    this.saved = { port: USUAL_PORT, lastId: 0, browsers: [] }
     const bytes = meta.get(META_KEY)
-    this.saved =
-      bytes === undefined
-        ? { port: USUAL_PORT, lastId: 0, browsers: [] }
-        : fromJson(savedSchema, Buffer.from(bytes).toString(), 'list of browsers')
+    try {
+      if (bytes !== undefined)
+        this.saved = fromJson(savedSchema, Buffer.from(bytes).toString(), 'list of browsers')
+    } catch (thrown) {
+      logger.warn(
+        { err: toCodedError(thrown) },
+        'the list of browsers cannot be read, so all of them are signed out',
+      )
+    }
   }
 
   /** The port of the last link. A browser keeps its key for one port only, so the page comes back there. */
