@@ -25,8 +25,8 @@ export class Section {
     // A shell would take the carriage returns of Windows as a part of the last word.
     const text = textOf(path).replaceAll('\r\n', '\n')
     // The line is not repeated, because it may have the value of a variable.
-    const table = parseToml(text, ({ line, why }) => {
-      const flaw = `expected TOML with straight quotes around texts, such as cron = "@daily" (${why})`
+    const table = parseToml(text, ({ line, why, expected }) => {
+      const flaw = `expected ${expected ?? 'TOML with straight quotes around texts, such as cron = "@daily"'} (${why})`
       return new CodedError('apply.invalid', { where: `${path}:${line}`, flaw })
     })
     return new Section({ path, text }, [], table)

@@ -65,11 +65,11 @@ export class ProjectReader {
       throw new CodedError('project.unreadable', { path: this.path, reason: fileTrouble(cause) }, { cause })
     }
     // A shell would take the carriage returns of Windows as a part of the last word.
-    return parseToml(text.replaceAll('\r\n', '\n'), ({ line, got, why }) =>
+    return parseToml(text.replaceAll('\r\n', '\n'), ({ line, got, why, expected }) =>
       this.invalid(
         `line ${line}`,
         this.withoutSecret(got),
-        `TOML with texts in quotes, such as on = "attic" (${why})`,
+        `${expected ?? 'TOML with texts in quotes, such as on = "attic"'} (${why})`,
       ),
     )
   }

@@ -3,7 +3,7 @@
  * because a wrongly guessed character would make a label or a token that exists nowhere else. UTF-8 is read with and
  * without a byte-order mark, UTF-16 with one.
  */
-import { closeSync, fstatSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, fstatSync, openSync, readSync } from 'node:fs'
 import { CodedError } from '../../base/index.ts'
 
 const UTF_16_MARKS = [
@@ -12,15 +12,26 @@ const UTF_16_MARKS = [
 ] as const
 
 const LINE_FEED = 0x0a
+const PIECE_BYTES = 65_536
 
 /** @throws CodedError `input.not_text`, `limit.exceeded`; the system's error when the file cannot be read. */
 export function readTextFile(path: string, bytesMax: number): string {
   const file = openSync(path, 'r')
   try {
     const { size } = fstatSync(file)
-    if (size > bytesMax)
-      throw new CodedError('limit.exceeded', { what: path, got: `${size} bytes`, max: `${bytesMax} bytes` })
-    return decodeText(path, readFileSync(file))
+    const tooLarge = (got: string): CodedError =>
+      new CodedError('limit.exceeded', { what: path, got, max: `${bytesMax} bytes` })
+    if (size > bytesMax) throw tooLarge(`${size} bytes`)
+    // A pipe or a device tells no size.
+    const pieces: Buffer[] = []
+    for (let bytes = 0; bytes <= bytesMax; ) {
+      const piece = Buffer.allocUnsafe(PIECE_BYTES)
+      const count = readSync(file, piece)
+      if (count === 0) return decodeText(path, Buffer.concat(pieces))
+      pieces.push(Buffer.from(piece.subarray(0, count)))
+      bytes += count
+    }
+    throw tooLarge(`more than ${bytesMax} bytes`)
   } finally {
     closeSync(file)
   }

@@ -6,20 +6,59 @@ interface TomlFlaw {
   /** The text of that line. */
   readonly got: string
   readonly why: string
-  readonly cause: TomlError
+  /** What is expected instead, if the cause is known to be something else than quotes. */
+  readonly expected: string | undefined
 }
+
+const GOT_CHARS_MAX = 200
+/** Spaces that look like ordinary ones or like nothing, as web pages and word processors have them. */
+const ODD_SPACE = /[^\S \t\r\n]|[\u200b-\u200d\u2060]/u
 
 /** @param refused makes the error for a text that is not TOML. */
 export function parseToml(text: string, refused: (flaw: TomlFlaw) => CodedError): TomlTable {
+  const flaw = (line: number, why: string, expected?: string): CodedError => {
+    const got = (text.split(/\r\n?|\n/)[line - 1] ?? '').trim().slice(0, GOT_CHARS_MAX).toWellFormed()
+    return refused({ line, got, why, expected: expected ?? causeIn(text, line) })
+  }
+  let table: TomlTable
   try {
-    return parse(text)
+    table = parse(text, { maxDepth: LIMITS.tomlDepthMax })
   } catch (cause) {
     if (!(cause instanceof TomlError)) throw cause
-    const got = text.split('\n')[cause.line - 1] ?? ''
     // Only the first line of the parser's message. The others draw the place in the file, which `got` already shows.
-    const why = cause.message.split('\n', 1).join()
-    throw refused({ line: cause.line, got: got.trim(), why, cause })
+    throw flaw(cause.line, cause.message.split('\n', 1).join())
   }
+  if (!isTooDeep(table)) return table
+  const dots = text.split('\n').map((line) => line.split('.').length)
+  const deepest = dots.reduce((most, count, at) => (count > (dots[most] ?? 0) ? at : most), 0)
+  throw flaw(
+    deepest + 1,
+    'its tables are nested too deeply',
+    `at most ${LIMITS.tomlDepthMax} levels of tables`,
+  )
+}
+
+/** The parser limits the depth of values, but not that of dotted keys. */
+function isTooDeep(table: TomlTable): boolean {
+  let level: readonly unknown[] = [table]
+  for (let depth = 0; depth <= LIMITS.tomlDepthMax && level.length > 0; depth++)
+    level = level.flatMap((value) =>
+      Object.values(Object(value)).filter((inner) => typeof inner === 'object'),
+    )
+  return level.length > 0
+}
+
+/** Causes that cannot be seen in an editor, or that come from copying. */
+function causeIn(text: string, line: number): string | undefined {
+  const written = text.split('\n')[line - 1] ?? ''
+  const odd = ODD_SPACE.exec(written)?.[0].codePointAt(0)
+  if (/\r(?!$)/.test(written))
+    return 'lines that end with LF or CRLF, but these end with CR alone; save the file with Unix line ends'
+  if (/^\s*(```|~~~)/.test(written))
+    return 'TOML without the fence of Markdown; delete the lines with ``` or ~~~'
+  if (odd === undefined) return undefined
+  const code = `U+${odd.toString(16).toUpperCase().padStart(4, '0')}`
+  return `ordinary spaces, but this line has ${odd === 0xa0 ? 'a no-break space' : 'an invisible character'} (${code}); type the line again`
 }
 
 const MARK = 'marked-by-populi-'

@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
-import { LIMITS, unixMs } from '../../../src/base/index.ts'
+import { CodedError, LIMITS, unixMs } from '../../../src/base/index.ts'
 import { loadConfig, loadSecrets } from '../../../src/node/config/index.ts'
 import { readHub } from '../../../src/node/legacy/hub-files.ts'
-import { readTextFile } from '../../../src/node/text-files/index.ts'
+import { parseToml, readTextFile } from '../../../src/node/text-files/index.ts'
 
 let folder: string
 let path: string
@@ -69,4 +69,19 @@ test('settings, secrets and the stores of a hub are read alike', async () => {
   expect(await readHub(folder, unixMs(0))).toEqual({ items: [], leftOut: [] })
   writeFileSync(join(folder, 'a2a-store.json'), Buffer.from('["ü"]', 'latin1'))
   await expect(readHub(folder, unixMs(0))).rejects.toMatchObject({ code: 'input.not_text' })
+})
+
+test('a file that tells no size, such as a pipe, has the same limit', () => {
+  expect(() => readTextFile('/dev/zero', 1000)).toThrow('more than 1000 bytes')
+})
+
+test.each([
+  ['a no-break space', 'cron\u00a0= "@daily"\n'],
+  ['CR alone', 'a = 1\rb = 2\r'],
+  ['the fence of Markdown', '```toml\na = 1\n```\n'],
+  ['at most 32 levels', `[remote${'.a'.repeat(200_000)}]\n`],
+])('the error of a TOML file names the cause: %s', (cause, text) => {
+  expect(() =>
+    parseToml(text, ({ expected }) => new CodedError('apply.invalid', { where: 'f', flaw: `${expected}` })),
+  ).toThrow(cause)
 })
