@@ -20,7 +20,7 @@ export async function startDetached(
   if (!existsSync(dirname(logPath))) throw new CodedError('store.absent', { path: dirname(logPath) })
   const log = openSync(logPath, 'a', PRIVATE)
   const { spawn } = process.getBuiltinModule('node:child_process')
-  const child = spawn(process.execPath, [...process.execArgv, process.argv[1] ?? '', ...argv], {
+  const child = spawn(process.execPath, [...process.execArgv, '--', process.argv[1] ?? '', ...argv], {
     detached: true,
     env,
     stdio: ['ignore', 'pipe', log],

@@ -9,7 +9,7 @@ const LINE = /^#!\/usr\/bin\/env -S (?<variables>.+) node (?<flags>.+)\n/
 const { variables = '', flags = '' } = LINE.exec(textOf('src/cli/main.ts'))?.groups ?? {}
 
 test('what the first line of the program asks of Node, scripts and demo ask, too', () => {
-  for (const flag of flags.split(' ')) expect(flag).toMatch(/^--[a-z-]+(=\d+)?$/)
+  expect(flags).toMatch(/^(--[a-z-]+(=\d+)? )+--$/)
   expect(textOf('package.json')).toContain(`${variables} node ${flags} src/cli/main.ts`)
   const list = flags.replaceAll(/\S+/g, "'$&'").replaceAll(' ', ', ')
   expect(textOf('bootstrap/demo/demo-node.ts')).toContain(`const NODE_FLAGS = [${list}]`)

@@ -1,6 +1,6 @@
 /** The package as it is published: a program imports the result of `npm run build` by its name and runs it. */
 import { execFile } from 'node:child_process'
-import { cp, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
+import { chmod, cp, mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -84,4 +84,11 @@ test('its types are those of the sources', async () => {
 test('the command line starts', async () => {
   const { stdout } = await run(process.execPath, [join(folder, 'dist/cli/main.js'), 'version', '--json'])
   expect(JSON.parse(stdout)).toMatchObject({ version: expect.any(String) })
+})
+
+test('an option of a command never reaches Node.js', async () => {
+  const program = join(folder, 'dist/cli/main.js')
+  await chmod(program, 0o755)
+  const args = ['--data-dir', join(folder, 'none'), 'run', 'uv', 'run', '--env-file', '.absent', 'x']
+  await expect(run(program, args)).rejects.toMatchObject({ stderr: expect.stringMatching(/^populi: /) })
 })
