@@ -3,14 +3,14 @@ import type { Command } from 'commander'
 import { CodedError, LIMITS, taskId } from '../base/index.ts'
 import { type Ranges, Refused, rangesKind, valueFrom, wordKind } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
-import { numberOption, optionOf } from './options.ts'
+import { numberOption } from './options.ts'
 
 type Dependencies = NonNullable<RunRequest['after']>
 
 export interface BatchOptions {
   readonly retries?: number
   readonly after?: Dependencies
-  readonly array?: Ranges
+  readonly array?: { readonly indices: Ranges; readonly atOnce: number | undefined }
   readonly atOnce?: number
 }
 
@@ -33,18 +33,33 @@ export function addBatchOptions(command: Command): Command {
     )
     .option(
       '--array <numbers>',
-      'run the command once for each number, such as 1-100 or 3,7-9; it finds its number in $POPULI_ARRAY_INDEX',
-      optionOf('--array', rangesKind(LIMITS.arrayMembersMax)),
+      'run the command once for each number, such as 1-100, 3,7-9 or 0-90:10, with %N for --at-once N; it finds its number in $POPULI_ARRAY_INDEX',
+      arrayOption,
     )
     .option(
       '--at-once <n>',
       `members of the array that may be unfinished at the same time (default: ${AT_ONCE_DEFAULT})`,
-      numberOption('--at-once', LIMITS.arrayAtOnceMax, 1),
+      atOnceOption,
     )
 }
 
+const atOnceOption = numberOption('--at-once', LIMITS.arrayAtOnceMax, 1)
+
+function arrayOption(text: string): BatchOptions['array'] {
+  const [, numbers = text, atOnce] = /^(.*)%\s*(\d+)\s*$/.exec(text) ?? []
+  const indices = valueFrom(rangesKind(LIMITS.arrayMembersMax), '--array', numbers)
+  return { indices, atOnce: atOnce === undefined ? undefined : atOnceOption(atOnce) }
+}
+
+/** Slurm's `afterok:1:2` and `afterany:1:2` in our form. */
+function fromSlurm(part: string): readonly string[] {
+  const [kind, ...ids] = part.split(':')
+  if (ids.length === 0 || (kind !== 'afterok' && kind !== 'afterany')) return [part]
+  return ids.map((id) => (kind === 'afterany' ? `${id}:any` : id))
+}
+
 const DEPENDENCIES = wordKind('the id of a task from `populi tasks`, such as 4711 or 4711:any', (text) => {
-  const parts = text.toLowerCase().split(/[ ,]+/)
+  const parts = text.toLowerCase().split(/[ ,]+/).flatMap(fromSlurm)
   if (!parts.every((part) => /^\d+(:any)?$/.test(part))) return new Refused()
   return parts.map((part) => ({ id: part.replace(':any', ''), anyEnd: part.endsWith(':any') }))
 })
@@ -75,6 +90,6 @@ export function batchOf({
   return {
     ...(retries === undefined ? {} : { retries }),
     ...(after && { after }),
-    ...(array && { array: { indices: array, atOnce: atOnce ?? AT_ONCE_DEFAULT } }),
+    ...(array && { array: { indices: array.indices, atOnce: atOnce ?? array.atOnce ?? AT_ONCE_DEFAULT } }),
   }
 }

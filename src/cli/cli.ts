@@ -79,7 +79,7 @@ export async function main(argv: readonly string[], io: CliIo, deps: CliDeps): P
   const program = buildProgram(cli, (sink, text) => written.push(io[sink].write(text)))
   try {
     checkArguments(argv, io.commandLine)
-    await program.parseAsync(argv, { from: 'user' })
+    await program.parseAsync(withHelpOption(argv), { from: 'user' })
     await Promise.all(written)
     return cli.exitCode
   } catch (thrown) {
@@ -90,10 +90,18 @@ export async function main(argv: readonly string[], io: CliIo, deps: CliDeps): P
   }
 }
 
-function buildProgram(cli: Cli, write: (sink: 'stdout' | 'stderr', text: string) => void): Command {
+/** `populi help schedule add` is `populi schedule add --help`. Commander's own command knows only one level. */
+function withHelpOption(argv: readonly string[]): readonly string[] {
+  const isValue = (at: number): boolean => argv[at - 1] === '--data-dir' || argv[at - 1] === '--profile'
+  const first = argv.findIndex((word, at) => !word.startsWith('-') && !isValue(at))
+  return argv[first] === 'help' ? [...argv.toSpliced(first, 1), '--help'] : argv
+}
+
+export function buildProgram(cli: Cli, write: (sink: 'stdout' | 'stderr', text: string) => void): Command {
   const program = addMeshOptions(new Command('populi'))
     .description("A person's own machines as one GPU mesh with no hub.")
     .version(cli.deps.version)
+    .option('--json', 'print JSON instead of text')
     .helpCommand(false)
     .enablePositionalOptions()
     .addHelpText('after', EPILOGUE)

@@ -24,6 +24,8 @@ export interface CliIo {
   readonly terminal: HomeTerminal
   /** See `processInput`. */
   passedInput(isTyped: boolean): Promise<PassedInput | undefined>
+  /** Whether data that a pipe or a redirection has brought waits on standard input. It stays there. */
+  hasUnreadInput(): Promise<boolean>
   /** Whether a person can type answers on standard input. */
   readonly isStdinTerminal: boolean
   readonly stdout: Sink
@@ -82,6 +84,7 @@ export function processIo(): ProcessIo {
     get stdin() {
       return process.stdin
     },
+    hasUnreadInput: async () => (await import('./process-input.ts')).hasUnreadInput(),
     isStdinTerminal: isatty(0),
     terminal: homeTerminal(),
     passedInput: processInput,

@@ -31,7 +31,7 @@ export const timeOption = (flag: string, io: CliIo) => (text: string) =>
 export function deadlineOption(flag: string, maxMs: number, io: CliIo): (text: string) => number {
   return (text) => {
     const now = io.now()
-    const span = mapKind(durationKind({ maxMs }), (inMs) => now + inMs)
+    const span = mapKind(durationKind({ maxMs, takesClock: false }), (inMs) => now + inMs)
     return valueFrom(eitherKind(span, timeKind({ now, in: 'future' })), flag, text)
   }
 }
@@ -42,7 +42,11 @@ export function sinceOption(flag: string, maxMs: number, io: CliIo): (text: stri
     const now = io.now()
     const time = mapKind(timeKind({ now, in: 'past' }), (unixMs) => now - unixMs)
     // The tables show times as `3 min ago`, so this form is accepted too.
-    return valueFrom(eitherKind(durationKind({ maxMs }), time), flag, text.replace(/\s+ago\s*$/i, ''))
+    return valueFrom(
+      eitherKind(durationKind({ maxMs, takesClock: false }), time),
+      flag,
+      text.replace(/\s+ago\s*$/i, ''),
+    )
   }
 }
 

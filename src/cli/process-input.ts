@@ -22,6 +22,11 @@ export async function processInput(isTyped: boolean): Promise<PassedInput | unde
   return new LookedAtInput({ waiting, rest: () => process.stdin, pause })
 }
 
+export async function hasUnreadInput(): Promise<boolean> {
+  const waiting = statOf(STDIN) && (await openWaitingInput(STDIN))
+  return (waiting?.look(1)?.length ?? 0) > 0
+}
+
 /** `undefined` when the descriptor is closed. */
 function statOf(descriptor: number): Stats | undefined {
   try {

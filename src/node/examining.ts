@@ -1,8 +1,11 @@
 /** Connects `populi doctor` with the parts of the node that it asks. */
 import { EVENT_TYPES, LIMITS, type UnixMs } from '../base/index.ts'
 import { nameAmong } from '../base/values/index.ts'
+import { isProtected } from '../http/index.ts'
 import { longMessagesArrive, type MeshNetwork, tryPeer } from '../net/index.ts'
+import { loadSecrets } from './config/index.ts'
 import type { DoctorView } from './control/views/doctor-view.ts'
+import { servesOtherAccounts } from './data-dir/own-account.ts'
 import { CallBacks } from './doctor/call-backs.ts'
 import { Examination } from './doctor/examination.ts'
 import { findFirewall } from './doctor/firewall.ts'
@@ -58,6 +61,7 @@ function createExamination(parts: ExaminingInit): Examination {
     members: () => node.membership.members(),
     isTooOld: (peer) => node.features.lacks(peer, 'call_backs'),
     warnings: () => [...warningsOf(node, listening), ...takenNames(events, since)],
+    cautions: () => cautionsOf(parts),
     find: (typed) => {
       const names = book.list().map(({ nodeId }) => nodeId)
       const peer = book.peerOf(nameAmong(typed, names) ?? typed)
@@ -65,6 +69,30 @@ function createExamination(parts: ExaminingInit): Examination {
       return peer
     },
   })
+}
+
+function cautionsOf({ config, book, node, stores }: ExaminingInit): readonly string[] {
+  const isAdmin = node.rights.role === 'admin'
+  const guests = book.list().filter(({ peer }) => book.isAdmitted(peer) && book.roleOf(peer) === 'submitter')
+  const hasToken = isProtected({
+    secrets: loadSecrets(process.env),
+    signatureKeys: new Set(config.facade.signatureKeys),
+  })
+  return [
+    ...(config.remote.lends && guests.length > 0
+      ? [
+          `tasks of the submitter ${guests.map(({ nodeId }) => nodeId).join(' and ')} run here with the account of this node, so they can read its key${isAdmin ? ' and act as an admin' : ''}; \`populi lend off\` ends that`,
+        ]
+      : []),
+    ...(config.facade.legacy && isAdmin && servesOtherAccounts(config, stores.meta) && !hasToken
+      ? [
+          'every account of this machine can quarantine machines and revoke leases over HTTP; to allow only your own, set `facade.otherAccounts = false` in populi.toml and restart the node',
+        ]
+      : []),
+    ...(isAdmin ? node.schedules.requests.known() : []).flatMap(({ name, warning }) =>
+      warning === undefined ? [] : `in the schedule ${name}, ${warning}`,
+    ),
+  ]
 }
 
 function watchLongMessages({ scheduler, events, node, network }: ExaminingInit): LongMessages {

@@ -66,7 +66,7 @@ export class Expelling {
     if (isLeaving) await node.orders.give({ ...about, subject: identity.peerId, field: 'retire' })
     const told = await Promise.all(
       subjects.map(async (subject) => {
-        const having = await node.orders.giveToAll({ ...about, subject, field: 'expel' }, CONFIRM_MS)
+        const { having } = await node.orders.giveToAll({ ...about, subject, field: 'expel' }, CONFIRM_MS)
         if (subject !== identity.peerId) await node.orders.give({ ...about, subject, field: 'retire' })
         return having
       }),

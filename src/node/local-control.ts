@@ -1,5 +1,6 @@
 /** Implements `NodeControl` over the composed node. */
 
+import type { NodeId } from '../base/index.ts'
 import { CodedError, LIMITS, nodeId, type TaskId, taskId } from '../base/index.ts'
 import { nameAmong } from '../base/values/index.ts'
 import type { Artifacts } from './artifacts/artifacts.ts'
@@ -175,7 +176,16 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
       if (!book.isKnown(subject)) throw new CodedError('fleet.no_machine', { node: request.node })
       if (request.on || !node.orders.standing(subject).hasFreezeOrder) node.features.refuseIfLacked('fleet')
     }
-    return orderView(await node.orders.give(newOrder(subject, request, clock.wall())), this.nameOf)
+    const { order, having } = await node.orders.giveToAll(
+      newOrder(subject, request, clock.wall()),
+      VIEW_DEADLINE_MS,
+    )
+    const others = node.membership
+      .members()
+      .filter(({ self, peer }) => !self && (peer === subject || !node.orders.standing(peer).isRetired))
+    const names = (hasIt: boolean): readonly NodeId[] =>
+      others.filter(({ peer }) => having.includes(peer) === hasIt).map(({ nodeId }) => nodeId)
+    return { ...orderView(order, this.nameOf), confirmed: names(true), unconfirmed: names(false) }
   }
 
   lend({ on }: LendRequest): LendView {
@@ -186,13 +196,6 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
     node.queue.changed()
     if (!remote.lends) node.worker.lendingEnded()
     return { lends: remote.lends, because: remote.because }
-  }
-
-  orders(): readonly OrderView[] {
-    const { orders } = this.init.node
-    return orders
-      .list()
-      .map(({ says }) => orderView({ says: orders.says(says.subject, says.field) ?? says }, this.nameOf))
   }
 
   followEvents(

@@ -3,12 +3,18 @@
 import type { Clock, NodeId, PeerId, ScopeId } from '../base/index.ts'
 import type { NodeConfig } from './config/index.ts'
 import type { LeaseView } from './control/views/lease-view.ts'
-import type { AuthorityView, NodeView, StatusView } from './control/views/node-view.ts'
+import type { AuthorityView, BannerView, NodeView, StatusView } from './control/views/node-view.ts'
+import type { OrderView } from './control/views/order-view.ts'
 import type { DeviceWatch } from './devices/device-watch.ts'
+import { gpusOfMesh } from './devices/gpu-views.ts'
+import type { Gpus } from './devices/gpus.ts'
 import { withheldView } from './devices/withheld-devices.ts'
 import type { LongMessages } from './doctor/long-messages.ts'
+import { orderView } from './members/order-views.ts'
 import type { RosterBook } from './members/roster-book.ts'
 import type { MeshNode } from './mesh-node.ts'
+import { bannersOf } from './overview/banners.ts'
+import type { Rollout } from './rollout/rollout.ts'
 import {
   authorityView,
   clocksApart,
@@ -26,6 +32,10 @@ export const VIEW_DEADLINE_MS = 2000
 
 export interface LocalStatusInit {
   readonly devices: Pick<DeviceWatch, 'withheld'>
+  readonly gpus: Pick<Gpus, 'facts'>
+  readonly rollout: Pick<Rollout, 'isUnderWay'>
+  /** When a machine was last seen before this node started. */
+  readonly seenBefore: (node: NodeId) => number | undefined
   readonly node: MeshNode
   readonly book: RosterBook
   readonly longMessages: Pick<LongMessages, 'areLostTo'>
@@ -51,6 +61,8 @@ export class LocalStatus<Init extends LocalStatusInit> {
   async status(deadlineMs = VIEW_DEADLINE_MS): Promise<StatusView> {
     const { node, config, clock, self, version, dataDir } = this.init
     const { nodeId, peerId, scopeId } = self
+    const authority = await this.authority(deadlineMs)
+    const warnings = [...endWarnings(this.init), ...this.init.warnings()]
     return {
       nodeId,
       peerId,
@@ -60,28 +72,60 @@ export class LocalStatus<Init extends LocalStatusInit> {
       facadeUrls: this.init.facadeUrls(),
       peerAddresses: this.init.peerAddresses(),
       labels: this.init.config.labels,
-      authority: await this.authority(deadlineMs),
+      authority,
       members: countMembers(node.membership.members()),
       unfinishedTasks: node.submitter.unfinished().length,
       runningHere: node.worker.running,
       remoteExecute: remoteExecuteView(config),
       gpusWithheld: this.init.devices.withheld().map(withheldView),
       ...clocksApart(node),
-      warnings: [...endWarnings(this.init), ...this.init.warnings()],
+      warnings,
+      problems: this.problems({ authority, warnings }),
     }
   }
 
   async nodes(): Promise<readonly NodeView[]> {
+    return this.nodesUnder(await this.authority(VIEW_DEADLINE_MS))
+  }
+
+  orders(): readonly OrderView[] {
+    const { orders } = this.init.node
+    return orders
+      .list()
+      .map(({ says }) => orderView({ says: orders.says(says.subject, says.field) ?? says }, this.nameOf))
+  }
+
+  private problems(status: Pick<StatusView, 'authority' | 'warnings'>): readonly BannerView[] {
+    const { node, gpus, clock, rollout } = this.init
+    const gpusOf = new Map(
+      gpusOfMesh(node.membership.members(), gpus.facts).map((one) => [one.nodeId, one.gpus]),
+    )
+    return bannersOf({
+      ...{ now: clock.wall(), status, orders: this.orders(), isRollingOut: rollout.isUnderWay },
+      machines: this.nodesUnder(status.authority).map((one) => ({
+        ...one,
+        gpus: gpusOf.get(one.nodeId) ?? [],
+      })),
+      schedules: node.rights.role === 'admin' ? node.schedules.requests.known() : [],
+    })
+  }
+
+  private nodesUnder(authority: AuthorityView): readonly NodeView[] {
     const { node, clock, book } = this.init
     const { standing } = node.orders
-    const authority = await this.authority(VIEW_DEADLINE_MS)
     const linkOf = (peer: PeerId) => node.links.linkOf(peer)
     const diskOf = (peer: PeerId) => node.disks.stateOf(peer)
     const updateOf = (peer: PeerId) => node.features.updateOf(peer)
     const losesLong = (peer: PeerId) => this.init.longMessages.areLostTo(peer)
     const views = { linkOf, losesLong, standing, clocks: node.wallClocks, diskOf, updateOf, book }
     const mesh = { now: clock.now(), authority, runningHere: node.worker.running, ...views }
-    const machines = node.membership.members().map((member) => nodeView(member, mesh))
+    const machines = node.membership.members().map((member) => {
+      const view = nodeView(member, mesh)
+      const seenUnixMs = view.lastSeenAgoMs === undefined ? this.init.seenBefore(view.nodeId) : undefined
+      return seenUnixMs === undefined
+        ? view
+        : { ...view, lastSeenAgoMs: Math.max(0, clock.wall() - seenUnixMs) }
+    })
     return [...machines, ...legacyNodeViews(node, machines, standing)]
   }
 

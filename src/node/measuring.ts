@@ -1,5 +1,6 @@
 /** Connects `/metrics` with the parts of the node that have its figures. */
 import type { MeshNetwork } from '../net/index.ts'
+import type { StatusView } from './control/index.ts'
 import type { ExecutionParts } from './execution-parts.ts'
 import type { MeshNode } from './mesh-node.ts'
 import { MeshMetrics } from './metrics/mesh-metrics.ts'
@@ -10,13 +11,18 @@ import type { RuleControl } from './reactions/rule-control.ts'
 import { VERSION } from './version.ts'
 import { countMembers } from './views.ts'
 
+interface Sources {
+  readonly otel: OtelExport | undefined
+  readonly rules: Pick<RuleControl, 'view'>
+  readonly status: () => Promise<StatusView>
+}
+
 export function createMetrics(
   { identity, config, audit }: OpenedNode,
   node: MeshNode,
   network: MeshNetwork,
   { gpus }: ExecutionParts,
-  otel: OtelExport | undefined,
-  rules: Pick<RuleControl, 'view'>,
+  { otel, rules, status }: Sources,
 ): MeshMetrics {
   const { rpc, rights, membership, orders, features } = node
   return new MeshMetrics({
@@ -25,6 +31,7 @@ export function createMetrics(
     config: config.metrics,
     ...{ rpc, rights, gpus },
     rules: () => rules.view(),
+    problems: async () => (await status()).problems ?? [],
     members: () => membership.members(),
     standing: (peer) => orders.standing(peer),
     isTooOld: (peer) => features.lacks(peer, 'metrics'),

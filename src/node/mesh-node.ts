@@ -96,6 +96,7 @@ export class MeshNode {
     this.events = new EventSources(init.events, scheduler, (peer) => book.nodeIdOf(peer))
     this.link = new TaskLink(transport, scheduler, logger.child({ room: 'task' }), rights)
     this.rpc = new Rpc(transport, scheduler, logger.child({ room: 'rpc' }), rights)
+    this.rpc.nameOf = (peer) => init.book.nodeIdOf(peer) ?? peer
     this.clocks = new WorkerClocks({ ...init, rpc: this.rpc })
     this.wallClocks = new WallClocks({ ...init, rpc: this.rpc })
     this.absences = new Absences({ ...init, self: init.identity.nodeId })

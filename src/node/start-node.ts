@@ -28,6 +28,7 @@ import { Dashboard } from './dashboard.ts'
 import { checkFolder } from './data-dir/folder-access.ts'
 import { type WithheldDevice, withheldFields } from './devices/withheld-devices.ts'
 import { createEnrolment, createShownInvite } from './enrolling.ts'
+import { seenBefore } from './events/last-seen.ts'
 import { examiningParts } from './examining.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import { Expelling } from './expelling.ts'
@@ -171,7 +172,11 @@ async function bringUp(
   const { logger, fatal } = opened
   const onFatal = (error: Error): void => fatal(toCodedError(error))
   const typed = audited(control, opened.audit, 'command line')
-  const server = createControlServer(typed, { dataDir, logger, rights: node.rights, onFatal })
+  const controlOfTask = (id: string): NodeControl | undefined => {
+    const running = [...node.worker.book.live].find(({ task }) => String(task.record.taskId) === id)?.task
+    return running && audited(control, opened.audit, `task ${id} of ${node.rpc.nameOf(running.submitter)}`)
+  }
+  const server = createControlServer(typed, { dataDir, logger, rights: node.rights, onFatal, controlOfTask })
   await server.start()
   lifecycle.onStop(() => server.stop())
   lifecycle.onStop(async () => recordLife(opened, 'node:stopping'))
@@ -231,7 +236,8 @@ async function compose(
   lifecycle.onStop(async () => words.stop())
   const otel = await startTracing(opened, node, lifecycle)
   const rules: RuleControl = createRules(opened, node, readConfig, () => control)
-  const metrics = createMetrics(opened, node, network, execution, otel, rules)
+  const sources = { otel, rules, status: () => control.status(0) }
+  const metrics = createMetrics(opened, node, network, execution, sources)
   const facade = createNodeFacade({ ...opened, node, enrolment, words, metrics })
   keepConnected(network, node, opened)
   const awake = createKeepAwake(opened, node, async () => undefined)
@@ -240,16 +246,13 @@ async function compose(
   const listening = new Listening(opened)
   const fleet = fleetParts(opened, { node, models, network, listening })
   const dashboard = new Dashboard({ ...opened, rights: node.rights, control: () => control })
+  const ofServices = (): readonly string[] =>
+    [models.warnings, otel?.warnings() ?? [], rules.warnings()].flat()
   const control: LocalControl = new LocalControl({
     node,
-    warnings: () => [
-      ...warningsOf(node, listening).map(({ text }) => text),
-      ...models.warnings,
-      ...(otel?.warnings() ?? []),
-      ...rules.warnings(),
-    ],
+    warnings: () => [...warningsOf(node, listening).map(({ text }) => text), ...ofServices()],
     overview: new MeshOverview({ ...opened, self: identity, gpus: execution.gpus, node }),
-    scheduler: opened.scheduler,
+    ...{ scheduler: opened.scheduler, seenBefore: seenBefore(events) },
     ...{ ...fleet, forwards, artifacts, dashboard, models, folders: node.files.folders },
     ...{ enrolment, words, rules, backup: () => copyOfMesh(opened, node, peerAddresses()) },
     expelling: new Expelling({ ...opened, node }),

@@ -67,7 +67,7 @@ function GpuDetails({ gpu, scene }: { gpu: Gpu; scene: Scene }): VNode {
     (one) => [one.atUnixMs, `${sentenceOf(one.reason)} (${one.detail})`] as const,
   )
   const facts = {
-    State: <Tags spans={gpuWork(gpu, scene.view.tasks)} />,
+    State: <Tags spans={gpuWork(gpu, scene.view)} />,
     Because: reason && sentenceOf(reason),
     Power: now?.powerW === undefined ? undefined : `${now.powerW} W`,
     UUID: uuid,

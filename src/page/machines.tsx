@@ -84,7 +84,7 @@ function GpuLine({ gpu, scene }: { gpu: Gpu; scene: Scene }): VNode {
       <span class="memory" style={{ '--used': `${Math.round(usedShare * 100)}%` }}>
         {memoryText(gpu)}
       </span>
-      <Tags spans={gpuWork(gpu, scene.view.tasks)} />
+      <Tags spans={gpuWork(gpu, scene.view)} />
     </div>
   )
 }

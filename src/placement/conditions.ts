@@ -29,6 +29,9 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
   const missing = labelsMissing(labels, resources.labels).map((label) => `\`${label}\``)
   const unnamed = resources.paths?.filter((name) => !machine?.paths?.includes(name)) ?? []
   return {
+    ...(candidate.isRemoteOff === true && {
+      worker_refuses_remote: `remote work must be switched on at ${node}; \`populi switch\` there says why it is off`,
+    }),
     ...(task.group && { work_type_out_of_scope: `${node} must be in the same local network` }),
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
     room_missing: `the task brings ${sizeText(task.filesBytes)} of files, but ${node} has room for ${sizeText(candidate.filesRoomBytes ?? 0)}`,
@@ -50,11 +53,11 @@ const counted = (count: number, noun: string): string => `${count} ${noun}${coun
 const standing = (node: string): Partial<Record<Reason, string>> => ({
   not_requested_node: 'the task must be submitted without `--on`',
   worker_tried_before: `${node} must report a change, or half a minute must pass`,
-  quarantined: `the quarantine of ${node} must be lifted`,
-  maintenance: `the maintenance of ${node} must end`,
+  quarantined: `the quarantine of ${node} must be lifted, with \`populi admin quarantine ${node} --off\``,
+  maintenance: `the maintenance of ${node} must end, for example with \`populi admin maintenance ${node} --off\``,
   frozen: `the task must be submitted with \`--on ${node}\`, because ${node} is frozen`,
   retired: `the retirement of ${node} must be taken back`,
-  remote_execute_disabled: '`remote.execute` must be switched on here',
+  remote_execute_disabled: 'remote work must be switched on here; `populi switch` says why it is off',
   outside_canary: 'the rollout must include the session and the channel of the task',
   lease_gating_disabled: '`remote.leaseGating` must be switched on here',
   work_type_gated: '`placement.openGates` must be switched on here',

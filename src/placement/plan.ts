@@ -59,6 +59,8 @@ export interface Candidate {
   readonly isSubmitter: boolean
   /** Whether the node accepts tasks from other nodes, according to its record. */
   readonly remoteExecute: boolean
+  /** It accepts none because remote work is switched off there, which `populi lend` does not change. */
+  readonly isRemoteOff?: boolean
   readonly runningTasks: number
   /** The size of the largest command that the node accepts. */
   readonly commandBytesMax: number

@@ -8,6 +8,7 @@ export function missingSwitches(
   { on, isOutsideCanary }: Pick<PlacementTask, 'on' | 'isOutsideCanary'>,
   candidates: readonly Candidate[],
   { remoteExecuteEnabled, leaseGatingEnabled }: PlacementPolicy,
+  switchedOffBecause?: string,
 ): string | undefined {
   const others = candidates.filter(
     ({ self, status, nodeId, isSubmitter }) =>
@@ -19,12 +20,16 @@ export function missingSwitches(
     ...(remoteExecuteEnabled ? [] : ['`remote.execute`']),
     ...(leaseGatingEnabled ? [] : ['`remote.leaseGating`']),
   ]
+  if (here !== undefined && switchedOffBecause !== undefined)
+    return `remote work is off on ${here.nodeId}, because ${switchedOffBecause}; \`populi switch remote on\` turns it on`
   if (here !== undefined && off.length > 0)
     return `${off.join(' and ')} ${off.length === 1 ? 'is' : 'are'} off on ${here.nodeId}; \`populi lend\` there says where that is set`
   if (isOutsideCanary === true)
-    return 'the rollout does not include it yet; `populi rollout check` shows the stage'
+    return 'the rollout does not include it yet; `populi rollout check` shows the stage, and `populi rollout end` lets all tasks go'
   const closed = others.filter(({ machine, remoteExecute }) => machine !== undefined && !remoteExecute)
   if (closed.length < others.length) return undefined
   const names = closed.map(({ nodeId }) => nodeId).join(' and ')
+  if (closed.every(({ isRemoteOff }) => isRemoteOff === true))
+    return `remote work is off on ${names}; \`populi switch\` there says why, and how to turn it on`
   return `${names} ${closed.length === 1 ? 'runs' : 'run'} no tasks of other machines; to change this, use \`populi lend on\` there`
 }

@@ -123,7 +123,19 @@ attic: 2 tasks are still running.
 attic: 1 task is still running.
 `)
   expect({ code, out }).toEqual({ code: 0, out: 'attic is drained.\n' })
-  expect(control.pausedMs).toBe(4000)
+  expect(control.pausedMs).toBe(1000)
+})
+
+test('drain --wait: a node that is empty only after the deadline has ended a task', async () => {
+  const control = seen([
+    { orders: FOLLOWED, runningTasks: 1 },
+    { orders: FOLLOWED, runningTasks: 0 },
+  ])
+  const { code, err } = await cli(['drain', 'attic', '--deadline', '250ms', '--wait'], { control })
+  expect({ code, err }).toEqual({
+    code: 1,
+    err: expect.stringContaining('the deadline has ended the last ones'),
+  })
 })
 
 test('drain --wait: the deadline comes first, and the exit code says so', async () => {

@@ -24,9 +24,21 @@ it('submit reads lists and ranges as people write them', async () => {
 })
 
 it.each([
+  ['--array 1-5:2', { array: { indices: [1, 3, 5].map((index) => [index, index]) } }],
+  ['--array 1-10%2', { array: { indices: [[1, 10]], atOnce: 2 } }],
+  ['--after afterok:5:6,afterany:7', { after: [{ anyEnd: false }, { taskId: '6' }, { anyEnd: true }] }],
+  ['--timeout 1-01:00:30', { timeoutMs: 90_030_000 }],
+])('submit reads %s as Slurm does', async (options, request) => {
+  const control = new FakeControl()
+  const submit = vi.spyOn(control, 'submit')
+  await cli(['submit', ...options.split(' '), '--', 'x'], { control })
+  expect(submit.mock.lastCall?.[0]).toMatchObject(request)
+})
+
+it.each([
   ['--array', '9-1', 'write 1-9'],
   ['--array', '1-99999999999', 'at most 10000'],
-  ['--array', '1-9%2', 'such as 1-100'],
+  ['--array', '1-9%0', '--at-once'],
   ['--after', '', '4711:any'],
   ['--retries', '10', '9'],
   ['--at-once', '2', '--array'],

@@ -50,7 +50,7 @@ const doctor = (control: FakeControl, ...args: readonly string[]) =>
 test('nothing is wrong: exit code 0, and what was checked', async () => {
   expect(await doctor(controlOf({}))).toStrictEqual({
     code: 0,
-    out: 'Nothing is wrong.\nChecked: the connections with attic in both directions, with short and long messages; clocks, versions and votes; disk, GPUs, Tailscale and service of desk.\n',
+    out: 'Nothing is wrong.\nChecked: the connections with attic in both directions, with short and long messages; clocks, versions and votes; orders, GPUs and schedules of the mesh; disk, rules and service of desk.\n',
     err: '',
   })
 })
@@ -158,6 +158,19 @@ test.each<[string, Case, string, RegExp]>([
     /expires in 3 days/,
   ],
   [
+    'the key of Tailscale has expired',
+    {
+      examination: {
+        machine: {
+          ...SOUND_EXAMINATION.machine,
+          tailscale: { state: 'NeedsLogin', relayed: [], keyExpiresUnixMs: NOW - DAY_MS },
+        },
+      },
+    },
+    'tailscale.key_expired',
+    /has expired.*`sudo tailscale up`/,
+  ],
+  [
     'the disk is full',
     { examination: { machine: { dataDir: '/data', isDiskFull: true } } },
     'store.full',
@@ -223,6 +236,13 @@ describe('no fault is', () => {
       out: expect.stringMatching(/^Nothing is wrong/),
     })
   })
+})
+
+test('a machine whose node was killed is not called off as well', async () => {
+  const member = { there: [trial({ outcome: 'refused' })], back: undefined }
+  const { out } = await doctor(controlOf({ member, view: { status: 'dead' } }))
+  expect(out).toMatch(/attic is on, but no node/i)
+  expect(out).not.toMatch(/is off/)
 })
 
 test('a member of version 0.1 is too old to call back, and that is said', async () => {

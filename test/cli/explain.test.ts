@@ -6,7 +6,7 @@ test('explain says how the task stands, every node with its reasons, and what wo
   expect(await cli(['explain', '81'])).toStrictEqual({
     code: 0,
     err: '',
-    out: `Task 81 waits until a node has room for it (attic: a GPU of the node has too little free memory). 2 other tasks are before it.
+    out: `Task 81 waits until a node can take it (attic: a GPU of the node has too little free memory). 2 other tasks are before it.
 If it were placed now, it would wait: a GPU of the node has too little free memory (gpu_memory_taken).
 
 NODE   FITS              POINTS  WHY

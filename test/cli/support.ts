@@ -70,6 +70,7 @@ export function calling(argv: readonly string[], setup: Setup = {}): Calling {
     account: setup.account ?? process.geteuid?.(),
     commandLine: () => setup.commandLine,
     stdin: chunks(setup.stdin ?? []),
+    hasUnreadInput: async () => false,
     isStdinTerminal: setup.isStdinTerminal ?? false,
     interfaces: () => setup.interfaces ?? [],
     hasBattery: () => false,

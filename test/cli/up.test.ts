@@ -33,7 +33,7 @@ test('on a terminal: what it listens on and what to do next; Ctrl-C stops it in 
 scope   abcdefghijklmnop
 listen  /ip4/127.0.0.1/tcp/9846
 http    http://127.0.0.1:9847
-remote  off: this machine neither gives tasks to other machines nor runs theirs; \`populi lend\` says why
+remote  off: this machine neither gives tasks to other machines nor runs theirs; \`populi switch\` says why
 
 The node is running; Ctrl-C stops it. Next, in another terminal:
   populi status            show the state of the node

@@ -29,7 +29,7 @@ advice     there are 3 voters: 1 of them may be away
 log        term 3, commit 12, applied 11
 members    2 alive, 1 suspect
 tasks      1 unfinished, 0 running here
-remote     off: this machine neither gives tasks to other machines nor runs theirs; \`populi lend\` says why
+remote     off: this machine neither gives tasks to other machines nor runs theirs; \`populi switch\` says why
 http       http://127.0.0.1:9847
 listen     /ip4/127.0.0.1/tcp/9846
 data       /home/ada/.local/share/populi

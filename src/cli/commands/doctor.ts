@@ -16,7 +16,7 @@ interface Diagnosis {
   readonly findings: readonly Finding[]
   /** What was examined, as clauses for people. */
   readonly checked: readonly string[]
-  /** What could not be examined, and why. */
+  /** What could not be examined and why, and warnings that leave the exit code at 0. */
   readonly notes: readonly string[]
 }
 
@@ -59,7 +59,8 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis>
     user: userOf(cli.io),
     nowUnixMs: cli.io.now(),
   }
-  return { findings: findingsOf(facts), checked: checkedText(facts), notes: notesOf(facts) }
+  const findings = findingsOf(facts)
+  return { findings, checked: checkedText(facts), notes: notesOf(facts, findings) }
 }
 
 /** The cause takes the place of "no node is running", because it has another remedy. */

@@ -10,8 +10,8 @@ import { durationOption, reasonOption } from '../options.ts'
 import { orderText } from '../render/order.ts'
 import { duration } from '../render/time.ts'
 
-/** A node updates its record within about a second of a change. */
-const LOOK_EVERY_MS = 1000
+/** A task that ends between the last poll and the deadline counts as ended by the deadline. */
+const LOOK_EVERY_MS = 250
 
 interface DrainOptions {
   readonly deadline?: number
@@ -59,18 +59,22 @@ export function addDrain(cli: Cli, program: Command): void {
     .option('--wait', 'wait until the node runs no tasks any more')
 }
 
-/** @throws CodedError `drain.unfinished` */
+/** @throws CodedError `drain.unfinished`, `drain.ended_tasks` */
 export async function untilDrained(cli: Cli, { node: name, drainDeadlineUnixMs }: OrderView): Promise<void> {
   let said = ''
+  let before: NodeView | undefined
   for (;;) {
     const node = (await cli.client.nodes()).find(({ nodeId }) => nodeId === name)
     if (node === undefined) throw new CodedError('task.no_such_node', { node: name })
     if (!node.orders.maintenance)
       throw new CodedError('operation.cancelled', { what: `the drain of ${name}` })
-    if (isDrained(node)) return
     const now = cli.io.now()
-    if (drainDeadlineUnixMs !== undefined && now >= drainDeadlineUnixMs)
-      throw new CodedError('drain.unfinished', { node: name, state: stateOf(node) })
+    const isOver = drainDeadlineUnixMs !== undefined && now >= drainDeadlineUnixMs
+    // The node ends its tasks at the deadline, so it may look drained a moment later.
+    if (isDrained(node) && !(isOver && (before?.runningTasks ?? 0) > 0)) return
+    if (isOver && isDrained(node)) throw new CodedError('drain.ended_tasks', { node: name })
+    if (isOver) throw new CodedError('drain.unfinished', { node: name, state: stateOf(node) })
+    before = node
     const state = stateOf(node)
     if (state !== said) await cli.say(`${name}: ${state}${timeLeft(drainDeadlineUnixMs, now)}.\n`)
     said = state

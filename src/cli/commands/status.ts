@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
-import type { AuthorityView, StatusView } from '../../node/control/index.ts'
+import type { AuthorityView, BannerView, StatusView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { remoteText } from '../render/remote.ts'
 import { renderFields } from '../render/table.ts'
@@ -32,6 +32,9 @@ function renderStatus(cli: Cli, status: StatusView): string {
       ['learners', authority.learners.join(', ') || 'none'],
       ['advice', authority.advice, 'yellow'],
       ...(status.warnings ?? []).map((warning) => ['warning', warning, 'red'] as const),
+      ...(status.problems ?? [])
+        .filter((one) => !hasOwnLine(one, status))
+        .map((one) => ['problem', problemText(one), 'yellow'] as const),
       ['log', `term ${authority.term}, commit ${authority.commitIndex}, applied ${authority.appliedIndex}`],
       ['members', seen.map(([member, count]) => `${count} ${member}`).join(', ')],
       ['tasks', `${status.unfinishedTasks} unfinished, ${status.runningHere} running here`],
@@ -47,6 +50,15 @@ function renderStatus(cli: Cli, status: StatusView): string {
     ],
     cli.look,
   )
+}
+
+const hasOwnLine = ({ code, node }: BannerView, { nodeId, gpusWithheld }: StatusView): boolean =>
+  ['warning', 'clock.apart', 'authority.no_leader'].includes(code) ||
+  (node === nodeId && gpusWithheld.some(({ reason }) => reason === code))
+
+function problemText({ node, subject, fault, remedy }: BannerView): string {
+  const about = [node, subject].filter((part) => part !== undefined).join(', ')
+  return `${about === '' ? '' : `${about}: `}${fault}${remedy === undefined ? '' : `; ${remedy}`}`
 }
 
 const NOWHERE =

@@ -34,6 +34,19 @@ function needText(task: TaskView, { on, retries = 0, folder }: RunRequest): stri
     : `the task runs on ${node}, and all other machines may be switched off${again}`
 }
 
+const NO_INPUT =
+  'warning: the command does not get the standard input of `populi submit`; put it into a file, or use `populi run`'
+
+/** Says that the task will never start, because one that it comes after has ended without success. */
+async function doomText(cli: Cli, { after = [] }: RunRequest): Promise<string | undefined> {
+  for (const { taskId: id } of after.filter(({ anyEnd }) => !anyEnd)) {
+    const { state } = await cli.client.task(id)
+    if (state === 'failed' || state === 'cancelled')
+      return `task ${id} ${state === 'failed' ? 'has failed' : 'was cancelled'}, so this one is cancelled without running; \`--after ${id}:any\` would run it all the same`
+  }
+  return undefined
+}
+
 const idLine = (task: TaskView): string => `${task.taskId}\n`
 
 export function addSubmit(cli: Cli, program: Command): void {
@@ -66,7 +79,8 @@ export function addSubmit(cli: Cli, program: Command): void {
         sent && alongText(sent, request.folder?.inside),
         // A task that comes after others takes the folder as it is then.
         sent && task.state !== 'running' && task.waits === undefined ? unsavedText(sent) : undefined,
-        needText(task, request),
+        (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
+        (await doomText(cli, request)) ?? needText(task, request),
         await trainingRisk(cli, request, task.taskId),
         // A script needs only the id.
         cli.io.stdout.isTerminal ? `\`populi logs -f ${task.taskId}\` shows its output` : undefined,

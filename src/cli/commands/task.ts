@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { commandLine, taskId } from '../../base/index.ts'
+import { localIsoText } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { limitsText, needsText } from '../render/demand.ts'
@@ -29,8 +30,7 @@ export function addTask(cli: Cli, program: Command): void {
 }
 
 function renderTask(cli: Cli, task: TaskDetailView): string {
-  const since = (atUnixMs: number): string =>
-    `${ago(cli.io.now() - atUnixMs)} (${new Date(atUnixMs).toISOString()})`
+  const since = (atUnixMs: number): string => `${ago(cli.io.now() - atUnixMs)} (${localIsoText(atUnixMs)})`
   const { deadlineUnixMs, endedUnixMs, cancelLatencyMs, timeoutMs } = task
   const { git, checkpoint } = task.folder ?? {}
   const fields = renderFields(
@@ -55,7 +55,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['created', since(task.createdUnixMs)],
       ['ended', endedUnixMs === undefined ? undefined : since(endedUnixMs)],
       ['timeout', timeoutMs === undefined ? undefined : duration(timeoutMs)],
-      ['deadline', deadlineUnixMs === undefined ? undefined : new Date(deadlineUnixMs).toISOString()],
+      ['deadline', deadlineUnixMs === undefined ? undefined : localIsoText(deadlineUnixMs)],
       ['attempts', task.attempts],
       ['starts', task.starts],
       ['results', resultsText(task)],

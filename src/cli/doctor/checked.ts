@@ -3,6 +3,7 @@ import type { ExaminedMember } from '../../node/control/index.ts'
 import { listed } from '../render/text.ts'
 import { ago } from '../render/time.ts'
 import type { Facts } from './facts.ts'
+import type { Finding } from './finding.ts'
 import { isRunning } from './path-findings.ts'
 
 const namesOf = (members: readonly ExaminedMember[]): string => listed(members.map(({ node }) => node))
@@ -15,16 +16,26 @@ export function checkedText({ examined, about, status }: Facts): readonly string
       ? []
       : [`the connections with ${namesOf(both)} in both directions, with short and long messages`]),
     'clocks, versions and votes',
-    `disk, GPUs, Tailscale and service of ${status.nodeId}`,
+    'orders, GPUs and schedules of the mesh',
+    `disk, ${examined.machine.tailscale === undefined ? '' : 'Tailscale, '}rules and service of ${status.nodeId}`,
     ...(about !== undefined && close ? [`disk, GPUs and Tailscale of ${about}`] : []),
   ]
 }
 
-export function notesOf({ examined, nodes }: Facts): readonly string[] {
+export function notesOf(facts: Facts, findings: readonly Finding[]): readonly string[] {
+  const cautions = (facts.examined.cautions ?? []).map((caution) => `Warning: ${caution}.`)
+  return [...uncheckedText(facts, findings), ...cautions]
+}
+
+function uncheckedText({ examined, nodes }: Facts, findings: readonly Finding[]): readonly string[] {
   return examined.members.flatMap((member) => {
     const { node, isTooOld } = member
     const view = nodes.find(({ nodeId }) => nodeId === node)
     if (view !== undefined && !isRunning({ view, member })) {
+      if (findings.some((one) => one.node === node && one.code.startsWith('node.'))) return []
+      // A machine that refuses a connection is on.
+      if (member.there.some(({ isNear, outcome }) => isNear && outcome === 'refused'))
+        return [`The node of ${node} is stopped, so it was not checked.`]
       const seen = view.lastSeenAgoMs === undefined ? '' : ` (seen ${ago(view.lastSeenAgoMs)})`
       return [`${node} is off${seen}, so it was not checked.`]
     }

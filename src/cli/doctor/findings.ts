@@ -16,15 +16,32 @@ export function findingsOf(facts: Facts): readonly Finding[] {
   const ofMember = examined.members.find(({ node }) => node === about)?.machine
   // The other machines are not to blame when this one has closed its connections.
   const isAway = examined.warnings.some(({ code }) => code === 'absence.away')
-  return [
+  const examinedHere = [
     ...(isAway ? [] : leaderFindings(facts)),
     ...examined.warnings.map((warning) => findingOf(status.nodeId, warning)),
     ...(isAway ? [] : pathFindings(facts)),
     ...clockFindings(facts),
     ...machineFindings(facts, status.nodeId, examined.machine),
     ...(about === undefined || ofMember === undefined ? [] : machineFindings(facts, about, ofMember)),
-    ...serviceFindings(facts),
   ]
+  return [...examinedHere, ...problemFindings(facts, examinedHere), ...serviceFindings(facts)]
+}
+
+/** The doctor has examined these more closely than the node does for the other views. */
+const EXAMINED = /^(authority\.|clock\.|link_)/
+
+function problemFindings({ status, about }: Facts, found: readonly Finding[]): readonly Finding[] {
+  return (status.problems ?? []).flatMap(({ code, node = status.nodeId, subject, fault, remedy }) => {
+    const isFound = found.some(
+      (one) => (one.code === code && one.node === node) || fault.startsWith(one.message),
+    )
+    if (isFound || EXAMINED.test(code) || (about !== undefined && node !== about && node !== status.nodeId))
+      return []
+    // A warning has its remedy after the first semicolon.
+    const [message = '', hint = '`populi status` shows whether it lasts'] =
+      remedy === undefined ? fault.split(/; (.*)/s) : [fault, remedy]
+    return { code, node, message: subject === undefined ? message : `${subject}: ${message}`, hint }
+  })
 }
 
 function leaderFindings({ status, nodes }: Facts): readonly Finding[] {
@@ -63,7 +80,8 @@ function machineFindings(
       const { sentence: message, hint } = REASONS[code]
       return findingOf(node, { code, message, hint })
     }),
-    ...(days < KEY_NOTICE_DAYS
+    ...(tailscale?.state === undefined ? [] : [stoppedTailscale(node, tailscale.state, days)]),
+    ...(days < KEY_NOTICE_DAYS && tailscale?.state === undefined
       ? [finding(node, 'tailscale.key_expires', { node, days: Math.max(0, days) })]
       : []),
     ...(user === undefined
@@ -71,6 +89,12 @@ function machineFindings(
       : [finding(node, 'sleep.lock_denied', { node, user, command: allowSleepLock(user) })]),
   ]
 }
+
+const stoppedTailscale = (node: string, state: string, days: number): Finding =>
+  finding(node, state === 'NeedsLogin' && days < 0 ? 'tailscale.key_expired' : 'tailscale.down', {
+    node,
+    state,
+  })
 
 /** The command that adds a polkit rule for this one action and account. Polkit reads a new file at once. */
 function allowSleepLock(user: string): string {

@@ -1,8 +1,27 @@
 import type { OrderView } from '../../node/control/index.ts'
+import { listed } from './text.ts'
 import { moment } from './time.ts'
 
-/** Describes the effect of an order. */
+/** Describes the effect of an order, and where it is in force. */
 export function orderText(order: OrderView): string {
+  const { confirmed = [], unconfirmed = [] } = order
+  const have = (names: readonly string[]): string => `${listed(names)} ${names.length === 1 ? 'has' : 'have'}`
+  const scope =
+    unconfirmed.length === 0
+      ? ''
+      : confirmed.length === 0
+        ? 'For this machine only, '
+        : 'For the machines that know the order, '
+  return [
+    scope + effectText(order),
+    ...(confirmed.length === 0 ? [] : [`${have(confirmed)} confirmed the order`]),
+    ...(unconfirmed.length === 0
+      ? []
+      : [`${have(unconfirmed)} not heard it yet, and will from the next machine that knows it`]),
+  ].join('.\n')
+}
+
+function effectText(order: OrderView): string {
   const { node, field, on, untilUnixMs, drainDeadlineUnixMs } = order
   if (field === 'quarantine')
     return on

@@ -58,7 +58,7 @@ export function memoryText({ now, memoryMib, freeMib }: Gpu): string {
 }
 
 export function awayText({ status, lastSeenAgoMs }: MeshMachineView): string {
-  const seen = lastSeenAgoMs === undefined ? 'was never seen' : `last seen ${ago(lastSeenAgoMs)}`
+  const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
   return `${status === 'left' ? 'has left, ' : ''}${seen}`
 }
 
@@ -79,9 +79,16 @@ function staleness({ figures }: MeshMachineView): readonly Span[] {
   return silence === 'older_version' ? [['dim', 'needs an update to tell its load']] : []
 }
 
-export function gpuWork({ state, heldBy = '' }: Gpu, tasks: readonly MeshTaskView[]): readonly Span[] {
+export function gpuWork(
+  { uuid, state, heldBy = '' }: Gpu,
+  { tasks, machines }: OverviewView,
+): readonly Span[] {
   if (state === 'quarantined' || state === 'withheld') return [['red', 'put aside']]
   if (state === 'foreign') return [['yellow', `used by ${heldBy}`]]
+  const isBarred = ({ gpus, orders }: MeshMachineView): boolean =>
+    (orders.quarantined || orders.maintenance || orders.retired) && gpus.some((gpu) => gpu.uuid === uuid)
+  if ((state === 'free' || state === 'probation') && machines.some(isBarred))
+    return [['yellow', 'gets no tasks']]
   if (state === 'free' || state === 'probation')
     return [['dim', state === 'free' ? 'free' : 'free, on probation']]
   return heldBy.split(' ').map((id) => {

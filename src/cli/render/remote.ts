@@ -10,5 +10,5 @@ export function remoteText({ remoteExecute, role }: Pick<StatusView, 'remoteExec
     return 'off: this machine could only run tasks of your other machines, and does not; to change this, use `populi lend on`'
   if (reason === 'worker_refuses_remote')
     return 'this machine can use your other machines, but runs nothing for them; to change this, use `populi lend on`'
-  return 'off: this machine neither gives tasks to other machines nor runs theirs; `populi lend` says why'
+  return 'off: this machine neither gives tasks to other machines nor runs theirs; `populi switch` says why'
 }

@@ -18,6 +18,14 @@ const WHILE_OFF: Readonly<Record<SwitchName, string>> = {
   mesh: 'this machine has no connection to the others, and they do not have its vote',
 }
 
+const WHILE_ON: Readonly<Record<SwitchName, string>> = {
+  remote: 'this machine may use other machines, and work for them after `populi lend on`',
+  scoring: 'a task goes to the suitable machine with the best score',
+  clients: 'older clients can use the HTTP interface of this machine',
+  join: 'older clients can join and send heartbeats here',
+  mesh: 'this machine connects to the others',
+}
+
 /** One line for each text that is there. */
 export const lines = (...texts: readonly (string | false | undefined)[]): string =>
   texts.map((text) => (text ? `${printable(text)}\n` : '')).join('')
@@ -26,7 +34,7 @@ export function switchesTable(switches: SwitchesView['switches'], paint: Paint):
   const columns: readonly Column<(typeof switches)[number]>[] = [
     { title: 'SWITCH', cell: ({ name }) => name },
     { title: 'STATE', cell: ({ on }) => (on ? 'on' : 'off'), colour: ({ on }) => (on ? 'green' : 'yellow') },
-    { title: 'WHEN IT IS OFF', cell: ({ name }) => WHILE_OFF[name] },
+    { title: 'EFFECT', cell: ({ name, on }) => (on ? WHILE_ON : WHILE_OFF)[name] },
   ]
   const off = switches.filter(({ on }) => !on)
   const causes = off.map(({ name, because }) => `\`${name}\` is off, because ${listed(because)}.`)

@@ -2,8 +2,7 @@
  * `populi up` on a new machine: it joins a mesh or founds one, keeps the settings in `populi.toml`, and installs the
  * service. A person is asked; a script says everything with options.
  */
-import { readFile } from 'node:fs/promises'
-import { CodedError, fileTrouble } from '../../base/index.ts'
+import { CodedError, commandLine, fileTrouble, LIMITS } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { Cli } from '../command.ts'
 import { readInvite, waiting } from '../commands/join.ts'
@@ -25,6 +24,7 @@ export interface SetupOptions {
   readonly nodeId?: string
   /** `false` for `--no-service`. */
   readonly service?: boolean
+  readonly detach?: true
 }
 
 interface Plan {
@@ -54,10 +54,37 @@ export async function startOrSetUp(
       got: '--new-key',
       accepts: '--join or --new as well, because there is no terminal to ask',
     })
-  const run = (): Promise<void> => startOrMake(cli, options, flags, foreground)
+  if (isAsked && !newKey && options.nodeId !== undefined) await refuseOtherName(cli, options.nodeId)
+  const run = (): Promise<void> =>
+    startOrMake(cli, options, flags, foreground).catch(async (thrown: unknown) => {
+      throw (await alreadyUp(cli, thrown)) ?? thrown
+    })
   if (!newKey && join === undefined) return run()
   const { leavesOwnMesh, withNewKey } = await import('./new-key.ts')
   return newKey || (await leavesOwnMesh(cli)) ? withNewKey(cli, run) : run()
+}
+
+async function refuseOtherName(cli: Cli, wanted: string): Promise<void> {
+  const { ownMachine } = await import('./new-key.ts')
+  // Whatever keeps the name from being read is reported by the start.
+  const name = (await ownMachine(cli).catch(() => undefined))?.nodeId
+  if (name !== undefined && name !== wanted.trim().toLowerCase())
+    throw new CodedError('node.named', { name, wanted })
+}
+
+/** The same error in the words of the usual cause. */
+async function alreadyUp(cli: Cli, thrown: unknown): Promise<CodedError | undefined> {
+  if (!(thrown instanceof CodedError) || thrown.code !== 'store.in_use') return undefined
+  const status = await cli.client.status().catch(() => undefined)
+  const populi = (word: string): string => `\`${commandLine(['populi', word, ...cli.meshWords])}\``
+  return (
+    status &&
+    CodedError.fromShape({
+      code: thrown.code,
+      message: `${status.nodeId} is already up (pid ${status.pid})`,
+      hint: `${populi('status')} shows its state, and ${populi('down')} stops it`,
+    })
+  )
 }
 
 async function startOrMake(
@@ -86,13 +113,20 @@ async function startOrMake(
   const tellNext = async (): Promise<void> => {
     if (isFirst) await cli.io.stdout.write(`\n${await nextMachine(cli, true)}`)
   }
-  if (options.service === false) return foreground(made.settings, tellNext)
+  // The log would bury the three words that the person has to read.
+  const isQuiet = isAsked && options.detach !== true && cli.io.env['POPULI_LOG_LEVEL'] === undefined
+  const settings = isQuiet ? { logLevel: 'error', ...made.settings } : made.settings
+  if (options.service === false) return foreground(settings, tellNext)
   try {
     return await introduce(cli, made, await cli.deps.service.install(cli.dataDir), isAsked)
   } catch (thrown) {
     if (!(thrown instanceof CodedError) || !NO_SERVICE.has(thrown.code)) throw thrown
-    await cli.say(`The node runs in the foreground and not as a service, because ${thrown.message}.\n`)
-    return foreground(made.settings, tellNext)
+    const detach = commandLine(['populi', 'up', '--detach', ...cli.meshWords])
+    await cli.say(
+      `The node runs in the foreground and not as a service, because ${thrown.message}.\n` +
+        `It ends with this terminal, and nothing starts it after a reboot. To run it in the background, press Ctrl-C and type \`${detach}\`.\n`,
+    )
+    return foreground(settings, tellNext)
   }
 }
 
@@ -180,8 +214,9 @@ async function inviteFrom(cli: Cli, source: string, at: string | undefined): Pro
   if (source === '-') return inviteFor(cli, await readInvite(cli.io), at)
   const path = absolutePath(cli.io, source)
   try {
-    return await readFile(path, 'utf8')
+    return (await import('../../node/text-files/index.ts')).readTextFile(path, LIMITS.writtenFileBytesMax)
   } catch (cause) {
+    if (cause instanceof CodedError) throw cause
     const invite = await inviteFor(cli, source, at)
     if (invite !== source) return invite
     const accepts = `three words, a file with an invite, or - for standard input (${fileTrouble(cause)})`

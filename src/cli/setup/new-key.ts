@@ -21,7 +21,7 @@ export async function leavesOwnMesh(cli: Cli): Promise<boolean> {
   }
 }
 
-async function ownMachine(
+export async function ownMachine(
   cli: Cli,
 ): Promise<{ readonly nodeId: string; readonly others: readonly string[] } | undefined> {
   try {

@@ -37,7 +37,7 @@ function fields(
 function machineLines(machine: MeshMachineView, { view }: Shown, look: Look): readonly Line[] {
   const { nodeId, status, lastSeenAgoMs, version, labels, addresses, driver, figures, trouble } = machine
   const tasks = view.tasks.filter(({ node, state }) => node === nodeId && state === 'running')
-  const seen = lastSeenAgoMs === undefined ? 'never seen' : `last seen ${ago(lastSeenAgoMs)}`
+  const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
   const faults = view.banners.filter(({ node }) => node === nodeId)
   return [
     [['bold', nodeId], isThere(machine) ? '' : `  ${seen}`],

@@ -212,7 +212,7 @@ export class Takeovers {
     const { core, authority } = this.mesh
     const { isUsable, isStopped: isNeeded } = this.copyState([])
     // Somebody was faster, or this node does not believe in the expulsions.
-    if (!isNeeded || !isUsable) throw new CodedError('authority.no_takeover', { peer: core.status.self })
+    if (!isNeeded || !isUsable) throw new CodedError('authority.no_takeover')
     const { voters } = core.status.configuration
     await this.until(() => !core.status.isInstalling)
     const index = this.startLog(order)
@@ -232,7 +232,7 @@ export class Takeovers {
       if (entry.kind === 'command') copy.apply(entry.index, entry.term, entry.data)
       else copy.skip(entry.index)
     }
-    if (copy.outdatedBy !== undefined) throw new CodedError('authority.no_takeover', { peer: self })
+    if (copy.outdatedBy !== undefined) throw new CodedError('authority.no_takeover')
     const index = takeoverIndex(core.status, now)
     const ttlMs = Math.max(waitMs, LIMITS.leaseTtlMsMin)
     const wait = waitMs === 0 ? undefined : { holder: self, ttlMs, grantedUnixMs: now }

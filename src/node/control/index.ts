@@ -32,10 +32,9 @@ export type { KeptRequest, KeptView } from './views/kept-view.ts'
 export type { LeaseView, RevokeRequest } from './views/lease-view.ts'
 export type { LendView } from './views/lend-view.ts'
 export type { ModelsView, ModelView } from './views/models-view.ts'
-export type { AuthorityView, NodeOrdersView, NodeView, StatusView } from './views/node-view.ts'
+export type { AuthorityView, BannerView, NodeOrdersView, NodeView, StatusView } from './views/node-view.ts'
 export type { OrderRequest, OrderView } from './views/order-view.ts'
 export type {
-  BannerView,
   MeshMachineView,
   MeshTaskView,
   OverviewView,

@@ -10,6 +10,7 @@ interface ExaminationInit extends Pick<CallBacksInit, 'firewall' | 'machine'> {
   readonly members: () => readonly MemberView[]
   readonly isTooOld: (peer: PeerId) => boolean
   readonly warnings: () => DoctorView['warnings']
+  readonly cautions: () => readonly string[]
   /** @returns the peer of this name. @throws CodedError `task.no_such_node` */
   readonly find: (name: string) => PeerId
 }
@@ -31,7 +32,13 @@ export class Examination {
       machine(),
       firewall(),
     ])
-    return { members: examined, machine: ownMachine, firewall: ownFirewall, warnings: warnings() }
+    return {
+      members: examined,
+      machine: ownMachine,
+      firewall: ownFirewall,
+      warnings: warnings(),
+      cautions: this.init.cautions(),
+    }
   }
 
   private async examineAll(

@@ -31,7 +31,7 @@ export async function askForPath(
   const body = await rpc.request(peer, METHODS.serve, encode(tree), SERVE_TIMEOUT_MS)
   const { name, isFolder, ...served } = decode(serveAnswer, body, 'address of a files process')
   const host = peer === transport.self ? LOOPBACK : transport.linkOf(peer)?.remoteAddress
-  if (host === undefined) throw new CodedError('net.peer_unreachable', { peer })
+  if (host === undefined) throw new CodedError('net.peer_unreachable', { peer: rpc.nameOf(peer) })
   const tunnelPort = peer === transport.self ? undefined : await tunnels?.portTo(peer)
   return { from: { ...served, hosts: [host], tunnelPort }, name, isFolder }
 }

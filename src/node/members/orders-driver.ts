@@ -209,13 +209,16 @@ export class OrdersDriver {
 
   /**
    * Like `give`; resolves when every connected peer has the order or has not answered for `patienceMs`.
-   * @returns the peers that have it.
+   * @returns the order, and the peers that have it.
    */
-  async giveToAll(wanted: NewOrder, patienceMs: number): Promise<readonly PeerId[]> {
+  async giveToAll(
+    wanted: NewOrder,
+    patienceMs: number,
+  ): Promise<{ order: Order; having: readonly PeerId[] }> {
     const having: PeerId[] = []
-    const { told } = await this.issue(wanted, (peer) => having.push(peer))
+    const { order, told } = await this.issue(wanted, (peer) => having.push(peer))
     await Promise.race([told, new Promise<void>((resolve) => this.init.scheduler.after(patienceMs, resolve))])
-    return [...having]
+    return { order, having: [...having] }
   }
 
   /** Legacy nodes have left, so the orders about them are removed. */

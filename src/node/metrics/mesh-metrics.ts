@@ -9,6 +9,7 @@ import { nameAmong } from '../../base/values/index.ts'
 import type { MetricsHandler } from '../../http/index.ts'
 import type { MemberView, Standing } from '../../membership/index.ts'
 import type { MetricsConfig } from '../config/index.ts'
+import type { BannerView } from '../control/views/node-view.ts'
 import type { Gpus } from '../devices/gpus.ts'
 import type { Rights } from '../roles/rights.ts'
 import { noSuchNode } from '../submitter/placing.ts'
@@ -16,6 +17,7 @@ import type { Rpc } from '../transport/rpc.ts'
 import { dcgmFamilies } from './dcgm-series.ts'
 import { gpuFamilies } from './gpu-series.ts'
 import { type MeshFigures, meshFamilies, nodeInfo } from './mesh-series.ts'
+import { problemFamilies } from './problem-series.ts'
 import { type RuleFigures, ruleFamilies } from './rule-series.ts'
 import { textOf } from './text-format.ts'
 
@@ -35,6 +37,7 @@ interface MeshMetricsInit {
   readonly isTooOld: (peer: PeerId) => boolean
   readonly figures: () => MeshFigures
   readonly rules: () => RuleFigures
+  readonly problems: () => Promise<readonly BannerView[]>
   readonly gpus: Pick<Gpus, 'facts' | 'tasksOn' | 'lastXids'>
 }
 
@@ -46,7 +49,7 @@ export class MeshMetrics implements MetricsHandler {
     this.init = init
     init.rpc.handle(METHOD, async (_from, body) => {
       decode(nothingSchema, body, 'question for the figures of a node')
-      return encode({ text: this.own() })
+      return encode({ text: await this.own() })
     })
   }
 
@@ -79,13 +82,15 @@ export class MeshMetrics implements MetricsHandler {
       .map(({ nodeId }) => nodeId)
   }
 
-  private own(): string {
+  private async own(): Promise<string> {
+    const problems = await this.init.problems()
     const { self, version, rights, figures, gpus, config } = this.init
     const { gpus: offered, look } = gpus.facts
     const info = { nodename: this.hostname, version, role: rights.role }
     const families = [
       nodeInfo(info),
       ...meshFamilies(figures()),
+      ...problemFamilies(problems),
       ...ruleFamilies(this.init.rules()),
       ...gpuFamilies(offered, (uuid) => gpus.tasksOn(uuid)),
     ]
@@ -101,7 +106,8 @@ export class MeshMetrics implements MetricsHandler {
 }
 
 /** The figures of a node that cannot answer, from its record. @throws CodedError `net.peer_unreachable` */
-function olderNode({ nodeId, peer, status, record }: MemberView): string {
-  if (status !== 'alive' && status !== 'suspect') throw new CodedError('net.peer_unreachable', { peer })
+function olderNode({ nodeId, status, record }: MemberView): string {
+  if (status !== 'alive' && status !== 'suspect')
+    throw new CodedError('net.peer_unreachable', { peer: nodeId })
   return textOf([nodeInfo({ version: record?.version })], { node: nodeId })
 }

@@ -3,14 +3,12 @@ import type { NodeId, UnixMs } from '../../base/index.ts'
 import { unixMs } from '../../base/index.ts'
 import type { NodeGpusView } from '../control/views/gpu-view.ts'
 import type { NodeView, StatusView } from '../control/views/node-view.ts'
-import type { OrderView } from '../control/views/order-view.ts'
 import type {
   MeshMachineView,
   MeshTaskView,
   OverviewPart,
   OverviewView,
 } from '../control/views/overview-view.ts'
-import { bannersOf } from './banners.ts'
 
 /** What is known of one machine from itself. */
 export interface Told {
@@ -23,21 +21,20 @@ export interface Told {
 interface Known {
   readonly now: UnixMs
   readonly self: NodeId
-  readonly status: Pick<StatusView, 'authority' | 'warnings'>
+  readonly status: Pick<StatusView, 'authority' | 'problems'>
   readonly nodes: readonly NodeView[]
   /** As the records of the machines list them. */
   readonly gpus: readonly NodeGpusView[]
-  readonly orders: readonly OrderView[]
   readonly told: ReadonlyMap<string, Told>
 }
 
 export function assemble(known: Known): OverviewView {
-  const { now, self, status, orders } = known
+  const { now, self, status } = known
   const machines = known.nodes.map((node) => machineOf(node, known))
   return {
     ...{ node: self, atUnixMs: now, authority: status.authority, machines },
     ...tasksOf(known),
-    banners: bannersOf({ now, status, machines, orders }),
+    banners: status.problems ?? [],
   }
 }
 

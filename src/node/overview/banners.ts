@@ -1,26 +1,36 @@
 /**
- * What is wrong in the mesh now, and what a person can do about it. It is computed from the present facts each time, so a banner
+ * What is wrong in the mesh now, and what a person can do about it: the one judgement that `doctor`, `status`, `top`, the page
+ * and the metrics show. It needs no answer of another machine, and is computed from the present facts each time, so a banner
  * is gone as soon as it is no longer true. Faults and remedies are the sentences of the registries, which other commands use, too.
  */
 import { CodedError, REASONS, type Reason } from '../../base/index.ts'
 import { durationText } from '../../base/values/index.ts'
-import type { StatusView } from '../control/views/node-view.ts'
+import type { GpuView } from '../control/views/gpu-view.ts'
+import type { BannerView, NodeView, StatusView } from '../control/views/node-view.ts'
 import type { OrderView } from '../control/views/order-view.ts'
-import type { BannerView, MeshMachineView } from '../control/views/overview-view.ts'
+import type { ScheduleView } from '../control/views/schedule-view.ts'
 
 /** An order reaches a connected node within a second. */
 const CONFIRMED_WITHIN_MS = 10_000
+
+/** A machine that restarts or a leader that changes delays a run by less. */
+const OVERDUE_MS = 10 * 60_000
+
+type MeshMachineView = NodeView & { readonly gpus: readonly GpuView[] }
 
 interface MeshFacts {
   readonly now: number
   readonly status: Pick<StatusView, 'authority' | 'warnings'>
   readonly machines: readonly MeshMachineView[]
   readonly orders: readonly Pick<OrderView, 'node' | 'givenUnixMs'>[]
+  readonly schedules: readonly ScheduleView[]
+  readonly isRollingOut: boolean
 }
 
 type About = Pick<BannerView, 'node' | 'subject'>
 
-export function bannersOf({ now, status, machines, orders }: MeshFacts): readonly BannerView[] {
+export function bannersOf(facts: MeshFacts): readonly BannerView[] {
+  const { now, status, machines, orders } = facts
   const warnings = (status.warnings ?? []).map((fault) => {
     return { code: 'warning', node: undefined, subject: undefined, fault, remedy: undefined }
   })
@@ -32,13 +42,20 @@ export function bannersOf({ now, status, machines, orders }: MeshFacts): readonl
     ...machines
       .filter(isThere)
       .flatMap((machine) => [
+        ...orderBanners(machine),
         ...gpuBanners(machine),
+        ...blockedGpuBanners(machine),
         ...linkBanners(machine),
         ...(machine.orders.isFollowed || isNew(machine.nodeId)
           ? []
           : [banner('order_unconfirmed', { node: machine.nodeId, subject: undefined })]),
         ...clockBanners(machine),
       ]),
+    ...(facts.isRollingOut ? [ofError(new CodedError('problem.rollout'))] : []),
+    ...facts.schedules.flatMap((schedule) => {
+      const error = troubleOf(schedule, now)
+      return error === undefined ? [] : { ...ofError(error), schedule: schedule.name }
+    }),
   ]
 }
 
@@ -71,6 +88,49 @@ function gpuBanners({ nodeId: node, gpus, gpusWithheld }: MeshMachineView): read
   return [...faulty, ...unlisted.map(({ reason }) => ({ name: undefined, reason }))].flatMap(
     ({ name: subject, reason }) => (isReason(reason) ? [banner(reason, { node, subject })] : []),
   )
+}
+
+function orderBanners({ nodeId: node, orders }: MeshMachineView): readonly BannerView[] {
+  if (orders.retired) return []
+  const codes = [
+    ...(orders.quarantined ? (['problem.quarantine'] as const) : []),
+    ...(orders.maintenance && orders.maintenanceUntilUnixMs === undefined
+      ? (['problem.maintenance'] as const)
+      : []),
+  ]
+  return codes.map((code) => ({ ...ofError(new CodedError(code, { node })), node }))
+}
+
+/** A game or a training is the owner at work. A small program is more often a daemon that nobody thinks of. */
+function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly BannerView[] {
+  return gpus.flatMap(({ name: subject, heldBy = '', isHolderSmall }) => {
+    const [, pid, program = 'without a name'] = /^(\d+)(?: (.+))?$/.exec(heldBy) ?? []
+    if (isHolderSmall !== true || pid === undefined) return []
+    return { ...ofError(new CodedError('problem.gpu_blocked', { node, pid, program })), node, subject }
+  })
+}
+
+function troubleOf(schedule: ScheduleView, now: number): CodedError | undefined {
+  const { name, author, paused, machines, obstacle, dueSinceUnixMs = now, runs } = schedule
+  if (paused) return undefined
+  if (schedule.isOrphaned === true) return new CodedError('problem.schedule_orphaned', { name, author })
+  const isOverdue = now - dueSinceUnixMs > OVERDUE_MS && runs[0]?.state !== 'running'
+  if (obstacle !== undefined && (machines.length === 0 || isOverdue))
+    return new CodedError('problem.schedule_stuck', { name, why: obstacle })
+  const ended = runs.filter(({ state }) => state === 'completed' || state === 'failed' || state === 'missed')
+  const bad = ended.slice(
+    0,
+    [...ended, { state: 'completed' }].findIndex(({ state }) => state === 'completed'),
+  )
+  const [last] = bad
+  // A run that takes longer than the time between two due times misses some, and a missed time may be made up for.
+  if (last === undefined || (last.state === 'missed' && bad.length === 1 && runs[0] !== last))
+    return undefined
+  const times = bad.reduce((sum, { times: some = 1 }) => sum + some, 0)
+  const why = last.exitCode ? `exit code ${last.exitCode}` : (last.error ?? last.signal ?? last.reason)
+  const result = `has ${last.state === 'missed' ? 'missed' : 'failed in'} its last run${why === undefined ? '' : ` (${why})`}`
+  const before = times === 1 ? '' : `, and none of the last ${times} has completed`
+  return new CodedError('problem.schedule_failing', { name, result: result + before })
 }
 
 const isReason = (code: string | undefined): code is Reason =>

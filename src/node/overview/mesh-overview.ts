@@ -91,13 +91,13 @@ export class MeshOverview {
     })
   }
 
-  async look(control: Pick<NodeControl, 'status' | 'nodes' | 'orders'>): Promise<OverviewView> {
+  async look(control: Pick<NodeControl, 'status' | 'nodes'>): Promise<OverviewView> {
     const { node, gpus, clock, self } = this.init
     const [status, nodes] = await Promise.all([control.status(), control.nodes(), this.ask()])
     const members = node.membership.members()
     const told = new Map(members.map((member) => [member.nodeId as string, this.toldBy(member)]))
     return assemble({
-      ...{ now: clock.wall(), self: self.nodeId, status, nodes, told, orders: control.orders() },
+      ...{ now: clock.wall(), self: self.nodeId, status, nodes, told },
       gpus: gpusOfMesh(members, gpus.facts),
     })
   }

@@ -55,10 +55,15 @@ export function figuresOfTask(record: TaskRecord, self: NodeId): Figures {
   const figures = { ...NO_FIGURES, owner: violationOf(record, self) }
   const tally = (hasFailed: boolean): Tally =>
     state === 'cancelled' || attempts === 0 ? NONE : { ended: 1, failed: Number(hasFailed) }
-  if (offersToOthers(record, self).length === 0) return { ...figures, home: tally(state === 'failed') }
-  const remote = tally(state === 'failed' || history.some((change) => change.state === 'fallback'))
+  const hasFailed = state === 'failed' && !isFaultOfCommand(record)
+  if (offersToOthers(record, self).length === 0) return { ...figures, home: tally(hasFailed) }
+  const remote = tally(hasFailed || history.some((change) => change.state === 'fallback'))
   return { ...figures, remote, cancelsMs: cancelsOf(record) }
 }
+
+/** An exit code and a missing program say nothing about the mesh. */
+const isFaultOfCommand = ({ outcome }: TaskRecord): boolean =>
+  outcome?.cause === 'exited' || outcome?.cause === 'spawn-failed'
 
 function violationOf(record: TaskRecord, self: NodeId): string | undefined {
   const { taskId, finalResults, fallback, on = self, attempt } = record

@@ -61,6 +61,10 @@ export class Rollout {
     })
   }
 
+  get isUnderWay(): boolean {
+    return this.stages.canary !== undefined
+  }
+
   /** @throws CodedError `rollout.*`, `input.invalid` */
   async ask(request: RolloutRequest): Promise<RolloutView> {
     const around = await this.init.surroundings()

@@ -1,12 +1,12 @@
 /** The stages of the newest rollout with their figures. They are one value of the store. */
 import { z } from 'zod'
-import { LIMITS, type Logger, toCodedError } from '../../base/index.ts'
+import { type Clock, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import { fromJson, toJson } from '../control/json.ts'
 import { list, number, optional, text } from '../control/views/fields.ts'
 import { type Canary, canarySchema } from '../control/views/rollout-view.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import { type Figures, figuresSchema, joined } from './figures.ts'
+import { type Figures, figuresSchema, joined, NO_FIGURES } from './figures.ts'
 
 const KEY = 'rollout'
 /** Figures change with every task, and are written together after this time. */
@@ -25,6 +25,7 @@ const stateSchema = z.object({ past: list(stageSchema), present: optional(stageS
 
 export interface StagesInit {
   readonly meta: MetaStore
+  readonly clock: Pick<Clock, 'wall'>
   readonly scheduler: Scheduler
   readonly logger: Logger
 }
@@ -37,8 +38,22 @@ export class Stages {
 
   constructor(init: StagesInit) {
     this.init = init
-    const saved = init.meta.get(KEY)
-    this.state = saved ? fromJson(stateSchema, Buffer.from(saved).toString(), 'saved rollout') : { past: [] }
+    this.state = this.load()
+  }
+
+  /** The safe side is a stage without any task. It shows as a problem until the owner ends it or starts again. */
+  private load(): z.infer<typeof stateSchema> {
+    const saved = this.init.meta.get(KEY)
+    try {
+      return saved ? fromJson(stateSchema, Buffer.from(saved).toString(), 'saved rollout') : { past: [] }
+    } catch (thrown) {
+      this.init.logger.warn(
+        { err: toCodedError(thrown) },
+        'the saved rollout cannot be read, so no task goes to another machine',
+      )
+      const canary = { sessions: [], share: 0, channels: [] }
+      return { past: [], present: { canary, sinceUnixMs: this.init.clock.wall(), figures: NO_FIGURES } }
+    }
   }
 
   /** `undefined` while no rollout is under way. */

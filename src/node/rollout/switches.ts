@@ -108,7 +108,9 @@ export class Switches {
     this.on = new Set(SWITCH_NAMES.filter((name) => this.causes(name).length === 0))
     config.isScored = this.isOn('scoring')
     Object.assign(config.remote, settings.remote)
-    if (this.commands('remote').length > 0 || !this.isOn('mesh'))
+    const [switchedOffBecause] = this.commands('remote')
+    Object.assign(config.remote, { switchedOffBecause })
+    if (switchedOffBecause !== undefined || !this.isOn('mesh'))
       Object.assign(config.remote, { remoteExecute: false, lends: false, because: this.causes('remote') })
   }
 

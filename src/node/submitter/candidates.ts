@@ -45,6 +45,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       isOutdated: record !== undefined && mesh.isOutdated(peer),
       isSubmitter: mesh.isSubmitter(peer),
       remoteExecute: record?.remote_execute === true,
+      isRemoteOff: record?.remote_off === true,
       runningTasks: self ? mesh.runningHere : (record?.running_tasks ?? 0),
       commandBytesMax:
         self || knowsFeature(record, 'large_commands') ? LIMITS.commandBytesMax : LIMITS.commandBytesOldMax,

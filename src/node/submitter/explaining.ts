@@ -21,7 +21,7 @@ export function stateText(record: TaskRecord): string {
         return `waits until the earlier tasks of the session "${record.demand.session}" have ended`
       return (
         holdOf(record)?.detail ??
-        `waits until a node has room for it (${history.at(-1)?.detail ?? 'it was submitted just now'})`
+        `waits until a node can take it (${history.at(-1)?.detail ?? 'it was submitted just now'})`
       )
     case 'placing':
       return 'is being placed: the submitter is choosing a node'

@@ -119,7 +119,7 @@ export class PlacementQueue {
     const before = takesTurns(record) ? heldBack(this.records()).get(record.taskId) : undefined
     const mayWait = record.demand.noWait !== true || before !== undefined || hold !== undefined
     if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
-      const missing = missingSwitches(task, candidates, policy)
+      const missing = missingSwitches(task, candidates, policy, this.init.config.remote.switchedOffBecause)
       const detail = [explain(place(task, candidates, policy)), missing ?? []].flat().join('\n')
       return { type: 'unplaceable', reason: choice.reason, detail }
     }
@@ -140,7 +140,7 @@ export class PlacementQueue {
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
     const event = eventOf(choice)
     if (event.type !== 'placed' || choice.reason !== 'local_queue_default') return event
-    const missing = missingSwitches(task, candidates, policy)
+    const missing = missingSwitches(task, candidates, policy, this.init.config.remote.switchedOffBecause)
     return { ...event, detail: missing && `runs here, because ${missing}` }
   }
 

@@ -59,6 +59,8 @@ export class Rpc {
   private readonly pending = new Map<number, Pending>()
   private readonly serving = new Map<PeerId, number>()
   private nextId = 1
+  /** The name of a machine in errors. */
+  nameOf: (peer: PeerId) => string = String
 
   constructor(transport: Transport, scheduler: Scheduler, logger: Logger, rights: Guard = FULL_RIGHTS) {
     this.transport = transport
@@ -90,7 +92,8 @@ export class Rpc {
     const refusal = this.rights.refusalHere('request', method)
     if (refusal !== undefined) return Promise.reject(refusal)
     return new Promise((resolve, reject) => {
-      if (this.pending.size >= LIMITS.rpcPendingMax) return reject(new CodedError('net.queue_full', { peer }))
+      if (this.pending.size >= LIMITS.rpcPendingMax)
+        return reject(new CodedError('net.queue_full', { peer: this.nameOf(peer) }))
       const id = this.nextId++
       const failed = (error: CodedError): void => this.settle(peer, id)?.reject(error)
       const cancelTimer = this.scheduler.after(timeoutMs, () => {
@@ -98,10 +101,11 @@ export class Rpc {
         reject(new CodedError('operation.timeout', { what: method, ms: timeoutMs }))
       })
       this.pending.set(id, { peer, resolve, reject, cancelTimer })
-      const unreachable = (): void => failed(new CodedError('net.peer_unreachable', { peer }))
+      const unreachable = (): void =>
+        failed(new CodedError('net.peer_unreachable', { peer: this.nameOf(peer) }))
       const frame = encode({ kind: 'request', id, method, body })
       const sent = this.demand.send(peer, frame, DEMAND_PATIENCE_MS, unreachable)
-      if (sent === 'full') failed(new CodedError('net.queue_full', { peer }))
+      if (sent === 'full') failed(new CodedError('net.queue_full', { peer: this.nameOf(peer) }))
       else if (sent === 'disconnected') unreachable()
     })
   }
@@ -155,7 +159,7 @@ export class Rpc {
     if (refusal !== undefined) throw refusal
     const serving = this.serving.get(from) ?? 0
     if (serving >= LIMITS.rpcServingPerPeerMax)
-      throw new CodedError('net.queue_full', { peer: this.transport.self })
+      throw new CodedError('net.queue_full', { peer: this.nameOf(this.transport.self) })
     this.serving.set(from, serving + 1)
     try {
       return await handler(from, body)
@@ -177,7 +181,8 @@ export class Rpc {
 
   private failAll(peer: PeerId): void {
     for (const [id, pending] of [...this.pending]) {
-      if (pending.peer === peer) this.settle(peer, id)?.reject(new CodedError('net.disconnected', { peer }))
+      if (pending.peer === peer)
+        this.settle(peer, id)?.reject(new CodedError('net.disconnected', { peer: this.nameOf(peer) }))
     }
   }
 }

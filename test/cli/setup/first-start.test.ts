@@ -171,7 +171,9 @@ test.each([
   expect(code).toBe(0)
   expect(out).toContain('type these three words:\n\n  tiger maple canoe\n')
   expect(err).toContain(`The node runs in the foreground and not as a service, because ${refusal.message}.\n`)
-  expect(start).toHaveBeenLastCalledWith({ dataDir: '/d', flags: { facadeLegacy: false, lend: false } })
+  expect(err).toMatch(/nothing starts it after a reboot.*`populi up --detach/)
+  const flags = { facadeLegacy: false, lend: false, logLevel: 'error' }
+  expect(start).toHaveBeenLastCalledWith({ dataDir: '/d', flags })
 })
 
 test('under sudo, nothing is made', async () => {

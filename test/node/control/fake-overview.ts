@@ -113,7 +113,7 @@ export const OVERVIEW: OverviewView = {
     }),
     meshTask('84', 'render scene 7', {
       ...{ state: 'queued', node: undefined, leaseId: undefined, reason: undefined },
-      now: 'waits until a node has room for it (attic: a GPU of the node is in quarantine because of errors)',
+      now: 'waits until a node can take it (attic: a GPU of the node is in quarantine because of errors)',
       waits: {
         ahead: 0,
         places: [

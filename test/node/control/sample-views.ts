@@ -245,7 +245,7 @@ export const DETAIL: TaskDetailView = {
 }
 
 export const EXPLANATION: ExplanationView = {
-  now: 'waits until a node has room for it (attic: a GPU of the node has too little free memory)',
+  now: 'waits until a node can take it (attic: a GPU of the node has too little free memory)',
   ahead: 2,
   surface: 'none',
   node: undefined,

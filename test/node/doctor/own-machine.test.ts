@@ -49,6 +49,12 @@ test('Tailscale tells which machines it reaches through a relay, and when its ke
   })
 })
 
+test('Tailscale waits for a login, and a relay of the own tailnet is no detour', async () => {
+  const peers = { near: { ...PEERS.relayed, PeerRelay: '100.64.0.9:7777:vni:1' } }
+  const path = await tailscaled(JSON.stringify({ BackendState: 'NeedsLogin', Peer: peers }))
+  expect(await askTailscale(path)).toMatchObject({ state: 'NeedsLogin', relayed: [] })
+})
+
 test.each(['{"BackendState":"Stopped"}', '{"BackendState":', '[]'])(
   'Tailscale answers %s: nothing is known of it',
   async (answer) => {

@@ -28,6 +28,7 @@ class Mesh {
   node(name: string, members: readonly MemberView[], more: Partial<MeshFigures> = {}, isAdmin = true) {
     const refusal = new CodedError('role.not_allowed', { node: name, role: 'worker', needed: 'admin' })
     return new MeshMetrics({
+      problems: async () => [],
       rules: () => NO_REACTIONS,
       self: { peerId: name as PeerId, nodeId: nodeId(name) },
       version: '0.3.0',

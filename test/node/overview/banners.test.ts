@@ -9,6 +9,8 @@ const NOW = 1_000_000
 
 const codes = (machines: readonly MeshMachineView[], status: Partial<StatusView> = {}, givenUnixMs = 0) =>
   bannersOf({
+    schedules: [],
+    isRollingOut: false,
     ...{ now: NOW, status: { ...STATUS, ...status }, machines },
     orders: [{ node: nodeId('attic'), givenUnixMs: unixMs(givenUnixMs) }],
   }).map(({ code, node, subject }) => [code, node, subject].filter((part) => part !== undefined).join(' '))
@@ -70,6 +72,8 @@ it('an order that was given just now is on its way', () => {
 it('a missing leader and the warnings of `populi status` come first, in the same words', () => {
   const authority = { ...STATUS.authority, leader: undefined, voters: [nodeId('attic')] }
   const found = bannersOf({
+    schedules: [],
+    isRollingOut: false,
     ...{ now: NOW, status: { authority, warnings: ['nas has lost its log'] }, orders: [] },
     machines: [machine('attic', { clockAheadMs: 9000 })],
   })
@@ -82,6 +86,13 @@ it('a missing leader and the warnings of `populi status` come first, in the same
 it('a leader that is missing because most voters are away names them', () => {
   const authority = { ...STATUS.authority, leader: undefined, voters: [nodeId('attic'), nodeId('nas')] }
   const machines = [machine('attic'), machine('nas', { status: 'dead' })]
-  const [found] = bannersOf({ now: NOW, status: { authority }, machines, orders: [] })
+  const [found] = bannersOf({
+    schedules: [],
+    isRollingOut: false,
+    now: NOW,
+    status: { authority },
+    machines,
+    orders: [],
+  })
   expect(found).toMatchObject({ code: 'authority.voters_missing', fault: expect.stringContaining('nas') })
 })

@@ -49,6 +49,7 @@ function controlOf(name: string): NodeControl {
   return new LocalControl({
     ...{ ...own, overview: new MeshOverview(own), book, config: TEST_CONFIG, version: 'x', dataDir: '/data' },
     ...{ facadeUrls: () => [], peerAddresses: () => [], devices: { withheld: () => [] } },
+    ...{ rollout: { isUnderWay: false }, seenBefore: () => undefined },
     ...{ warnings: () => [], longMessages: { areLostTo: () => false } },
   } as unknown as ConstructorParameters<typeof LocalControl>[0])
 }

@@ -104,6 +104,14 @@ it('failures: remote tasks are compared with those at home', async () => {
   expect(await verdict('failures')).toBe('go')
 })
 
+it('failures: those of the command itself do not count', async () => {
+  const { tasks, run, verdict } = await switchScene()
+  await run(17)
+  for (const _ of [1, 2, 3])
+    expect(await tasks.finish(tasks.submit(['fail', '10']))).toMatchObject({ state: 'failed' })
+  expect(await verdict('failures')).toBe('go')
+})
+
 it('traces: the events of a task are lost', async () => {
   const { mesh, run, verdict } = await switchScene()
   await run(1, { on: 'a' })

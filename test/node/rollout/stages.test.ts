@@ -90,3 +90,12 @@ it('3 machines: a lost worker leaves the rollout on, and a forced lease takes it
   await restart('a')
   expect([whereOn(), await verdict('owner')]).toEqual(['bc', 'no_go'])
 })
+
+it('3 machines: a saved rollout that cannot be read keeps tasks at home until it is ended', async () => {
+  const { mesh, at, run, restart } = await switchScene()
+  await mesh.get('a').meta.put('rollout', Buffer.from('{"past":7}'))
+  await restart('a')
+  expect(await run(1)).toMatchObject([{ attempt: { nodeId: 'a' } }])
+  await at.a.rollout.ask({ does: 'end' })
+  expect(await run(1, { on: 'b' })).toMatchObject([{ state: 'completed' }])
+})

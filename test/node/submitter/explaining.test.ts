@@ -6,7 +6,7 @@ import { newAttempt } from '../../../src/task/task-record.ts'
 import { newRecord, WORKER } from '../../task/support.ts'
 
 const SENTENCES: Readonly<Record<(typeof TASK_STATES)[number], string>> = {
-  queued: 'waits until a node has room for it (it was submitted just now)',
+  queued: 'waits until a node can take it (it was submitted just now)',
   placing: 'is being placed: the submitter is choosing a node',
   leasing:
     'waits until the lease authority leases it to attic: the worker stopped answering while it had the task',

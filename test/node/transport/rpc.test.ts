@@ -107,3 +107,12 @@ describe('requests between two nodes', () => {
     })
   })
 })
+
+it('an error names the machine and not its peer id', async () => {
+  const { left, asking, serving } = pair()
+  asking.nameOf = () => 'attic'
+  serving.handle(method('hang'), never)
+  const lost = asking.request(B, method('hang'), BODY, 1000)
+  left.disconnect(B)
+  await expect(lost).rejects.toThrow('attic')
+})

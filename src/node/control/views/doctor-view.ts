@@ -35,6 +35,8 @@ export const callBackSchema = z.object({
 export type CallBackView = z.infer<typeof callBackSchema>
 
 const tailscale = z.object({
+  /** Absent while it is connected, or the owner has switched it off. */
+  state: optional(short),
   keyExpiresUnixMs: optional(number),
   /** Tailscale has no direct way to these addresses, and sends everything through its own relay. */
   relayed: z
@@ -85,5 +87,7 @@ export const doctorSchema = z.object({
   firewall: optional(firewall),
   /** What `populi status` warns of, with a code for each. */
   warnings: list(z.object({ code: text, message: text, hint: text })),
+  /** Settings that are less safe than those of a new machine, and work as they always did. */
+  cautions: optional(list(text)),
 })
 export type DoctorView = z.infer<typeof doctorSchema>

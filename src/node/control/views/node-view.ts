@@ -47,6 +47,19 @@ export const authoritySchema = z.object({
 })
 export type AuthorityView = z.infer<typeof authoritySchema>
 
+/** Something that is wrong now and that a person can fix. It is gone as soon as it is no longer true. */
+export const bannerSchema = z.object({
+  /** A code of the reason vocabulary or of an error; `warning` for those of `populi status`. */
+  code: text,
+  node: absent(nodeIdField),
+  /** The device, the path or the clock that it is about. */
+  subject: absent(text),
+  schedule: optional(text),
+  fault: text,
+  remedy: absent(text),
+})
+export type BannerView = z.infer<typeof bannerSchema>
+
 export const statusSchema = z.object({
   nodeId: nodeIdField,
   peerId: peerIdField,
@@ -72,6 +85,8 @@ export const statusSchema = z.object({
   clocksApart: list(z.object({ node: nodeIdField, aheadMs: number })).optional(),
   /** Warnings for the owner, in whole sentences that say what to do. */
   warnings: optional(list(text)),
+  /** Everything that is wrong in the mesh, the warnings included. Absent when a node before 0.3 answers. */
+  problems: optional(list(bannerSchema)),
 })
 export type StatusView = z.infer<typeof statusSchema>
 

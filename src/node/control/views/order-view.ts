@@ -17,6 +17,9 @@ export const orderSchema = z.object({
   issuer: nodeIdField,
   /** By the clock that was furthest ahead when the order was given. */
   givenUnixMs: unixMsField,
+  /** In the answer to a new order: the other machines that have confirmed it, and those that have not. */
+  confirmed: list(nodeIdField).optional(),
+  unconfirmed: list(nodeIdField).optional(),
 })
 export type OrderView = z.infer<typeof orderSchema>
 

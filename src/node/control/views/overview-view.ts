@@ -13,7 +13,7 @@ import {
   unixMsField,
 } from './fields.ts'
 import { gpuSchema, nodeGpusSchema } from './gpu-view.ts'
-import { authoritySchema, nodeSchema } from './node-view.ts'
+import { authoritySchema, bannerSchema, nodeSchema } from './node-view.ts'
 import { taskState } from './task-view.ts'
 
 /** Means of whole minutes, the oldest first; the last one is the current minute. Absent: the device slept, or the node was off. */
@@ -101,18 +101,6 @@ const meshTaskSchema = z.object({
   sinceUnixMs: unixMsField,
 })
 export type MeshTaskView = z.infer<typeof meshTaskSchema>
-
-/** Something that is wrong now and that a person can mend. It is gone as soon as it is no longer true. */
-const bannerSchema = z.object({
-  /** A code of the reason vocabulary or of an error; `warning` for those of `populi status`. */
-  code: text,
-  node: absent(nodeIdField),
-  /** The device, the path or the clock that it is about. */
-  subject: absent(text),
-  fault: text,
-  remedy: absent(text),
-})
-export type BannerView = z.infer<typeof bannerSchema>
 
 export const overviewSchema = z.object({
   /** The node that answers. */

@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest'
+import { seenBefore } from '../../../src/node/events/last-seen.ts'
+
+test('the events of earlier runs tell when a machine was last there', () => {
+  const events = [
+    ['member:alive', 'laptop'],
+    ['member:alive', 'nas'],
+    ['member:dead', 'laptop'],
+    ['node:stopped', 'desk'],
+    ['node:started', 'desk'],
+    ['member:alive', 'attic'],
+  ].map(([type, node], atUnixMs) => ({ type, node, atUnixMs }))
+  expect(['laptop', 'nas', 'box'].map(seenBefore({ query: () => events as never }))).toEqual([
+    2,
+    3,
+    undefined,
+  ])
+})
