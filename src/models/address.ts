@@ -66,7 +66,10 @@ export class ModelAddress {
     if (method === 'OPTIONS') return void response.writeHead(204).end()
     // `ollama run` tries to download a model that it did not find, and shows only the error of that.
     if (method === 'POST' && path === '/api/pull')
-      await this.read(exchange, '/api/show', async ({ model = '' }) => void (await this.one(model)))
+      await this.read(exchange, '/api/show', async ({ model = '' }) => {
+        if ((await this.one(model)).ollamaVersion === undefined)
+          throw new CodedError('models.needs_ollama', { model, path: 'the command `ollama`' })
+      })
     const answer = method === 'GET' || method === 'HEAD' ? await this.pageAt(path) : undefined
     if (answer === undefined)
       throw new CodedError('models.no_route', { route: shownText(`${method} ${path}`) })

@@ -49,16 +49,15 @@ describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () =
     folder = await mkdtemp(join(tmpdir(), 'populi-servers-'))
     python = llamaCppPython(folder)
     await Promise.all([startOn('desk', 2), startOn('laptop', 3), python.start()])
-    await writeFile(join(folder, 'key'), 'sesame\r\n')
+    await writeFile(join(folder, 'desk.key'), 'sesame\r\n')
     mesh = await TestMesh.form(['laptop', 'desk'], (name) => ({
       ...modelsEnv(
         ...(servers[name] ?? []).map((server) => server.url),
         ...(name === 'desk' ? [python.url] : []),
       ),
       POPULI_MODELS_SHARE: 'on',
-      ...(name === 'desk' && {
-        POPULI_MODELS_KEY_FILES: `${servers['desk']?.[1]?.port}=${join(folder, 'key')}`,
-      }),
+      POPULI_MODELS_ALIASES: 'vectors=mine@desk,tiny@laptop',
+      POPULI_MODELS_KEY_FILES: `${servers[name]?.[1]?.port}=${join(folder, `${name}.key`)}`,
     }))
     url = await addressOf(laptop())
     const places = { desk: 'loaded', laptop: 'model_server_down' }
@@ -79,7 +78,11 @@ describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () =
   it('a server with a key answers if its node has the key, and is reported if not', async () => {
     expect(await answerer(chat(url, 'plain'))).toBe('desk')
     expect(await answerer(chat(url, 'plain@laptop'))).toMatch(/^503 .*asks for an API key/)
-    expect(JSON.stringify(await modelsOf(laptop()))).not.toContain('sesame')
+    expect(await laptop().cli(['status'])).toContain('laptop.key cannot be read')
+    await writeFile(join(folder, 'laptop.key'), 'barley')
+    const view = JSON.stringify(await modelsOf(laptop()))
+    expect(view).toContain('it refuses the API key in')
+    expect(view).not.toMatch(/sesame|barley/)
   })
 
   it('every name of a model is found', async () => {
@@ -120,6 +123,8 @@ describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () =
       .poll(() => placesOf(laptop(), 'mine'), PATIENT)
       .toEqual({ desk: 'on_disk', laptop: 'on_disk' })
     await expect(ollamaSays(folder, url, 'run', 'mien', 'hello')).rejects.toThrow('offers the model "mien')
+    await expect(ollamaSays(folder, url, 'run', 'plain', 'hello')).rejects.toThrow('another kind of server')
+    await expect(laptop().cli(['explain', 'mien'])).rejects.toThrow('the models are: ')
   })
 
   it('a list of models during a stream of llama_cpp.server does not end the stream', async () => {
@@ -127,5 +132,12 @@ describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () =
     const text = answer.text()
     await modelsOf(laptop())
     expect(await text).toContain('"finish_reason": "length"')
+  })
+
+  it('an alias does not fall back to the vectors of another model', async () => {
+    await laptop().cli(['admin', 'quarantine', 'desk'])
+    expect(await answerer(chat(url, 'vectors'))).toBe('laptop')
+    const answer = await answerer(post('/v1/embeddings', { model: 'vectors', input: 'a' }))
+    expect(answer).toMatch(/^503 .*vectors would not match/)
   })
 })

@@ -188,7 +188,7 @@ it('when the owner stops sharing, answers end and no request arrives any more', 
   const { answer } = await begun('big')
   const before = far.asked.length
   await desk.cli(['models', 'share', 'off'])
-  expect(await answer.text()).toContain('"error"')
+  expect(await answer.text()).toMatch(/"error".*has stopped sharing/)
   expect(await answerer(chat(url, 'big'))).toMatch(/^(404|502) /)
   await expect.poll(() => placesOf(laptop, 'big'), PATIENT).toEqual({})
   expect(far.asked.length).toBe(before)

@@ -7,7 +7,7 @@ export const MODELS_ERRORS = {
     'no machine that can be reached offers the model "{model}"; the models are: {known}',
     404,
     3,
-    'run `populi models share on` on the machine that has it, and check with `populi models`',
+    'check the name; if it is right, run `populi models share on` on the machine that has it, which also says what is wrong there',
   ),
   'models.unavailable': entry(
     'no server can answer for {model} now ({why})',

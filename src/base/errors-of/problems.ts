@@ -24,7 +24,7 @@ export const PROBLEM_ERRORS = {
     'the small program {program} (pid {pid}) keeps all tasks from this GPU',
     503,
     1,
-    'if it is no work of yours, end it, or add "{program}" to `gpu.ignorePrograms` in populi.toml on {node} and restart the node there',
+    'if it is no work of yours, end it; to let tasks run beside every program with this name, add "{program}" to `gpu.ignorePrograms` in populi.toml on {node} and restart the node there',
   ),
   'problem.schedule_failing': entry(
     'the schedule {name} {result}',

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { taskId } from '../../base/index.ts'
+import { CodedError, taskId, toCodedError } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { renderModelChoice } from '../render/models.ts'
@@ -17,10 +17,15 @@ export function addExplain(cli: Cli, program: Command): void {
       examples: ['populi explain 4711', 'populi explain qwen3:14b'],
     },
     async (_, [id = '']) => {
-      // A word that names no model is reported as a wrong id.
+      // Without an address for models, a word is reported as a wrong id.
       const models = /^\d*$/.test(id)
         ? undefined
-        : await cli.client.models({ model: id }).catch(() => undefined)
+        : await cli.client.models({ model: id }).catch((thrown: unknown) => {
+            if (toCodedError(thrown).code !== 'models.unknown') return undefined
+            const { message } = toCodedError(thrown)
+            const accepts = `the id of a task or the name of a model, but ${message}`
+            throw new CodedError('input.invalid', { field: 'task id', got: id, accepts })
+          })
       if (models !== undefined) return cli.answer(models, (view) => renderModelChoice(view, cli.look))
       await cli.answer(await cli.client.explain(taskId(id)), (view) => {
         const ahead = view.ahead ?? 0

@@ -12,7 +12,7 @@ export {
 } from './load-config.ts'
 export type { ModelsConfig } from './models-settings.ts'
 export type { OtelConfig } from './otel-settings.ts'
-export { loadModelsToken, loadSecrets, loadServerKeys, secretFiles } from './secrets.ts'
+export { loadModelsToken, loadSecrets, readServerKey, secretFiles } from './secrets.ts'
 export { SETTINGS } from './settings.ts'
 export { PORT_WORD, type StartedModel } from './started-model.ts'
 export { PRESETS } from './timings.ts'

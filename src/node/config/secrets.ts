@@ -66,22 +66,15 @@ export function loadSecrets(env: Readonly<Record<string, string | undefined>>): 
 export const loadModelsToken = (env: Readonly<Record<string, string | undefined>>): string | undefined =>
   filled(env['POPULI_MODELS_TOKEN']) ?? fromFile('POPULI_MODELS_TOKEN_FILE', env)
 
-/** The API keys of model servers, by the names of `models.keyFiles`. @throws CodedError `config.invalid` */
-export const loadServerKeys = (files: Readonly<Record<string, string>>): ReadonlyMap<string, string> =>
-  new Map(
-    Object.entries(files).map(([server, path]) => {
-      const key =
-        fromFile('models.keyFiles', { 'models.keyFiles': path.replace(/^~(?=\/)/, homedir()) }) ?? ''
-      if (/^[ -~]+$/.test(key)) return [server, key]
-      const accepts = 'a file with a key of ASCII characters'
-      throw new CodedError('config.invalid', {
-        key: 'models.keyFiles',
-        got: path,
-        source: 'populi.toml',
-        accepts,
-      })
-    }),
-  )
+/** The API key of a model server, from a file of `models.keyFiles`. `undefined` when the file has none. */
+export function readServerKey(path: string): string | undefined {
+  try {
+    const key = fromFile('models.keyFiles', { 'models.keyFiles': path.replace(/^~(?=\/)/, homedir()) })
+    return /^[ -~]+$/.test(key ?? '') ? key : undefined
+  } catch {
+    return undefined
+  }
+}
 
 /** The files from which the secrets come. */
 export const secretFiles = (env: Readonly<Record<string, string | undefined>>): readonly string[] =>

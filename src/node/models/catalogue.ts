@@ -70,7 +70,8 @@ export class Catalogue {
     const { key, on } =
       asked.model === undefined ? { key: undefined, on: undefined } : wishOf(asked.model, nodes)
     const wishes = this.aliases.get(key ?? '')?.map((name) => wishOf(name, nodes)) ?? [{ key, on }]
-    const places = wishes.flatMap((wish, preference) => {
+    const isForVectors = asked.path !== undefined && makesVectors(asked.path)
+    const wished = wishes.flatMap((wish, preference) => {
       const named = on ?? wish.on
       const isWanted = (name: string): boolean => wish.key === undefined || modelKey(name) === wish.key
       const all = nodes
@@ -81,8 +82,9 @@ export class Catalogue {
             this.placeOf(node, offer, asked, { preference, isNamed: named !== undefined }),
           )
         })
-      return asked.path !== undefined && makesVectors(asked.path) ? forVectors(all) : withVariants(all)
+      return isForVectors ? forVectors(all) : withVariants(all)
     })
+    const places = isForVectors && wishes.length > 1 ? likeTheFirst(wished) : wished
     const author = places.filter(({ key }) => key === this.responses.get(asked.continues))
     return rankModels(author.length > 0 ? author : places, policyOf(this.context.config))
   }
@@ -221,6 +223,16 @@ const forVectors = (places: readonly Place[]): readonly Place[] =>
     isOtherVariant: sameness !== 'same',
     objection: sameness === 'different' ? 'model_differs' : place.objection,
   }))
+
+/** The later models of an alias make no vectors if they are known to differ from the first. */
+function likeTheFirst(places: readonly Place[]): readonly Place[] {
+  const first = places.find(({ isOtherVariant }) => !isOtherVariant)
+  return places.map((place) =>
+    first !== undefined && samenessOf(factsOf(first), factsOf(place)) === 'different'
+      ? { ...place, objection: 'model_differs' }
+      : place,
+  )
+}
 
 /** Splits `model@machine`. Any other text after an `@` is a part of the name, as in LM Studio's `qwen3@q4_k_m`. */
 function wishOf(

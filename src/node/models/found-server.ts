@@ -22,11 +22,10 @@ interface Trouble {
   readonly why: string
 }
 
-const TROUBLES: Readonly<Record<NoInventory, string>> = {
+const TROUBLES: Readonly<Record<Exclude<NoInventory, 'needs_key'>, string>> = {
   stranger: 'the program there is no model server',
   loading: 'it is not ready yet',
   unavailable: 'it answers 503',
-  needs_key: 'it asks for an API key; name a file with the key under `[models.keyFiles]` in populi.toml',
   busy: 'it is answering another program, and is not disturbed',
 }
 
@@ -72,7 +71,10 @@ export class FoundServer extends OwnServer {
     if (this.trouble?.is === 'loading')
       return { reason: 'model_server_loading', text: text('is loading a model') }
     if (this.trouble?.is === 'needs_key')
-      return { reason: 'model_server_down', text: text(TROUBLES.needs_key.slice(3)) }
+      return {
+        reason: 'model_server_down',
+        text: text('asks for an API key; `populi models` on its machine says more'),
+      }
     return undefined
   }
 
@@ -174,7 +176,7 @@ export class FoundServer extends OwnServer {
   private take(found: Inventory | NoInventory): void {
     if (typeof found === 'object') {
       this.inventory = found
-      this.trouble = found.needsKey === true ? { is: 'needs_key', why: TROUBLES.needs_key } : undefined
+      this.trouble = found.needsKey === true ? { is: 'needs_key', why: this.keyTrouble() } : undefined
     } else if (found === 'busy') {
       this.trouble = this.inventory === undefined ? { is: found, why: TROUBLES.busy } : undefined
       if (this.inventory?.kind === 'other')
@@ -184,8 +186,16 @@ export class FoundServer extends OwnServer {
         }
     } else {
       if (found === 'stranger') this.inventory = undefined
-      this.keepNames({ is: found, why: TROUBLES[found] })
+      this.keepNames({ is: found, why: found === 'needs_key' ? this.keyTrouble() : TROUBLES[found] })
     }
+  }
+
+  private keyTrouble(): string {
+    if (this.keyFile === undefined)
+      return 'it asks for an API key; name a file with the key under `[models.keyFiles]` in populi.toml, and run `populi models share on` or `populi models on` again'
+    return this.client.key === undefined
+      ? `it asks for an API key, and ${this.keyFile} cannot be read or has none; write only the key into that file`
+      : `it refuses the API key in ${this.keyFile}; write the right one into that file`
   }
 
   private keepNames(trouble: Trouble): void {

@@ -1,13 +1,7 @@
 /** Switches models on and off. While they are off, none of their other code is loaded. */
 import type { Duplex } from 'node:stream'
 import { CodedError, encode, type PeerId } from '../../base/index.ts'
-import {
-  loadModelsToken,
-  loadServerKeys,
-  type ModelsConfig,
-  SETTINGS,
-  writeSettings,
-} from '../config/index.ts'
+import { loadModelsToken, type ModelsConfig, SETTINGS, writeSettings } from '../config/index.ts'
 import type { ModelsRequest, ModelsView } from '../control/views/models-view.ts'
 import { barred } from '../forward/forward-rules.ts'
 import type { StopTimer } from '../transport/ports.ts'
@@ -59,7 +53,7 @@ export class Models {
   }
 
   get warnings(): readonly string[] {
-    return this.running?.failures ?? []
+    return this.running === undefined ? [] : [...this.running.failures, ...this.running.own.lastingFaults()]
   }
 
   /** Takes a stream on which another node sends requests. */
@@ -94,7 +88,7 @@ export class Models {
     const changed = this.changing.then(change).finally(() => {
       this.stopRetry?.()
       // An address may appear later, such as that of Docker's bridge or of a VPN.
-      if (this.warnings.length > 0)
+      if (this.running !== undefined && this.running.failures.length > 0)
         this.stopRetry = this.context.scheduler.after(
           LISTEN_RETRY_MS,
           () => void this.inTurn(async () => this.running?.listen()),
@@ -124,11 +118,12 @@ export class Models {
   private async change(given: ModelsConfig): Promise<void> {
     const config = { ...given, share: given.share && this.refusalToShare() === undefined }
     if (config.enabled || config.share) {
-      const secrets = { token: loadModelsToken(process.env), keys: loadServerKeys(config.keyFiles) }
+      const token = loadModelsToken(process.env)
       const { RunningModels } = await import('./running-models.ts')
       this.running ??= new RunningModels(this.context, config)
-      await this.running.follow(config, secrets)
+      await this.running.follow(config, token)
     } else if (this.running !== undefined) {
+      this.running.served.refuse()
       this.running.stop()
       this.running = undefined
     } else return

@@ -48,8 +48,8 @@ export class OwnModels {
     })
   }
 
-  /** Servers whose settings are the same stay, with their requests. @param keys by the ids of the servers. */
-  follow(config: ModelsConfig, keys: ReadonlyMap<string, string>): void {
+  /** Servers whose settings are the same stay, with their requests. */
+  follow(config: ModelsConfig): void {
     const { context } = this
     // The GPUs tell `sharing`, which tells this object.
     const changed = (): void => {
@@ -66,13 +66,25 @@ export class OwnModels {
     for (const server of found) server.isNamed = config.servers !== undefined
     const before = this.servers.splice(0, this.servers.length, ...started, ...found)
     for (const server of before) if (!this.servers.includes(server)) server.close()
-    for (const server of this.servers) server.key = keys.get(server.id)
+    const keyFiles = new Map(Object.entries(config.keyFiles))
+    for (const server of this.servers) server.keyFile = keyFiles.get(server.id)
     if (before.length > 0) changed()
   }
 
   /** The servers that are loading a model whose name they do not tell yet. */
   get loading(): readonly string[] {
     return this.found.filter(({ trouble }) => trouble?.is === 'loading').map(({ id }) => id)
+  }
+
+  /** What is wrong with the servers that the settings name, and will not pass by itself. */
+  lastingFaults(): readonly string[] {
+    return this.found.flatMap(({ id, trouble, isNamed, keyFile }) => {
+      if (trouble?.is === 'needs_key' && (isNamed || keyFile !== undefined))
+        return `the model server at ${id} cannot be used: ${trouble.why}`
+      return trouble?.is === 'absent' && isNamed
+        ? `the model server at ${id} does not run; start it, or take it out of \`models.servers\` in populi.toml`
+        : []
+    })
   }
 
   private get found(): readonly FoundServer[] {

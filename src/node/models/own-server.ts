@@ -9,6 +9,7 @@ import {
   runsModel,
   type ServerModel,
 } from '../../models/index.ts'
+import { readServerKey } from '../config/index.ts'
 import type { ModelsContext } from './context.ts'
 
 /** Counts for a model until its loading was measured. */
@@ -23,8 +24,8 @@ export interface Objection {
 
 export abstract class OwnServer {
   readonly id: string
-  /** Its API key, which never leaves this machine. */
-  key: string | undefined
+  /** The file with its API key, which never leaves this machine. */
+  keyFile: string | undefined
   abstract readonly kind: string
   abstract readonly models: readonly ServerModel[]
   abstract readonly canUnload: boolean
@@ -43,6 +44,11 @@ export abstract class OwnServer {
   /** For a server that runs as a task: what it needs, and the task while there is one. */
   get task(): { readonly id: TaskId | undefined; readonly needs: Resources } | undefined {
     return undefined
+  }
+
+  /** Read each time, so that a corrected file counts at the next poll. */
+  protected get key(): string | undefined {
+    return this.keyFile === undefined ? undefined : readServerKey(this.keyFile)
   }
 
   /** Why the server itself takes no request now. */

@@ -11,12 +11,6 @@ import { OwnModels } from './own-models.ts'
 import { Router } from './router.ts'
 import { ServedCalls } from './served-calls.ts'
 
-export interface ModelsSecrets {
-  readonly token: string | undefined
-  /** API keys by the ids of their servers. */
-  readonly keys: ReadonlyMap<string, string>
-}
-
 export class RunningModels {
   config: ModelsConfig
   readonly own: OwnModels
@@ -45,12 +39,12 @@ export class RunningModels {
   }
 
   /** Requests end only if what they use is switched off. Calls must not overlap. */
-  async follow(config: ModelsConfig, { token, keys }: ModelsSecrets): Promise<void> {
+  async follow(config: ModelsConfig, token: string | undefined): Promise<void> {
     this.config = config
     this.token = token
-    if (!config.share) this.served.stop()
+    if (!config.share) this.served.refuse()
     if (!config.enabled) this.address.listeners.close()
-    this.own.follow(config, keys)
+    this.own.follow(config)
     this.catalogue.follow(config)
     await this.listen()
     void this.own.look()

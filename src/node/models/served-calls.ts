@@ -14,6 +14,7 @@ export class ServedCalls {
   private readonly own: OwnModels
   private readonly room = new RequestRoom()
   private readonly streams = new Set<Duplex>()
+  private readonly answering = new Map<Duplex, Cancel>()
 
   constructor(context: ModelsContext, own: OwnModels) {
     this.context = context
@@ -25,6 +26,17 @@ export class ServedCalls {
     this.streams.add(stream)
     stream.once('close', () => this.streams.delete(stream))
     this.expectCall(from, new CallStream(stream))
+  }
+
+  /** Tells the open requests why they end. The other node closes their streams when it has read that. */
+  refuse(): void {
+    const why = 'its owner has stopped sharing models'
+    for (const stream of this.streams) {
+      const cancel = this.answering.get(stream)
+      if (cancel === undefined) stream.destroy()
+      else cancel.fire(new CodedError('models.refused', { node: this.context.self, why }))
+    }
+    this.streams.clear()
   }
 
   stop(): void {
@@ -68,11 +80,14 @@ export class ServedCalls {
       head: (status, contentType) => void calls.send('head', encode({ status, contentType })),
       data: (chunk) => calls.send('data', chunk),
     }
+    this.answering.set(calls.stream, cancel)
     try {
       await this.own.ask(from, { ...call, body: await cancel.race(body) }, sink, cancel)
+      if (cancel.reason !== undefined) throw cancel.reason
       void calls.send('end')
       this.expectCall(from, calls)
     } finally {
+      this.answering.delete(calls.stream)
       stopTicks()
       calls.onClose = () => undefined
       this.room.giveBack(1, bytes)

@@ -174,7 +174,7 @@ export class RuleControl {
       .filter((key) => !inForce.includes(key) && !isDeepStrictEqual(before.get(key), file.values.get(key)))
       .map(
         (key) =>
-          `${key} has changed since the node started; if you edited it by hand, it counts from the next start`,
+          `${key} has changed since the node started; if you edited it by hand, it counts from the next ${key.startsWith('models.') ? '`populi models on` or `populi models share on`' : 'start'}`,
       )
   }
 

@@ -52,7 +52,7 @@ beforeEach(async () => {
     lookAtGpus: async () => undefined,
   }
   own = new OwnModels(context as unknown as ModelsContext)
-  own.follow({ servers: [server.address], start: [] } as unknown as ModelsConfig, new Map())
+  own.follow({ servers: [server.address], start: [], keyFiles: {} } as unknown as ModelsConfig)
 })
 
 afterEach(() => {
