@@ -308,7 +308,7 @@ export const ERRORS = {
     'the deadline has passed, but {node} is not drained yet: {state}',
     409,
     1,
-    'the node ends the remaining tasks as soon as it receives the order; `populi nodes` shows how many are left',
+    'a node that has the order ends the remaining tasks within their grace period; `populi nodes` shows how many are left',
   ),
   'node.stopping': entry('the node is stopping', 503, 5, 'start it again with `populi up`, then try again'),
   ...SERVICE_ERRORS,

@@ -21,7 +21,7 @@ export function missingSwitches(
     ...(leaseGatingEnabled ? [] : ['`remote.leaseGating`']),
   ]
   if (here !== undefined && switchedOffBecause !== undefined)
-    return `remote work is off on ${here.nodeId}, because ${switchedOffBecause}; \`populi switch remote on\` turns it on`
+    return `remote work is off on ${here.nodeId}, because ${switchedOffBecause}; \`populi switch remote on${switchedOffBecause.endsWith('everywhere') ? ' --everywhere' : ''}\` turns it on`
   if (here !== undefined && off.length > 0)
     return `${off.join(' and ')} ${off.length === 1 ? 'is' : 'are'} off on ${here.nodeId}; \`populi lend\` there says where that is set`
   if (isOutsideCanary === true)

@@ -238,6 +238,13 @@ describe('no fault is', () => {
   })
 })
 
+test('a node that has just started is given time to find the leader', async () => {
+  const control = controlOf({})
+  const leaderless = { ...STATUS, authority: { ...STATUS.authority, leader: undefined } }
+  control.status = async () => (control.pausedMs < 2000 ? leaderless : STATUS)
+  expect((await doctor(control)).out).toMatch(/^Nothing is wrong/)
+})
+
 test('a machine whose node was killed is not called off as well', async () => {
   const member = { there: [trial({ outcome: 'refused' })], back: undefined }
   const { out } = await doctor(controlOf({ member, view: { status: 'dead' } }))

@@ -52,6 +52,20 @@ it('a switch that is off is named at both ends, and the table says what holds', 
     .poll(() => typed('run --on desk -- true', { at: 'attic' }), PATIENT)
     .toContain('`populi switch` there')
   await typed('switch remote on')
+  await typed('switch mesh off', { at: 'attic' })
+  expect(await typed('doctor', { at: 'attic' })).toMatch(/^1 (?!.*firewall).*switch `mesh` of this machine is off/s)
+  await typed('switch mesh on', { at: 'attic' })
+  await expect.poll(() => typed('run --on attic -- true'), PATIENT).toMatch(/^0 /)
+})
+
+it('a run that a drain has ended is not shown as running', async () => {
+  await typed('schedule add backup --cron @yearly --on attic -- sleep 600')
+  await typed('schedule run backup')
+  await expect.poll(() => typed('schedule show backup'), PATIENT).toMatch(/attic +running/)
+  expect(await typed('drain attic --deadline 1ms --wait')).toMatch(/^1 /)
+  await expect.poll(() => typed('schedule show backup'), PATIENT).toMatch(/in maintenance.*attic +waiting/s)
+  await typed('schedule cancel backup')
+  await typed('admin maintenance attic --off')
 })
 
 it('submit says that it passes no input, and that a task will never start', async () => {
@@ -101,10 +115,11 @@ it.runIf(process.getuid?.() === 0)(
 )
 
 it('an order that reaches nobody says so, and an expulsion names the schedules that stop', async () => {
-  await typed('schedule add mail --cron @yearly -- true', { at: 'attic' })
+  await typed('schedule add mail --cron @yearly --on attic -- true', { at: 'attic' })
   await mesh.get('attic').end('SIGKILL')
   expect(await typed('admin quarantine attic')).toMatch(/For this machine only.*attic has not heard it/s)
   expect(await typed('expel attic --yes')).toContain('`populi schedule adopt mail`')
+  expect(await typed('schedule adopt mail --yes')).toContain('runs only on attic')
   expect(await typed('doctor')).toMatch(
     /^1 .*schedule mail does not run, because its author attic has left/is,
   )

@@ -51,10 +51,10 @@ export const DOCTOR_ERRORS = {
     'correct the wrong clock, for example with `sudo timedatectl set-ntp true`',
   ),
   'authority.voters_missing': entry(
-    'the mesh has no leader, because {missing} cannot be reached and more than half of the {count} voters must be there; until then it grants no leases and admits no machines',
+    'the mesh has no leader, because {missing} cannot be reached and more than half of the votes ({count} in all) must be there; until then it grants no leases and admits no machines',
     503,
     1,
-    'start {missing}, with `populi up --detach` on each machine',
+    'start {missing}, with `populi up --detach` on each machine; if it runs already, `populi nodes` there shows whether this machine still belongs to the mesh',
   ),
   'tailscale.relayed': entry(
     'the connection between {node} and {other} goes through the relay {relay} of Tailscale, which found no direct way, so it is slow',

@@ -44,6 +44,12 @@ export const SCHEDULE_ERRORS = {
     4,
     'a machine runs what was typed on another one only after `populi lend on`; `populi nodes` and `populi gpus` show what the machines have',
   ),
+  'schedule.machine_gone': entry(
+    'the schedule {name} runs only on {node}, which does not belong to the mesh any more',
+    409,
+    4,
+    'write it again for another machine with `populi schedule add {name} --replace …`, or run `populi schedule remove {name}`',
+  ),
   'schedule.absolute_path': entry(
     '{what} is an absolute path, which the machine that gets a run may not have',
     400,

@@ -12,6 +12,9 @@ import { printable, sentencesOf } from '../render/text.ts'
 import { userOf } from './service.ts'
 
 /** The answer of `populi doctor --json`. */
+const LEADER_POLLS = 10
+const LEADER_POLL_MS = 500
+
 interface Diagnosis {
   readonly findings: readonly Finding[]
   /** What was examined, as clauses for people. */
@@ -47,20 +50,41 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis>
     if (!(thrown instanceof CodedError)) throw thrown
     return { findings: [await whyUnanswered(cli, thrown)], checked: ['the node of this machine'], notes: [] }
   }
-  const [nodes, examined, service] = await Promise.all([
+  const first = await examine(cli, about, status)
+  // A node that has just started reaches the others, but has not heard of the leader yet.
+  const mayBeStarting = first.examined.members.some(({ there }) =>
+    there.some(({ outcome }) => outcome === 'works'),
+  )
+  for (
+    let polls = 0;
+    mayBeStarting && status.authority.leader === undefined && polls < LEADER_POLLS;
+    polls++
+  ) {
+    await cli.io.pause(LEADER_POLL_MS)
+    status = await cli.client.status()
+  }
+  const facts =
+    status.authority.leader === first.status.authority.leader ? first : await examine(cli, about, status)
+  const findings = findingsOf(facts)
+  return { findings, checked: checkedText(facts), notes: notesOf(facts, findings) }
+}
+
+async function examine(cli: Cli, about: string | undefined, status: Facts['status']): Promise<Facts> {
+  const [nodes, examined, service, switched] = await Promise.all([
     cli.client.nodes(),
     cli.client.doctor({ node: about }),
     serviceOf(cli),
+    // A node with version 0.1 has no switches.
+    cli.client.switches({}).catch(() => undefined),
   ])
   const [only] = examined.members
-  const facts: Facts = {
+  return {
     ...{ status, nodes, examined, service },
+    isMeshOff: switched?.switches.some(({ name, on }) => name === 'mesh' && !on) === true,
     about: about === undefined ? undefined : (only?.node ?? status.nodeId),
     user: userOf(cli.io),
     nowUnixMs: cli.io.now(),
   }
-  const findings = findingsOf(facts)
-  return { findings, checked: checkedText(facts), notes: notesOf(facts, findings) }
 }
 
 /** The cause takes the place of "no node is running", because it has another remedy. */

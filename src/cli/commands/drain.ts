@@ -60,7 +60,8 @@ export function addDrain(cli: Cli, program: Command): void {
 }
 
 /** @throws CodedError `drain.unfinished`, `drain.ended_tasks` */
-export async function untilDrained(cli: Cli, { node: name, drainDeadlineUnixMs }: OrderView): Promise<void> {
+export async function untilDrained(cli: Cli, order: OrderView): Promise<void> {
+  const { node: name, drainDeadlineUnixMs, confirmed = [] } = order
   let said = ''
   let before: NodeView | undefined
   for (;;) {
@@ -76,7 +77,9 @@ export async function untilDrained(cli: Cli, { node: name, drainDeadlineUnixMs }
     if (isOver) throw new CodedError('drain.unfinished', { node: name, state: stateOf(node) })
     before = node
     const state = stateOf(node)
-    if (state !== said) await cli.say(`${name}: ${state}${timeLeft(drainDeadlineUnixMs, now)}.\n`)
+    // The record of a node follows its confirmation a moment later.
+    const isStale = confirmed.includes(name) && isThere(node) && !node.orders.isFollowed
+    if (state !== said && !isStale) await cli.say(`${name}: ${state}${timeLeft(drainDeadlineUnixMs, now)}.\n`)
     said = state
     await cli.io.pause(LOOK_EVERY_MS)
   }

@@ -24,7 +24,10 @@ export function checkedText({ examined, about, status }: Facts): readonly string
 
 export function notesOf(facts: Facts, findings: readonly Finding[]): readonly string[] {
   const cautions = (facts.examined.cautions ?? []).map((caution) => `Warning: ${caution}.`)
-  return [...uncheckedText(facts, findings), ...cautions]
+  const unchecked = facts.isMeshOff
+    ? ['The switch `mesh` is off, so the other machines were not checked.']
+    : uncheckedText(facts, findings)
+  return [...unchecked, ...cautions]
 }
 
 function uncheckedText({ examined, nodes }: Facts, findings: readonly Finding[]): readonly string[] {

@@ -13,6 +13,8 @@ export interface Facts {
   /** The account that runs the command. */
   readonly user: string
   readonly nowUnixMs: number
+  /** The switch `mesh` of this machine. */
+  readonly isMeshOff: boolean
 }
 
 /** This machine and another one. */

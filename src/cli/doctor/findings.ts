@@ -15,7 +15,7 @@ export function findingsOf(facts: Facts): readonly Finding[] {
   const { status, examined, about } = facts
   const ofMember = examined.members.find(({ node }) => node === about)?.machine
   // The other machines are not to blame when this one has closed its connections.
-  const isAway = examined.warnings.some(({ code }) => code === 'absence.away')
+  const isAway = facts.isMeshOff || examined.warnings.some(({ code }) => code === 'absence.away')
   const examinedHere = [
     ...(isAway ? [] : leaderFindings(facts)),
     ...examined.warnings.map((warning) => findingOf(status.nodeId, warning)),

@@ -16,7 +16,7 @@ const OUTCOMES: Readonly<Record<string, string>> = {
   cooldown: 'skipped (cooldown)',
   recursion: 'skipped (caused by rules)',
   muted: 'skipped (muted)',
-  flood: 'muted all rules',
+  flood: 'muted the rule',
   elsewhere: 'left to another machine',
 }
 

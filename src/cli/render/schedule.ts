@@ -106,7 +106,11 @@ export function renderSchedule(schedule: ScheduleView, look: Look): string {
       'late',
       lateMs ? `a missed time is made up for within ${duration(lateMs)}` : 'missed times are not made up for',
     ],
-    ['machines', machines.join(', ') || 'none'],
+    [
+      'machines',
+      machines.join(', ') ||
+        (settings?.on === undefined ? 'none' : `only ${settings.on}, which cannot run it`),
+    ],
     ['needs', needsText(demand)],
     ['limits', limitsText(demand)],
     ['folder', cwd],

@@ -66,7 +66,11 @@ export class ControlRequests {
       if (call.patient !== true)
         request.setTimeout(this.silenceMsMax, () =>
           request.destroy(
-            new CodedError('operation.timeout', { what: `the ${ANSWER}`, ms: this.silenceMsMax }),
+            CodedError.fromShape({
+              code: 'operation.timeout',
+              message: `the ${ANSWER} took longer than ${this.silenceMsMax} ms`,
+              hint: 'try again; if it stays silent, `ps x` shows the process of `populi up`, and `kill -CONT PID` continues one that is stopped (state T)',
+            }),
           ),
         )
       request.once('response', (response) => {

@@ -123,7 +123,7 @@ function withoutSecrets(text: string, to: Extract<Channel, { url: string }>): st
     process.getBuiltinModule('node:querystring').unescape(part),
   )
   const parts = [...pathname.split('/'), ...searchParams.values()].filter(
-    (part) => !/^(api|webhooks?|message|v\d)$/.test(part),
+    (part) => !/^(.{0,3}|webhooks?|message)$/.test(part),
   )
   const secrets = [
     to.token,

@@ -1,10 +1,11 @@
 /** Reads the tables `[[reaction]]`. It refuses a rule that could never do what it says. */
-import { EVENT_TYPES, type EventType, LIMITS, type Role } from '../../base/index.ts'
+import { EVENT_TYPES, type EventType, LIMITS, REASONS, type Role } from '../../base/index.ts'
 import {
   choiceKind,
   durationKind,
   listKind,
   mapKind,
+  nearest,
   Refused,
   switchKind,
   textKind,
@@ -13,7 +14,8 @@ import {
 } from '../../base/values/index.ts'
 import type { TomlFile } from '../config/index.ts'
 import { COMMAND, Entry, NAME } from './entry.ts'
-import { FAULTS, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
+import { allows } from './judge.ts'
+import { FAULTS, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
 import { readChannels } from './read-channels.ts'
 import { type Act, type Channel, digestOf, type Rule, type RuleSet } from './rule.ts'
 
@@ -113,3 +115,19 @@ const ordersOf = (entry: Entry): readonly Act[] =>
     const target = entry.optional(type, TARGET) ?? 'false'
     return target === 'false' ? [] : [{ type, node: target === 'true' ? undefined : target }]
   })
+
+const RUN_RESULTS = ['completed', 'failed', 'cancelled', 'missed']
+
+/** A rule with a mistyped reason would never fire. This is no error, because a newer machine may know more reasons. */
+export function unknownReasons({ name, on: types, reasons }: Rule): readonly string[] {
+  const ofTasks = types.some((type) => TASK_ENDS.includes(type) || type === 'gpu:withheld')
+  const ofRuns = types.some((type) => SCHEDULE_ENDS.includes(type))
+  if (types.some((type) => !RELAYED.includes(type))) return []
+  const known = [...(ofTasks ? Object.keys(REASONS) : []), ...(ofRuns ? RUN_RESULTS : [])]
+  return reasons
+    .filter((reason) => known.length > 0 && !known.some((one) => allows([reason], one)))
+    .map((reason) => {
+      const meant = ofTasks ? nearest(reason, known) : RUN_RESULTS.join(' or ')
+      return `the rule ${name} names the reason ${reason}, which its events never have${meant === undefined ? '' : `; write ${meant}`}`
+    })
+}

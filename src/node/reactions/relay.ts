@@ -46,6 +46,7 @@ const SCHEDULE_DETAILS = [
   'exitCode',
   'ranMs',
   'worker',
+  'cause',
   'times',
   'dueUnixMs',
   'why',

@@ -23,7 +23,7 @@ import type {
 import { allows } from './judge.ts'
 import type { Reactions, ReactionsInit } from './reactions.ts'
 import { readChannels } from './read-channels.ts'
-import { readRules } from './read-rules.ts'
+import { readRules, unknownReasons } from './read-rules.ts'
 import { replay } from './replay.ts'
 import { digestOf } from './rule.ts'
 import { ruleInWords, textOf } from './wording.ts'
@@ -74,7 +74,12 @@ export class RuleControl {
     if (request.does === 'mute') return this.view(await this.mute(request.forMs))
     if (request.does === 'send') await this.send(request.channel, request.text)
     const notes = request.does === 'reload' ? this.reload() : []
-    return this.view([...notes, ...this.warnings(), ...this.unknownMachines()])
+    return this.view([
+      ...notes,
+      ...this.warnings(),
+      ...this.unknownMachines(),
+      ...this.reactions.set.rules.flatMap(unknownReasons),
+    ])
   }
 
   replay({ sinceUnixMs }: ReplayRequest): ReplayView {

@@ -49,13 +49,13 @@ const ENDS_AT_WORKER: Readonly<Record<string, string>> = {
 
 function scheduleSentence({
   type,
-  detail: { schedule, run, state, exitCode, ranMs, worker, times, why },
+  detail: { schedule, run, state, exitCode, ranMs, worker, times, why, cause },
 }: News): string {
   if (type === 'task:schedule_missed')
     return `The schedule "${schedule}" has missed ${times === 1 ? 'a run' : `${times} runs`}${why === undefined ? '' : `: ${why}`}`
   const result = state === 'cancelled' || state === 'missed' ? `was ${state}` : `has ${state}`
   const where = `${worker === undefined ? '' : ` on ${worker}`}${ranMs === undefined ? '' : ` after ${durationText(Number(ranMs))}`}`
-  return `Run ${run} of the schedule "${schedule}" ${result}${where}${exitCode ? ` with exit code ${exitCode}` : ''}`
+  return `Run ${run} of the schedule "${schedule}" ${result}${where}${exitCode ? ` with exit code ${exitCode}` : because(cause?.toString())}`
 }
 
 function taskSentence({ type, node, reason, detail }: News): string {

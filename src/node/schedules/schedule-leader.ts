@@ -181,14 +181,22 @@ export class ScheduleLeader {
         detail: { schedule, times: step.times, dueUnixMs: step.dueUnixMs, why: step.why },
       })
     if ('result' in step && step.result !== undefined) {
-      const { state, exitCode, tookMs: ranMs } = step.result
+      const { state, exitCode, tookMs: ranMs, reason: cause } = step.result
       const [{ number: run, place } = {}] =
         this.context.node.authority.machine.schedule(schedule)?.ended ?? []
       events.record({
         kind: 'task',
         type: 'task:schedule_ended',
         reason: state,
-        detail: { schedule, run, state, exitCode, ranMs, worker: place && nameOf(this.context, place.peer) },
+        detail: {
+          schedule,
+          run,
+          state,
+          exitCode,
+          ranMs,
+          cause,
+          worker: place && nameOf(this.context, place.peer),
+        },
       })
     }
   }

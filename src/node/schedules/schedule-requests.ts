@@ -263,6 +263,9 @@ export class ScheduleRequests {
     const signed = signSettings(keys, name, settings)
     const { machines, obstacle: why = '' } = prospectsOf(this.context, { name, settings, author: self })
     if (machines.length > 0) return signed
+    const { on } = settings
+    if (on !== undefined && !this.context.node.queue.members().some(({ nodeId }) => nodeId === on))
+      throw new CodedError('schedule.machine_gone', { name, node: on })
     throw new CodedError('schedule.no_machine', { name, author: nameOf(this.context, self), why })
   }
 }

@@ -28,7 +28,7 @@ export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleV
     ...(authorGone(context, row.name, version) && { isOrphaned: true }),
     ...warningOf(readingOf(version.text)),
     ...outlookOf(context, row),
-    runs: runsOf(row).map((run) => runView(context, run, isAtAnchor(row))),
+    runs: runsOf(row).map((run) => runView(context, run, runsAtAnchor(context, row))),
     olderVersions: older.map((one) => versionView(context, one)),
   }
 }
@@ -81,7 +81,7 @@ function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
   const now = wallClocks.nowAt(authority.leader)
   const oldest = timetable.next(row.doneUntilUnixMs)
   // A run may use the GPU that the next one needs.
-  const isRunning = row.open !== undefined && (isLeased(context, row.open) || isAtAnchor(row))
+  const isRunning = row.open !== undefined && (isLeased(context, row.open) || runsAtAnchor(context, row))
   return {
     nextUnixMs: timeOf(oldest > now ? oldest : timetable.next(now)),
     dueSinceUnixMs: oldest > now ? undefined : timeOf(oldest),
@@ -122,6 +122,13 @@ export function settingsView(settings: Settings): NonNullable<ScheduleView['sett
 
 const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>
   place !== undefined && node.authority.machine.leaseOf(keyOfPlace(place)) !== undefined
+
+/** An order may have ended the command, and then keeps it from beginning again. */
+function runsAtAnchor({ node }: ScheduleContext, row: Schedule): boolean {
+  const anchor = node.queue.members().find(({ peer }) => peer === row.anchor)
+  const isBarred = anchor?.runningTasks === 0 && anchor.barredBy !== undefined
+  return isAtAnchor(row) && !isBarred
+}
 
 function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boolean): ScheduleRunView {
   const { number, version, dueUnixMs, beganUnixMs, place, leases } = run

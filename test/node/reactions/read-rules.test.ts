@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { readConfigFile } from '../../../src/node/config/index.ts'
 import { writeSettings } from '../../../src/node/config/write-settings.ts'
-import { readRules } from '../../../src/node/reactions/read-rules.ts'
+import { readRules, unknownReasons } from '../../../src/node/reactions/read-rules.ts'
 import { rulesOf } from './support.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'populi-rules-'))
@@ -56,4 +56,14 @@ test.each([
 ])('the error for %j does not repeat the secret', (lines) => {
   writeFileSync(path, `[[notify]]\ntype = "ntfy"\n${lines}`)
   expect(() => readRules(readConfigFile(folder), 'admin')).toThrow(/^(?!.*SECRET).*line [34]/s)
+})
+
+test.each([
+  ['task:schedule_ended', 'failure', ['write completed or failed']],
+  ['task:failed', 'worker_lots', ['write worker_lost']],
+  ['task:failed', 'worker_*', []],
+  ['admin:order_accepted', 'quarantined', []],
+])('a rule on %s with the reason %s gets the warnings %j', (type, reason, words) => {
+  const { rules } = rulesOf(`[[reaction]]\non = "${type}"\nreason = "${reason}"\ndo.speak = "say"\n`)
+  expect(rules.flatMap(unknownReasons)).toEqual(words.map((word) => expect.stringContaining(word)))
 })
