@@ -72,7 +72,8 @@ it('3 real nodes: a result counts although submitter and worker were not on toge
   await desk.end('SIGTERM')
   await laptop.up()
   await expect.poll(() => laptop.cli(['leases']), PATIENT).toBe('No leases.\n')
-  await becomes(id, { state: 'running', reason: 'worker_away' })
+  // A start is written to the journal with a delay, so the kill may have come first.
+  await becomes(id, { state: expect.stringMatching(/offered|running/), reason: 'worker_away' })
   await desk.up()
 
   await laptop.cli(['wait', id])

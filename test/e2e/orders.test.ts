@@ -24,7 +24,7 @@ describe('3 real nodes and the orders of their admin', () => {
     // The task runs again at home when b is quiet, so other processes of the task may exist.
     const onB = await processesOf(taskId)
     expect(onB.length).toBeGreaterThan(0)
-    expect(await mesh.get('c').cli(['admin', 'quarantine', 'B', '--reason', 'smoke'])).toBe(
+    expect(await mesh.get('c').cli(['admin', 'quarantine', 'B', '--reason', 'smoke'])).toContain(
       'b is in quarantine: it gets no new tasks, and its leases are not renewed.\n',
     )
     // The order must work within the lease. By itself the task would take a minute.

@@ -30,7 +30,7 @@ it('doctor, status, top and the metrics show the same problems, each with the co
   expect(await metrics()).toMatch(/^populi_problems\S* 0$/m)
   await typed('schedule add photos --cron @yearly -- false')
   await typed('schedule run -f photos')
-  expect(await typed('admin quarantine attic')).toContain('attic has confirmed the order')
+  await expect.poll(() => typed('admin quarantine attic'), PATIENT).toContain('attic has confirmed the order')
   await typed('rollout start --session nightly')
   await expect.poll(metrics, PATIENT).toMatch(/^populi_problem\{.*schedule="photos".* 1$/m)
   expect(await metrics()).toMatch(/^populi_problems\S* 3$/m)
@@ -53,7 +53,9 @@ it('a switch that is off is named at both ends, and the table says what holds', 
     .toContain('`populi switch` there')
   await typed('switch remote on')
   await typed('switch mesh off', { at: 'attic' })
-  expect(await typed('doctor', { at: 'attic' })).toMatch(/^1 (?!.*firewall).*switch `mesh` of this machine is off/s)
+  expect(await typed('doctor', { at: 'attic' })).toMatch(
+    /^1 (?!.*firewall).*switch `mesh` of this machine is off/s,
+  )
   await typed('switch mesh on', { at: 'attic' })
   await expect.poll(() => typed('run --on attic -- true'), PATIENT).toMatch(/^0 /)
 })

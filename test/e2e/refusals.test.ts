@@ -85,7 +85,7 @@ describe('a real node refuses invalid requests with a clear error, and goes on',
   it('a data directory that is in use, that belongs to a mesh, or that belongs to none', async () => {
     expectClear(
       await failure(desk.cli(['up', '--peer-port', '0', '--facade-port', '0'])),
-      'another node is using the data directory',
+      'desk is already up',
     )
     expectClear(await failure(desk.cli(['init'])), 'already belongs to node')
     const empty = mesh.fresh('empty')

@@ -46,6 +46,11 @@ describe.runIf(process.env['OWN_KERNEL'] === '1')('2 real nodes on a kernel of t
     },
   )
 
+  test('a command without limits has a group of its own too', async () => {
+    expect(await run('--on attic -- cat /proc/self/cgroup')).toMatch(/\/command-.*\nexit 0\n$/)
+    expect(await root(GROUPS)).toBe('')
+  })
+
   test('a busy command gets a fifth of a core', async () => {
     const busy = `TIMEFORMAT=%P; time timeout 10 sh -c "while :; do :; done"`
     expect(Number.parseFloat(await run(`--on attic --max-cores 0.2 -- bash -c '${busy}'`))).toBeLessThan(30)
