@@ -71,7 +71,7 @@ export class Reply {
     this.response.write(': waiting for the model\n\n')
   }
 
-  /** The error that a server has answered is no longer the best thing to tell the client. */
+  /** Forgets the error that a server has answered, so that the client gets the node's own. */
   dropDeclined(): void {
     this.declined = undefined
   }

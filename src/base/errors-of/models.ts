@@ -70,7 +70,7 @@ export const MODELS_ERRORS = {
     'if you trust it, add it to `models.origins` in populi.toml and run `populi models on`',
   ),
   'models.foreign_host': entry(
-    'the address for models does not answer under the name "{host}"',
+    'the model proxy does not answer under the name "{host}"',
     403,
     4,
     'use localhost or 127.0.0.1; behind a proxy, start the node with POPULI_MODELS_TOKEN',
@@ -88,7 +88,7 @@ export const MODELS_ERRORS = {
     'remove this address from `models.servers`',
   ),
   'models.not_listening': entry(
-    'the address for models cannot be opened at {address}: {why}',
+    'the model proxy cannot be opened at {address}: {why}',
     503,
     5,
     'the node keeps trying; for another address, change `models.listen` in populi.toml and run `populi models on`',

@@ -17,7 +17,7 @@ export function addExplain(cli: Cli, program: Command): void {
       examples: ['populi explain 4711', 'populi explain qwen3:14b'],
     },
     async (_, [id = '']) => {
-      // Without an address for models, a word is reported as a wrong id.
+      // Without a model proxy, a word is reported as a wrong id.
       const models = /^\d*$/.test(id)
         ? undefined
         : await cli.client.models({ model: id }).catch((thrown: unknown) => {
