@@ -64,7 +64,8 @@ it('a run that a drain has ended is not shown as running', async () => {
   await typed('schedule add backup --cron @yearly --on attic -- sleep 600')
   await typed('schedule run backup')
   await expect.poll(() => typed('schedule show backup'), PATIENT).toMatch(/attic +running/)
-  expect(await typed('drain attic --deadline 1ms --wait')).toMatch(/^1 /)
+  // A deadline that has passed before the node hears of it is refused.
+  await expect.poll(() => typed('drain attic --deadline 1s --wait'), PATIENT).toMatch(/^1 /)
   await expect.poll(() => typed('schedule show backup'), PATIENT).toMatch(/in maintenance.*attic +waiting/s)
   await typed('schedule cancel backup')
   await typed('admin maintenance attic --off')

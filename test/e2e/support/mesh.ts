@@ -94,7 +94,8 @@ export class TestMesh {
 
   async end(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.end('SIGKILL')))
-    await rm(this.folder, { recursive: true, force: true })
+    // A process that is just ending may still write into the compile cache.
+    await rm(this.folder, { recursive: true, force: true, maxRetries: 10 })
   }
 }
 
