@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest'
 import { bootMs, type ExecutionId, LIMITS } from '../../../src/base/index.ts'
+import { NO_DEVICES } from '../../../src/node/worker/worker-context.ts'
 import { type ScriptedSubmitter, TTL_MS, WorkerWorld } from '../support/worker-world.ts'
 
 const FOREVER: readonly [string] = ['forever']
@@ -182,6 +183,43 @@ describe('the environment of a command', () => {
       TRACEPARENT: expect.stringMatching(new RegExp(`^00-${TRACE}-(?!00f067aa0ba902b7)[0-9a-f]{16}-01$`)),
     })
     expect(other?.env).not.toHaveProperty('TRACEPARENT')
+  })
+})
+
+describe('an offer that waits for the GPU driver', () => {
+  let driver: PromiseWithResolvers<void>
+
+  beforeEach(async () => {
+    driver = Promise.withResolvers()
+    world = await WorkerWorld.start({ devices: { ...NO_DEVICES, renewFor: () => driver.promise } })
+    home = await world.submitter()
+  })
+
+  async function answerAfter(ms: number): Promise<void> {
+    await world.time.run(ms)
+    expect(executions()).toBe(0)
+    driver.resolve()
+    await world.time.run(200)
+  }
+
+  it.each([2, 40])('runs once, although it came %i times meanwhile (P3)', async (times) => {
+    for (let count = 0; count < times; count++) home.offer(1, SHORT)
+    await answerAfter(50)
+    expect([executions(), home.result(1)?.success]).toEqual([1, true])
+  })
+
+  it('does not start when its lease has ended meanwhile (P1)', async () => {
+    home.offer(1, FOREVER)
+    await answerAfter(TTL_MS)
+    expect([executions(), home.result(1)?.outcome.cause]).toEqual([0, 'lease-lost'])
+  })
+
+  it.each([1, 40])('obeys a cancel that came meanwhile, after %i offers', async (times) => {
+    for (let count = 0; count < times; count++) home.offer(1, FOREVER)
+    home.cancel(1)
+    await answerAfter(50)
+    expect(world.executor.spans.filter(({ to }) => to === undefined)).toEqual([])
+    expect(home.result(1)).toMatchObject({ outcome: { cause: 'cancelled', quiet: true } })
   })
 })
 
