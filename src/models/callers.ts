@@ -1,5 +1,5 @@
 /**
- * Who may use the proxy. A website can make a browser send requests to localhost, but the browser then names the site
+ * Access control for the proxy. A website can make a browser send requests to localhost, but the browser then names the site
  * in `Origin` or `Sec-Fetch-Site`. A site that points its own name at 127.0.0.1 shows in `Host`.
  */
 import { hash, timingSafeEqual } from 'node:crypto'

@@ -19,7 +19,7 @@ interface Diagnosis {
   readonly findings: readonly Finding[]
   /** What was examined, as clauses for people. */
   readonly checked: readonly string[]
-  /** What could not be examined and why, and warnings that leave the exit code at 0. */
+  /** Skipped checks with their reasons, and warnings that leave the exit code at 0. */
   readonly notes: readonly string[]
 }
 

@@ -1,5 +1,5 @@
 /**
- * Says whose a process on a GPU is. Tasks, model servers and the power management of a GPU all decide from this one rule, which
+ * Classifies the processes on a GPU. Tasks, model servers and the power management of a GPU all decide from this one rule, which
  * goes by descent and size. A name counts only if the owner has listed it in `gpu.ignorePrograms`.
  */
 import { MiB } from '../../base/index.ts'

@@ -76,7 +76,7 @@ export class OwnModels {
     return this.found.filter(({ trouble }) => trouble?.is === 'loading').map(({ id }) => id)
   }
 
-  /** What is wrong with the servers that the settings name, and will not pass by itself. */
+  /** Faults of configured servers that need the owner's action. */
   lastingFaults(): readonly string[] {
     return this.found.flatMap(({ id, trouble, isNamed, keyFile }) => {
       if (trouble?.is === 'needs_key' && (isNamed || keyFile !== undefined))

@@ -223,7 +223,7 @@ export class Router implements ModelService {
   }
 }
 
-/** What the servers have made of one request so far. */
+/** The failed and refused attempts of one request. */
 class Tries {
   lastError: CodedError | undefined
   private readonly failed = new Set<string>()

@@ -1,5 +1,5 @@
 /**
- * What is wrong in the mesh now, and what a person can do about it: the one judgement that `doctor`, `status`, `top`, the page
+ * Lists the current problems of the mesh with their remedies. This is the one list that `doctor`, `status`, `top`, the page
  * and the metrics show. It needs no answer of another machine, and is computed from the present facts each time, so a banner
  * is gone as soon as it is no longer true. Faults and remedies are the sentences of the registries, which other commands use, too.
  */

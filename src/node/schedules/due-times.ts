@@ -27,7 +27,7 @@ export const holdsOthersUp = (
 ): boolean =>
   dueUnixMs !== undefined && beganUnixMs - dueUnixMs > PUNCTUAL_MS && now - beganUnixMs < STAGGER_MS
 
-/** What becomes of the due times that still wait when a schedule gets its next version. */
+/** Keeps pending due times across a new version of a schedule, or reports them as missed. */
 export function dueAcrossVersions(
   row: Schedule,
   before: Reading | CodedError,

@@ -6,7 +6,7 @@ interface TomlFlaw {
   /** The text of that line. */
   readonly got: string
   readonly why: string
-  /** What is expected instead, if the cause is known to be something else than quotes. */
+  /** The expected syntax, if the cause is known and is not a matter of quotes. */
   readonly expected: string | undefined
 }
 

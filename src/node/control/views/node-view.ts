@@ -47,7 +47,7 @@ export const authoritySchema = z.object({
 })
 export type AuthorityView = z.infer<typeof authoritySchema>
 
-/** Something that is wrong now and that a person can fix. It is gone as soon as it is no longer true. */
+/** A current problem that a person can fix. It is listed only while it lasts. */
 export const bannerSchema = z.object({
   /** A code of the reason vocabulary or of an error; `warning` for those of `populi status`. */
   code: text,
