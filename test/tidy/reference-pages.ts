@@ -151,7 +151,8 @@ export function eventsPage(
 }
 
 export function configurationPage(settings: readonly Setting<unknown>[] = Object.values(SETTINGS)): string {
-  const sections = settings.map((setting) =>
+  const sorted = settings.toSorted((a, b) => (a.key < b.key ? -1 : 1))
+  const sections = sorted.map((setting) =>
     [
       `### \`${setting.key}\``,
       '',
@@ -229,7 +230,8 @@ export function rolesPage(
   roles: Readonly<Record<string, Readonly<Record<string, readonly Role[]>>>> = ROLE_TABLE,
 ): string {
   const sections = Object.entries(ROLE_KINDS).map(([kind, title]) => {
-    const rows = Object.entries(roles[kind] ?? {}).map(([name, allowed]) => [
+    const sorted = Object.entries(roles[kind] ?? {}).sort(([a], [b]) => (a < b ? -1 : 1))
+    const rows = sorted.map(([name, allowed]) => [
       `\`${name}\``,
       ...(['worker', 'submitter'] as const).map((role) => (allowed.includes(role) ? 'yes' : '')),
     ])

@@ -1,0 +1,57 @@
+/** The order matters: work ends while leases can still be returned, and traces leave after the last task has ended. */
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
+import { GuardianClient } from '../../src/exec/index.ts'
+import { FilesClient } from '../../src/files/index.ts'
+import { MeshNetwork } from '../../src/net/index.ts'
+import { Outbox } from '../../src/node/artifacts/outbox.ts'
+import { KeepAwake } from '../../src/node/awake/keep-awake.ts'
+import { Dashboard } from '../../src/node/dashboard.ts'
+import { DeviceWatch } from '../../src/node/devices/device-watch.ts'
+import { LongMessages } from '../../src/node/doctor/long-messages.ts'
+import { EventLog } from '../../src/node/events/event-log.ts'
+import { CopyJobs } from '../../src/node/files/copy-jobs.ts'
+import { OwnAbsence } from '../../src/node/fleet/own-absence.ts'
+import { Forwards } from '../../src/node/forward/forwards.ts'
+import { initNode, startNode } from '../../src/node/index.ts'
+import { LegacyWork } from '../../src/node/legacy/legacy-work.ts'
+import { Listening } from '../../src/node/listening.ts'
+import { MembershipDriver } from '../../src/node/members/membership-driver.ts'
+import { Models } from '../../src/node/models/models.ts'
+import { OtelExport } from '../../src/node/otel/otel-export.ts'
+import { Reactions } from '../../src/node/reactions/reactions.ts'
+import { Rollout } from '../../src/node/rollout/rollout.ts'
+import { OwnSchedules } from '../../src/node/schedules/own-schedules.ts'
+import { Submitter } from '../../src/node/submitter/submitter.ts'
+import { Worker } from '../../src/node/worker/worker.ts'
+import { temporaryFolder } from '../node/control/harness.ts'
+
+const PARTS = [
+  ...[EventLog, DeviceWatch, GuardianClient, MeshNetwork, Listening, KeepAwake, Worker, Submitter],
+  ...[MembershipDriver, OwnSchedules, CopyJobs, FilesClient, Outbox, Forwards, LegacyWork, OwnAbsence],
+  ...[Dashboard, Models, Reactions, OtelExport, Rollout, LongMessages],
+]
+
+test('the parts of a node start and stop in the order of the released versions', async () => {
+  const steps: string[] = []
+  for (const { name, prototype } of PARTS)
+    for (const step of ['start', 'follow', 'stop', 'close']) {
+      const methods = prototype as unknown as Record<string, (...args: unknown[]) => unknown>
+      const real = methods[step]
+      if (real === undefined || (step === 'follow' && name !== 'Models')) continue
+      vi.spyOn(methods, step).mockImplementation(function (this: unknown, ...args) {
+        steps.push(`${name}.${step}`)
+        return real.apply(this, args)
+      })
+    }
+  const dataDir = join(await temporaryFolder(), 'node')
+  await initNode({ dataDir, nodeId: 'desk' })
+  const flags = { peerHost: '127.0.0.1', peerPort: '0', facadePort: '0', logLevel: 'silent' }
+  // Nothing is sent to the collector, because no task runs.
+  const optional = { otelEndpoint: 'http://127.0.0.1:9', facadeWorkCommand: 'true' }
+  steps.length = 0
+  const node = await startNode({ dataDir, flags: { ...flags, ...optional } })
+  steps.push('ready')
+  await node.stop()
+  await expect(`${steps.join('\n')}\n`).toMatchFileSnapshot('../testdata/pins/start-and-stop.txt')
+})
