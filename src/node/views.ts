@@ -143,6 +143,8 @@ export function nodeView(
     untilUnixMs: mesh.book.endOf(peer),
     remoteExecute: record?.remote_execute === true,
     runningTasks: self ? mesh.runningHere : isThere ? (record?.running_tasks ?? 0) : 0,
+    cores: record?.capabilities.cpu_cores ?? undefined,
+    freeMemoryBytes: (isThere ? record?.memory_free_bytes : undefined) ?? undefined,
     addresses: record?.addresses ?? [],
     labels: record?.capabilities.labels ?? [],
     ...(record?.path_names && { paths: record.path_names }),

@@ -139,6 +139,9 @@ export const nodeSchema = z.object({
   untilUnixMs: optional(unixMsField),
   remoteExecute: z.boolean(),
   runningTasks: count,
+  /** Absent when an older node answers. Free memory is also absent while the machine is away. */
+  cores: optional(count),
+  freeMemoryBytes: optional(count),
   addresses: list(text),
   /** The names in its `[paths]`. */
   paths: optional(list(text)),
