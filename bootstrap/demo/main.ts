@@ -29,9 +29,9 @@ function say(line: string): void {
 }
 
 async function show(node: DemoNode): Promise<void> {
-  for (const command of ['status', 'nodes', 'leases']) {
+  for (const command of ['status', 'nodes --wide', 'leases']) {
     const stream = options.json ? process.stderr : process.stdout
-    stream.write(`\n$ populi ${command}\n${await node.cli([command])}`)
+    stream.write(`\n$ populi ${command}\n${await node.cli(command.split(' '))}`)
   }
 }
 

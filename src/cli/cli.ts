@@ -11,6 +11,7 @@ import { addAttach } from './commands/attach.ts'
 import { addAudit } from './commands/audit.ts'
 import { addBackup, addRestore } from './commands/backup.ts'
 import { addCancel } from './commands/cancel.ts'
+import { addCompletion } from './commands/completion.ts'
 import { addCp } from './commands/cp.ts'
 import { addDashboard } from './commands/dashboard.ts'
 import { addDepends } from './commands/depends.ts'
@@ -54,15 +55,20 @@ import { addVersion } from './commands/version.ts'
 import { addWait } from './commands/wait.ts'
 import type { CliDeps } from './deps.ts'
 import { calledName, reportError, reportUsage } from './errors.ts'
+import { formatHelp } from './help/layout.ts'
 import type { CliIo } from './io.ts'
 
 const EPILOGUE = `
-The data directory is the first of these that is set: --data-dir or --profile, $POPULI_DATA_DIR or
-$POPULI_PROFILE, $XDG_DATA_HOME/populi, ~/.local/share/populi.
+The data directory is the first of these that is set: --data-dir or --profile,
+$POPULI_DATA_DIR or $POPULI_PROFILE, $XDG_DATA_HOME/populi,
+~/.local/share/populi.
 
-Exit codes: 0 success, 1 failure, 2 wrong use, 3 not found, 4 refused, 5 not available now (try again), 6 damaged data.
-\`populi run\` and \`populi wait\` return the exit code of the command, 128 + signal number if a signal ended it, or 124
-if it reached its time limit.
+Exit codes: 0 success, 1 failure, 2 wrong use, 3 not found, 4 refused,
+5 not available now (try again), 6 damaged data. \`populi run\` and \`populi wait\`
+return the exit code of the command, 128 + signal number if a signal ended it,
+or 124 if it reached its time limit.
+
+\`populi <command> --help\` describes a command.
 
 To start a mesh, or to join one:
   $ populi up
@@ -76,7 +82,11 @@ To start a mesh, or to join one:
 export async function main(argv: readonly string[], io: CliIo, deps: CliDeps): Promise<number> {
   const cli = new Cli(io, deps)
   const written: Promise<void>[] = []
-  const program = buildProgram(cli, (sink, text) => written.push(io[sink].write(text)))
+  const program = buildProgram(
+    cli,
+    (sink, text) => written.push(io[sink].write(text)),
+    argv.includes('--all'),
+  )
   try {
     checkArguments(argv, io.commandLine)
     await program.parseAsync(withHelpOption(argv), { from: 'user' })
@@ -97,12 +107,17 @@ function withHelpOption(argv: readonly string[]): readonly string[] {
   return argv[first] === 'help' ? [...argv.toSpliced(first, 1), '--help'] : argv
 }
 
-export function buildProgram(cli: Cli, write: (sink: 'stdout' | 'stderr', text: string) => void): Command {
+export function buildProgram(
+  cli: Cli,
+  write: (sink: 'stdout' | 'stderr', text: string) => void,
+  helpShowsAll = false,
+): Command {
   const program = addMeshOptions(new Command('populi'))
     .description("A person's own machines as one GPU mesh with no hub.")
     .version(cli.deps.version)
     .option('--json', 'print JSON instead of text')
     .helpCommand(false)
+    .configureHelp({ formatHelp: (command, help) => formatHelp(command, help, helpShowsAll) })
     .enablePositionalOptions()
     .addHelpText('after', EPILOGUE)
     .showSuggestionAfterError(false)
@@ -119,7 +134,7 @@ export function buildProgram(cli: Cli, write: (sink: 'stdout' | 'stderr', text: 
   return program
 }
 
-/** In the order of `--help`, which is the order in which a new user needs them. */
+/** Within each group, `--help` lists the commands in this order. */
 const COMMANDS = [
   addInit,
   addUp,
@@ -173,5 +188,6 @@ const COMMANDS = [
   addBackup,
   addRestore,
   addImportHub,
+  addCompletion,
   addVersion,
 ]

@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { type NodeControlClient, type RunEvent, toJson } from '../node/control/index.ts'
 import type { CliDeps } from './deps.ts'
+import { type CommandText, commandTexts, GROUPS } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
 import { dataDirectory } from './options.ts'
 import { chosenMesh, type MeshOptions, meshNote } from './profiles.ts'
@@ -69,16 +70,6 @@ export class Cli {
   }
 }
 
-interface CommandText {
-  readonly summary: string
-  /** Details that `--help` prints after the summary. */
-  readonly description?: string
-  /** Command lines without the prompt. */
-  readonly examples: readonly string[]
-  /** The command sets the data directory itself, whatever the environment says. */
-  readonly hasOwnMesh?: boolean
-}
-
 export const addMeshOptions = (command: Command): Command =>
   command
     .option('--data-dir <folder>', 'folder in which the node keeps its data')
@@ -117,5 +108,18 @@ export function addCommand<Options>(
       }
       await action(options as Options, command.args)
     })
+  commandTexts.set(command, text)
+  if (text.group !== undefined) command.helpGroup(GROUPS[text.group])
+  const { loadOptions } = text
+  if (loadOptions !== undefined)
+    program.hook('preSubcommand', (_, called) => (called === command ? loadOptions() : undefined))
   return text.hasOwnMesh === true ? command : addMeshOptions(command)
 }
+
+/** Adds a command that only has subcommands, such as `populi admin`. */
+export const addParentCommand = (
+  program: Command,
+  name: string,
+  group: keyof typeof GROUPS,
+  summary: string,
+): Command => program.command(name).summary(summary).description(summary).helpGroup(GROUPS[group])

@@ -4,6 +4,7 @@ import { type CodedError, toCodedError } from '../base/index.ts'
 import { nearest } from '../base/values/index.ts'
 import { toJson } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
+import { guessedLines } from './help/guesses.ts'
 import type { CliIo } from './io.ts'
 import { paintFor } from './render/paint.ts'
 import { printable } from './render/text.ts'
@@ -67,9 +68,11 @@ export async function reportUsage(
   if (thrown.exitCode === 0) return 0
   // For a call without a command, commander has already printed the help.
   if (thrown.code === 'commander.help') return EXIT_USAGE
-  const path = commandPath(program, argv)
+  const guessed = thrown.code === 'commander.unknownCommand' ? guessedLines(program) : []
+  // The arguments of a guessed command, as in `ssh attic top`, name no command.
+  const path = guessed.length > 0 ? [program] : commandPath(program, argv)
   const sentence = thrown.message.replace(/^error: /, '')
-  const meant = meantBy(sentence, path.at(-1) ?? program)
+  const meant = guessed.map((line) => `\`${line}\``).join(' or ') || meantBy(sentence, path.at(-1) ?? program)
   const suggestion = onlyForSubmit(sentence, path) ?? (meant === undefined ? '' : `Did you mean ${meant}? `)
   const help = `\`${nameOf(path)} --help\` lists the commands and options`
   await cli.say(lines(cli.io, sentence, `${suggestion}${help}`))

@@ -63,8 +63,15 @@ const TAIL = eitherKind(
 /** `100` means lines, and `64KiB` means bytes. */
 export const tailOption: (text: string) => { lines: number } | { bytes: number } = optionOf('--tail', TAIL)
 
+/** The result carries its choices, so that the shell can complete them. */
 export const choiceOption = <Choice extends string>(flag: string, choices: readonly Choice[]) =>
-  optionOf(flag, choiceKind(choices))
+  Object.assign(optionOf(flag, choiceKind(choices)), { choices })
+
+/** Collects the values of an option that can be repeated, and keeps the choices of `read`. */
+export const repeated = <Value>(read: (text: string) => Value) =>
+  Object.assign((text: string, before: readonly Value[] = []): readonly Value[] => [...before, read(text)], {
+    ...read,
+  })
 
 /** In MiB, rounded up. */
 export const memoryOption = (flag: string) => optionOf(flag, sizeKind({ unitBytes: MiB }))
@@ -77,13 +84,7 @@ export const reasonOption = optionOf(
   textKind(`1 to ${LIMITS.orderReasonCharsMax} characters`, LIMITS.orderReasonCharsMax),
 )
 
-const eventKind = choiceOption('--kind', Object.keys(EVENT_KINDS) as EventKind[])
-
-/** Collects the values of several `--kind` options. */
-export const kindOption = (text: string, before: readonly EventKind[] = []): readonly EventKind[] => [
-  ...before,
-  eventKind(text),
-]
+export const kindOption = repeated(choiceOption('--kind', Object.keys(EVENT_KINDS) as EventKind[]))
 
 /** Collects the variables of several `--env` options. The last value of a name counts. */
 export function envOption(

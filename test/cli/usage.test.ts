@@ -157,7 +157,7 @@ test('run sends an option that only submit has to that command', async () => {
 })
 
 test('the help of the settings has no links of the reference page', async () => {
-  const { out } = await cli(['up', '--help'])
+  const { out } = await cli(['up', '--help', '--all'])
   expect(out).toMatch(/The\s+fleet\s+role,/)
   expect(out).not.toContain('](')
 })

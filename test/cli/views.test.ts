@@ -57,7 +57,7 @@ test('status and nodes: a GPU that is withheld, and why', async () => {
   control.nodes = async () =>
     NODES.map((node) => ({ ...node, gpusWithheld: node.self ? [{ ...gpu, detail: undefined }] : [] }))
   const nodes = (await cli(['nodes'], { control })).out.split('\n')
-  expect(nodes[0]).toContain('REMOTE  GPUS                        RUNNING')
+  expect(nodes[0]).toContain('REMOTE  GPU TROUBLE                 RUNNING')
   expect(nodes[1]).toContain('off     1 withheld (gpu_not_quiet)        0')
   expect(nodes[2]).toContain('on      -                                 2')
 })
@@ -106,27 +106,49 @@ test('status and nodes: labels, and an address that is gone', async () => {
   expect(out).toContain('\nlisten     nowhere, because this machine has none of the addresses ')
   control.nodes = async () =>
     NODES.map((node) => ({ ...node, labels: node.self ? ['big'] : [], addresses: [] }))
-  const nodes = (await cli(['nodes'], { control })).out.split('\n')
+  const nodes = (await cli(['nodes', '--wide'], { control })).out.split('\n')
   expect(nodes[0]).toContain('REMOTE  LABELS  RUNNING')
   expect(nodes[1]).toContain('off     big           0')
   // A node that names no address is shown with the one from which it is connected.
   expect(nodes[2]).toMatch(/ 100\.64\.0\.2$/)
 })
 
-test('nodes: aligned columns, ages, and what is not known as a dash', async () => {
-  expect((await cli(['nodes'])).out).toBe(
-    `NODE         STATUS   SEEN     AUTHORITY  REMOTE  RUNNING  LINK             VERSION  ADDRESSES
-desk (here)  alive    now      voter      off           0  -                0.1.0    /ip4/127.0.0.1/tcp/9846
-attic        suspect  6 s ago  leader     on            2  overlay! 7.1 ms  0.1.0    /ip4/192.168.1.5/tcp/9846 /ip4/100.64.0.2/tcp/9846
-nas          unseen   never    voter      off           0  -                -        -
+test('nodes: what the machines have and run fits into 80 columns while all is well', async () => {
+  const control = new FakeControl()
+  const has = {
+    status: 'alive',
+    link: undefined,
+    runningTasks: 0,
+    cores: 16,
+    freeMemoryBytes: 24 * 2 ** 30,
+  } as const
+  control.nodes = async () => NODES.slice(0, 2).map((node) => ({ ...node, ...has }))
+  expect((await cli(['nodes'], { control })).out).toBe(
+    `NODE         STATUS  CORES  FREE RAM  GPUS                     REMOTE  RUNNING
+desk (here)  alive      16    24 GiB  2x RTX 4090, 1 unusable  off           0
+attic        alive      16    24 GiB  RTX 4090                 on            0
 `,
   )
 })
 
-test('nodes on a terminal of 100 columns: the last column is cut, nothing wraps', async () => {
-  const { out } = await cli(['nodes'], { columns: 100, env: { NO_COLOR: '1' } })
-  expect(out.split('\n').map((line) => line.length)).toStrictEqual([94, 100, 100, 86, 0])
-  expect(out).toContain('/ip4/192.168.1…\n')
+test('nodes: trouble adds columns, and what an older node does not tell is a dash', async () => {
+  const control = new FakeControl()
+  control.overview = () => Promise.reject(new Error('no such call'))
+  expect((await cli(['nodes'], { control })).out).toBe(
+    `NODE         STATUS   SEEN     CORES  FREE RAM  GPUS                     REMOTE  RUNNING  LINK
+desk (here)  alive    now          -         -  2x RTX 4090, 1 unusable  off           0  -
+attic        suspect  6 s ago      -         -  RTX 4090                 on            2  overlay! 7.1 ms
+nas          unseen   never        -         -  -                        off           0  -
+`,
+  )
+})
+
+test('nodes --wide on a terminal: all columns, and the last one is cut to fit', async () => {
+  const { out } = await cli(['nodes', '--wide'], { columns: 160, env: { NO_COLOR: '1' } })
+  expect(out).toMatch(
+    / AUTHORITY +REMOTE +RUNNING +LINK +TASKS +VERSION +ADDRESSES\n.* voter .* train llama /,
+  )
+  expect(out).toMatch(/^attic .{153}…$/m)
 })
 
 test('nodes on a terminal: coloured, and the colours do not shift the columns', async () => {

@@ -5,6 +5,7 @@ import { errorEntries, LIMITS } from '../../src/base/index.ts'
 import { SETTINGS } from '../../src/node/config/settings.ts'
 import { ROLE_TABLE } from '../../src/node/roles/role-table.ts'
 import { WORK_TYPE_MATRIX } from '../../src/placement/index.ts'
+import { commandsPage } from './commands-page.ts'
 import { metricsPage } from './metrics-page.ts'
 import {
   configurationPage,
@@ -35,6 +36,10 @@ function expectPage(name: string, text: string): void {
 
 test('docs/reference/errors.md lists the error registry, no more and no less', () => {
   expectPage('reference/errors.md', errorsPage())
+})
+
+test('docs/reference/commands.md lists the commands, no more and no less', () => {
+  expectPage('reference/commands.md', commandsPage())
 })
 
 test('docs/reference/limits.md lists the limits, no more and no less', () => {

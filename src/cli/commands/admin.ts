@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { OrderRequest, OrderView } from '../../node/control/index.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { durationOption, reasonOption, timeOption } from '../options.ts'
 import { orderText } from '../render/order.ts'
 import { type Column, renderTable } from '../render/table.ts'
@@ -20,7 +20,7 @@ interface MaintenanceOptions extends OrderOptions {
 }
 
 export function addAdmin(cli: Cli, program: Command): void {
-  const admin = program.command('admin').description('give orders to the nodes of the mesh')
+  const admin = addParentCommand(program, 'admin', 'machines', 'give orders to the nodes of the mesh')
   addQuarantine(cli, admin)
   addMaintenance(cli, admin)
   addFreeze(cli, admin)

@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
+import type { CommandText } from '../help/command-text.ts'
 import { type ApplyOptions, appliedText, apply } from '../mesh-file/apply.ts'
 import { DEV_PROFILE, type MeshOptions } from '../profiles.ts'
 
@@ -17,8 +18,9 @@ const SAMPLE = `The keys of a schedule are the options of \`populi schedule add\
 `
 
 export function addApply(cli: Cli, program: Command): void {
-  const text = {
-    summary: 'show how the schedules of the mesh differ from mesh.toml, and change them with --yes',
+  const text: CommandText = {
+    group: 'automation',
+    summary: 'compare the schedules with mesh.toml; --yes changes them',
     description: 'The whole file is checked before anything changes. A second call changes nothing.',
     examples: ['populi apply', 'populi apply mesh.toml --prune --yes'],
   }
@@ -39,8 +41,9 @@ export function addApply(cli: Cli, program: Command): void {
 }
 
 export function addDev(cli: Cli, program: Command): void {
-  const text = {
-    summary: 'try mesh.toml in an offline mesh of this machine alone, with its schedules paused',
+  const text: CommandText = {
+    group: 'automation',
+    summary: 'try mesh.toml in an offline mesh, with its schedules paused',
     description:
       'The node runs in the background. Its data are in .populi/dev beside the file, which git ignores. Other commands reach it with `--profile dev`. Repeat the command after a change of the file.',
     examples: ['populi dev', 'populi --profile dev schedule run -f photos', 'populi --profile dev down'],

@@ -14,7 +14,8 @@ export function addArtifacts(cli: Cli, program: Command): void {
     program,
     'artifacts',
     {
-      summary: 'list, print or add the small results of a task, such as a loss curve',
+      group: 'tasks',
+      summary: 'list, print or add small results of a task, such as a loss curve',
       description:
         'A command writes them into the folder $POPULI_ARTIFACTS. They come to this machine while it runs, and `populi dashboard` shows them.',
       examples: ['populi artifacts 4711', 'populi artifacts 4711 loss.png > loss.png'],

@@ -11,7 +11,8 @@ export function addAttach(cli: Cli, program: Command): void {
     program,
     'attach',
     {
-      summary: 'open the window of a shell again that was left open',
+      group: 'tasks',
+      summary: 'return to a shell that was left open',
       description:
         'A shell stays open when you leave it with Enter, ~ and d. Without an id, the command lists the open ones. They end after a week in which nobody has opened them.',
       examples: ['populi attach', 'populi attach 4711'],

@@ -19,6 +19,7 @@ export function addAudit(cli: Cli, program: Command): void {
     program,
     'audit',
     {
+      group: 'inspect',
       summary: 'show who changed what through this node',
       description:
         'Each line is one change, the oldest first. The outcome is "done" or the code of an error. To follow new changes, use `populi events --follow --kind control`.',

@@ -30,7 +30,8 @@ export function addBackup(cli: Cli, program: Command): void {
     program,
     'backup',
     {
-      summary: 'save the state of the mesh in a file, sealed with a passphrase',
+      group: 'data',
+      summary: 'save the state of the mesh in an encrypted file',
       description:
         'The file contains the machines, schedules, leases and orders of the mesh, and the key and settings of this machine. It contains no tasks and no output. You need it only when all machines with the role admin are lost. An earlier backup with the same name is replaced.',
       examples: [
@@ -61,7 +62,8 @@ export function addRestore(cli: Cli, program: Command): void {
     program,
     'restore',
     {
-      summary: 'bring a mesh back from a backup, after all its admins were lost',
+      group: 'data',
+      summary: 'restore a mesh from a backup, after all its admins were lost',
       description:
         'This machine becomes the one on which the backup was made, and the only voter. It needs an empty data directory. The command looks for the other machines first, and refuses if an admin answers. Then it shows what will happen, and asks. It prints the same rows and digest as `populi backup` did, or changes nothing.',
       examples: ['populi restore /mnt/usb/mesh.backup', 'populi restore --check mesh.backup'],

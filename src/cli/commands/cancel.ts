@@ -5,13 +5,20 @@ import { reportError } from '../errors.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { endText } from '../render/task.ts'
 
+function idsIn(args: readonly string[]): readonly string[] | undefined {
+  const ids = args.filter((word) => /^\d+$/.test(word))
+  return ids.length === 0 ? undefined : ids
+}
+
 export function addCancel(cli: Cli, program: Command): void {
   addCommand<{ force?: boolean }>(
     cli,
     program,
     'cancel',
     {
+      group: 'run',
       summary: 'cancel tasks and wait until they have ended',
+      guessedAs: { kill: (args) => idsIn(args) ?? ['ID'], stop: idsIn },
       description:
         'Several tasks are cancelled at the same time. If a task is bound to a node that is out of reach, the cancel is recorded for later and the command exits with 5. Any other task on such a node counts as ended when its lease expires. Ctrl-C ends the waiting, but the tasks are still cancelled. With --json, each task is one line.',
       examples: ['populi cancel 4711', 'populi cancel 4711 4712'],

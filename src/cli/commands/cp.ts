@@ -17,7 +17,9 @@ export function addCp(cli: Cli, program: Command): void {
     program,
     'cp',
     {
-      summary: 'copy files and folders between machines, or from and to a task',
+      group: 'access',
+      summary: 'copy files and folders between machines and tasks',
+      values: { source: 'files', target: 'files' },
       description:
         'Relative paths on another machine begin in its home folder, and those of a task where its command runs. A target that is a folder gets the copy into it. Only what differs from the target is sent. If the connection breaks, the copy continues when it is back; after Ctrl-C, the same command continues it. The other machine must lend itself (`populi lend on`).',
       examples: [

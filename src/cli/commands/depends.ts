@@ -9,6 +9,7 @@ export function addDepends(cli: Cli, program: Command): void {
     program,
     'depends',
     {
+      group: 'inspect',
       summary: 'list what would stop or be lost without a node',
       description:
         'Looks at votes, schedules, tasks, results, invites, HTTP clients, models and rules. The exit code is 1 if something needs the node to be on.',

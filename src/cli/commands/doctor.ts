@@ -29,7 +29,8 @@ export function addDoctor(cli: Cli, program: Command): void {
     program,
     'doctor',
     {
-      summary: 'find what is wrong with this machine, its connections or another node',
+      group: 'mesh',
+      summary: 'find what is wrong with a machine or its connections',
       description:
         'The command checks this machine and its connections to all other nodes, in both directions. With a node, it looks at that one more closely. For each problem it prints the command that mends it. It changes nothing. Its exit code is 1 when something is wrong.',
       examples: ['populi doctor', 'populi doctor attic'],

@@ -14,7 +14,9 @@ export function addDown(cli: Cli, program: Command): void {
     program,
     'down',
     {
+      group: 'mesh',
       summary: 'stop the node of this machine in good order',
+      guessedAs: { stop: (args) => (args.length === 0 ? [] : undefined) },
       description:
         'The command returns when the node has ended, and says what stops with it. The node ends the tasks that run on this machine; to let them finish first, use `populi drain NODE --wait`. A service starts again with the machine.',
       examples: ['populi down'],

@@ -31,6 +31,7 @@ export function addEvents(cli: Cli, program: Command): void {
     program,
     'events',
     {
+      group: 'inspect',
       summary: 'show the events that this node recorded',
       description:
         'Each event is one line with its time (UTC), its type, the node that it is about, a description, the reason and details. With --json, each event is one object per line. --follow prints new events until the node stops or you press Ctrl-C. docs/reference/events.md lists all types.',

@@ -17,6 +17,7 @@ export function addExec(cli: Cli, program: Command): void {
     program,
     'exec',
     {
+      group: 'tasks',
       summary: 'run a command inside a running task, to look at it',
       description:
         'The command runs on the machine of the task, in its folder, with its variables and its GPUs, and ends with the task at the latest.',

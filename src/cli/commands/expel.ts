@@ -13,6 +13,7 @@ export function addExpel(cli: Cli, program: Command): void {
     program,
     'expel',
     {
+      group: 'machines',
       summary: 'take a lost or stolen machine out of the mesh for good',
       description:
         'All other machines close their connections to it and take nothing from it any more: no tasks, orders, invites or connections to their ports and files. Machines that are off hear of it when they meet another one. It takes effect at once where it is typed, and cannot be taken back: the machine can only join again with a new key. If more than half of the votes are lost with it, another machine takes over the leases. Before it acts, the command shows what the machine could do, and asks.',

@@ -11,7 +11,8 @@ export function addExplain(cli: Cli, program: Command): void {
     program,
     'explain',
     {
-      summary: 'explain why a task runs where it does or why it waits, and what must change',
+      group: 'tasks',
+      summary: 'explain why a task waits, or why it runs where it does',
       description:
         'Shows the state of the task, where it would be placed now, and the reasons for and against every node. For each node that cannot run the task it shows what must change. `populi run --dry-run` explains the same for a command without running it. With the name of a model, the command says where a request for it would go.',
       examples: ['populi explain 4711', 'populi explain qwen3:14b'],

@@ -27,7 +27,8 @@ export function addFiles(cli: Cli, program: Command): void {
     program,
     'files',
     {
-      summary: 'show what a machine keeps of the folders and results of tasks',
+      group: 'access',
+      summary: 'show the folders and results of tasks that a machine keeps',
       description:
         'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when their room is needed. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get brings them home. For a running task, --get fetches what it has made so far.',
       examples: ['populi files --on nas', 'populi files 62290318 --get'],

@@ -40,6 +40,7 @@ export function addForward(cli: Cli, program: Command): void {
     program,
     'forward',
     {
+      group: 'access',
       summary: 'make a port of another machine available on this one',
       description:
         'Opens the port on localhost until you press Ctrl-C. Connections to it lead to the same port on localhost of the other machine, over the encrypted connections of the mesh. With the id of a task, they lead to the machine that runs it, until the task ends. The other machine must lend itself (`populi lend on`). Programs there can be restarted meanwhile. Every user and every web page of this machine can use the port; with --socket, only your account can.',

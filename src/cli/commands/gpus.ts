@@ -19,6 +19,7 @@ export function addGpus(cli: Cli, program: Command): void {
     program,
     'gpus',
     {
+      group: 'mesh',
       summary: 'list the GPUs of the mesh, what uses them, and their errors',
       description:
         'With --watch, the command shows the GPUs of this node once a second until you press Ctrl-C. docs/gpus.md explains the states.',
@@ -35,6 +36,10 @@ export function addGpus(cli: Cli, program: Command): void {
     'release',
     {
       summary: 'end the quarantine or probation of a GPU of this node',
+      values: {
+        uuid: async (client) =>
+          (await client.gpus()).flatMap(({ self, gpus }) => (self ? gpus.map(({ uuid }) => uuid) : [])),
+      },
       description:
         'The recorded errors of the GPU are forgotten. The first characters of its uuid are enough.',
       examples: ['populi gpus release GPU-1f2e3d4c'],

@@ -31,6 +31,7 @@ export function addImportHub(cli: Cli, program: Command): void {
     program,
     'import-hub',
     {
+      group: 'data',
       summary: 'import the data of a former hub from its JSON files',
       description:
         'Without --apply the command only shows what it would import. Nothing is imported twice, so you can repeat the command, for example after an interruption. Stop the hub first.',

@@ -10,6 +10,7 @@ export function addInit(cli: Cli, program: Command): void {
     program,
     'init',
     {
+      group: 'setup',
       summary: 'found a new mesh with this machine as its first node',
       examples: ['populi init', 'populi init --node-id desk'],
     },

@@ -15,6 +15,7 @@ export function addInvite(cli: Cli, program: Command): void {
     program,
     'invite',
     {
+      group: 'mesh',
       summary: 'print an invite that lets one more machine join',
       description:
         'The invite is a secret. It admits one machine, once, until it expires. An `admin` may do everything, a `worker` runs commands of the others, and a `submitter` gives commands to the others. Only the invite is written to standard output, so that it can be piped. On a terminal, the command also shows three words that can be typed instead, and waits until the machine has joined.',

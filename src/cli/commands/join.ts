@@ -30,7 +30,8 @@ export function addJoin(cli: Cli, program: Command): void {
     program,
     'join',
     {
-      summary: 'join a mesh with an invite or three words from one of its nodes',
+      group: 'mesh',
+      summary: 'join a mesh with an invite or three words',
       description:
         'Both are shown by `populi invite`. With `-` the invite is read from standard input. This is safer, because every user of the machine can see arguments, and the shell keeps them in its history.',
       examples: [

@@ -9,7 +9,7 @@ export function addLeases(cli: Cli, program: Command): void {
     cli,
     program,
     'leases',
-    { summary: 'list the live leases of the mesh', examples: ['populi leases'] },
+    { group: 'inspect', summary: 'list the live leases of the mesh', examples: ['populi leases'] },
     async () =>
       cli.answer(await cli.client.leases(), (leases) =>
         leases.length === 0 ? 'No leases.\n' : renderTable(columns(cli.io.now()), leases, cli.look),

@@ -17,6 +17,7 @@ export function addLend(cli: Cli, program: Command): void {
     program,
     'lend',
     {
+      group: 'machines',
       summary: 'let your other machines run tasks on this one, or end that',
       description:
         'Without on or off, the command tells how it stands. Off is the default. Tasks of other machines can do everything that the account of the node can do. The choice is kept as one line in populi.toml, and a running node follows at once: after `off`, it takes no new tasks, and running ones may finish. Using other machines needs no permission here. The exit code is 1 if another setting keeps the command from having an effect.',

@@ -19,7 +19,8 @@ export function addLogs(cli: Cli, program: Command): void {
     program,
     'logs',
     {
-      summary: 'print the output of a task; -f follows it until the task ends',
+      group: 'run',
+      summary: 'print or follow the output of a task',
       description:
         'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
       examples: ['populi logs -f 4711', 'populi logs --tail 20 4711'],

@@ -14,7 +14,8 @@ export function addModels(cli: Cli, program: Command): void {
     program,
     'models',
     {
-      summary: 'list the language models of the mesh, and the address that reaches them',
+      group: 'access',
+      summary: 'list the language models of the mesh, and their address',
       description:
         'With the name of a model, the command says where a request would go, and why. docs/models.md explains the address.',
       examples: ['populi models', 'populi models qwen3:14b', 'populi models on', 'populi models share on'],
@@ -44,7 +45,7 @@ export function addModels(cli: Cli, program: Command): void {
     command,
     'share',
     {
-      summary: 'let your other machines use the model servers of this one, or end that',
+      summary: 'let your other machines use the models of this one, or end that',
       description: KEPT,
       examples: ['populi models share on'],
     },

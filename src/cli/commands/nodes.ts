@@ -1,24 +1,54 @@
 import type { Command } from 'commander'
-import type { NodeView } from '../../node/control/index.ts'
+import { MiB, memoryText } from '../../base/index.ts'
+import type { NodeGpusView, NodeView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { isTroubled, linkText, ordersOf } from '../render/node.ts'
+import { shortName } from '../render/overview.ts'
 import type { Colour } from '../render/paint.ts'
 import { isUsual, roleText } from '../render/role.ts'
 import { type Column, renderTable } from '../render/table.ts'
+import { cutText } from '../render/text.ts'
 import { ago, clockText } from '../render/time.ts'
+import { unlessSlow } from '../unless-slow.ts'
 
 export function addNodes(cli: Cli, program: Command): void {
-  addCommand(
+  addCommand<{ readonly wide?: boolean }>(
     cli,
     program,
     'nodes',
     {
-      summary:
-        'list the nodes of the mesh and their state; ! marks a connection that has become worse or fails',
-      examples: ['populi nodes'],
+      group: 'mesh',
+      summary: 'list your machines: state, cores, memory, GPUs and what runs',
+      description:
+        'More columns appear when a machine has something to report. In the column LINK, ! marks a connection that has become worse or fails.',
+      examples: ['populi nodes', 'populi nodes --wide'],
+      guessedAs: { ls: () => [] },
     },
-    async () => cli.answer(await cli.client.nodes(), (nodes) => renderTable(columns(nodes), nodes, cli.look)),
-  )
+    async ({ wide = false }) => {
+      const nodes = await cli.client.nodes()
+      const rows = cli.json ? [] : await rowsOf(cli, nodes)
+      await cli.answer(nodes, () => renderTable(columns(rows, wide), rows, cli.look))
+    },
+  ).option('--wide', 'also show votes, connections, versions and addresses')
+}
+
+interface Row extends NodeView {
+  readonly gpus: NodeGpusView | undefined
+  readonly taskNames: readonly string[]
+}
+
+async function rowsOf({ client }: Cli, nodes: readonly NodeView[]): Promise<readonly Row[]> {
+  // The overview asks the other machines, and nodes before version 0.3 do not have it.
+  const [gpus, overview] = await Promise.all([
+    client.gpus().catch(() => []),
+    nodes.some(({ runningTasks }) => runningTasks > 0) ? unlessSlow(client.overview()) : undefined,
+  ])
+  const running = overview?.tasks.filter(({ state }) => state === 'running') ?? []
+  return nodes.map((node) => ({
+    ...node,
+    gpus: gpus.find(({ nodeId }) => nodeId === node.nodeId),
+    taskNames: running.filter((task) => task.node === node.nodeId).map(({ name }) => name),
+  }))
 }
 
 const STATUS_COLOURS: Readonly<Record<NodeView['status'], Colour>> = {
@@ -36,8 +66,13 @@ const DISKS: Readonly<Record<NonNullable<NodeView['disk']>, string>> = {
   doubled: 'on two machines',
 }
 
+interface NodeColumn extends Column<Row> {
+  /** The column is shown with `--wide`, and otherwise only if this holds for a machine. */
+  readonly isNeeded?: (node: Row) => boolean
+}
+
 /** Columns that are shown only when one of the nodes has a value for them. */
-const SELDOM: readonly Column<NodeView>[] = [
+const SELDOM: readonly Column<Row>[] = [
   { title: 'ROLE', cell: roleOf },
   { title: 'FLEET', cell: ({ fleetRole }) => fleetRole },
   { title: 'DISK', cell: ({ disk }) => disk && DISKS[disk], colour: () => 'red' },
@@ -45,13 +80,23 @@ const SELDOM: readonly Column<NodeView>[] = [
   { title: 'LABELS', cell: ({ labels }) => (labels.length === 0 ? undefined : labels.join(',')) },
   { title: 'PATHS', cell: ({ paths }) => paths?.join(',') },
   { title: 'ORDERS', cell: ordersOf, colour: () => 'yellow' },
-  { title: 'GPUS', cell: gpusOf, colour: () => 'yellow' },
+  { title: 'GPU TROUBLE', cell: gpuTroubleOf, colour: () => 'yellow' },
   { title: 'CLOCK', cell: clockOf, colour: () => 'yellow' },
 ]
 
-function columns(nodes: readonly NodeView[]): readonly Column<NodeView>[] {
+function columns(nodes: readonly Row[], isWide: boolean): readonly Column<Row>[] {
   const needed = SELDOM.filter(({ cell }) => nodes.some((node) => cell(node) !== undefined))
-  return COLUMNS.flatMap((column) => (column.title === 'REMOTE' ? [column, ...needed] : [column]))
+  return COLUMNS.filter(({ isNeeded }) => isWide || isNeeded === undefined || nodes.some(isNeeded)).flatMap(
+    (column) => (column.title === 'REMOTE' ? [column, ...needed] : [column]),
+  )
+}
+
+/** Such as `2x RTX 4090, 1 unusable`. `populi gpus` has the details. */
+function gpusOf(node: Row): string | undefined {
+  const { gpus = [], others = [] } = node.gpus ?? {}
+  const kinds = [...Map.groupBy(gpus, ({ name }) => shortName(name))]
+  const usable = kinds.map(([name, { length }]) => (length === 1 ? name : `${length}x ${name}`))
+  return [...usable, ...(others.length === 0 ? [] : [`${others.length} unusable`])].join(', ') || undefined
 }
 
 /** Such as `worker until 2026-12-27 08:00 UTC`. */
@@ -61,7 +106,7 @@ function roleOf({ role, untilUnixMs }: NodeView): string | undefined {
 }
 
 /** Such as `1 withheld (gpu_not_quiet)`. `populi status` on that node shows which GPU it is. */
-function gpusOf({ gpusWithheld }: NodeView): string | undefined {
+function gpuTroubleOf({ gpusWithheld }: NodeView): string | undefined {
   if (gpusWithheld.length === 0) return undefined
   const reasons = new Set(gpusWithheld.map(({ reason }) => reason))
   if (reasons.has('gpu_driver_updated')) return 'restart needed: the GPU driver was updated'
@@ -79,17 +124,47 @@ function clockOf({ clockAheadMs }: NodeView): string | undefined {
   return clockAheadMs === undefined ? undefined : clockText(clockAheadMs)
 }
 
-const COLUMNS: readonly Column<NodeView>[] = [
+const TASKS_WIDTH = 24
+
+const never = (): boolean => false
+
+const COLUMNS: readonly NodeColumn[] = [
   { title: 'NODE', cell: (node) => (node.self ? `${node.nodeId} (here)` : node.nodeId) },
   { title: 'STATUS', cell: (node) => node.status, colour: (node) => STATUS_COLOURS[node.status] },
-  { title: 'SEEN', cell: (node) => (node.lastSeenAgoMs === undefined ? 'never' : ago(node.lastSeenAgoMs)) },
-  { title: 'AUTHORITY', cell: (node) => (node.authority === 'none' ? undefined : node.authority) },
+  {
+    title: 'SEEN',
+    cell: (node) => (node.lastSeenAgoMs === undefined ? 'never' : ago(node.lastSeenAgoMs)),
+    isNeeded: ({ status }) => status !== 'alive',
+  },
+  { title: 'CORES', align: 'right', cell: (node) => node.cores },
+  {
+    title: 'FREE RAM',
+    align: 'right',
+    cell: ({ freeMemoryBytes: bytes }) => bytes && memoryText(Math.round(bytes / MiB)),
+  },
+  { title: 'GPUS', cell: gpusOf },
+  {
+    title: 'AUTHORITY',
+    cell: (node) => (node.authority === 'none' ? undefined : node.authority),
+    isNeeded: never,
+  },
   { title: 'REMOTE', cell: (node) => (node.remoteExecute ? 'on' : 'off') },
   { title: 'RUNNING', align: 'right', cell: (node) => node.runningTasks },
-  { title: 'LINK', cell: linkText, colour: (node) => (isTroubled(node) ? 'yellow' : undefined) },
-  { title: 'VERSION', cell: (node) => node.version },
+  {
+    title: 'LINK',
+    cell: linkText,
+    colour: (node) => (isTroubled(node) ? 'yellow' : undefined),
+    isNeeded: isTroubled,
+  },
+  {
+    title: 'TASKS',
+    cell: ({ taskNames }) => cutText(taskNames.join(', '), TASKS_WIDTH) || undefined,
+    isNeeded: ({ taskNames }) => taskNames.length > 0,
+  },
+  { title: 'VERSION', cell: (node) => node.version, isNeeded: never },
   {
     title: 'ADDRESSES',
     cell: ({ addresses, link }) => (addresses.length === 0 ? link?.remoteAddress : addresses.join(' ')),
+    isNeeded: never,
   },
 ]

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
+import type { CommandText } from '../help/command-text.ts'
 import { profilesOf } from '../profiles.ts'
 import { type Column, renderTable } from '../render/table.ts'
 
@@ -17,7 +18,8 @@ const COLUMNS: readonly Column<Row>[] = [
 ]
 
 export function addProfiles(cli: Cli, program: Command): void {
-  const text = {
+  const text: CommandText = {
+    group: 'setup',
     summary: 'list the meshes of this account that --profile can choose',
     examples: ['populi profiles'],
   }

@@ -15,7 +15,8 @@ export function addReload(cli: Cli, program: Command): void {
     program,
     'reload',
     {
-      summary: 'put changed rules, channels and paths of populi.toml in force',
+      group: 'automation',
+      summary: 'reload the rules, channels and paths of populi.toml',
       description:
         'If the file has a mistake, the old rules stay in force and the error names the line. Other settings count from the next start of the node, and the command lists those that have changed.',
       examples: ['populi reload'],
@@ -35,6 +36,7 @@ export function addReactions(cli: Cli, program: Command): void {
     program,
     'reactions',
     {
+      group: 'automation',
       summary: 'show, try and mute the rules that notify you or act on events',
       description:
         'Without a further command, it lists the rules and channels of this machine, with what they have done since the node started. `populi audit` lists each message and action. docs/reactions.md shows how to write rules.',
@@ -103,7 +105,7 @@ function addMuting(cli: Cli, reactions: Command): void {
     reactions,
     'mute',
     {
-      summary: 'keep the rules of all machines from notifying and acting for a while',
+      summary: 'mute the rules of all machines for a while',
       description:
         'Events of this time are counted, but not told later. The command names machines that it could not mute. Only an admin can mute other machines.',
       examples: ['populi reactions mute 8h'],

@@ -8,7 +8,9 @@ export function addRevoke(cli: Cli, program: Command): void {
     program,
     'revoke',
     {
+      group: 'machines',
       summary: 'revoke a lease',
+      values: { id: async (client) => (await client.leases()).map(({ leaseId }) => String(leaseId)) },
       description:
         'The holder is told to end its work, and the lease cannot be renewed. The task can be leased again as soon as the holder has stopped, or when the lease expires.',
       examples: ['populi revoke 4711'],

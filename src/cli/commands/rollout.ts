@@ -7,9 +7,9 @@ import {
   type RolloutRequest,
   TASK_CHANNELS,
 } from '../../node/control/index.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { sessionOption } from '../demand-options.ts'
-import { choiceOption, numberOption, optionOf } from '../options.ts'
+import { choiceOption, numberOption, optionOf, repeated } from '../options.ts'
 import { checkText, compareText, stageText } from '../render/rollout.ts'
 import { type Reach, reachOptions, turn } from './switch.ts'
 
@@ -21,9 +21,12 @@ interface StepOptions {
 }
 
 export function addRollout(cli: Cli, program: Command): void {
-  const rollout = program
-    .command('rollout')
-    .description('introduce remote work step by step, and take it back')
+  const rollout = addParentCommand(
+    program,
+    'rollout',
+    'machines',
+    'introduce remote work step by step, and take it back',
+  )
   for (const add of [addDrill, addCheck, addStart, addNext, addCompare, addBack, addEnd]) add(cli, rollout)
 }
 
@@ -49,6 +52,7 @@ function addCheck(cli: Cli, rollout: Command): void {
     'check',
     {
       summary: 'show go, not yet or no-go for each gate, with its evidence',
+      values: { feature: GATED_FEATURES },
       description:
         'The evidence comes from the tasks and events of this machine, and from the last drill. The exit code is 0 for go, 5 for not yet and 4 for no-go.',
       examples: ['populi rollout check', 'populi rollout check reactions --json'],
@@ -157,10 +161,6 @@ const ofRemote = (command: Command): Command =>
     'remote, the only feature with stages',
     choiceOption('feature with stages', ['remote']),
   )
-
-const repeated =
-  <Value>(read: (text: string) => Value) =>
-  (text: string, before: readonly Value[] = []): readonly Value[] => [...before, read(text)]
 
 const stepOptions = (command: Command): Command =>
   ofRemote(command)

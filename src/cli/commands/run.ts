@@ -23,7 +23,24 @@ export function addRun(cli: Cli, program: Command): void {
     program,
     'run',
     {
+      group: 'run',
       summary: 'run a command on a node of the mesh and stream its output',
+      usualOptions: [
+        '--on',
+        '--gpus',
+        '--min-vram',
+        '--files',
+        '--with',
+        '--env',
+        '--name',
+        '--timeout',
+        '--tty',
+        '--dry-run',
+      ],
+      guessedAs: {
+        ssh: ([node = '', ...words]) =>
+          words.length === 0 || node.startsWith('-') ? undefined : ['--on', node, '--', ...words],
+      },
       description:
         'Prints the output of the command and returns its exit code: 128 + signal number if a signal ended it, 124 if it reached its time limit, 127 if the node has no such program, or 126 if the program cannot be started. Messages about the task are printed on standard error. Standard input from a pipe or a file is passed on, and what the command does not read of the first 16 KiB is still there afterwards. Put `< /dev/null` behind the command to pass none. Ctrl-C sends SIGINT to the command and waits until it has ended; after 30 seconds it gets SIGTERM. A second Ctrl-C returns at once, and the command keeps that time. Closing the terminal cancels it with SIGTERM. To start a command that keeps running after you log out, use `populi submit`.',
       examples: [

@@ -9,8 +9,9 @@ import type {
   ScheduleView,
 } from '../../node/control/index.ts'
 import { firstAbsolutePath } from '../absolute-paths.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { EXIT_FAILED, exitCodeOf } from '../exit-code.ts'
+import type { CommandText, Values } from '../help/command-text.ts'
 import { envOption, numberOption, tailOption } from '../options.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { outlookText, renderSchedule, renderSchedules, resultText, unheardText } from '../render/schedule.ts'
@@ -24,9 +25,12 @@ import { printLog } from './logs.ts'
 const NUMBER_MAX = 2 ** 32
 
 export function addSchedule(cli: Cli, program: Command): void {
-  const group = program
-    .command('schedule')
-    .description('run a command at given times, once in the whole mesh')
+  const group = addParentCommand(
+    program,
+    'schedule',
+    'automation',
+    'run a command at given times, once in the whole mesh',
+  )
   addAdd(cli, group)
   addList(cli, group, 'list')
   addRuns(cli, group)
@@ -41,6 +45,17 @@ function addAdd(cli: Cli, group: Command): void {
     'add',
     {
       summary: 'add a schedule, or with --replace its next version',
+      usualOptions: [
+        '--cron',
+        '--zone',
+        '--on',
+        '--gpus',
+        '--min-vram',
+        '--env',
+        '--timeout',
+        '--retries',
+        '--replace',
+      ],
       description:
         'Each due time begins one run, on a machine that lends itself or on this one. Runs of one schedule never overlap. This machine need not be on, as long as most voters are. The command must be installed where it runs; no folder goes along. Every admin machine stores the command and its variables.',
       examples: [
@@ -71,7 +86,8 @@ function refuseWhatWouldFail(settings: GivenSchedule, { on, absolutePaths = fals
 }
 
 function addList(cli: Cli, parent: Command, name: string): void {
-  const text = {
+  const text: CommandText = {
+    ...(parent.parent === null && { group: 'automation' }),
     summary: 'list the schedules of the mesh with their next and last runs',
     examples: [`populi ${name === 'list' ? 'schedule list' : name}`],
   }
@@ -82,6 +98,9 @@ function addList(cli: Cli, parent: Command, name: string): void {
   })
 }
 
+const scheduleNames: Values = async (client) =>
+  (await client.schedules({ does: 'list' })).schedules.map(({ name }) => name)
+
 /** Adds a command whose only argument is the name of a schedule. */
 function addNamed<Options>(
   cli: Cli,
@@ -90,9 +109,15 @@ function addNamed<Options>(
   action: (name: string, options: Options) => Promise<unknown>,
 ): Command {
   const examples = [`populi schedule ${verb} photos ${example}`.trim()]
-  return addCommand<Options>(cli, group, verb, { summary, examples }, async (options, [name = '']) => {
-    await action(name, options)
-  }).argument('<name>', 'name of the schedule, from `populi schedules`')
+  return addCommand<Options>(
+    cli,
+    group,
+    verb,
+    { summary, examples, values: { name: scheduleNames } },
+    async (options, [name = '']) => {
+      await action(name, options)
+    },
+  ).argument('<name>', 'name of the schedule, from `populi schedules`')
 }
 
 function addRuns(cli: Cli, group: Command): void {
@@ -159,7 +184,7 @@ function addChanges(cli: Cli, group: Command): void {
   addNamed<{ yes?: boolean }>(
     cli,
     group,
-    ['adopt', 'make this machine the author, so that the schedule goes on without its former author'],
+    ['adopt', 'become the author, so that the schedule outlasts its former one'],
     (name, { yes = false }) => adopt(cli, name, yes),
   ).option('--yes', 'do not ask before adopting from a machine that has left or was expelled')
   addNamed(

@@ -2,7 +2,7 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import type { NodeEvent } from '../../node/control/index.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { finishWork } from '../finish-work.ts'
 import { renderFields } from '../render/table.ts'
 import { sentencesOf } from '../render/text.ts'
@@ -10,9 +10,12 @@ import { ago, moment } from '../render/time.ts'
 import type { ServiceView } from '../service/service-manager.ts'
 
 export function addService(cli: Cli, program: Command): void {
-  const service = program
-    .command('service')
-    .description('run the node in the background, from the start of this machine on')
+  const service = addParentCommand(
+    program,
+    'service',
+    'setup',
+    'run the node in the background whenever this machine is on',
+  )
   addInstall(cli, service)
   addStatus(cli, service)
   addRestart(cli, service)

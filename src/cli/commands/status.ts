@@ -12,7 +12,7 @@ export function addStatus(cli: Cli, program: Command): void {
     cli,
     program,
     'status',
-    { summary: 'show the state of this node and of the mesh', examples: ['populi status'] },
+    { group: 'mesh', summary: 'show the state of this node and of the mesh', examples: ['populi status'] },
     async () => cli.answer(await cli.client.status(), (status) => renderStatus(cli, status)),
   )
 }

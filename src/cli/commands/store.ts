@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../base/index.ts'
-import { addCommand, type Cli } from '../command.ts'
+import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import type { RebuildReport, StoreReport } from '../deps.ts'
 import { renderFields } from '../render/table.ts'
 
@@ -8,7 +8,7 @@ import { renderFields } from '../render/table.ts'
 const DAMAGED = 6
 
 export function addStore(cli: Cli, program: Command): void {
-  const store = program.command('store').description('check or repair the data of a stopped node')
+  const store = addParentCommand(program, 'store', 'data', 'check or repair the data of a stopped node')
   addCommand(
     cli,
     store,

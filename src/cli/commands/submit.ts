@@ -4,6 +4,7 @@ import type { RunRequest, TaskView } from '../../node/control/index.ts'
 import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { FilesLine } from '../files-line.ts'
+import type { CommandText } from '../help/command-text.ts'
 import { refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
@@ -55,7 +56,22 @@ export function addSubmit(cli: Cli, program: Command): void {
     program,
     'submit',
     {
+      group: 'run',
       summary: 'run a command in the background and print the id of its task',
+      usualOptions: [
+        '--on',
+        '--gpus',
+        '--min-vram',
+        '--files',
+        '--with',
+        '--env',
+        '--name',
+        '--timeout',
+        '--checkpoint',
+        '--retries',
+        '--after',
+        '--array',
+      ],
       description:
         'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. A line on standard error says which machines have to stay on. The command gets no standard input.',
       examples: [
@@ -94,8 +110,9 @@ export function addSubmit(cli: Cli, program: Command): void {
 }
 
 export function addRetry(cli: Cli, program: Command): void {
-  const text = {
-    summary: 'submit a task again, or with --failed the members of an array that did not complete',
+  const text: CommandText = {
+    group: 'tasks',
+    summary: 'submit a task again, or the failed members of an array',
     description:
       'Prints the id of a new task with the same command and options, except --after and --deadline. A folder goes along as it is now.',
     examples: ['populi retry 4711', 'populi retry --failed 4711'],

@@ -16,7 +16,9 @@ export function addSwitch(cli: Cli, program: Command): void {
     program,
     'switch',
     {
-      summary: 'show the kill switches of this machine, or turn one off or on',
+      group: 'machines',
+      summary: 'show or set the kill switches of this machine',
+      values: { switch: SWITCH_NAMES },
       description:
         'A switch counts at once, needs no leader, and stays as it is after a restart. It can only take away: `on` does not allow anything that a setting forbids. The exit code is 1 if a setting keeps the switch off, or if a machine cannot follow --everywhere.',
       examples: ['populi switch', 'populi switch remote off', 'populi switch remote on --everywhere'],

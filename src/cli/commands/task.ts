@@ -22,7 +22,8 @@ export function addTask(cli: Cli, program: Command): void {
     program,
     'task',
     {
-      summary: 'show one task: where it ran, why, and everything that happened to it',
+      group: 'tasks',
+      summary: 'show where a task ran, why, and what happened to it',
       examples: ['populi task 4711'],
     },
     async (_, [id = '']) => cli.answer(await cli.client.task(taskId(id)), (task) => renderTask(cli, task)),

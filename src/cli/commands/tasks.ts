@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { commandLine } from '../../base/index.ts'
 import { TASK_STATES, type TaskState, type TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { choiceOption } from '../options.ts'
+import { choiceOption, repeated } from '../options.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { awayText, outcome, stateColour } from '../render/task.ts'
 import { ago } from '../render/time.ts'
@@ -16,13 +16,14 @@ interface TasksOptions {
 }
 
 export function addTasks(cli: Cli, program: Command): void {
-  const state = choiceOption('--state', TASK_STATES)
   addCommand<TasksOptions>(
     cli,
     program,
     'tasks',
     {
+      group: 'run',
       summary: 'list the tasks that were submitted on this node',
+      guessedAs: { ps: (args) => (args.some((word) => /^-*a/.test(word)) ? ['--all'] : []), ls: () => [] },
       description: `The list starts with the oldest task. It contains all unfinished tasks and the ${ENDED_LISTED} newest of those that have ended.`,
       examples: ['populi tasks', 'populi tasks --state running --state offered', 'populi tasks --all --json'],
     },
@@ -41,7 +42,7 @@ export function addTasks(cli: Cli, program: Command): void {
     .option(
       '--state <state>',
       `list only tasks in this state (${TASK_STATES.join(', ')}); can be repeated`,
-      (text: string, before: readonly TaskState[] = []) => [...before, state(text)],
+      repeated(choiceOption('--state', TASK_STATES)),
     )
 }
 

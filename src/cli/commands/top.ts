@@ -10,7 +10,8 @@ export function addTop(cli: Cli, program: Command): void {
     program,
     'top',
     {
-      summary: 'watch what all machines do: GPUs, tasks, what waits and why, and what is wrong',
+      group: 'mesh',
+      summary: 'watch GPUs, tasks and problems of all machines',
       description:
         'The picture is renewed every two seconds. Arrows select, Enter opens, `l` shows the output of a task, `c` stops it, `d` drains a machine, `/` filters, `?` lists the keys, and `q` leaves. Without a terminal, one picture is printed.',
       examples: ['populi top', 'populi top --once', 'populi top --json'],

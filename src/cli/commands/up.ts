@@ -19,12 +19,20 @@ interface Flag {
 }
 
 export function addUp(cli: Cli, program: Command): void {
-  const command = addCommand<UpOptions>(
+  let flags: readonly Flag[] = []
+  const command: Command = addCommand<UpOptions>(
     cli,
     program,
     'up',
     {
-      summary: 'start the node of this machine',
+      group: 'mesh',
+      summary: 'start the node of this machine; the first time, set it up',
+      usualOptions: ['--join', '--new', '--node-id', '--lend', '--on', '--detach', '--no-service'],
+      values: { '--join': 'files' },
+      loadOptions: async () => {
+        flags = await settingFlags()
+        for (const { option } of flags) command.addOption(option)
+      },
       description:
         'On a new machine, the command asks three questions and installs the service; scripts use --join or --new instead, and the settings that they give are kept in populi.toml. Otherwise, a setting is taken from the flags, then from the environment, then from populi.toml in the data directory. The log is written to standard error as JSON lines. SIGINT, SIGTERM and SIGHUP stop the node in good order. With --json, the node prints one line when it is ready: {"event":"ready", …} with the fields of `populi status --json`.',
       examples: [
@@ -56,12 +64,6 @@ export function addUp(cli: Cli, program: Command): void {
       '--detach',
       'return when the node is ready, and let it run in the background until the next reboot',
     )
-  let flags: readonly Flag[] = []
-  program.hook('preSubcommand', async (_, called) => {
-    if (called !== command) return
-    flags = await settingFlags()
-    for (const { option } of flags) command.addOption(option)
-  })
 }
 
 /**

@@ -6,7 +6,7 @@ export function addVersion(cli: Cli, program: Command): void {
     cli,
     program,
     'version',
-    { summary: 'print the version of this program', examples: ['populi version'] },
+    { group: 'setup', summary: 'print the version of this program', examples: ['populi version'] },
     async () =>
       cli.answer(
         { version: cli.deps.version, runtime: process.version },

@@ -28,7 +28,8 @@ export function addWrongReaction(cli: Cli, reactions: Command): void {
     reactions,
     'wrong',
     {
-      summary: 'mark a message or action of a rule as one that should not have happened',
+      summary: 'mark a message or action of a rule as a mistake',
+      values: { id: [] },
       description:
         'Without an id, the command lists the newest reactions of this machine. `populi rollout check reactions` counts the marks.',
       examples: ['populi reactions wrong', 'populi reactions wrong 4711'],

@@ -1,0 +1,65 @@
+import type { Command } from 'commander'
+import { addCommand, type Cli } from '../command.ts'
+import type { CommandText } from '../help/command-text.ts'
+import { choiceOption } from '../options.ts'
+
+/** The scripts know no command, so they stay valid after an update. None of them evaluates what `__complete` prints. */
+export const COMPLETION_SCRIPTS = {
+  bash: `_populi() {
+  local lines
+  mapfile -t lines < <(command populi __complete -- "\${COMP_LINE:0:COMP_POINT}" 2>/dev/null)
+  COMPREPLY=("\${lines[@]:1}")
+  COMPREPLY=("\${COMPREPLY[@]%%$'\\t'*}")
+  if [[ \${lines[0]-} == files ]]; then compopt -o default; fi
+}
+complete -F _populi populi
+`,
+  zsh: `#compdef populi
+_populi() {
+  local -a lines found
+  lines=("\${(@f)$(command populi __complete -- "\${words[1,CURRENT-1]} $PREFIX" 2>/dev/null)}")
+  compset -P 1 '--*='
+  if [[ $lines[1] == files ]]; then _files; return; fi
+  found=("\${(@)\${(@)lines[2,-1]//:/\\\\:}%$'\\t'}")
+  found=("\${(@)found/$'\\t'/:}")
+  _describe -V populi found
+}
+if [[ $funcstack[1] == _populi ]]; then _populi "$@"; else compdef _populi populi; fi
+`,
+  fish: `function __populi_complete
+  set -l lines (command populi __complete -- (commandline -cp | string collect) 2>/dev/null)
+  set -l token (commandline -ct)
+  set -l option (string match -r -- '^--[^=]*=' "$token")
+  if test "$lines[1]" = files
+    set lines files (__fish_complete_path (string replace -r -- '^--[^=]*=' '' "$token"))
+  end
+  string join \\n -- "$option"$lines[2..]
+end
+complete -c populi -f -k -a '(__populi_complete)'
+`,
+} as const
+
+type Shell = keyof typeof COMPLETION_SCRIPTS
+
+export function addCompletion(cli: Cli, program: Command): void {
+  const shellOf = choiceOption('shell', Object.keys(COMPLETION_SCRIPTS) as Shell[])
+  const text: CommandText = {
+    group: 'setup',
+    summary: 'print the script with which your shell completes commands',
+    description:
+      'The Tab key then completes commands, options, machines, tasks and schedules. The packages install these scripts. If your shell does not find its script, add one of the examples to ~/.bashrc, to ~/.zshrc after compinit, or to ~/.config/fish/config.fish.',
+    examples: [
+      'source <(populi completion bash)',
+      'source <(populi completion zsh)',
+      'populi completion fish | source',
+    ],
+    hasOwnMesh: true,
+  }
+  addCommand(cli, program, 'completion', text, (_, [shell = '']) =>
+    cli.answer({ script: COMPLETION_SCRIPTS[shellOf(shell)] }, ({ script }) => script),
+  ).argument('<shell>', 'bash, zsh or fish', shellOf)
+  program.command('__complete <line>', { hidden: true }).action(async (line: string) => {
+    const { candidates } = await import('../help/candidates.ts')
+    await cli.io.stdout.write(await candidates(cli, program, line))
+  })
+}

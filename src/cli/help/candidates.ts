@@ -1,0 +1,122 @@
+/** Finds what can follow in a command line, from the tree of commands and from the running node. */
+import { Argument, type Command, type Option } from 'commander'
+import type { Cli } from '../command.ts'
+import { chosenMesh, profilesOf } from '../profiles.ts'
+import { cutText, printable } from '../render/text.ts'
+import { unlessSlow } from '../unless-slow.ts'
+import { type Candidate, commandTexts, subcommandsOf, type Values } from './command-text.ts'
+
+const DESCRIPTION_WIDTH = 65
+
+const machines: Values = async (client) => (await client.nodes()).map((one) => [one.nodeId, one.status])
+
+/** The newest first. */
+const tasks: Values = async (client) =>
+  (await client.tasks())
+    .map(({ taskId, state, name, argv }): Candidate => [taskId, `${state}: ${name ?? argv.join(' ')}`])
+    .reverse()
+
+const profiles: Values = async (_, io) => profilesOf(io).map(({ profile }) => profile)
+
+/** What a command has declared, else the choices of the parser, else what the placeholder says. */
+function valuesOf(command: Command, taker: Argument | Option): Values {
+  const key = taker instanceof Argument ? taker.name() : (taker.long ?? '')
+  const declared = commandTexts.get(command)?.values?.[key]
+  if (declared !== undefined) return declared
+  if (key === '--profile') return profiles
+  if (taker.parseArg !== undefined && 'choices' in taker.parseArg) return taker.parseArg.choices as Values
+  const placeholder = taker instanceof Argument ? key : (/[<[](.*)[>\]]/.exec(taker.flags)?.[1] ?? '')
+  if (/^(nodes?|machine)$/.test(placeholder)) return machines
+  if (/^(id|task)$/.test(placeholder)) return tasks
+  if (/^(file|folder|path|command)$/.test(placeholder)) return 'files'
+  return placeholder.includes('|') ? placeholder.split('|') : []
+}
+
+interface Place {
+  command: Command
+  operands: number
+  takesOptions: boolean
+  /** The option whose value comes next. */
+  open: Option | undefined
+  /** The values of options so far, by their names in commander. */
+  readonly given: Record<string, string>
+}
+
+async function placeAfter(program: Command, words: readonly string[]): Promise<Place> {
+  const place: Place = { command: program, operands: 0, takesOptions: true, open: undefined, given: {} }
+  for (const word of words) {
+    const { command, open } = place
+    const inner = place.operands === 0 ? command.commands.find((one) => one.name() === word) : undefined
+    place.open = undefined
+    if (open !== undefined && (open.required || !word.startsWith('-')))
+      place.given[open.attributeName()] = word
+    else if (word === '--') place.takesOptions = false
+    else if (place.takesOptions && word.startsWith('-'))
+      place.open = command.options.find(
+        (one) => [one.long, one.short].includes(word) && (one.required || one.optional),
+      )
+    else if (inner !== undefined) {
+      place.command = inner
+      await commandTexts.get(inner)?.loadOptions?.()
+    } else if (command !== program || word !== 'help') {
+      // The options after the name of a program are its own.
+      if (command.registeredArguments[place.operands]?.name() === 'command') place.takesOptions = false
+      place.operands += 1
+    }
+  }
+  return place
+}
+
+function sourcesAt({ command, operands, takesOptions, open }: Place, typed: string): readonly Values[] {
+  const help = command.createHelp()
+  const isOption = takesOptions && typed.startsWith('-')
+  if (open !== undefined && (open.required || !isOption)) return [valuesOf(command, open)]
+  if (isOption) return [help.visibleOptions(command).map((one) => [one.long ?? '', one.description])]
+  const last = command.registeredArguments.at(-1)
+  const argument = command.registeredArguments[operands] ?? (last?.variadic ? last : undefined)
+  const inner = operands === 0 ? subcommandsOf(command) : []
+  return [
+    inner.map((one) => [one.name(), one.summary()]),
+    argument === undefined ? [] : valuesOf(command, argument),
+  ]
+}
+
+const WORD = /(?:[^\s'"\\]|\\.|'[^']*'?|"(?:[^"\\]|\\.)*"?)+|(?<=\s)$/gs
+
+/** The words after the program, with `--option=value` as two. Quotes, `~` and variables are resolved, and nothing is executed. */
+function wordsIn(line: string, env: Cli['io']['env']): readonly string[] {
+  const words = (line.replace(/^\s*(\w+=\S*\s+)*/, '').match(WORD) ?? []).slice(1)
+  return words
+    .flatMap((word) => /^(--[\w-]+)=(.*)/s.exec(word)?.slice(1) ?? [word])
+    .map((word) =>
+      word
+        .replace(/^~(?=\/|$)/, '$HOME')
+        .replace(
+          /\\(.)|'([^']*)'?|\$\{?(\w+)\}?|"/gs,
+          (_, escaped, quoted, name) => escaped ?? quoted ?? env[name] ?? '',
+        ),
+    )
+}
+
+/**
+ * Returns the line `files`, or the line `words` and then one line for each candidate, with a tab before its description.
+ * @param line the command line up to the cursor.
+ */
+export async function candidates({ io, deps }: Cli, program: Command, line: string): Promise<string> {
+  const words = wordsIn(line, io.env)
+  const typed = words.at(-1) ?? ''
+  const place = await placeAfter(program, words.slice(0, -1))
+  const lines = ['words']
+  for (const source of sourcesAt(place, typed)) {
+    if (source === 'files') return 'files\n'
+    const ask = async (): Promise<readonly Candidate[]> =>
+      typeof source === 'function' ? source(deps.connect(chosenMesh(place.given, io).dataDir), io) : source
+    for (const candidate of (await unlessSlow(ask())) ?? []) {
+      const [value, about] = typeof candidate === 'string' ? [candidate, ''] : candidate
+      // Bash inserts a candidate without quotes, so one with special characters would be executed with the line.
+      if (value.startsWith(typed) && /^[\w@%+:,./-]+$/.test(value))
+        lines.push(`${value}\t${cutText(printable(about), DESCRIPTION_WIDTH)}`)
+    }
+  }
+  return `${lines.join('\n')}\n`
+}

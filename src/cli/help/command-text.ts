@@ -1,0 +1,72 @@
+/** What a command declares about itself. Help, completion, manual pages and hints are all derived from it. */
+import type { Command } from 'commander'
+import type { NodeControlClient } from '../../node/control/index.ts'
+import type { CliIo } from '../io.ts'
+
+/** The headings of `populi --help`, in its order. The first two groups must fit on a screen of 24 lines. */
+export const GROUPS = {
+  mesh: 'Start and check your mesh',
+  run: 'Run commands',
+  tasks: 'More about tasks',
+  access: 'Files, ports and models',
+  automation: 'Schedules and notifications',
+  inspect: 'Inspect the mesh',
+  machines: 'Manage machines',
+  data: 'Back up and repair',
+  setup: 'Set up this machine',
+} as const
+
+export type Candidate = string | readonly [value: string, description: string]
+
+/** What the shell completes an argument with. A function that fails or is slow completes nothing. */
+export type Values =
+  | 'files'
+  | readonly Candidate[]
+  | ((client: NodeControlClient, io: CliIo) => Promise<readonly Candidate[]>)
+
+export interface CommandText {
+  /** Every command directly below `populi` has one. */
+  readonly group?: keyof typeof GROUPS
+  /** At most 65 characters, so that lists of commands fit into 80 columns. */
+  readonly summary: string
+  /** Details that `--help` prints after the summary. */
+  readonly description?: string
+  /** Command lines without the prompt. */
+  readonly examples: readonly string[]
+  /** The options that `--help` shows without `--all`. By default it shows all. */
+  readonly usualOptions?: readonly string[]
+  /** By name of the argument or by `--option`, where the placeholder does not tell (see candidates.ts). */
+  readonly values?: Readonly<Record<string, Values>>
+  /**
+   * Names that people know from other programs, such as `kill`. Each function turns the typed arguments into those of this command, or
+   * returns `undefined` if they do not fit it.
+   */
+  readonly guessedAs?: Readonly<Record<string, (args: readonly string[]) => readonly string[] | undefined>>
+  /** Adds options that are too slow to load for every call of the program. */
+  readonly loadOptions?: () => Promise<void>
+  /** The command sets the data directory itself, whatever the environment says. */
+  readonly hasOwnMesh?: boolean
+}
+
+export const commandTexts = new WeakMap<Command, CommandText>()
+
+/** The options of nearly every command. Help lists them last. */
+export const COMMON_OPTIONS: readonly (string | undefined)[] = ['--json', '--data-dir', '--profile', '--help']
+
+/** Such as `['populi', 'admin', 'retire']`. */
+export const wordsOf = (command: Command): readonly string[] => [
+  ...(command.parent === null ? [] : wordsOf(command.parent)),
+  command.name(),
+]
+
+/** Without hidden commands, and without the `help` that commander adds by itself. */
+export const subcommandsOf = (command: Command): readonly Command[] =>
+  command
+    .createHelp()
+    .visibleCommands(command)
+    .filter(({ parent }) => parent === command)
+
+export const withSubcommands = (command: Command): readonly Command[] => [
+  command,
+  ...subcommandsOf(command).flatMap(withSubcommands),
+]

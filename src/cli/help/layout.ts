@@ -1,0 +1,51 @@
+/** The layout of `--help`: commands in groups and before the options, and rare options only with `--all`. */
+import type { Command, Help, Option } from 'commander'
+import { COMMON_OPTIONS, commandTexts, GROUPS, subcommandsOf, wordsOf } from './command-text.ts'
+
+type Item = readonly [term: string, text: string]
+
+/** The subcommands under their headings, in the order of the help. */
+export function groupedCommands(command: Command): readonly (readonly [string, readonly Command[]])[] {
+  const groups = Map.groupBy(subcommandsOf(command), (one) => one.helpGroup() || 'Commands')
+  return [...Object.values(GROUPS), 'Commands'].flatMap((title) => {
+    const members = groups.get(title)
+    return members === undefined ? [] : [[title, members] as const]
+  })
+}
+
+export function formatHelp(command: Command, help: Help, showsAll: boolean): string {
+  const width = help.helpWidth ?? 80
+  const list = (title: string, items: readonly Item[], terms = items.map(([term]) => term)): string => {
+    const pad = Math.max(...terms.map(({ length }) => length))
+    const lines = items.map(([term, text]) => help.formatItem(term, pad, text, help))
+    return items.length === 0 ? '' : [`${title}:`, ...lines].join('\n')
+  }
+  const all = help.visibleOptions(command)
+  const usual = showsAll ? undefined : commandTexts.get(command)?.usualOptions
+  const isCommon = ({ long }: Option): boolean => COMMON_OPTIONS.includes(long)
+  const own = all.filter((option) => !isCommon(option) && (usual?.includes(option.long ?? '') ?? true))
+  const shown = [...own, ...all.filter(isCommon)]
+  const more = all.length - shown.length
+  const names = subcommandsOf(command).map((one) => one.name())
+  const sections = [
+    `Usage: ${help.commandUsage(command)}`,
+    help.boxWrap(command.description(), width),
+    list(
+      'Arguments',
+      help.visibleArguments(command).map((one) => [one.name(), help.argumentDescription(one)]),
+    ),
+    ...groupedCommands(command).map(([title, members]) =>
+      list(
+        title,
+        members.map((one) => [one.name(), one.summary()]),
+        names,
+      ),
+    ),
+    list(
+      'Options',
+      shown.map((one) => [one.flags, help.optionDescription(one)]),
+    ),
+    more === 0 ? '' : `\`${wordsOf(command).join(' ')} --help --all\` shows ${more} more options.`,
+  ]
+  return `${sections.filter((section) => section !== '').join('\n\n')}\n`
+}
