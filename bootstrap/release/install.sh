@@ -144,7 +144,25 @@ install_archive() {
   # Renaming the new link over the old one leaves no moment without the command.
   change ln -s "$new/bin/populi" "$bin/populi-$$"
   change mv -f "$bin/populi-$$" "$bin/populi"
+  link_shared
   remove_others
+}
+
+# Links the manual pages and completions to where man and the shells look for them. Files of the user stay.
+link_shared() {
+  unlink_shared
+  for file in "$new"/share/*/*/*; do
+    link=$prefix/${file#"$new"/}
+    if [ ! -f "$file" ] || [ -e "$link" ]; then continue; fi
+    # The program works without them.
+    { change mkdir -p "${link%/*}" && change ln -sf "$file" "$link"; } || return 0
+  done
+}
+
+unlink_shared() {
+  for link in "$prefix"/share/man/man1/populi* "$prefix"/share/bash-completion/*/populi "$prefix"/share/zsh/*/_populi "$prefix"/share/fish/*/populi.fish; do
+    case $(readlink "$link") in "$programs"/*) change rm -f "$link" ;; esac
+  done
 }
 
 # Sets `bin`, the folder for the command, and `command`, which is what to type.
@@ -212,6 +230,7 @@ uninstall() {
   done
   if "$bin/populi" service status >/dev/null 2>&1; then change "$bin/populi" service remove; fi
   stop_nodes
+  unlink_shared
   change rm -rf "$bin/populi" "$programs" "${XDG_CACHE_HOME:-$HOME/.cache}/populi"
   echo "The program is removed. The data of the node, if there are any, stay in ${XDG_DATA_HOME:-$HOME/.local/share}/populi."
 }

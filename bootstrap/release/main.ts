@@ -10,6 +10,7 @@ import { installer } from './installer.ts'
 import { makeUniform, writeArchive, writeDebianPackage } from './pack.ts'
 import { type Cpu, PLATFORMS } from './platforms.ts'
 import { makeTree } from './program-tree.ts'
+import { addShellFiles } from './shell-files.ts'
 import { tool } from './tool.ts'
 
 const USAGE = `npm run release -- [options]
@@ -53,10 +54,14 @@ async function pack(folder: string, out: string, cpu: Cpu, manifest: Manifest, a
   const architecture = PLATFORMS[cpu].debian
   const tree = join(folder, 'usr/lib/populi')
   await makeTree(root, tree, cpu, devDependencies.node)
+  await addShellFiles(join(folder, 'usr/share'), version, at, 'vendor-completions')
   await addDebianFiles(folder, { version, architecture, at })
   await makeUniform(folder, at)
-  await writeArchive(join(out, `populi-${version}-linux-${cpu}.tar.gz`), tree, `populi-${version}`)
   await writeDebianPackage(join(out, `populi_${version}_${architecture}.deb`), folder, at)
+  // The archive has them in its own folder, to which install.sh links.
+  await addShellFiles(join(tree, 'share'), version, at, 'site-functions')
+  await makeUniform(tree, at)
+  await writeArchive(join(out, `populi-${version}-linux-${cpu}.tar.gz`), tree, `populi-${version}`)
 }
 
 async function packForNpm(folder: string, out: string, { files }: Manifest, at: Date): Promise<void> {

@@ -53,6 +53,12 @@ describe.skipIf(reason !== undefined)(`on a bare Debian${reason === undefined ? 
     for (const [account, script] of installs)
       expect(await lab.login(account, script)).toMatch(/ is installed\. Next, type: \S*populi up\n$/)
 
+    const share = desk === 'root' ? '/usr/share' : '.local/share'
+    expect(await lab.login(desk, `zcat ${share}/man/man1/populi-run.1.gz`)).toContain('.TH POPULI-RUN 1')
+    await lab.login(desk, `cat ${share}/zsh/*/_populi ${share}/fish/vendor_completions.d/populi.fish`)
+    const tab = `. ${share}/bash-completion/completions/populi; COMP_LINE="populi subm" COMP_POINT=11 _populi; echo $COMPREPLY`
+    expect(await lab.login(desk, `bash -c '${tab}'`)).toBe('submit\n')
+
     await lab.login(desk, 'populi up --new --node-id desk --lend')
     await stay(lab, desk)
     const invite = await lab.login(desk, 'populi invite 2>/dev/null')

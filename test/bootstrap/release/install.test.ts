@@ -33,7 +33,7 @@ async function pretend(name: string, script: string): Promise<void> {
 }
 
 /** Writes the archive of a version and its script, and returns their folder. */
-async function release(version: string, url = ''): Promise<string> {
+async function release(version: string, url = '', shared: readonly string[] = []): Promise<string> {
   const place = join(folder, version)
   const bin = join(place, `populi-${version}/bin`)
   await mkdir(bin, { recursive: true })
@@ -42,6 +42,10 @@ async function release(version: string, url = ''): Promise<string> {
     `#!/bin/sh\necho "$0" >"$HOME/started"\n[ "$1" = version ] && echo ${version}\n`,
   )
   await chmod(join(bin, 'populi'), 0o755)
+  for (const path of shared) {
+    await mkdir(join(bin, '../share', path, '..'), { recursive: true })
+    await writeFile(join(bin, '../share', path), `${version}\n`)
+  }
   const name = `populi-${version}-linux-${CPU}.tar.gz`
   execFileSync('tar', ['-czf', join(place, name), '-C', place, `populi-${version}`])
   const hash = createHash('sha256').update(await readFile(join(place, name)))
@@ -171,4 +175,17 @@ test('a wrong option and a missing package say what to type', async () => {
   expect((await install(place)).printed).toMatch(/sh install\.sh --from FOLDER/)
   expect((await install(place, '--help')).printed).toMatch(/--uninstall/)
   expect((await install(place, '--uninstall')).printed).toMatch(/has installed nothing/)
+})
+
+test('manual pages and completions follow the version and go with it, and a file of the user stays', async () => {
+  const [page, gone, own] = ['man/man1/populi.1.gz', 'man/man1/populi-old.1.gz', 'zsh/site-functions/_populi']
+  await shell('cd ~/.local/share && mkdir -p zsh/site-functions && echo mine >"$1"', own)
+  const shared = async (): Promise<string> =>
+    (await shell('cd ~/.local/share && grep -H . */*/* | sort')).printed
+  await install(await release('1.0.0', '', [page, gone, own]))
+  const newer = await release('1.1.0', '', [page, own])
+  await install(newer)
+  expect(await shared()).toBe(`${page}:1.1.0\n${own}:mine\n`)
+  await install(newer, '--uninstall')
+  expect(await shared()).toBe(`${own}:mine\n`)
 })
