@@ -1,6 +1,6 @@
 /**
  * populi-mesh as a library: a node of a mesh within a program, that runs functions of the program for the other nodes and has
- * them run by these. The guide is docs/embedding.md.
+ * them run by these. The guide is docs/guides/embedding.md.
  *
  *     await initNode({ dataDir })                      // once; or joinNode({ dataDir, invite })
  *     const node = await createNode({ dataDir })

@@ -1,6 +1,6 @@
 /**
  * Unary gRPC calls over HTTP/2 without TLS, which is all that the benches need. Rejected: `@grpc/grpc-js`, 24 packages,
- * which take twice the CPU time per call (docs/benchmarks.md). The load generator shares the machine with the servers,
+ * which take twice the CPU time per call (docs/internals/benchmarks.md). The load generator shares the machine with the servers,
  * so its CPU time would slow them down. If a comparison with etcd is doubted, its client should be found to be
  * favoured.
  */

@@ -1,4 +1,4 @@
-/** `npm run bench`: see `options.ts` for the options, and docs/benchmarks.md for what is measured and why. */
+/** `npm run bench`: see `options.ts` for the options, and docs/internals/benchmarks.md for what is measured and why. */
 
 import { rm } from 'node:fs/promises'
 import { reportBackup } from './backup.ts'

@@ -1,6 +1,6 @@
 /**
  * `npm run build`: writes `dist`, the program as it is installed. It holds all JavaScript that the program needs; only the packages under
- * `dependencies` in package.json, which contain machine code, stay outside (docs/dependencies.md).
+ * `dependencies` in package.json, which contain machine code, stay outside (docs/internals/dependencies.md).
  */
 import { rm } from 'node:fs/promises'
 import { fileURLToPath } from 'node:url'

@@ -1,4 +1,4 @@
-/** `npm run drill`: `options.ts` lists the options, and docs/drills.md explains the drills. */
+/** `npm run drill`: `options.ts` lists the options, and docs/internals/drills.md explains the drills. */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

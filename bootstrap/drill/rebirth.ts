@@ -1,4 +1,4 @@
-/** The founder of a mesh leaves in good order, loses its disk, and returns without a key press (docs/drills.md). */
+/** The founder of a mesh leaves in good order, loses its disk, and returns without a key press (docs/internals/drills.md). */
 import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,6 @@
 export const USAGE = `npm run drill -- tasks|files|absence|facade|overlay|rebirth [options]
 
-  Tests real nodes with real faults (docs/drills.md).
+  Tests real nodes with real faults (docs/internals/drills.md).
 
 tasks: causes each fault at each step of a task's life. The default is 12 steps × 9 faults, which take a few minutes
 

@@ -2,7 +2,7 @@
  * The node as a library, from an empty folder to a result: `node bootstrap/examples/embedding.ts`.
  *
  * In practice the two nodes are programs on two machines. Here both run in one process, each with its own folder.
- * Everything else is the same. docs/embedding.md explains the calls.
+ * Everything else is the same. docs/guides/embedding.md explains the calls.
  */
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Writes a WireGuard configuration for each of your machines. docs/overlay.md says what to do with them.
+# Writes a WireGuard configuration for each of your machines. docs/operating/networks.md says what to do with them.
 set -eu
 
 usage() {

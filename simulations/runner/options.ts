@@ -46,7 +46,7 @@ npm run sim -- --scenario membership [--nodes N,…] [--case NAME,…|all] [--ho
     cases:
 ${CASES.map(({ name, summary }) => `    ${name.padEnd(18)}${summary}`).join('\n')}
 
-docs/simulations.md says what is simulated, what is checked, and how to add a scenario.
+docs/internals/simulations.md says what is simulated, what is checked, and how to add a scenario.
 `
 
 /** @throws CodedError `input.invalid` */

@@ -9,7 +9,7 @@
  *
  * A suspended machine executes nothing, so its executions are reported as ended when it falls asleep. After it wakes
  * up, they are reported again from the guardian's first look on, if their deadline has not passed. No program can stop
- * another at the moment of waking, so fencing has to protect during that interval (docs/simulations.md, "What it cannot
+ * another at the moment of waking, so fencing has to protect during that interval (docs/internals/simulations.md, "What it cannot
  * see").
  */
 import { type ExecutionId, LIMITS, type PeerId, type Random, type ScopeKey } from '../../src/base/index.ts'

@@ -1,4 +1,4 @@
-/** Profiles are names for data directories, so that one machine can belong to several meshes (docs/mesh-file.md). */
+/** Profiles are names for data directories, so that one machine can belong to several meshes (docs/guides/mesh-file.md). */
 import { lstatSync, readdirSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { CodedError } from '../base/index.ts'

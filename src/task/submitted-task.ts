@@ -12,7 +12,7 @@
  * counts is final (`attempt-outcome.ts`); later ones are acknowledged and kept apart (`earlier-attempts.ts`). A detached
  * attempt that is bound is not given up when its worker is out of reach (`bound-attempt.ts`).
  *
- * docs/task-states.md lists all states and transitions.
+ * docs/concepts/task-states.md lists all states and transitions.
  *
  * Pure: an event goes in, and effects come out in the order in which they must be carried out.
  */

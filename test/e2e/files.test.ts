@@ -1,4 +1,4 @@
-/** The examples of docs/files.md with real nodes. */
+/** The examples of docs/guides/files.md with real nodes. */
 import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

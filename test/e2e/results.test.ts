@@ -1,4 +1,4 @@
-/** What a command has made is not lost, and its folder behaves as at home (docs/files.md), with real nodes and as a user types it. */
+/** What a command has made is not lost, and its folder behaves as at home (docs/guides/files.md), with real nodes and as a user types it. */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'

@@ -1,5 +1,5 @@
 /**
- * Compares the diagrams of docs/task-states.md with the cores. Long random walks over all events collect the
+ * Compares the diagrams of docs/concepts/task-states.md with the cores. Long random walks over all events collect the
  * transitions that a core really makes; each diagram has to show exactly these.
  */
 import { readFileSync } from 'node:fs'
@@ -21,7 +21,7 @@ import {
 } from './support.ts'
 import { offer } from './worker-script.ts'
 
-const PAGE = readFileSync(join(import.meta.dirname, '../../docs/task-states.md'), 'utf8')
+const PAGE = readFileSync(join(import.meta.dirname, '../../docs/concepts/task-states.md'), 'utf8')
 const WALKS = 2000
 const STEPS = 30
 
@@ -172,7 +172,7 @@ const walked = (walk: (seed: number) => readonly string[]): readonly string[] =>
   return [...all].sort()
 }
 
-describe('docs/task-states.md', () => {
+describe('docs/concepts/task-states.md', () => {
   it.each([
     ['At the submitter', submitterWalk],
     ['At the worker', workerWalk],

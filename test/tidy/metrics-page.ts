@@ -46,7 +46,7 @@ const labelsOf = ({ samples }: Family): string =>
 
 export function metricsPage(own = populiFamilies(), nvidia = nvidiaFamilies()): string {
   return page('Metrics', [
-    'The figures that every node serves at `/metrics` for Prometheus. [Metrics and boards](../metrics.md) shows how to collect them.',
+    'The figures that every node serves at `/metrics` for Prometheus. [Metrics](../operating/metrics.md) shows how to collect them.',
     '',
     '## Of the mesh',
     '',

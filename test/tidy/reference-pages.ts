@@ -143,7 +143,7 @@ export function eventsPage(
     'rises by one with each event, also over restarts. `atUnixMs` is the time of the event on the clock of this node. The meaning of a type never changes, but',
     'new types and new fields in `detail` can be added. A line `{"missed": 12}` means that 12 events were overwritten before a slow reader could read them.',
     '',
-    `A node keeps the newest ${LIMITS.eventsKept} events of the kinds \`lease\` and \`task\`, as many of the [audit log](../tracing.md#the-audit-log), and as many of all other kinds, in the folder \`events\` beside its store. The node itself`,
+    `A node keeps the newest ${LIMITS.eventsKept} events of the kinds \`lease\` and \`task\`, as many of the [audit log](../operating/tracing.md#the-audit-log), and as many of all other kinds, in the folder \`events\` beside its store. The node itself`,
     'does not depend on them. If its process is killed, only the events of the last moment are lost, and after a power cut those of the last seconds.',
     '',
     ...sections.flatMap((section) => [section, '']),
@@ -175,7 +175,7 @@ export function configurationPage(settings: readonly Setting<unknown>[] = Object
     'that is set but blank counts as not set. The node does not start with an invalid value or with an unknown setting in the file. The error names the',
     'setting, its value, its source and the accepted values. The log warns of unknown `POPULI_…` variables.',
     '',
-    'Durations, sizes, times, switches and lists are written [as on the command line](cli.md#values). In the file and in programs, a list is an array. The encoding of the file is UTF-8. It may also have the tables `[[notify]]` and `[[reaction]]` for [notifications](../reactions.md).',
+    'Durations, sizes, times, switches and lists are written [as on the command line](cli.md#values). In the file and in programs, a list is an array. The encoding of the file is UTF-8. It may also have the tables `[[notify]]` and `[[reaction]]` for [notifications](../guides/reactions.md).',
     '',
     '```toml',
     '# populi.toml',
@@ -239,7 +239,7 @@ export function rolesPage(
   })
   return page('Roles', [
     'This page lists what a machine may do because of its role. An admin may do everything. The node itself and every other one refuse what is not allowed, with the',
-    'error `role.not_allowed`. [Operating a mesh](../operating.md#what-a-machine-may-do) says the same in the words of the command line.',
+    'error `role.not_allowed`. [Operating a mesh](../operating/machines.md#what-a-machine-may-do) says the same in the words of the command line.',
     '',
     ...sections,
   ])

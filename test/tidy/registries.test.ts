@@ -36,7 +36,7 @@ test('every room has an index that says what it is for', () => {
 
 test('every dependency is exact, explained and used', () => {
   const manifest: Manifest = JSON.parse(read('package.json'))
-  const page = read('docs/dependencies.md')
+  const page = read('docs/internals/dependencies.md')
   expect(checkDependencies(manifest, page, repositoryFiles())).toEqual([])
 })
 
@@ -81,24 +81,29 @@ describe('the rules find', () => {
       '| `zod` | x |',
       'package.json: zod latest is no exact version',
     ],
-    ['no explanation', { dependencies: { zod: '4.0.0' } }, '', 'docs/dependencies.md: no line for zod'],
+    [
+      'no explanation',
+      { dependencies: { zod: '4.0.0' } },
+      '',
+      'docs/internals/dependencies.md: no line for zod',
+    ],
     [
       'an explanation of nothing',
       { dependencies: { zod: '4.0.0' } },
       '| `zod` | x |\n## To build and test\n| `yup` | x |',
-      'docs/dependencies.md: yup is no dependency',
+      'docs/internals/dependencies.md: yup is no dependency',
     ],
     [
       'a package that the program does not need',
       { devDependencies: { zod: '4.0.0', pino: '1.0.0' } },
       '| `zod` | x |\n| `pino` | x |\n## To build and test\n',
-      'docs/dependencies.md: the program does not need pino',
+      'docs/internals/dependencies.md: the program does not need pino',
     ],
     [
       'a package of the tools in the program',
       { devDependencies: { zod: '4.0.0' } },
       '| x | y |\n## To build and test\n| `zod` | x |',
-      'docs/dependencies.md: the program imports zod, which its table does not list',
+      'docs/internals/dependencies.md: the program imports zod, which its table does not list',
     ],
   ])('%s', (_, partial, page, finding) => {
     const files = sample({ 'src/base/x.ts': "import { z } from 'zod/v4'\nimport 'node:fs'" })

@@ -69,16 +69,19 @@ export function checkDependencies(manifest: Manifest, page: string, files: reado
       .map(([name, version]) => `package.json: ${name} ${version} is no exact version`),
     ...Object.keys(all)
       .filter((name) => !listed.includes(name))
-      .map((name) => `docs/dependencies.md: no line for ${name}`),
+      .map((name) => `docs/internals/dependencies.md: no line for ${name}`),
     ...listed
       .filter((name) => !(name in all))
-      .map((name) => `docs/dependencies.md: ${name} is no dependency`),
+      .map((name) => `docs/internals/dependencies.md: ${name} is no dependency`),
     ...ofProgram
       .filter((name) => !imported.has(name) && !(name in manifest.dependencies))
-      .map((name) => `docs/dependencies.md: the program does not need ${name}`),
+      .map((name) => `docs/internals/dependencies.md: the program does not need ${name}`),
     ...[...imported]
       .filter((name) => listed.includes(name) && !ofProgram.includes(name))
-      .map((name) => `docs/dependencies.md: the program imports ${name}, which its table does not list`),
+      .map(
+        (name) =>
+          `docs/internals/dependencies.md: the program imports ${name}, which its table does not list`,
+      ),
     ...[...anywhere].filter((name) => !(name in all)).map((name) => `package.json: ${name} is missing`),
   ]
 }

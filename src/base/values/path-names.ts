@@ -1,4 +1,4 @@
-/** Names such as `@photos`, for which each machine has a path of its own (docs/mesh-file.md). */
+/** Names such as `@photos`, for which each machine has a path of its own (docs/guides/mesh-file.md). */
 import { LIMITS } from '../limits.ts'
 import { listKind } from './list.ts'
 import { Refused, wordKind } from './value.ts'

@@ -22,7 +22,7 @@ export function addGpus(cli: Cli, program: Command): void {
       group: 'mesh',
       summary: 'list the GPUs of the mesh, what uses them, and their errors',
       description:
-        'With --watch, the command shows the GPUs of this node once a second until you press Ctrl-C. docs/gpus.md explains the states.',
+        'With --watch, the command shows the GPUs of this node once a second until you press Ctrl-C. docs/guides/gpus.md explains the states.',
       examples: ['populi gpus', 'populi gpus --watch', 'populi gpus release GPU-1f2e3d4c'],
     },
     async ({ watch }) => {

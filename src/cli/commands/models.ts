@@ -17,7 +17,7 @@ export function addModels(cli: Cli, program: Command): void {
       group: 'access',
       summary: 'list the language models of the mesh, and their address',
       description:
-        'With the name of a model, the command says where a request would go, and why. docs/models.md explains the address.',
+        'With the name of a model, the command says where a request would go, and why. docs/guides/models.md explains the address.',
       examples: ['populi models', 'populi models qwen3:14b', 'populi models on', 'populi models share on'],
     },
     async (_, [model]) =>

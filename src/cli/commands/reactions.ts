@@ -39,7 +39,7 @@ export function addReactions(cli: Cli, program: Command): void {
       group: 'automation',
       summary: 'show, try and mute the rules that notify you or act on events',
       description:
-        'Without a further command, it lists the rules and channels of this machine, with what they have done since the node started. `populi audit` lists each message and action. docs/reactions.md shows how to write rules.',
+        'Without a further command, it lists the rules and channels of this machine, with what they have done since the node started. `populi audit` lists each message and action. docs/guides/reactions.md shows how to write rules.',
       examples: ['populi reactions'],
     },
     async () =>

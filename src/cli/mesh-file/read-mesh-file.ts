@@ -1,4 +1,4 @@
-/** Reads `mesh.toml` (docs/mesh-file.md). The result depends neither on the machine that reads the file nor on its folder. */
+/** Reads `mesh.toml` (docs/guides/mesh-file.md). The result depends neither on the machine that reads the file nor on its folder. */
 import { dirname } from 'node:path'
 import { Command } from 'commander'
 import { type CodedError, LIMITS } from '../../base/index.ts'

@@ -1,4 +1,4 @@
-/** What a machine is for (docs/fleet.md). It has nothing to do with the role in its credential, which says what it may do. */
+/** What a machine is for (docs/operating/fleet.md). It has nothing to do with the role in its credential, which says what it may do. */
 import { choiceKind } from '../../base/values/index.ts'
 import { setting } from './setting.ts'
 
@@ -18,5 +18,5 @@ export const FLEET_ROLE = setting<FleetRole | undefined>({
   kind: choiceKind(Object.keys(FLEET_DEFAULTS) as FleetRole[]),
   default: undefined,
   defaultText: 'none',
-  doc: 'The [fleet role](../fleet.md#fleet-roles), which says what this machine is for. It changes the defaults of `authority.voter` and `remote.lending`, and which schedules run here. It gives no rights: those come from the role in the invite (admin, worker or submitter).',
+  doc: 'The [fleet role](../operating/fleet.md#fleet-roles), which says what this machine is for. It changes the defaults of `authority.voter` and `remote.lending`, and which schedules run here. It gives no rights: those come from the role in the invite (admin, worker or submitter).',
 })

@@ -79,7 +79,7 @@ export const MODELS_SETTINGS = {
     flag: 'models',
     kind: switchKind,
     default: false,
-    doc: 'Whether this machine has an address at which programs reach the [models](../models.md) of the mesh. `populi models on` and `populi models off` write this setting.',
+    doc: 'Whether this machine has an address at which programs reach the [models](../guides/models.md) of the mesh. `populi models on` and `populi models off` write this setting.',
   }),
   modelsShare: setting({
     key: 'models.share',
@@ -141,7 +141,7 @@ export const MODELS_SETTINGS = {
     ),
     default: {},
     defaultText: 'none',
-    doc: 'Model servers that this node [starts when their model is asked for](../models.md#servers-that-the-node-starts), and stops when they are idle.',
+    doc: 'Model servers that this node [starts when their model is asked for](../guides/models.md#servers-that-the-node-starts), and stops when they are idle.',
   }),
   modelsKeyFiles: setting<Readonly<Record<string, string>>>({
     key: 'models.keyFiles',

@@ -115,7 +115,7 @@ export const SETTINGS = {
     flag: 'bind-tasks',
     kind: switchKind,
     default: true,
-    doc: 'Whether tasks may be [bound](../bound-tasks.md) to their machine, so that they start and continue without a majority of the voters. If this is off, every task that this node sends to another one, or runs for another one, needs a lease of the authority.',
+    doc: 'Whether tasks may be [bound](../concepts/bound-tasks.md) to their machine, so that they start and continue without a majority of the voters. If this is off, every task that this node sends to another one, or runs for another one, needs a lease of the authority.',
   }),
   driftRatio: setting({
     key: 'lease.driftRatio',
@@ -141,7 +141,7 @@ export const SETTINGS = {
     kind: choiceKind(VOTER_POLICIES),
     default: 'auto',
     defaultText: '`auto`, but a machine with a battery leaves its vote to machines without one',
-    doc: 'Whether this node votes in the lease authority. With `auto` it votes if it is needed to have 1, 3 or 5 voters. With `always` it is preferred to nodes with `auto`. With `never` it follows the log without a vote, which suits machines that are often off. If this is set, also to `auto`, a battery does not count ([how many machines vote](../operating.md#how-many-machines)).',
+    doc: 'Whether this node votes in the lease authority. With `auto` it votes if it is needed to have 1, 3 or 5 voters. With `always` it is preferred to nodes with `auto`. With `never` it follows the log without a vote, which suits machines that are often off. If this is set, also to `auto`, a battery does not count ([how many machines vote](../concepts/voters.md)).',
   }),
   witness: setting({
     key: 'authority.witness',
@@ -219,7 +219,7 @@ export const SETTINGS = {
     flag: 'keep-awake',
     kind: switchKind,
     default: true,
-    doc: 'Whether this node [keeps its machine from suspending](../operating.md#keep-a-machine-awake) while it has work and is not on battery power. If this is off, the node takes no sleep locks at all.',
+    doc: 'Whether this node [keeps its machine from suspending](../operating/service.md#keep-a-machine-awake) while it has work and is not on battery power. If this is off, the node takes no sleep locks at all.',
   }),
   gatesOpen: setting({
     key: 'placement.openGates',
@@ -235,7 +235,7 @@ export const SETTINGS = {
     flag: 'groups',
     kind: switchKind,
     default: false,
-    doc: 'Allows `--machines` for tasks that are submitted on this node. [Several machines for one task](../groups.md) are a pilot.',
+    doc: 'Allows `--machines` for tasks that are submitted on this node. [Several machines for one task](../guides/groups.md) are a pilot.',
   }),
   isScored: setting({
     key: 'placement.scoring',
@@ -300,7 +300,7 @@ export const SETTINGS = {
     flag: 'gpu-quarantine-ms',
     kind: spanKind(1000, 30 * 24 * 3_600_000),
     default: 3_600_000,
-    doc: 'How long a GPU gets no tasks after its last hardware error, and how long it is then on probation. The time doubles with each new error ([GPUs](../gpus.md)).',
+    doc: 'How long a GPU gets no tasks after its last hardware error, and how long it is then on probation. The time doubles with each new error ([GPUs](../guides/gpus.md)).',
   }),
   deviceClass: setting<string | undefined>({
     key: 'advertise.deviceClass',

@@ -1,4 +1,4 @@
-/** The node as a library: everything that an embedding program can do with it. `docs/embedding.md` is the guide. */
+/** The node as a library: everything that an embedding program can do with it. `docs/guides/embedding.md` is the guide. */
 import { setTimeout as pause } from 'node:timers/promises'
 import {
   CodedError,

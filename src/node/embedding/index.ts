@@ -1,4 +1,4 @@
-/** node/embedding: the node as a library. `docs/embedding.md` is the guide, ADR 0014 says why functions run as they do. */
+/** node/embedding: the node as a library. `docs/guides/embedding.md` is the guide, ADR 0014 says why functions run as they do. */
 export {
   type CommandCall,
   createNode,

@@ -1,5 +1,5 @@
 /**
- * Makes the spans of an ended task from its record (docs/tracing.md). They contain names, ids and codes. Arguments, variables, output and the texts
+ * Makes the spans of an ended task from its record (docs/operating/tracing.md). They contain names, ids and codes. Arguments, variables, output and the texts
  * of errors can hold secrets, and stay out.
  */
 import { basename } from 'node:path'

@@ -1,4 +1,4 @@
-/** Commands that the mesh runs by itself at given times (docs/schedules.md). This file puts the parts together. */
+/** Commands that the mesh runs by itself at given times (docs/guides/schedules.md). This file puts the parts together. */
 import { type Identity, orderKeysOf } from '../identity/index.ts'
 import type { OrderKeys } from '../members/order-judge.ts'
 import { OwnSchedules } from './own-schedules.ts'

@@ -9,7 +9,7 @@ import { shellLine } from '../../../src/cli/mesh-file/shell-line.ts'
 import { cli } from '../support.ts'
 import { folderForTest, meshFile } from './support.ts'
 
-const PAGE = readFileSync(new URL('../../../docs/mesh-file.md', import.meta.url), 'utf8')
+const PAGE = readFileSync(new URL('../../../docs/guides/mesh-file.md', import.meta.url), 'utf8')
 const EXAMPLE = /```toml\n(.*?)```/s.exec(PAGE)?.[1] ?? ''
 const FROM_WINDOWS = `\uFEFF${EXAMPLE.replaceAll('\n', '\r\n')}`
 const JOB = 'zone = "UTC"\n[schedules.job]\ncron = "@daily"\n'

@@ -14,7 +14,7 @@ afterAll(() => rmSync(folder, { recursive: true }))
 const GOOD = '[[reaction]]\non = "task:failed"\ndo = { run = "true" }\n'
 
 test('the examples of the manual work as Windows saves them, also after `populi lend on`', () => {
-  const manual = readFileSync(new URL('../../../docs/reactions.md', import.meta.url), 'utf8')
+  const manual = readFileSync(new URL('../../../docs/guides/reactions.md', import.meta.url), 'utf8')
   const text = [...manual.matchAll(/```toml\n(.*?)```/gs)].map(([, toml]) => toml).join('\n')
   writeFileSync(path, `\uFEFF${text.replaceAll('\n', '\r\n')}`)
   writeFileSync(join(folder, 'ntfy-topic'), '\uFEFFabc\r\n', 'utf16le')
