@@ -239,25 +239,29 @@ export function rolesPage(
   })
   return page('Roles', [
     'This page lists what a machine may do because of its role. An admin may do everything. The node itself and every other one refuse what is not allowed, with the',
-    'error `role.not_allowed`. [Operating a mesh](../operating/machines.md#what-a-machine-may-do) says the same in the words of the command line.',
+    'error `role.not_allowed`. [Adding and removing machines](../operating/machines.md#what-a-machine-may-do) says the same in the words of the command line.',
     '',
     ...sections,
   ])
 }
 
-/** The list of decisions from their headings, `# 0002: what was decided`. */
+/** The list of decisions from their headings, `# 0002: what was decided`, grouped by their lines `Subject: Tasks`. */
 export function decisionsPage(files: readonly TextFile[]): string {
-  const rows = files.flatMap((file) => {
+  const records = files.flatMap((file) => {
     const name = /^docs\/decisions\/(\d{4}-.*\.md)$/.exec(file.path)?.[1]
-    const [, number, title] = /^# (\d{4}): (.+)$/m.exec(file.text) ?? []
-    return name === undefined ? [] : [[`[${number ?? 'no number'}](${name})`, title ?? 'no title']]
+    const [, number = 'no number', title = 'no title'] = /^# (\d{4}): (.+)$/m.exec(file.text) ?? []
+    const subject = /^Subject: (.+)$/m.exec(file.text)?.[1] ?? 'No subject'
+    return name === undefined ? [] : [{ subject, row: [`[${number}](${name})`, title] }]
+  })
+  const sections = [...Map.groupBy(records, ({ subject }) => subject)].flatMap(([subject, members]) => {
+    const rows = members.map(({ row }) => row)
+    return [`## ${subject}`, '', table(['record', 'decision'], rows), '']
   })
   return page('Decisions', [
     'Each decision that somebody could argue with has a short record: context, decision, what was rejected, consequences.',
-    'When a later decision replaces one, both records say so.',
+    'A line `Subject: …` below its heading puts it into a group. When a later decision replaces one, both records say so.',
     '',
-    table(['record', 'decision'], rows),
-    '',
+    ...sections,
   ])
 }
 
