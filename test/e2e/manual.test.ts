@@ -1,0 +1,159 @@
+/**
+ * Types the commands of the README and of the tutorial, as their Markdown has them, on two real nodes on loopback.
+ * The comment `# on desk` or `# on laptop` in a block chooses the machine for the commands after it.
+ */
+import { execFile } from 'node:child_process'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, writeFileSync } from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import { expect, onTestFinished, test } from 'vitest'
+import { NODE_FLAGS } from '../../bootstrap/demo/demo-node.ts'
+import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
+import { PATIENT } from './support/mesh.ts'
+import { isInstalled, TestWindow } from './support/window.ts'
+
+const ROOT = join(import.meta.dirname, '../..')
+const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
+const README = read('README.md')
+const TUTORIAL = read('docs/getting-started.md')
+
+/** Commands that build or install the program, each with the file that runs it and the text that does so there. */
+const RUN_ELSEWHERE: Readonly<Record<string, readonly [file: string, text: string]>> = {
+  'npm ci': ['.ci/run', 'npm ci'],
+  'npm test': ['.ci/run', 'npm test'],
+  'npm run demo': ['.ci/run', 'npm run demo'],
+  'npm run release': ['test/packages/support/build.ts', "['run', 'release'"],
+  'sh release/install.sh': ['test/packages/debian.test.ts', '/release/install.sh'],
+}
+
+/**
+ * Options that answer the questions of `populi up`, and keep it from installing a service for the account that runs the tests.
+ * three-words.test.ts types the answers, and test/packages/debian.test.ts installs the service.
+ */
+const ANSWERS = { desk: '--new --lend', laptop: '--join - <"$INVITE"' }
+const ON_LOOPBACK = '--detach --peer-port 0 --facade-port 0'
+
+type Machine = keyof typeof ANSWERS
+
+function commandsOf(page: string): { machine: Machine; line: string }[] {
+  let machine: Machine = 'desk'
+  return [...page.matchAll(/^```(?!python\n)\w+\n(.*?)^```/gms)]
+    .flatMap(([, block = '']) => block.trimEnd().split(/\n| && /))
+    .flatMap((text) => {
+      if (text !== '# on desk' && text !== '# on laptop') return { machine, line: text.replace(/ +#.*/, '') }
+      machine = text === '# on desk' ? 'desk' : 'laptop'
+      return []
+    })
+}
+
+/** Two machines with the files and programs that the pages expect. The GPU driver is the fake one. */
+class Household {
+  readonly folder = mkdtempSync(join(tmpdir(), 'populi-manual-'))
+  private readonly driver = FakeDriver.buildIn(this.folder)
+
+  constructor() {
+    const populi = [process.execPath, ...NODE_FLAGS, join(ROOT, 'src/cli/main.ts')].join("' '")
+    const files = {
+      'bin/populi': `#!/bin/sh\nexec '${populi}' "$@"\n`,
+      'bin/nvidia-smi': '#!/bin/sh\necho "$CUDA_VISIBLE_DEVICES"\n',
+      'desk/home/Makefile': 'test:\n\t@echo tested\n',
+      'desk/project/README': '',
+      'laptop/home/README': '',
+      'laptop/project/photos/cat.jpg': 'cat',
+      'laptop/project/train.py': /```python\n(.*?)```/s.exec(TUTORIAL)?.[1] ?? '',
+      variables: '',
+    }
+    for (const [path, text] of Object.entries(files)) {
+      mkdirSync(join(this.folder, path, '..'), { recursive: true })
+      writeFileSync(join(this.folder, path), text, { mode: 0o755 })
+    }
+  }
+
+  /** Returns what each command has printed. A command that fails rejects. */
+  async follow(page: string): Promise<Record<string, string>> {
+    const printed: Record<string, string> = {}
+    for (const { machine, line } of commandsOf(page)) {
+      if (line in RUN_ELSEWHERE) continue
+      if (line === 'populi up') await this.up(machine)
+      else if (line.startsWith('populi shell')) await this.shell(machine, line)
+      else printed[line] = await this.type(machine, line)
+    }
+    return printed
+  }
+
+  async end(): Promise<void> {
+    await Promise.allSettled([this.type('laptop', 'populi down'), this.type('desk', 'populi down')])
+    await rm(this.folder, { recursive: true, force: true, maxRetries: 10 })
+  }
+
+  /** Both pages set the machines up with the same commands, so they share one mesh. */
+  private async up(machine: Machine): Promise<void> {
+    if (existsSync(join(this.folder, machine, 'data'))) return
+    if (machine === 'laptop') await this.type('desk', 'populi invite >"$INVITE"')
+    await this.type(machine, `populi up ${ON_LOOPBACK} --node-id ${machine} ${ANSWERS[machine]}`)
+    if (machine === 'desk') return
+    const deskIsReady = () => this.type(machine, 'populi run --dry-run --on desk --gpus 1 -- true')
+    await expect.poll(deskIsReady, PATIENT).toContain('desk')
+  }
+
+  private async shell(machine: Machine, line: string): Promise<void> {
+    const window = await TestWindow.open(this.folder, machine, join(this.folder, machine, 'data'))
+    try {
+      await window.enter(`${line.replace('populi', '$POPULI')}; echo "ended $?"`)
+      await window.enter('exit 7')
+      await window.shows('ended 7')
+    } finally {
+      await window.end()
+    }
+  }
+
+  /** Each line has a shell of its own, so the variable `id` passes through a file. */
+  private async type(machine: Machine, line: string): Promise<string> {
+    const variables = join(this.folder, 'variables')
+    const script = `exec </dev/null; . '${variables}'; ${line}; echo "id=$id" >'${variables}'`
+    const { stdout } = await promisify(execFile)('bash', ['-eo', 'pipefail', '-c', script], {
+      cwd: join(this.folder, machine, 'project'),
+      env: {
+        ...process.env,
+        PATH: `${join(this.folder, 'bin')}:${process.env['PATH']}`,
+        INVITE: join(this.folder, 'invite'),
+        NODE_COMPILE_CACHE: join(this.folder, 'compile-cache'),
+        POPULI_DATA_DIR: join(this.folder, machine, 'data'),
+        POPULI_COMMANDS_CWD: join(this.folder, machine, 'home'),
+        POPULI_NVML_LIBRARY: this.driver.library,
+        FAKE_NVML_SCENARIO: this.driver.scenario,
+      },
+    })
+    return stdout
+  }
+}
+
+const lacksTools = compiler === undefined || !['tmux', 'python3', 'make'].every(isInstalled)
+
+test('each command that is not typed here is in the pages, and is run by CI or by the tests of the packages', () => {
+  const lines = [README, TUTORIAL].flatMap(commandsOf).map(({ line }) => line)
+  for (const [line, [file, text]] of Object.entries(RUN_ELSEWHERE)) {
+    expect(lines).toContain(line)
+    expect(read(file)).toContain(text)
+  }
+  expect(lines.filter((line) => /^(npm|sh|sudo) /.test(line) && !(line in RUN_ELSEWHERE))).toEqual([])
+})
+
+test.skipIf(lacksTools)('2 nodes: every command of the README and of the tutorial works', async () => {
+  const household = new Household()
+  onTestFinished(() => household.end())
+  const model = join(household.folder, 'laptop/project/model.txt')
+
+  const readme = await household.follow(README)
+  expect(readme['populi run --gpus 1 -- nvidia-smi -L']).toMatch(/^GPU-/)
+  expect(readme['populi logs -f $id']).toContain('tested')
+  expect(readFileSync(join(household.folder, 'desk/home/photos/cat.jpg'), 'utf8')).toBe('cat')
+  expect(readFileSync(model, 'utf8')).toBe('3.00\n')
+  await rm(model)
+
+  const tutorial = await household.follow(TUTORIAL)
+  expect(tutorial['populi logs -f $id']).toContain('step 100: loss')
+  expect(tutorial['cat model.txt']).toBe('3.00\n')
+})
