@@ -1,9 +1,10 @@
 /** `bench backup`: the time of the commands that save and restore 10,000 rows, and of `etcdctl snapshot` with as many keys. */
+
 import { execFile } from 'node:child_process'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { unixMs } from '../../src/base/index.ts'
-import { ControlClient } from '../../src/node/index.ts'
+import { controlClient } from '../control-client.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { createKey } from './etcd-client.ts'
@@ -21,7 +22,7 @@ const keys = (): readonly string[][] =>
 
 /** Adds 10,000 rows to the table of used tokens. */
 export async function addRows(dataDir: string): Promise<void> {
-  const control = new ControlClient(dataDir, { silenceMsMax: PATIENCE_MS })
+  const control = controlClient(dataDir, PATIENCE_MS)
   const forgetUnixMs = unixMs(Date.now() + 3_600_000)
   const parts = keys().map((part) => part.map((key) => ({ kind: 'token' as const, key, forgetUnixMs })))
   await Promise.all(parts.map((items) => control.importHub({ source: 'hub', isTrial: false, items })))

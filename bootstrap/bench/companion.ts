@@ -1,7 +1,9 @@
 /** `bench companion`: breaks the links of ten browsers, and measures the time from each repair until the page is live again. */
+
 import { setTimeout } from 'node:timers/promises'
 import type { Browser } from 'playwright-core'
-import { ControlClient, type PageLinkView } from '../../src/node/control/index.ts'
+import type { PageLinkView } from '../../src/features/dashboard/spec.ts'
+import { controlClient } from '../control-client.ts'
 import type { Bench, Report } from './bench.ts'
 import { BreakableLink } from './breakable-link.ts'
 import { startChromium } from './chromium.ts'
@@ -14,7 +16,7 @@ const WANTED_MS = 10_000
 const SPREAD_MS = 7000
 
 export async function reportCompanion(bench: Bench): Promise<Report> {
-  const client = new ControlClient((await packagedMesh(bench)).dataDir)
+  const client = controlClient((await packagedMesh(bench)).dataDir)
   await client.pageLink({ port: 0 })
   await using browser = await startChromium()
   const each = Array.from({ length: BROWSERS }, async () =>

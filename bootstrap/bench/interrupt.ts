@@ -1,6 +1,8 @@
 /** `bench interrupt`: each task of a session interrupts the one before it, on another node. The figures come from the tasks' records. */
+
 import { setTimeout } from 'node:timers/promises'
-import { ControlClient, type TaskDetailView } from '../../src/node/control/index.ts'
+import type { TaskDetailView } from '../../src/node/control/index.ts'
+import { type ControlClient, controlClient } from '../control-client.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { packagedMesh } from './packaged-cluster.ts'
@@ -9,7 +11,7 @@ import { percentile, rounded } from './stats.ts'
 const LOOK_MS = 10
 
 export async function reportInterrupt(bench: Bench): Promise<Report> {
-  const client = new ControlClient((await packagedMesh(bench)).dataDir)
+  const client = controlClient((await packagedMesh(bench)).dataDir)
   const ended: TaskDetailView[] = []
   const startMs: number[] = []
   let last = await running(client)

@@ -2,6 +2,7 @@
  * `bench models`: what the address for models costs, on the machine with the server and on another one. The ways to the
  * same server take turns, so that a busy moment hits all of them.
  */
+
 import { execFile } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
 import { writeFileSync } from 'node:fs'
@@ -10,7 +11,7 @@ import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
-import { ControlClient } from '../../src/node/control/index.ts'
+import { controlClient } from '../control-client.ts'
 import { formMesh } from '../demo/scenario.ts'
 import { isInstalled, llamaServer, modelIn, ServerProcess, toolPath } from '../models/real-servers.ts'
 import type { Bench, Report } from './bench.ts'
@@ -154,9 +155,7 @@ async function startNodes(
     end: async () => void (await Promise.all([desk.end('SIGTERM'), laptop.end('SIGTERM')])),
   })
   for (let tries = 0; tries < 100; tries++) {
-    const views = await Promise.all(
-      [desk, laptop].map(({ dataDir }) => new ControlClient(dataDir).models({})),
-    )
+    const views = await Promise.all([desk, laptop].map(({ dataDir }) => controlClient(dataDir).models({})))
     if (views.every(({ models }) => models.length === servers.length))
       return views.flatMap(({ urls }) => urls)
     await setTimeout(100)

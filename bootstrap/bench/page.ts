@@ -2,11 +2,12 @@
  * `bench page`: the time from opening a link of `populi dashboard` until the machines are drawn, in a browser with an empty cache. The peer
  * is a page of one static row, which shows what the browser itself needs.
  */
+
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { Browser } from 'playwright-core'
-import { ControlClient } from '../../src/node/control/index.ts'
+import { controlClient } from '../control-client.ts'
 import type { Bench, Report } from './bench.ts'
 import { startChromium } from './chromium.ts'
 import { packagedMesh } from './packaged-cluster.ts'
@@ -27,7 +28,7 @@ export async function reportPage(bench: Bench): Promise<Report> {
   const peers: Visit[] = []
   for (let round = 0; round < options.rounds; round += 1) {
     peers.push(await visit(browser, `http://127.0.0.1:${(plain.address() as AddressInfo).port}`))
-    ours.push(await visit(browser, (await new ControlClient(first.dataDir).pageLink({ port: 0 })).link))
+    ours.push(await visit(browser, (await controlClient(first.dataDir).pageLink({ port: 0 })).link))
   }
   const firstRowsMs = rounded(median(ours.map(({ ms }) => ms)))
   const staticMs = rounded(median(peers.map(({ ms }) => ms)))

@@ -2,10 +2,12 @@
  * Our side: nodes that are created and started as a user would (init, invite, join, up), and one more machine for the
  * load.
  */
+
 import { z } from 'zod'
 import { present } from '../../src/base/index.ts'
-import { ControlClient, type StatusView } from '../../src/node/control/index.ts'
+import type { StatusView } from '../../src/node/control/index.ts'
 import { VERSION } from '../../src/node/index.ts'
+import { controlClient } from '../control-client.ts'
 import { DemoNode } from '../demo/demo-node.ts'
 import { type Contestant, freePorts, until } from './contestant.ts'
 import { LoadProcess } from './load-process.ts'
@@ -150,7 +152,7 @@ export class PopuliCluster implements Contestant {
   }
 }
 
-const statusOf = ({ dataDir }: DemoNode): Promise<StatusView> => new ControlClient(dataDir).status()
+const statusOf = ({ dataDir }: DemoNode): Promise<StatusView> => controlClient(dataDir).status()
 
 async function enrol(founder: DemoNode, node: DemoNode): Promise<void> {
   const made = await founder.json(invite, ['invite'])

@@ -1,6 +1,7 @@
 /** Our side of `bench detect`: real nodes, whose events are read as `populi events --follow` does. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
-import { ControlClient } from '../../src/node/control/index.ts'
+import { controlClient } from '../control-client.ts'
 import type { WatchGroup } from './detect.ts'
 import { PopuliCluster } from './populi-cluster.ts'
 
@@ -64,7 +65,7 @@ export class PopuliWatch implements WatchGroup {
     const { signal } = this.ended
     while (!signal.aborted) {
       try {
-        await new ControlClient(dataDir).followEvents(
+        await controlClient(dataDir).followEvents(
           query,
           async (notice) => {
             if (notice.type !== 'event' || notice.event.type !== 'member:dead') return

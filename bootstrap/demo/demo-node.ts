@@ -2,6 +2,7 @@
  * One node of the demo: a real `populi up` in its own process with its own data directory, and the CLI calls that a
  * user would make on it.
  */
+
 import { type ChildProcess, type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream } from 'node:fs'
@@ -9,7 +10,7 @@ import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
-import { ControlClient } from '../../src/node/control/index.ts'
+import { controlClient } from '../control-client.ts'
 
 const CLI = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 
@@ -143,7 +144,7 @@ export class DemoNode {
 
   /** The output of `populi status --json`, without a process for each look: those would take the time from the nodes. */
   async status(): Promise<Status> {
-    return statusShape.parse(await new ControlClient(this.dataDir).status())
+    return statusShape.parse(await controlClient(this.dataDir).status())
   }
 
   /** Starts `populi up` and waits until it reports that it is ready. */

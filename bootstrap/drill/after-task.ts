@@ -34,7 +34,12 @@ export async function outputAt({ submitter }: Roles, taskId: string | undefined)
     const take = async (event: LogEvent): Promise<void> => {
       if (event.type === 'output') output += Buffer.from(event.chunk).toString()
     }
-    const told = submitter.control.logs(request, take, AbortSignal.timeout(ANSWERS_WITHIN_MS))
+    const told = submitter.control.logs(
+      request.taskId,
+      { follow: request.follow, tail: undefined },
+      take,
+      AbortSignal.timeout(ANSWERS_WITHIN_MS),
+    )
     return told.then(
       () => true,
       () => false,

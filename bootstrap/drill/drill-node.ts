@@ -1,9 +1,10 @@
 /**
  * One node of a drill: a real `populi up`, started with `hold.ts`, which lets the drill stop a task at a certain step.
  */
+
 import { mkdirSync, readdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { ControlClient } from '../../src/node/control/index.ts'
+import { type ControlClient, controlClient } from '../control-client.ts'
 import { DemoNode } from '../demo/demo-node.ts'
 import { Holds } from './holds.ts'
 import type { Machine } from './isolation.ts'
@@ -36,7 +37,7 @@ export class DrillNode {
     this.holds = new Holds(join(folder, `${name}.holds`))
     const held = { NODE_OPTIONS: `--import ${HOLD}`, POPULI_DRILL_HOLDS: this.holds.folder }
     this.node = new DemoNode(folder, name, { ...env, ...held, ...own?.env }, own?.ports, machine?.prefix)
-    this.control = new ControlClient(this.node.dataDir, { silenceMsMax: SILENCE_MS_MAX })
+    this.control = controlClient(this.node.dataDir, SILENCE_MS_MAX)
   }
 
   async up(): Promise<void> {

@@ -4,8 +4,8 @@ import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CodedError } from '../../src/base/index.ts'
-import type { NodeView } from '../../src/node/control/index.ts'
-import { ControlClient, controlSocketPath } from '../../src/node/index.ts'
+import { controlSocketPath, type NodeView } from '../../src/node/control/index.ts'
+import { type ControlClient, controlClient } from '../control-client.ts'
 import { CliFailure, DemoNode } from '../demo/demo-node.ts'
 import { DrillFailure } from './drill-failure.ts'
 import { until } from './waiting.ts'
@@ -63,7 +63,7 @@ const once = (
     `${node.name}: ${what}`,
     PATIENCE_MS,
     () =>
-      isSo(new ControlClient(node.dataDir)).catch((thrown: unknown) => {
+      isSo(controlClient(node.dataDir)).catch((thrown: unknown) => {
         if (thrown instanceof CodedError) return false
         throw thrown
       }),

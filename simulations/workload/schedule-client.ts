@@ -1,7 +1,8 @@
 /** Adds schedules that are due every second, and pauses them when the healed mesh has had time to show that it misses nothing. */
+
 import type { Schedule } from '../../src/authority/index.ts'
 import type { Random } from '../../src/base/index.ts'
-import type { ScheduleRequest } from '../../src/node/control/index.ts'
+import type { ScheduleRequest } from '../../src/features/schedules/spec.ts'
 import { DUE_EVERY_MS, SETTLED_AFTER_MS } from '../schedule-facts.ts'
 import type { World } from '../world/world.ts'
 

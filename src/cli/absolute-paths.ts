@@ -1,5 +1,5 @@
 /** Finds absolute paths in a schedule. Its command travels to machines that may have other folders (ADR 0067). */
-import type { GivenSchedule } from '../node/control/index.ts'
+import type { GivenSchedule } from '../features/schedules/spec.ts'
 
 /** The folders of the system are the same everywhere. A slash after a closing quote continues a word. */
 const ABSOLUTE =

@@ -51,7 +51,8 @@ async function writeTask({ client, untilEnd }: Cli, taskId: TaskId, folder: stri
   await writeFile(join(folder, 'task.json'), `${toJson(await client.task(taskId))}\n`)
   for (const stream of ['stdout', 'stderr']) await writeFile(join(folder, stream), '')
   await client.logs(
-    { taskId, follow: false, tail: undefined },
+    taskId,
+    { follow: false, tail: undefined },
     async (event) => {
       if (event.type === 'output') await appendFile(join(folder, event.stream), event.chunk)
     },

@@ -1,6 +1,8 @@
 /** The common parts of all commands: `--json`, `--data-dir`, `--profile`, examples, and how an answer is printed. */
+
 import type { Command } from 'commander'
-import { type NodeControlClient, type RunEvent, toJson } from '../node/control/index.ts'
+import type { NodeControlClient } from '../features/index.ts'
+import { type RunEvent, toJson } from '../node/control/index.ts'
 import type { CliDeps } from './deps.ts'
 import { type CommandText, commandTexts, GROUPS } from './help/command-text.ts'
 import type { CliIo } from './io.ts'

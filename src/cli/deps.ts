@@ -1,18 +1,14 @@
 import type { CodedError, UnixMs } from '../base/index.ts'
+import type { NodeControlClient } from '../features/index.ts'
 import type { Backup } from '../node/backup/index.ts'
 import type { ConfigFlags } from '../node/config/index.ts'
-import type {
-  LendView,
-  NodeControlClient,
-  StatusView,
-  SwitchesView,
-  SwitchRequest,
-} from '../node/control/index.ts'
-import type { AsideFolder, HubContents, PreparedRestore, RebuildReport, StoreReport } from '../node/index.ts'
+import type { LendView, StatusView, SwitchesView, SwitchRequest } from '../node/control/index.ts'
+import type { AsideFolder, HubContents, PreparedRestore } from '../node/index.ts'
+import type { RebuildReport, StoreReport } from '../store/index.ts'
 import type { Membership } from './render/role.ts'
 import type { ServiceManager } from './service/service-manager.ts'
 
-export type { HubContents, RebuildReport, StoreReport } from '../node/index.ts'
+export type { HubContents } from '../node/index.ts'
 
 /** The functions of the node that the commands call. Tests replace them. */
 export interface CliDeps {
@@ -86,3 +82,4 @@ export interface CliNode {
   readonly stopped: Promise<void>
   stop(): Promise<void>
 }
+export type { RebuildReport, StoreReport } from '../store/index.ts'

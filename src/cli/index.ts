@@ -5,7 +5,7 @@
 export { buildProgram, main } from './cli.ts'
 export { Cli } from './command.ts'
 export { COMPLETION_SCRIPTS } from './commands/completion.ts'
-export type { CliDeps, CliNode, StoreReport } from './deps.ts'
+export type { CliDeps, CliNode } from './deps.ts'
 export { COMMON_OPTIONS, commandTexts, withSubcommands, wordsOf } from './help/command-text.ts'
 export { groupedCommands } from './help/layout.ts'
 export { type CliIo, type Sink, streamSink } from './io.ts'

@@ -1,7 +1,9 @@
 /** The program of the shell. Only the commands that need the node load its code, so that the others start fast. */
+
 import { readFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
-import { ControlClient } from '../node/control/index.ts'
+import { ALL_CALLS } from '../features/index.ts'
+import { connect } from '../node/control/index.ts'
 import { main } from './cli.ts'
 import { collectAtRest } from './collect-at-rest.ts'
 import type { CliDeps } from './deps.ts'
@@ -46,7 +48,7 @@ const deps: CliDeps = {
   rejoinStore: async (dataDir, options) => (await import('../node/index.ts')).rejoinStore(dataDir, options),
   readHub: async (folder, now) => (await import('../node/index.ts')).readHub(folder, now),
   prepareRestore: async (...asked) => (await import('../node/index.ts')).prepareRestore(...asked),
-  connect: (dataDir) => new ControlClient(dataDir),
+  connect: (dataDir) => connect(dataDir, ALL_CALLS),
   service: serviceOfThisMachine(),
 }
 

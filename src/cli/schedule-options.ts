@@ -1,8 +1,9 @@
 /** The settings of a schedule, as options of `populi schedule add` and as keys of `mesh.toml`. */
+
 import type { Command } from 'commander'
 import { CodedError, LIMITS } from '../base/index.ts'
 import { durationKind } from '../base/values/index.ts'
-import type { GivenSchedule } from '../node/control/index.ts'
+import type { GivenSchedule } from '../features/schedules/spec.ts'
 import { addRetriesOption } from './batch-options.ts'
 import { addHardwareOptions } from './demand-options.ts'
 import type { CliIo } from './io.ts'

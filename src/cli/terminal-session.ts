@@ -85,7 +85,7 @@ async function show(cli: Cli, task: TaskId, window: Window, shownBytes?: number)
       await client.window(task, { columns, rows })
       if (window.keys !== undefined) client.keys(task, window.keys).catch(() => undefined)
       const tail = from === undefined ? { bytes: SHOWN_BYTES } : { from }
-      await client.logs({ taskId: task, follow: true, tail }, print, left.signal)
+      await client.logs(task, { follow: true, tail }, print, left.signal)
       const result = await client.wait(task, left.signal)
       window.close(result.exitCode === undefined)
       if (result.exitCode === undefined || result.mayBeRunning === true)

@@ -11,7 +11,7 @@ import type { MembershipDriver } from './members/membership-driver.ts'
 import type { OrdersDriver } from './members/orders-driver.ts'
 import type { MeshNodeInit } from './mesh-node-init.ts'
 import type { NodeSchedules } from './schedules/node-schedules.ts'
-import type { Rpc } from './transport/rpc.ts'
+import type { Rpc } from './peers/rpc.ts'
 
 /** The parts of the node that the autopilot uses. */
 interface Parts {

@@ -2,28 +2,28 @@
  * Opens the port of the page, and keeps it open where a browser is signed in or has a link. A node whose owner never typed
  * `populi dashboard` has no such port (ADR 0057).
  */
+
 import { isIPv6 } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
 import { CodedError, LIMITS } from '../base/index.ts'
-import type { PageRequest, PageServer } from '../http/page/index.ts'
-import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
-import { audited } from './audit/audited-control.ts'
-import { fromJson } from './control/json.ts'
-import type { NodeControl } from './control/node-control.ts'
 import type {
   BrowsersRequest,
   BrowserView,
   PageLinkRequest,
   PageLinkView,
-} from './control/views/page-view.ts'
+} from '../features/dashboard/spec.ts'
+import type { PageRequest, PageServer } from '../http/page/index.ts'
+import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
+import type { Control } from './control/control.ts'
 import { accountOf } from './forward/listening-ports.ts'
 import { Listening } from './listening.ts'
 import type { OpenedNode } from './open-node.ts'
 import { Browsers } from './page/browsers.ts'
-import { answerCall } from './page/page-calls.ts'
+import { answerCall, USED_CALLS } from './page/page-calls.ts'
 import { browserName } from './page/visitor.ts'
 import type { Guard } from './roles/rights.ts'
+import { fromJson } from './transport/json.ts'
 import type { StopTimer } from './transport/ports.ts'
 
 interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger' | 'audit'> {
@@ -33,7 +33,7 @@ interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger
   readonly events: Pick<OpenedNode['events'], 'record'>
   /** While the switch `mesh` is off, the page is served on loopback only. */
   readonly switches?: OpenedNode['switches']
-  readonly control: () => NodeControl
+  readonly control: Pick<Control, 'as'>
   readonly interfaces?: () => readonly OwnInterface[]
 }
 
@@ -101,7 +101,7 @@ export class Dashboard {
     const browser = this.browsers.use(key)
     const { audit, events, rights, identity } = this.init
     const who = `browser ${browser.id} (${browser.name})`
-    const control = audited(this.init.control(), audit, who)
+    const control = this.init.control.as(who, USED_CALLS)
     if (call !== 'sign-out')
       return answerCall(call, { control, rights, events, browser, self: identity.nodeId, body })
     await this.browsers.signOut(browser.id)

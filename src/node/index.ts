@@ -5,16 +5,9 @@
 export { AuthorityClient } from './authority/authority-client.ts'
 export { type PreparedRestore, prepareRestore, type RestorePlan } from './backup/restore.ts'
 export type { ConfigFlags, NodeSettings } from './config/index.ts'
-export { ControlClient, controlSocketPath } from './control/index.ts'
 export { initNode, joinNode, type MadeFolder } from './data-dir/folder.ts'
 export { type AsideFolder, machineAtRest, setAside } from './data-dir/set-aside.ts'
-export {
-  checkStore,
-  isInUse,
-  type RebuildReport,
-  rejoinStore,
-  type StoreReport,
-} from './data-dir/store-care.ts'
+export { checkStore, isInUse, rejoinStore } from './data-dir/store-care.ts'
 export { obstacleAtRest } from './doctor/at-rest.ts'
 export {
   type CommandCall,
@@ -34,12 +27,12 @@ export { createLegacyMesh } from './legacy/legacy-mesh.ts'
 export { RosterBook } from './members/roster-book.ts'
 export { MeshNode } from './mesh-node.ts'
 export type { MeshNodeInit } from './mesh-node-init.ts'
+export { Rpc } from './peers/rpc.ts'
 export { lendAtRest, switchAtRest } from './rollout/at-rest.ts'
 export { type RunningNode, startNode } from './start-node.ts'
 export { fallbackOf } from './submitter/placing.ts'
 export type { TaskIds } from './submitter/task-ids.ts'
 export type { PeerEvent, Scheduler, SendResult, StopTimer, Transport } from './transport/ports.ts'
 export { SystemScheduler } from './transport/ports.ts'
-export { Rpc } from './transport/rpc.ts'
 export { VERSION } from './version.ts'
 export type { Executor } from './worker/worker-context.ts'

@@ -3,13 +3,15 @@
 import type { NodeId } from '../base/index.ts'
 import { CodedError, LIMITS, nodeId, type TaskId, taskId } from '../base/index.ts'
 import { nameAmong } from '../base/values/index.ts'
+import type { ResultsRequest } from '../features/files/spec.ts'
+import type { ALL_CALLS } from '../features/index.ts'
 import type { Artifacts } from './artifacts/artifacts.ts'
 import { changeLend, type WholeConfig } from './config/index.ts'
-import type { NodeControl } from './control/node-control.ts'
+import type { Handlers } from './control/call.ts'
+import type { CORE_CALLS } from './control/core-calls.ts'
 import type { EventNotice, EventQuery } from './control/views/event-view.ts'
 import type { ExplanationView } from './control/views/explanation-view.ts'
 import type { NodeGpusView } from './control/views/gpu-view.ts'
-import type { ResultsRequest } from './control/views/kept-view.ts'
 import type { RevokeRequest } from './control/views/lease-view.ts'
 import type { LendRequest, LendView } from './control/views/lend-view.ts'
 import type { OrderRequest, OrderView } from './control/views/order-view.ts'
@@ -60,6 +62,8 @@ import type { Scheduler } from './transport/ports.ts'
 /** When the driver takes longer, its last look is shown. */
 const GPU_PATIENCE_MS = 1000
 
+type NodeControl = Handlers<typeof ALL_CALLS>
+
 interface LocalControlInit extends LocalStatusInit {
   readonly devices: Pick<DeviceWatch, 'withheld' | 'renew'>
   readonly gpus: Pick<Gpus, 'facts' | 'release'>
@@ -80,7 +84,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly events: EventLog
   readonly rules: Pick<RuleControl, 'ask' | 'replay'>
   readonly hub: HubImport
-  readonly backup: NodeControl['backup']
+  readonly backup: () => Promise<Uint8Array>
   readonly examination: Examination
   /** Loads the configuration as at the start. Only `remote` of it counts while the node runs. */
   readonly readConfig: () => WholeConfig
@@ -88,7 +92,7 @@ interface LocalControlInit extends LocalStatusInit {
   readonly stop: () => void
 }
 
-export class LocalControl extends LocalStatus<LocalControlInit> implements NodeControl {
+export class LocalControl extends LocalStatus<LocalControlInit> implements Handlers<typeof CORE_CALLS> {
   private logReaders = 0
   private readonly windows = new TerminalWindows()
 
@@ -135,11 +139,12 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   }
 
   async logs(
+    id: TaskId,
     request: LogRequest,
     report: (event: LogEvent) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> {
-    const submission = this.init.node.submitter.find(taskId(request.taskId))
+    const submission = this.init.node.submitter.find(taskId(id))
     const max = LIMITS.logReadersMax
     if (this.logReaders >= max)
       throw new CodedError('limit.exceeded', {
@@ -211,7 +216,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly doctor: NodeControl['doctor'] = (request) => this.init.examination.run(request)
   readonly invite: NodeControl['invite'] = (request) => this.init.enrolment.invite(request)
   readonly events: NodeControl['events'] = (query) => this.init.events.query(this.aboutExisting(query))
-  readonly releaseGpu: NodeControl['releaseGpu'] = (uuid) => ownGpu(this.init.gpus.release(uuid))
+  readonly releaseGpu: NodeControl['releaseGpu'] = ({ uuid }) => ownGpu(this.init.gpus.release(uuid))
   readonly window: NodeControl['window'] = (id, size) =>
     this.init.node.submitter.find(taskId(id)).resize(size)
   readonly switches: NodeControl['switches'] = (request) => this.init.switchControl.ask(request)
@@ -220,7 +225,8 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements NodeC
   readonly reactions: NodeControl['reactions'] = (request) => this.init.rules.ask(request)
   readonly replayRules: NodeControl['replayRules'] = (request) => this.init.rules.replay(request)
   readonly importHub: NodeControl['importHub'] = (request) => this.init.hub.take(request)
-  readonly backup: NodeControl['backup'] = () => this.init.backup()
+  readonly backup: NodeControl['backup'] = async (_, report) =>
+    report({ type: 'output', stream: 'stdout', chunk: await this.init.backup() })
   readonly overview: NodeControl['overview'] = () => this.init.overview.look(this)
   readonly cancelAt: NodeControl['cancelAt'] = (request) => this.init.overview.cancel(request)
   readonly artifacts: NodeControl['artifacts'] = (id, request) => this.init.artifacts.of(taskId(id), request)

@@ -6,6 +6,7 @@ import type { FilesClient } from '../files/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
 import type { RaftOptions, SavedLog } from '../raft/index.ts'
 import type { NodeStores } from '../store/index.ts'
+import type { Audit } from './audit/audit.ts'
 import type { NodeConfig } from './config/index.ts'
 import type { EventSink } from './events/node-events.ts'
 import type { Identity, RecordSigner, SigningKey } from './identity/index.ts'
@@ -49,6 +50,8 @@ export interface MeshNodeInit {
   readonly features?: LogFeatures
   readonly logger: Logger
   readonly events: EventSink
+  /** Absent in a simulation. */
+  readonly audit?: Pick<Audit, 'record'>
   /** The number of this run of the node: higher than in every earlier run, and on disk. */
   readonly life: number
   /** Resolves when the higher number is on disk. */

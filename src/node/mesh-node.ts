@@ -5,7 +5,7 @@
  */
 
 import { type AuthorityEvent, AuthorityStateMachine, expirySpanMs } from '../authority/index.ts'
-import { type PeerId, toCodedError, type UnixMs } from '../base/index.ts'
+import { CodedError, type PeerId, toCodedError, type UnixMs } from '../base/index.ts'
 import type { Leftover } from '../exec/index.ts'
 import { isFrozen, membershipTimings } from '../membership/index.ts'
 import type { RaftCore } from '../raft/index.ts'
@@ -37,6 +37,8 @@ import { ownOrderFields } from './members/order-views.ts'
 import type { OrdersDriver } from './members/orders-driver.ts'
 import { RosterExchange } from './members/roster-exchange.ts'
 import type { MeshNodeInit } from './mesh-node-init.ts'
+import { Rpc } from './peers/rpc.ts'
+import { StreamRouter } from './peers/stream-router.ts'
 import type { Rights } from './roles/rights.ts'
 import { NodeSchedules } from './schedules/node-schedules.ts'
 import { Binder } from './submitter/binder.ts'
@@ -44,8 +46,7 @@ import { PlacementQueue } from './submitter/placement-queue.ts'
 import { RollCall } from './submitter/roll-call.ts'
 import { Submitter } from './submitter/submitter.ts'
 import { groupOf, LinkWishes } from './transport/link-wishes.ts'
-import type { StopTimer } from './transport/ports.ts'
-import { Rpc } from './transport/rpc.ts'
+import type { ByteStreams, StopTimer } from './transport/ports.ts'
 import { TaskLink } from './transport/task-link.ts'
 import { WallClocks } from './transport/wall-clocks.ts'
 import { WorkerClocks } from './transport/worker-clocks.ts'
@@ -53,10 +54,16 @@ import { GroupSeats } from './worker/group-seats.ts'
 import { Worker } from './worker/worker.ts'
 import { NO_DEVICES, NO_FUNCTIONS, PROOF_MS } from './worker/worker-context.ts'
 
+const NO_STREAMS: ByteStreams = {
+  onStream: () => undefined,
+  open: (peer) => Promise.reject(new CodedError('net.peer_unreachable', { peer })),
+}
+
 export class MeshNode {
   readonly rights: Rights
   readonly core: RaftCore
   readonly rpc: Rpc
+  readonly streams: StreamRouter
   readonly authority: AuthorityDriver
   readonly features: FeatureGate
   readonly autopilot: AutopilotDriver
@@ -97,6 +104,8 @@ export class MeshNode {
     this.link = new TaskLink(transport, scheduler, logger.child({ room: 'task' }), rights)
     this.rpc = new Rpc(transport, scheduler, logger.child({ room: 'rpc' }), rights)
     this.rpc.nameOf = (peer) => init.book.nodeIdOf(peer) ?? peer
+    this.rpc.audit = (change) => init.audit?.record(change)
+    this.streams = new StreamRouter(init.streams ?? NO_STREAMS, rights)
     this.clocks = new WorkerClocks({ ...init, rpc: this.rpc })
     this.wallClocks = new WallClocks({ ...init, rpc: this.rpc })
     this.absences = new Absences({ ...init, self: init.identity.nodeId })
@@ -134,7 +143,14 @@ export class MeshNode {
     )
     this.addresses = new AddressBook({ meta: init.stores.meta, roster: book, logger })
     this.files = nodeFiles({
-      ...{ ...init, rights, rpc: this.rpc, orders: this.orders, logger: logger.child({ room: 'files' }) },
+      ...{
+        ...init,
+        rights,
+        rpc: this.rpc,
+        streams: this.streams,
+        orders: this.orders,
+        logger: logger.child({ room: 'files' }),
+      },
       isTooOld: (peer) => this.features.lacks(peer, 'files'),
       lacksLiveResults: (peer) => this.features.lacks(peer, 'live_results'),
     })

@@ -1,9 +1,10 @@
 /** Connects the drivers for models with the parts of the node that they use. */
+
 import { knowsFeature } from '../membership/index.ts'
 import type { MeshNetwork } from '../net/index.ts'
 import type { KeepAwake } from './awake/keep-awake.ts'
 import type { WholeConfig } from './config/index.ts'
-import type { NodeControl } from './control/index.ts'
+import type { CoreClient } from './control/core-calls.ts'
 import type { ExecutionParts } from './execution-parts.ts'
 import type { MeshNode } from './mesh-node.ts'
 import type { ModelsContext } from './models/context.ts'
@@ -18,12 +19,12 @@ export function createModels(
   network: MeshNetwork,
   { gpus, devices, guardian }: ExecutionParts,
   readConfig: () => WholeConfig,
-  control: () => NodeControl,
+  control: () => Pick<CoreClient, 'run'>,
 ): Models {
   const { rpc, rights, orders, membership, queue } = node
   const context: ModelsContext = {
     ...opened,
-    ...{ rpc, rights, gpus, transport: network, streams: network.streams },
+    ...{ rpc, rights, gpus, transport: network, streams: node.streams },
     self: opened.identity.nodeId,
     logger: opened.logger.child({ room: 'models' }),
     standing: (peer) => orders.standing(peer),

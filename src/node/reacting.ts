@@ -1,8 +1,9 @@
 /** Connects the rules of `populi.toml` with the parts of the node that they watch and use. */
-import { audited } from './audit/audited-control.ts'
+
 import { hasBattery } from './battery/index.ts'
 import type { WholeConfig } from './config/index.ts'
-import type { NodeControl } from './control/index.ts'
+import type { Control } from './control/control.ts'
+import { CORE_CALLS } from './control/core-calls.ts'
 import type { MeshNode } from './mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 import { Reactions, type ReactionsInit } from './reactions/reactions.ts'
@@ -12,7 +13,7 @@ export function createRules(
   opened: OpenedNode,
   node: MeshNode,
   readConfig: () => WholeConfig,
-  control: () => NodeControl,
+  control: Control,
 ): RuleControl {
   const { deviceClass } = opened.config
   const init: ReactionsInit = {
@@ -25,7 +26,7 @@ export function createRules(
     refreshRecord: () => node.membership.refreshRecord(),
     noticeSleep: () => void node.absences.recentMs(),
     isUnfetched: (id) => [...node.worker.book.ended].some(({ task }) => String(task.record.taskId) === id),
-    controlFor: (who) => audited(control(), opened.audit, who),
+    controlFor: (who) => control.as(who, CORE_CALLS),
   }
   return new RuleControl(
     { ...opened, ...init, role: node.rights.role ?? 'admin', readConfig },

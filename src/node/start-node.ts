@@ -13,17 +13,19 @@ import {
   type FunctionRegistry,
   NO_DELEGATION,
 } from '../exec/index.ts'
+import { ALL_CALLS, type NodeControlClient } from '../features/index.ts'
 import { FilesClient } from '../files/index.ts'
 import type { Facade } from '../http/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
 import type { MeshNetwork } from '../net/index.ts'
 import { freePort } from '../net/index.ts'
 import { Artifacts } from './artifacts/artifacts.ts'
-import { audited } from './audit/audited-control.ts'
 import type { KeepAwake } from './awake/keep-awake.ts'
 import { copyOfMesh } from './backup/mesh-copy.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
-import { createControlServer, type NodeControl, type StatusView } from './control/index.ts'
+import { Control } from './control/control.ts'
+import { ControlServer } from './control/control-server.ts'
+import type { StatusView } from './control/index.ts'
 import { Dashboard } from './dashboard.ts'
 import { checkFolder } from './data-dir/folder-access.ts'
 import { type WithheldDevice, withheldFields } from './devices/withheld-devices.ts'
@@ -69,7 +71,7 @@ interface Program {
 }
 
 export interface RunningNode {
-  readonly control: NodeControl
+  readonly control: NodeControlClient
   /** The status at the moment when everything was running. */
   readonly ready: StatusView
   /** Resolves after `stop`; rejects with the `CodedError` that made the node stop by itself. */
@@ -122,6 +124,7 @@ interface Composed extends ExecutionParts, FleetParts {
   readonly artifacts: Artifacts
   readonly rules: RuleControl
   readonly control: LocalControl
+  readonly calls: Control
 }
 
 async function bringUp(
@@ -171,19 +174,25 @@ async function bringUp(
   lifecycle.onStop(() => composed.rules.reactions.stop())
   const { logger, fatal } = opened
   const onFatal = (error: Error): void => fatal(toCodedError(error))
-  const typed = audited(control, opened.audit, 'command line')
-  const controlOfTask = (id: string): NodeControl | undefined => {
+  const callerOfTask = (id: string): string | undefined => {
     const running = [...node.worker.book.live].find(({ task }) => String(task.record.taskId) === id)?.task
-    return running && audited(control, opened.audit, `task ${id} of ${node.rpc.nameOf(running.submitter)}`)
+    return running && `task ${id} of ${node.rpc.nameOf(running.submitter)}`
   }
-  const server = createControlServer(typed, { dataDir, logger, rights: node.rights, onFatal, controlOfTask })
+  composed.calls.add(ALL_CALLS, control)
+  const server = new ControlServer(composed.calls, {
+    dataDir,
+    logger,
+    rights: node.rights,
+    onFatal,
+    callerOfTask,
+  })
   await server.start()
   lifecycle.onStop(() => server.stop())
   lifecycle.onStop(async () => recordLife(opened, 'node:stopping'))
   lifecycle.onStop(async () => opened.stores.stopWaiting())
   // No peer is connected yet, so none is asked.
   const ready = await control.status(0)
-  const own = program === undefined ? typed : audited(control, opened.audit, 'program')
+  const own = composed.calls.as(program === undefined ? 'command line' : 'program', ALL_CALLS)
   return { control: own, node, functions, config, book: opened.book, ready }
 }
 
@@ -235,7 +244,8 @@ async function compose(
   const words = createShownInvite(opened, node, facadeUrls)
   lifecycle.onStop(async () => words.stop())
   const otel = await startTracing(opened, node, lifecycle)
-  const rules: RuleControl = createRules(opened, node, readConfig, () => control)
+  const calls = new Control(opened.audit)
+  const rules: RuleControl = createRules(opened, node, readConfig, calls)
   const sources = { otel, rules, status: () => control.status(0) }
   const metrics = createMetrics(opened, node, network, execution, sources)
   const facade = createNodeFacade({ ...opened, node, enrolment, words, metrics })
@@ -245,7 +255,7 @@ async function compose(
   const forwards = createForwards(opened, network, node, facadeUrls, models)
   const listening = new Listening(opened)
   const fleet = fleetParts(opened, { node, models, network, listening })
-  const dashboard = new Dashboard({ ...opened, rights: node.rights, control: () => control })
+  const dashboard = new Dashboard({ ...opened, rights: node.rights, control: calls })
   const ofServices = (): readonly string[] =>
     [models.warnings, otel?.warnings() ?? [], rules.warnings()].flat()
   const control: LocalControl = new LocalControl({
@@ -265,7 +275,7 @@ async function compose(
     stop: () => void lifecycle.stop(),
   })
   const services = { ...fleet, forwards, artifacts, dashboard, models, rules, awake }
-  return { ...execution, ...services, network, facade, node, listening, control }
+  return { ...execution, ...services, network, facade, node, listening, control, calls }
 }
 
 function createFilesClient({ dataDir, logger }: OpenedNode, lifecycle: Lifecycle): FilesClient {
@@ -289,10 +299,7 @@ function createForwards(
     ...opened,
     rpc,
     transport: network,
-    streams: network.streams,
-    serveModels: (from, stream) => models.serve(from, stream),
-    filesPort: () => node.files.port,
-    rights: node.rights,
+    streams: node.streams,
     isAdmin: (peer) => book.isAdmin(peer),
     hasTaskHere: (peer) => node.worker.runningFor(peer).length > 0,
     remote: config.remote,

@@ -1,6 +1,6 @@
 /** What a node warns its owner of, for `populi status` in one text, and for `populi doctor` with a code and a remedy. */
 import type { NodeId, PeerId } from '../base/index.ts'
-import type { DoctorView } from './control/views/doctor-view.ts'
+import type { DoctorView } from '../features/doctor/spec.ts'
 import type { Listening } from './listening.ts'
 import type { MeshNode } from './mesh-node.ts'
 

@@ -1,8 +1,9 @@
 /** The whole page: what is wrong, the machines, the tasks, and what a person has opened. */
+
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { counted, OLD_MS, shown, summaryOf, timeSince } from '../cli/render/index.ts'
-import type { PageCalls } from '../node/control/index.ts'
+import type { PageCalls } from '../features/dashboard/spec.ts'
 import { Banners, Trouble } from './banners.tsx'
 import type { Failure } from './calls.ts'
 import { SignOut } from './deeds.tsx'

@@ -1,8 +1,9 @@
 /** The artifacts of a task. Pictures are shown in `img`, where an SVG can run no script, and everything else as text or not at all. */
+
 import type { VNode } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
 import { KiB, MiB, sizeText } from '../base/index.ts'
-import type { ArtifactView } from '../node/control/index.ts'
+import type { ArtifactView } from '../features/artifacts/spec.ts'
 import { Trouble } from './banners.tsx'
 import { type Answer, call } from './calls.ts'
 import { useLive } from './live.ts'

@@ -1,5 +1,5 @@
 /** The page's calls to its node, and the key that they carry. */
-import type { PageCalls } from '../node/control/index.ts'
+import type { PageCalls } from '../features/dashboard/spec.ts'
 
 export interface Failure {
   /** Absent when no answer of the node has come. */

@@ -1,7 +1,9 @@
 /** The buttons that change something. A button is missing where the rights of the browser or the role of its machine do not allow it. */
+
 import type { VNode } from 'preact'
 import { orderText, sentencesOf } from '../cli/render/index.ts'
-import type { MeshMachineView, MeshTaskView, PageCalls } from '../node/control/index.ts'
+import type { PageCalls } from '../features/dashboard/spec.ts'
+import type { MeshMachineView, MeshTaskView } from '../features/overview/spec.ts'
 import { call } from './calls.ts'
 import type { Deed, Scene } from './scene.ts'
 

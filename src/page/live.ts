@@ -1,6 +1,7 @@
 /** Hooks for what changes by itself: the node's answers, the time, and the address. */
+
 import { useLayoutEffect, useState } from 'preact/hooks'
-import type { PageCalls } from '../node/control/index.ts'
+import type { PageCalls } from '../features/dashboard/spec.ts'
 import { call, type Failure } from './calls.ts'
 
 const ASK_MS = 2000

@@ -1,4 +1,5 @@
 /** An opened machine: its facts, the last hour of its GPUs, and what happened to it. */
+
 import type { VNode } from 'preact'
 import {
   eventSentence,
@@ -9,7 +10,7 @@ import {
   machineNotes,
   sentenceOf,
 } from '../cli/render/index.ts'
-import type { MeshMachineView } from '../node/control/index.ts'
+import type { MeshMachineView } from '../features/overview/spec.ts'
 import { Banners } from './banners.tsx'
 import { Chart, degrees, percent } from './chart.tsx'
 import { Drain, StopLending } from './deeds.tsx'

@@ -1,4 +1,5 @@
 /** The list of machines, with a line for each GPU. */
+
 import type { VNode } from 'preact'
 import {
   awayText,
@@ -14,7 +15,7 @@ import {
   OLD_MS,
   shortName,
 } from '../cli/render/index.ts'
-import type { MeshMachineView } from '../node/control/index.ts'
+import type { MeshMachineView } from '../features/overview/spec.ts'
 import { Chart, degrees, percent } from './chart.tsx'
 import { Drain } from './deeds.tsx'
 import { linkTo } from './live.ts'

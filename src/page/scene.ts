@@ -1,4 +1,4 @@
-import type { PageCalls } from '../node/control/index.ts'
+import type { PageCalls } from '../features/dashboard/spec.ts'
 
 /** A change that a person has asked for. */
 export interface Deed {

@@ -1,8 +1,10 @@
 /** An opened task. Only the machine on which it was submitted has its command, history and output. */
+
 import type { VNode } from 'preact'
 import { commandLine } from '../base/index.ts'
 import { ago, named, sentenceOf, waitingReasons } from '../cli/render/index.ts'
-import type { MeshTaskView, PageCalls } from '../node/control/index.ts'
+import type { PageCalls } from '../features/dashboard/spec.ts'
+import type { MeshTaskView } from '../features/overview/spec.ts'
 import { Artifacts } from './artifacts.tsx'
 import { Trouble } from './banners.tsx'
 import { Stop } from './deeds.tsx'

@@ -122,7 +122,7 @@ test('wait for several: each is said when it ends, and the first in the list tha
   control.onWait = async (id) => {
     if (id === '82') await later.promise
     const exitCode = id === '81' ? 0 : Number(id)
-    if (id === '83') later.resolve()
+    if (id === '83') setImmediate(later.resolve)
     return { ...DONE, taskId: id, state: exitCode === 0 ? 'completed' : 'failed', exitCode }
   }
   expect(await cli(['wait', '81', '82', '83'], { control })).toStrictEqual({

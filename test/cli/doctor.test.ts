@@ -1,7 +1,9 @@
 /** `populi doctor` as a table: facts in, findings out. `test/e2e/doctor.test.ts` breaks real networks. */
+
 import { describe, expect, test } from 'vitest'
 import { CodedError, present } from '../../src/base/index.ts'
-import type { AddressTrialView, DoctorView, ExaminedMember, NodeView } from '../../src/node/control/index.ts'
+import type { AddressTrialView, DoctorView, ExaminedMember } from '../../src/features/doctor/spec.ts'
+import type { NodeView } from '../../src/node/control/index.ts'
 import { ATTIC, DESK, FakeControl, NODES, NOW, STATUS } from '../node/control/fake-control.ts'
 import { SOUND_EXAMINATION } from '../node/control/fake-examination.ts'
 import { FakeService } from './service/fake-service.ts'

@@ -1,7 +1,9 @@
 /** The refusals of `populi leave` and `populi join --wait-ready`. The drill `rebirth` takes the good way with real nodes. */
+
 import { expect, it } from 'vitest'
 import { CodedError, unixMs } from '../../src/base/index.ts'
-import type { Need, StatusView } from '../../src/node/control/index.ts'
+import type { Need } from '../../src/features/fleet/spec.ts'
+import type { StatusView } from '../../src/node/control/index.ts'
 import { DONE, FakeControl, INVITE, STATUS } from '../node/control/fake-control.ts'
 import { FakeService } from './service/fake-service.ts'
 import { cli } from './support.ts'

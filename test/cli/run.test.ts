@@ -2,13 +2,14 @@ import { Writable } from 'node:stream'
 import { expect, test, vi } from 'vitest'
 import { CodedError, type LeaseId, MiB, taskId } from '../../src/base/index.ts'
 import { type Sink, streamSink } from '../../src/cli/index.ts'
-import type { NodeControl, RunEvent, TaskView } from '../../src/node/control/index.ts'
+import type { RunEvent, TaskView } from '../../src/node/control/index.ts'
 import {
   ATTIC,
   abortOf,
   DESK,
   FakeControl,
   NOW,
+  type NodeControl,
   output,
   QUEUED,
   result,

@@ -1,19 +1,13 @@
 import { Writable } from 'node:stream'
 import { logIndex, term } from '../../src/base/index.ts'
 import type { HomeTerminal } from '../../src/cli/home-terminal.ts'
-import {
-  type CliDeps,
-  type CliIo,
-  type CliNode,
-  main,
-  type Sink,
-  type StoreReport,
-  streamSink,
-} from '../../src/cli/index.ts'
+import { type CliDeps, type CliIo, type CliNode, main, type Sink, streamSink } from '../../src/cli/index.ts'
 import type { EndingSignal } from '../../src/cli/io.ts'
 import type { PassedInput } from '../../src/cli/passed-input.ts'
-import type { NodeControl, NodeControlClient } from '../../src/node/control/index.ts'
+import { ALL_CALLS } from '../../src/features/index.ts'
+import type { StoreReport } from '../../src/store/store-check.ts'
 import { FakeControl, INVITE, NOW, STATUS } from '../node/control/fake-control.ts'
+import { controlOf } from '../node/control/harness.ts'
 import { FakeService } from './service/fake-service.ts'
 
 const NO_TERMINAL: HomeTerminal = {
@@ -137,7 +131,7 @@ function fakeDeps(control: FakeControl): CliDeps {
     rejoinStore: async () => ({ movedTo: '/data/db.damaged', store: SOUND, lost: [] }),
     readHub: async () => ({ items: [], leftOut: [] }),
     prepareRestore: async (...asked) => (await import('../../src/node/index.ts')).prepareRestore(...asked),
-    connect: () => clientOf(control),
+    connect: () => directClient(control),
     service: new FakeService(),
   }
 }
@@ -163,61 +157,7 @@ export class FakeNode implements CliNode {
 }
 
 /** A client that calls the node directly instead of through a socket. */
-function clientOf(control: NodeControl): NodeControlClient {
-  return {
-    status: async () => control.status(),
-    nodes: async () => control.nodes(),
-    absence: (request) => control.absence(request),
-    depends: (request) => control.depends(request),
-    doctor: (request) => control.doctor(request),
-    overview: () => control.overview(),
-    schedules: (request) => control.schedules(request),
-    scheduleLogs: (...all) => control.scheduleLogs(...all),
-    cancelAt: (request) => control.cancelAt(request),
-    artifacts: (id, request) => control.artifacts(id, request),
-    switches: (request) => control.switches(request),
-    rollout: (request) => control.rollout(request),
-    pageLink: (request) => control.pageLink(request),
-    browsers: (request) => control.browsers(request),
-    leases: () => control.leases(),
-    tasks: async () => control.tasks(),
-    task: (id) => control.task(id),
-    explain: async (id) => control.explain(id),
-    plan: async (request) => control.plan(request),
-    submit: (request) => control.submit(request),
-    logs: (request, report, signal) => control.logs(request, report, signal),
-    wait: (id, signal) => control.wait(id, signal),
-    input: (id, pieces) => control.input(id, pieces),
-    keys: (id, pieces) => control.keys(id, pieces),
-    leave: async (id) => control.leave(id),
-    window: async (id, size) => control.window(id, size),
-    cancel: (id, options) => control.cancel(id, options),
-    revoke: (request) => control.revoke(request),
-    events: async (query) => control.events(query),
-    followEvents: (query, report, signal) => control.followEvents(query, report, signal),
-    forward: (request, report, signal) => control.forward(request, report, signal),
-    copy: (request, report, signal) => control.copy(request, report, signal),
-    kept: (request) => control.kept(request),
-    retry: (id, request) => control.retry(id, request),
-    results: (id, request) => control.results(id, request),
-    gpus: () => control.gpus(),
-    models: (request) => control.models(request),
-    reactions: (request) => control.reactions(request),
-    replayRules: async (request) => control.replayRules(request),
-    releaseGpu: async (uuid) => control.releaseGpu(uuid),
-    invite: (request) => control.invite(request),
-    words: (request) => control.words(request),
-    importHub: (request) => control.importHub(request),
-    backup: () => control.backup(),
-    expulsionPlan: async (request) => control.expulsionPlan(request),
-    expel: (request) => control.expel(request),
-    lend: async (request) => control.lend(request),
-    order: (request) => control.order(request),
-    orders: async () => control.orders(),
-    run: (request, report, signal) => control.run(request, report, signal),
-    stop: async () => control.stop(),
-  }
-}
+const directClient = (control: FakeControl) => controlOf(control).as('command line', ALL_CALLS)
 
 function memory(columns: number | undefined): { readonly sink: Sink; text(): string } {
   const written: Buffer[] = []

@@ -1,12 +1,13 @@
 /** What the commands say and keep while the worker, the submitter or the voters are away. */
+
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { ControlClient } from '../../src/node/control/index.ts'
 import { PATIENT, processesOf, TestMesh } from './support/mesh.ts'
 
 /** Works until the file `$0` exists. */
@@ -35,7 +36,7 @@ beforeEach(async () => {
   await expect.poll(async () => (await laptop.status()).authority.leader).toBeTruthy()
 })
 
-const task = (id: string) => new ControlClient(laptop.dataDir).task(id as never)
+const task = (id: string) => controlClient(laptop.dataDir).task(id as never)
 const becomes = (id: string, fields: object) => expect.poll(() => task(id), PATIENT).toMatchObject(fields)
 
 async function typed(node: DemoNode, ...args: readonly string[]) {

@@ -1,12 +1,13 @@
 /** A mesh with 10,000 rows loses its voter and the machine that made the backup, and comes back from the file. */
+
 import { existsSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
 import { addRows } from '../../bootstrap/bench/backup.ts'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { ControlClient } from '../../src/node/index.ts'
 import { PATIENT, ran, TestMesh } from './support/mesh.ts'
 
 const ROWS = 10_000
@@ -27,7 +28,7 @@ function machine(name: string): DemoNode {
   return node
 }
 
-const controlOf = ({ dataDir }: DemoNode) => new ControlClient(dataDir, { silenceMsMax: PATIENT.timeout })
+const controlOf = ({ dataDir }: DemoNode) => controlClient(dataDir, PATIENT.timeout)
 
 async function meet(node: DemoNode, name: string): Promise<void> {
   const look = async () => (await controlOf(node).nodes()).find(({ nodeId }) => nodeId === name)
@@ -84,7 +85,9 @@ it('4 real nodes: an admin without a vote saves all rows, and a worker may not',
   await nas.cli(['admin', 'quarantine', 'laptop'])
   saved = await sealed(nas, ['backup'])
   expect(saved.rows).toMatchObject({ once: ROWS, roster: 4, schedule: 2, order: 1 })
-  await expect(controlOf(machine('rented')).backup()).rejects.toMatchObject({ code: 'role.not_allowed' })
+  await expect(
+    controlOf(machine('rented')).backup({}, async () => undefined, new AbortController().signal),
+  ).rejects.toMatchObject({ code: 'role.not_allowed' })
   lastToken = await tokenOnWorker(nas)
 })
 

@@ -1,11 +1,12 @@
 /** One real node on the machines of `scenes.ts`. It polls so seldom that only the poll before an assignment can tell. */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { ControlClient } from '../../src/node/control/index.ts'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { BUSY_SCENES, IDLE_SCENES, JETSON, linesOf, type Scene } from '../gpu/fake-nvml/scenes.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
@@ -66,7 +67,7 @@ describe.skipIf(compiler === undefined)('1 real node', () => {
       show(scene, uuid)
       const id = (await cli('submit', '--gpus', '1', '--', 'true')).trim()
       await expect.poll(() => cli('explain', id), PATIENT).toMatch(/gpu_foreign_use|program outside/)
-      const tasks = await new ControlClient(mesh.get('desk').dataDir).tasks()
+      const tasks = await controlClient(mesh.get('desk').dataDir).tasks()
       expect(tasks.find(({ taskId }) => taskId === id)?.state).not.toMatch(/running|completed|failed/)
       await cli('cancel', id)
     },

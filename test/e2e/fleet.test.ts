@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs'
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { ControlClient } from '../../src/node/control/index.ts'
+import { type ControlClient, controlClient } from '../../bootstrap/control-client.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 
 let mesh: TestMesh
@@ -11,8 +11,8 @@ let attic: ControlClient
 
 beforeAll(async () => {
   mesh = await TestMesh.form(['desk', 'attic'], { POPULI_LEASE_TTL_MS: '120000' })
-  desk = new ControlClient(mesh.get('desk').dataDir)
-  attic = new ControlClient(mesh.get('attic').dataDir)
+  desk = controlClient(mesh.get('desk').dataDir)
+  attic = controlClient(mesh.get('attic').dataDir)
 })
 
 afterAll(() => mesh.end())

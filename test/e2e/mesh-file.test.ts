@@ -3,7 +3,7 @@ import { appendFileSync, existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
-import { ControlClient } from '../../src/node/control/index.ts'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import { folderForTest, meshFile } from '../cli/mesh-file/support.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 
@@ -58,7 +58,7 @@ it('1 machine: dev runs the same file offline and paused, follows its changes, a
   writeFileSync(join(cwd, '.gitignore'), '!*\n')
 
   await populi('dev')
-  const client = new ControlClient(join(cwd, '.populi/dev'))
+  const client = controlClient(join(cwd, '.populi/dev'))
   expect((await client.status()).peerAddresses).toEqual([])
   expect((await client.schedules({ does: 'list' })).schedules).toMatchObject([{ paused: true, runs: [] }])
   expect(existsSync(join(cwd, '.populi/dev/paths/photos'))).toBe(true)

@@ -1,8 +1,10 @@
 /** Rules on real nodes, with a webhook of the test's own. */
+
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
-import type { NodeView, ReactionsView } from '../../src/node/control/index.ts'
+import type { ReactionsView } from '../../src/features/reactions/spec.ts'
+import type { NodeView } from '../../src/node/control/index.ts'
 import { Receiver } from '../node/reactions/support.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 

@@ -1,8 +1,10 @@
 /** Real servers and real clients: ollama on a desk with a fake GPU driver, and llama-server on a laptop without a GPU. */
+
 import { copyFile, mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import {
   isInstalled,
@@ -13,7 +15,6 @@ import {
   type ServerProcess,
   startOllama,
 } from '../../bootstrap/models/real-servers.ts'
-import { ControlClient } from '../../src/node/control/index.ts'
 import { compiler } from '../gpu/fake-nvml/fake-driver.ts'
 import { PATIENT, processesOf, TestMesh } from './support/mesh.ts'
 import { answeredBy, askWithEveryClient } from './support/model-clients.ts'
@@ -98,7 +99,7 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
   /** Submits a task for desk's GPU, and returns its id. */
   const submit = async (): Promise<string> =>
     (await laptop.cli(['submit', '--min-vram', '20GiB', '--', 'sleep', '600'])).trim()
-  const tasksOf = ({ dataDir }: DemoNode) => new ControlClient(dataDir).tasks()
+  const tasksOf = ({ dataDir }: DemoNode) => controlClient(dataDir).tasks()
   const expectRunning = (id: string) =>
     expect
       .poll(async () => (await tasksOf(laptop)).find(({ taskId }) => taskId === id)?.state, PATIENT)

@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { ControlClient } from '../../src/node/control/index.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 
 const TOKEN = 'the-token-of-this-mesh'
@@ -55,12 +55,12 @@ it('3 machines, the only voter away: the way back reaches the other one, and the
 }) => {
   const laptop = new DemoNode(mesh.folder, 'laptop', { POPULI_VOTER: 'never' })
   onTestFinished(() => laptop.end('SIGKILL'))
-  const { invite } = await new ControlClient(desk.dataDir).invite({ ttlMs: 600_000 })
+  const { invite } = await controlClient(desk.dataDir).invite({ ttlMs: 600_000 })
   await laptop.cli(['join', '-', '--node-id', 'laptop'], invite)
   await laptop.up()
   const toAttic = { argv: ['true'], on: 'attic', env: {}, cwd: undefined, timeoutMs: undefined }
   await expect
-    .poll(() => new ControlClient(laptop.dataDir).plan(toAttic), PATIENT)
+    .poll(() => controlClient(laptop.dataDir).plan(toAttic), PATIENT)
     .toMatchObject({ node: 'attic' })
   expect((await desk.status()).authority.voters).toEqual(['desk'])
   await desk.end('SIGKILL')
@@ -73,6 +73,6 @@ it('3 machines, the only voter away: the way back reaches the other one, and the
   expect(await typed(desk, 'switch scoring OFF')).toContain('counts from its next start')
 
   await desk.up()
-  const warnings = async () => (await new ControlClient(desk.dataDir).status()).warnings?.join()
+  const warnings = async () => (await controlClient(desk.dataDir).status()).warnings?.join()
   await expect.poll(warnings, PATIENT).toMatch(/`remote` of this machine is off.*`scoring`/)
 }, 400_000)

@@ -1,4 +1,5 @@
 /** What expelling a machine means at every node (ADR 0047). */
+
 import { afterEach, describe, expect, it } from 'vitest'
 import { LOG_FEATURES } from '../../src/authority/index.ts'
 import { encode, type PeerId, toCodedError, unixMs } from '../../src/base/index.ts'
@@ -7,6 +8,7 @@ import type { ExpulsionView } from '../../src/node/control/views/expulsion-view.
 import type { Submission } from '../../src/node/submitter/submission.ts'
 import { done as doneIn, expel as expelIn, expellingAt } from './support/expelling.ts'
 import { standInKeys } from './support/order-keys.ts'
+import { raw } from './support/rpc-pair.ts'
 import { entryOf, peerOf, VirtualMesh, type VirtualNode } from './support/virtual-mesh.ts'
 
 let mesh: VirtualMesh
@@ -185,7 +187,7 @@ describe('4 machines, and the one with a vote is stolen', () => {
       .get('d')
       .node.rpc.request(
         peerOf('b'),
-        'roster.tell',
+        raw('roster.tell'),
         encode({ entries: [entryOf('ghost')], more: false }),
         1000,
       )
@@ -216,7 +218,9 @@ describe('a machine that only the stolen one has told of', () => {
       } as OrderStatement)
       const orders = [{ statement, signature: standInKeys(peerOf(issuer)).sign(statement) }]
       await done(
-        mesh.get('c').node.rpc.request(peerOf('b'), 'orders.tell', encode({ orders, fresh: true }), 1000),
+        mesh
+          .get('c')
+          .node.rpc.request(peerOf('b'), raw('orders.tell'), encode({ orders, fresh: true }), 1000),
       )
       const admitted = () => ['d', 'new', 'newer', 'ghost'].filter((name) => book.isAdmitted(peerOf(name)))
       expect(admitted()).toEqual(['new', 'newer'])
@@ -229,14 +233,14 @@ describe('a machine that only the stolen one has told of', () => {
     await start(['a', 'b', 'c', 'd'], 3)
     const { rpc } = mesh.get('d').node
     const entries = { entries: [entryOf('ghost')], more: false }
-    await done(rpc.request(peerOf('b'), 'roster.tell', encode(entries), 1000))
+    await done(rpc.request(peerOf('b'), raw('roster.tell'), encode(entries), 1000))
     const order = { version: 1, scopeId: 'scope', issuer: peerOf('ghost'), subject: peerOf('a') } as const
     const time = { wallMs: mesh.time.wall(), counter: 0 }
     const orders = ['expel', 'retire'].map((field) => {
       const statement = encodeStatement({ ...order, ...time, field, on: true } as OrderStatement)
       return { statement, signature: standInKeys(peerOf('ghost')).sign(statement) }
     })
-    await done(rpc.request(peerOf('b'), 'orders.tell', encode({ orders, fresh: true }), 1000))
+    await done(rpc.request(peerOf('b'), raw('orders.tell'), encode({ orders, fresh: true }), 1000))
     await mesh.time.until('b believes it', () => isOutAt('b', 'a'))
     await expel('b', 'd')
     await mesh.time.until('a is back', () => mesh.get('b').transport.isConnected(peerOf('a')))

@@ -1,7 +1,9 @@
 /** A mesh ends its root key when every machine can admit others with its own key (ADR 0048). */
+
 import { afterEach, expect, it } from 'vitest'
 import { LOG_FEATURES, type LogFeatures } from '../../src/authority/index.ts'
 import { encode, unixMs } from '../../src/base/index.ts'
+import { raw } from './support/rpc-pair.ts'
 import { VirtualMesh, type VirtualNode } from './support/virtual-mesh.ts'
 
 /** Stands for version 0.1, which knows no feature. */
@@ -56,7 +58,7 @@ it('2 machines, one of them old and without a vote: it does not get the root key
   const recipient = new Uint8Array(32).fill(9)
   const asked = mesh
     .get('b')
-    .node.rpc.request(mesh.get('a').peer, 'identity.root-key', encode({ recipient }), 1000)
+    .node.rpc.request(mesh.get('a').peer, raw('identity.root-key'), encode({ recipient }), 1000)
   const refusal = expect(asked).rejects.toMatchObject({ code: 'enrol.no_root_key' })
   await mesh.time.run(100)
   await refusal

@@ -1,6 +1,8 @@
 /** What whole nodes learn of each other, in virtual time. */
+
 import { afterEach, describe, expect, it } from 'vitest'
 import type { MemberStatus } from '../../src/membership/index.ts'
+import { raw } from './support/rpc-pair.ts'
 import { peerOf, VirtualMesh } from './support/virtual-mesh.ts'
 
 let mesh: VirtualMesh
@@ -214,7 +216,7 @@ describe('40 nodes', () => {
     expect(stranger).toBeDefined()
     const asked = from.node.rpc.request(
       stranger?.peer ?? from.peer,
-      'roster.list',
+      raw('roster.list'),
       new Uint8Array([0xa1, 0x65, 0x6b, 0x6e, 0x6f, 0x77, 0x6e, 0x80]),
       5000,
     )

@@ -1,12 +1,13 @@
 /** Released command lines and nodes talk to today's over the control socket, so its bytes and audit entries are pinned. */
+
 import { connect } from 'node:net'
 import { expect, test } from 'vitest'
+import { type ControlClient, controlClient } from '../../bootstrap/control-client.ts'
 import { type LeaseId, taskId } from '../../src/base/index.ts'
 import { Audit } from '../../src/node/audit/audit.ts'
-import { audited } from '../../src/node/audit/audited-control.ts'
-import { ControlClient, controlSocketPath } from '../../src/node/control/index.ts'
+import { controlSocketPath } from '../../src/node/control/index.ts'
 import { ATTIC, DESK, FakeControl, result, stateEvent } from '../node/control/fake-control.ts'
-import { impostor, REQUEST, serverOn, temporaryFolder } from '../node/control/harness.ts'
+import { controlOf, impostor, REQUEST, serverOn, temporaryFolder } from '../node/control/harness.ts'
 
 const ID = taskId('81')
 const READER = [async () => undefined, new AbortController().signal] as const
@@ -40,11 +41,11 @@ const askAll = (client: ControlClient): readonly (() => Promise<unknown>)[] => [
   () => client.keys(ID, typed('q')),
   () => client.window(ID, { columns: 80, rows: 24 }),
   () => client.leave(ID),
-  () => client.logs({ taskId: ID, follow: true, tail: { lines: 3 } }, ...READER),
+  () => client.logs(ID, { follow: true, tail: { lines: 3 } }, ...READER),
   () => client.wait(ID, READER[1]),
   () => client.revoke({ leaseId: 7 as LeaseId, force: false }),
   () => client.revoke({ leaseId: 7 as LeaseId, force: true }),
-  () => client.releaseGpu('GPU-5a'),
+  () => client.releaseGpu({ uuid: 'GPU-5a' }),
   () => client.order({ ...ORDER, field: 'quarantine', on: true }),
   () => client.order({ ...ORDER, field: 'maintenance', on: false }),
   () => client.expulsionPlan({ nodes: ['attic'] }),
@@ -92,7 +93,7 @@ const askAll = (client: ControlClient): readonly (() => Promise<unknown>)[] => [
   () => client.schedules({ does: 'pause', name: 'photos' }),
   () => client.scheduleLogs({ name: 'photos', follow: false, tail: undefined }, ...READER),
   () => client.importHub({ source: 'hub', isTrial: true, items: [] }),
-  () => client.backup(),
+  () => client.backup({}, ...READER),
   () => client.rollout({ does: 'check' }),
   () => client.rollout({ does: 'wrong', id: 4 }),
   () => client.rollout({ does: 'next', wish: WISH, anyway: 'it is late' }),
@@ -120,14 +121,13 @@ test('each control call has the bytes and the audit entry of the released versio
     DESK,
   )
   const fake = new FakeControl()
-  fake.backup = async () => Buffer.from('state')
   fake.copyNotices = [{ type: 'copied', files: 1, bytes: 1, from: DESK, to: ATTIC, path: 'b' }]
   fake.onRun = async (_, report) => {
     await report(stateEvent({}))
     await report(result())
   }
   const [node, tap] = [await temporaryFolder(), await temporaryFolder()]
-  await serverOn(node, audited(fake, audit, 'command line')).start()
+  await serverOn(node, controlOf(fake, audit)).start()
   let [asked, answered] = ['', '']
   await impostor(controlSocketPath(tap), (socket) => {
     const onward = connect(controlSocketPath(node))
@@ -135,7 +135,7 @@ test('each control call has the bytes and the audit entry of the released versio
     onward.on('data', (bytes) => (answered += bytes.toString('latin1')))
     socket.pipe(onward).pipe(socket)
   })
-  for (const ask of askAll(new ControlClient(tap))) {
+  for (const ask of askAll(controlClient(tap))) {
     ;[asked, answered] = ['', '']
     const at = lines.length
     await ask().catch(() => undefined)

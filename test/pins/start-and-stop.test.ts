@@ -1,4 +1,5 @@
 /** The order matters: work ends while leases can still be returned, and traces leave after the last task has ended. */
+
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { GuardianClient } from '../../src/exec/index.ts'
@@ -25,6 +26,7 @@ import { OwnSchedules } from '../../src/node/schedules/own-schedules.ts'
 import { Submitter } from '../../src/node/submitter/submitter.ts'
 import { Worker } from '../../src/node/worker/worker.ts'
 import { temporaryFolder } from '../node/control/harness.ts'
+import { LOOPBACK_FLAGS } from '../node/support/declarations.ts'
 
 const PARTS = [
   ...[EventLog, DeviceWatch, GuardianClient, MeshNetwork, Listening, KeepAwake, Worker, Submitter],
@@ -46,11 +48,10 @@ test('the parts of a node start and stop in the order of the released versions',
     }
   const dataDir = join(await temporaryFolder(), 'node')
   await initNode({ dataDir, nodeId: 'desk' })
-  const flags = { peerHost: '127.0.0.1', peerPort: '0', facadePort: '0', logLevel: 'silent' }
   // Nothing is sent to the collector, because no task runs.
   const optional = { otelEndpoint: 'http://127.0.0.1:9', facadeWorkCommand: 'true' }
   steps.length = 0
-  const node = await startNode({ dataDir, flags: { ...flags, ...optional } })
+  const node = await startNode({ dataDir, flags: { ...LOOPBACK_FLAGS, ...optional } })
   steps.push('ready')
   await node.stop()
   await expect(`${steps.join('\n')}\n`).toMatchFileSnapshot('../testdata/pins/start-and-stop.txt')

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { errorEntries, LIMITS } from '../../src/base/index.ts'
 import { SETTINGS } from '../../src/node/config/settings.ts'
-import { ROLE_TABLE } from '../../src/node/roles/role-table.ts'
 import { WORK_TYPE_MATRIX } from '../../src/placement/index.ts'
+import { allRoles } from '../node/support/declarations.ts'
 import { commandsPage } from './commands-page.ts'
 import { metricsPage } from './metrics-page.ts'
 import {
@@ -66,8 +66,8 @@ test('docs/reference/metrics.md lists the series of /metrics, no more and no les
   expectPage('reference/metrics.md', metricsPage())
 })
 
-test('docs/reference/roles.md shows the table of roles, no more and no less', () => {
-  expectPage('reference/roles.md', rolesPage())
+test('docs/reference/roles.md shows the table of roles, no more and no less', async () => {
+  expectPage('reference/roles.md', rolesPage(await allRoles()))
 })
 
 test('docs/decisions/README.md lists the decisions, no more and no less', () => {
@@ -124,9 +124,9 @@ describe('a page is another one', () => {
     expect(reasonsPage({})).not.toBe(reasonsPage())
   })
 
-  test('when a row of the table of roles is another one', () => {
+  test('when a row of the table of roles is another one', async () => {
     const gossip = { members: ['admin'] } as const
-    expect(rolesPage({ ...ROLE_TABLE, gossip })).not.toBe(rolesPage())
+    expect(rolesPage({ ...(await allRoles()), gossip })).not.toBe(rolesPage(await allRoles()))
   })
 
   test('when a series is missing', () => {

@@ -2,14 +2,15 @@
  * The pages of docs that list what the repository holds. They are written from the code and kept in the
  * repository, so that they can be read there and a change of the code shows as a change of the page.
  */
+
 import { EVENT_KINDS, EVENT_TYPES } from '../../src/base/event-types.ts'
 import { type ErrorCode, errorEntries, LIMITS, REASONS, type Role, WORK_TYPES } from '../../src/base/index.ts'
 import { SECRETS } from '../../src/node/config/secrets.ts'
 import type { Setting } from '../../src/node/config/setting.ts'
 import { SETTINGS } from '../../src/node/config/settings.ts'
 import { REPLACED_VARIABLES } from '../../src/node/config/variables.ts'
-import { ROLE_TABLE } from '../../src/node/roles/role-table.ts'
 import { RULES, SURFACES, WORK_TYPE_MATRIX } from '../../src/placement/index.ts'
+import type { allRoles } from '../node/support/declarations.ts'
 import type { TextFile } from './repository.ts'
 
 const WRITTEN = 'This page is generated from the code. `npm run rewrite` renews it.'
@@ -213,7 +214,7 @@ export function configurationPage(settings: readonly Setting<unknown>[] = Object
   ])
 }
 
-const ROLE_KINDS: Readonly<Record<keyof typeof ROLE_TABLE, string>> = {
+const ROLE_KINDS: Readonly<Record<keyof Awaited<ReturnType<typeof allRoles>>, string>> = {
   control: 'Calls of the command line, at the node on the same machine',
   route: 'HTTP routes that a machine with this role serves',
   task: 'Messages about a task',
@@ -227,7 +228,7 @@ const ROLE_KINDS: Readonly<Record<keyof typeof ROLE_TABLE, string>> = {
 }
 
 export function rolesPage(
-  roles: Readonly<Record<string, Readonly<Record<string, readonly Role[]>>>> = ROLE_TABLE,
+  roles: Readonly<Record<string, Readonly<Record<string, readonly Role[]>>>>,
 ): string {
   const sections = Object.entries(ROLE_KINDS).map(([kind, title]) => {
     const sorted = Object.entries(roles[kind] ?? {}).sort(([a], [b]) => (a < b ? -1 : 1))

@@ -1,11 +1,12 @@
 /** The features of version 0.2 between a node of a release that has them and one of today's version. */
+
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { SINCE_0_2 } from '../../bootstrap/released/releases.ts'
-import { ControlClient } from '../../src/node/control/index.ts'
 import { VERSION } from '../../src/node/index.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
@@ -67,7 +68,7 @@ describe.each(SINCE_0_2)('a leader of version $version, and a node of today’s'
   it('2 real nodes: the old one follows a switch for all machines', async () => {
     for (const on of [false, true]) {
       const change = { name: 'remote', on, everywhere: true } as const
-      const { told } = await new ControlClient(desk.dataDir).switches({ change })
+      const { told } = await controlClient(desk.dataDir).switches({ change })
       expect(told?.machines).toMatchObject([{ node: 'attic', outcome: 'obeyed' }])
     }
   })

@@ -1,13 +1,14 @@
 /** What a data folder has since version 0.2 beside tasks and leases: schedules, files, artifacts, switches and the state of rules. And backups. */
+
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { freePorts } from '../../bootstrap/bench/contestant.ts'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { SINCE_0_2 } from '../../bootstrap/released/releases.ts'
-import { ControlClient } from '../../src/node/control/index.ts'
 import { Receiver } from '../node/reactions/support.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
@@ -125,7 +126,7 @@ describe.each(SINCE_0_2)('what version $version has stored, after SIGKILL and an
   }, STEP_MS)
 
   async function expectSwitchedOff({ dataDir }: Machine): Promise<void> {
-    const { switches } = await new ControlClient(dataDir).switches({})
+    const { switches } = await controlClient(dataDir).switches({})
     expect(switches).toContainEqual(expect.objectContaining({ name: 'clients', on: false }))
   }
 

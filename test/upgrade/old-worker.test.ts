@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { BEFORE_0_2 } from '../../bootstrap/released/releases.ts'
-import { ControlClient, type TaskView } from '../../src/node/control/index.ts'
+import type { TaskView } from '../../src/node/control/index.ts'
 import { PATIENT } from '../e2e/support/mesh.ts'
 import type { Machine } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
@@ -34,7 +35,7 @@ describe.each(BEFORE_0_2)('a worker of version $version', (release) => {
       const begun = join(released.folder, 'begun')
       const request = { argv: ['touch', begun], env: {}, cwd: undefined, timeoutMs: undefined, ...options }
       let result: TaskView | undefined
-      await new ControlClient(desk.dataDir).run(
+      await controlClient(desk.dataDir).run(
         { ...request, on: 'attic', fallback: 'none' },
         async (event) => {
           if (event.type === 'result') result = event.task
@@ -50,7 +51,7 @@ describe.each(BEFORE_0_2)('a worker of version $version', (release) => {
   it(
     '2 real nodes: no machine is frozen beside it, it is not sent away, and `depends` says that it was not asked',
     async () => {
-      const control = new ControlClient(desk.dataDir)
+      const control = controlClient(desk.dataDir)
       await expect
         .poll(async () => (await control.nodes()).every(({ version }) => version), PATIENT)
         .toBe(true)
@@ -65,7 +66,7 @@ describe.each(BEFORE_0_2)('a worker of version $version', (release) => {
     '2 real nodes: the overview shows it from its record, and the task that it was given',
     async () => {
       const id = await desk.submit(['--on', 'attic'], 'sleep 600')
-      const client = new ControlClient(desk.dataDir)
+      const client = controlClient(desk.dataDir)
       const taskOf = async () => (await client.overview()).tasks.find(({ taskId }) => taskId === id)
       await expect.poll(taskOf, PATIENT).toMatchObject({ state: 'running', node: 'attic', submitter: 'desk' })
       const { machines } = await client.overview()
@@ -79,7 +80,7 @@ describe.each(BEFORE_0_2)('a worker of version $version', (release) => {
 
   it('2 real nodes: the way back names it, because it cannot follow', async () => {
     const change = { name: 'remote', on: false, everywhere: true } as const
-    const { told } = await new ControlClient(desk.dataDir).switches({ change })
+    const { told } = await controlClient(desk.dataDir).switches({ change })
     expect(told?.machines).toMatchObject([{ node: 'attic', outcome: 'too_old' }])
   })
 })

@@ -9,6 +9,7 @@ import { issueCredential, SigningKey } from '../../src/node/identity/index.ts'
 import { peerIdOfPublicKey } from '../../src/node/identity/signing-key.ts'
 import { joinNode } from '../../src/node/index.ts'
 import { type EmbeddableNode, startNode } from '../../src/node/start-node.ts'
+import { raw } from '../node/support/rpc-pair.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
@@ -117,7 +118,7 @@ describe.each(BEFORE_0_2)('a mesh of version $version gets own keys', (release) 
       for (const { peerId } of known.filter(({ nodeId: name }) => name !== 'box'))
         await node.rpc.request(
           peerId as never,
-          'roster.tell',
+          raw('roster.tell'),
           encode({ entries: [entry], more: false }),
           5000,
         )

@@ -1,8 +1,10 @@
 /** Three production machines and a laptop as real processes, and what happens to them during an absence. */
+
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, present } from '../../../src/base/index.ts'
-import { type AbsenceView, ControlClient } from '../../../src/node/control/index.ts'
+import type { AbsenceView } from '../../../src/features/fleet/spec.ts'
+import { type ControlClient, controlClient } from '../../control-client.ts'
 import { CliFailure, DemoNode } from '../../demo/demo-node.ts'
 import { formMesh } from '../../demo/scenario.ts'
 import { DrillFailure } from '../drill-failure.ts'
@@ -12,7 +14,7 @@ import { dueLines, KEPT, OFFLINE, PERIOD_MS, SCHEDULES, type Traces } from './tr
 const PATIENCE_MS = 240_000
 const LOOK_MS = 250
 
-const controlOf = ({ dataDir }: DemoNode): ControlClient => new ControlClient(dataDir)
+const controlOf = ({ dataDir }: DemoNode): ControlClient => controlClient(dataDir)
 
 export class Household {
   private readonly servers: readonly [DemoNode, DemoNode, DemoNode]

@@ -1,5 +1,5 @@
 /** Checks the verdict of the mesh against the lines that the commands themselves have written. */
-import type { AbsenceView } from '../../../src/node/control/index.ts'
+import type { AbsenceView } from '../../../src/features/fleet/spec.ts'
 
 export const SCHEDULES = ['backup', 'report']
 export const PERIOD_MS = 10_000

@@ -2,12 +2,13 @@
  * Old clients send all kinds of requests to three nodes, while the leader is killed every five seconds. The answers
  * must be possible for a single server that never dies.
  */
+
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { present, Random } from '../../../src/base/index.ts'
-import { ControlClient } from '../../../src/node/control/index.ts'
 import { PopuliCluster } from '../../bench/populi-cluster.ts'
+import { controlClient } from '../../control-client.ts'
 import type { DemoNode } from '../../demo/demo-node.ts'
 import { HttpClient } from '../../legacy/http-client.ts'
 import { LegacyClient } from '../../legacy/legacy-client.ts'
@@ -104,7 +105,7 @@ async function killLeaders({ nodes }: PopuliCluster, forMs: number, say: FacadeI
 async function leaderOf(nodes: readonly DemoNode[]): Promise<DemoNode> {
   let leader: DemoNode | undefined
   await until('a node leads', ELECTED_WITHIN_MS, async () => {
-    const all = await Promise.all(nodes.map(({ dataDir }) => new ControlClient(dataDir).status()))
+    const all = await Promise.all(nodes.map(({ dataDir }) => controlClient(dataDir).status()))
     leader = nodes.find((_, index) => all[index]?.authority.role === 'leader')
     return leader !== undefined
   })
@@ -112,7 +113,7 @@ async function leaderOf(nodes: readonly DemoNode[]): Promise<DemoNode> {
 }
 
 async function facadeOf(dataDir: string): Promise<HttpClient> {
-  const { facadeUrls } = await new ControlClient(dataDir).status()
+  const { facadeUrls } = await controlClient(dataDir).status()
   return new HttpClient(present(facadeUrls[0], 'a façade'))
 }
 

@@ -1,10 +1,7 @@
 /** The mesh on the overlay network of this drill. */
-import {
-  ControlClient,
-  type NodeView,
-  type RunEvent,
-  type StatusView,
-} from '../../../src/node/control/index.ts'
+
+import type { NodeView, RunEvent, StatusView } from '../../../src/node/control/index.ts'
+import { type ControlClient, controlClient } from '../../control-client.ts'
 import { DemoNode } from '../../demo/demo-node.ts'
 import { formMesh } from '../../demo/scenario.ts'
 import { until } from '../waiting.ts'
@@ -113,6 +110,6 @@ export class OverlayWorld {
   }
 
   private client(name: HostName): ControlClient {
-    return new ControlClient(this.nodes[name].dataDir)
+    return controlClient(this.nodes[name].dataDir)
   }
 }

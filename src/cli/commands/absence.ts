@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander'
 import { CodedError, type ErrorCode, LIMITS } from '../../base/index.ts'
 import { durationKind } from '../../base/values/index.ts'
-import type { AbsenceView } from '../../node/control/index.ts'
+import type { AbsenceView } from '../../features/fleet/spec.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { EXIT_FAILED } from '../exit-code.ts'
 import { optionOf } from '../options.ts'

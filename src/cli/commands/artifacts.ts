@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { sizeText, taskId } from '../../base/index.ts'
-import { type ArtifactView, readArtifact } from '../../node/control/index.ts'
+import { type ArtifactView, readArtifact } from '../../features/artifacts/spec.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { absolutePath } from '../io.ts'
 import { type Column, renderTable } from '../render/table.ts'

@@ -44,7 +44,7 @@ export function addBackup(cli: Cli, program: Command): void {
       const [{ writeBackup }] = await Promise.all([import('../../node/backup/index.ts'), cli.client.orders()])
       const summary = await writeBackup(absolutePath(cli.io, file), {
         dataDir: cli.dataDir,
-        copy: () => cli.client.backup(),
+        copy: () => meshState(cli),
         passphrase: asking(cli, 'seal', passphraseFile),
       })
       const advice =
@@ -121,4 +121,14 @@ function planText(plan: RestorePlan, tense: 'will be' | 'were'): string {
   return groups
     .map(([title, names]) => (names.length === 0 ? '' : `${title}: ${printable(listed(names))}.\n`))
     .join('')
+}
+
+async function meshState(cli: Cli): Promise<Uint8Array> {
+  const chunks: Uint8Array[] = []
+  await cli.client.backup(
+    {},
+    async (event) => void (event.type === 'output' && chunks.push(event.chunk)),
+    cli.untilEnd,
+  )
+  return Buffer.concat(chunks)
 }

@@ -14,7 +14,7 @@ import {
   PAGE_RIGHTS,
   type PageLinkRequest,
   type PageLinkView,
-} from '../../node/control/index.ts'
+} from '../../features/dashboard/spec.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { ago, duration } from '../render/time.ts'

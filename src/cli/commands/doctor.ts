@@ -1,7 +1,8 @@
 /** `populi doctor`: finds what is wrong, and names the command that mends it. */
+
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
-import type { NodeControlClient } from '../../node/control/index.ts'
+import type { NodeControlClient } from '../../features/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { checkedText, notesOf } from '../doctor/checked.ts'
 import type { Facts } from '../doctor/facts.ts'

@@ -1,7 +1,8 @@
 /** `populi down` stops the node of a data directory, whether a terminal, `up --detach` or the service runs it. */
+
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
-import type { Need } from '../../node/control/index.ts'
+import type { Need } from '../../features/fleet/spec.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { printable } from '../render/text.ts'
 

@@ -45,7 +45,7 @@ export function addGpus(cli: Cli, program: Command): void {
       examples: ['populi gpus release GPU-1f2e3d4c'],
     },
     async (_, [uuid = '']) =>
-      cli.answer(await cli.client.releaseGpu(uuid), (gpu) => `${printable(gpu.uuid)} is ${gpu.state}.\n`),
+      cli.answer(await cli.client.releaseGpu({ uuid }), (gpu) => `${printable(gpu.uuid)} is ${gpu.state}.\n`),
   ).argument('<uuid>', 'uuid of the GPU, from `populi gpus`')
 }
 

@@ -1,7 +1,9 @@
 /** `populi leave`: this machine is sold, given away or installed anew. */
+
 import type { Command } from 'commander'
 import { CodedError, commandLine } from '../../base/index.ts'
-import type { DependsView, ExpulsionView, Need, StatusView } from '../../node/control/index.ts'
+import type { DependsView, Need } from '../../features/fleet/spec.ts'
+import type { ExpulsionView, StatusView } from '../../node/control/index.ts'
 import { type Archive, writeArchive } from '../archive.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { absolutePath } from '../io.ts'

@@ -27,9 +27,10 @@ export function addLogs(cli: Cli, program: Command): void {
     },
     async ({ follow = false, tail, attempt }, [id = '']) => {
       await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
-      const request = { taskId: taskId(id), follow, tail, ...(attempt === undefined ? {} : { attempt }) }
-      if (follow) await sayIfAway(cli, request.taskId)
-      await cli.client.logs(request, (event) => printLog(cli, `task ${request.taskId}`, event), cli.untilEnd)
+      const task = taskId(id)
+      const request = { follow, tail, ...(attempt === undefined ? {} : { attempt }) }
+      if (follow) await sayIfAway(cli, task)
+      await cli.client.logs(task, request, (event) => printLog(cli, `task ${task}`, event), cli.untilEnd)
     },
   )
     .argument('<id>', 'id of the task, from `populi tasks`')

@@ -6,7 +6,7 @@ import {
   GATED_FEATURES,
   type RolloutRequest,
   TASK_CHANNELS,
-} from '../../node/control/index.ts'
+} from '../../features/rollout/spec.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { sessionOption } from '../demand-options.ts'
 import { choiceOption, numberOption, optionOf, repeated } from '../options.ts'

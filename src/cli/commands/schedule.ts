@@ -2,12 +2,12 @@ import type { Command } from 'commander'
 import { CodedError, present } from '../../base/index.ts'
 import type {
   GivenSchedule,
-  LogRequest,
   ScheduleLogRequest,
   ScheduleRequest,
   SchedulesView,
   ScheduleView,
-} from '../../node/control/index.ts'
+} from '../../features/schedules/spec.ts'
+import type { LogRequest } from '../../node/control/index.ts'
 import { firstAbsolutePath } from '../absolute-paths.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { EXIT_FAILED, exitCodeOf } from '../exit-code.ts'

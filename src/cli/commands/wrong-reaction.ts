@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../base/index.ts'
-import { isReaction, wrongIds } from '../../node/control/index.ts'
+import { isReaction, wrongIds } from '../../features/rollout/spec.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { numberOption } from '../options.ts'
 import { type Column, renderTable } from '../render/table.ts'

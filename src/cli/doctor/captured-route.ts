@@ -1,5 +1,5 @@
 import { BlockList, isIPv6 } from 'node:net'
-import type { AddressTrialView } from '../../node/control/index.ts'
+import type { AddressTrialView } from '../../features/doctor/spec.ts'
 import type { Facts, Pair } from './facts.ts'
 import { type Finding, finding } from './finding.ts'
 

@@ -1,5 +1,5 @@
 /** What was examined and what was not, so that "nothing is wrong" means something. Pure. */
-import type { ExaminedMember } from '../../node/control/index.ts'
+import type { ExaminedMember } from '../../features/doctor/spec.ts'
 import { listed } from '../render/text.ts'
 import { ago } from '../render/time.ts'
 import type { Facts } from './facts.ts'

@@ -1,4 +1,5 @@
-import type { DoctorView, ExaminedMember, NodeView, StatusView } from '../../node/control/index.ts'
+import type { DoctorView, ExaminedMember } from '../../features/doctor/spec.ts'
+import type { NodeView, StatusView } from '../../node/control/index.ts'
 import type { ServiceView } from '../service/service-manager.ts'
 
 /** Everything from which the findings about a running node and its mesh are made. */

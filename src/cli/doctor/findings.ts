@@ -1,6 +1,7 @@
 /** What is wrong with a running node and its mesh, the worst first. Pure. */
+
 import { REASONS } from '../../base/index.ts'
-import type { MachineView } from '../../node/control/index.ts'
+import type { MachineView } from '../../features/doctor/spec.ts'
 import { listed } from '../render/text.ts'
 import { clocksText } from '../render/time.ts'
 import type { Facts } from './facts.ts'

@@ -1,4 +1,4 @@
-import type { FirewallView } from '../../node/control/index.ts'
+import type { FirewallView } from '../../features/doctor/spec.ts'
 
 type Protocol = 'tcp' | 'udp'
 

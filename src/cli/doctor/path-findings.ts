@@ -1,5 +1,5 @@
 /** Judges the paths between this machine and the others, from what both ends have tried. Pure. */
-import type { AddressTrialView, CallBackView } from '../../node/control/index.ts'
+import type { AddressTrialView, CallBackView } from '../../features/doctor/spec.ts'
 import { listed } from '../render/text.ts'
 import { capturedRoute } from './captured-route.ts'
 import type { Facts, Pair } from './facts.ts'

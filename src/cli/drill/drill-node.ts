@@ -1,11 +1,13 @@
 /** One node of the drill: a process of this very program, with a temporary folder and ports on loopback. */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CodedError, type ErrorShape } from '../../base/index.ts'
+import { ALL_CALLS, type NodeControlClient } from '../../features/index.ts'
 import {
-  ControlClient,
+  connect,
   type RunRequest,
   type SwitchName,
   type TaskDetailView,
@@ -30,7 +32,7 @@ export async function until(what: string, holds: () => Promise<boolean>): Promis
 export class DrillNode {
   readonly nodeId: string
   readonly dataDir: string
-  readonly client: ControlClient
+  readonly client: NodeControlClient
   /** The token of its HTTP interface. Tasks get it as a variable, and it must appear in no log. */
   readonly secret: string
   log = ''
@@ -41,7 +43,7 @@ export class DrillNode {
     this.nodeId = nodeId
     this.dataDir = dataDir
     this.secret = secret
-    this.client = new ControlClient(dataDir)
+    this.client = connect(dataDir, ALL_CALLS)
   }
 
   async start(flags: readonly string[], signal: AbortSignal): Promise<void> {

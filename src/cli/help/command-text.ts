@@ -1,6 +1,7 @@
 /** What a command declares about itself. Help, completion, manual pages and hints are all derived from it. */
+
 import type { Command } from 'commander'
-import type { NodeControlClient } from '../../node/control/index.ts'
+import type { NodeControlClient } from '../../features/index.ts'
 import type { CliIo } from '../io.ts'
 
 /** The headings of `populi --help`, in its order. The first two groups must fit on a screen of 24 lines. */

@@ -1,11 +1,8 @@
 /** Finds what differs between the schedules of a mesh and those of a file, and makes them equal. */
+
 import { CodedError, LIMITS, present } from '../../base/index.ts'
-import type {
-  NodeControlClient,
-  SchedulePlanView,
-  SchedulesView,
-  ScheduleView,
-} from '../../node/control/index.ts'
+import type { NodeControlClient } from '../../features/index.ts'
+import type { SchedulePlanView, SchedulesView, ScheduleView } from '../../features/schedules/spec.ts'
 import type { Cli } from '../command.ts'
 import { unheardText } from '../render/schedule.ts'
 import type { WantedSchedule } from './read-mesh-file.ts'

@@ -1,6 +1,7 @@
 /** Describes the changes of `populi apply`, for people and as JSON. */
+
 import { commandLine } from '../../base/index.ts'
-import type { SchedulePlanView } from '../../node/control/index.ts'
+import type { SchedulePlanView } from '../../features/schedules/spec.ts'
 import type { Colour, Paint } from '../render/paint.ts'
 import { printable } from '../render/text.ts'
 import { duration } from '../render/time.ts'

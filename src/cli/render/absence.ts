@@ -1,4 +1,4 @@
-import type { AbsenceView } from '../../node/control/index.ts'
+import type { AbsenceView } from '../../features/fleet/spec.ts'
 import type { Paint } from './paint.ts'
 import { renderFields } from './table.ts'
 import { duration, moment } from './time.ts'

@@ -1,4 +1,4 @@
-import type { DependsView, Need } from '../../node/control/index.ts'
+import type { DependsView, Need } from '../../features/fleet/spec.ts'
 import { capital, listed, printable } from './text.ts'
 
 export function dependsText({ node, needs, more, unasked }: DependsView): string {

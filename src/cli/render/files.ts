@@ -1,7 +1,9 @@
 /** Describes folders that travel with commands. */
+
 import { relative } from 'node:path'
 import { commandLine, LIMITS, MiB, SIZE_UNITS, sizeText } from '../../base/index.ts'
-import type { ComeHomeView, CopyNotice, FilesMoved, LeftOutView, TaskView } from '../../node/control/index.ts'
+import type { CopyNotice } from '../../features/files/spec.ts'
+import type { ComeHomeView, FilesMoved, LeftOutView, TaskView } from '../../node/control/index.ts'
 import { printable } from './text.ts'
 import { ago, duration, milliseconds, moment } from './time.ts'
 

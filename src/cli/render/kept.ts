@@ -1,6 +1,7 @@
 /** Describes what a node keeps of the folders and results of tasks. */
+
 import { sizeText } from '../../base/index.ts'
-import type { KeptView } from '../../node/control/index.ts'
+import type { KeptView } from '../../features/files/spec.ts'
 import { type Column, renderTable } from './table.ts'
 import { ago, moment } from './time.ts'
 

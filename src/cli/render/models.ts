@@ -1,5 +1,5 @@
 import { sizeText } from '../../base/index.ts'
-import type { ModelsView, ModelView } from '../../node/control/index.ts'
+import type { ModelsView, ModelView } from '../../features/models/spec.ts'
 import { type Column, renderTable } from './table.ts'
 import { printable } from './text.ts'
 

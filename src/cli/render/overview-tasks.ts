@@ -1,6 +1,7 @@
 /** Describes the tasks of the overview, in the same words in `populi top` and on the page. */
+
 import { unreachable } from '../../base/index.ts'
-import type { MeshTaskView, OverviewView } from '../../node/control/index.ts'
+import type { MeshTaskView, OverviewView } from '../../features/overview/spec.ts'
 import { type Gpu, shortName } from './overview.ts'
 import { duration } from './time.ts'
 

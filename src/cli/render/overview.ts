@@ -1,5 +1,5 @@
 /** Describes the mesh and its machines, in the same words in `populi top` and on the page. */
-import type { MeshMachineView, MeshTaskView, OverviewView } from '../../node/control/index.ts'
+import type { MeshMachineView, MeshTaskView, OverviewView } from '../../features/overview/spec.ts'
 import { ordersOf } from './node.ts'
 import type { Span } from './paint.ts'
 import { ago, duration } from './time.ts'

@@ -1,5 +1,5 @@
 /** Prints rules, channels, and what the rules would have done with past events. */
-import type { ReactionsView, ReplayView } from '../../node/control/index.ts'
+import type { ReactionsView, ReplayView } from '../../features/reactions/spec.ts'
 import type { Paint } from './paint.ts'
 import { type Column, renderFields, renderTable } from './table.ts'
 import { printable } from './text.ts'

@@ -5,7 +5,7 @@ import {
   type StageView,
   TASK_CHANNELS,
   type Verdict,
-} from '../../node/control/index.ts'
+} from '../../features/rollout/spec.ts'
 import type { Colour, Paint } from './paint.ts'
 import { lines } from './switches.ts'
 import { type Column, renderTable } from './table.ts'

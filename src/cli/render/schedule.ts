@@ -1,6 +1,7 @@
 /** Describes schedules and their runs for people. All times are in the zone of their schedule. */
+
 import { commandLine, LIMITS } from '../../base/index.ts'
-import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../../node/control/index.ts'
+import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../../features/schedules/spec.ts'
 import { limitsText, needsText } from './demand.ts'
 import type { Colour } from './paint.ts'
 import { type Column, renderFields, renderTable } from './table.ts'

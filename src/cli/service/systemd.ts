@@ -2,11 +2,12 @@
  * The service as a systemd unit: a user unit with lingering for an ordinary account, and a system unit for root
  * (docs/decisions/0035). This file writes the unit, and calls `systemctl` and `loginctl`.
  */
+
 import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, commandLine } from '../../base/index.ts'
-import type { NodeControlClient } from '../../node/control/index.ts'
+import type { CoreClient } from '../../node/control/index.ts'
 import type { ProgramCommand } from './program.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 import { dataDirOf, type UnitSpec, unitText } from './unit.ts'
@@ -35,7 +36,7 @@ export interface ServiceHost {
   /** Runs a program. Never rejects. */
   call(argv: readonly string[]): Promise<Ended>
   pause(ms: number): Promise<void>
-  connect(dataDir: string): Pick<NodeControlClient, 'status'>
+  connect(dataDir: string): Pick<CoreClient, 'status'>
   program(): ProgramCommand
   /** Reads the settings that the unit depends on. @throws CodedError `store.absent`, `config.…` */
   settings(dataDir: string): Promise<{ readonly witness: boolean; readonly stopGraceMs: number }>

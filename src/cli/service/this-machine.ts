@@ -1,9 +1,10 @@
 /** The service manager of the machine on which this program runs. */
+
 import { execFile } from 'node:child_process'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
-import { ControlClient } from '../../node/control/index.ts'
+import { CORE_CALLS, connect } from '../../node/control/index.ts'
 import { runningProgram } from './program.ts'
 import type { ServiceManager } from './service-manager.ts'
 import { type ServiceHost, SystemdService } from './systemd.ts'
@@ -19,7 +20,7 @@ export function serviceOfThisMachine(): ServiceManager {
     bootedPath: '/run/systemd/system',
     call: (argv) => call(argv, { XDG_RUNTIME_DIR: `/run/user/${uid}`, ...env, LC_ALL: 'C', TZ: 'UTC' }),
     pause: (ms) => setTimeout(ms),
-    connect: (dataDir) => new ControlClient(dataDir),
+    connect: (dataDir) => connect(dataDir, CORE_CALLS),
     program: runningProgram,
     settings: readSettings,
   })

@@ -1,6 +1,7 @@
 /** What `populi top` shows of the machine or task that was opened, and the output of a task. */
+
 import { commandLine } from '../../base/index.ts'
-import type { MeshMachineView, MeshTaskView } from '../../node/control/index.ts'
+import type { MeshMachineView, MeshTaskView } from '../../features/overview/spec.ts'
 import { isTroubled, linkText, ordersOf } from '../render/node.ts'
 import { isThere } from '../render/overview.ts'
 import { timeSince } from '../render/overview-tasks.ts'

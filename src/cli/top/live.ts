@@ -1,6 +1,8 @@
 /** `populi top` while a person looks: asks the node, reads keys, and draws. The terminal is as before when it ends. */
+
 import { CodedError, type TaskId, toCodedError } from '../../base/index.ts'
-import { OutputLines, type OverviewView } from '../../node/control/index.ts'
+import type { OverviewView } from '../../features/overview/spec.ts'
+import { OutputLines } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { exitCodeOfSignal } from '../exit-code.ts'
 import { orderText } from '../render/order.ts'
@@ -166,10 +168,10 @@ export class LiveTop {
     this.output = reader
     const output = new OutputLines()
     this.task = { taskId, lines: [] }
-    const request = { taskId, follow: true, tail: { bytes: SHOWN_BYTES } }
     try {
       await this.cli.client.logs(
-        request,
+        taskId,
+        { follow: true, tail: { bytes: SHOWN_BYTES } },
         async (event) => {
           if (event.type !== 'output' || reader.signal.aborted) return
           output.add(event.chunk)

@@ -1,5 +1,5 @@
 /** The machines of the picture: a row for each GPU, and one for a machine without any. */
-import type { MeshMachineView, OverviewView } from '../../node/control/index.ts'
+import type { MeshMachineView, OverviewView } from '../../features/overview/spec.ts'
 import { isTroubled, linkText } from '../render/node.ts'
 import {
   awayText,

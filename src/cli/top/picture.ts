@@ -1,5 +1,6 @@
 /** The picture of `populi top`: a pure function from the overview and what a person has chosen to lines. */
-import type { BannerView, OverviewView } from '../../node/control/index.ts'
+import type { OverviewView } from '../../features/overview/spec.ts'
+import type { BannerView } from '../../node/control/index.ts'
 import { counted, shortName, shown, summaryOf } from '../render/overview.ts'
 import type { Colour } from '../render/paint.ts'
 import { duration } from '../render/time.ts'

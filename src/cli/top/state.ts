@@ -1,6 +1,8 @@
 /** What a person has chosen in `populi top`, and what each key does. Pure. */
+
 import type { TaskId } from '../../base/index.ts'
-import type { MeshMachineView, MeshTaskView, OverviewView, TaskDetailView } from '../../node/control/index.ts'
+import type { MeshMachineView, MeshTaskView, OverviewView } from '../../features/overview/spec.ts'
+import type { TaskDetailView } from '../../node/control/index.ts'
 import { OLD_MS, shown } from '../render/overview.ts'
 import type { Key } from './keys.ts'
 

@@ -1,6 +1,6 @@
 /** The tasks of the picture: those that run, and those that wait with the reason. */
 
-import type { MeshTaskView, OverviewView } from '../../node/control/index.ts'
+import type { MeshTaskView, OverviewView } from '../../features/overview/spec.ts'
 import { progress, waitingReasons } from '../render/overview-tasks.ts'
 import { stateColour } from '../render/task.ts'
 import { ago } from '../render/time.ts'

@@ -1,12 +1,11 @@
 /** Connects the folders of running commands at a worker with the artifacts that their submitter keeps (ADR 0060). */
+
 import { realpath } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import {
   type Clock,
   CodedError,
-  decode,
   type ExecutionId,
-  encode,
   fileTrouble,
   type Logger,
   type PeerId,
@@ -14,14 +13,16 @@ import {
   taskId,
   toCodedError,
 } from '../../base/index.ts'
+import type { ArtifactsRequest, ArtifactsView } from '../../features/artifacts/spec.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import type { FeatureGate } from '../authority/feature-gate.ts'
-import type { ArtifactsRequest, ArtifactsView } from '../control/views/artifact-view.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { GIVES, RUNS } from '../roles/role-table.ts'
 import type { Submitter } from '../submitter/submitter.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
 import { KeptArtifacts } from './kept-artifacts.ts'
 import { Outbox } from './outbox.ts'
@@ -47,6 +48,20 @@ interface NodeParts {
 const PIECE_MS_MAX = 30_000
 /** A person waits for this. The files go on travelling afterwards. */
 const FETCH_MS_MAX = 5000
+
+const PUT = peerRequest('artifacts.put', { roles: RUNS, input: pieceSchema, output: EMPTY })
+/** Asks a worker to send the artifacts of an execution now. The answer says whether all have arrived. */
+const FETCH = peerRequest('artifacts.fetch', {
+  roles: GIVES,
+  input: {
+    encode: (id: string) => Buffer.from(id),
+    decode: (bytes: Uint8Array) => Buffer.from(bytes).toString(),
+  },
+  output: {
+    encode: (isAll: boolean) => Uint8Array.of(Number(isAll)),
+    decode: ([isAll]: Uint8Array) => isAll === 1,
+  },
+})
 
 const taskOf = (execution: string): string => execution.replace(/-.*/, '')
 
@@ -80,10 +95,8 @@ export class Artifacts {
   /** Call this when the submitter has read its journal. Before that, it would tell a worker that its task is unknown. */
   start(): Promise<void> {
     const { rpc } = this.node()
-    rpc.handle('artifacts.put', (from, body) => this.receive(from, body))
-    rpc.handle('artifacts.fetch', async (from, body) =>
-      Uint8Array.of(Number(await this.outbox.flush(Buffer.from(body).toString(), from))),
-    )
+    rpc.handle(PUT, (piece, from) => this.receive(from, piece))
+    rpc.handle(FETCH, (execution, from) => this.outbox.flush(execution, from))
     return this.outbox.start()
   }
 
@@ -107,18 +120,17 @@ export class Artifacts {
     const { rpc, features } = this.node()
     const { peer, nodeId } = attempt
     if (features.lacks(peer, 'artifacts')) return `populi on ${nodeId} needs an update to send artifacts`
-    const execution = Buffer.from(executionIdOf({ ...attempt, taskId: id }))
-    const [isAll] = await rpc.request(peer, 'artifacts.fetch', execution, FETCH_MS_MAX).catch(() => [])
-    return isAll === 1 ? undefined : `${nodeId} may have more artifacts, and sends them as soon as it can`
+    const execution = executionIdOf({ ...attempt, taskId: id })
+    const isAll = await rpc.request(peer, FETCH, execution, FETCH_MS_MAX).catch(() => false)
+    return isAll ? undefined : `${nodeId} may have more artifacts, and sends them as soon as it can`
   }
 
   private async send(to: PeerId, execution: ExecutionId, piece: Piece): Promise<void> {
-    await this.node().rpc.request(to, 'artifacts.put', encode({ execution, ...piece }), PIECE_MS_MAX)
+    await this.node().rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)
   }
 
   /** Fencing: only the worker of the newest attempt changes the artifacts of a task. */
-  private async receive(from: PeerId, body: Uint8Array): Promise<Uint8Array> {
-    const { execution, ...piece } = decode(pieceSchema, body, 'piece of an artifact')
+  private async receive(from: PeerId, { execution, ...piece }: Piece & { execution: string }): Promise<void> {
     const id = taskId(taskOf(execution))
     const { attempt } = this.node().submitter.find(id).task.record
     if (attempt?.peer !== from || executionIdOf({ ...attempt, taskId: id }) !== execution)
@@ -127,7 +139,6 @@ export class Artifacts {
       if (toCodedError(thrown).code === 'limit.exceeded') this.lost(from, execution, 'limit.exceeded')
       throw thrown
     })
-    return new Uint8Array()
   }
 
   private lost(other: PeerId, execution: string, reason: string): void {

@@ -2,7 +2,7 @@
 import { appendFile, mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, fileTrouble, LIMITS, type TaskId, unixMs } from '../../base/index.ts'
-import type { ArtifactsView, ArtifactView } from '../control/views/artifact-view.ts'
+import type { ArtifactsView, ArtifactView } from '../../features/artifacts/spec.ts'
 import type { Piece } from './piece.ts'
 
 interface OfTask {

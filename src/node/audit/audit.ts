@@ -1,30 +1,14 @@
 /**
- * The audit log says who changed what, when, and with which outcome. Its entries are events of the kind `control`. They are made of names and ids
- * only, so that no token, invite or argument of a command can get into them.
+ * The audit log says who changed what, when, and with which outcome. Its entries are events of the kind `control`.
  */
+
 import { type NodeId, toCodedError } from '../../base/index.ts'
-import { durationText } from '../../base/values/index.ts'
+import type { Change } from '../control/control.ts'
+import { orderAction } from '../control/core-calls.ts'
 import type { NodeEvent } from '../control/views/event-view.ts'
 import type { EventLog } from '../events/event-log.ts'
 
-interface Change {
-  /** Such as `command line`, `machine attic` or `http 10.8.0.2`. */
-  readonly who: string
-  /** Such as `task.cancel`. It is a label in `/metrics`, so it comes from the code and never from a request. */
-  readonly action: string
-  readonly subject: string
-  /** Changes that can come by the thousand are kept with the events of tasks, so that they do not displace the others. */
-  readonly isFrequent?: boolean
-}
-
 type ChangeCounts = ReadonlyMap<string, Readonly<Record<'done' | 'failed', number>>>
-
-export const orderAction = (field: string, on: boolean): string => `node.${field}${on ? '' : '_off'}`
-
-export const mutingChange = (forMs: number): Pick<Change, 'action' | 'subject'> =>
-  forMs === 0
-    ? { action: 'rules.unmute', subject: '' }
-    : { action: 'rules.mute', subject: durationText(forMs) }
 
 export class Audit {
   private readonly events: Pick<EventLog, 'record'>

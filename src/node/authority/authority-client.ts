@@ -6,6 +6,7 @@
  * A lease counts from the time at which the *first* try was sent, because a later try may be answered from memory for a
  * command that the first one had already caused.
  */
+
 import { type Answer, type ClientCommand, type ClientRequest, unwrap } from '../../authority/index.ts'
 import {
   type BootMs,
@@ -21,14 +22,15 @@ import {
   term,
   toCodedError,
 } from '../../base/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import { type AnswerHere, AuthorityForwarding } from './authority-forwarding.ts'
 import {
-  AUTHORITY_METHODS,
   type AuthorityReply,
   type AuthorityViewBody,
-  decodeReply,
+  READ_INDEX,
+  REJOIN,
+  VIEW,
 } from './authority-protocol.ts'
 
 /** A commit takes two round trips and two disk writes. A leader that needs longer than this is asked again. */
@@ -122,24 +124,12 @@ export class AuthorityClient {
 
   /** The leader's list of leases and voters. @throws CodedError `authority.no_leader` */
   async view(deadlineMs: number): Promise<AuthorityViewBody> {
-    const until = this.init.clock.now() + deadlineMs
-    const reply = await this.tryUntil(until, async (leader, timeoutMs) =>
-      decodeReply(await this.init.rpc.request(leader, AUTHORITY_METHODS.view, new Uint8Array(), timeoutMs)),
-    )
-    if (reply.type !== 'view')
-      throw new CodedError('wire.malformed', { what: 'authority reply', reason: 'no view' })
-    return reply.view
+    return (await this.askLeader(VIEW, 'view', deadlineMs)).view
   }
 
   /** A replica that has applied this index can answer linearizable reads. @throws CodedError `authority.no_leader` */
   async readIndex(deadlineMs: number): Promise<LogIndex> {
-    const until = this.init.clock.now() + deadlineMs
-    const reply = await this.tryUntil(until, async (leader, timeoutMs) =>
-      decodeReply(await this.init.rpc.request(leader, AUTHORITY_METHODS.read, new Uint8Array(), timeoutMs)),
-    )
-    if (reply.type !== 'read')
-      throw new CodedError('wire.malformed', { what: 'authority reply', reason: 'no index' })
-    return logIndex(reply.index)
+    return logIndex((await this.askLeader(READ_INDEX, 'read', deadlineMs)).index)
   }
 
   /**
@@ -147,13 +137,20 @@ export class AuthorityClient {
    * @throws CodedError `authority.no_leader`
    */
   async rejoin(deadlineMs: number): Promise<{ readonly index: LogIndex; readonly term: Term }> {
-    const until = this.init.clock.now() + deadlineMs
-    const reply = await this.tryUntil(until, async (leader, timeoutMs) =>
-      decodeReply(await this.init.rpc.request(leader, AUTHORITY_METHODS.rejoin, new Uint8Array(), timeoutMs)),
-    )
-    if (reply.type !== 'forgotten')
-      throw new CodedError('wire.malformed', { what: 'authority reply', reason: 'not about rejoining' })
+    const reply = await this.askLeader(REJOIN, 'forgotten', deadlineMs)
     return { index: logIndex(reply.index), term: term(reply.term) }
+  }
+
+  private async askLeader<Type extends AuthorityReply['type']>(
+    request: typeof VIEW,
+    type: Type,
+    deadlineMs: number,
+  ): Promise<Extract<AuthorityReply, { type: Type }>> {
+    const reply = await this.tryUntil(this.init.clock.now() + deadlineMs, (leader, timeoutMs) =>
+      this.init.rpc.request(leader, request, undefined, timeoutMs),
+    )
+    if (reply.type === type) return reply as Extract<AuthorityReply, { type: Type }>
+    throw new CodedError('wire.malformed', { what: 'authority reply', reason: `its type is not ${type}` })
   }
 
   /** As `AuthorityForwarding.committed`. */

@@ -15,16 +15,12 @@
  *
  * A leader answers its own requests without a message, after the same checks as for those of other nodes.
  */
+
 import { type ClientRequest, encodeClientRequest } from '../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, toCodedError } from '../../base/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
-import {
-  AUTHORITY_METHODS,
-  type AuthorityReply,
-  decodeReplyBatch,
-  encodeForwardBatch,
-} from './authority-protocol.ts'
+import { type AuthorityReply, PROPOSE } from './authority-protocol.ts'
 
 /** With fewer requests under way, waiting for a larger batch costs more than it saves. */
 const CROWD = 16
@@ -150,8 +146,8 @@ export class AuthorityForwarding {
     batch: readonly Waiting[],
     timeoutMs: number,
   ): Promise<readonly AuthorityReply[]> {
-    const body = encodeForwardBatch(batch.map(({ bytes }) => bytes))
-    return decodeReplyBatch(await this.rpc.request(leader, AUTHORITY_METHODS.request, body, timeoutMs))
+    const requests = batch.map(({ bytes }) => bytes)
+    return this.rpc.request(leader, PROPOSE, requests, timeoutMs)
   }
 }
 

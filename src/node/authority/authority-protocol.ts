@@ -2,29 +2,16 @@ import { z } from 'zod'
 import { answerSchema } from '../../authority/index.ts'
 import {
   bytesSchema,
-  decode,
-  encode,
   type LeaseId,
   LIMITS,
   type PeerId,
   type ScopeKey,
   type UnixMs,
 } from '../../base/index.ts'
+import { EMPTY, peerErrorSchema, peerRequest } from '../peers/request.ts'
+import { ADMIN, ALL } from '../roles/role-table.ts'
 
 /** The rpc methods of the authority, and their bodies. */
-export const AUTHORITY_METHODS = {
-  /** Body: a batch of `ClientRequest`s; answer: as many `AuthorityReply`s, in the same order. */
-  request: 'authority.request',
-  /** Body: empty; answer: `AuthorityReply` with a view. */
-  view: 'authority.view',
-  /**
-   * Body: empty; answer: `AuthorityReply` with an index. A node that has applied it can answer linearizable reads from
-   * its own state.
-   */
-  read: 'authority.read',
-  /** Body: empty, from a node that has lost its log; answer: `AuthorityReply` that the node was removed. */
-  rejoin: 'authority.rejoin',
-} as const
 
 const peer = z.string().transform((value) => value as PeerId)
 
@@ -66,25 +53,18 @@ const reply = z.discriminatedUnion('type', [
     leader: peer.optional(),
   }),
   /** This request failed. The others in its batch may have succeeded. */
-  z.object({
-    type: z.literal('error'),
-    code: z.string().max(64),
-    message: z.string().max(LIMITS.errorTextBytesMax),
-    hint: z.string().max(LIMITS.errorTextBytesMax),
-  }),
+  z.object({ type: z.literal('error'), ...peerErrorSchema.shape }),
 ])
 export type AuthorityReply = z.output<typeof reply>
 
-export const encodeReply = (value: AuthorityReply): Uint8Array => encode(value)
-export const decodeReply = (bytes: Uint8Array): AuthorityReply => decode(reply, bytes, 'authority reply')
-
-/** Each request is encoded by itself, so that one that does not fit does not spoil the others. */
-const forwardBatch = z.array(bytesSchema).min(1).max(LIMITS.forwardBatchMax)
-const replyBatch = z.array(reply).max(LIMITS.forwardBatchMax)
-
-export const encodeForwardBatch = (requests: readonly Uint8Array[]): Uint8Array => encode(requests)
-export const decodeForwardBatch = (bytes: Uint8Array): readonly Uint8Array[] =>
-  decode(forwardBatch, bytes, 'authority requests')
-export const encodeReplyBatch = (replies: readonly AuthorityReply[]): Uint8Array => encode(replies)
-export const decodeReplyBatch = (bytes: Uint8Array): readonly AuthorityReply[] =>
-  decode(replyBatch, bytes, 'authority replies')
+/** A batch of `ClientRequest`s, and as many replies in the same order. Each is encoded by itself, so that a malformed one does not spoil the others. */
+export const PROPOSE = peerRequest('authority.request', {
+  roles: ALL,
+  input: z.array(bytesSchema).min(1).max(LIMITS.forwardBatchMax),
+  output: z.array(reply).max(LIMITS.forwardBatchMax),
+})
+export const VIEW = peerRequest('authority.view', { roles: ALL, input: EMPTY, output: reply })
+/** Answered with an index. A node that has applied it can answer linearizable reads from its own state. */
+export const READ_INDEX = peerRequest('authority.read', { roles: ADMIN, input: EMPTY, output: reply })
+/** From a node that has lost its log. The answer says that the node was removed. */
+export const REJOIN = peerRequest('authority.rejoin', { roles: ALL, input: EMPTY, output: reply })

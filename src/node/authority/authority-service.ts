@@ -7,16 +7,17 @@ import {
 } from '../../authority/index.ts'
 import { CodedError, LIMITS, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Guard } from '../roles/rights.ts'
-import type { Rpc } from '../transport/rpc.ts'
+import { ROLE_TABLE } from '../roles/role-table.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import {
-  AUTHORITY_METHODS,
   type AuthorityReply,
   type AuthorityViewBody,
-  decodeForwardBatch,
-  encodeReply,
-  encodeReplyBatch,
+  PROPOSE,
+  READ_INDEX,
+  REJOIN,
+  VIEW,
 } from './authority-protocol.ts'
 import type { AutopilotDriver } from './autopilot-driver.ts'
 
@@ -64,7 +65,7 @@ export function serveAuthority(
     if (request === undefined && command.type !== 'session.open') {
       throw new CodedError('wire.malformed', { what: 'authority request', reason: 'a session is needed' })
     }
-    const refusal = init.rights.refusal(from, 'command', command.type)
+    const refusal = init.rights.refusal(from, ROLE_TABLE.command[command.type])
     if (refusal !== undefined) throw refusal
     if (driver.leader === undefined) await driver.leaderNews(undefined, LEADER_PATIENCE_MS)
     if (core.role !== 'leader') return redirect()
@@ -88,23 +89,20 @@ export function serveAuthority(
   const answer = (from: PeerId, asked: () => ClientRequest): Promise<AuthorityReply> =>
     serve(from, asked).catch(failed)
 
-  rpc.handle(AUTHORITY_METHODS.request, async (from: PeerId, body) => {
-    const replies = decodeForwardBatch(body).map((bytes) => answer(from, () => decodeClientRequest(bytes)))
-    return encodeReplyBatch(await Promise.all(replies))
-  })
-
-  /** The answer covers everything that was acknowledged before the request. */
-  const read = async (found: () => AuthorityReply): Promise<Uint8Array> => {
-    if (!driver.governs) return encodeReply(redirect())
-    await init.readBarrier()
-    return encodeReply(found())
-  }
-
-  rpc.handle(AUTHORITY_METHODS.view, (from: PeerId) =>
-    read(() => ({ type: 'view', view: viewOf(init, from) })),
+  rpc.handle(PROPOSE, (batch, from) =>
+    Promise.all(batch.map((bytes) => answer(from, () => decodeClientRequest(bytes)))),
   )
 
-  rpc.handle(AUTHORITY_METHODS.read, (from: PeerId) =>
+  /** The answer covers everything that was acknowledged before the request. */
+  const read = async (found: () => AuthorityReply): Promise<AuthorityReply> => {
+    if (!driver.governs) return redirect()
+    await init.readBarrier()
+    return found()
+  }
+
+  rpc.handle(VIEW, (_, from) => read(() => ({ type: 'view', view: viewOf(init, from) })))
+
+  rpc.handle(READ_INDEX, (_, from) =>
     read(() => {
       // An outdated node would wait for this index without ever applying it.
       init.refuseOutdated(from)
@@ -113,11 +111,11 @@ export function serveAuthority(
     }),
   )
 
-  rpc.handle(AUTHORITY_METHODS.rejoin, async (from: PeerId) => {
-    if (!driver.governs) return encodeReply(redirect())
+  rpc.handle(REJOIN, async (_, from): Promise<AuthorityReply> => {
+    if (!driver.governs) return redirect()
     const { index, term } = await autopilot.forget(from)
     init.onForgotten(from)
-    return encodeReply({ type: 'forgotten', index, term })
+    return { type: 'forgotten', index, term }
   })
 
   return (from, request) => answer(from, () => checkedClientRequest(request))

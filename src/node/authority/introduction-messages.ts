@@ -1,13 +1,9 @@
 /** The messages that two nodes exchange before they use Raft: see `introductions.ts` and `peer-lives.ts`. */
+
 import { z } from 'zod'
 import { decode, encode, LIMITS, logIndex, term } from '../../base/index.ts'
-
-export const INTRODUCTION_METHODS = {
-  /** Body: `Introduction`; answer: `Recollection`. A node that does not know the method remembers nothing. */
-  introduce: 'raft.introduce',
-  /** Body: empty; answer: the `ProcessName` at the other end of the connection. */
-  name: 'raft.name',
-} as const
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import { ALL } from '../roles/role-table.ts'
 
 /**
  * Names one process of a node. No other process has the same name, not even one that started from a copy of its folder.
@@ -56,14 +52,14 @@ const recollectionSchema = z.object({
 })
 export type Recollection = Readonly<z.output<typeof recollectionSchema>>
 
-export const encodeIntroduction = (value: Introduction): Uint8Array => encode(value)
-export const decodeIntroduction = (bytes: Uint8Array): Introduction =>
-  decode(introductionSchema, bytes, 'introduction')
-export const encodeRecollection = (value: Recollection): Uint8Array => encode(value)
-export const decodeRecollection = (bytes: Uint8Array): Recollection =>
-  decode(recollectionSchema, bytes, 'recollection')
-export const encodeName = (value: ProcessName): Uint8Array => encode(value)
-export const decodeName = (bytes: Uint8Array): ProcessName => decode(processName, bytes, 'name of a process')
+/** A node that does not know this request remembers nothing. */
+export const INTRODUCE = peerRequest('raft.introduce', {
+  roles: ALL,
+  input: introductionSchema,
+  output: recollectionSchema,
+})
+/** Asks for the process at the other end of the connection. */
+export const PROCESS_NAME = peerRequest('raft.name', { roles: ALL, input: EMPTY, output: processName })
 
 /** The part that is stored on disk: for each peer its processes and the highest state of each, the newest last. */
 const keptSchema = z.array(

@@ -9,15 +9,14 @@
  * A peer that does not answer in time, or does not know the question, is used all the same. A mesh must be able to
  * elect a leader with a silent machine in it, and waiting does not bring back what no connected peer remembers.
  */
+
 import { type Clock, CodedError, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
 import { DiskOutline, isSoleVoter, type Pledge, type RaftCore, type SavedLog } from '../../raft/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import {
-  decodeRecollection,
-  encodeIntroduction,
-  encodeName,
-  INTRODUCTION_METHODS,
+  INTRODUCE,
+  PROCESS_NAME,
   type ProcessName,
   type Recollection,
   type VersionFacts,
@@ -83,7 +82,7 @@ export class Introductions {
     this.startedAt = clock.now()
     this.process = `${life}-${clock.wall()}-${this.startedAt}`
     this.disk = new DiskOutline(savedLog)
-    rpc.handle(INTRODUCTION_METHODS.name, () => Promise.resolve(encodeName(this.process)))
+    rpc.handle(PROCESS_NAME, () => this.process)
     transport.onPeer(({ type, peer }) => {
       if (type === 'connected') this.meet(peer)
       else this.leave(peer)
@@ -162,9 +161,9 @@ export class Introductions {
   private async answerOf(peer: PeerId): Promise<Recollection | undefined> {
     const { rpc, clock, addresses, logger } = this.init
     const upMs = clock.now() - this.startedAt
-    const body = encodeIntroduction({ process: this.process, upMs, addresses: addresses() })
+    const introduction = { process: this.process, upMs, addresses: addresses() }
     try {
-      return decodeRecollection(await rpc.request(peer, INTRODUCTION_METHODS.introduce, body, ANSWER_MS))
+      return await rpc.request(peer, INTRODUCE, introduction, ANSWER_MS)
     } catch (thrown) {
       const error = toCodedError(thrown)
       if (!(thrown instanceof CodedError)) throw error

@@ -2,19 +2,25 @@
  * Finds out whether another voter should lead because most voters are nearer to it (`authority/leader-place.ts`). A
  * leader knows its own round trips. It asks the others for theirs, and only while it is itself far from a majority.
  */
+
 import { z } from 'zod'
 import { isFarOff, majorityDistanceMs, nearerVoter } from '../../authority/index.ts'
-import { type BootMs, type Clock, decode, encode, LIMITS, type PeerId } from '../../base/index.ts'
+import { type BootMs, type Clock, LIMITS, type PeerId } from '../../base/index.ts'
 import type { MemberView } from '../../membership/index.ts'
-import type { Rpc } from '../transport/rpc.ts'
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { ADMIN } from '../roles/role-table.ts'
 
-const METHOD = 'authority.round_trips'
 const TIMEOUT_MS = 2000
 const ASK_EVERY_MS = 5000
 /** Number of successive looks that must find a nearer voter, so that a briefly slow path moves no leader. */
 const LOOKS = 3
 
-const answerSchema = z.object({ roundTripsMs: z.array(z.number().nonnegative()).max(LIMITS.raftVotersMax) })
+const ROUND_TRIPS = peerRequest('authority.round_trips', {
+  roles: ADMIN,
+  input: EMPTY,
+  output: z.object({ roundTripsMs: z.array(z.number().nonnegative()).max(LIMITS.raftVotersMax) }),
+})
 
 type Member = Pick<MemberView, 'self' | 'status' | 'isFar' | 'rttLeastMs'>
 
@@ -34,7 +40,7 @@ export class LeaderPlace {
 
   constructor(init: LeaderPlaceInit) {
     this.init = init
-    init.rpc.handle(METHOD, async () => encode({ roundTripsMs: this.roundTripsMs() }))
+    init.rpc.handle(ROUND_TRIPS, () => ({ roundTripsMs: this.roundTripsMs() }))
   }
 
   /**
@@ -69,8 +75,7 @@ export class LeaderPlace {
   /** Empty for a voter that does not answer, or whose version does not know the question. */
   private async askOne(peer: PeerId): Promise<readonly (readonly [PeerId, readonly number[]])[]> {
     try {
-      const body = await this.init.rpc.request(peer, METHOD, new Uint8Array(), TIMEOUT_MS)
-      return [[peer, decode(answerSchema, body, 'round trips of a voter').roundTripsMs]]
+      return [[peer, (await this.init.rpc.request(peer, ROUND_TRIPS, undefined, TIMEOUT_MS)).roundTripsMs]]
     } catch {
       return []
     }

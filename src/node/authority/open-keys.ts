@@ -2,10 +2,11 @@
  * Which keys the leader may grant during the wait after a takeover (`authority/takeover-wait.ts`): those of new tasks. For any
  * other key, the old leader may have granted a lease that this log lacks.
  */
+
 import type { AuthorityStateMachine, ClientCommand, Lease } from '../../authority/index.ts'
 import { CodedError, type PeerId, type ScopeKey } from '../../base/index.ts'
-import type { Rpc } from '../transport/rpc.ts'
-import { decodeKey, decodeVerdict, encodeKey, encodeVerdict, TAKEOVER_METHODS } from './takeover-messages.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { IS_KEY_NEW } from './takeover-messages.ts'
 
 const ANSWER_MS = 1000
 
@@ -30,9 +31,7 @@ export class OpenKeys {
 
   constructor(mesh: Mesh) {
     this.mesh = mesh
-    mesh.rpc.handle(TAKEOVER_METHODS.isNew, (_, body) =>
-      Promise.resolve(encodeVerdict(mesh.submitter.isNew(decodeKey(body)))),
-    )
+    mesh.rpc.handle(IS_KEY_NEW, (key) => mesh.submitter.isNew(key))
   }
 
   /**
@@ -62,8 +61,7 @@ export class OpenKeys {
   /** A requester of version 0.1 does not know the question. */
   private async ask(from: PeerId, key: ScopeKey): Promise<boolean> {
     try {
-      const answer = await this.mesh.rpc.request(from, TAKEOVER_METHODS.isNew, encodeKey(key), ANSWER_MS)
-      return decodeVerdict(answer)
+      return await this.mesh.rpc.request(from, IS_KEY_NEW, key, ANSWER_MS)
     } catch (thrown) {
       if (thrown instanceof CodedError) return false
       throw thrown

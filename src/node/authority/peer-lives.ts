@@ -9,6 +9,7 @@
  * somebody has copied the folder of a node and started both. A delayed message is no such proof, so the process must
  * send its name once more over the present connection.
  */
+
 import {
   type Clock,
   type CodedError,
@@ -22,16 +23,14 @@ import {
 } from '../../base/index.ts'
 import { laterPledge, NO_PLEDGE, type Pledge, type RaftCore } from '../../raft/index.ts'
 import type { MetaStore } from '../../store/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import {
-  decodeIntroduction,
   decodeKept,
-  decodeName,
   encodeKept,
-  encodeRecollection,
-  INTRODUCTION_METHODS,
+  INTRODUCE,
   type Introduction,
+  PROCESS_NAME,
   type ProcessName,
   type Recollection,
   type VersionFacts,
@@ -111,9 +110,7 @@ export class PeerLives {
       // This node itself closes a connection when a new one replaces it.
       this.newestWas(event.peer, event.byPeer ? undefined : clock.now())
     })
-    rpc.handle(INTRODUCTION_METHODS.introduce, async (from, body) =>
-      encodeRecollection(await this.meet(from, decodeIntroduction(body))),
-    )
+    rpc.handle(INTRODUCE, (introduction, from) => this.meet(from, introduction))
   }
 
   /** Machines that exist twice. */
@@ -223,8 +220,7 @@ export class PeerLives {
   private async isThere(peer: PeerId, process: ProcessName): Promise<boolean> {
     const { rpc } = this.init
     try {
-      const name = await rpc.request(peer, INTRODUCTION_METHODS.name, new Uint8Array(), NAME_MS)
-      return decodeName(name) === process
+      return (await rpc.request(peer, PROCESS_NAME, undefined, NAME_MS)) === process
     } catch {
       return false
     }

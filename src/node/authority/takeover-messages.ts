@@ -1,22 +1,15 @@
 /** The messages by which nodes prepare a takeover: see `takeovers.ts`. Version 0.1 does not know them. */
-import { z } from 'zod'
-import { decode, encode, LIMITS, logIndex, type PeerId, type ScopeKey, term } from '../../base/index.ts'
 
-export const TAKEOVER_METHODS = {
-  /** Body: `Question`; answer: `CopyState`. */
-  look: 'takeover.look',
-  /** Body: `Order`, from an admin; answer: empty, when the node leads. */
-  begin: 'takeover.begin',
-  /** Body: a scope key, from the leader; answer: whether no node can have a lease for it, as far as this submitter knows. */
-  isNew: 'takeover.is_new',
-} as const
+import { z } from 'zod'
+import { LIMITS, logIndex, type PeerId, type ScopeKey, term } from '../../base/index.ts'
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import { ADMIN } from '../roles/role-table.ts'
 
 const peer = z.string().transform((value) => value as PeerId)
 const peers = z.array(peer).max(LIMITS.rosterMax).readonly()
 
 /** Which machines are about to be expelled. */
 const questionSchema = z.object({ without: peers })
-type Question = Readonly<z.output<typeof questionSchema>>
 
 /** The copy of the authority's log and state at one node. */
 const copyStateSchema = z.object({
@@ -45,15 +38,20 @@ export type Order = Readonly<z.output<typeof orderSchema>>
 
 const keySchema = z.string().transform((value) => value as ScopeKey)
 
-export const encodeQuestion = (value: Question): Uint8Array => encode(value)
-export const decodeQuestion = (bytes: Uint8Array): Question =>
-  decode(questionSchema, bytes, 'takeover question')
-export const encodeCopyState = (value: CopyState): Uint8Array => encode(value)
-export const decodeCopyState = (bytes: Uint8Array): CopyState =>
-  decode(copyStateSchema, bytes, 'state of a copy')
-export const encodeOrder = (value: Order): Uint8Array => encode(value)
-export const decodeOrder = (bytes: Uint8Array): Order => decode(orderSchema, bytes, 'takeover order')
-export const encodeKey = (value: ScopeKey): Uint8Array => encode(value)
-export const decodeKey = (bytes: Uint8Array): ScopeKey => decode(keySchema, bytes, 'scope key')
-export const encodeVerdict = (value: boolean): Uint8Array => encode(value)
-export const decodeVerdict = (bytes: Uint8Array): boolean => decode(z.boolean(), bytes, 'verdict about a key')
+export const INSPECT_COPY = peerRequest('takeover.look', {
+  roles: ADMIN,
+  input: questionSchema,
+  output: copyStateSchema,
+})
+/** Answered when the node leads. */
+export const BEGIN_TAKEOVER = peerRequest('takeover.begin', {
+  roles: ADMIN,
+  input: orderSchema,
+  output: EMPTY,
+})
+/** From the leader to a submitter: whether no node can have a lease for the key, as far as the submitter knows. */
+export const IS_KEY_NEW = peerRequest('takeover.is_new', {
+  roles: ADMIN,
+  input: keySchema,
+  output: z.boolean(),
+})

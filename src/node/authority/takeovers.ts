@@ -2,6 +2,7 @@
  * A mesh whose voters can never be a majority again goes on with a new log (ADR 0050). The node where machines were expelled
  * asks all others how new their copy of the state is, and the newest copy takes over (`raft/takeover.ts`).
  */
+
 import {
   type Clock,
   CodedError,
@@ -17,28 +18,17 @@ import { type Configuration, type RaftCore, takeoverIndex } from '../../raft/ind
 import type { EventSources } from '../events/event-sources.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import type { DiskHistory } from './disk-history.ts'
 import { OpenKeys } from './open-keys.ts'
-import {
-  type CopyState,
-  decodeCopyState,
-  decodeOrder,
-  decodeQuestion,
-  encodeCopyState,
-  encodeOrder,
-  encodeQuestion,
-  type Order,
-  TAKEOVER_METHODS,
-} from './takeover-messages.ts'
+import { BEGIN_TAKEOVER, type CopyState, INSPECT_COPY, type Order } from './takeover-messages.ts'
 
 const ANSWER_MS = 1000
 /** The new leader writes its whole state to disk first. */
 const LEAD_MS = 15_000
 const LOOK_MS = 20
-const NOTHING = new Uint8Array()
 const NO_COPY = {
   ...{ isUsable: false, isStopped: false, contactAgoMs: 0, voters: [] },
   ...{ lastTerm: term(0), lastIndex: logIndex(0) },
@@ -92,13 +82,8 @@ export class Takeovers {
     transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') this.partedAt.set(peer, clock.now())
     })
-    rpc.handle(TAKEOVER_METHODS.look, (_, body) =>
-      Promise.resolve(encodeCopyState(this.copyState(decodeQuestion(body).without))),
-    )
-    rpc.handle(TAKEOVER_METHODS.begin, async (_, body) => {
-      await this.begin(decodeOrder(body))
-      return NOTHING
-    })
+    rpc.handle(INSPECT_COPY, ({ without }) => this.copyState(without))
+    rpc.handle(BEGIN_TAKEOVER, (order) => this.begin(order))
   }
 
   /** @returns `undefined` unless a takeover is needed once the machines of `without` are expelled. */
@@ -127,7 +112,7 @@ export class Takeovers {
   async carryOut({ by, waitMs, silent }: TakeoverPlan): Promise<void> {
     if (by === undefined) return
     try {
-      await this.mesh.rpc.request(by, TAKEOVER_METHODS.begin, encodeOrder({ waitMs, silent }), LEAD_MS)
+      await this.mesh.rpc.request(by, BEGIN_TAKEOVER, { waitMs, silent }, LEAD_MS)
     } catch (thrown) {
       // Perhaps the command was typed on two machines.
       if ((await this.plan([])) !== undefined) throw thrown
@@ -154,8 +139,7 @@ export class Takeovers {
   /** `undefined`: the node did not answer. */
   private async look(peer: PeerId, without: readonly PeerId[]): Promise<CopyState | undefined> {
     try {
-      const body = encodeQuestion({ without })
-      return decodeCopyState(await this.mesh.rpc.request(peer, TAKEOVER_METHODS.look, body, ANSWER_MS))
+      return await this.mesh.rpc.request(peer, INSPECT_COPY, { without }, ANSWER_MS)
     } catch (thrown) {
       // A node of version 0.1 does not know the question, and may have talked to the old leader a moment ago.
       const isOld = toCodedError(thrown).code === 'wire.unknown_type'

@@ -23,7 +23,7 @@ export interface Backup {
 
 interface NewBackup {
   readonly dataDir: string
-  /** As `NodeControl.backup`. */
+  /** Answers the control call `backup`. */
   readonly copy: () => Promise<Uint8Array>
   readonly passphrase: () => Promise<string>
 }

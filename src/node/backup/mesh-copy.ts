@@ -28,7 +28,7 @@ interface Parts {
   readonly orders: OrdersDriver
 }
 
-/** As `NodeControl.backup`. */
+/** Answers the control call `backup`. */
 export async function copyOfMesh(
   { identity, clock, book, config }: CopyInit,
   { core, client, authority, addresses, orders }: Parts,

@@ -1,4 +1,5 @@
 /** Looks for what is left of a mesh before its backup is restored. */
+
 import { randomInt } from 'node:crypto'
 import {
   CodedError,
@@ -11,9 +12,9 @@ import {
 } from '../../base/index.ts'
 import { MeshNetwork, PROTOCOLS, whoAnswers } from '../../net/index.ts'
 import { readCredential, roleOfCredential } from '../identity/index.ts'
-import { askForRoster } from '../members/roster-exchange.ts'
+import { LIST_ROSTER } from '../members/roster-exchange.ts'
+import { Rpc } from '../peers/rpc.ts'
 import { SystemScheduler } from '../transport/ports.ts'
-import { Rpc } from '../transport/rpc.ts'
 import type { Backup } from './backup-file.ts'
 import type { Machine, MeshCopy } from './contents.ts'
 
@@ -84,9 +85,11 @@ async function askWitnesses(
   }
 }
 
+const ROSTER_TIMEOUT_MS = 5000
+
 async function newerAt(witness: PeerId, rpc: Rpc, mesh: MeshCopy): Promise<readonly Machine[]> {
   const known = [mesh.self, ...mesh.others].map(({ peer }) => peer)
-  const { entries } = await askForRoster(rpc, witness, { known, withTold: true })
+  const { entries } = await rpc.request(witness, LIST_ROSTER, { known, withTold: true }, ROSTER_TIMEOUT_MS)
   return entries.map((entry) => {
     const credential = readCredential(mesh.rootPublicKey, mesh.scopeId, entry)
     const isAdmin = roleOfCredential(credential) === 'admin'

@@ -1,297 +1,198 @@
-/** Every call of `NodeControl` as a request on the control socket. */
+/**
+ * The caller's side of the control socket. Each call has its own connection, because a caller is a short command. A
+ * failed connection becomes an error that says what it means: no node runs, the node hangs, or the node has stopped.
+ */
 
-import type { z } from 'zod'
-import { CodedError, type TaskId } from '../../base/index.ts'
-import { ANSWER, aborted, type Call, ControlRequests, readable } from './control-requests.ts'
-import { doneSchema, errorSchema, fromJson } from './json.ts'
-import type { NodeControlClient } from './node-control.ts'
+import type { IncomingMessage } from 'node:http'
+import { Readable } from 'node:stream'
+import { z } from 'zod'
+import { CodedError, LIMITS, present, type TaskId } from '../../base/index.ts'
+import { fromJson, toJson } from '../transport/json.ts'
+import { BYTES, type Call, type Calls, type Client, clientOf, type Report } from './call.ts'
+import { callingTask } from './calling-task.ts'
+import { controlSocketPath, findControlSocket, systemCode } from './control-socket.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
-import { type AbsenceRequest, absenceSchema } from './views/absence-view.ts'
-import { type ArtifactsRequest, artifactsSchema } from './views/artifact-view.ts'
-import { type CopyNotice, type CopyRequestView, copyNoticeSchema } from './views/copy-view.ts'
-import { type DependsRequest, dependsSchema } from './views/depends-view.ts'
-import { type DoctorRequest, doctorSchema } from './views/doctor-view.ts'
-import type { EventNotice, EventQuery } from './views/event-view.ts'
-import { eventNoticeSchema, eventsSchema } from './views/event-view.ts'
-import { explanationSchema } from './views/explanation-view.ts'
-import { type ExpulsionRequest, expulsionPlanSchema, expulsionSchema } from './views/expulsion-view.ts'
-import { type ForwardNotice, type ForwardRequest, forwardNoticeSchema } from './views/forward-view.ts'
-import { gpuSchema, gpusSchema } from './views/gpu-view.ts'
-import type { HubImportRequest } from './views/hub-item.ts'
-import { hubOutcomesSchema } from './views/hub-item.ts'
-import type { InviteRequest } from './views/invite-view.ts'
-import { inviteSchema } from './views/invite-view.ts'
-import { type KeptRequest, keptSchema, type ResultsRequest } from './views/kept-view.ts'
-import type { RevokeRequest } from './views/lease-view.ts'
-import { leasesSchema } from './views/lease-view.ts'
-import type { LendRequest } from './views/lend-view.ts'
-import { lendSchema } from './views/lend-view.ts'
-import { type ModelsRequest, modelsSchema } from './views/models-view.ts'
-import { nodesSchema, statusSchema } from './views/node-view.ts'
-import type { OrderRequest } from './views/order-view.ts'
-import { orderSchema, ordersSchema } from './views/order-view.ts'
-import { type CancelRequest, overviewSchema } from './views/overview-view.ts'
-import {
-  type BrowsersRequest,
-  browsersSchema,
-  type PageLinkRequest,
-  pageLinkSchema,
-} from './views/page-view.ts'
-import {
-  type ReactionsRequest,
-  type ReplayRequest,
-  reactionsSchema,
-  replaySchema,
-} from './views/reaction-view.ts'
-import { type RolloutRequest, rolloutSchema } from './views/rollout-view.ts'
-import { type ScheduleLogRequest, type ScheduleRequest, schedulesSchema } from './views/schedule-view.ts'
-import { type SwitchRequest, switchesSchema } from './views/switch-view.ts'
-import type {
-  CancelOptions,
-  LogEvent,
-  LogRequest,
-  RetryRequest,
-  RunEvent,
-  RunRequest,
-  TaskView,
-  WindowSize,
-} from './views/task-view.ts'
-import {
-  logEventSchema,
-  runEventSchema,
-  taskDetailSchema,
-  taskSchema,
-  tasksSchema,
-} from './views/task-view.ts'
-import { type WordsRequest, wordsSchema } from './views/words-view.ts'
+import type { RunEvent } from './views/task-view.ts'
+
+const ANSWER = 'answer of the node'
+
+const errorSchema = z.object({ code: z.string(), message: z.string(), hint: z.string() })
+
+/** Without it, Node.js computes the name of a TLS server for each request, which takes 8 ms the first time. A unix socket has none. */
+const NO_SERVER_NAME = { servername: '' }
+
+interface Outgoing {
+  readonly method: string
+  readonly path: string
+  readonly body: unknown
+  /** Sent as they are, instead of `body`. */
+  readonly pieces: AsyncIterable<Uint8Array> | undefined
+  readonly signal: AbortSignal | undefined
+  readonly isSlow: boolean
+}
 
 /**
- * Every call can throw CodedError `store.absent`, `node.not_running`, `control.socket_unusable`, `net.disconnected`,
- * `operation.timeout`, or the node's own error.
+ * A client for the node that uses `dataDir`. It connects at each call, so creating it never fails. Every call can throw CodedError
+ * `store.absent`, `node.not_running`, `control.socket_unusable`, `control.interrupted`, `net.disconnected`, `operation.timeout`, or the
+ * node's own error.
  */
-export class ControlClient extends ControlRequests implements NodeControlClient {
-  status = () => this.ask(statusSchema, { method: 'GET', path: '/v1/status' })
-  nodes = () => this.ask(nodesSchema, { method: 'GET', path: '/v1/nodes' })
-  absence = (body: AbsenceRequest) =>
-    this.ask(absenceSchema, { method: 'POST', path: '/v1/absence', body, patient: true })
-  depends = (body: DependsRequest) =>
-    this.ask(dependsSchema, { method: 'POST', path: '/v1/depends', body, patient: true })
-  doctor = (body: DoctorRequest) => this.ask(doctorSchema, { method: 'POST', path: '/v1/doctor', body })
-  overview = () => this.ask(overviewSchema, { method: 'GET', path: '/v1/overview' })
-  pageLink = (body: PageLinkRequest) =>
-    this.ask(pageLinkSchema, { method: 'POST', path: '/v1/page/links', body })
-  browsers = (body: BrowsersRequest) =>
-    this.ask(browsersSchema, { method: 'POST', path: '/v1/page/browsers', body })
-  leases = () => this.ask(leasesSchema, { method: 'GET', path: '/v1/leases' })
-  tasks = () => this.ask(tasksSchema, { method: 'GET', path: '/v1/tasks' })
-  task = (id: TaskId) => this.ask(taskDetailSchema, { method: 'GET', path: `/v1/tasks/${id}` })
-  cancel = (id: TaskId, body?: CancelOptions) =>
-    this.ask(taskSchema, { method: 'POST', path: `/v1/tasks/${id}/cancel`, body, patient: true })
-  cancelAt = async (body: CancelRequest): Promise<void> => {
-    await this.ask(doneSchema, { method: 'POST', path: '/v1/cancel', body })
-  }
-  input = async (id: TaskId, pieces: AsyncIterable<Uint8Array>): Promise<void> => {
-    await this.ask(doneSchema, { method: 'POST', path: `/v1/tasks/${id}/input`, pieces, patient: true })
-  }
-  keys = async (id: TaskId, pieces: AsyncIterable<Uint8Array>): Promise<void> => {
-    await this.ask(doneSchema, { method: 'POST', path: `/v1/tasks/${id}/keys`, pieces, patient: true })
-  }
-  leave = async (id: TaskId): Promise<void> => {
-    await this.ask(doneSchema, { method: 'POST', path: `/v1/tasks/${id}/leave` })
-  }
-  window = async (id: TaskId, body: WindowSize): Promise<void> => {
-    await this.ask(doneSchema, { method: 'POST', path: `/v1/tasks/${id}/window`, body })
-  }
-  /** A large folder is looked at for a while before the answer. */
-  submit = (body: RunRequest) =>
-    this.ask(taskSchema, { method: 'POST', path: '/v1/tasks', body, patient: body.folder !== undefined })
-  revoke = async (body: RevokeRequest): Promise<void> => {
-    await this.ask(doneSchema, { method: 'POST', path: '/v1/leases/revoke', body })
-  }
-  stop = async (): Promise<void> => {
-    await this.ask(doneSchema, { method: 'POST', path: '/v1/stop' })
-  }
-  kept = (body: KeptRequest) =>
-    this.ask(keptSchema, { method: 'POST', path: '/v1/files', body, patient: true })
-  artifacts = (id: TaskId, body: ArtifactsRequest) =>
-    this.ask(artifactsSchema, { method: 'POST', path: `/v1/tasks/${id}/artifacts`, body, patient: true })
-  retry = (id: TaskId, body: RetryRequest) =>
-    this.ask(taskSchema, { method: 'POST', path: `/v1/tasks/${id}/retry`, body, patient: true })
-  results = (id: TaskId, body: ResultsRequest) =>
-    this.ask(taskSchema, { method: 'POST', path: `/v1/tasks/${id}/files`, body, patient: true })
-  schedules = (body: ScheduleRequest) =>
-    this.ask(schedulesSchema, { method: 'POST', path: '/v1/schedules', body })
-  importHub = (body: HubImportRequest) =>
-    this.ask(hubOutcomesSchema, { method: 'POST', path: '/v1/hub', body })
-  order = (body: OrderRequest) => this.ask(orderSchema, { method: 'POST', path: '/v1/orders', body })
-  expulsionPlan = (body: ExpulsionRequest) =>
-    this.ask(expulsionPlanSchema, { method: 'POST', path: '/v1/expulsions/plan', body })
-  expel = (body: ExpulsionRequest) =>
-    this.ask(expulsionSchema, { method: 'POST', path: '/v1/expulsions', body, patient: true })
-  lend = (body: LendRequest) => this.ask(lendSchema, { method: 'POST', path: '/v1/lend', body })
-  reactions = (body: ReactionsRequest) =>
-    this.ask(reactionsSchema, { method: 'POST', path: '/v1/reactions', body, patient: body.does === 'send' })
-  replayRules = (body: ReplayRequest) =>
-    this.ask(replaySchema, { method: 'POST', path: '/v1/reactions/test', body })
-  orders = () => this.ask(ordersSchema, { method: 'GET', path: '/v1/orders' })
-  events = (body: EventQuery) => this.ask(eventsSchema, { method: 'POST', path: '/v1/events', body })
-  explain = (id: TaskId) =>
-    this.ask(explanationSchema, { method: 'GET', path: `/v1/tasks/${id}/explanation` })
-  plan = (body: RunRequest) => this.ask(explanationSchema, { method: 'POST', path: '/v1/plan', body })
-  gpus = () => this.ask(gpusSchema, { method: 'GET', path: '/v1/gpus' })
-  models = (body: ModelsRequest) => this.ask(modelsSchema, { method: 'POST', path: '/v1/models', body })
-  releaseGpu = (uuid: string) =>
-    this.ask(gpuSchema, { method: 'POST', path: '/v1/gpus/release', body: { uuid } })
-  switches = (body: SwitchRequest) => this.ask(switchesSchema, { method: 'POST', path: '/v1/switches', body })
-  rollout = (body: RolloutRequest) => this.ask(rolloutSchema, { method: 'POST', path: '/v1/rollout', body })
-  invite = (body: InviteRequest) => this.ask(inviteSchema, { method: 'POST', path: '/v1/invites', body })
-  words = (body: WordsRequest) => this.ask(wordsSchema, { method: 'POST', path: '/v1/words', body })
+export function connect<Of extends Calls>(
+  dataDir: string,
+  calls: Of,
+  silenceMsMax: number = LIMITS.controlSilenceMsMax,
+): Client<Of> {
+  const caller = new Caller(dataDir, silenceMsMax)
+  return clientOf(calls, (call, args) => caller.call(call, args))
+}
 
-  /**
-   * As `NodeControl.followEvents`: settles when the node stops.
-   * @throws CodedError `control.interrupted` when the connection broke, `operation.cancelled` when `signal` aborted.
-   */
-  followEvents = (
-    body: EventQuery,
-    report: (notice: EventNotice) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> =>
-    this.hear(eventNoticeSchema, 'the events', { path: '/v1/events/follow', body, signal }, report)
+class Caller {
+  private readonly dataDir: string
+  private readonly silenceMsMax: number
 
-  /**
-   * As `NodeControl.forward`. Also settles when the node stops.
-   * @throws CodedError `control.interrupted` when the connection broke.
-   */
-  forward = (
-    body: ForwardRequest,
-    report: (notice: ForwardNotice) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> =>
-    this.hear(forwardNoticeSchema, 'the forward', { path: '/v1/forward', body, signal }, report)
+  constructor(dataDir: string, silenceMsMax: number) {
+    this.dataDir = dataDir
+    this.silenceMsMax = silenceMsMax
+  }
 
-  /** As `NodeControl.copy`. @throws CodedError `control.interrupted` when the node has stopped, or the connection broke. */
-  copy = async (
-    body: CopyRequestView,
-    report: (notice: CopyNotice) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> => {
-    let isComplete = false
-    const hear = (notice: CopyNotice): Promise<void> => {
-      isComplete ||= notice.type === 'copied'
-      return report(notice)
+  async call(call: Call, args: unknown[]): Promise<unknown> {
+    const [method = '', route = ''] = call.route.split(' ')
+    const input = call.input && args[route.includes(':id') ? 1 : 0]
+    const signal = call.answer === 'value' ? undefined : (args.at(-1) as AbortSignal)
+    const outgoing = {
+      ...{ method, path: route.replace(':id', () => String(args[0])), signal },
+      body: call.input === BYTES ? undefined : input,
+      pieces: call.input === BYTES ? (input as Outgoing['pieces']) : undefined,
+      isSlow: call.isSlow === true || call.isSlow?.(...args) === true,
     }
-    await this.hear(copyNoticeSchema, 'the copy', { path: '/v1/copy', body, signal }, hear)
-    if (!isComplete) throw new CodedError('control.interrupted', { what: 'the copy', look: 'populi status' })
+    const response = await this.send(outgoing, await findControlSocket(this.dataDir))
+    if (response.statusCode !== 200)
+      throw CodedError.fromShape(fromJson(errorSchema, await this.text(response), ANSWER))
+    if (signal !== undefined) return readFrames(response, call, args, signal)
+    const answer = fromJson(call.output ?? z.object({}), await this.text(response), ANSWER)
+    return call.output && answer
   }
 
-  /**
-   * As `NodeControl.run`. When `report` throws, the task is cancelled and its error comes out here.
-   * @throws CodedError `control.interrupted` when the connection broke before the task ended.
-   */
-  async run(
-    body: RunRequest,
-    report: (event: RunEvent) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const response = await this.open({ method: 'POST', path: '/v1/run', body, signal })
-    let seen: TaskId | undefined
-    let ended = false
-    const chunks = readable(response, (cause) => {
-      if (ended) return undefined
-      return signal.aborted ? aborted() : interrupted(seen, cause)
+  private send(call: Outgoing, socketPath: string): Promise<IncomingMessage> {
+    const body = call.body === undefined ? undefined : Buffer.from(toJson(call.body))
+    if (body !== undefined) assertWithin('the request', body.length, LIMITS.controlRequestBytesMax)
+    return new Promise((resolve, reject) => {
+      const request = process.getBuiltinModule('node:http').request({
+        socketPath,
+        method: call.method,
+        path: call.path,
+        agent: false,
+        ...NO_SERVER_NAME,
+        headers: {
+          ...(body !== undefined && { 'content-type': 'application/json', 'content-length': body.length }),
+          ...callingTask(process.env),
+        },
+        ...(call.signal === undefined ? {} : { signal: call.signal }),
+      })
+      if (!call.isSlow)
+        request.setTimeout(this.silenceMsMax, () =>
+          request.destroy(
+            CodedError.fromShape({
+              code: 'operation.timeout',
+              message: `the ${ANSWER} took longer than ${this.silenceMsMax} ms`,
+              hint: 'try again; if it stays silent, `ps x` shows the process of `populi up`, and `kill -CONT PID` continues one that is stopped (state T)',
+            }),
+          ),
+        )
+      request.once('response', (response) => {
+        request.setTimeout(0)
+        resolve(response)
+      })
+      request.on('error', (cause) => reject(call.signal?.aborted === true ? aborted() : this.failure(cause)))
+      if (call.pieces === undefined) request.end(body)
+      else
+        Readable.from(call.pieces)
+          .on('error', (cause) => request.destroy(cause))
+          .pipe(request)
     })
-    for await (const frame of decodeFrames(chunks)) {
-      const event = outputOf(frame) ?? told(runEventSchema, frame)
-      if (event.type === 'state') seen = event.taskId
-      if (event.type === 'result') ended = true
-      await report(event)
-    }
-    if (!ended) throw interrupted(seen)
   }
 
-  /** As `NodeControl.logs`. @throws CodedError `control.interrupted` when the connection broke before the end. */
-  async logs(
-    { taskId, ...body }: LogRequest,
-    report: (event: LogEvent) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const path = `/v1/tasks/${taskId}/logs`
-    const about = { what: `the output of task ${taskId}`, look: `populi logs ${taskId}` }
-    await this.readLog({ path, body, signal }, about, report)
-  }
-
-  scheduleLogs(
-    body: ScheduleLogRequest,
-    report: (event: LogEvent) => Promise<void>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const about = { what: 'the output of the run', look: `populi schedule logs ${body.name}` }
-    return this.readLog({ path: '/v1/schedules/logs', body, signal }, about, report)
-  }
-
-  async backup(): Promise<Uint8Array> {
+  private async text(response: IncomingMessage): Promise<string> {
     const chunks: Uint8Array[] = []
-    const call = { path: '/v1/backup', body: {}, signal: new AbortController().signal }
-    await this.readLog(call, { what: 'the backup', look: 'populi status' }, async (event) => {
-      if (event.type === 'output') chunks.push(event.chunk)
+    let bytes = 0
+    for await (const chunk of readable(response, (cause) => this.failure(cause))) {
+      bytes += chunk.length
+      assertWithin(`the ${ANSWER}`, bytes, LIMITS.controlAnswerBytesMax)
+      chunks.push(chunk)
+    }
+    return Buffer.concat(chunks).toString()
+  }
+
+  private failure(cause: unknown): CodedError {
+    if (cause instanceof CodedError) return cause
+    const code = systemCode(cause)
+    if (code === 'ENOENT' || code === 'ECONNREFUSED')
+      return new CodedError('node.not_running', { path: this.dataDir }, { cause })
+    if (code === 'EACCES' || code === 'EPERM')
+      return new CodedError(
+        'control.socket_unusable',
+        { path: controlSocketPath(this.dataDir), reason: 'it belongs to another user' },
+        { cause },
+      )
+    if (code.startsWith('HPE_'))
+      return new CodedError('wire.malformed', { what: ANSWER, reason: 'not HTTP' }, { cause })
+    return new CodedError('net.disconnected', { peer: `the node on ${this.dataDir}` }, { cause })
+  }
+}
+
+/** When `report` throws, the connection closes and its error comes out here. */
+async function readFrames(
+  response: IncomingMessage,
+  call: Call,
+  args: unknown[],
+  signal: AbortSignal,
+): Promise<unknown> {
+  const report = args.at(-2) as Report<RunEvent>
+  let task: TaskId | undefined
+  let isComplete = false
+  const interrupted = (cause?: unknown): CodedError =>
+    new CodedError('control.interrupted', present(call.about, 'the subject of a stream')(task, ...args), {
+      cause,
     })
-    return Buffer.concat(chunks)
+  const chunks = readable(response, (cause) => {
+    if (isComplete) return undefined
+    return signal.aborted ? aborted() : interrupted(cause)
+  })
+  for await (const frame of decodeFrames(chunks)) {
+    const event = valueIn(frame, present(call.output, 'the output of a stream')) as RunEvent
+    if (call.answer === 'late') return event
+    if (event.type === 'state') task = event.taskId
+    isComplete ||= event.type === call.lastEvent
+    await report(event)
   }
-
-  private async readLog(
-    { path, body, signal }: Required<Pick<Call, 'path' | 'body' | 'signal'>>,
-    about: { readonly what: string; readonly look: string },
-    report: (event: LogEvent) => Promise<void>,
-  ): Promise<void> {
-    const response = await this.open({ method: 'POST', path, body, signal })
-    const chunks = readable(response, (cause) =>
-      signal.aborted ? aborted() : new CodedError('control.interrupted', about, { cause }),
-    )
-    for await (const frame of decodeFrames(chunks))
-      await report(outputOf(frame) ?? told(logEventSchema, frame))
-  }
-
-  /** As `NodeControl.wait`. @throws CodedError `control.interrupted` when the connection broke before the task ended. */
-  async wait(id: TaskId, signal: AbortSignal): Promise<TaskView> {
-    const response = await this.open({ method: 'POST', path: `/v1/tasks/${id}/wait`, signal })
-    const chunks = readable(response, (cause) => (signal.aborted ? aborted() : interrupted(id, cause)))
-    for await (const frame of decodeFrames(chunks)) return told(taskSchema, frame)
-    throw interrupted(id)
-  }
-
-  /** Reports the notices of one call until its end. */
-  private async hear<Schema extends z.ZodType>(
-    schema: Schema,
-    what: string,
-    { path, body, signal }: { readonly path: string; readonly body: unknown; readonly signal: AbortSignal },
-    report: (notice: z.output<Schema>) => Promise<void>,
-  ): Promise<void> {
-    const response = await this.open({ method: 'POST', path, body, signal })
-    const chunks = readable(response, (cause) =>
-      signal.aborted
-        ? aborted()
-        : new CodedError('control.interrupted', { what, look: 'populi status' }, { cause }),
-    )
-    for await (const frame of decodeFrames(chunks)) await report(told(schema, frame))
-  }
+  if (call.answer === 'late' || (call.lastEvent !== undefined && !isComplete)) throw interrupted()
+  return undefined
 }
 
-/** `undefined` for a frame of JSON. */
-function outputOf({ kind, payload }: Frame): Extract<RunEvent, { type: 'output' }> | undefined {
-  return kind === 'stdout' || kind === 'stderr' ? { type: 'output', stream: kind, chunk: payload } : undefined
-}
-
-/** The value in a frame of JSON. @throws the error in the frame, CodedError `wire.malformed` */
-function told<Schema extends z.ZodType>(schema: Schema, { kind, payload }: Frame): z.output<Schema> {
+/** @throws the error in the frame, CodedError `wire.malformed` */
+function valueIn({ kind, payload }: Frame, schema: z.ZodType): unknown {
+  if (kind === 'stdout' || kind === 'stderr') return { type: 'output', stream: kind, chunk: payload }
   const text = Buffer.from(payload).toString()
   if (kind === 'error') throw CodedError.fromShape(fromJson(errorSchema, text, ANSWER))
   return fromJson(schema, text, ANSWER)
 }
 
-function interrupted(seen: TaskId | undefined, cause?: unknown): CodedError {
-  const details =
-    seen === undefined
-      ? { what: 'the task', look: 'populi tasks' }
-      : { what: `task ${seen}`, look: `populi task ${seen}` }
-  return new CodedError('control.interrupted', details, { cause })
+/** The stream. `failure` translates errors of the stream, but not those of its reader; `undefined`: not an error. */
+async function* readable(
+  response: IncomingMessage,
+  failure: (cause: unknown) => CodedError | undefined,
+): AsyncGenerator<Uint8Array> {
+  try {
+    for await (const chunk of response) yield chunk
+  } catch (cause) {
+    const told = failure(cause)
+    if (told !== undefined) throw told
+  }
+}
+
+function assertWithin(what: string, got: number, max: number): void {
+  if (got > max) throw new CodedError('limit.exceeded', { what, got: `${got} bytes`, max: `${max} bytes` })
+}
+
+function aborted(): CodedError {
+  return new CodedError('operation.cancelled', { what: 'the command' })
 }

@@ -1,6 +1,5 @@
 /**
- * The node's side of the control socket: HTTP over a unix socket that only its owner can open. The calls are in
- * `control-calls.ts`.
+ * The node's side of the control socket: HTTP over a unix socket that only its owner can open.
  *
  * There is no framework: a call is found by its path alone, and fastify cost every node 6 MiB.
  */
@@ -8,17 +7,28 @@
 import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import { addAbortSignal } from 'node:stream'
-import { CodedError, InvariantError, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
+import type { z } from 'zod'
+import {
+  CodedError,
+  InvariantError,
+  LIMITS,
+  type Logger,
+  refuseUnstorable,
+  taskId,
+  toCodedError,
+} from '../../base/index.ts'
 import type { Rights } from '../roles/rights.ts'
+import { firstIssue, toJson } from '../transport/json.ts'
+import { BYTES } from './call.ts'
 import { taskOfCall } from './calling-task.ts'
-import { type Fill, findCall, TAKES_BYTES } from './control-calls.ts'
+import type { Control } from './control.ts'
 import { claimControlSocket, linkControlSocket, systemCode, unlinkControlSocket } from './control-socket.ts'
 import { FrameStream } from './frame-stream.ts'
-import { toJson } from './json.ts'
-import type { NodeControl } from './node-control.ts'
 
 /** Removes every mode bit from the new socket except reading and writing by its owner. */
 const SOCKET_UMASK = 0o177
+
+const TASK_PATH = /^(\/v1\/tasks\/)([^/]+)(.*)$/
 
 interface ControlServerInit {
   /**
@@ -28,38 +38,26 @@ interface ControlServerInit {
   readonly dataDir: string
   readonly logger: Logger
   readonly rights: Pick<Rights, 'refusalHere'>
-  /** The control for calls from inside a task, which the audit log records under its name. */
-  readonly controlOfTask?: (taskId: string) => NodeControl | undefined
+  /** The name of a task that runs here, under which the audit log records its calls. */
+  readonly callerOfTask?: (taskId: string) => string | undefined
   /** Called when a call broke an invariant, so that the node has to stop. */
   readonly onFatal: (error: InvariantError) => void
 }
 
-export interface ControlServer {
-  /** @throws CodedError `store.in_use`, `control.socket_unusable` */
-  start(): Promise<void>
-  /**
-   * Refuses new calls, aborts the running commands, gives their streams `controlStopMsMax` to end, and removes the
-   * socket. A server starts and stops once.
-   */
-  stop(): Promise<void>
-}
-
-export function createControlServer(control: NodeControl, init: ControlServerInit): ControlServer {
-  return new HttpControlServer(control, init)
-}
-
-class HttpControlServer implements ControlServer {
-  private readonly control: NodeControl
+/** A server starts and stops once. */
+export class ControlServer {
+  private readonly control: Control
   private readonly init: ControlServerInit
   private readonly stopping = new AbortController()
   private listening: { readonly server: Server; readonly path: string } | undefined
   private calls = 0
 
-  constructor(control: NodeControl, init: ControlServerInit) {
+  constructor(control: Control, init: ControlServerInit) {
     this.control = control
     this.init = init
   }
 
+  /** @throws CodedError `store.in_use`, `control.socket_unusable` */
   async start(): Promise<void> {
     const { dataDir } = this.init
     const path = await claimControlSocket(dataDir)
@@ -70,6 +68,7 @@ class HttpControlServer implements ControlServer {
     await linkControlSocket(dataDir, path)
   }
 
+  /** Refuses new calls, aborts the running ones, gives their streams `controlStopMsMax` to end, and removes the socket. */
   async stop(): Promise<void> {
     this.stopping.abort(new CodedError('node.stopping'))
     if (this.listening === undefined) return
@@ -90,22 +89,40 @@ class HttpControlServer implements ControlServer {
     })
     try {
       this.refuseBeyondLimits()
-      const { method = '', url = '' } = request
-      const { name, call, id } = findCall(method, url)
-      const refusal = this.init.rights.refusalHere('control', name)
-      if (refusal !== undefined) throw refusal
-      const hasJson = method !== 'GET' && !TAKES_BYTES.has(call)
-      const body = hasJson ? await readJson(request) : undefined
-      const stream = (fill: Fill): Promise<void> => this.stream(response, fill)
-      // Keys have no end of their own, and would hold up the end of the node.
-      if (TAKES_BYTES.has(call)) addAbortSignal(this.stopping.signal, request)
-      const task = taskOfCall(request.headers)
-      const control = (task === undefined ? undefined : this.init.controlOfTask?.(task)) ?? this.control
-      const answer = await call(control, { id, body, bytes: request, stream })
-      if (answer !== undefined) send(response, 200, answer)
+      await this.answer(request, response)
     } catch (thrown) {
       const error = this.coded(thrown)
       send(response, error.httpStatus, error.toShape())
+    }
+  }
+
+  private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { method = '', url = '' } = request
+    const [, tasks, id, rest] = TASK_PATH.exec(url) ?? []
+    const call = this.control.find(`${method} ${id === undefined ? url : `${tasks}:id${rest}`}`)
+    if (call === undefined)
+      throw new CodedError('wire.unknown_type', { what: 'control call', got: `${method} ${url}` })
+    const refusal = this.init.rights.refusalHere(call.roles)
+    if (refusal !== undefined) throw refusal
+    const body = method === 'GET' || call.input === BYTES ? undefined : await readJson(request)
+    const asked: unknown[] = id === undefined ? [] : [taskId(id)]
+    // Keys have no end of their own, and would hold up the end of the node.
+    if (call.input === BYTES) asked.push(addAbortSignal(this.stopping.signal, request))
+    else if (call.input !== undefined) asked.push(checked(call.input, body))
+    const task = taskOfCall(request.headers)
+    const who = (task && this.init.callerOfTask?.(task)) ?? 'command line'
+    const invoke = (...more: unknown[]): unknown => this.control.invoke(who, call, [...asked, ...more])
+    if (call.answer === 'value') {
+      const result = await invoke()
+      return send(response, 200, call.output === undefined ? {} : result)
+    }
+    const stream = new FrameStream(response, this.stopping.signal)
+    try {
+      if (call.answer === 'late') await stream.write('event', toJson(await invoke(stream.signal)))
+      else await invoke(stream.report, stream.signal)
+      stream.end()
+    } catch (thrown) {
+      stream.fail(this.coded(thrown))
     }
   }
 
@@ -117,16 +134,6 @@ class HttpControlServer implements ControlServer {
         got: this.calls,
         max: LIMITS.controlCallsMax,
       })
-  }
-
-  private async stream(response: ServerResponse, fill: Fill): Promise<void> {
-    const stream = new FrameStream(response, this.stopping.signal)
-    try {
-      await fill(stream)
-      stream.end()
-    } catch (thrown) {
-      stream.fail(this.coded(thrown))
-    }
   }
 
   private coded(thrown: unknown): CodedError {
@@ -177,6 +184,14 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
     const reason = cause instanceof SyntaxError ? 'not JSON' : 'it ended too early'
     throw new CodedError('wire.malformed', { what: 'request', reason }, { cause })
   }
+}
+
+function checked(schema: z.ZodType, body: unknown): unknown {
+  const result = schema.safeParse(body)
+  if (!result.success)
+    throw new CodedError('wire.malformed', { what: 'request', reason: firstIssue(result.error) })
+  refuseUnstorable(body, 'request')
+  return result.data
 }
 
 /** The last response on its connection, because each call has its own. Without effect when the caller has gone. */

@@ -5,9 +5,10 @@
 
 import { once } from 'node:events'
 import type { ServerResponse } from 'node:http'
-import type { CodedError } from '../../base/index.ts'
-import { toJson } from './json.ts'
+import { type CodedError, LIMITS } from '../../base/index.ts'
+import { toJson } from '../transport/json.ts'
 import { encodeFrame, type FrameKind } from './run-frames.ts'
+import type { RunEvent } from './views/task-view.ts'
 
 export class FrameStream {
   /** Aborts when the caller has gone or the node stops, and also after the normal end. */
@@ -33,6 +34,14 @@ export class FrameStream {
     } catch {
       // The caller went away during the wait. `signal` has told everything that depends on it.
     }
+  }
+
+  /** Output crosses as raw bytes, and every other event as JSON. */
+  readonly report = async (event: RunEvent): Promise<void> => {
+    if (event.type !== 'output') return this.write('event', toJson(event))
+    const step = LIMITS.controlOutputChunkBytesMax
+    for (let start = 0; start < event.chunk.length; start += step)
+      await this.write(event.stream, event.chunk.subarray(start, start + step))
   }
 
   end(): void {

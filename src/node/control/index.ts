@@ -1,70 +1,44 @@
 /**
  * node/control: the channel between a running node and its owner on the same machine: a unix socket in the data
- * directory. `NodeControl` is what a node offers, the server exposes it, the client calls it. `views/` declares what crosses it.
+ * directory. `call.ts` says how a call is declared, and `views/` has the data that crosses the socket.
  */
 
-export { ControlClient } from './control-client.ts'
-export { type ControlServer, createControlServer } from './control-server.ts'
+export { toJson } from '../transport/json.ts'
+export { type AuditEntry, aboutThis, type Client, call, NO_AUDIT, streamCall } from './call.ts'
+export { connect } from './control-client.ts'
 export { controlSocketPath } from './control-socket.ts'
-export { toJson } from './json.ts'
-export type { NodeControl, NodeControlClient } from './node-control.ts'
+export { CORE_CALLS, type CoreClient } from './core-calls.ts'
 export { OutputLines } from './output-lines.ts'
-export { readArtifact } from './read-artifact.ts'
-export type { AbsenceView } from './views/absence-view.ts'
-export type { ArtifactView } from './views/artifact-view.ts'
-export type { CopyNotice, CopyRequestView } from './views/copy-view.ts'
-export type { DependsView, Need } from './views/depends-view.ts'
-export type {
-  AddressTrialView,
-  CallBackView,
-  DoctorView,
-  ExaminedMember,
-  FirewallView,
-  MachineView,
-} from './views/doctor-view.ts'
 export type { EventNotice, EventQuery, NodeEvent } from './views/event-view.ts'
 export type { ExplanationView, NodeVerdictView } from './views/explanation-view.ts'
 export type { ExpulsionPlanView, ExpulsionView } from './views/expulsion-view.ts'
-export type { ForwardNotice, ForwardRequest } from './views/forward-view.ts'
-export type { GpuView, NodeGpusView } from './views/gpu-view.ts'
+export {
+  absent,
+  count,
+  leaseIdField,
+  list,
+  nodeIdField,
+  number,
+  optional,
+  taskIdField,
+  text,
+  unixMsField,
+} from './views/fields.ts'
+export { type GpuView, gpuSchema, type NodeGpusView, nodeGpusSchema } from './views/gpu-view.ts'
 export type { InviteRequest, InviteView } from './views/invite-view.ts'
-export type { KeptRequest, KeptView } from './views/kept-view.ts'
 export type { LeaseView, RevokeRequest } from './views/lease-view.ts'
 export type { LendView } from './views/lend-view.ts'
-export type { ModelsView, ModelView } from './views/models-view.ts'
-export type { AuthorityView, BannerView, NodeOrdersView, NodeView, StatusView } from './views/node-view.ts'
-export type { OrderRequest, OrderView } from './views/order-view.ts'
-export type {
-  MeshMachineView,
-  MeshTaskView,
-  OverviewView,
-} from './views/overview-view.ts'
-export type { BrowserView, PageCalls, PageLinkRequest, PageLinkView } from './views/page-view.ts'
-export { PAGE_RIGHTS } from './views/page-view.ts'
-export type { ReactionsView, ReplayView } from './views/reaction-view.ts'
 export {
-  type Canary,
-  type CanaryWish,
-  GATED_FEATURES,
-  type GateView,
-  isReaction,
-  type RolloutRequest,
-  type RolloutView,
-  type StageView,
-  TASK_CHANNELS,
-  type Verdict,
-  wrongIds,
-} from './views/rollout-view.ts'
-export type {
-  GivenSchedule,
-  ScheduleLogRequest,
-  SchedulePlanView,
-  ScheduleRequest,
-  ScheduleRunView,
-  SchedulesView,
-  ScheduleVersionView,
-  ScheduleView,
-} from './views/schedule-view.ts'
+  type AuthorityView,
+  authoritySchema,
+  type BannerView,
+  bannerSchema,
+  type NodeOrdersView,
+  type NodeView,
+  nodeSchema,
+  type StatusView,
+} from './views/node-view.ts'
+export type { OrderRequest, OrderView } from './views/order-view.ts'
 export {
   DRILL_FILE,
   type DrillView,
@@ -81,12 +55,17 @@ export {
   type LeftOutView,
   type LogEvent,
   type LogRequest,
+  logEventSchema,
+  logRequestSchema,
   type RunEvent,
   type RunRequest,
+  runRequestSchema,
   TASK_STATES,
   type TaskDetailView,
   type TaskState,
   type TaskView,
+  taskSchema,
+  taskState,
   type WindowSize,
 } from './views/task-view.ts'
 export type { WordsRequest, WordsView } from './views/words-view.ts'

@@ -1,25 +1,19 @@
-/**
- * Asks other nodes to call back, and calls back when they ask, so that `populi doctor` can compare both directions.
- *
- * A request names no addresses. The asked node tries those in the signed record of the asking one, and it would dial
- * the same ones to connect. So nobody can make it connect anywhere else (ADR 0053).
- */
-import { z } from 'zod'
-import { type BootMs, type Clock, CodedError, decode, encode, LIMITS, type PeerId } from '../../base/index.ts'
-import type { MemberView } from '../../membership/index.ts'
-import type { LinkFacts, PeerTrial } from '../../net/index.ts'
+import { type BootMs, type Clock, CodedError, LIMITS, type PeerId } from '../../base/index.ts'
 import {
   type CallBackView,
   callBackSchema,
   type FirewallView,
   type MachineView,
   machineSchema,
-} from '../control/views/doctor-view.ts'
-import type { Rpc } from '../transport/rpc.ts'
+} from '../../features/doctor/spec.ts'
+import type { MemberView } from '../../membership/index.ts'
+import type { LinkFacts, PeerTrial } from '../../net/index.ts'
+import { NO_FIELDS, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { ADMIN, ALL } from '../roles/role-table.ts'
 
-const METHODS = { callBack: 'doctor.call_back', machine: 'doctor.machine' } as const
-type Method = (typeof METHODS)[keyof typeof METHODS]
-const nothingSchema = z.object({})
+const CALL_BACK = peerRequest('doctor.call_back', { roles: ALL, input: NO_FIELDS, output: callBackSchema })
+const MACHINE = peerRequest('doctor.machine', { roles: ADMIN, input: NO_FIELDS, output: machineSchema })
 
 type TryPeer = (
   peer: PeerId,
@@ -51,14 +45,8 @@ export class CallBacks {
 
   constructor(init: CallBacksInit) {
     this.init = init
-    init.rpc.handle(METHODS.callBack, async (from, body) => {
-      decode(nothingSchema, body, 'request to call back')
-      return encode(await this.serve(from))
-    })
-    init.rpc.handle(METHODS.machine, async (_from, body) => {
-      decode(nothingSchema, body, 'question about a machine')
-      return encode(await init.machine())
-    })
+    init.rpc.handle(CALL_BACK, (_, from) => this.serve(from))
+    init.rpc.handle(MACHINE, () => init.machine())
   }
 
   /** Tries the last known addresses of the member from here. It may not have told its record since its last start. */
@@ -67,23 +55,18 @@ export class CallBacks {
   }
 
   /** @throws CodedError as `Rpc.request` */
-  async ask(peer: PeerId): Promise<CallBackView> {
-    const answer = await this.request(peer, METHODS.callBack)
-    return decode(callBackSchema, answer, 'result of a call-back')
+  ask(peer: PeerId): Promise<CallBackView> {
+    return this.init.rpc.request(peer, CALL_BACK, {}, LIMITS.callBackMsMax)
   }
 
   /** @throws CodedError as `Rpc.request` */
-  async askMachine(peer: PeerId): Promise<MachineView> {
-    return decode(machineSchema, await this.request(peer, METHODS.machine), 'answer about a machine')
+  askMachine(peer: PeerId): Promise<MachineView> {
+    return this.init.rpc.request(peer, MACHINE, {}, LIMITS.callBackMsMax)
   }
 
   private try(peer: PeerId, addresses: readonly string[]): Promise<readonly PeerTrial[]> {
     const { linkOf, tryPeer } = this.init
     return tryPeer(peer, addresses.slice(0, LIMITS.addressesMax), linkOf(peer))
-  }
-
-  private request(peer: PeerId, method: Method): Promise<Uint8Array> {
-    return this.init.rpc.request(peer, method, encode({}), LIMITS.callBackMsMax)
   }
 
   private serve(from: PeerId): Promise<CallBackView> {

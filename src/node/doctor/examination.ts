@@ -1,7 +1,7 @@
 /** Collects what `populi doctor` judges: the paths to all members or to one, in both directions and at the same time. */
 import { CodedError, LIMITS, type PeerId } from '../../base/index.ts'
 import type { MemberView } from '../../membership/index.ts'
-import type { DoctorRequest, DoctorView, ExaminedMember } from '../control/views/doctor-view.ts'
+import type { DoctorRequest, DoctorView, ExaminedMember } from '../../features/doctor/spec.ts'
 import type { CallBacks, CallBacksInit } from './call-backs.ts'
 
 interface ExaminationInit extends Pick<CallBacksInit, 'firewall' | 'machine'> {

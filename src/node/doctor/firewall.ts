@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
-import type { FirewallView } from '../control/views/doctor-view.ts'
+import type { FirewallView } from '../../features/doctor/spec.ts'
 
 /** The parts of this machine that are asked. Tests replace them. */
 interface FirewallHost {

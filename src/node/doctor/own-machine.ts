@@ -1,6 +1,6 @@
 /** What a machine tells about itself. */
 import { isDiskFull } from '../../store/index.ts'
-import type { MachineView } from '../control/views/doctor-view.ts'
+import type { MachineView } from '../../features/doctor/spec.ts'
 import { accountWithoutSleepLock } from './sleep-lock.ts'
 import { askTailscale } from './tailscale.ts'
 

@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { userInfo } from 'node:os'
 import { isBlockingDenied } from '../awake/sleep-locks.ts'
-import { type MachineView, machineSchema } from '../control/views/doctor-view.ts'
+import { type MachineView, machineSchema } from '../../features/doctor/spec.ts'
 
 /** `undefined` also on a machine that cannot suspend, or whose polkit takes no rules. */
 export async function accountWithoutSleepLock(): Promise<MachineView['sleepLockDeniedTo']> {

@@ -5,7 +5,7 @@
 import { existsSync } from 'node:fs'
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
-import type { TailscaleView } from '../control/views/doctor-view.ts'
+import type { TailscaleView } from '../../features/doctor/spec.ts'
 
 /** The usual one, those of Synology's DSM 6 and 7 and of QNAP (`paths/paths.go`), and that of the snap. */
 const SOCKETS = [

@@ -25,9 +25,11 @@ import {
   valueFrom,
 } from '../../base/values/index.ts'
 import { checkFunctionName, type FunctionHandler, jsonText, type OutputReader } from '../../exec/index.ts'
+import type { OverviewView } from '../../features/overview/spec.ts'
 import type { Fallback, Work } from '../../task/index.ts'
 import { flagsOf, type NodeSettings } from '../config/index.ts'
-import type { InviteView, NodeView, OverviewView, RunEvent, StatusView } from '../control/index.ts'
+import { CORE_CALLS } from '../control/core-calls.ts'
+import type { InviteView, NodeView, RunEvent, StatusView } from '../control/index.ts'
 import { type EmbeddableNode, startNode } from '../start-node.ts'
 import type { NewTask } from '../submitter/new-task.ts'
 import { checkRequestedNode, fallbackOf } from '../submitter/placing.ts'
@@ -238,11 +240,11 @@ class RunningEmbeddedNode implements EmbeddedNode {
   }
 
   status(): Promise<StatusView> {
-    return Promise.resolve(this.running.control.status())
+    return this.running.control.status()
   }
 
   nodes(): Promise<readonly NodeView[]> {
-    return Promise.resolve(this.running.control.nodes())
+    return this.running.control.nodes()
   }
 
   overview(): Promise<OverviewView> {
@@ -251,7 +253,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
 
   async invite(ttlMs: number, membership: InvitedMembership = {}): Promise<InviteView> {
     refuseMisspelt(membership, ['role', 'forMs'], 'the options of an invite')
-    const refusal = this.running.node.rights.refusalHere('control', 'POST /v1/invites')
+    const refusal = this.running.node.rights.refusalHere(CORE_CALLS.invite.roles)
     if (refusal !== undefined) throw refusal
     const { role, forMs } = membership
     return this.running.control.invite({
@@ -273,7 +275,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
 
   private taskOf(call: FunctionCall | CommandCall): NewTask {
     const { config, book, functions, node } = this.running
-    const refusal = node.rights.refusalHere('control', 'POST /v1/run')
+    const refusal = node.rights.refusalHere(CORE_CALLS.run.roles)
     if (refusal !== undefined) throw refusal
     if (config.witness) throw new CodedError('node.witness')
     checkRequestedNode(

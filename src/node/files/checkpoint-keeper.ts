@@ -4,12 +4,13 @@
  * asked: a lost one that still writes cannot replace what its successor has made. Before another attempt begins, the one before
  * it is asked once more, because it may have worked through a night in which this machine slept.
  */
-import { type Clock, decode, encode, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
+
+import { type Clock, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
 import type { FilesClient } from '../../files/index.ts'
 import { type Attempt, filesOf, type SubmitterEvent, type TaskRecord } from '../../task/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { askForFiles, type FileLinks, releaseFiles } from './file-links.ts'
-import { checkpointsAnswer, checkpointsRequest, METHODS, type TreeRequest } from './messages.ts'
+import { CHECKPOINTS, type TreeRequest } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
 
 const LOOK_EVERY_MS = 5000
@@ -106,8 +107,7 @@ export class CheckpointKeeper {
   private async fetchByName(task: string, peer: PeerId, execution: string): Promise<string | undefined> {
     const { client, rpc } = this.init
     let newest: string | undefined
-    const body = await rpc.request(peer, METHODS.checkpoints, encode({ execution }), ANSWER_TIMEOUT_MS)
-    const { settled } = decode(checkpointsAnswer, body, 'list of checkpoints')
+    const { settled } = await rpc.request(peer, CHECKPOINTS, { execution }, ANSWER_TIMEOUT_MS)
     const kept = this.kept.get(task) ?? new Map<string, string>()
     this.kept.set(task, kept)
     for (const { name, stamp } of settled) {
@@ -128,9 +128,8 @@ export function serveCheckpoints(
   { rpc, client }: Pick<CheckpointKeeperInit, 'rpc' | 'client'>,
   folderOf: (execution: string) => string | undefined,
 ): void {
-  rpc.handle(METHODS.checkpoints, async (_, body) => {
-    const { execution } = decode(checkpointsRequest, body, 'request for checkpoints')
+  rpc.handle(CHECKPOINTS, async ({ execution }) => {
     const folder = folderOf(execution)
-    return encode({ settled: folder === undefined ? [] : await client.settled(folder) })
+    return { settled: folder === undefined ? [] : await client.settled(folder) }
   })
 }

@@ -1,14 +1,15 @@
 /**
  * `populi cp`. The node that gets the files does the work, and this one asks it how far it is, also when it is this one itself.
  */
+
 import { randomBytes } from 'node:crypto'
-import { CodedError, decode, encode, LIMITS, type PeerId, toCodedError } from '../../base/index.ts'
-import type { CopyNotice, CopyRequestView } from '../control/views/copy-view.ts'
+import { CodedError, LIMITS, type PeerId, toCodedError } from '../../base/index.ts'
+import type { CopyNotice, CopyRequestView } from '../../features/files/spec.ts'
 import { WANTED_MS } from '../forward/forward-rules.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import { isLostLink } from './file-links.ts'
-import { type CopyAnswer, copyAnswer, METHODS } from './messages.ts'
+import { COPY, type CopyAnswer, END_COPY } from './messages.ts'
 import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
 import type { ServedPaths } from './served-paths.ts'
 import type { End } from './task-paths.ts'
@@ -44,7 +45,7 @@ export class Copies {
     this.nodes = new OtherNodes(init)
   }
 
-  /** As `NodeControl.copy`. */
+  /** Answers the control call `copy`. */
   async run(request: CopyRequestView, report: Report, signal: AbortSignal): Promise<void> {
     const { transport, paths, rpc } = this.init
     const [from, to] = [
@@ -67,7 +68,7 @@ export class Copies {
       await this.follow({ id, source, target, path: from.path, to: to.path }, noted, signal)
     } finally {
       // A node that does not hear it ends the copy when it is not asked any more.
-      rpc.request(target, METHODS.endCopy, encode({ id }), TIMEOUT_MS).catch(() => undefined)
+      rpc.request(target, END_COPY, { id }, TIMEOUT_MS).catch(() => undefined)
       withdraw()
     }
   }
@@ -114,11 +115,7 @@ export class Copies {
     if (target !== transport.self) transport.want(target, WANTED_MS)
     const request = { id, from: source, path, to, ...(place === undefined ? {} : { place }) }
     try {
-      return decode(
-        copyAnswer,
-        await rpc.request(target, METHODS.copy, encode(request), TIMEOUT_MS),
-        'answer about a copy',
-      )
+      return await rpc.request(target, COPY, request, TIMEOUT_MS)
     } catch (thrown) {
       const error = toCodedError(thrown)
       const isOver = heardAt === undefined || scheduler.now() - heardAt > LIMITS.copySilenceMsMax

@@ -2,12 +2,13 @@
  * Copies to this machine, for its own user and for other nodes. A job lives as long as its node asks about it. A node that asks about a job that has
  * ended meanwhile starts it anew, and only what is missing travels.
  */
-import { CodedError, decode, encode, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
+
+import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { CHECK_MS, type RuleContext, refusalToServe } from '../forward/forward-rules.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { IncomingCopy, type IncomingCopyInit } from './incoming-copy.ts'
-import { type CopyAnswer, type CopyJob, copyRequest, endCopyRequest, METHODS } from './messages.ts'
+import { COPY, type CopyAnswer, type CopyJob, END_COPY } from './messages.ts'
 
 /** An answer waits this long for the end of the copy, so that small files need no second request. */
 const PATIENCE_MS = 250
@@ -26,16 +27,15 @@ export class CopyJobs {
 
   constructor(init: CopyJobsInit) {
     this.init = init
-    init.rpc.handle(METHODS.copy, async (from, body) => {
-      const request = decode(copyRequest, body, 'request for a copy')
+    init.rpc.handle(COPY, async (request, from) => {
       const job = this.jobs.get(keyOf(from, request.id)) ?? this.begin(from, request)
       job.askedAt = init.scheduler.now()
       await Promise.race([job.copy.ended, this.patience()])
-      return encode(job.copy.state)
+      return job.copy.state
     })
-    init.rpc.handle(METHODS.endCopy, async (from, body) => {
-      this.end(keyOf(from, decode(endCopyRequest, body, 'end of a copy').id), cancelled())
-      return encode({})
+    init.rpc.handle(END_COPY, ({ id }, from) => {
+      this.end(keyOf(from, id), cancelled())
+      return {}
     })
   }
 

@@ -1,10 +1,11 @@
 /** Where the files process of another node can be reached. */
-import { CodedError, decode, encode, type PeerId } from '../../base/index.ts'
+
+import { CodedError, type PeerId } from '../../base/index.ts'
 import type { Source } from '../../files/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import type { FileTunnels } from './file-tunnels.ts'
-import { METHODS, serveAnswer, type TreeRequest } from './messages.ts'
+import { RELEASE, SERVE, type TreeRequest } from './messages.ts'
 
 const LOOPBACK = '127.0.0.1'
 /** The other node may have to start its files process, and to read a large folder. */
@@ -28,8 +29,7 @@ export async function askForPath(
   peer: PeerId,
   tree: TreeRequest,
 ): Promise<{ from: Source; name: string | undefined; isFolder: boolean | undefined }> {
-  const body = await rpc.request(peer, METHODS.serve, encode(tree), SERVE_TIMEOUT_MS)
-  const { name, isFolder, ...served } = decode(serveAnswer, body, 'address of a files process')
+  const { name, isFolder, ...served } = await rpc.request(peer, SERVE, tree, SERVE_TIMEOUT_MS)
   const host = peer === transport.self ? LOOPBACK : transport.linkOf(peer)?.remoteAddress
   if (host === undefined) throw new CodedError('net.peer_unreachable', { peer: rpc.nameOf(peer) })
   const tunnelPort = peer === transport.self ? undefined : await tunnels?.portTo(peer)
@@ -43,7 +43,7 @@ export function releaseFiles(links: FileLinks, peer: PeerId, tree: TreeRequest):
 
 /** The same when the answer counts. @throws CodedError of that node, `net.*` */
 export async function dropFiles({ rpc }: FileLinks, peer: PeerId, tree: TreeRequest): Promise<void> {
-  await rpc.request(peer, METHODS.release, encode(tree), RELEASE_TIMEOUT_MS)
+  await rpc.request(peer, RELEASE, tree, RELEASE_TIMEOUT_MS)
 }
 
 /** Whether another try can succeed without anybody's help. */

@@ -2,18 +2,19 @@
  * The way for files where a firewall lets only the nodes connect: a port on this machine's loopback that leads over the connection of the nodes to the
  * files process of the other one. It is slower, because it passes both nodes, and so it is tried after the direct way.
  */
+
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { LIMITS, type PeerId } from '../../base/index.ts'
-import { firstBytes, ignoreFailures, join, reset } from '../forward/connect-ends.ts'
-import { ANSWERS, FILES_TUNNEL } from '../forward/messages.ts'
-import type { ByteStreams } from '../transport/ports.ts'
+import { firstBytes, ignoreFailures, join, reset } from '../peers/connect-ends.ts'
+import { ANSWERS, type StreamRouter } from '../peers/stream-router.ts'
+import { FILES_STREAM } from './messages.ts'
 
 export class FileTunnels {
-  private readonly streams: ByteStreams
+  private readonly streams: StreamRouter
   private readonly servers = new Map<PeerId, Promise<Server>>()
 
-  constructor(streams: ByteStreams) {
+  constructor(streams: StreamRouter) {
     this.streams = streams
   }
 
@@ -43,7 +44,7 @@ export class FileTunnels {
     ignoreFailures(socket)
     try {
       const stream = await this.streams.open(peer, AbortSignal.timeout(LIMITS.filesSilentMsMax))
-      stream.write(FILES_TUNNEL)
+      stream.write(FILES_STREAM.header)
       const answer = await firstBytes(stream, 1)
       if (answer?.[0] === ANSWERS.connected) join(socket, stream)
       else {

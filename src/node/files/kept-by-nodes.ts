@@ -2,14 +2,15 @@
  * What nodes keep of the folders and results of tasks: `populi files` shows it, here and at other nodes, and each node deletes its own now and then when
  * it is due.
  */
-import { decode, encode, type Logger, type PeerId, type TaskId, toCodedError } from '../../base/index.ts'
+
+import { type Logger, type PeerId, type TaskId, toCodedError } from '../../base/index.ts'
+import type { KeptRequest, KeptView } from '../../features/files/spec.ts'
 import type { FilesClient, KeptList } from '../../files/index.ts'
-import { type KeptRequest, type KeptView, keptSchema } from '../control/views/kept-view.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { refusalToServe } from '../forward/forward-rules.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
-import { keptQuestion, METHODS } from './messages.ts'
+import { KEPT } from './messages.ts'
 import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
 import { taskOfResults } from './results-id.ts'
 import { toldRoom } from './told-room.ts'
@@ -51,21 +52,20 @@ export class KeptByNodes {
     this.nodes = new OtherNodes(init)
     const { rpc, scheduler, transport } = init
     this.tellRoom(init.client.roomWhenEmpty())
-    rpc.handle(METHODS.kept, async (from, body) => {
+    rpc.handle(KEPT, (question, from) => {
       const refusal = from === transport.self ? undefined : refusalToServe(init, 'files', from, false)
       if (refusal !== undefined) throw refusal
-      return encode(await this.here(decode(keptQuestion, body, 'question about kept files')))
+      return this.here(question)
     })
     scheduler.after(FIRST_LOOK_MS, () => void this.look())
     scheduler.every(LOOK_EVERY_MS, () => void this.look())
   }
 
-  /** As `NodeControl.kept`. */
+  /** Answers the control call `kept`. */
   async ask({ on, deletes }: KeptRequest): Promise<KeptView> {
     const peer = this.nodes.at(on)
     this.nodes.require(peer)
-    const answer = await this.init.rpc.request(peer, METHODS.kept, encode({ deletes }), TIMEOUT_MS)
-    return decode(keptSchema, answer, 'list of kept files')
+    return this.init.rpc.request(peer, KEPT, { deletes }, TIMEOUT_MS)
   }
 
   /** Deletes what is due, and at least so many copies that no command needs. @returns how many that were, and their size. */

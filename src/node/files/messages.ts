@@ -1,22 +1,12 @@
 /** What two nodes say to each other about files. The files themselves travel between the files processes. */
+
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
+import { keptSchema } from '../../features/files/spec.ts'
 import { progressSchema, servedSchema } from '../../files/index.ts'
-
-export const METHODS = {
-  /** Both go to the node that has the files. `release` says that the other one has them now. */
-  serve: 'files.serve',
-  release: 'files.release',
-  /** Asks a worker where a path of an execution lies. */
-  locate: 'files.locate',
-  /** Goes to a worker of version 0.2, or comes from such a submitter. */
-  checkpoints: 'files.checkpoints',
-  /** Both go to the node that is to get files by `populi cp`. A repeated `copy` asks how far it is. */
-  copy: 'files.copy',
-  endCopy: 'files.end_copy',
-  /** Asks what a node keeps of folders and results. */
-  kept: 'files.kept',
-} as const
+import { NO_FIELDS, peerErrorSchema, peerRequest } from '../peers/request.ts'
+import type { StreamKind } from '../peers/stream-router.ts'
+import { ADMIN, ALL, GIVES, type Roles, RUNS } from '../roles/role-table.ts'
 
 const id = z.string().min(1).max(LIMITS.idBytesMax)
 /** As a person has typed it. */
@@ -32,21 +22,19 @@ const name = z
 const inside = path.refine((text) => !text.split('/').includes('..'), 'must not lead out of the folder')
 
 /** A path may begin with `../`, because commands write beside their folder too. */
-export const locateRequest = z.object({
+const locateRequest = z.object({
   ...{ workspace: id, execution: id },
   path: path.refine(
     (text) => inside.safeParse(text.replace(/^\.\.\//, '')).success,
     'must not lead out of the copy',
   ),
 })
-export const locateAnswer = z.object({ path })
 
-export const checkpointsRequest = z.object({ execution: id })
-export const checkpointsAnswer = z.object({
+const checkpointsAnswer = z.object({
   settled: z.array(z.object({ name, stamp: z.string().max(LIMITS.idBytesMax) })).max(LIMITS.checkpointsMax),
 })
 
-export const treeRequest = z.discriminatedUnion('kind', [
+const treeRequest = z.discriminatedUnion('kind', [
   /** The folder that goes along with a task of the asked node. */
   z.object({ kind: z.literal('sent'), task: id }),
   /** What an execution at the asked node has made. */
@@ -65,7 +53,7 @@ export const treeRequest = z.discriminatedUnion('kind', [
 export type TreeRequest = z.output<typeof treeRequest>
 export type PathRequest = Extract<TreeRequest, { kind: 'path' }>
 
-export const serveAnswer = z.object({
+const serveAnswer = z.object({
   ...servedSchema.shape,
   /** The last name of a path, and whether it is a folder. */
   name: name.optional(),
@@ -73,7 +61,7 @@ export const serveAnswer = z.object({
 })
 export type ServeAnswer = z.output<typeof serveAnswer>
 
-export const copyRequest = z.object({
+const copyRequest = z.object({
   id,
   /** The node that has the files. */
   from: id,
@@ -83,11 +71,8 @@ export const copyRequest = z.object({
   place: path.optional(),
 })
 export type CopyJob = z.output<typeof copyRequest>
-export const endCopyRequest = z.object({ id })
 
-const text = z.string().max(LIMITS.errorTextBytesMax)
-
-export const copyAnswer = z.object({
+const copyAnswer = z.object({
   place: path.optional(),
   progress: progressSchema.optional(),
   /** The node that has the files cannot be reached now. */
@@ -97,8 +82,55 @@ export const copyAnswer = z.object({
   /** With `copied`: how many files were up to date, and what cannot be copied. */
   unchanged: z.int().min(0).optional(),
   skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
-  error: z.object({ code: z.string().max(64), message: text, hint: text }).optional(),
+  error: peerErrorSchema.optional(),
 })
 export type CopyAnswer = z.output<typeof copyAnswer>
 
-export const keptQuestion = z.object({ deletes: z.boolean() })
+/** The roles that may ask for each kind of tree. */
+export const TREE_ROLES = {
+  /** The folder and the checkpoints that the worker of a task needs. */
+  sent: RUNS,
+  checkpoints: RUNS,
+  /** The results and checkpoints of a task, for its submitter. */
+  held: GIVES,
+  checkpoint: GIVES,
+  made: GIVES,
+  complete: GIVES,
+  /** Any file, for `populi cp`. */
+  path: ADMIN,
+  /** A file that the user of the asked machine is copying to the asking one. */
+  'given path': ALL,
+} as const satisfies Record<string, Roles>
+
+/** Goes to the node that has the files. */
+export const SERVE = peerRequest('files.serve', { roles: ALL, input: treeRequest, output: serveAnswer })
+/** Says that the asking node has the files now. */
+export const RELEASE = peerRequest('files.release', { roles: ALL, input: treeRequest, output: NO_FIELDS })
+/** Asks a worker where a path of an execution lies. */
+export const LOCATE = peerRequest('files.locate', {
+  roles: ADMIN,
+  input: locateRequest,
+  output: z.object({ path }),
+})
+/** Goes to a worker of version 0.2, or comes from such a submitter. */
+export const CHECKPOINTS = peerRequest('files.checkpoints', {
+  roles: GIVES,
+  input: z.object({ execution: id }),
+  output: checkpointsAnswer,
+})
+/** Goes to the node that receives files by `populi cp`. A repeated request asks for the progress. */
+export const COPY = peerRequest('files.copy', { roles: ADMIN, input: copyRequest, output: copyAnswer })
+export const END_COPY = peerRequest('files.end_copy', {
+  roles: ADMIN,
+  input: z.object({ id }),
+  output: NO_FIELDS,
+})
+/** Asks which folders and results a node keeps. */
+export const KEPT = peerRequest('files.kept', {
+  roles: ADMIN,
+  input: z.object({ deletes: z.boolean() }),
+  output: keptSchema,
+})
+
+/** Leads to the files process, which authenticates its clients itself. */
+export const FILES_STREAM: StreamKind = { name: 'files', roles: ALL, header: 'populi-files-tls' }

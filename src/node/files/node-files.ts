@@ -1,4 +1,5 @@
 /** Both halves of the files of one node: for tasks that it runs, and for tasks of its own. */
+
 import { type Clock, CodedError, type Logger, type PeerId, present, type TaskId } from '../../base/index.ts'
 import { nameAmong } from '../../base/values/index.ts'
 import type { FilesClient } from '../../files/index.ts'
@@ -8,6 +9,7 @@ import type { EventSink } from '../events/node-events.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import { connectStream, type StreamRouter } from '../peers/stream-router.ts'
 import type { Guard } from '../roles/rights.ts'
 import { noSuchNode } from '../submitter/placing.ts'
 import type { Submission } from '../submitter/submission.ts'
@@ -15,7 +17,7 @@ import type { Submitter } from '../submitter/submitter.ts'
 import type { Homecomings } from '../submitter/submitter-context.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
 import { EndingScheduler } from '../transport/ending-scheduler.ts'
-import type { ByteStreams, Scheduler } from '../transport/ports.ts'
+import type { Scheduler } from '../transport/ports.ts'
 import { NO_FILES, type TaskFiles } from '../worker/worker-context.ts'
 import { CheckpointKeeper, serveCheckpoints } from './checkpoint-keeper.ts'
 import { Copies } from './copies.ts'
@@ -25,6 +27,7 @@ import type { FileLinks } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { HomeFiles, type Rooms } from './home-files.ts'
 import { KeptByNodes } from './kept-by-nodes.ts'
+import { FILES_STREAM } from './messages.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
 import { taskPaths } from './task-paths.ts'
@@ -33,7 +36,7 @@ import { WorkerFiles } from './worker-files.ts'
 interface NodeFilesInit extends FileLinks {
   /** Absent in a simulation, which has no files. */
   readonly filesClient?: FilesClient | undefined
-  readonly streams?: ByteStreams | undefined
+  readonly streams: StreamRouter
   readonly scheduler: Scheduler
   readonly clock: Clock
   readonly logger: Logger
@@ -70,7 +73,8 @@ export interface NodeFiles {
 
 export function nodeFiles({ filesClient: client, streams, ...given }: NodeFilesInit): NodeFiles {
   if (client === undefined) return WITHOUT_FILES
-  const tunnels = streams && new FileTunnels(streams)
+  const tunnels = new FileTunnels(streams)
+  streams.handle(FILES_STREAM, (_, stream) => connectStream(stream, client.port))
   const scheduler = new EndingScheduler(given.scheduler)
   const init = { ...given, tunnels, scheduler }
   let node: LaterParts | undefined
@@ -136,7 +140,7 @@ export function nodeFiles({ filesClient: client, streams, ...given }: NodeFilesI
       serveCheckpoints({ rpc: init.rpc, client }, checkpointsOf)
     },
     stop: () => {
-      tunnels?.stop()
+      tunnels.stop()
       keeper.stop()
       jobs.stop()
       paths.stop()

@@ -1,21 +1,13 @@
 /** Answers nodes that want files of this one: workers that run a task of it, submitters of tasks that ran here, and `populi cp`. */
+
 import { join } from 'node:path'
-import {
-  CodedError,
-  decode,
-  encode,
-  type PeerId,
-  type TaskId,
-  taskId,
-  toCodedError,
-} from '../../base/index.ts'
+import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../base/index.ts'
 import type { FilesClient, Served, Tree } from '../../files/index.ts'
 import { isFinal, type TaskRecord } from '../../task/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Guard } from '../roles/rights.ts'
-import type { NameOf } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
-import { METHODS, type PathRequest, type TreeRequest, treeRequest } from './messages.ts'
+import { type PathRequest, RELEASE, SERVE, TREE_ROLES, type TreeRequest } from './messages.ts'
 import type { ServedPaths } from './served-paths.ts'
 
 interface ServedFilesInit {
@@ -47,8 +39,8 @@ export function serveFiles({
 }: ServedFilesInit): void {
   /** The ids of trees that are served now. */
   const served = new Map<string, string>()
-  const refuseRole = (from: PeerId, what: NameOf<'tree'>): void => {
-    const refusal = from === transport.self ? undefined : rights.refusal(from, 'tree', what)
+  const refuseRole = (from: PeerId, what: keyof typeof TREE_ROLES): void => {
+    const refusal = from === transport.self ? undefined : rights.refusal(from, TREE_ROLES[what])
     if (refusal !== undefined) throw refusal
   }
   const refuse = (from: PeerId, tree: TaskTree): void => {
@@ -71,21 +63,20 @@ export function serveFiles({
       await client.collect(tree.execution)
       return client.serve(tree)
     })
-  rpc.handle(METHODS.serve, async (from, body) => {
-    const tree = decode(treeRequest, body, 'request for files')
+  rpc.handle(SERVE, async (tree, from) => {
     refuseRole(from, tree.kind === 'path' && paths.isGiven(from, tree) ? 'given path' : tree.kind)
-    if (tree.kind === 'path') return encode(await paths.serve(from, tree))
+    if (tree.kind === 'path') return paths.serve(from, tree)
     refuse(from, tree)
     if (tree.kind === 'checkpoints') await catchUp(findTask(taskId(tree.task)).task.record)
     const answer = await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree))
     served.set(keyOf(tree), answer.id)
-    return encode(answer)
+    return answer
   })
-  rpc.handle(METHODS.release, async (from, body) => {
-    const tree = decode(treeRequest, body, 'release of files')
+
+  rpc.handle(RELEASE, async (tree, from) => {
     if (tree.kind === 'path') {
       await paths.release(from, tree)
-      return encode({})
+      return {}
     }
     refuseRole(from, tree.kind)
     refuse(from, tree)
@@ -94,7 +85,7 @@ export function serveFiles({
     if (id !== undefined) await client.stopServing(id)
     // What went along is needed once more when the results come home.
     if (tree.kind === 'held') await client.forget({ execution: tree.execution, isHome: tree.isHome })
-    return encode({})
+    return {}
   })
 }
 

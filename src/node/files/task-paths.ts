@@ -1,19 +1,12 @@
 /** `populi cp 4711:PATH`: finds the machine of a task, and the place there at which a path of its command begins. */
+
 import { posix } from 'node:path'
-import {
-  CodedError,
-  decode,
-  encode,
-  type PeerId,
-  type TaskId,
-  taskId,
-  toCodedError,
-} from '../../base/index.ts'
+import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../base/index.ts'
+import type { CopyRequestView } from '../../features/files/spec.ts'
 import type { FilesClient } from '../../files/index.ts'
 import { commandOf, type TaskRecord } from '../../task/index.ts'
-import type { CopyRequestView } from '../control/views/copy-view.ts'
-import type { Rpc } from '../transport/rpc.ts'
-import { locateAnswer, locateRequest, METHODS } from './messages.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { LOCATE } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
 import { workspaceOf } from './worker-files.ts'
 
@@ -39,10 +32,9 @@ export function taskPaths({
   lacksLiveResults,
   findTask,
 }: TaskPathsInit): (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined> {
-  rpc.handle(METHODS.locate, async (from, body) => {
-    const { workspace, ...asked } = decode(locateRequest, body, 'question about a path')
-    return encode({ path: await client.locate({ ...asked, workspace: workspaceOf(from, workspace) }) })
-  })
+  rpc.handle(LOCATE, async ({ workspace, ...asked }, from) => ({
+    path: await client.locate({ ...asked, workspace: workspaceOf(from, workspace) }),
+  }))
   return async (name, typed, use) => {
     if (!/^\d+$/.test(name)) return undefined
     const { record } = findTask(taskId(name)).task
@@ -66,14 +58,12 @@ export function taskPaths({
         accepts: 'a path in the folder of the task',
       })
     const question = { workspace: files.workspace, execution: resultsIdOf(record, attempt), path }
-    const answer = await rpc
-      .request(peer, METHODS.locate, encode(question), TIMEOUT_MS)
-      .catch((thrown: unknown) => {
-        throw toCodedError(thrown).code === 'files.forgotten'
-          ? new CodedError('files.copy_gone', { node, taskId: name })
-          : thrown
-      })
-    const found = decode(locateAnswer, answer, 'path of a task').path.replace(/\/+$/, '')
+    const answer = await rpc.request(peer, LOCATE, question, TIMEOUT_MS).catch((thrown: unknown) => {
+      throw toCodedError(thrown).code === 'files.forgotten'
+        ? new CodedError('files.copy_gone', { node, taskId: name })
+        : thrown
+    })
+    const found = answer.path.replace(/\/+$/, '')
     // The copy gets the last name of this path, so the worker must not choose it.
     const last = posix.basename(posix.join(files.name, path))
     if (posix.basename(found) !== last)

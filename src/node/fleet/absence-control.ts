@@ -1,12 +1,13 @@
 /** `populi absence` at the node where it is typed (ADR 0065). That may be the machine itself, its observer, or a third one. */
+
 import { CodedError } from '../../base/index.ts'
+import type { AbsenceRequest, AbsenceView } from '../../features/fleet/spec.ts'
 import type { Candidate } from '../../placement/index.ts'
-import type { AbsenceRequest, AbsenceView } from '../control/views/absence-view.ts'
 import type { Guard } from '../roles/rights.ts'
 import { OBSERVE, VERDICT } from './absence-questions.ts'
 import { Absentee, type AbsenteeInit } from './absentee.ts'
 import type { Dependents } from './dependents.ts'
-import { ANSWER_MS, canAsk, type Machine, machineNamed } from './fleet-context.ts'
+import { ANSWER_MS, askAll, canAsk, type Machine, machineNamed } from './fleet-context.ts'
 import { Observer, type ObserverInit } from './observer.ts'
 import type { Stay } from './own-absence.ts'
 
@@ -41,7 +42,7 @@ export class AbsenceControl {
     }
   }
 
-  /** As `NodeControl.absence`. */
+  /** Answers the control call `absence`. */
   async ask(request: AbsenceRequest): Promise<AbsenceView> {
     const machine = machineNamed(this.init, request.node)
     if (request.does === 'begin') return this.begin(machine, request)
@@ -64,12 +65,12 @@ export class AbsenceControl {
       ? undefined
       : (await dependents.of({ node: nodeId })).needs.find(({ when }) => when === 'off')
     if (need !== undefined) throw new CodedError('absence.needed', { node: nodeId, need: need.message })
-    return OBSERVE.ask(this.init, observer.peer, { ...machine, forMs }, 2 * ANSWER_MS).catch(
-      (thrown: unknown) => {
+    return this.init.node.rpc
+      .request(observer.peer, OBSERVE, { ...machine, forMs }, 2 * ANSWER_MS)
+      .catch((thrown: unknown) => {
         // This machine may have left before the answer came.
         return this.ownView(machine) ?? Promise.reject(thrown)
-      },
-    )
+      })
   }
 
   private async end(machine: Machine): Promise<AbsenceView> {
@@ -102,7 +103,7 @@ export class AbsenceControl {
 
   private async newest(machine: Machine, observer?: string): Promise<AbsenceView | undefined> {
     const asked = this.adminsBeside(machine).filter(({ nodeId }) => nodeId === (observer ?? nodeId))
-    const answers = await VERDICT.askAll(this.init, asked, machine)
+    const answers = await askAll(this.init, asked, VERDICT, machine)
     return [...answers.values()]
       .flatMap((view) => view ?? [])
       .sort((one, other) => other.fromUnixMs - one.fromUnixMs)[0]
@@ -132,7 +133,7 @@ export class AbsenceControl {
 
   /** Every machine may see and end its own absence, so the table of roles lets the call through. */
   private requireAdmin(): void {
-    const refusal = this.init.rights.refusalHere('request', 'absence.observe')
+    const refusal = this.init.rights.refusalHere(OBSERVE.roles)
     if (refusal !== undefined) throw refusal
   }
 }

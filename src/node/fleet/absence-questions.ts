@@ -1,18 +1,24 @@
 /** The messages of an absence, in their order. */
+
 import { z } from 'zod'
-import { absenceSchema, absenceSpan, returnSchema } from '../control/views/absence-view.ts'
+import { absenceSchema, absenceSpan, returnSchema } from '../../features/fleet/spec.ts'
 import { absent, nodeIdField, optional, peerIdField } from '../control/views/fields.ts'
-import { Question } from './fleet-context.ts'
+import { json, NO_FIELDS, peerRequest } from '../peers/request.ts'
+import { ADMIN } from '../roles/role-table.ts'
 
 /** From the machine where the command was typed to the observer. */
-export const OBSERVE = new Question(
-  'absence.observe',
-  z.object({ peer: peerIdField, nodeId: nodeIdField, forMs: absenceSpan }),
-  absenceSchema,
-)
+export const OBSERVE = peerRequest('absence.observe', {
+  roles: ADMIN,
+  input: json(z.object({ peer: peerIdField, nodeId: nodeIdField, forMs: absenceSpan })),
+  output: json(absenceSchema),
+})
 
 /** From the observer to the machine. */
-export const LEAVE = new Question('absence.leave', z.object({ forMs: absenceSpan }), z.object({}))
+export const LEAVE = peerRequest('absence.leave', {
+  roles: ADMIN,
+  input: json(z.object({ forMs: absenceSpan })),
+  output: json(NO_FIELDS),
+})
 
 /** `leaving`: it has not cut its connections yet. `cut`: it answers although it has. `back`: the report follows when its tasks have settled. */
 const whereaboutsSchema = z.object({
@@ -22,7 +28,15 @@ const whereaboutsSchema = z.object({
 export type Whereabouts = z.infer<typeof whereaboutsSchema>
 
 /** From the observer to the machine, whenever it can be reached. */
-export const WHERE = new Question('absence.where', z.object({}), whereaboutsSchema)
+export const WHERE = peerRequest('absence.where', {
+  roles: ADMIN,
+  input: json(NO_FIELDS),
+  output: json(whereaboutsSchema),
+})
 
 /** To every admin, because any of them may be the observer. */
-export const VERDICT = new Question('absence.verdict', z.object({ peer: peerIdField }), absent(absenceSchema))
+export const VERDICT = peerRequest('absence.verdict', {
+  roles: ADMIN,
+  input: json(z.object({ peer: peerIdField })),
+  output: json(absent(absenceSchema)),
+})

@@ -24,8 +24,8 @@ export class Absentee {
   constructor(init: AbsenteeInit, observer: Pick<Observer, 'watched'>) {
     const { self, book, ownAbsence, audit } = init
     this.init = init
-    WHERE.serve(init, () => this.whereabouts())
-    LEAVE.serve(init, async ({ forMs }, from) => {
+    init.node.rpc.handle(WHERE, () => this.whereabouts())
+    init.node.rpc.handle(LEAVE, async ({ forMs }, from) => {
       if (observer.watched !== undefined)
         throw new CodedError('absence.under_way', { node: observer.watched })
       const by = present(book.nodeIdOf(from), 'the name of an admin')

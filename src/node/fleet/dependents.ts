@@ -1,36 +1,34 @@
 /** `populi depends`: collects what needs a machine, from the replicated state and from every machine that answers. */
+
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
-import {
-  type DependsRequest,
-  type DependsView,
-  type Need,
-  needSchema,
-} from '../control/views/depends-view.ts'
+import { type DependsRequest, type DependsView, type Need, needSchema } from '../../features/fleet/spec.ts'
 import { count, nodeIdField, peerIdField } from '../control/views/fields.ts'
-import { type Machine, machineNamed, Question, shortened } from './fleet-context.ts'
+import { json, peerRequest } from '../peers/request.ts'
+import { ADMIN } from '../roles/role-table.ts'
+import { askAll, type Machine, machineNamed, shortened } from './fleet-context.ts'
 import { ofInvites, ofRules, ofSchedule, ofVote } from './mesh-needs.ts'
 import { type OwnParts, ownNeeds } from './own-needs.ts'
 
-const NEEDS = new Question(
-  'fleet.needs',
-  z.object({ peer: peerIdField, nodeId: nodeIdField }),
-  z.object({ needs: z.array(needSchema).max(LIMITS.fleetNeedsMax), more: count }),
-)
+const NEEDS = peerRequest('fleet.needs', {
+  roles: ADMIN,
+  input: json(z.object({ peer: peerIdField, nodeId: nodeIdField })),
+  output: json(z.object({ needs: z.array(needSchema).max(LIMITS.fleetNeedsMax), more: count })),
+})
 
 export class Dependents {
   private readonly init: OwnParts
 
   constructor(init: OwnParts) {
     this.init = init
-    NEEDS.serve(init, async (subject) => {
+    init.node.rpc.handle(NEEDS, async (subject) => {
       const all = presented(await ownNeeds(init, subject))
       const needs = all.slice(0, LIMITS.fleetNeedsMax)
       return { needs, more: all.length - needs.length }
     })
   }
 
-  /** As `NodeControl.depends`. */
+  /** Answers the control call `depends`. */
   async of(request: DependsRequest): Promise<DependsView> {
     const { init } = this
     const subject = machineNamed(init, request.node)
@@ -59,7 +57,7 @@ export class Dependents {
           peer !== subject.peer && book.roleOf(peer) !== 'worker' && !node.orders.standing(peer).isRetired,
       )
     const machines = [...others, subject]
-    const answers = await NEEDS.askAll(this.init, machines, subject)
+    const answers = await askAll(this.init, machines, NEEDS, subject)
     const parts = machines.flatMap(({ peer }) => answers.get(peer) ?? [])
     // Worker and submitter both report a task. The submitter comes first, and knows more.
     const reports = Map.groupBy(

@@ -1,6 +1,6 @@
 /** Counts the due times of schedules during an absence. A row lists only its newest runs, so they are counted as they end. */
 import type { EndedRun, Schedule } from '../../authority/index.ts'
-import type { ScheduleView } from '../control/views/schedule-view.ts'
+import type { ScheduleView } from '../../features/schedules/spec.ts'
 import { PUNCTUAL_MS } from '../schedules/due-times.ts'
 import { type Watch, withTrouble } from './verdict.ts'
 

@@ -1,7 +1,8 @@
 /** Judges what has become of the tasks of a machine that was away. */
+
 import { LIMITS, type Reason } from '../../base/index.ts'
+import type { ReturnReport } from '../../features/fleet/spec.ts'
 import { isFinal, type TaskRecord } from '../../task/index.ts'
-import type { ReturnReport } from '../control/views/absence-view.ts'
 import { stateText } from '../submitter/explaining.ts'
 import { shortened } from './fleet-context.ts'
 

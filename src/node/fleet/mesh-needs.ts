@@ -1,7 +1,7 @@
 /** What every admin knows: the votes, schedules, invites and rules that need a given machine. */
 import { momentText } from '../../base/values/index.ts'
-import type { Need } from '../control/views/depends-view.ts'
-import type { ScheduleView } from '../control/views/schedule-view.ts'
+import type { Need } from '../../features/fleet/spec.ts'
+import type { ScheduleView } from '../../features/schedules/spec.ts'
 import type { FleetContext, Machine } from './fleet-context.ts'
 
 export function ofVote({ node, self, book }: FleetContext, { peer, nodeId }: Machine): readonly Need[] {

@@ -1,10 +1,11 @@
 /** Collects the evidence about one absence, look by look. */
+
 import { CodedError, type LeaseId, LIMITS, type ScopeKey } from '../../base/index.ts'
 import { momentText } from '../../base/values/index.ts'
 import { WHERE, type Whereabouts } from './absence-questions.ts'
 import type { Dependents } from './dependents.ts'
 import { withEndedRuns, withOpenTimes } from './due-count.ts'
-import { type FleetContext, orNothing } from './fleet-context.ts'
+import { ANSWER_MS, type FleetContext, orNothing } from './fleet-context.ts'
 import { LEAVE_MS } from './own-absence.ts'
 import { returnMsMax, type Watch, withTrouble } from './verdict.ts'
 
@@ -84,7 +85,8 @@ export class Observation {
 
   private async whereabouts(): Promise<Whereabouts | undefined> {
     const { peer } = this.watch
-    return this.init.node.canReach(peer) ? orNothing(WHERE.ask(this.init, peer, {})) : undefined
+    const { node } = this.init
+    return node.canReach(peer) ? orNothing(node.rpc.request(peer, WHERE, {}, ANSWER_MS)) : undefined
   }
 
   /** A trial ends before the machine comes back, so that its vote cannot help. One that was cut short by this does not count. */

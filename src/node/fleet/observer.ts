@@ -1,4 +1,5 @@
 /** The admin that sends a machine away and watches the mesh meanwhile. It keeps the newest absence of each machine on its disk. */
+
 import {
   CodedError,
   encode,
@@ -8,12 +9,12 @@ import {
   type PeerId,
   toCodedError,
 } from '../../base/index.ts'
+import type { AbsenceView } from '../../features/fleet/spec.ts'
 import { type MetaStore, savedItems } from '../../store/index.ts'
-import type { AbsenceView } from '../control/views/absence-view.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { LEAVE, OBSERVE, VERDICT } from './absence-questions.ts'
 import { newestRuns } from './due-count.ts'
-import type { Machine } from './fleet-context.ts'
+import { ANSWER_MS, type Machine } from './fleet-context.ts'
 import { Observation, type ObservationInit } from './observation.ts'
 import { verdictOf, watchSchema } from './verdict.ts'
 
@@ -37,8 +38,8 @@ export class Observer {
     this.init = init
     for (const watch of savedItems(init.meta, KEY, watchSchema, 'absence', init.logger))
       this.all.set(watch.peer, new Observation(init, watch, 'saved'))
-    OBSERVE.serve(init, ({ forMs, ...machine }) => this.begin(machine, forMs))
-    VERDICT.serve(init, ({ peer }) => {
+    init.node.rpc.handle(OBSERVE, ({ forMs, ...machine }) => this.begin(machine, forMs))
+    init.node.rpc.handle(VERDICT, ({ peer }) => {
       const found = this.all.get(peer)
       return found && verdictOf(found.watch)
     })
@@ -64,7 +65,7 @@ export class Observer {
       throw new CodedError('absence.under_way', { node: nodeId })
     if (!this.all.has(peer)) this.makeRoom()
     const fromUnixMs = clock.wall()
-    await LEAVE.ask(this.init, peer, { forMs }).catch((thrown: unknown) => {
+    await this.init.node.rpc.request(peer, LEAVE, { forMs }, ANSWER_MS).catch((thrown: unknown) => {
       // Without an answer the machine may have left all the same. If it has not, the first look finds it.
       const { code } = toCodedError(thrown)
       if (code !== 'operation.timeout' && code !== 'net.disconnected') throw thrown

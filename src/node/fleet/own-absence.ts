@@ -2,11 +2,12 @@
  * Whether this machine stays away from the mesh. It needs no message to come back: the absence ends when either of its own clocks
  * says so, when the wall clock is set back before the beginning, and when the saved record cannot be read.
  */
+
 import type { z } from 'zod'
 import { type Clock, CodedError, encode, type Logger } from '../../base/index.ts'
 import { momentText } from '../../base/values/index.ts'
+import { absenceSchema } from '../../features/fleet/spec.ts'
 import { type MetaStore, savedItems } from '../../store/index.ts'
-import { absenceSchema } from '../control/views/absence-view.ts'
 import { optional, unixMsField } from '../control/views/fields.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 

@@ -2,8 +2,8 @@
 import { isLoopback } from '../../base/values/index.ts'
 import { canPass } from '../../placement/index.ts'
 import { hasPlace, isFinal, type TaskRecord } from '../../task/index.ts'
-import type { Need } from '../control/views/depends-view.ts'
-import type { ModelView } from '../control/views/models-view.ts'
+import type { Need } from '../../features/fleet/spec.ts'
+import type { ModelView } from '../../features/models/spec.ts'
 import { nameOfWork } from '../events/task-facts.ts'
 import type { FleetContext, Machine } from './fleet-context.ts'
 

@@ -1,8 +1,9 @@
 /** The evidence about one absence, and its verdict. Everything here is a pure function. */
+
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import { durationText } from '../../base/values/index.ts'
-import { type AbsenceView, absenceSchema, evidenceSchema } from '../control/views/absence-view.ts'
+import { type AbsenceView, absenceSchema, evidenceSchema } from '../../features/fleet/spec.ts'
 import { count, list, peerIdField, text } from '../control/views/fields.ts'
 import { shortened } from './fleet-context.ts'
 

@@ -2,12 +2,14 @@
  * Which machine may use another one: its ports with `populi forward`, and its files with `populi cp`. Both nodes check the rules at the beginning, and
  * again and again until the end.
  */
+
 import { type Clock, CodedError, type PeerId } from '../../base/index.ts'
 import { endOf, type Obstacle, obstacleOf, type Standing } from '../../membership/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventSink } from '../events/node-events.ts'
-import type { ByteStreams, Scheduler, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import type { StreamRouter } from '../peers/stream-router.ts'
+import type { Scheduler, Transport } from '../transport/ports.ts'
 
 /** How often the rules are checked. Orders, settings and tasks change without a common signal. */
 export const CHECK_MS = 200
@@ -35,7 +37,7 @@ export interface RuleContext {
 export interface ForwardContext extends RuleContext {
   readonly rpc: Rpc
   readonly transport: Transport
-  readonly streams: ByteStreams
+  readonly streams: StreamRouter
   readonly scheduler: Scheduler
   readonly events: EventSink
 }

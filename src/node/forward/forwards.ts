@@ -1,9 +1,10 @@
 /** All forwards of this node: those that its owner opened, and those of other nodes to ports of this machine. */
-import { CodedError, decode, encode, type PeerId, type TaskId, taskId } from '../../base/index.ts'
+
+import { CodedError, type PeerId, type TaskId, taskId } from '../../base/index.ts'
+import type { ForwardNotice, ForwardRequest } from '../../features/forward/spec.ts'
 import { isFinal, type TaskRecord } from '../../task/index.ts'
-import type { ForwardNotice, ForwardRequest } from '../control/views/forward-view.ts'
 import type { ForwardContext } from './forward-rules.ts'
-import { closedRequest, METHODS } from './messages.ts'
+import { FORWARD_CLOSED } from './messages.ts'
 import { type ForwardTarget, OpenForward } from './open-forward.ts'
 import { ServedForwards, type ServedInit } from './served-forwards.ts'
 
@@ -28,18 +29,17 @@ export class Forwards {
   constructor(init: ForwardsInit) {
     this.init = init
     this.served = new ServedForwards({ ...init, ownPorts: () => this.ownPorts() })
-    init.rpc.handle(METHODS.closed, async (from, body) => {
-      const { id, error } = decode(closedRequest, body, 'end of a forward')
+    init.rpc.handle(FORWARD_CLOSED, ({ id, error }, from) => {
       for (const forward of this.open)
         if (forward.id === id && forward.isKnownTo(from)) forward.fail(CodedError.fromShape(error))
-      return encode({})
+      return {}
     })
     init.transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') for (const forward of this.open) forward.disconnected(peer)
     })
   }
 
-  /** As `NodeControl.forward`. */
+  /** Answers the control call `forward`. */
   async run(
     request: ForwardRequest,
     report: (notice: ForwardNotice) => Promise<void>,

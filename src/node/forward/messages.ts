@@ -1,29 +1,31 @@
 /**
- * What two nodes say to each other about a forward. Requests open and close it. Each connection then has a byte stream of
- * its own, which begins with the id of the forward, and is answered with one byte before its content begins.
+ * The messages of a forward. Requests open and close it. Each connection then has a byte stream of its own, whose header is the id of
+ * the forward.
  */
+
 import { z } from 'zod'
-import { LIMITS } from '../../base/index.ts'
+import { NO_FIELDS, peerErrorSchema, peerRequest } from '../peers/request.ts'
+import { HEADER_CHARS, type StreamKind } from '../peers/stream-router.ts'
+import { GIVES, RUNS } from '../roles/role-table.ts'
 
-/** `closed` goes to the node that opened the forward, the others to the node with the port. */
-export const METHODS = { open: 'forward.open', close: 'forward.close', closed: 'forward.closed' } as const
+const id = z.string().length(HEADER_CHARS)
 
-export const ID_CHARS = 16
-const id = z.string().length(ID_CHARS)
-/** Takes the place of an id, and leads to the files process, which has its own way to know who may connect. */
-export const FILES_TUNNEL = 'populi-files-tls'
-/** Takes the place of an id on a stream with requests for models. */
-export const MODELS_STREAM = 'populi-models-v1'
-
-export const openRequest = z.object({ id, port: z.number().int().min(1).max(65_535) })
-/** `listens` is missing where the system does not tell it. */
-export const openAnswer = z.object({ listens: z.boolean().optional() })
-export const closeRequest = z.object({ id })
-const text = z.string().max(LIMITS.errorTextBytesMax)
-/** The error is the reason. */
-export const closedRequest = z.object({
-  id,
-  error: z.object({ code: z.string().max(64), message: text, hint: text }),
+export const OPEN_FORWARD = peerRequest('forward.open', {
+  roles: GIVES,
+  input: z.object({ id, port: z.number().int().min(1).max(65_535) }),
+  // `listens` is missing where the system does not tell it.
+  output: z.object({ listens: z.boolean().optional() }),
+})
+export const CLOSE_FORWARD = peerRequest('forward.close', {
+  roles: GIVES,
+  input: z.object({ id }),
+  output: NO_FIELDS,
+})
+/** Tells the node that opened the forward why it has ended. */
+export const FORWARD_CLOSED = peerRequest('forward.closed', {
+  roles: RUNS,
+  input: z.object({ id, error: peerErrorSchema }),
+  output: NO_FIELDS,
 })
 
-export const ANSWERS = { connected: 0, nothingListens: 1, unknownForward: 2, tooMany: 3 } as const
+export const FORWARD_STREAM: StreamKind = { name: 'forward', roles: GIVES, header: undefined }

@@ -1,22 +1,15 @@
 /** One forward that was opened on this node, from `populi forward` to Ctrl-C. */
+
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import {
-  CodedError,
-  decode,
-  encode,
-  LIMITS,
-  type NodeId,
-  type PeerId,
-  type TaskId,
-  toCodedError,
-} from '../../base/index.ts'
-import type { ForwardNotice, ForwardRequest, ForwardTrouble } from '../control/views/forward-view.ts'
-import { firstBytes, ignoreFailures, join, reset } from './connect-ends.ts'
+import { CodedError, LIMITS, type NodeId, type PeerId, type TaskId, toCodedError } from '../../base/index.ts'
+import type { ForwardNotice, ForwardRequest, ForwardTrouble } from '../../features/forward/spec.ts'
+import { firstBytes, ignoreFailures, join, reset } from '../peers/connect-ends.ts'
+import { ANSWERS, HEADER_CHARS } from '../peers/stream-router.ts'
 import { CHECK_MS, type ForwardContext, refusalToUse, WANTED_MS } from './forward-rules.ts'
 import { type LocalListener, listenOnPort, listenOnSocket } from './local-listener.ts'
-import { ANSWERS, ID_CHARS, METHODS, openAnswer } from './messages.ts'
+import { CLOSE_FORWARD, OPEN_FORWARD } from './messages.ts'
 
 const TIMEOUT_MS = 10_000
 
@@ -35,7 +28,7 @@ interface OpenForwardInit extends ForwardContext {
 }
 
 export class OpenForward {
-  readonly id = randomBytes(ID_CHARS / 2).toString('hex')
+  readonly id = randomBytes(HEADER_CHARS / 2).toString('hex')
   private readonly init: OpenForwardInit
   private readonly sockets = new Set<Socket>()
   private readonly end = Promise.withResolvers<void>()
@@ -106,7 +99,7 @@ export class OpenForward {
     const { knownTo: peer, id } = this
     if (peer === undefined) return
     // A node that does not hear it forgets the forward when the connection ends.
-    this.init.rpc.request(peer, METHODS.close, encode({ id }), TIMEOUT_MS).catch(() => undefined)
+    this.init.rpc.request(peer, CLOSE_FORWARD, { id }, TIMEOUT_MS).catch(() => undefined)
   }
 
   private check(): void {
@@ -134,10 +127,8 @@ export class OpenForward {
     if (refusal !== undefined) throw refusal
     if (!transport.canReach(peer)) throw new CodedError('net.peer_unreachable', { peer: nameOf(peer) })
     if (isTooOld(peer)) throw new CodedError('forward.too_old', { node: nameOf(peer) })
-    const body = encode({ id: this.id, port: request.port })
-    const answer = await rpc.request(peer, METHODS.open, body, TIMEOUT_MS)
+    const { listens } = await rpc.request(peer, OPEN_FORWARD, { id: this.id, port: request.port }, TIMEOUT_MS)
     this.knownTo = peer
-    const { listens } = decode(openAnswer, answer, 'answer about a forward')
     return listens === false ? 'nothing_listens' : undefined
   }
 

@@ -2,32 +2,22 @@
  * Forwards that other nodes have opened to ports of this machine. A forward ends with the connection between the two
  * nodes, and the other one opens it again when it needs it.
  */
+
 import type { Duplex } from 'node:stream'
-import { CodedError, decode, encode, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
-import type { Guard } from '../roles/rights.ts'
+import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
+import { reset } from '../peers/connect-ends.ts'
+import { ANSWERS, connectStream, refuseStream } from '../peers/stream-router.ts'
 import type { StopTimer } from '../transport/ports.ts'
-import { connectToLoopback, firstBytes, ignoreFailures, join, reset } from './connect-ends.ts'
 import { CHECK_MS, type ForwardContext, refusalToServe, WANTED_MS } from './forward-rules.ts'
 import { listeningPorts } from './listening-ports.ts'
-import {
-  ANSWERS,
-  closeRequest,
-  FILES_TUNNEL,
-  ID_CHARS,
-  METHODS,
-  MODELS_STREAM,
-  openRequest,
-} from './messages.ts'
+import { CLOSE_FORWARD, FORWARD_CLOSED, FORWARD_STREAM, OPEN_FORWARD } from './messages.ts'
 
 const CLOSED_TIMEOUT_MS = 5000
 
 export interface ServedInit extends ForwardContext {
   /** Ports on which this node itself listens. */
   readonly ownPorts: () => ReadonlySet<number>
-  /** The port of the files process, while it has one. */
-  readonly filesPort: () => number | undefined
-  readonly serveModels: (from: PeerId, stream: Duplex) => void
-  readonly rights: Guard
+
   /** Whether the machine may use ports here at any time. Others may while a task of theirs runs here. */
   readonly isAdmin: (peer: PeerId) => boolean
   readonly hasTaskHere: (peer: PeerId) => boolean
@@ -48,13 +38,13 @@ export class ServedForwards {
   constructor(init: ServedInit) {
     this.init = init
     const { rpc, streams, transport } = init
-    rpc.handle(METHODS.open, (from, body) => this.onOpen(from, body))
-    rpc.handle(METHODS.close, async (from, body) => {
-      const forward = this.open.get(keyOf(from, decode(closeRequest, body, 'end of a forward').id))
+    rpc.handle(OPEN_FORWARD, ({ id, port }, from) => this.onOpen(from, id, port))
+    rpc.handle(CLOSE_FORWARD, ({ id }, from) => {
+      const forward = this.open.get(keyOf(from, id))
       if (forward !== undefined) this.close(forward)
-      return encode({})
+      return {}
     })
-    streams.onStream((from, stream) => void this.serve(from, stream))
+    streams.handle(FORWARD_STREAM, (from, stream, id) => this.serve(from, stream, id))
     transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected')
         for (const one of [...this.open.values()]) if (one.peer === peer) this.close(one)
@@ -65,8 +55,7 @@ export class ServedForwards {
     for (const forward of [...this.open.values()]) this.close(forward)
   }
 
-  private async onOpen(from: PeerId, body: Uint8Array): Promise<Uint8Array> {
-    const { id, port } = decode(openRequest, body, 'request for a forward')
+  private async onOpen(from: PeerId, id: string, port: number): Promise<{ listens?: boolean }> {
     const refusal = this.refusalOf(from, false) ?? this.refusalOfPort(port)
     if (refusal !== undefined) throw refusal
     const key = keyOf(from, id)
@@ -83,7 +72,7 @@ export class ServedForwards {
       this.record('link:forward_served', from, port)
     }
     const listens = (await listeningPorts())?.has(port)
-    return encode(listens === undefined ? {} : { listens })
+    return listens === undefined ? {} : { listens }
   }
 
   private refusalOf(user: PeerId, isOpen: boolean): CodedError | undefined {
@@ -108,9 +97,9 @@ export class ServedForwards {
     if (refusal === undefined) return void this.init.transport.want(forward.peer, WANTED_MS)
     this.close(forward, refusal)
     const { code, message, hint } = refusal.toShape()
-    const request = encode({ id: forward.id, error: { code, message, hint } })
+    const request = { id: forward.id, error: { code, message, hint } }
     // Without an answer, the other node hears the reason when it opens the next connection.
-    this.init.rpc.request(forward.peer, METHODS.closed, request, CLOSED_TIMEOUT_MS).catch(() => undefined)
+    this.init.rpc.request(forward.peer, FORWARD_CLOSED, request, CLOSED_TIMEOUT_MS).catch(() => undefined)
   }
 
   private close(forward: Served, refusal?: CodedError): void {
@@ -120,31 +109,17 @@ export class ServedForwards {
     this.record('link:forward_closed', forward.peer, forward.port, refusal?.code)
   }
 
-  private async serve(from: PeerId, stream: Duplex): Promise<void> {
-    const id = (await firstBytes(stream, ID_CHARS))?.toString('latin1')
-    const use = id === FILES_TUNNEL ? 'files' : id === MODELS_STREAM ? 'models' : 'forward'
-    // The node asks again for its forward, and then hears why it has none.
-    if (this.init.rights.refusal(from, 'stream', use) !== undefined)
-      return answer(stream, ANSWERS.unknownForward)
-    if (id === MODELS_STREAM) return this.init.serveModels(from, stream)
-    if (id === FILES_TUNNEL) return this.connect(stream, this.init.filesPort())
-    const forward = id === undefined ? undefined : this.open.get(keyOf(from, id))
+  private async serve(from: PeerId, stream: Duplex, id: string): Promise<void> {
+    const forward = this.open.get(keyOf(from, id))
     // The node may have opened this port for itself since. The other one asks again, and hears that.
     if (forward === undefined || this.refusalOfPort(forward.port) !== undefined)
-      return answer(stream, ANSWERS.unknownForward)
+      return refuseStream(stream, ANSWERS.unknown)
     const { connections, port } = forward
-    if (connections.size >= LIMITS.forwardConnectionsMax) return answer(stream, ANSWERS.tooMany)
+    if (connections.size >= LIMITS.forwardConnectionsMax) return refuseStream(stream, ANSWERS.tooMany)
     // The stream counts while the program is being connected to, so that its reset ends both.
     connections.add(stream)
     stream.once('close', () => connections.delete(stream))
-    await this.connect(stream, port)
-  }
-
-  private async connect(stream: Duplex, port: number | undefined): Promise<void> {
-    const socket = port === undefined ? undefined : await connectToLoopback(port)
-    if (socket === undefined) return answer(stream, ANSWERS.nothingListens)
-    stream.write(Buffer.of(ANSWERS.connected))
-    join(stream, socket)
+    await connectStream(stream, port)
   }
 
   private record(
@@ -156,12 +131,6 @@ export class ServedForwards {
     const node = this.init.nameOf(peer) as NodeId
     this.init.events.record({ kind: 'link', type, node, reason, detail: { port, at: 'worker' } })
   }
-}
-
-/** Refuses a connection. The other side closes the stream when it has read the answer. */
-function answer(stream: Duplex, code: number): void {
-  ignoreFailures(stream).resume()
-  if (!stream.destroyed) stream.end(Buffer.of(code))
 }
 
 const keyOf = (peer: PeerId, id: string): string => `${peer} ${id}`

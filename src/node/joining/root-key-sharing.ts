@@ -7,13 +7,12 @@
  * When each machine admits others with its own key, every holder deletes the root key. Only invites of the former kind delay
  * this, because they pin it.
  */
+
 import { z } from 'zod'
 import type { AuthorityStateMachine } from '../../authority/index.ts'
 import {
   bytesSchema,
   CodedError,
-  decode,
-  encode,
   type Feature,
   type Logger,
   type PeerId,
@@ -22,16 +21,20 @@ import {
 import type { RaftCore } from '../../raft/index.ts'
 import { type Identity, RootKeyRequest, type SigningKey, sealRootKey } from '../identity/index.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import { peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { ADMIN } from '../roles/role-table.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 
-const METHOD = 'identity.root-key'
 /** What this does is rare, and nothing waits for it. */
 const LOOK_MS = 2000
 const TIMEOUT_MS = 5000
 
-const requestSchema = z.object({ recipient: bytesSchema })
-const answerSchema = z.object({ sender: bytesSchema, box: bytesSchema })
+const ROOT_KEY = peerRequest('identity.root-key', {
+  roles: ADMIN,
+  input: z.object({ recipient: bytesSchema }),
+  output: z.object({ sender: bytesSchema, box: bytesSchema }),
+})
 
 interface RootKeySharingInit {
   readonly identity: Identity
@@ -63,9 +66,7 @@ export class RootKeySharing {
     this.init = init
     this.mesh = mesh
     this.held = init.identity.rootKey
-    mesh.rpc.handle(METHOD, async (from, body) =>
-      this.give(from, decode(requestSchema, body, 'root key request')),
-    )
+    mesh.rpc.handle(ROOT_KEY, ({ recipient }, from) => this.give(from, recipient))
   }
 
   /** The root key, at a node that has it. */
@@ -119,7 +120,7 @@ export class RootKeySharing {
     }
   }
 
-  private give(from: PeerId, { recipient }: z.output<typeof requestSchema>): Uint8Array {
+  private give(from: PeerId, recipient: Uint8Array): ReturnType<typeof sealRootKey> {
     const { logger } = this.init
     if (this.held === undefined || this.isOver) throw new CodedError('enrol.no_root_key')
     const { configuration, configurationIndex, commitIndex } = this.mesh.core.status
@@ -130,7 +131,7 @@ export class RootKeySharing {
     }
     logger.info({ peer: from }, 'the root key was sent to a voter')
     this.receivers.add(from)
-    return encode(sealRootKey(this.held, recipient))
+    return sealRootKey(this.held, recipient)
   }
 
   private async ask(): Promise<void> {
@@ -141,13 +142,9 @@ export class RootKeySharing {
     // A machine that has just given up the only vote still has the key.
     for (const peer of new Set([...voters, ...learners].filter((one) => transport.isConnected(one)))) {
       const request = new RootKeyRequest()
-      const body = encode({ recipient: request.publicKey })
+      const body = { recipient: request.publicKey }
       try {
-        const answer = decode(
-          answerSchema,
-          await rpc.request(peer, METHOD, body, TIMEOUT_MS),
-          'sealed root key',
-        )
+        const answer = await rpc.request(peer, ROOT_KEY, body, TIMEOUT_MS)
         const rootKey = request.open(answer, identity.rootPublicKey, peer)
         await keepRootKey(rootKey)
         this.held = rootKey

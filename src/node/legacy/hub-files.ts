@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { z } from 'zod'
 import { CodedError, type UnixMs, unixMs } from '../../base/index.ts'
 import { rememberedToken } from '../../http/index.ts'
-import type { HubItem } from '../control/views/hub-item.ts'
-import { hubItemSchema } from '../control/views/hub-item.ts'
+import type { HubItem } from '../../features/legacy/spec.ts'
+import { hubItemSchema } from '../../features/legacy/spec.ts'
 import { readTextFile } from '../text-files/index.ts'
 
 /** The hub itself took a larger file for an empty one. */

@@ -5,7 +5,7 @@
 
 import { CodedError, type ErrorCode, LIMITS, type ScopeKey, toCodedError } from '../../base/index.ts'
 import type { LegacyNodeRecord } from '../../http/index.ts'
-import type { HubImportRequest, HubItem, HubOutcome } from '../control/views/hub-item.ts'
+import type { HubImportRequest, HubItem, HubOutcome } from '../../features/legacy/spec.ts'
 import { LegacyAuthority, type LegacyAuthorityInit } from './legacy-authority.ts'
 import { letterOf } from './legacy-letters.ts'
 import { LegacyRegistry } from './legacy-registry.ts'

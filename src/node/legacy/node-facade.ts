@@ -18,6 +18,7 @@ import { servesOtherAccounts } from '../data-dir/own-account.ts'
 import { accountOf } from '../forward/listening-ports.ts'
 import type { RosterBook } from '../members/roster-book.ts'
 import type { Rights } from '../roles/rights.ts'
+import { ROLE_TABLE } from '../roles/role-table.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import type { LegacyNodeParts } from './legacy-authority.ts'
 import { createLegacyMesh } from './legacy-mesh.ts'
@@ -61,7 +62,7 @@ export function createNodeFacade(init: NodeFacadeInit): Facade {
     ownAddresses: reachableAddresses,
     isOwnAccount: servesOtherAccounts(config, init.stores.meta) ? undefined : isOwnAccount,
     metrics: { ...credentials, mesh, handler: metrics },
-    refusal: (route) => node.rights.refusalHere('route', route) ?? switchedOff(init, route),
+    refusal: (route) => node.rights.refusalHere(ROLE_TABLE.route[route]) ?? switchedOff(init, route),
     onRequest: (route, address) => {
       if (OF_CLIENTS.has(route)) init.clients.heard(address)
     },
@@ -96,7 +97,7 @@ function switchedOff({ switches }: NodeFacadeInit, route: RouteName): CodedError
 export function startLegacyWork(parts: LegacyWorkParts, rights: Rights): () => Promise<void> {
   const { workCommand } = parts.config.facade
   if (workCommand === undefined) return async () => undefined
-  const refusal = rights.refusalHere('command', 'mail.claim')
+  const refusal = rights.refusalHere(ROLE_TABLE.command['mail.claim'])
   if (refusal !== undefined) {
     parts.logger.warn({ err: refusal }, 'this node runs no tasks of older programs')
     return async () => undefined

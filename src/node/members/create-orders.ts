@@ -1,7 +1,7 @@
 import type { MetaStore } from '../../store/index.ts'
 import type { Identity } from '../identity/index.ts'
 import { orderKeysOf } from '../identity/index.ts'
-import type { Rpc } from '../transport/rpc.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { LegacySubjects } from './legacy-subjects.ts'
 import type { OrderKeys } from './order-judge.ts'
 import type { OrdersDriverInit } from './orders-driver.ts'

@@ -6,10 +6,10 @@
  * so an order may arrive before the credential of the node that it is about. Such an order is left out, and asked for
  * again when the roster has grown. Whether an expelled issuer still counts is decided in the order book.
  */
+
 import { CodedError, LIMITS, type PeerId, type ScopeId } from '../../base/index.ts'
 import { type Order, type OrderStatement, readOrder, type SignedOrder } from '../../membership/index.ts'
-import { isAllowed } from '../roles/rights.ts'
-import type { NameOf } from '../roles/role-table.ts'
+import { ROLE_TABLE, type Roles } from '../roles/role-table.ts'
 import type { LegacySubjects } from './legacy-subjects.ts'
 import type { RosterBook } from './roster-book.ts'
 
@@ -48,18 +48,18 @@ export function judgeOrder(order: Order, { scopeId, roster, legacy, keys }: Orde
   const isSubject = legacy.isThere(says.subject) ?? roster.isKnown(says.subject)
   const role = roster.roleOf(says.issuer)
   if (role === undefined || !isSubject) return { type: 'strangers' }
-  if (!isAllowed(role, 'order', rowOfOrder(says))) return refused('not_admin')
+  if (!rolesForOrder(says).includes(role)) return refused('not_admin')
   if (!keys.verify(says.issuer, signed.statement, signed.signature)) return refused('forged')
   return { type: 'valid', order }
 }
 
-/** The row of the order in the table of roles. */
-export const rowOfOrder = ({
+export function rolesForOrder({
   field,
   issuer,
   subject,
-}: Pick<OrderStatement, 'field' | 'issuer' | 'subject'>): NameOf<'order'> =>
-  issuer === subject ? `own ${field}` : field
+}: Pick<OrderStatement, 'field' | 'issuer' | 'subject'>): Roles {
+  return ROLE_TABLE.order[issuer === subject ? (`own ${field}` as const) : field]
+}
 
 /** `undefined` when the order cannot be read: it is damaged, or a version with other kinds of orders wrote it. */
 export function tryRead(signed: SignedOrder): Order | undefined {

@@ -35,14 +35,14 @@ import {
   type Standing,
 } from '../../membership/index.ts'
 import type { EventSink } from '../events/node-events.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Guard } from '../roles/rights.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import type { WallClocks } from '../transport/wall-clocks.ts'
 import type { LegacySubjects } from './legacy-subjects.ts'
 import { checkTimes, type NewOrder } from './new-order.ts'
 import { refuseBarredHolder } from './order-bars.ts'
-import { judgeOrder, type Objection, type OrderJudgeInit, rowOfOrder, tryRead } from './order-judge.ts'
+import { judgeOrder, type Objection, type OrderJudgeInit, rolesForOrder, tryRead } from './order-judge.ts'
 import { OrdersExchange } from './orders-exchange.ts'
 import type { RosterBook } from './roster-book.ts'
 
@@ -238,7 +238,7 @@ export class OrdersDriver {
   ): Promise<{ order: Order; told: Promise<void> }> {
     const { transport, rights, clock, scopeId, keys } = this.init
     const issuer = transport.self
-    const refusal = rights.refusalHere('order', rowOfOrder({ ...wanted, issuer }))
+    const refusal = rights.refusalHere(rolesForOrder({ ...wanted, issuer }))
     if (refusal !== undefined) throw refusal
     const now = clock.wall()
     checkTimes(wanted, now)

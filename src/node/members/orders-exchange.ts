@@ -10,8 +10,9 @@
  *       │── fetch {own rows} ─────────────────▶│   only if the rows promise news
  *       │◀───────────────── {orders, more} ────│
  */
+
 import { z } from 'zod'
-import { bytesSchema, decode, encode, LIMITS, type Logger, type PeerId, peerId } from '../../base/index.ts'
+import { bytesSchema, LIMITS, type Logger, type PeerId, peerId } from '../../base/index.ts'
 import {
   isOrderField,
   ORDER_ID_BYTES,
@@ -20,10 +21,11 @@ import {
   type SignedOrder,
   signedOrderSchema,
 } from '../../membership/index.ts'
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { ALL } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
-import type { Rpc, RpcMethod } from '../transport/rpc.ts'
 
-const METHODS = { compare: 'orders.compare', fetch: 'orders.fetch', tell: 'orders.tell' } as const
 const TIMEOUT_MS = 5000
 
 const digest = bytesSchema.refine((bytes) => bytes.length === ORDER_ID_BYTES)
@@ -45,17 +47,24 @@ const rows = z
   .transform((list) => list.flat())
 const orders = z.array(signedOrderSchema).max(LIMITS.ordersPerMessageMax)
 
-const compareRequest = z.object({ digest })
-/** Without rows: the digests are equal. */
-const compareAnswer = z.object({ rows: rows.optional() })
-const fetchRequest = z.object({ rows })
-/** `more`: the asked node has further orders that the asking one lacks. */
-const fetchAnswer = z.object({ orders, more: z.boolean() })
-/**
- * `fresh`: the issuer is sending a new order. Otherwise the order is known to one side of a comparison and new to the
- * other.
- */
-const tellRequest = z.object({ orders, fresh: z.boolean() })
+const COMPARE = peerRequest('orders.compare', {
+  roles: ALL,
+  input: z.object({ digest }),
+  // Without rows, the digests are equal.
+  output: z.object({ rows: rows.optional() }),
+})
+const FETCH = peerRequest('orders.fetch', {
+  roles: ALL,
+  input: z.object({ rows }),
+  // `more`: the asked node has further orders that the asking one lacks.
+  output: z.object({ orders, more: z.boolean() }),
+})
+/** `fresh`: the issuer is sending a new order. Otherwise the order is known to one side of a comparison and new to the other. */
+const TELL = peerRequest('orders.tell', {
+  roles: ALL,
+  input: z.object({ orders, fresh: z.boolean() }),
+  output: EMPTY,
+})
 
 interface OrdersExchangeInit {
   readonly rpc: Rpc
@@ -73,21 +82,15 @@ export class OrdersExchange {
   constructor(init: OrdersExchangeInit) {
     const { rpc, transport, book, take } = init
     this.init = init
-    rpc.handle(METHODS.compare, async (_from, body) => {
-      const theirs = decode(compareRequest, body, 'comparison of orders').digest
-      const isEqual = Buffer.compare(theirs, book.digest()) === 0
-      return encode(isEqual ? {} : { rows: packed(book.rows()) })
-    })
-    rpc.handle(METHODS.fetch, async (_from, body) => {
-      const lacking = book.lackedBy(decode(fetchRequest, body, 'request for orders').rows)
+    rpc.handle(COMPARE, (theirs) =>
+      Buffer.compare(theirs.digest, book.digest()) === 0 ? {} : { rows: packed(book.rows()) },
+    )
+    rpc.handle(FETCH, (theirs) => {
+      const lacking = book.lackedBy(theirs.rows)
       const part = lacking.slice(0, LIMITS.ordersPerMessageMax).map(({ signed }) => signed)
-      return encode({ orders: part, more: lacking.length > part.length })
+      return { orders: part, more: lacking.length > part.length }
     })
-    rpc.handle(METHODS.tell, async (from, body) => {
-      const told = decode(tellRequest, body, 'orders')
-      take(from, told.orders, told.fresh ? 'fresh' : 'exchanged')
-      return new Uint8Array()
-    })
+    rpc.handle(TELL, (told, from) => void take(from, told.orders, told.fresh ? 'fresh' : 'exchanged'))
     transport.onPeer(({ type, peer }) => {
       if (type === 'connected') void this.meet(peer)
     })
@@ -122,32 +125,23 @@ export class OrdersExchange {
   }
 
   private async reconcile(peer: PeerId): Promise<void> {
-    const { book, take } = this.init
-    const { rows: theirs } = await this.ask(peer, METHODS.compare, { digest: book.digest() }, compareAnswer)
+    const { rpc, book, take } = this.init
+    const { rows: theirs } = await rpc.request(peer, COMPARE, { digest: book.digest() }, TIMEOUT_MS)
     if (theirs === undefined) return
     const lacking = book.lackedBy(theirs).map(({ signed }) => signed)
     for (let at = 0; at < lacking.length; at += LIMITS.ordersPerMessageMax)
       await this.send(peer, lacking.slice(at, at + LIMITS.ordersPerMessageMax), false)
     for (let more = book.lacksSomeOf(theirs); more; ) {
-      const answer = await this.ask(peer, METHODS.fetch, { rows: packed(book.rows()) }, fetchAnswer)
+      const answer = await rpc.request(peer, FETCH, { rows: packed(book.rows()) }, TIMEOUT_MS)
       // If all were refused here, the same orders would come again for ever.
       more = take(peer, answer.orders, 'exchanged') > 0 && answer.more
     }
   }
 
   private async send(peer: PeerId, some: readonly SignedOrder[], fresh: boolean): Promise<void> {
-    await this.init.rpc.request(peer, METHODS.tell, encode({ orders: some, fresh }), TIMEOUT_MS)
-  }
-
-  private async ask<Schema extends z.ZodType>(
-    peer: PeerId,
-    method: RpcMethod,
-    body: unknown,
-    schema: Schema,
-  ): Promise<z.output<Schema>> {
-    return decode(schema, await this.init.rpc.request(peer, method, encode(body), TIMEOUT_MS), method)
+    await this.init.rpc.request(peer, TELL, { orders: some, fresh }, TIMEOUT_MS)
   }
 }
 
-const packed = (list: readonly OrderRow[]): readonly (readonly unknown[])[] =>
+const packed = (list: readonly OrderRow[]): readonly z.input<typeof row>[] =>
   list.map(({ subject, field, wallMs, counter, id }) => [subject, field, wallMs, counter, id])

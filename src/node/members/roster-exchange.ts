@@ -4,11 +4,14 @@
  * machines from any peer that it knows. A node passes on only machines that its own replicated state has, or that it got
  * when it joined, so that a machine without a place there becomes known to nobody else (ADR 0047).
  */
+
 import { z } from 'zod'
 import { type RosterEntry, rosterEntrySchema } from '../../authority/index.ts'
-import { decode, encode, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
+import { LIMITS, type Logger, type PeerId } from '../../base/index.ts'
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { ADMIN, ALL } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import type { RosterBook } from './roster-book.ts'
 
 const TIMEOUT_MS = 5000
@@ -32,14 +35,13 @@ const entriesSchema = z.object({
   more: z.boolean(),
 })
 
-/** The entries that `peer` has and the request lacks. @throws CodedError as `Rpc.request` */
-export async function askForRoster(
-  rpc: Rpc,
-  peer: PeerId,
-  request: z.input<typeof requestSchema>,
-): Promise<z.output<typeof entriesSchema>> {
-  return decode(entriesSchema, await rpc.request(peer, 'roster.list', encode(request), TIMEOUT_MS), 'roster')
-}
+/** Answered with the entries that the asked node has and the request lacks. */
+export const LIST_ROSTER = peerRequest('roster.list', {
+  roles: ALL,
+  input: requestSchema,
+  output: entriesSchema,
+})
+const TELL_ROSTER = peerRequest('roster.tell', { roles: ADMIN, input: entriesSchema, output: EMPTY })
 
 export class RosterExchange {
   private readonly rpc: Rpc
@@ -52,20 +54,16 @@ export class RosterExchange {
     this.transport = init.transport
     this.book = init.book
     this.logger = init.logger
-    init.rpc.handle('roster.list', async (_from, body) => {
-      const { known, nodeIds, withTold } = decode(requestSchema, body, 'roster request')
+    init.rpc.handle(LIST_ROSTER, ({ known, nodeIds, withTold }) => {
       const nodeIdOf = new Map(known.map((peer, at) => [peer, nodeIds?.[at]]))
       const isKnown = ({ peer }: RosterEntry): boolean => nodeIdOf.has(peer)
       const isRenamed = ({ peer, nodeId }: RosterEntry): boolean => (nodeIdOf.get(peer) ?? nodeId) !== nodeId
       const all = this.book.list().filter(({ peer }) => withTold || this.book.isConfirmed(peer))
       // A machine that gave its node id up comes before the machine that has the id today.
       const missing = [...all.filter(isRenamed), ...all.filter((entry) => !isKnown(entry))]
-      return encode({ entries: missing.slice(0, ENTRIES_MAX), more: missing.length > ENTRIES_MAX })
+      return { entries: missing.slice(0, ENTRIES_MAX), more: missing.length > ENTRIES_MAX }
     })
-    init.rpc.handle('roster.tell', async (from, body) => {
-      this.book.add(decode(entriesSchema, body, 'roster entries').entries, from)
-      return new Uint8Array()
-    })
+    init.rpc.handle(TELL_ROSTER, ({ entries }, from) => void this.book.add(entries, from))
     init.transport.onPeer(({ type, peer }) => {
       if (type === 'connected') void this.pull(peer)
     })
@@ -80,10 +78,8 @@ export class RosterExchange {
     try {
       for (let more = true; more; ) {
         const list = this.book.list()
-        const answer = await askForRoster(this.rpc, peer, {
-          known: list.map(({ peer }) => peer),
-          nodeIds: list.map(({ nodeId }) => nodeId),
-        })
+        const request = { known: list.map(({ peer }) => peer), nodeIds: list.map(({ nodeId }) => nodeId) }
+        const answer = await this.rpc.request(peer, LIST_ROSTER, request, TIMEOUT_MS)
         this.book.add(answer.entries, peer)
         more = answer.more && this.book.list().length > list.length
       }
@@ -94,10 +90,10 @@ export class RosterExchange {
 
   private tell(added: readonly RosterEntry[]): void {
     if (added.length === 0) return
-    const body = encode({ entries: added.slice(0, ENTRIES_MAX), more: false })
+    const body = { entries: added.slice(0, ENTRIES_MAX), more: false }
     for (const peer of this.transport.connectedPeers()) {
       // A peer that misses the message asks for the entries at its next connection.
-      this.rpc.request(peer, 'roster.tell', body, TIMEOUT_MS).catch((error: unknown) => {
+      this.rpc.request(peer, TELL_ROSTER, body, TIMEOUT_MS).catch((error: unknown) => {
         this.logger.debug({ peer, err: error }, 'roster news not delivered')
       })
     }

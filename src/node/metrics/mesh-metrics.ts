@@ -2,18 +2,21 @@
  * The figures for `/metrics`. Each scrape makes them from what the node knows at that moment. The figures of another
  * node come from that node, so a machine that is away has none, and Prometheus sees that it is away.
  */
+
 import { hostname } from 'node:os'
 import { z } from 'zod'
-import { CodedError, decode, encode, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
+import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
 import { nameAmong } from '../../base/values/index.ts'
 import type { MetricsHandler } from '../../http/index.ts'
 import type { MemberView, Standing } from '../../membership/index.ts'
 import type { MetricsConfig } from '../config/index.ts'
 import type { BannerView } from '../control/views/node-view.ts'
 import type { Gpus } from '../devices/gpus.ts'
+import { NO_FIELDS, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Rights } from '../roles/rights.ts'
+import { ADMIN } from '../roles/role-table.ts'
 import { noSuchNode } from '../submitter/placing.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import { dcgmFamilies } from './dcgm-series.ts'
 import { gpuFamilies } from './gpu-series.ts'
 import { type MeshFigures, meshFamilies, nodeInfo } from './mesh-series.ts'
@@ -21,9 +24,11 @@ import { problemFamilies } from './problem-series.ts'
 import { type RuleFigures, ruleFamilies } from './rule-series.ts'
 import { textOf } from './text-format.ts'
 
-const METHOD = 'metrics.read'
-const nothingSchema = z.object({})
-const answerSchema = z.object({ text: z.string().max(LIMITS.metricsCharsMax) })
+const READ_METRICS = peerRequest('metrics.read', {
+  roles: ADMIN,
+  input: NO_FIELDS,
+  output: z.object({ text: z.string().max(LIMITS.metricsCharsMax) }),
+})
 
 interface MeshMetricsInit {
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId }
@@ -47,10 +52,7 @@ export class MeshMetrics implements MetricsHandler {
 
   constructor(init: MeshMetricsInit) {
     this.init = init
-    init.rpc.handle(METHOD, async (_from, body) => {
-      decode(nothingSchema, body, 'question for the figures of a node')
-      return encode({ text: await this.own() })
-    })
+    init.rpc.handle(READ_METRICS, async () => ({ text: await this.own() }))
   }
 
   /**
@@ -67,14 +69,13 @@ export class MeshMetrics implements MetricsHandler {
     if (member === undefined) throw noSuchNode(name, names)
     if (member.self) return this.own()
     if (isTooOld(member.peer)) return olderNode(member)
-    const answer = await rpc.request(member.peer, METHOD, encode({}), LIMITS.metricsReadMsMax)
-    return decode(answerSchema, answer, `figures of ${member.nodeId}`).text
+    return (await rpc.request(member.peer, READ_METRICS, {}, LIMITS.metricsReadMsMax)).text
   }
 
   /** Machines that belong to the mesh, those that are away included. A machine that may not ask others names itself. */
   targets(): readonly string[] {
     const { self, rights, members, standing } = this.init
-    if (rights.refusalHere('request', METHOD) !== undefined) return [self.nodeId]
+    if (rights.refusalHere(READ_METRICS.roles) !== undefined) return [self.nodeId]
     const isExpected = ({ self: isSelf, status, peer }: MemberView): boolean =>
       isSelf || (status !== 'left' && status !== 'unseen' && !standing(peer).isRetired)
     return members()

@@ -1,5 +1,5 @@
 /** What the rules of this node and their channels have done. */
-import type { ReactionsView } from '../control/views/reaction-view.ts'
+import type { ReactionsView } from '../../features/reactions/spec.ts'
 import type { Family, Sample } from './text-format.ts'
 
 export type RuleFigures = Pick<ReactionsView, 'rules' | 'channels' | 'mutedUntilUnixMs'>

@@ -8,7 +8,7 @@
 import type { Duplex } from 'node:stream'
 import { CodedError, KiB } from '../../base/index.ts'
 import { drained } from '../../models/index.ts'
-import { ignoreFailures } from '../forward/connect-ends.ts'
+import { ignoreFailures } from '../peers/connect-ends.ts'
 
 const KINDS = ['call', 'head', 'data', 'end', 'error', 'alive'] as const
 type FrameKind = (typeof KINDS)[number]

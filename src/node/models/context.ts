@@ -2,7 +2,7 @@ import type { Logger, NodeId, PeerId } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
 import type { Candidate } from '../../placement/index.ts'
 import type { NodeConfig } from '../config/index.ts'
-import type { NodeControl } from '../control/node-control.ts'
+import type { CoreClient } from '../control/core-calls.ts'
 import type { Gpus } from '../devices/gpus.ts'
 import type { ForwardContext } from '../forward/forward-rules.ts'
 import type { Rights } from '../roles/rights.ts'
@@ -23,7 +23,7 @@ export interface ModelsContext extends Omit<ForwardContext, 'remote'> {
   readonly versionAt: (peer: PeerId) => number | undefined
   /** Whether a node has the feature `model_routes`. */
   readonly knowsRoutes: (peer: PeerId) => boolean
-  readonly runTask: NodeControl['run']
+  readonly runTask: CoreClient['run']
   readonly refreshRecord: () => void
   /** Keeps the machine awake until the request has settled, and settles like it. */
   readonly awakeDuring: (request: Promise<void>) => Promise<void>

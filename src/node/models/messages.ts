@@ -1,12 +1,16 @@
 /** What nodes say to each other about models. */
+
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import { CALL_PATHS } from '../../models/index.ts'
+import { NO_FIELDS, peerRequest } from '../peers/request.ts'
+import type { StreamKind } from '../peers/stream-router.ts'
+import { GIVES } from '../roles/role-table.ts'
 
 const name = z.string().max(LIMITS.modelNameCharsMax)
 const amount = z.number().nonnegative()
 const entry = z.record(z.string(), z.json()).optional() as z.ZodOptional<
-  z.ZodType<Readonly<Record<string, unknown>>>
+  z.ZodType<Readonly<Record<string, unknown>>, Readonly<Record<string, unknown>>>
 >
 
 /** One model of one server, as its machine offers it. */
@@ -35,15 +39,25 @@ const offerSchema = z.object({
 export type Offer = Readonly<z.output<typeof offerSchema>>
 
 /** With `looks`, the node asks its servers before it answers. */
-export const listRequest = z.object({ looks: z.boolean() })
-export const listAnswer = z.object({
-  offers: z.array(offerSchema).max(LIMITS.modelsMax).readonly(),
-  /** Servers that are loading a model whose name they do not tell yet. */
-  loading: z.array(name).max(LIMITS.modelServersMax).readonly().optional(),
+export const LIST_MODELS = peerRequest('models.list', {
+  roles: GIVES,
+  input: z.object({ looks: z.boolean() }),
+  output: z.object({
+    offers: z.array(offerSchema).max(LIMITS.modelsMax).readonly(),
+    /** Servers that are loading a model whose name they do not tell yet. */
+    loading: z.array(name).max(LIMITS.modelServersMax).readonly().optional(),
+  }),
 })
 
 /** The GPUs that a waiting task would get. */
-export const clearRequest = z.object({ uuids: z.array(name).max(LIMITS.gpuDevicesMax) })
+export const CLEAR_GPUS = peerRequest('models.clear', {
+  roles: GIVES,
+  input: z.object({ uuids: z.array(name).max(LIMITS.gpuDevicesMax) }),
+  output: NO_FIELDS,
+})
+
+/** Carries requests for the models that the other node shares. */
+export const MODELS_STREAM: StreamKind = { name: 'models', roles: GIVES, header: 'populi-models-v1' }
 
 export const callFrame = z.object({
   server: name,

@@ -1,11 +1,11 @@
-/** Switches models on and off. While they are off, none of their other code is loaded. */
-import type { Duplex } from 'node:stream'
-import { CodedError, encode, type PeerId } from '../../base/index.ts'
+import { CodedError } from '../../base/index.ts'
+import type { ModelsRequest, ModelsView } from '../../features/models/spec.ts'
 import { loadModelsToken, type ModelsConfig, SETTINGS, writeSettings } from '../config/index.ts'
-import type { ModelsRequest, ModelsView } from '../control/views/models-view.ts'
+import { CORE_CALLS } from '../control/core-calls.ts'
 import { barred } from '../forward/forward-rules.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import type { ModelsContext } from './context.ts'
+import { CLEAR_GPUS, LIST_MODELS, MODELS_STREAM } from './messages.ts'
 import type { RunningModels } from './running-models.ts'
 
 const OFF: ModelsView = { enabled: false, share: false, urls: [], models: [], waiting: 0, warnings: [] }
@@ -29,18 +29,23 @@ export class Models {
   constructor(context: ModelsContext, init: ModelsInit) {
     this.context = context
     this.init = init
-    context.rpc.handle('models.clear', async (user, body) => {
+    context.rpc.handle(CLEAR_GPUS, ({ uuids }, user) => {
       const owner = context.transport.self
       const mayRunHere =
         user === owner ||
         (context.config.remote.lends && barred(context, 'models', { user, owner }, false) === undefined)
-      if (mayRunHere) this.running?.clear(body)
-      return encode({})
+      if (mayRunHere) this.running?.own.sharing.clear(uuids)
+      return {}
     })
-    context.rpc.handle(
-      'models.list',
-      async (from, body) => this.shared?.listFor(from, body) ?? encode({ offers: [] }),
-    )
+    context.rpc.handle(LIST_MODELS, async ({ looks }, from) => {
+      const own = this.shared?.own
+      if (looks) await own?.look()
+      return own === undefined ? { offers: [] } : { offers: own.offers(from), loading: own.loading }
+    })
+    context.streams.handle(MODELS_STREAM, (from, stream) => {
+      if (this.shared === undefined) stream.destroy()
+      else this.shared.served.serve(from, stream)
+    })
   }
 
   /** For the node's record. */
@@ -56,12 +61,6 @@ export class Models {
     return this.running === undefined ? [] : [...this.running.failures, ...this.running.own.lastingFaults()]
   }
 
-  /** Takes a stream on which another node sends requests. */
-  serve(from: PeerId, stream: Duplex): void {
-    if (this.shared === undefined) stream.destroy()
-    else this.shared.served.serve(from, stream)
-  }
-
   /** Follows these settings. @throws CodedError `config.invalid` */
   follow(config: ModelsConfig): Promise<void> {
     return this.inTurn(() => this.change(config))
@@ -74,7 +73,7 @@ export class Models {
     this.running = undefined
   }
 
-  /** As `NodeControl.models`. */
+  /** Answers the control call `models`. */
   async control({ model, enabled, share }: ModelsRequest): Promise<ModelsView> {
     const refusal = share === true ? this.refusalToShare() : undefined
     if (refusal !== undefined) throw refusal
@@ -104,7 +103,7 @@ export class Models {
 
   /** The roles that may lend a machine may share its models. */
   private refusalToShare(): CodedError | undefined {
-    return this.context.rights.refusalHere('control', 'POST /v1/lend')
+    return this.context.rights.refusalHere(CORE_CALLS.lend.roles)
   }
 
   private write(key: string, on: boolean): Promise<void> {

@@ -1,11 +1,11 @@
 /** Sends requests to the model servers of other machines. Streams are used again, because a new one costs a round trip. */
+
 import { CodedError, decode, encode, LIMITS, type PeerId } from '../../base/index.ts'
 import type { AnswerSink, Cancel } from '../../models/index.ts'
 import { WANTED_MS } from '../forward/forward-rules.ts'
-import { MODELS_STREAM } from '../forward/messages.ts'
 import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
 import { type ModelsContext, pause } from './context.ts'
-import { errorFrame, headFrame } from './messages.ts'
+import { errorFrame, headFrame, MODELS_STREAM } from './messages.ts'
 import type { AddressedCall } from './own-models.ts'
 
 const UNUSED_MS = 60_000
@@ -50,7 +50,7 @@ export class PeerCalls {
       await pause(scheduler, CONNECT_CHECK_MS)
     const stream = await streams.open(peer, signal).catch(() => undefined)
     if (stream === undefined || stream.destroyed) throw this.lost(peer)
-    stream.write(MODELS_STREAM)
+    stream.write(MODELS_STREAM.header)
     return new CallStream(stream)
   }
 

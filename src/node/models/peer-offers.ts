@@ -2,10 +2,11 @@
  * The models of other machines. They would not fit into a node's record, so the record has only a version, and the list is
  * fetched when it is needed and the version has changed.
  */
-import { decode, encode, type PeerId, toCodedError } from '../../base/index.ts'
+
+import { type PeerId, toCodedError } from '../../base/index.ts'
 import type { Candidate } from '../../placement/index.ts'
 import type { ModelsContext } from './context.ts'
-import { listAnswer, type Offer } from './messages.ts'
+import { LIST_MODELS, type Offer } from './messages.ts'
 
 const FETCH_MS = 2000
 /** Older counts of other machines' requests say nothing. */
@@ -84,11 +85,7 @@ export class PeerOffers {
     const { rpc, scheduler, versionAt } = this.context
     const version = versionAt(peer)
     try {
-      const { offers, loading } = decode(
-        listAnswer,
-        await rpc.request(peer, 'models.list', encode({ looks }), FETCH_MS),
-        'list of models',
-      )
+      const { offers, loading } = await rpc.request(peer, LIST_MODELS, { looks }, FETCH_MS)
       this.known.set(peer, { offers, loading, version, at: scheduler.now(), failure: undefined })
     } catch (thrown) {
       this.known.set(peer, {

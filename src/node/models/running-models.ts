@@ -1,12 +1,9 @@
-/** Everything that runs while models are switched on. */
-import { decode, encode, type PeerId } from '../../base/index.ts'
+import type { ModelsView, ModelView } from '../../features/models/spec.ts'
 import { ModelAddress, unknownModel } from '../../models/index.ts'
 import { mayAnswer } from '../../placement/index.ts'
 import type { ModelsConfig } from '../config/index.ts'
-import type { ModelsView, ModelView } from '../control/views/models-view.ts'
 import { Catalogue, type Verdict, whyNot } from './catalogue.ts'
 import type { ModelsContext } from './context.ts'
-import { clearRequest, listRequest } from './messages.ts'
 import { OwnModels } from './own-models.ts'
 import { Router } from './router.ts'
 import { ServedCalls } from './served-calls.ts'
@@ -61,17 +58,6 @@ export class RunningModels {
     this.router.stop()
     this.served.stop()
     this.own.stop()
-  }
-
-  /** Answers `models.list`. */
-  async listFor(peer: PeerId, request: Uint8Array): Promise<Uint8Array> {
-    if (decode(listRequest, request, 'request for models').looks) await this.own.look()
-    return encode({ offers: this.own.offers(peer), loading: this.own.loading })
-  }
-
-  /** Answers `models.clear`. */
-  clear(request: Uint8Array): void {
-    this.own.sharing.clear(decode(clearRequest, request, 'request for GPUs').uuids)
   }
 
   /** @throws CodedError `models.unknown` */

@@ -8,7 +8,7 @@ import type {
   MeshTaskView,
   OverviewPart,
   OverviewView,
-} from '../control/views/overview-view.ts'
+} from '../../features/overview/spec.ts'
 
 /** What is known of one machine from itself. */
 export interface Told {

@@ -8,7 +8,7 @@ import { durationText } from '../../base/values/index.ts'
 import type { GpuView } from '../control/views/gpu-view.ts'
 import type { BannerView, NodeView, StatusView } from '../control/views/node-view.ts'
 import type { OrderView } from '../control/views/order-view.ts'
-import type { ScheduleView } from '../control/views/schedule-view.ts'
+import type { ScheduleView } from '../../features/schedules/spec.ts'
 
 /** An order reaches a connected node within a second. */
 const CONFIRMED_WITHIN_MS = 10_000

@@ -7,34 +7,31 @@ import { z } from 'zod'
 import {
   type Clock,
   CodedError,
-  decode,
-  encode,
   type Feature,
   LIMITS,
   type NodeId,
   type PeerId,
-  type TaskId,
   taskId,
 } from '../../base/index.ts'
-import type { MemberView } from '../../membership/index.ts'
-import type { Audit } from '../audit/audit.ts'
-import type { FeatureGate } from '../authority/feature-gate.ts'
-import { fromJson, toJson } from '../control/json.ts'
-import type { NodeControl } from '../control/node-control.ts'
 import {
   type CancelRequest,
   type OverviewPart,
   type OverviewView,
   partSchema,
-} from '../control/views/overview-view.ts'
+} from '../../features/overview/spec.ts'
+import type { MemberView } from '../../membership/index.ts'
+import type { FeatureGate } from '../authority/feature-gate.ts'
+import type { CoreClient } from '../control/core-calls.ts'
 import { gpusOfMesh } from '../devices/gpu-views.ts'
 import type { Gpus } from '../devices/gpus.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
+import { EMPTY, json, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Rights } from '../roles/rights.ts'
+import { ADMIN, GIVES } from '../roles/role-table.ts'
 import type { PlacementQueue } from '../submitter/placement-queue.ts'
 import type { Submitter } from '../submitter/submitter.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import type { Worker } from '../worker/worker.ts'
 import { assemble, type Told } from './assemble.ts'
 import { ownPart } from './own-part.ts'
@@ -47,7 +44,6 @@ const PATIENCE_MS = 1000
 const ANSWER_MS_MAX = 10_000
 
 interface OverviewInit {
-  readonly audit?: Pick<Audit, 'record'>
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId }
@@ -71,7 +67,18 @@ interface Asked {
   told: { readonly part: OverviewPart; readonly at: number } | undefined
 }
 
-const cancelSchema = z.object({ task: z.string().max(LIMITS.idBytesMax) })
+/** A rented worker must not learn the names of tasks. */
+const READ_PART = peerRequest('overview.part', {
+  roles: GIVES,
+  input: EMPTY,
+  output: json(partSchema, LIMITS.overviewBytesMax),
+})
+const CANCEL_TASK = peerRequest('tasks.cancel', {
+  roles: ADMIN,
+  input: z.object({ task: z.string().max(LIMITS.idBytesMax) }),
+  output: EMPTY,
+  audit: ({ task }) => ({ action: 'task.cancel', subject: taskId(task) }),
+})
 
 export class MeshOverview {
   private readonly init: OverviewInit
@@ -80,18 +87,15 @@ export class MeshOverview {
   constructor(init: OverviewInit) {
     this.init = init
     const { rpc, submitter } = init.node
-    rpc.handle('overview.part', async () => Buffer.from(toJson(this.own())))
-    rpc.handle('tasks.cancel', async (from, body) => {
-      const submission = submitter.find(taskId(decode(cancelSchema, body, 'request to cancel').task))
+    rpc.handle(READ_PART, () => this.own())
+    rpc.handle(CANCEL_TASK, ({ task }) => {
+      const submission = submitter.find(taskId(task))
       if (submission.isEnded) throw new CodedError('task.ended', { taskId: submission.task.taskId })
       submission.cancel()
-      const who = `machine ${init.node.orders.nameOf(from) ?? from}`
-      init.audit?.record({ who, action: 'task.cancel', subject: submission.task.taskId })
-      return new Uint8Array()
     })
   }
 
-  async look(control: Pick<NodeControl, 'status' | 'nodes'>): Promise<OverviewView> {
+  async look(control: Pick<CoreClient, 'status' | 'nodes'>): Promise<OverviewView> {
     const { node, gpus, clock, self } = this.init
     const [status, nodes] = await Promise.all([control.status(), control.nodes(), this.ask()])
     const members = node.membership.members()
@@ -112,7 +116,7 @@ export class MeshOverview {
     if (member === undefined) throw new CodedError('task.no_such_node', { node: name })
     if (node.features.lacks(member.peer, FEATURE))
       throw new CodedError('task.elsewhere', { taskId: task, node: name })
-    await node.rpc.request(member.peer, 'tasks.cancel', encode({ task: task as TaskId }), ANSWER_MS_MAX)
+    await node.rpc.request(member.peer, CANCEL_TASK, { task }, ANSWER_MS_MAX)
   }
 
   private own(): OverviewPart {
@@ -161,9 +165,10 @@ export class MeshOverview {
     const asked: Asked = { at: clock.now(), isOpen: true, told: this.asked.get(peer)?.told }
     this.asked.set(peer, asked)
     try {
-      const body = await node.rpc.request(peer, 'overview.part', new Uint8Array(), ANSWER_MS_MAX)
-      if (body.length > LIMITS.overviewBytesMax) return
-      asked.told = { part: fromJson(partSchema, Buffer.from(body).toString(), 'overview'), at: clock.now() }
+      asked.told = {
+        part: await node.rpc.request(peer, READ_PART, undefined, ANSWER_MS_MAX),
+        at: clock.now(),
+      }
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
     } finally {
@@ -189,7 +194,7 @@ export class MeshOverview {
   private silenceOf({ peer, status }: MemberView): Told['silence'] {
     const { node } = this.init
     if ((status !== 'alive' && status !== 'suspect') || !node.canReach(peer)) return 'away'
-    if (node.rights.refusalHere('request', 'overview.part') !== undefined) return 'not_allowed'
+    if (node.rights.refusalHere(READ_PART.roles) !== undefined) return 'not_allowed'
     if (node.features.knows(peer, FEATURE)) return undefined
     // A machine that has just come has not told its version yet.
     return node.features.lacks(peer, FEATURE) ? 'older_version' : 'away'

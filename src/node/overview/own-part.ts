@@ -5,9 +5,9 @@
 import { LIMITS, type PeerId, type UnixMs } from '../../base/index.ts'
 import { canPass, type PlacementPlan } from '../../placement/index.ts'
 import { isFinal, type OfferRecord, type TaskRecord } from '../../task/index.ts'
-import { toJson } from '../control/json.ts'
+import { toJson } from '../transport/json.ts'
 import type { NodeGpusView } from '../control/views/gpu-view.ts'
-import type { GpuHour, OverviewPart } from '../control/views/overview-view.ts'
+import type { GpuHour, OverviewPart } from '../../features/overview/spec.ts'
 import { nameOfWork } from '../events/task-facts.ts'
 import { stateText } from '../submitter/explaining.ts'
 

@@ -6,7 +6,7 @@ import { hash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
 import { type Clock, CodedError, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
-import { fromJson, toJson } from '../control/json.ts'
+import { fromJson, toJson } from '../transport/json.ts'
 import { count, text } from '../control/views/fields.ts'
 import {
   type BrowserView,
@@ -14,7 +14,7 @@ import {
   PAGE_RIGHTS,
   type PageLinkRequest,
   type PageWay,
-} from '../control/views/page-view.ts'
+} from '../../features/dashboard/spec.ts'
 
 const META_KEY = 'page'
 const USUAL_PORT = 9848

@@ -2,20 +2,24 @@
  * Everything that a signed-in browser can do: look, stop a task, drain a machine, and stop lending this one. It cannot start a command or
  * invite a machine. Each call needs a right of the browser, and the same role as the command that does the same.
  */
+
 import { z } from 'zod'
 import { CodedError, LIMITS, type NodeId, type TaskId, taskId } from '../../base/index.ts'
-import { fromJson } from '../control/json.ts'
-import type { NodeControl } from '../control/node-control.ts'
+import { ARTIFACT_CALLS, readArtifact } from '../../features/artifacts/spec.ts'
+import type { BrowserView, PageCalls, PageRight } from '../../features/dashboard/spec.ts'
+import { cancelRequestSchema, OVERVIEW_CALLS } from '../../features/overview/spec.ts'
+import type { Client } from '../control/call.ts'
+import { CORE_CALLS, type CoreClient } from '../control/core-calls.ts'
 import { OutputLines } from '../control/output-lines.ts'
-import { readArtifact } from '../control/read-artifact.ts'
-import { cancelRequestSchema } from '../control/views/overview-view.ts'
-import type { BrowserView, PageCalls, PageRight } from '../control/views/page-view.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Guard } from '../roles/rights.ts'
-import type { NameOf } from '../roles/role-table.ts'
+import { fromJson } from '../transport/json.ts'
+
+export const USED_CALLS = { ...CORE_CALLS, ...OVERVIEW_CALLS, ...ARTIFACT_CALLS }
+type UsedCall = keyof typeof USED_CALLS
 
 interface Asked {
-  readonly control: NodeControl
+  readonly control: Client<typeof USED_CALLS>
   readonly rights: Guard
   readonly self: NodeId
   readonly events: EventSink
@@ -45,11 +49,11 @@ const artifactSchema = taskSchema.extend({ name: z.string() })
 const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call]['gets']> } = {
   look: async (asked) => {
     noteReturn(asked)
-    return { view: await allowed(asked, 'GET /v1/overview').overview(), may: abilitiesOf(asked) }
+    return { view: await allowed(asked, 'overview').overview(), may: abilitiesOf(asked) }
   },
   artifacts: async (asked) => {
     const id = taskId(fromJson(taskSchema, asked.body, 'request').taskId)
-    return allowed(asked, 'POST /v1/tasks/:id/artifacts').artifacts(id, { fetches: false })
+    return allowed(asked, 'artifacts').artifacts(id, { fetches: false })
   },
   artifact: async (asked) => {
     const { taskId: id, name } = fromJson(artifactSchema, asked.body, 'request')
@@ -58,29 +62,29 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   machine: async (asked) => {
     const { node } = fromJson(machineSchema, asked.body, 'request')
     const query = { kinds: MACHINE_EVENTS, node, sinceUnixMs: undefined, limit: LIMITS.pageEventsMax }
-    return { events: allowed(asked, 'POST /v1/events').events(query) }
+    return { events: await allowed(asked, 'events').events(query) }
   },
   task: async (asked) => {
     const id = taskId(fromJson(taskSchema, asked.body, 'request').taskId)
-    const control = allowed(asked, 'POST /v1/tasks/:id/logs')
+    const control = allowed(asked, 'logs')
     const detail = await control.task(id)
-    const explanation = detail.state === 'queued' ? control.explain(id) : undefined
+    const explanation = detail.state === 'queued' ? await control.explain(id) : undefined
     return { detail, explanation, output: await outputOf(control, id) }
   },
   stop: async (asked) => {
     const request = fromJson(cancelRequestSchema, asked.body, 'request')
-    if (request.node !== asked.self) await allowed(asked, 'POST /v1/cancel').cancelAt(request)
-    else await allowed(asked, 'POST /v1/tasks/:id/cancel').cancel(taskId(request.taskId))
+    if (request.node !== asked.self) await allowed(asked, 'cancelAt').cancelAt(request)
+    else await allowed(asked, 'cancel').cancel(taskId(request.taskId))
     return {}
   },
   drain: async (asked) => {
     const order = { field: 'maintenance', reason: undefined, until: undefined, drainMs: undefined } as const
-    return allowed(asked, 'POST /v1/orders').order({
+    return allowed(asked, 'order').order({
       ...order,
       ...fromJson(drainSchema, asked.body, 'request'),
     })
   },
-  'stop-lending': async (asked) => allowed(asked, 'POST /v1/lend').lend({ on: false }),
+  'stop-lending': async (asked) => allowed(asked, 'lend').lend({ on: false }),
 }
 
 /** Tasks and leases are so many that they would hide what happened to the machine itself. */
@@ -95,15 +99,15 @@ export function answerCall(name: string, asked: Asked): Promise<object> {
 }
 
 function abilitiesOf({ browser, rights }: Asked): PageCalls['look']['gets']['may'] {
-  const may = (right: PageRight, call: NameOf<'control'>): boolean =>
-    browser.may.includes(right) && rights.refusalHere('control', call) === undefined
+  const may = (right: PageRight, call: UsedCall): boolean =>
+    browser.may.includes(right) && rights.refusalHere(USED_CALLS[call].roles) === undefined
   return {
-    output: may('output', 'POST /v1/tasks/:id/logs'),
-    artifacts: may('artifacts', 'POST /v1/tasks/:id/artifacts'),
-    stop: may('stop', 'POST /v1/tasks/:id/cancel'),
-    stopAny: may('stop', 'POST /v1/cancel'),
-    drain: may('drain', 'POST /v1/orders'),
-    stopLending: may('drain', 'POST /v1/lend'),
+    output: may('output', 'logs'),
+    artifacts: may('artifacts', 'artifacts'),
+    stop: may('stop', 'cancel'),
+    stopAny: may('stop', 'cancelAt'),
+    drain: may('drain', 'order'),
+    stopLending: may('drain', 'lend'),
   }
 }
 
@@ -114,16 +118,17 @@ function noteReturn({ body, browser, events, self: node }: Asked): void {
   events.record({ kind: 'node', type: 'node:companion_back', node, detail, isFrequent: true })
 }
 
-function allowed({ rights, control }: Asked, call: NameOf<'control'>): NodeControl {
-  const refusal = rights.refusalHere('control', call)
+function allowed({ rights, control }: Asked, call: UsedCall): Asked['control'] {
+  const refusal = rights.refusalHere(USED_CALLS[call].roles)
   if (refusal !== undefined) throw refusal
   return control
 }
 
-async function outputOf(control: NodeControl, id: TaskId): Promise<readonly string[]> {
+async function outputOf(control: CoreClient, id: TaskId): Promise<readonly string[]> {
   const output = new OutputLines()
   await control.logs(
-    { taskId: id, follow: false, tail: { bytes: LIMITS.pageOutputBytesMax } },
+    id,
+    { follow: false, tail: { bytes: LIMITS.pageOutputBytesMax } },
     async (event) => (event.type === 'output' ? output.add(event.chunk) : undefined),
     new AbortController().signal,
   )

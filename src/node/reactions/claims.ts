@@ -3,10 +3,13 @@
  * other in the order of their peer ids, and gives up at the first refusal. Each grants a claim to the first machine that asks. So one
  * machine always wins, and two win only if no machine has answered both.
  */
+
 import { z } from 'zod'
-import { type Clock, decode, encode, type PeerId } from '../../base/index.ts'
+import type { Clock, PeerId } from '../../base/index.ts'
+import { peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { GIVES } from '../roles/role-table.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import { remember } from './memory.ts'
 import { DIGEST_CHARS } from './rule.ts'
 
@@ -27,7 +30,12 @@ export type Claim = z.infer<typeof claimSchema>
 
 const grantSchema = z.object({ to: z.string(), atUnixMs: z.number() })
 export const grantsSchema = z.array(z.tuple([z.string(), grantSchema]))
-const answerSchema = z.object({ isGranted: z.boolean() })
+
+const CLAIM = peerRequest('reactions.claim', {
+  roles: GIVES,
+  input: claimSchema,
+  output: z.object({ isGranted: z.boolean() }),
+})
 
 interface ClaimsInit {
   readonly self: PeerId
@@ -49,9 +57,7 @@ export class Claims {
   constructor(init: ClaimsInit, saved: z.infer<typeof grantsSchema> = []) {
     this.init = init
     this.grants = new Map(saved)
-    init.rpc.handle('reactions.claim', async (from, body) =>
-      encode({ isGranted: this.grant(from, decode(claimSchema, body, 'claim of a rule')) }),
-    )
+    init.rpc.handle(CLAIM, (claim, from) => ({ isGranted: this.grant(from, claim) }))
   }
 
   /** This machine was away. It may learn of old events before it reaches the machine that has already told of them. */
@@ -77,10 +83,7 @@ export class Claims {
     const askUntil = scheduler.now() + RECONNECT_MS
     while (rivals().includes(peer)) {
       const answer = mayAnswer(peer)
-        ? await rpc
-            .request(peer, 'reactions.claim', encode({ key, isUnique }), ANSWER_MS_MAX)
-            .then((body) => decode(answerSchema, body, 'answer to a claim'))
-            .catch(() => undefined)
+        ? await rpc.request(peer, CLAIM, { key, isUnique }, ANSWER_MS_MAX).catch(() => undefined)
         : undefined
       if (answer !== undefined) return answer.isGranted
       const now = scheduler.now()

@@ -1,8 +1,9 @@
 /** Carries out verdicts: posts messages, speaks, starts commands and gives orders. It counts them, and records them in the audit log. */
+
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import { durationText } from '../../base/values/index.ts'
 import type { Audit } from '../audit/audit.ts'
-import type { NodeControl } from '../control/node-control.ts'
+import type { CoreClient } from '../control/core-calls.ts'
 import { CAUSED_BY_VARIABLE } from '../events/task-facts.ts'
 import type { Claim } from './claims.ts'
 import { type Message, variablesOf } from './deliver.ts'
@@ -19,7 +20,7 @@ interface DeedsInit {
   readonly logger: Logger
   readonly audit: Pick<Audit, 'record'>
   /** The calls of the node, which the audit log records under this name. */
-  readonly controlFor: (who: string) => Pick<NodeControl, 'submit' | 'order' | 'orders'>
+  readonly controlFor: (who: string) => Pick<CoreClient, 'submit' | 'order' | 'orders'>
   readonly post: (letter: Letter) => Promise<void>
   readonly deliver: (channel: Channel, message: Message) => Promise<void>
   readonly wins: (claim: Claim) => Promise<boolean>
@@ -139,12 +140,9 @@ export class Deeds {
       })
     const field = act.type === 'drain' ? 'maintenance' : 'quarantine'
     // A new order would replace the reason and the deadline of one that a person has given.
-    const isInForce = control
-      .orders()
-      .some(
-        (order) =>
-          order.node === node && order.field === field && order.on && order.untilUnixMs === undefined,
-      )
+    const isInForce = (await control.orders()).some(
+      (order) => order.node === node && order.field === field && order.on && order.untilUnixMs === undefined,
+    )
     if (isInForce) return
     const reason = orderReasonOf(causes).slice(0, LIMITS.orderReasonCharsMax)
     await control.order({ node, field, on: true, reason, until: undefined, drainMs: undefined })

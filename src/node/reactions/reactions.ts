@@ -1,4 +1,5 @@
 /** Connects the rules of a running node with its events, its timers and its disk. Without rules it only relays events to machines that have some. */
+
 import {
   type Clock,
   type CodedError,
@@ -11,12 +12,12 @@ import {
 import type { MemberView, NodeRecord } from '../../membership/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { Audit } from '../audit/audit.ts'
-import type { NodeControl } from '../control/node-control.ts'
+import type { CoreClient } from '../control/core-calls.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import { EndingScheduler } from '../transport/ending-scheduler.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import { Claims } from './claims.ts'
 import { Deeds } from './deeds.ts'
 import { deliver, type Message } from './deliver.ts'
@@ -49,7 +50,7 @@ export interface ReactionsInit {
   /** Records `node:slept` now, if the machine has just woken up. */
   readonly noticeSleep: () => void
   readonly isUnfetched: (taskId: string) => boolean
-  readonly controlFor: (who: string) => NodeControl
+  readonly controlFor: (who: string) => CoreClient
 }
 
 export class Reactions {

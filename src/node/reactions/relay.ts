@@ -2,6 +2,7 @@
  * Passes events that only this machine records to the machines whose rules want them. Their records say what they want, so a mesh
  * without rules sends nothing.
  */
+
 import { z } from 'zod'
 import {
   type Clock,
@@ -14,10 +15,11 @@ import {
   unixMs,
 } from '../../base/index.ts'
 import type { MemberView, NodeRecord } from '../../membership/index.ts'
-import { fromJson, toJson } from '../control/json.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import { EMPTY, json, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { ALL } from '../roles/role-table.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import { FAULTS, type News, newsSchema, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
 import type { Rule } from './rule.ts'
 
@@ -60,6 +62,8 @@ const FINAL_CAUSES = new Map<string | undefined, Reason | undefined>([
 ])
 
 const toldSchema = z.object({ news: newsSchema, ageMs: z.int().min(0).max(LIMITS.eventRelayMsMax) })
+
+const RELAY_EVENT = peerRequest('reactions.event', { roles: ALL, input: json(toldSchema), output: EMPTY })
 
 type Wishes = NonNullable<NodeRecord['rules']>['hear']
 
@@ -112,10 +116,7 @@ export class Relay {
 
   constructor(init: RelayInit) {
     this.init = init
-    init.rpc.handle('reactions.event', async (from, body) => {
-      this.receive(from, fromJson(toldSchema, Buffer.from(body).toString(), 'event'))
-      return new Uint8Array()
-    })
+    init.rpc.handle(RELAY_EVENT, (told, from) => this.receive(from, told))
   }
 
   /** Takes each event that this node records. */
@@ -160,12 +161,7 @@ export class Relay {
       const ageMs = Math.round(clock.now() - next.at)
       try {
         if (ageMs <= LIMITS.eventRelayMsMax)
-          await rpc.request(
-            peer,
-            'reactions.event',
-            Buffer.from(toJson({ news: next.news, ageMs })),
-            AGAIN_MS,
-          )
+          await rpc.request(peer, RELAY_EVENT, { news: next.news, ageMs }, AGAIN_MS)
       } catch {
         return void scheduler.after(AGAIN_MS, () => void this.send(peer))
       }

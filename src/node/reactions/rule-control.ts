@@ -1,25 +1,19 @@
 /** What the owner can ask of the rules: `populi reload` and `populi reactions`. */
+
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
-import {
-  CodedError,
-  decode,
-  encode,
-  LIMITS,
-  present,
-  type Role,
-  toCodedError,
-  unixMs,
-} from '../../base/index.ts'
+import { CodedError, LIMITS, present, type Role, toCodedError, unixMs } from '../../base/index.ts'
 import { choiceKind, durationText, valueFrom } from '../../base/values/index.ts'
-import { mutingChange } from '../audit/audit.ts'
+import {
+  mutingChange,
+  type ReactionsRequest,
+  type ReactionsView,
+  type ReplayRequest,
+  type ReplayView,
+} from '../../features/reactions/spec.ts'
 import { RULE_TABLES, readConfigFile, SETTINGS, type TomlFile, type WholeConfig } from '../config/index.ts'
-import type {
-  ReactionsRequest,
-  ReactionsView,
-  ReplayRequest,
-  ReplayView,
-} from '../control/views/reaction-view.ts'
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import { ADMIN } from '../roles/role-table.ts'
 import { allows } from './judge.ts'
 import type { Reactions, ReactionsInit } from './reactions.ts'
 import { readChannels } from './read-channels.ts'
@@ -29,7 +23,12 @@ import { digestOf } from './rule.ts'
 import { ruleInWords, textOf } from './wording.ts'
 
 const ANSWER_MS_MAX = 3000
-const muteSchema = z.object({ forMs: z.int().min(0).max(LIMITS.ruleSpanMsMax) })
+const MUTE = peerRequest('reactions.mute', {
+  roles: ADMIN,
+  input: z.object({ forMs: z.int().min(0).max(LIMITS.ruleSpanMsMax) }),
+  output: EMPTY,
+  audit: ({ forMs }) => mutingChange(forMs),
+})
 
 interface RuleControlInit extends ReactionsInit {
   readonly dataDir: string
@@ -51,12 +50,7 @@ export class RuleControl {
     this.reactions = reactions
     this.atStart = readConfigFile(init.dataDir)
     this.load()
-    init.rpc.handle('reactions.mute', async (from, body) => {
-      const { forMs } = decode(muteSchema, body, 'request to mute rules')
-      init.audit.record({ who: `machine ${init.book.nodeIdOf(from)}`, ...mutingChange(forMs) })
-      await reactions.mute(forMs)
-      return new Uint8Array()
-    })
+    init.rpc.handle(MUTE, ({ forMs }) => reactions.mute(forMs))
   }
 
   /** A mistake in a rule does not keep the node from starting. */
@@ -187,7 +181,7 @@ export class RuleControl {
   private async mute(forMs: number): Promise<readonly string[]> {
     await this.reactions.mute(forMs)
     const asked = this.reactions.hearers().map(({ peer, nodeId }) =>
-      this.init.rpc.request(peer, 'reactions.mute', encode({ forMs }), ANSWER_MS_MAX).then(
+      this.init.rpc.request(peer, MUTE, { forMs }, ANSWER_MS_MAX).then(
         () => [],
         (thrown: unknown) => [
           `the rules of ${nodeId} stay as they were (${toCodedError(thrown).code}); run this command there`,

@@ -2,7 +2,7 @@
 import { z } from 'zod'
 import { type Logger, toCodedError } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
-import { fromJson, toJson } from '../control/json.ts'
+import { fromJson, toJson } from '../transport/json.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { grantsSchema } from './claims.ts'
 import { judgeStateSchema } from './judge.ts'

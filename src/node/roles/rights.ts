@@ -1,21 +1,6 @@
-/** Enforces the table of roles. Every message passes here, so a check is one look into a set. */
-import { CodedError, type PeerId, ROLES, type Role } from '../../base/index.ts'
-import { type Kind, type NameOf, ROLE_TABLE } from './role-table.ts'
-
-const rowsOf = (kind: Kind): readonly (readonly [string, readonly Role[]])[] =>
-  Object.entries(ROLE_TABLE[kind])
-
-const namesFor = (kind: Kind, role: Role): ReadonlySet<string> =>
-  new Set(rowsOf(kind).flatMap(([name, roles]) => (roles.includes(role) ? [name] : [])))
-
-const KINDS = Object.keys(ROLE_TABLE) as Kind[]
-
-const ALLOWED = Object.fromEntries(
-  ROLES.map((role) => [role, Object.fromEntries(KINDS.map((kind) => [kind, namesFor(kind, role)]))]),
-) as unknown as Readonly<Record<Role, Readonly<Record<Kind, ReadonlySet<string>>>>>
-
-export const isAllowed = <Of extends Kind>(role: Role, kind: Of, name: NameOf<Of>): boolean =>
-  ALLOWED[role][kind].has(name)
+/** Checks the role of a machine against the roles that a message or call allows. */
+import { CodedError, type PeerId, type Role } from '../../base/index.ts'
+import type { Roles } from './role-table.ts'
 
 /** What the parts that receive messages need of `Rights`. */
 export type Guard = Pick<Rights, 'refusal' | 'refusalHere'>
@@ -41,20 +26,19 @@ export class Rights {
     return this.init.roleOf(this.init.self)
   }
 
-  /** Why `peer` may not do this; `undefined` when it may. */
-  refusal<Of extends Kind>(peer: PeerId, kind: Of, name: NameOf<Of>): CodedError | undefined {
+  /** The error for a peer that has none of the `allowed` roles. */
+  refusal(peer: PeerId, allowed: Roles): CodedError | undefined {
     const role = this.init.roleOf(peer)
-    if (role !== undefined && isAllowed(role, kind, name)) return undefined
-    const needed = rowsOf(kind).find(([row]) => row === name)?.[1] ?? []
+    if (role !== undefined && allowed.includes(role)) return undefined
     return new CodedError('role.not_allowed', {
       node: this.init.nameOf(peer) ?? peer,
       role: role ?? 'none',
-      needed: needed.join(' or '),
+      needed: allowed.join(' or '),
     })
   }
 
-  /** Why this machine may not do this. */
-  refusalHere<Of extends Kind>(kind: Of, name: NameOf<Of>): CodedError | undefined {
-    return this.refusal(this.init.self, kind, name)
+  /** The same for this machine. */
+  refusalHere(allowed: Roles): CodedError | undefined {
+    return this.refusal(this.init.self, allowed)
   }
 }

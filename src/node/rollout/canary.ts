@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
-import { type Canary, type CanaryWish, TASK_CHANNELS } from '../control/views/rollout-view.ts'
+import { type Canary, type CanaryWish, TASK_CHANNELS } from '../../features/rollout/spec.ts'
 
 const ALL = 100
 const USUAL_SHARES = [10, 50, ALL]

@@ -4,7 +4,7 @@ import { LIMITS, type NodeId } from '../../base/index.ts'
 import { cancelLatencyMs, type TaskChange, type TaskRecord } from '../../task/index.ts'
 import type { NodeEvent } from '../control/views/event-view.ts'
 import { list, number, optional, text } from '../control/views/fields.ts'
-import { tallySchema } from '../control/views/rollout-view.ts'
+import { tallySchema } from '../../features/rollout/spec.ts'
 
 export const figuresSchema = z.object({
   /** Tasks that were offered to another machine. One that had to come home counts as failed. */

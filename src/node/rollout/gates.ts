@@ -9,7 +9,7 @@ import {
   isReaction,
   type Verdict,
   wrongIds,
-} from '../control/views/rollout-view.ts'
+} from '../../features/rollout/spec.ts'
 import type { DrillView, TrialView } from '../control/views/switch-view.ts'
 import { cancelsOf, type Figures, offersToOthers, p95, type Tally } from './figures.ts'
 

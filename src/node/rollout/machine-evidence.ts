@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { commandLine } from '../../base/index.ts'
 import { isLoopback } from '../../base/values/index.ts'
 import type { OwnInterface } from '../../net/interfaces/index.ts'
-import { fromJson } from '../control/json.ts'
+import { fromJson } from '../transport/json.ts'
 import { DRILL_FILE, type DrillView, drillSchema } from '../control/views/switch-view.ts'
 
 /** A result that cannot be read counts as none. */

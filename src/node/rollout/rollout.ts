@@ -19,7 +19,7 @@ import {
   type RolloutRequest,
   type RolloutView,
   type StageView,
-} from '../control/views/rollout-view.ts'
+} from '../../features/rollout/spec.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { PlacementQueue } from '../submitter/placement-queue.ts'
 import type { Submitter } from '../submitter/submitter.ts'

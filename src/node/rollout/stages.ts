@@ -2,9 +2,9 @@
 import { z } from 'zod'
 import { type Clock, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import type { MetaStore } from '../../store/index.ts'
-import { fromJson, toJson } from '../control/json.ts'
+import { fromJson, toJson } from '../transport/json.ts'
 import { list, number, optional, text } from '../control/views/fields.ts'
-import { type Canary, canarySchema } from '../control/views/rollout-view.ts'
+import { type Canary, canarySchema } from '../../features/rollout/spec.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import { type Figures, figuresSchema, joined, NO_FIGURES } from './figures.ts'
 

@@ -1,4 +1,5 @@
 /** Turns the switches of a running node, and makes the node follow at once. */
+
 import type { NodeId } from '../../base/index.ts'
 import type { Audit } from '../audit/audit.ts'
 import {
@@ -9,7 +10,7 @@ import {
 } from '../control/views/switch-view.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Guard } from '../roles/rights.ts'
-import { SwitchOrders, type SwitchOrdersInit } from './switch-orders.ts'
+import { SWITCH_ORDER, SwitchOrders, type SwitchOrdersInit } from './switch-orders.ts'
 import type { Switches, SwitchOrder } from './switches.ts'
 
 interface SwitchControlInit extends Omit<SwitchOrdersInit, 'known' | 'obey'> {
@@ -38,7 +39,7 @@ export class SwitchControl {
   async ask({ change }: SwitchRequest): Promise<SwitchesView> {
     const { switches, rights, self } = this.init
     if (change?.name === 'remote' && change.everywhere === true) {
-      const refusal = rights.refusalHere('request', 'switch.order')
+      const refusal = rights.refusalHere(SWITCH_ORDER.roles)
       if (refusal !== undefined) throw refusal
       const told = await this.orders.give({ by: self, on: change.on, now: change.now === true })
       if (change.on) await this.turn(change)

@@ -2,15 +2,25 @@
  * Carries the order that switches remote work everywhere. It needs no leader: every admin tells the newest order that it knows to each
  * machine that it meets. The connection proves who speaks, and the table of roles lets only admins do so.
  */
-import { type Clock, decode, encode, type PeerId, toCodedError } from '../../base/index.ts'
+
+import { type Clock, type PeerId, toCodedError } from '../../base/index.ts'
 import type { SwitchesView } from '../control/views/switch-view.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import { peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { ADMIN } from '../roles/role-table.ts'
 import type { Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import { type SwitchOrder, switchOrderSchema } from './switches.ts'
 
 /** A machine that is slower counts as away. It still obeys when it reads the order. */
 const PATIENCE_MS = 5000
+
+/** Answered with the newest order that the asked machine knows. */
+export const SWITCH_ORDER = peerRequest('switch.order', {
+  roles: ADMIN,
+  input: switchOrderSchema,
+  output: switchOrderSchema,
+})
 
 type Told = NonNullable<SwitchesView['told']>
 type Answer = Omit<Told['machines'][number], 'node'> & {
@@ -34,11 +44,10 @@ export class SwitchOrders {
 
   constructor(init: SwitchOrdersInit) {
     this.init = init
-    init.rpc.handle('switch.order', async (_, body) => {
-      const order = decode(switchOrderSchema, body, 'order')
+    init.rpc.handle(SWITCH_ORDER, async (order) => {
       if (isNewer(order, init.known()))
         await init.obey(order).finally(() => this.passOn(init.transport.connectedPeers()))
-      return encode(init.known())
+      return init.known() ?? order
     })
     init.transport.onPeer(({ type, peer }) => {
       if (type === 'connected') this.passOn([peer])
@@ -81,8 +90,7 @@ export class SwitchOrders {
   private async tell(peer: PeerId, order: SwitchOrder): Promise<Answer> {
     const { rpc, book, clock, isTooOld } = this.init
     try {
-      const answer = await rpc.request(peer, 'switch.order', encode(order), PATIENCE_MS)
-      const theirs = decode(switchOrderSchema, answer, 'order')
+      const theirs = await rpc.request(peer, SWITCH_ORDER, order, PATIENCE_MS)
       if (!isNewer(theirs, order)) return { outcome: 'obeyed', error: undefined, obeyedAt: clock.now() }
       const error = `it follows a newer order of ${theirs.by}`
       return { outcome: 'failed', error, newerSerial: book.isAdmin(peer) ? theirs.serial : 0 }

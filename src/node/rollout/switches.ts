@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { z } from 'zod'
 import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
 import { replaceFile, SETTINGS, type WholeConfig } from '../config/index.ts'
-import { fromJson } from '../control/json.ts'
+import { fromJson } from '../transport/json.ts'
 import { SWITCH_NAMES, type SwitchesView, type SwitchName } from '../control/views/switch-view.ts'
 
 /** Switches remote work off on all machines, or takes that back. */

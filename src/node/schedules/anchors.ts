@@ -3,10 +3,11 @@
  * running a schedule by itself. It is set before that machine gets its copy, and changes only when the machine has confirmed
  * that it has dropped the copy, or is expelled.
  */
+
 import { lastDueRunOf, type Schedule, type ScheduleStep } from '../../authority/index.ts'
-import { CodedError, decode, encode, LIMITS, type PeerId, type TaskId, unixMs } from '../../base/index.ts'
+import { CodedError, LIMITS, type PeerId, type TaskId, unixMs } from '../../base/index.ts'
 import { namedMachineOf } from './obstacles.ts'
-import { type OwnRuns, type OwnSync, ownRunsSchema } from './own-schedules.ts'
+import { KEEP_SCHEDULES, type OwnRuns, type OwnSync, SYNC_SCHEDULE } from './own-schedules.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { readingOf } from './schedule-text.ts'
 
@@ -41,8 +42,8 @@ export class Anchors {
       const list = names.join('\n')
       if (this.told.get(peer) === list || !this.isThere(peer)) continue
       this.told.set(peer, list)
-      const body = encode({ index: machine.appliedIndex, names })
-      node.rpc.request(peer, 'schedules.keep', body, ANSWER_MS).catch(() => this.told.delete(peer))
+      const body = { index: machine.appliedIndex, names }
+      node.rpc.request(peer, KEEP_SCHEDULES, body, ANSWER_MS).catch(() => this.told.delete(peer))
     }
   }
 
@@ -82,8 +83,7 @@ export class Anchors {
       ...(runs && { copy: { version, text, doneUntilUnixMs } }),
     }
     try {
-      const body = await node.rpc.request(peer, 'schedules.own', encode(question), ANSWER_MS)
-      return decode(ownRunsSchema, body, 'runs of a schedule')
+      return await node.rpc.request(peer, SYNC_SCHEDULE, question, ANSWER_MS)
     } catch (thrown) {
       if (thrown instanceof CodedError) return undefined
       throw thrown

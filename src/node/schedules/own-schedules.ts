@@ -2,10 +2,13 @@
  * The schedules that name this machine, and that it runs by itself while no leader begins their runs (ADR 0071). The leader
  * gives it a copy of each, and asks for the runs when it is back. They are tasks in this node's journal.
  */
+
 import { z } from 'zod'
 import { runResultSchema, type Schedule, scheduleTextSchema, withReport } from '../../authority/index.ts'
-import { CodedError, decode, encode, LIMITS, taskId, type UnixMs, unixMs } from '../../base/index.ts'
+import { CodedError, encode, LIMITS, taskId, type UnixMs, unixMs } from '../../base/index.ts'
 import { savedItems } from '../../store/index.ts'
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import { ADMIN } from '../roles/role-table.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { lastChanceOf, taskOfDueTime } from './due-times.ts'
 import { placeFor } from './obstacles.ts'
@@ -40,11 +43,23 @@ const runSchema = z.object({
   result: runResultSchema.optional(),
 })
 /** `runs`: the runs of due times that this machine remembers, the oldest first. */
-export const ownRunsSchema = z.object({
+const ownRunsSchema = z.object({
   isBusy: z.boolean(),
   runs: z.array(runSchema).max(LIMITS.scheduleRunsKeptMax),
 })
 export type OwnRuns = z.output<typeof ownRunsSchema>
+
+export const SYNC_SCHEDULE = peerRequest('schedules.own', {
+  roles: ADMIN,
+  input: syncSchema,
+  output: ownRunsSchema,
+})
+/** The machine drops its copies of all other schedules. */
+export const KEEP_SCHEDULES = peerRequest('schedules.keep', {
+  roles: ADMIN,
+  input: keepSchema,
+  output: EMPTY,
+})
 
 export class OwnSchedules {
   private readonly context: ScheduleContext
@@ -63,14 +78,10 @@ export class OwnSchedules {
     this.host = host
     this.copies = new Map(savedItems(meta, COPIES_KEY, z.tuple([name, copySchema]), 'schedule', logger))
     this.ranUntil = new Map(savedItems(meta, RAN_KEY, z.tuple([name, time]), 'due time', logger))
-    node.rpc.handle('schedules.own', async (_, body) =>
-      encode(await this.sync(decode(syncSchema, body, 'copy of a schedule'))),
-    )
-    node.rpc.handle('schedules.keep', async (_, body) => {
-      const { index, names } = decode(keepSchema, body, 'list of schedules')
+    node.rpc.handle(SYNC_SCHEDULE, (asked) => this.sync(asked))
+    node.rpc.handle(KEEP_SCHEDULES, async ({ index, names }) => {
       this.refuseStale(index, '')
       for (const gone of [...this.copies.keys()].filter((one) => !names.includes(one))) await this.keep(gone)
-      return new Uint8Array()
     })
   }
 

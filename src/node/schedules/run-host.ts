@@ -2,19 +2,13 @@
  * The machine that has a run submits it to itself, as a detached task. So the run needs no other machine but a majority of the
  * voters, or none at all if the schedule names this machine, and its result and output are on this disk. The leader asks about a run until it has ended, and its first question starts it.
  */
+
 import { z } from 'zod'
 import { runResultSchema, scheduleTextSchema } from '../../authority/index.ts'
-import {
-  CodedError,
-  decode,
-  encode,
-  LIMITS,
-  type PeerId,
-  taskId,
-  type UnixMs,
-  unixMs,
-} from '../../base/index.ts'
+import { CodedError, LIMITS, type PeerId, taskId, type UnixMs, unixMs } from '../../base/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
+import { peerRequest } from '../peers/request.ts'
+import { ADMIN } from '../roles/role-table.ts'
 import { batchFields } from '../submitter/new-task.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { workOf } from '../submitter/task-work.ts'
@@ -38,13 +32,20 @@ const questionSchema = z.object({
 })
 export type RunQuestion = z.output<typeof questionSchema>
 
-export const runAnswerSchema = z.discriminatedUnion('type', [
+const runAnswerSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('unfinished') }),
   z.object({ type: z.literal('ended'), result: runResultSchema }),
   /** The task has ended for a reason that concerns this machine, so another one may finish the run. */
   z.object({ type: z.literal('given-up'), why: z.string().max(LIMITS.scheduleWhyCharsMax) }),
 ])
 export type RunAnswer = z.output<typeof runAnswerSchema>
+
+/** From the leader to the machine that hosts a run. The first request starts it. */
+export const HOST_RUN = peerRequest('schedules.run', {
+  roles: ADMIN,
+  input: questionSchema,
+  output: runAnswerSchema,
+})
 
 /** See `OwnSchedules`. */
 interface Own {
@@ -60,9 +61,7 @@ export class RunHost {
   constructor(context: ScheduleContext, own: () => Own) {
     this.own = own
     this.context = context
-    context.node.rpc.handle('schedules.run', async (_, body) =>
-      encode(await this.answer(decode(questionSchema, body, 'question about a run'))),
-    )
+    context.node.rpc.handle(HOST_RUN, (question) => this.answer(question))
     // An expulsion counts without a leader.
     context.book.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
   }

@@ -1,14 +1,17 @@
 /** Reads the output of a run from the machine that has it, piece by piece. That machine keeps nothing for a reader. */
+
 import { z } from 'zod'
 import type { EndedRun, OpenRun, RunPlace, Schedule } from '../../authority/index.ts'
-import { bytesSchema, CodedError, decode, encode, type TaskId, taskId } from '../../base/index.ts'
-import type { ScheduleLogRequest } from '../control/views/schedule-view.ts'
+import { bytesSchema, CodedError, type TaskId, taskId } from '../../base/index.ts'
+import type { ScheduleLogRequest } from '../../features/schedules/spec.ts'
 import {
   type LogEvent,
   type LogRequest,
   logEventSchema,
   logRequestSchema,
 } from '../control/views/task-view.ts'
+import { peerRequest } from '../peers/request.ts'
+import { ADMIN } from '../roles/role-table.ts'
 import { beginning, readOn } from '../submitter/task-log-reader.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import type { ScheduleRequests } from './schedule-requests.ts'
@@ -34,6 +37,12 @@ const pieceSchema = z.object({
   end: z.int(),
 })
 
+const READ_OUTPUT = peerRequest('schedules.output', {
+  roles: ADMIN,
+  input: questionSchema,
+  output: pieceSchema,
+})
+
 type Report = (event: LogEvent) => Promise<void>
 type Tail = NonNullable<LogRequest['tail']>
 
@@ -44,10 +53,10 @@ export class RunOutput {
   constructor(context: ScheduleContext, requests: ScheduleRequests) {
     this.context = context
     this.requests = requests
-    context.node.rpc.handle('schedules.output', (_, body) => this.serve(body))
+    context.node.rpc.handle(READ_OUTPUT, (question) => this.serve(question))
   }
 
-  /** As `NodeControl.scheduleLogs`. */
+  /** Answers the control call `scheduleLogs`. */
   async read(request: ScheduleLogRequest, report: Report, signal: AbortSignal): Promise<void> {
     await this.requests.catchUp()
     const { number } = runOf(this.requests.find(request.name), request.run, request.follow)
@@ -78,9 +87,13 @@ export class RunOutput {
     signal: AbortSignal,
   ): Promise<void> {
     for (let until: number | undefined; !signal.aborted; ) {
-      const question = encode({ taskId: id, tail: positions.get(id) })
-      const answer = await this.context.node.rpc.request(peer, 'schedules.output', question, ANSWER_MS)
-      const { events, next, end } = decode(pieceSchema, answer, 'output of a run')
+      const question = { taskId: id, tail: positions.get(id) ?? null }
+      const { events, next, end } = await this.context.node.rpc.request(
+        peer,
+        READ_OUTPUT,
+        question,
+        ANSWER_MS,
+      )
       for (const event of events) await report(event)
       positions.set(id, { from: next })
       until ??= end
@@ -96,8 +109,10 @@ export class RunOutput {
     return isAway ? new CodedError('schedule.output_away', { name, run, node }) : error
   }
 
-  private async serve(body: Uint8Array): Promise<Uint8Array> {
-    const { taskId: id, tail } = decode(questionSchema, body, 'question about output')
+  private async serve({
+    taskId: id,
+    tail,
+  }: z.output<typeof questionSchema>): Promise<z.output<typeof pieceSchema>> {
     const submission = this.context.node.submitter.get(taskId(id))
     // The output of other tasks is only for this machine's owner.
     if (submission?.task.record.schedule === undefined) throw new CodedError('task.unknown', { taskId: id })
@@ -112,7 +127,7 @@ export class RunOutput {
       next += event.type === 'output' ? event.chunk.length : event.bytes
     }
     if (from < end) await readOn(log, from, end, collect)
-    return encode({ events, next, end })
+    return { events, next, end }
   }
 }
 

@@ -2,6 +2,7 @@
  * The leader's care for one open run: it asks the machine of the run, and decides whether the run ends or moves. Nothing here has to
  * survive a change of leader, because the next one asks the same machine the same question.
  */
+
 import {
   isInDoubt,
   keyOfPlace,
@@ -11,10 +12,10 @@ import {
   type Schedule,
   type ScheduleStep,
 } from '../../authority/index.ts'
-import { CodedError, decode, encode, LIMITS, type PeerId, type TaskId } from '../../base/index.ts'
+import { CodedError, LIMITS, type PeerId, type TaskId } from '../../base/index.ts'
 import { lastChanceOf, shortWhy } from './due-times.ts'
 import { authorGone, placeFor, prospectsOf } from './obstacles.ts'
-import { type RunAnswer, type RunQuestion, runAnswerSchema } from './run-host.ts'
+import { HOST_RUN, type RunAnswer, type RunQuestion } from './run-host.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { readingOf } from './schedule-text.ts'
 
@@ -119,8 +120,7 @@ export class RunWatch {
       isByHand: run.dueUnixMs === undefined,
     }
     try {
-      const body = await node.rpc.request(peer, 'schedules.run', encode(question), ANSWER_MS)
-      const answer = decode(runAnswerSchema, body, 'answer about a run')
+      const answer = await node.rpc.request(peer, HOST_RUN, question, ANSWER_MS)
       this.silentSince = undefined
       return answer
     } catch (thrown) {

@@ -14,7 +14,7 @@ import type { PlacementQueue } from '../submitter/placement-queue.ts'
 import type { Submitter } from '../submitter/submitter.ts'
 import type { TaskIds } from '../submitter/task-ids.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { WallClocks } from '../transport/wall-clocks.ts'
 
 /** The parts of the node that schedules use. */

@@ -1,8 +1,8 @@
 /** Compares wanted settings with those of a schedule. The node does this, because it shows the values of variables to nobody. */
 import { isDeepStrictEqual } from 'node:util'
 import { CodedError } from '../../base/index.ts'
-import { toJson } from '../control/json.ts'
-import type { GivenSchedule, SchedulePlanView } from '../control/views/schedule-view.ts'
+import { toJson } from '../transport/json.ts'
+import type { GivenSchedule, SchedulePlanView } from '../../features/schedules/spec.ts'
 import { policyOf } from '../submitter/placing.ts'
 import { prospectsOf } from './obstacles.ts'
 import type { ScheduleContext } from './schedule-context.ts'

@@ -2,7 +2,7 @@
 import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../../authority/index.ts'
 import { CodedError, type UnixMs } from '../../base/index.ts'
 import { nameAmong, nearest, valueFrom } from '../../base/values/index.ts'
-import type { GivenSchedule, ScheduleRequest, SchedulesView } from '../control/views/schedule-view.ts'
+import type { GivenSchedule, ScheduleRequest, SchedulesView } from '../../features/schedules/spec.ts'
 import { noSuchNode, policyOf } from '../submitter/placing.ts'
 import { dueAcrossVersions } from './due-times.ts'
 import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
@@ -42,7 +42,7 @@ export class ScheduleRequests {
       node.authority.leader === undefined ? (this.noLeaderSince ?? clock.wall()) : undefined
   }
 
-  /** As `NodeControl.schedules`. */
+  /** Answers the control call `schedules`. */
   async ask(request: ScheduleRequest): Promise<SchedulesView> {
     const { client, authority } = this.context.node
     const isCurrent = await this.catchUp()

@@ -2,8 +2,8 @@
 import { z } from 'zod'
 import type { ScheduleText } from '../../authority/index.ts'
 import { CodedError, LIMITS } from '../../base/index.ts'
-import { fromJson, toJson } from '../control/json.ts'
-import { givenScheduleSchema } from '../control/views/schedule-view.ts'
+import { fromJson, toJson } from '../transport/json.ts'
+import { givenScheduleSchema } from '../../features/schedules/spec.ts'
 import type { OrderKeys } from '../members/order-judge.ts'
 import { Timetable } from './timetable.ts'
 

@@ -9,7 +9,7 @@ import {
 } from '../../authority/index.ts'
 import { CodedError, type UnixMs, unixMs } from '../../base/index.ts'
 import { Refused } from '../../base/values/index.ts'
-import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../control/views/schedule-view.ts'
+import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../../features/schedules/spec.ts'
 import { absentAnchorOf, authorGone, namedMachineOf, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import { nameOf, type ScheduleContext } from './schedule-context.ts'
 import { type Reading, readingOf, type Settings } from './schedule-text.ts'

@@ -1,4 +1,5 @@
 /** Carries out the rounds of a group (`task/task-group.ts`): makes its members, asks whether they agree, starts them, and ends them together. */
+
 import { LIMITS, present, toCodedError } from '../../base/index.ts'
 import {
   type GroupMember,
@@ -10,7 +11,7 @@ import {
   type SeatAnswer,
   type TaskRecord,
 } from '../../task/index.ts'
-import { askSeat } from '../worker/group-seat.ts'
+import { askSeat, LEAD_SEAT } from '../worker/group-seat.ts'
 import type { Tasks } from './array-members.ts'
 import { memberTask } from './group-request.ts'
 import type { Submission } from './submission.ts'
@@ -108,7 +109,7 @@ class GroupRound {
 
   private async ask(): Promise<ReadonlyMap<GroupMember, SeatAnswer | undefined>> {
     const askOne = async (member: GroupMember) =>
-      [member, await askSeat(this.context.rpc, 'group.lead', member)] as const
+      [member, await askSeat(this.context.rpc, LEAD_SEAT, member)] as const
     return new Map(await Promise.all(Array.from(this.made.keys(), askOne)))
   }
 
@@ -141,7 +142,7 @@ class GroupRound {
     const meeting = this.record.group?.meeting
     if (meeting === undefined) return
     while (this.isWanted && !submission.isEnded && !submission.task.record.cancelRequested) {
-      if ((await askSeat(this.context.rpc, 'group.lead', member, meeting)) !== undefined) return
+      if ((await askSeat(this.context.rpc, LEAD_SEAT, member, meeting)) !== undefined) return
       await this.pause()
     }
   }

@@ -7,7 +7,7 @@
  * a maintenance, are noticed within a second. A task that has a place is not looked at again.
  */
 
-import { type Clock, encode, LIMITS, type PeerId, REASONS, type TaskId } from '../../base/index.ts'
+import { type Clock, LIMITS, type PeerId, REASONS, type TaskId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
@@ -41,8 +41,9 @@ import type { LinkWatch } from '../members/link-watch.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import { CLEAR_GPUS } from '../models/messages.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
 import { candidatesOf } from './candidates.ts'
@@ -250,7 +251,7 @@ export class PlacementQueue {
   /** A node keeps its models off a GPU only while it is asked again and again, so a lost request does no harm. */
   private goOnWaiting(): void {
     for (const [peer, uuids] of this.toClear)
-      this.node.rpc.request(peer, 'models.clear', encode({ uuids }), LOOK_MS).catch(() => undefined)
+      this.node.rpc.request(peer, CLEAR_GPUS, { uuids }, LOOK_MS).catch(() => undefined)
     this.lookIn(LOOK_MS)
   }
 

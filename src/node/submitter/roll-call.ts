@@ -3,14 +3,17 @@
  * attempts that no lease protects. So a task from the journal begins a new attempt only after the other machines have said
  * that they do not run it (ADR 0070). A task that names its machine needs no roll call: that worker refuses a second attempt.
  */
+
 import { z } from 'zod'
-import { decode, encode, LIMITS, type PeerId, type TaskId } from '../../base/index.ts'
+import { LIMITS, type PeerId, type TaskId } from '../../base/index.ts'
 import { sizeOfRanges } from '../../base/values/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { TaskRecord } from '../../task/index.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { GIVES } from '../roles/role-table.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 import { SETTLING_MS } from './submitter-context.ts'
 
 const ANSWER_MS = 2000
@@ -19,7 +22,11 @@ const COPY_NOTICED_MS = 30_000
 /** Present from the moment when peers remember more than this disk, until every machine has answered. */
 const RESTORED_KEY = 'restored'
 
-const answerSchema = z.array(z.number()).max(LIMITS.workerTasksMax * 2)
+const RUNNING_TASKS = peerRequest('worker.tasks', {
+  roles: GIVES,
+  input: EMPTY,
+  output: z.array(z.number()).max(LIMITS.workerTasksMax * 2),
+})
 
 interface RollCallInit {
   readonly rpc: Rpc
@@ -48,7 +55,7 @@ export class RollCall {
   constructor(init: RollCallInit) {
     this.init = init
     this.isRestored = init.meta.get(RESTORED_KEY)?.[0] === 1
-    init.rpc.handle('worker.tasks', async (from) => encode(init.runningFor(from)))
+    init.rpc.handle(RUNNING_TASKS, (_, from) => init.runningFor(from))
     init.transport.onPeer(({ type }) => {
       if (type === 'disconnected') this.hasLostConnection = true
     })
@@ -112,9 +119,8 @@ export class RollCall {
     if (this.asking.has(peer)) return
     this.asking.add(peer)
     try {
-      const body = await this.init.rpc.request(peer, 'worker.tasks', new Uint8Array(), ANSWER_MS)
+      const now = await this.init.rpc.request(peer, RUNNING_TASKS, undefined, ANSWER_MS)
       const before = this.running.get(peer)
-      const now = decode(answerSchema, body, 'list of tasks')
       // Attempts that this process has begun since the first answer are in its journal.
       this.running.set(peer, new Set(now.filter((id) => before?.has(id) !== false)))
     } catch {

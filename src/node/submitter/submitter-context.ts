@@ -13,7 +13,7 @@ import type {
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { EventSources } from '../events/event-sources.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { TaskLink } from '../transport/task-link.ts'
 import type { WorkerClocks } from '../transport/worker-clocks.ts'
 import type { LeaseReturns } from './lease-returns.ts'

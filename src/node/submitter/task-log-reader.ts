@@ -28,7 +28,7 @@ const LOOK_BACK_BYTES = 64 * 1024
 export async function readTaskLog(
   log: ReadableLog,
   task: PrintingTask,
-  { follow, tail }: Omit<LogRequest, 'taskId'>,
+  { follow, tail }: LogRequest,
   report: (event: LogEvent) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {

@@ -1,5 +1,6 @@
 import type { CodedError, Logger, PeerId } from '../../base/index.ts'
 import type { Guard } from '../roles/rights.ts'
+import { ROLE_TABLE } from '../roles/role-table.ts'
 import type { Transport } from './ports.ts'
 
 /**
@@ -19,7 +20,9 @@ export function guardedTransport(transport: Transport, rights: Guard, logger: Lo
     send: (peer, protocol, message) => transport.send(peer, protocol, message),
     onMessage: (protocol, handler) =>
       transport.onMessage(protocol, (from, message) =>
-        isRefused(from, rights.refusal(from, 'protocol', protocol)) ? undefined : handler(from, message),
+        isRefused(from, rights.refusal(from, ROLE_TABLE.protocol[protocol]))
+          ? undefined
+          : handler(from, message),
       ),
     setNeighbours: (peers) => transport.setNeighbours(peers),
     want: (peer, forMs) => transport.want(peer, forMs),
@@ -30,7 +33,7 @@ export function guardedTransport(transport: Transport, rights: Guard, logger: Lo
     publish: (message) => transport.publish(message),
     onGossip: (handler) =>
       transport.onGossip((from, message) => {
-        if (!isRefused(from, rights.refusal(from, 'gossip', 'members'))) handler(from, message)
+        if (!isRefused(from, rights.refusal(from, ROLE_TABLE.gossip.members))) handler(from, message)
       }),
   }
 }

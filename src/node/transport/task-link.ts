@@ -9,6 +9,7 @@
 import type { CodedError, Logger, PeerId, Reason } from '../../base/index.ts'
 import { decodeTaskMessage, encodeTaskMessage, type TaskMessage } from '../../task/index.ts'
 import { FULL_RIGHTS, type Guard } from '../roles/rights.ts'
+import { ROLE_TABLE } from '../roles/role-table.ts'
 import { DEMAND_PATIENCE_MS, DemandQueue } from './demand-queue.ts'
 import type { Scheduler, Transport } from './ports.ts'
 
@@ -117,7 +118,8 @@ export class TaskLink {
 
   private dispatch(from: PeerId, message: TaskMessage): void {
     this.logger.debug({ peer: from, type: message.type, key: message.idempotency_key }, 'task message')
-    const refusal = from === this.transport.self ? undefined : this.rights.refusal(from, 'task', message.type)
+    const refusal =
+      from === this.transport.self ? undefined : this.rights.refusal(from, ROLE_TABLE.task[message.type])
     if (refusal !== undefined) return this.refuse(from, message, refusal)
     for (const handler of this.handlers) handler(from, message)
   }

@@ -6,10 +6,11 @@
  * Each peer is asked for its clock at every new connection and every few minutes. The clock of a peer that was never
  * asked, or does not answer, counts as right.
  */
-import { type Clock, CodedError, decode, type PeerId, type UnixMs, unixMs } from '../../base/index.ts'
+
+import { type Clock, CodedError, type PeerId, type UnixMs, unixMs } from '../../base/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer, Transport } from './ports.ts'
-import type { Rpc } from './rpc.ts'
-import { CLOCK_METHOD, clockAnswerSchema } from './worker-clocks.ts'
+import { READ_CLOCK } from './worker-clocks.ts'
 
 /** A clock that was changed is noticed within this time. */
 const ASK_EVERY_MS = 5 * 60_000
@@ -73,8 +74,7 @@ export class WallClocks {
     const { rpc, clock } = this.init
     const sentAt = clock.now()
     try {
-      const answer = await rpc.request(peer, CLOCK_METHOD, new Uint8Array(), TIMEOUT_MS)
-      const { wallMs } = decode(clockAnswerSchema, answer, 'reading of a clock')
+      const { wallMs } = await rpc.request(peer, READ_CLOCK, undefined, TIMEOUT_MS)
       if (wallMs !== undefined) this.offsets.set(peer, wallMs - (sentAt + clock.now()) / 2)
     } catch (thrown) {
       // The peer is gone again, or runs an older version. It is asked again later.

@@ -3,15 +3,21 @@
  * clock that the submitter had before it asked for the grant (ADR 0017). One reading serves all leases of the next
  * moments, so a busy submitter asks once a second and not for each task.
  */
-import { z } from 'zod'
-import { type BootMs, type Clock, decode, encode, type PeerId } from '../../base/index.ts'
-import { type ClockReading, clockReadingSchema } from '../../task/index.ts'
-import type { Transport } from './ports.ts'
-import type { Rpc } from './rpc.ts'
 
-export const CLOCK_METHOD = 'worker.clock'
-/** `wallMs` was added later, for `wall-clocks.ts`. */
-export const clockAnswerSchema = clockReadingSchema.extend({ wallMs: z.number().int().optional() })
+import { z } from 'zod'
+import type { BootMs, Clock, PeerId } from '../../base/index.ts'
+import { type ClockReading, clockReadingSchema } from '../../task/index.ts'
+import { EMPTY, peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { ALL } from '../roles/role-table.ts'
+import type { Transport } from './ports.ts'
+
+export const READ_CLOCK = peerRequest('worker.clock', {
+  roles: ALL,
+  input: EMPTY,
+  // Version 0.1 sends no `wallMs`, which `wall-clocks.ts` uses.
+  output: clockReadingSchema.extend({ wallMs: z.number().int().optional() }),
+})
 /**
  * A busy machine or a router that reconnects is not a lost worker. After a longer silence the task goes to the next
  * node.
@@ -38,7 +44,7 @@ export class WorkerClocks {
   constructor(init: WorkerClocksInit) {
     this.init = init
     const { rpc, transport, clock, life } = init
-    rpc.handle(CLOCK_METHOD, async () => encode({ life, clockMs: clock.now(), wallMs: clock.wall() }))
+    rpc.handle(READ_CLOCK, () => ({ life, clockMs: clock.now(), wallMs: clock.wall() }))
     // The peer may have restarted when it comes back, and its readings count only for one run.
     transport.onPeer(({ type, peer }) => {
       if (type === 'disconnected') this.known.delete(peer)
@@ -59,7 +65,7 @@ export class WorkerClocks {
   }
 
   private async ask(worker: PeerId): Promise<ClockReading> {
-    const answer = await this.init.rpc.request(worker, CLOCK_METHOD, new Uint8Array(), TIMEOUT_MS)
-    return decode(clockReadingSchema, answer, 'reading of a clock')
+    const { life, clockMs } = await this.init.rpc.request(worker, READ_CLOCK, undefined, TIMEOUT_MS)
+    return { life, clockMs }
   }
 }

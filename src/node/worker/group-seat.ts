@@ -2,7 +2,8 @@
  * One member of a group at its worker. It holds the command back until the submitter says that all members have agreed. From then on
  * it watches the other members, so that the group also ends as a whole while its submitter is away.
  */
-import { CodedError, decode, encode, LIMITS, type PeerId, present } from '../../base/index.ts'
+
+import { CodedError, LIMITS, type PeerId, present } from '../../base/index.ts'
 import type { LinkFacts } from '../../net/index.ts'
 import {
   type GroupMember,
@@ -13,9 +14,12 @@ import {
   type SeatAnswer,
   type StopCause,
   seatAnswerSchema,
+  seatRequestSchema,
 } from '../../task/index.ts'
+import { peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { GIVES, RUNS } from '../roles/role-table.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
-import type { Rpc } from '../transport/rpc.ts'
 
 const LOOK_MS = 1000
 const ANSWER_MS = 5000
@@ -26,16 +30,21 @@ export interface SeatContext {
   readonly scheduler: Scheduler
 }
 
+const ABOUT_SEAT = { input: seatRequestSchema, output: seatAnswerSchema }
+/** From the submitter of the group. */
+export const LEAD_SEAT = peerRequest('group.lead', { roles: GIVES, ...ABOUT_SEAT })
+/** From the worker of another member. */
+export const WATCH_SEAT = peerRequest('group.watch', { roles: RUNS, ...ABOUT_SEAT })
+
 /** @returns `undefined` when the worker does not answer. */
 export async function askSeat(
   rpc: Rpc,
-  method: 'group.lead' | 'group.watch',
+  request: typeof LEAD_SEAT,
   { peer, taskId }: GroupMember,
   meeting?: Meeting,
 ): Promise<SeatAnswer | undefined> {
   try {
-    const body = await rpc.request(peer, method, encode({ taskId, ...(meeting && { meeting }) }), ANSWER_MS)
-    return decode(seatAnswerSchema, body, 'state of a member')
+    return await rpc.request(peer, request, { taskId, ...(meeting && { meeting }) }, ANSWER_MS)
   } catch (thrown) {
     if (!(thrown instanceof CodedError)) throw thrown
     return undefined
@@ -132,7 +141,7 @@ export class GroupSeat {
 
   private async watch(other: GroupMember): Promise<void> {
     const { rpc, scheduler } = this.context
-    const answer = await askSeat(rpc, 'group.watch', other)
+    const answer = await askSeat(rpc, WATCH_SEAT, other)
     const heardAt = this.others.get(other)
     if (heardAt === undefined) return
     if (answer?.state === 'absent') this.stop('member-ended')

@@ -1,7 +1,8 @@
 /** The members of groups at this worker, and the answers to questions about them. */
-import { decode, encode, LIMITS, type PeerId } from '../../base/index.ts'
-import { type OfferRecord, type SeatAnswer, type StopCause, seatRequestSchema } from '../../task/index.ts'
-import { GroupSeat, type SeatContext } from './group-seat.ts'
+
+import { LIMITS, type PeerId } from '../../base/index.ts'
+import type { Meeting, OfferRecord, SeatAnswer, StopCause } from '../../task/index.ts'
+import { GroupSeat, LEAD_SEAT, type SeatContext, WATCH_SEAT } from './group-seat.ts'
 
 /** The usual port of `torchrun`, for a simulation, which has no sockets. */
 const USUAL_PORT = 29_500
@@ -18,8 +19,8 @@ export class GroupSeats {
 
   constructor(init: GroupSeatsInit) {
     this.init = init
-    init.rpc.handle('group.lead', async (from, body) => encode(await this.led(from, body)))
-    init.rpc.handle('group.watch', async (_, body) => encode(this.stateOf(requestIn(body).taskId)))
+    init.rpc.handle(LEAD_SEAT, ({ taskId, meeting }, from) => this.led(from, taskId, meeting))
+    init.rpc.handle(WATCH_SEAT, ({ taskId }) => this.stateOf(taskId))
   }
 
   take(record: OfferRecord, stop: (cause: StopCause) => void): GroupSeat {
@@ -38,8 +39,7 @@ export class GroupSeats {
     if (this.completed.size > LIMITS.groupCompletedKeptMax) this.completed.delete(oldest)
   }
 
-  private async led(from: PeerId, body: Uint8Array): Promise<SeatAnswer> {
-    const { taskId, meeting } = requestIn(body)
+  private async led(from: PeerId, taskId: string, meeting: Meeting | undefined): Promise<SeatAnswer> {
     const seat = this.seats.get(taskId)
     if (seat?.submitter !== from) return { state: 'absent' }
     if (meeting === undefined) return seat.agree((await this.init.freePort?.()) ?? USUAL_PORT)
@@ -53,5 +53,3 @@ export class GroupSeats {
     return { state: seat.variables === undefined ? 'preparing' : 'running' }
   }
 }
-
-const requestIn = (body: Uint8Array) => decode(seatRequestSchema, body, 'question about a member')

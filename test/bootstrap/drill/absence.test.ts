@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { dueLines, KEPT, OFFLINE, violationsOf } from '../../../bootstrap/drill/absence/traces.ts'
 import { nodeId, unixMs } from '../../../src/base/index.ts'
-import type { AbsenceView } from '../../../src/node/control/index.ts'
+import type { AbsenceView } from '../../../src/features/fleet/spec.ts'
 
 const view: AbsenceView = {
   ...{

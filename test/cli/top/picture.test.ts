@@ -5,7 +5,7 @@ import { textWidth } from '../../../src/cli/render/text.ts'
 import { screen, wholePicture } from '../../../src/cli/top/picture.ts'
 import { hasUnicode, type Look } from '../../../src/cli/top/spans.ts'
 import { press, type Shown, START } from '../../../src/cli/top/state.ts'
-import type { OverviewView } from '../../../src/node/control/index.ts'
+import type { OverviewView } from '../../../src/features/overview/spec.ts'
 import { machine, meshTask, OVERVIEW } from '../../node/control/fake-overview.ts'
 
 const WHAT: Shown = { view: OVERVIEW, heardAt: 0, now: 0 }

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { nodeId } from '../../../src/base/index.ts'
 import type { Key } from '../../../src/cli/top/keys.ts'
 import { press, START, type TopAction, type TopState } from '../../../src/cli/top/state.ts'
-import type { OverviewView } from '../../../src/node/control/index.ts'
+import type { OverviewView } from '../../../src/features/overview/spec.ts'
 import { OVERVIEW as WITH_ENDED } from '../../node/control/fake-overview.ts'
 
 const OVERVIEW = { ...WITH_ENDED, ended: [] }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { HomeTerminal } from '../../../src/cli/home-terminal.ts'
-import { overviewSchema } from '../../../src/node/control/views/overview-view.ts'
+import { overviewSchema } from '../../../src/features/overview/spec.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'
 import { calling, cli } from '../support.ts'
 

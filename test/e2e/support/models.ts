@@ -1,6 +1,6 @@
 /** Asks the address for models of a real node. */
+import { controlClient } from '../../../bootstrap/control-client.ts'
 import type { DemoNode } from '../../../bootstrap/demo/demo-node.ts'
-import { ControlClient } from '../../../src/node/control/index.ts'
 
 /** The node asks these servers and no usual port. A comma alone is an empty list. */
 export const modelsEnv = (...servers: readonly string[]) => ({
@@ -11,7 +11,7 @@ export const modelsEnv = (...servers: readonly string[]) => ({
   POPULI_MODELS_SERVERS: `${servers.join()},`,
 })
 
-export const modelsOf = ({ dataDir }: DemoNode) => new ControlClient(dataDir).models({})
+export const modelsOf = ({ dataDir }: DemoNode) => controlClient(dataDir).models({})
 
 export const addressOf = async (node: DemoNode): Promise<string> =>
   ((await modelsOf(node)).urls[0] ?? '').replace('127.0.0.1', 'localhost')

@@ -1,14 +1,16 @@
 /** Artifacts on real disks, between nodes in virtual time. The tests write the files in place of the commands. */
+
 import { randomBytes } from 'node:crypto'
 import { existsSync, mkdtempSync, readdirSync, rmSync, symlinkSync, utimesSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { encode, LIMITS, silentLogger, taskId } from '../../../src/base/index.ts'
+import { readArtifact } from '../../../src/features/artifacts/read-artifact.ts'
 import { Artifacts } from '../../../src/node/artifacts/artifacts.ts'
 import { KeptArtifacts } from '../../../src/node/artifacts/kept-artifacts.ts'
-import { readArtifact } from '../../../src/node/control/index.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
+import { raw } from '../support/rpc-pair.ts'
 import { TaskScene } from '../support/task-scene.ts'
 
 function newFolder(): string {
@@ -66,7 +68,7 @@ test('3 nodes: neither an older lease nor another machine changes the artifacts 
     ['b', `${id}-1`],
   ] as const) {
     const body = encode({ execution: named, ...piece('loss.png') })
-    const answer = mesh.get(from).node.rpc.request(mesh.get('a').peer, 'artifacts.put', body, 1000)
+    const answer = mesh.get(from).node.rpc.request(mesh.get('a').peer, raw('artifacts.put'), body, 1000)
     await Promise.all([expect(answer).rejects.toMatchObject({ code: 'task.unknown' }), mesh.time.run(1000)])
   }
   expect((await list()).artifacts).toEqual([])

@@ -3,10 +3,11 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { CodedError, LIMITS, SystemClock, silentLogger } from '../../../src/base/index.ts'
+import { ALL_CALLS } from '../../../src/features/index.ts'
 import { Audit } from '../../../src/node/audit/audit.ts'
-import { audited } from '../../../src/node/audit/audited-control.ts'
 import { EventLog } from '../../../src/node/events/event-log.ts'
 import { ATTIC, DESK, DONE, FakeControl, INVITE } from '../control/fake-control.ts'
+import { controlOf } from '../control/harness.ts'
 
 const COMMAND = { argv: ['curl', '-H', 'hunter2'], env: { KEY: 'hunter2' }, cwd: undefined }
 const REQUEST = { ...COMMAND, on: undefined, timeoutMs: undefined }
@@ -22,17 +23,17 @@ async function scene() {
   const log = await open()
   onTestFinished(() => log.close().then(() => rm(folder, { recursive: true })))
   const [audit, fake] = [new Audit(log, DESK), new FakeControl()]
-  return { log, open, audit, fake, control: audited(fake, audit, 'page') }
+  return { log, open, audit, fake, control: controlOf(fake, audit).as('page', ALL_CALLS) }
 }
 
 test('changes are recorded with their caller, without invite, arguments or variables; questions are not', async () => {
   const { log, control } = await scene()
   await control.status()
-  control.lend({})
+  await control.lend({})
   expect(await control.invite({ ttlMs: 1000, role: 'worker' })).toEqual(INVITE)
   const { taskId } = await control.submit(REQUEST)
   await control.cancel(DONE.taskId)
-  expect(control.lend({ on: false })).toHaveProperty('lends')
+  expect(await control.lend({ on: false })).toHaveProperty('lends')
   expect(entriesOf(log)).toEqual([
     'page|invite.create|worker|done',
     `page|task.submit|${taskId}|done`,
@@ -60,7 +61,7 @@ test('a change that fails is recorded and counted with its code, and the caller 
   }
   await expect(control.cancel(DONE.taskId)).rejects.toBe(error)
   await expect(control.run(REQUEST, async () => undefined, AbortSignal.abort())).rejects.toBe(error)
-  expect(() => control.releaseGpu('GPU-1')).toThrow(error)
+  await expect(control.releaseGpu({ uuid: 'GPU-1' })).rejects.toBe(error)
   expect(entriesOf(log)).toEqual([
     `page|task.cancel|${DONE.taskId}|node.stopping`,
     'page|task.submit||node.stopping',

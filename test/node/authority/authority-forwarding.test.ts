@@ -2,12 +2,7 @@ import { describe, expect, it } from 'vitest'
 import type { ClientRequest } from '../../../src/authority/index.ts'
 import { CodedError, decodeUnchecked, LIMITS } from '../../../src/base/index.ts'
 import { AuthorityForwarding } from '../../../src/node/authority/authority-forwarding.ts'
-import {
-  AUTHORITY_METHODS,
-  type AuthorityReply,
-  decodeForwardBatch,
-  encodeReplyBatch,
-} from '../../../src/node/authority/authority-protocol.ts'
+import { type AuthorityReply, PROPOSE } from '../../../src/node/authority/authority-protocol.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import { A, B, pair } from '../support/rpc-pair.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
@@ -28,10 +23,10 @@ const answer = (id: number): AuthorityReply => ({ type: 'answer', answer: { ok: 
 function leader(answerOf: (tag: number) => AuthorityReply = answer) {
   const { asking, serving, left } = pair()
   const batches: number[][] = []
-  serving.handle(AUTHORITY_METHODS.request, async (_, body) => {
-    const tags = decodeForwardBatch(body).map(tagOf)
+  serving.handle(PROPOSE, (batch) => {
+    const tags = batch.map(tagOf)
     batches.push(tags)
-    return encodeReplyBatch(tags.map(answerOf))
+    return tags.map(answerOf)
   })
   return {
     forwarding: new AuthorityForwarding(asking, new SystemScheduler(), A),
@@ -102,10 +97,9 @@ describe('batched forwarding', () => {
   it('in a crowd a batch gathers until it is as large as the one on its way, or that one is answered', async () => {
     const { asking, serving } = pair()
     const batches: { readonly count: number; readonly answer: () => void }[] = []
-    serving.handle(AUTHORITY_METHODS.request, async (_, body) => {
-      const count = decodeForwardBatch(body).length
+    serving.handle(PROPOSE, async ({ length: count }) => {
       await new Promise<void>((resolve) => batches.push({ count, answer: resolve }))
-      return encodeReplyBatch(Array.from({ length: count }, () => answer(1)))
+      return Array.from({ length: count }, () => answer(1))
     })
     const time = new VirtualTime()
     const forwarding = new AuthorityForwarding(asking, time, A)
@@ -174,7 +168,7 @@ describe('batched forwarding', () => {
 
   it('a leader that answers too few is told from one that refuses', async () => {
     const { asking, serving } = pair()
-    serving.handle(AUTHORITY_METHODS.request, async () => encodeReplyBatch([answer(1)]))
+    serving.handle(PROPOSE, () => [answer(1)])
     const forwarding = new AuthorityForwarding(asking, new SystemScheduler(), A)
     const settled = await Promise.allSettled([1, 2].map((tag) => forwarding.ask(B, request(tag), 1000)))
     expect(settled[0]).toMatchObject({ value: answer(1) })

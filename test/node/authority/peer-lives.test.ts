@@ -1,15 +1,9 @@
 import { expect, it } from 'vitest'
 import { type CodedError, type PeerId, silentLogger } from '../../../src/base/index.ts'
-import {
-  decodeRecollection,
-  encodeIntroduction,
-  encodeName,
-  INTRODUCTION_METHODS,
-  type Recollection,
-} from '../../../src/node/authority/introduction-messages.ts'
+import type { Introduction, Recollection } from '../../../src/node/authority/introduction-messages.ts'
 import { type DoubledPeer, PeerLives } from '../../../src/node/authority/peer-lives.ts'
+import type { Rpc } from '../../../src/node/peers/rpc.ts'
 import type { PeerEvent, Transport } from '../../../src/node/transport/ports.ts'
-import type { Rpc } from '../../../src/node/transport/rpc.ts'
 import { NO_CONFIGURATION } from '../../../src/raft/configuration.ts'
 import { NO_PLEDGE, Pledges, type RaftStatus } from '../../../src/raft/index.ts'
 import type { MetaStore } from '../../../src/store/index.ts'
@@ -28,7 +22,8 @@ class Desk {
   there = ''
   private readonly kept = new Map<string, Uint8Array>()
   private pledges = new Pledges()
-  private introduce: (from: PeerId, body: Uint8Array) => Promise<Uint8Array> = () => Promise.reject()
+  private introduce: (introduction: Introduction, from: PeerId) => Promise<Recollection> = () =>
+    Promise.reject()
   private tellPeer: (event: PeerEvent) => void = () => undefined
   private lives = this.start()
 
@@ -47,18 +42,16 @@ class Desk {
 
   async meet(process: string, upMs: number): Promise<Recollection> {
     this.there = process
-    return decodeRecollection(
-      await this.introduce(attic, encodeIntroduction({ process, upMs, addresses: [`/at/${process}`] })),
-    )
+    return this.introduce({ process, upMs, addresses: [`/at/${process}`] }, attic)
   }
 
   private start(): PeerLives {
     this.pledges = new Pledges()
     const rpc = {
-      handle: (method: string, handler: typeof this.introduce) => {
-        if (method === INTRODUCTION_METHODS.introduce) this.introduce = handler
+      handle: (_: unknown, handler: typeof this.introduce) => {
+        this.introduce = handler
       },
-      request: () => Promise.resolve(encodeName(this.there)),
+      request: () => Promise.resolve(this.there),
     } as unknown as Rpc
     const onPeer = (handler: typeof this.tellPeer): void => {
       this.tellPeer = handler

@@ -39,7 +39,7 @@ beforeAll(async () => {
     ...{ others: [], orders: [], records: [['invite/open', inviteFormat.encode(invite)]] },
     self: { peer: peerId, node: nodeId, addresses: [], isAdmin: true, isVoter: true },
   }
-  control.backup = async () => encode(mesh)
+  control.backup = (_, report) => report({ type: 'output', stream: 'stdout', chunk: encode(mesh) })
   await writeFile(at('mesh.backup'), 'populi backup\nof yesterday')
   const { err } = await call(['backup', 'mesh.backup'], typing(`oops\x15${PHRASE}x\x7f\r`, `${PHRASE}\r`))
   expect(err).toBe('Passphrase for the backup: \r\nThe same again: \r\n')

@@ -1,8 +1,8 @@
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { controlClient } from '../../../bootstrap/control-client.ts'
 import { CodedError, InvariantError, LIMITS, taskId } from '../../../src/base/index.ts'
-import { ControlClient } from '../../../src/node/control/index.ts'
 import {
   abortOf,
   DETAIL,
@@ -33,7 +33,7 @@ test('each view crosses the socket as it is, with the fields that have no value'
   expect(await client.plan(REQUEST)).toMatchObject({ now: undefined, surface: 'none' })
   expect(await client.orders()).toStrictEqual(ORDERS)
   expect(await client.gpus()).toStrictEqual(GPUS)
-  expect(await client.releaseGpu('GPU-5a')).toMatchObject({ uuid: 'GPU-5a', state: 'free' })
+  expect(await client.releaseGpu({ uuid: 'GPU-5a' })).toMatchObject({ uuid: 'GPU-5a', state: 'free' })
   expect(await client.invite({ ttlMs: 900_000 })).toStrictEqual(INVITE)
   control.currentStatus = LONE_STATUS
   expect(await client.status()).toStrictEqual(LONE_STATUS)
@@ -119,10 +119,10 @@ test('a broken invariant is told to the node, which has to stop', async () => {
 
 test('no data directory and no node on it are different errors', async () => {
   const dataDir = await temporaryFolder()
-  await expect(new ControlClient(join(dataDir, 'nowhere')).status()).rejects.toMatchObject({
+  await expect(controlClient(join(dataDir, 'nowhere')).status()).rejects.toMatchObject({
     code: 'store.absent',
   })
-  await expect(new ControlClient(dataDir).status()).rejects.toMatchObject({ code: 'node.not_running' })
+  await expect(controlClient(dataDir).status()).rejects.toMatchObject({ code: 'node.not_running' })
 })
 
 test('a request that the schema refuses never reaches the node', async () => {
@@ -194,7 +194,7 @@ test('whatever else answers on the socket is told apart from a node', async () =
     socket.once('data', () => socket.end(answers[next]?.[0] ?? '')),
   )
   for (const [, code] of answers) {
-    await expect(new ControlClient(dataDir).status()).rejects.toMatchObject({ code })
+    await expect(controlClient(dataDir).status()).rejects.toMatchObject({ code })
     next += 1
   }
 })
@@ -202,7 +202,7 @@ test('whatever else answers on the socket is told apart from a node', async () =
 test('a node that hangs is reported instead of waited for', async () => {
   const dataDir = await temporaryFolder()
   await impostor(join(dataDir, 'control.sock'), (socket) => socket.resume())
-  const client = new ControlClient(dataDir, { silenceMsMax: 20 })
+  const client = controlClient(dataDir, 20)
   await expect(client.status()).rejects.toMatchObject({ code: 'operation.timeout' })
   await expect(client.run(REQUEST, async () => undefined, noSignal)).rejects.toMatchObject({
     code: 'operation.timeout',
@@ -213,7 +213,7 @@ test('a task with a large folder is waited for, because a second try would run i
   const dataDir = await temporaryFolder()
   const sockets: Socket[] = []
   await impostor(join(dataDir, 'control.sock'), (socket) => void sockets.push(socket.resume()))
-  const client = new ControlClient(dataDir, { silenceMsMax: 20 })
+  const client = controlClient(dataDir, 20)
   const folder = { path: '/thesis', also: [], deletes: false }
   const submitted = client.submit({ ...REQUEST, folder }).catch((error: CodedError) => error.code)
   await expect(client.status()).rejects.toMatchObject({ code: 'operation.timeout' })

@@ -1,7 +1,8 @@
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { controlClient } from '../../../bootstrap/control-client.ts'
 import { unixMs } from '../../../src/base/index.ts'
-import { ControlClient, type EventNotice, type EventQuery, toJson } from '../../../src/node/control/index.ts'
+import { type EventNotice, type EventQuery, toJson } from '../../../src/node/control/index.ts'
 import { encodeFrame } from '../../../src/node/control/run-frames.ts'
 import { abortOf, EVENTS, NOW } from './fake-control.ts'
 import { impostor, loopTurns, started, temporaryFolder } from './harness.ts'
@@ -105,7 +106,7 @@ test('a connection that breaks is control.interrupted, not the end', async () =>
     })
   })
   const seen: EventNotice[] = []
-  const following = new ControlClient(folder).followEvents(
+  const following = controlClient(folder).followEvents(
     OPEN,
     async (notice) => void seen.push(notice),
     noSignal,

@@ -1,14 +1,17 @@
 /** `submit`, `logs` and `wait` over the socket. */
+
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { controlClient } from '../../../bootstrap/control-client.ts'
 import { CodedError, MiB, taskId } from '../../../src/base/index.ts'
-import { ControlClient, type LogEvent, type LogRequest } from '../../../src/node/control/index.ts'
+import type { LogEvent, LogRequest } from '../../../src/node/control/index.ts'
 import { encodeFrame } from '../../../src/node/control/run-frames.ts'
 import { abortOf, DONE, QUEUED } from './fake-control.ts'
 import { impostor, loopTurns, REQUEST, started, temporaryFolder } from './harness.ts'
 
 const noSignal = new AbortController().signal
-const LOGS: LogRequest = { taskId: taskId('81'), follow: true, tail: { lines: 3 } }
+const TASK = taskId('81')
+const LOGS: LogRequest = { follow: true, tail: { lines: 3 } }
 
 test('submit: the request arrives as it was, and the task comes back', async () => {
   const { client, control } = await started()
@@ -43,8 +46,8 @@ test('logs: the request reaches the node, and output and gaps come back in order
     for (const event of events) await report(event)
   }
   const seen: LogEvent[] = []
-  await client.logs(LOGS, async (event) => void seen.push(plain(event)), noSignal)
-  expect(control.logRequests).toStrictEqual([LOGS])
+  await client.logs(TASK, LOGS, async (event) => void seen.push(plain(event)), noSignal)
+  expect(control.logRequests).toStrictEqual([{ taskId: TASK, ...LOGS }])
   expect(seen).toStrictEqual(events.map(plain))
 })
 
@@ -64,7 +67,7 @@ test('logs: a slow reader slows the reading, and nothing piles up', async () => 
     if (event.type === 'output') consumed += event.chunk.length
     inFlightMax = Math.max(inFlightMax, produced - consumed)
   }
-  await client.logs(LOGS, slowly, noSignal)
+  await client.logs(TASK, LOGS, slowly, noSignal)
   expect(consumed).toBe(total)
   expect(inFlightMax).toBeLessThan(4 * MiB)
 })
@@ -79,7 +82,7 @@ test('logs: a reader that goes away is heard of', async () => {
     heard.resolve()
     throw new CodedError('node.stopping')
   }
-  const reading = client.logs(LOGS, async () => abort.abort(), abort.signal)
+  const reading = client.logs(TASK, LOGS, async () => abort.abort(), abort.signal)
   await expect(reading).rejects.toMatchObject({ code: 'operation.cancelled' })
   await heard.promise
 })
@@ -89,7 +92,7 @@ test('logs and wait of a task that nobody knows: the error of the node', async (
   const unknown = () => Promise.reject(new CodedError('task.unknown', { taskId: '81' }))
   control.onLogs = unknown
   control.onWait = unknown
-  await expect(client.logs(LOGS, async () => undefined, noSignal)).rejects.toMatchObject({
+  await expect(client.logs(TASK, LOGS, async () => undefined, noSignal)).rejects.toMatchObject({
     code: 'task.unknown',
   })
   await expect(client.wait(taskId('81'), noSignal)).rejects.toMatchObject({ code: 'task.unknown' })
@@ -131,9 +134,11 @@ test.each(['logs', 'wait'] as const)('%s: a node that dies in the middle is no e
       setImmediate(() => socket.destroy())
     })
   })
-  const client = new ControlClient(folder)
+  const client = controlClient(folder)
   const asked =
-    call === 'logs' ? client.logs(LOGS, async () => undefined, noSignal) : client.wait(taskId('81'), noSignal)
+    call === 'logs'
+      ? client.logs(TASK, LOGS, async () => undefined, noSignal)
+      : client.wait(taskId('81'), noSignal)
   await expect(asked).rejects.toMatchObject({ code: 'control.interrupted' })
 })
 

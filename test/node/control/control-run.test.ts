@@ -1,8 +1,9 @@
 import { connect } from 'node:net'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { controlClient } from '../../../bootstrap/control-client.ts'
 import { CodedError, LIMITS, MiB, taskId } from '../../../src/base/index.ts'
-import { ControlClient, type RunEvent, toJson } from '../../../src/node/control/index.ts'
+import { type RunEvent, toJson } from '../../../src/node/control/index.ts'
 import { encodeFrame } from '../../../src/node/control/run-frames.ts'
 import { abortOf, output, result, stateEvent } from './fake-control.ts'
 import { impostor, loopTurns, REQUEST, started, temporaryFolder } from './harness.ts'
@@ -175,7 +176,7 @@ test('a node that dies before the result: the caller learns where to look for th
     })
   })
   const run = () =>
-    new ControlClient(dataDir)
+    controlClient(dataDir)
       .run(REQUEST, async () => undefined, noSignal)
       .catch((error: CodedError) => error.toShape())
   expect(await run()).toStrictEqual({

@@ -2,7 +2,8 @@ import { chmod, link, lstat, mkdir, readFile, rename, stat, writeFile } from 'no
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
-import { ControlClient, controlSocketPath } from '../../../src/node/control/index.ts'
+import { controlClient } from '../../../bootstrap/control-client.ts'
+import { controlSocketPath } from '../../../src/node/control/index.ts'
 import { FakeControl, STATUS } from './fake-control.ts'
 import { serverOn, started, temporaryFolder } from './harness.ts'
 
@@ -53,10 +54,10 @@ test('a long path: a caller with another environment reaches the same node', asy
   const dataDir = await longDataDir()
   const { server } = await started(dataDir)
   vi.stubEnv('XDG_RUNTIME_DIR', '')
-  expect(await new ControlClient(dataDir).status()).toStrictEqual(STATUS)
+  expect(await controlClient(dataDir).status()).toStrictEqual(STATUS)
   await expect(serverOn(dataDir, new FakeControl()).start()).rejects.toMatchObject({ code: 'store.in_use' })
   await server.stop()
-  await expect(new ControlClient(dataDir).status()).rejects.toMatchObject({ code: 'node.not_running' })
+  await expect(controlClient(dataDir).status()).rejects.toMatchObject({ code: 'node.not_running' })
 })
 
 test('the path depends on the folder, not on how it is written', async () => {
@@ -69,7 +70,7 @@ test('the path depends on the folder, not on how it is written', async () => {
 test('the socket of a dead node is replaced', async () => {
   const dataDir = await temporaryFolder()
   await leaveStaleSocket(join(dataDir, 'control.sock'))
-  await expect(new ControlClient(dataDir).status()).rejects.toMatchObject({ code: 'node.not_running' })
+  await expect(controlClient(dataDir).status()).rejects.toMatchObject({ code: 'node.not_running' })
   const { client } = await started(dataDir)
   expect(await client.status()).toStrictEqual(STATUS)
 })

@@ -1,17 +1,18 @@
 import { CodedError, nodeId, present, type TaskId, taskId, unixMs } from '../../../src/base/index.ts'
+import type { BrowsersRequest, BrowserView, PageLinkRequest } from '../../../src/features/dashboard/spec.ts'
+import type { CopyNotice, CopyRequestView, KeptRequest, KeptView } from '../../../src/features/files/spec.ts'
+import type { ForwardRequest } from '../../../src/features/forward/spec.ts'
+import type { ALL_CALLS } from '../../../src/features/index.ts'
+import type { HubImportRequest, HubOutcome } from '../../../src/features/legacy/spec.ts'
+import type { CancelRequest, OverviewView } from '../../../src/features/overview/spec.ts'
+import type { Handlers, Report } from '../../../src/node/control/call.ts'
 import type {
-  CopyNotice,
-  CopyRequestView,
   EventNotice,
   EventQuery,
   ExplanationView,
-  ForwardRequest,
   InviteRequest,
   InviteView,
-  KeptRequest,
-  KeptView,
   LogRequest,
-  NodeControl,
   NodeEvent,
   NodeView,
   OrderRequest,
@@ -23,13 +24,13 @@ import type {
   TaskView,
   WindowSize,
 } from '../../../src/node/control/index.ts'
-import type { HubImportRequest, HubOutcome } from '../../../src/node/control/views/hub-item.ts'
 import type { LendRequest, LendView } from '../../../src/node/control/views/lend-view.ts'
+import type { LogEvent } from '../../../src/node/control/views/task-view.ts'
 import { NO_REACTIONS } from '../reactions/support.ts'
 import { SOUND_EXAMINATION } from './fake-examination.ts'
 import { FakeExpulsion } from './fake-expulsion.ts'
 import { KEPT } from './fake-kept.ts'
-import { FakeOverview } from './fake-overview.ts'
+import { OVERVIEW } from './fake-overview.ts'
 import { FakeWords } from './fake-words.ts'
 import {
   ATTIC,
@@ -51,14 +52,16 @@ import {
 
 export * from './sample-views.ts'
 
+/** The handlers of all calls. */
+export type NodeControl = Handlers<typeof ALL_CALLS>
 type Run = NodeControl['run']
 
 /** A node that answers with the sample views and remembers its requests. */
-export class FakeControl extends FakeOverview implements NodeControl {
+export class FakeControl implements NodeControl {
   stops = 0
   readonly runs: RunRequest[] = []
   readonly submitted: RunRequest[] = []
-  readonly logRequests: LogRequest[] = []
+  readonly logRequests: (LogRequest & { taskId: TaskId })[] = []
   readonly cancelled: TaskId[] = []
   readonly invites: InviteRequest[] = []
   readonly imported: HubImportRequest[] = []
@@ -85,7 +88,7 @@ export class FakeControl extends FakeOverview implements NodeControl {
   /** What `copy` reports. */
   copyNotices: readonly CopyNotice[] = []
   onRun: Run = async (_, report) => report(result())
-  onLogs: NodeControl['logs'] = async (_, report) => {
+  onLogs = async (_: LogRequest, report: Report<LogEvent>, _signal: AbortSignal): Promise<void> => {
     await report({ type: 'output', stream: 'stdout', chunk: Buffer.from('step 1\n') })
   }
   onWait: NodeControl['wait'] = async (id) => ({ ...DONE, taskId: id })
@@ -98,7 +101,7 @@ export class FakeControl extends FakeOverview implements NodeControl {
   gpus: NodeControl['gpus'] = async () => GPUS
   reactions: NodeControl['reactions'] = async () => NO_REACTIONS
   replayRules: NodeControl['replayRules'] = () => ({ rules: 0, events: 0, matches: [] })
-  releaseGpu: NodeControl['releaseGpu'] = (uuid) => ({
+  releaseGpu: NodeControl['releaseGpu'] = ({ uuid }) => ({
     ...present(GPUS[0]?.gpus[1], 'a GPU'),
     uuid,
     state: 'free',
@@ -187,8 +190,8 @@ export class FakeControl extends FakeOverview implements NodeControl {
     return { ...QUEUED, attached: false }
   }
 
-  logs: NodeControl['logs'] = (request, report, signal) => {
-    this.logRequests.push(request)
+  logs: NodeControl['logs'] = (taskId, request, report, signal) => {
+    this.logRequests.push({ taskId, ...request })
     return this.onLogs(request, report, signal)
   }
 
@@ -203,12 +206,63 @@ export class FakeControl extends FakeOverview implements NodeControl {
     query: EventQuery,
     report: (notice: EventNotice) => Promise<void>,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): void | Promise<void> {
     this.eventQueries.push(query)
     return this.onFollow(query, report, signal)
   }
 
-  backup: NodeControl['backup'] = async () => new Uint8Array()
+  backup: NodeControl['backup'] = async (_, report) =>
+    report({ type: 'output', stream: 'stdout', chunk: Buffer.from('state') })
+  schedules: NodeControl['schedules'] = async () => ({ schedules: [], noLeaderSinceUnixMs: undefined })
+  scheduleLogs: NodeControl['scheduleLogs'] = async () => undefined
+  absence: NodeControl['absence'] = ({ node }) => Promise.reject(new CodedError('absence.unknown', { node }))
+  depends: NodeControl['depends'] = async ({ node }) => ({
+    node: nodeId(node),
+    needs: [],
+    more: 0,
+    unasked: [],
+  })
+  currentOverview: OverviewView = OVERVIEW
+  readonly cancelledAt: CancelRequest[] = []
+  readonly linksAsked: PageLinkRequest[] = []
+
+  artifacts: NodeControl['artifacts'] = async () => ({ artifacts: [], trouble: undefined })
+
+  async pageLink(request: PageLinkRequest) {
+    const url = request.via ?? 'http://127.0.0.1:9848/'
+    return { url, link: `${url}#code=${this.linksAsked.push(request)}`, port: 9848 }
+  }
+
+  async browsers({ signOut }: BrowsersRequest): Promise<readonly BrowserView[]> {
+    const times = { signedInUnixMs: unixMs(NOW), usedUnixMs: unixMs(NOW) }
+    return signOut === undefined
+      ? [{ id: 1, name: 'Firefox on Android', on: 'wg0', may: ['see'], ...times }]
+      : []
+  }
+
+  async switches() {
+    return { switches: [], isOffEverywhere: false, told: undefined }
+  }
+
+  async rollout() {
+    return {
+      verdict: 'not_yet',
+      gates: [],
+      canary: undefined,
+      sessions: [],
+      stages: [],
+      offBecause: [],
+    } as const
+  }
+
+  async overview(): Promise<OverviewView> {
+    return this.currentOverview
+  }
+
+  async cancelAt(request: CancelRequest): Promise<void> {
+    this.cancelledAt.push(request)
+  }
+
   words: NodeControl['words'] = (request) => this.shownWords.show(request)
   expulsionPlan: NodeControl['expulsionPlan'] = async () => this.expulsion.plan
   expel: NodeControl['expel'] = (request) => this.expulsion.give(request)

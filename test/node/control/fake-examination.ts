@@ -1,4 +1,4 @@
-import type { DoctorView } from '../../../src/node/control/index.ts'
+import type { DoctorView } from '../../../src/features/doctor/spec.ts'
 
 export const SOUND_EXAMINATION: DoctorView = {
   members: [],

@@ -1,5 +1,5 @@
 import { nodeId, taskId } from '../../../src/base/index.ts'
-import type { KeptView } from '../../../src/node/control/index.ts'
+import type { KeptView } from '../../../src/features/files/spec.ts'
 
 export const KEPT: KeptView = {
   node: nodeId('attic'),

@@ -1,17 +1,5 @@
 import { type LeaseId, nodeId, type PeerId, taskId, unixMs } from '../../../src/base/index.ts'
-import type {
-  MeshMachineView,
-  MeshTaskView,
-  NodeControl,
-  OverviewView,
-} from '../../../src/node/control/index.ts'
-import type { CancelRequest } from '../../../src/node/control/views/overview-view.ts'
-import type {
-  BrowsersRequest,
-  BrowserView,
-  PageLinkRequest,
-} from '../../../src/node/control/views/page-view.ts'
-import { FakeSchedules } from './fake-schedules.ts'
+import type { MeshMachineView, MeshTaskView, OverviewView } from '../../../src/features/overview/spec.ts'
 
 const NOW = 1_795_000_000_000
 const MINUTES = 60
@@ -142,48 +130,4 @@ export const OVERVIEW: OverviewView = {
       remedy: 'check whether a VPN is on, or whether one of the two machines has left the local network',
     },
   ],
-}
-
-/** The calls about the whole mesh. */
-export class FakeOverview extends FakeSchedules {
-  currentOverview: OverviewView = OVERVIEW
-  readonly cancelledAt: CancelRequest[] = []
-  readonly linksAsked: PageLinkRequest[] = []
-
-  artifacts: NodeControl['artifacts'] = async () => ({ artifacts: [], trouble: undefined })
-
-  async pageLink(request: PageLinkRequest) {
-    const url = request.via ?? 'http://127.0.0.1:9848/'
-    return { url, link: `${url}#code=${this.linksAsked.push(request)}`, port: 9848 }
-  }
-
-  async browsers({ signOut }: BrowsersRequest): Promise<readonly BrowserView[]> {
-    const times = { signedInUnixMs: unixMs(NOW), usedUnixMs: unixMs(NOW) }
-    return signOut === undefined
-      ? [{ id: 1, name: 'Firefox on Android', on: 'wg0', may: ['see'], ...times }]
-      : []
-  }
-
-  async switches() {
-    return { switches: [], isOffEverywhere: false, told: undefined }
-  }
-
-  async rollout() {
-    return {
-      verdict: 'not_yet',
-      gates: [],
-      canary: undefined,
-      sessions: [],
-      stages: [],
-      offBecause: [],
-    } as const
-  }
-
-  async overview(): Promise<OverviewView> {
-    return this.currentOverview
-  }
-
-  async cancelAt(request: CancelRequest): Promise<void> {
-    this.cancelledAt.push(request)
-  }
 }

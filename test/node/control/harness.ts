@@ -3,16 +3,15 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
+import { type ControlClient, controlClient } from '../../../bootstrap/control-client.ts'
 import { type InvariantError, silentLogger } from '../../../src/base/index.ts'
-import {
-  ControlClient,
-  type ControlServer,
-  createControlServer,
-  type NodeControl,
-  type RunRequest,
-} from '../../../src/node/control/index.ts'
+import { ALL_CALLS } from '../../../src/features/index.ts'
+import { Audit } from '../../../src/node/audit/audit.ts'
+import { Control } from '../../../src/node/control/control.ts'
+import { ControlServer } from '../../../src/node/control/control-server.ts'
+import type { RunRequest } from '../../../src/node/control/index.ts'
 import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
-import { FakeControl } from './fake-control.ts'
+import { DESK, FakeControl } from './fake-control.ts'
 
 export const REQUEST: RunRequest = {
   argv: ['true'],
@@ -36,8 +35,20 @@ export interface Started {
   readonly fatal: InvariantError[]
 }
 
-export function serverOn(dataDir: string, control: NodeControl, fatal: InvariantError[] = []): ControlServer {
-  const server = createControlServer(control, {
+export function controlOf(fake: FakeControl, audit = new Audit(NO_EVENTS, DESK)): Control {
+  const control = new Control(audit)
+  control.add(ALL_CALLS, fake)
+  return control
+}
+
+const NO_EVENTS = { listen: () => () => undefined, record: () => undefined }
+
+export function serverOn(
+  dataDir: string,
+  fake: FakeControl | Control,
+  fatal: InvariantError[] = [],
+): ControlServer {
+  const server = new ControlServer(fake instanceof Control ? fake : controlOf(fake), {
     dataDir,
     logger: silentLogger,
     rights: FULL_RIGHTS,
@@ -53,7 +64,7 @@ export async function started(dataDir?: string): Promise<Started> {
   const fatal: InvariantError[] = []
   const server = serverOn(folder, control, fatal)
   await server.start()
-  return { control, server, client: new ControlClient(folder), dataDir: folder, fatal }
+  return { control, server, client: controlClient(folder), dataDir: folder, fatal }
 }
 
 /** Another program than populi listens on the socket. */

@@ -2,9 +2,6 @@ import { expect, test } from 'vitest'
 import { type BootMs, encode, LIMITS, type PeerId, unixMs } from '../../../src/base/index.ts'
 import type { MemberView } from '../../../src/membership/index.ts'
 import { CallBacks } from '../../../src/node/doctor/call-backs.ts'
-import type { Rpc } from '../../../src/node/transport/rpc.ts'
-
-type RpcHandler = Parameters<Rpc['handle']>[1]
 
 const BOX = 'box' as PeerId
 const OWN = ['/ip4/192.168.1.5/tcp/9846']
@@ -13,12 +10,13 @@ class Asked {
   readonly tried: (readonly string[])[] = []
   now = 1000
   answer: Promise<readonly []> = Promise.resolve([])
-  private readonly handlers = new Map<string, RpcHandler>()
+  private readonly handlers = new Map<string, (from: PeerId, body: Uint8Array) => Promise<unknown>>()
 
   constructor() {
     new CallBacks({
       rpc: {
-        handle: (method, handler) => void this.handlers.set(method, handler),
+        handle: ({ name, input }, handler) =>
+          void this.handlers.set(name, async (from, body) => handler(input.decode(body, name), from)),
         request: () => expect.fail(),
       },
       clock: { now: () => this.now as BootMs, wall: () => unixMs(1) },
@@ -34,8 +32,8 @@ class Asked {
     })
   }
 
-  ask(from: PeerId, body: Uint8Array = encode({})): Promise<Uint8Array> {
-    return Promise.resolve(this.handlers.get('doctor.call_back')?.(from, body) ?? expect.fail())
+  ask(from: PeerId, body: Uint8Array = encode({})): Promise<unknown> {
+    return this.handlers.get('doctor.call_back')?.(from, body) ?? expect.fail()
   }
 }
 

@@ -2,8 +2,9 @@ import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises'
 import { homedir, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { encode } from '../../../src/base/codec.ts'
 import { COPY_PATHS, requireNameOf } from '../../../src/node/files/copy-paths.ts'
-import { serveAnswer } from '../../../src/node/files/messages.ts'
+import { SERVE } from '../../../src/node/files/messages.ts'
 
 const { findSource, placeOfCopy } = COPY_PATHS
 const FILE = { name: 'notes', isFolder: false }
@@ -53,9 +54,9 @@ it.each(['nothing/', 'nothing/new', 'file/new'])('nothing is copied to %s', asyn
 
 it('R23: the source of a copy cannot choose where it lands', () => {
   const served = { id: 'a', port: 1, key: 'k'.repeat(43) }
-  expect(serveAnswer.safeParse({ ...served, name: 'f' }).success).toBe(true)
-  for (const name of ['../../x', '..', 'a/b', ''])
-    expect(serveAnswer.safeParse({ ...served, name }).success).toBe(false)
+  const answerWith = (name: string) => SERVE.output.decode(encode({ ...served, name }), 'answer')
+  expect(answerWith('f').name).toBe('f')
+  for (const name of ['../../x', '..', 'a/b', '']) expect(() => answerWith(name)).toThrow('malformed')
   expect(() => requireNameOf('models/f/', 'f')).not.toThrow()
   for (const typed of ['f', '~']) expect(() => requireNameOf(typed, '.bashrc')).toThrow('is not the name of')
 })

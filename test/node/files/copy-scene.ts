@@ -1,14 +1,15 @@
 /** Three nodes that copy files to each other in virtual time. Their disks are lists of paths. */
-import { CodedError, decode, encode, type PeerId, present, silentLogger } from '../../../src/base/index.ts'
+
+import { CodedError, type PeerId, present, silentLogger } from '../../../src/base/index.ts'
+import type { CopyNotice, CopyRequestView } from '../../../src/features/files/spec.ts'
 import type { Copied, CopyRequest, Progress, Served } from '../../../src/files/index.ts'
 import type { Standing } from '../../../src/membership/index.ts'
-import type { CopyNotice, CopyRequestView } from '../../../src/node/control/index.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { Copies } from '../../../src/node/files/copies.ts'
 import { CopyJobs } from '../../../src/node/files/copy-jobs.ts'
-import { METHODS, treeRequest } from '../../../src/node/files/messages.ts'
+import { RELEASE, SERVE } from '../../../src/node/files/messages.ts'
 import { ServedPaths } from '../../../src/node/files/served-paths.ts'
-import { Rpc } from '../../../src/node/transport/rpc.ts'
+import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { VirtualNetwork, VirtualTransport } from '../support/virtual-network.ts'
 import { Life, VirtualTime } from '../support/virtual-time.ts'
 
@@ -134,15 +135,13 @@ export class CopyScene {
       },
     }
     const paths = new ServedPaths(parts)
-    rpc.handle(METHODS.serve, async (from, body) => {
-      const tree = decode(treeRequest, body, 'request')
+    rpc.handle(SERVE, (tree, from) => {
       if (tree.kind !== 'path') throw new RangeError('only paths')
-      return encode(await paths.serve(from, tree))
+      return paths.serve(from, tree)
     })
-    rpc.handle(METHODS.release, async (from, body) => {
-      const tree = decode(treeRequest, body, 'request')
+    rpc.handle(RELEASE, async (tree, from) => {
       if (tree.kind === 'path') await paths.release(from, tree)
-      return encode({})
+      return {}
     })
     new CopyJobs(parts)
     this.copies.set(

@@ -3,7 +3,7 @@ import { CodedError, type PeerId, silentLogger } from '../../../src/base/index.t
 import type { FilesClient, LookSummary } from '../../../src/files/index.ts'
 import { HomeFiles } from '../../../src/node/files/home-files.ts'
 import { unpredictableTaskIds } from '../../../src/node/submitter/task-ids.ts'
-import type { Rpc } from '../../../src/node/transport/rpc.ts'
+import type { Rpc } from '../../../src/node/peers/rpc.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
 import { VirtualNetwork, VirtualTransport } from '../support/virtual-network.ts'
 import { Life, VirtualTime } from '../support/virtual-time.ts'

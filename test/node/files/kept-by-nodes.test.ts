@@ -3,7 +3,7 @@ import { CodedError, type PeerId, present, silentLogger, type TaskId } from '../
 import type { CleanUpRequest } from '../../../src/files/operations.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { KeptByNodes } from '../../../src/node/files/kept-by-nodes.ts'
-import { Rpc } from '../../../src/node/transport/rpc.ts'
+import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { VirtualNetwork, VirtualTransport } from '../support/virtual-network.ts'
 import { Life, VirtualTime } from '../support/virtual-time.ts'
 

@@ -8,7 +8,7 @@ import {
 } from '../../../src/base/index.ts'
 import type { FilesClient } from '../../../src/files/index.ts'
 import { WorkerFiles } from '../../../src/node/files/worker-files.ts'
-import { Rpc } from '../../../src/node/transport/rpc.ts'
+import { Rpc } from '../../../src/node/peers/rpc.ts'
 import type { OfferRecord, Outcome } from '../../../src/task/index.ts'
 import { VirtualNetwork, VirtualTransport } from '../support/virtual-network.ts'
 import { Life, VirtualTime } from '../support/virtual-time.ts'

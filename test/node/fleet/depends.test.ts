@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { LIMITS, unixMs } from '../../../src/base/index.ts'
-import type { ModelView } from '../../../src/node/control/views/models-view.ts'
+import type { ModelView } from '../../../src/features/models/spec.ts'
 import { RecentClients } from '../../../src/node/legacy/recent-clients.ts'
 import { THREE } from '../schedules/scene.ts'
 import { done } from '../support/expelling.ts'
 import { Fleet } from './scene.ts'
 
 async function needsOf(fleet: Fleet, node: string): Promise<readonly string[]> {
-  const { needs } = await done(fleet.mesh, fleet.at('desk').control.depends({ node }))
+  const { needs } = await done(fleet.mesh, Promise.resolve(fleet.at('desk').control.depends({ node })))
   return needs.map(({ when, message }) => `${when}: ${message.replace(/task \d+/, 'task')}`)
 }
 

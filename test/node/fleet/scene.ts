@@ -1,6 +1,6 @@
 /** A virtual mesh on whose machines the commands about the fleet are typed. */
 import { silentLogger as logger, nodeId, present } from '../../../src/base/index.ts'
-import type { ModelView } from '../../../src/node/control/views/models-view.ts'
+import type { ModelView } from '../../../src/features/models/spec.ts'
 import { AbsenceControl } from '../../../src/node/fleet/absence-control.ts'
 import { Dependents } from '../../../src/node/fleet/dependents.ts'
 import { OwnAbsence } from '../../../src/node/fleet/own-absence.ts'

@@ -267,7 +267,7 @@ it('a forward has a limited number of connections; more are reset, and the other
 
 it('2 machines: files find a way through the nodes, also to a machine that does not lend itself', async () => {
   scene.attic.remote.lends = false
-  const tunnels = new FileTunnels(scene.desk.network.streams)
+  const tunnels = new FileTunnels(scene.desk.streams)
   const port = tunnels.portTo(scene.attic.peer)
   await expect(ask(port, 'hello')).rejects.toThrow('ECONNRESET')
   scene.filesPort = await scene.program(echo)

@@ -1,4 +1,5 @@
 /** Two nodes with real connections, and nothing of a node but its forwards. The tests own every other part. */
+
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import { expect } from 'vitest'
@@ -12,16 +13,18 @@ import {
   silentLogger,
   type TaskId,
 } from '../../../src/base/index.ts'
+import type { ForwardNotice, ForwardRequest } from '../../../src/features/forward/spec.ts'
 import type { Standing } from '../../../src/membership/index.ts'
 import { peerIdOfSeed } from '../../../src/net/identity.ts'
 import { MeshNetwork } from '../../../src/net/index.ts'
 import { PROTOCOLS } from '../../../src/net/protocols.ts'
-import type { ForwardNotice, ForwardRequest } from '../../../src/node/control/index.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
+import { FILES_STREAM } from '../../../src/node/files/messages.ts'
 import { Forwards } from '../../../src/node/forward/forwards.ts'
+import { Rpc } from '../../../src/node/peers/rpc.ts'
+import { connectStream, StreamRouter } from '../../../src/node/peers/stream-router.ts'
 import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
-import { Rpc } from '../../../src/node/transport/rpc.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
 import { SCOPE, seeds, WAIT } from '../../net/support.ts'
 
@@ -31,6 +34,7 @@ interface Machine {
   readonly name: string
   readonly peer: PeerId
   readonly network: MeshNetwork
+  readonly streams: StreamRouter
   readonly forwards: Forwards
   readonly events: NewEvent[]
   readonly remote: {
@@ -174,9 +178,10 @@ export class Scene {
     for (const protocol of PROTOCOLS) if (protocol !== 'rpc') network.onMessage(protocol, () => undefined)
     const events: NewEvent[] = []
     const remote = { remoteExecute: true, leaseGating: true, lends: false, because: [] }
+    const streams = new StreamRouter(network.streams, FULL_RIGHTS)
+    streams.handle(FILES_STREAM, (_, stream) => connectStream(stream, this.filesPort))
     const forwards = new Forwards({
-      serveModels: (_, stream) => stream.destroy(),
-      ...{ rpc, transport: network, streams: network.streams, scheduler, clock, remote },
+      ...{ rpc, transport: network, streams, scheduler, clock, remote },
       events: { record: (event) => events.push(event) },
       standing: (peer) => this.standings.get(peer) ?? FREE,
       nameOf: (peer) => roster.get(peer) ?? peer,
@@ -188,8 +193,6 @@ export class Scene {
         return { task }
       },
       isTooOld: (peer) => this.tooOld.has(peer),
-      filesPort: () => this.filesPort,
-      rights: FULL_RIGHTS,
       isAdmin: (peer) => !this.submitters.has(peer),
       hasTaskHere: (peer) => this.submitters.get(peer) === true,
       nodePorts: () => network.addresses().map((address) => Number(/\/tcp\/(\d+)/.exec(address)?.[1])),
@@ -197,6 +200,7 @@ export class Scene {
     return {
       name: nodeId(roster.get(network.self) ?? ''),
       peer: network.self,
+      streams,
       network,
       forwards,
       events,

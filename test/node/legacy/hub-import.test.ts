@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { CodedError, unixMs } from '../../../src/base/index.ts'
-import type { HubItem } from '../../../src/node/control/views/hub-item.ts'
+import type { HubItem } from '../../../src/features/legacy/spec.ts'
 import { HubImport } from '../../../src/node/legacy/hub-import.ts'
 import { legacyMeshAt, outcome } from '../support/legacy-mesh.ts'
 import { TEST_CONFIG, VirtualMesh } from '../support/virtual-mesh.ts'

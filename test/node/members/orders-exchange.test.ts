@@ -20,7 +20,7 @@ import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'
 import { NOW, order } from '../../membership/order-support.ts'
 import { peer } from '../../membership/support.ts'
 import { standInKeys } from '../support/order-keys.ts'
-import { B, pair } from '../support/rpc-pair.ts'
+import { B, pair, raw } from '../support/rpc-pair.ts'
 
 const LETTERS = 'abcdefghijkmnopqrstuvwxyz'
 
@@ -88,7 +88,7 @@ describe('two nodes that meet', () => {
       both.right
         .rows()
         .map(({ subject, field, wallMs, counter, id }) => [subject, field, wallMs, counter, id])
-    serving.handle('orders.compare', async () =>
+    serving.handle(raw('orders.compare'), async () =>
       encode({ rows: [...rows(), [peer('a'), 'paint', NOW, 0, new Uint8Array(16)]] }),
     )
     await meet()

@@ -11,6 +11,7 @@ import {
 import type { NewOrder } from '../../../src/node/members/new-order.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { standInKeys } from '../support/order-keys.ts'
+import { raw } from '../support/rpc-pair.ts'
 import { peerOf, TEST_CONFIG, VirtualMesh, type VirtualNode } from '../support/virtual-mesh.ts'
 
 const TTL_MS = TEST_CONFIG.leaseTtlMs
@@ -405,7 +406,7 @@ describe('what is no order is refused, counted and told', () => {
 
   async function tell(order: SignedOrder): Promise<void> {
     const body = encode({ orders: [order], fresh: true })
-    void mesh.get('b').node.rpc.request(peerOf('a'), 'orders.tell', body, 1000)
+    void mesh.get('b').node.rpc.request(peerOf('a'), raw('orders.tell'), body, 1000)
     await mesh.time.run(50)
   }
 
@@ -442,7 +443,7 @@ describe('what is no order is refused, counted and told', () => {
     await start(['a', 'b', 'c'])
     const some = [signed(statement(), peerOf('a')), signed(statement({ subject: peerOf('b') }))]
     const body = encode({ orders: some, fresh: true })
-    void mesh.get('b').node.rpc.request(peerOf('a'), 'orders.tell', body, 1000)
+    void mesh.get('b').node.rpc.request(peerOf('a'), raw('orders.tell'), body, 1000)
     await mesh.time.run(50)
     expect(mesh.get('a').node.orders.refused('forged')).toBe(1)
     expect(mesh.get('a').node.orders.list()).toEqual([])

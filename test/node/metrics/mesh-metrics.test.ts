@@ -1,15 +1,15 @@
 import { describe, expect, it } from 'vitest'
+import { encode } from '../../../src/base/codec.ts'
 import { CodedError, LIMITS, nodeId, type PeerId } from '../../../src/base/index.ts'
 import type { MemberView } from '../../../src/membership/index.ts'
 import { EventCounts } from '../../../src/node/events/event-counts.ts'
 import { MeshMetrics } from '../../../src/node/metrics/mesh-metrics.ts'
 import type { MeshFigures } from '../../../src/node/metrics/mesh-series.ts'
-import type { RpcMethod } from '../../../src/node/transport/rpc.ts'
 import type { TaskChange, TaskRecord } from '../../../src/task/index.ts'
 import { NO_REACTIONS } from '../reactions/support.ts'
 import { parseStrictly } from './strict-parser.ts'
 
-type Handler = (from: PeerId, body: Uint8Array) => Promise<Uint8Array>
+type Handler = (input: never, from: PeerId) => unknown
 
 const member = (name: string, more: Partial<MemberView> = {}): MemberView =>
   ({ peer: name as PeerId, nodeId: nodeId(name), self: false, status: 'alive', ...more }) as MemberView
@@ -34,11 +34,11 @@ class Mesh {
       version: '0.3.0',
       config: { dcgm: true, hostLabel: 'Hostname' },
       rpc: {
-        handle: (_method: RpcMethod, handler: Handler) => void this.handlers.set(name, handler),
-        request: async (peer: PeerId, _method: RpcMethod, body: Uint8Array) => {
+        handle: (_, handler) => void this.handlers.set(name, handler),
+        request: async (peer, { output }, input) => {
           const handler = this.handlers.get(peer)
           if (handler === undefined) throw new CodedError('net.peer_unreachable', { peer })
-          return await handler(name as PeerId, body)
+          return output.decode(encode(await handler(input as never, name as PeerId)), 'answer')
         },
       },
       rights: { role: isAdmin ? 'admin' : 'worker', refusalHere: () => (isAdmin ? undefined : refusal) },

@@ -1,6 +1,6 @@
 import { PassThrough } from 'node:stream'
-import { expect, it } from 'vitest'
-import { CodedError, type PeerId } from '../../../src/base/index.ts'
+import { expect, it, vi } from 'vitest'
+import { CodedError } from '../../../src/base/index.ts'
 import type { ModelsConfig } from '../../../src/node/config/index.ts'
 import type { ModelsContext } from '../../../src/node/models/context.ts'
 import { Models } from '../../../src/node/models/models.ts'
@@ -26,8 +26,10 @@ it.each([
   'the node with the servers decides about a stream, whatever the asking node believes: %j',
   async ({ share, mayLend, serves }) => {
     const time = new VirtualTime()
+    const streams = { handle: vi.fn() }
     const context = {
       ...{
+        streams,
         clock: time,
         scheduler: time,
         gpus: {},
@@ -39,7 +41,7 @@ it.each([
     const models = new Models(context as unknown as ModelsContext, { dataDir: '', readConfig: () => CONFIG })
     await models.follow({ ...CONFIG, share })
     const stream = new PassThrough()
-    models.serve('laptop' as PeerId, stream)
+    streams.handle.mock.lastCall?.[1]('laptop', stream)
     expect([!stream.destroyed, models.version !== undefined]).toEqual([serves, serves])
     await models.stop()
   },

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { nodeId, unixMs } from '../../../src/base/index.ts'
-import type { MeshMachineView, StatusView } from '../../../src/node/control/index.ts'
+import type { MeshMachineView } from '../../../src/features/overview/spec.ts'
+import type { StatusView } from '../../../src/node/control/index.ts'
 import { bannersOf } from '../../../src/node/overview/banners.ts'
 import { STATUS } from '../control/fake-control.ts'
 import { busyGpu, machine } from '../control/fake-overview.ts'

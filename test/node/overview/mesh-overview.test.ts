@@ -1,12 +1,16 @@
 /** One call that tells what the whole mesh does, over several composed nodes. */
+
 import { afterEach, expect, it, vi } from 'vitest'
 import { LOG_FEATURES, type LogFeatures } from '../../../src/authority/index.ts'
 import { type CodedError, LIMITS, type Role, type TaskId, toCodedError } from '../../../src/base/index.ts'
-import type { NodeControl, OverviewView, RunRequest } from '../../../src/node/control/index.ts'
+import type { OverviewView } from '../../../src/features/overview/spec.ts'
+import type { RunRequest } from '../../../src/node/control/index.ts'
 import { GpuHours } from '../../../src/node/devices/gpu-hours.ts'
 import { LocalControl } from '../../../src/node/local-control.ts'
 import { MeshOverview } from '../../../src/node/overview/mesh-overview.ts'
 import type { Device } from '../../../src/placement/index.ts'
+import type { NodeControl } from '../control/fake-control.ts'
+import { raw } from '../support/rpc-pair.ts'
 import { TEST_CONFIG, VirtualMesh } from '../support/virtual-mesh.ts'
 
 /** Stands for version 0.1, which knows no feature. */
@@ -55,11 +59,11 @@ function controlOf(name: string): NodeControl {
 }
 
 async function settled<Value>(
-  work: Promise<Value> | undefined,
+  work: Value | Promise<Value> | undefined,
   withinMs = 5000,
 ): Promise<Value | CodedError> {
   let result: { readonly value: Value | CodedError } | undefined
-  work?.then(
+  Promise.resolve(work as Value).then(
     (value) => {
       result = { value }
     },
@@ -176,7 +180,7 @@ it('nobody looks: nobody is asked; two people who look share the answers', async
   await start(['a', 'b'])
   let asked = 0
   const { rpc } = mesh.get('b').node
-  rpc.handle('overview.part', async () => {
+  rpc.handle(raw('overview.part'), async () => {
     asked += 1
     return new Uint8Array(LIMITS.overviewBytesMax + 1)
   })

@@ -1,26 +1,29 @@
 /** The rows of the table that concern one machine: what its user may do there, which HTTP routes it serves, and what it lets others use. */
+
 import { request } from 'node:http'
 import { Duplex } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 import { CodedError, encode, type PeerId, ROLES, type Role, silentLogger } from '../../../src/base/index.ts'
 import { LEGACY_ROUTES, ROUTES, type RouteName } from '../../../src/contract/index.ts'
 import type { FilesClient } from '../../../src/files/index.ts'
-import { CALLS } from '../../../src/node/control/control-calls.ts'
-import { controlSocketPath, createControlServer } from '../../../src/node/control/index.ts'
-import type { TreeRequest } from '../../../src/node/files/messages.ts'
+import { ControlServer } from '../../../src/node/control/control-server.ts'
+import { controlSocketPath } from '../../../src/node/control/index.ts'
+import type { TREE_ROLES, TreeRequest } from '../../../src/node/files/messages.ts'
 import { serveFiles } from '../../../src/node/files/served-files.ts'
 import type { ServedPaths } from '../../../src/node/files/served-paths.ts'
-import { FILES_TUNNEL, MODELS_STREAM } from '../../../src/node/forward/messages.ts'
-import { ServedForwards, type ServedInit } from '../../../src/node/forward/served-forwards.ts'
+import { ANSWERS, HEADER_CHARS, StreamRouter } from '../../../src/node/peers/stream-router.ts'
 import { Rights } from '../../../src/node/roles/rights.ts'
 import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
 import { listening } from '../../http/support/client.ts'
 import { FakeControl } from '../control/fake-control.ts'
-import { temporaryFolder } from '../control/harness.ts'
-import { A, pair } from '../support/rpc-pair.ts'
+import { controlOf, temporaryFolder } from '../control/harness.ts'
+import { allRoles, declarations } from '../support/declarations.ts'
+import { A, pair, raw } from '../support/rpc-pair.ts'
 
-const allowed = (kind: keyof typeof ROLE_TABLE, role: Role): readonly string[] =>
-  Object.entries(ROLE_TABLE[kind]).flatMap(([name, roles]) => (roles.includes(role) ? [name] : []))
+const TABLE = await allRoles()
+
+const allowed = (kind: keyof typeof TABLE, role: Role): readonly string[] =>
+  Object.entries(TABLE[kind]).flatMap(([name, roles]) => (roles.includes(role) ? [name] : []))
 
 const rightsOf = (role: Role): Rights => new Rights({ self: A, roleOf: () => role, nameOf: () => 'box' })
 
@@ -43,10 +46,10 @@ describe.each(ROLES)('on a machine with the role %s', (role) => {
   it('the command line reaches the calls of the role, and hears in words why it does not reach the others', async () => {
     const dataDir = await temporaryFolder()
     const parts = { dataDir, logger: silentLogger, rights: rightsOf(role), onFatal: () => undefined }
-    const server = createControlServer(new FakeControl(), parts)
+    const server = new ControlServer(controlOf(new FakeControl()), parts)
     await server.start()
     const reached: string[] = []
-    for (const [name, roles] of Object.entries(ROLE_TABLE.control)) {
+    for (const [name, roles] of Object.entries(TABLE.control)) {
       const { message } = await call(controlSocketPath(dataDir), name)
       if (message === undefined) reached.push(name)
       else
@@ -59,7 +62,9 @@ describe.each(ROLES)('on a machine with the role %s', (role) => {
   })
 
   it('older programs and new machines reach the routes of the role', async () => {
-    const { ask } = await listening({ refusal: (route) => rightsOf(role).refusalHere('route', route) })
+    const { ask } = await listening({
+      refusal: (route) => rightsOf(role).refusalHere(ROLE_TABLE.route[route]),
+    })
     const served: string[] = []
     for (const name of Object.keys(ROLE_TABLE.route) as RouteName[]) {
       const [method = '', path = ''] = name.split(' ')
@@ -70,7 +75,7 @@ describe.each(ROLES)('on a machine with the role %s', (role) => {
   })
 })
 
-const TREES: { readonly [Kind in keyof typeof ROLE_TABLE.tree]: TreeRequest } = {
+const TREES: { readonly [Kind in keyof typeof TREE_ROLES]: TreeRequest } = {
   sent: { kind: 'sent', task: '1' },
   checkpoints: { kind: 'checkpoints', task: '1' },
   held: { kind: 'held', execution: '1' },
@@ -100,7 +105,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
     const served: string[] = []
     for (const [name, tree] of Object.entries(TREES)) {
       const refusal: unknown = await asking
-        .request(right.self, 'files.serve', encode(tree), 1)
+        .request(right.self, raw('files.serve'), encode(tree), 1)
         .catch((thrown) => thrown)
       expect(refusal).toBeInstanceOf(CodedError)
       if ((refusal as CodedError).code === reached.code) served.push(name)
@@ -109,42 +114,29 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
   })
 
   it('opens its byte streams', async () => {
-    const { asking, serving, right, scheduler } = pair()
     let accept: (from: PeerId, stream: Duplex) => void = () => undefined
-    new ServedForwards({
-      ...{ rpc: serving, transport: right, scheduler, rights: rightsOf(role) },
-      streams: { onStream: (handler: typeof accept) => (accept = handler) },
-      ...{ events: { record: () => undefined }, nameOf: () => 'box', remote: { lends: true } },
-      standing: () => ({ isQuarantined: false, isRetired: false, maintenance: undefined }),
-      ...{
-        filesPort: () => undefined,
-        serveModels: (_: PeerId, stream: Duplex) => stream.write(Buffer.of(1)),
-        ownPorts: () => new Set(),
-        isAdmin: () => true,
-        hasTaskHere: () => true,
-      },
-    } as unknown as ServedInit)
-    const id = 'x'.repeat(FILES_TUNNEL.length)
-    await asking.request(right.self, 'forward.open', encode({ id, port: 1 }), 1)
+    const streams = {
+      open: () => expect.fail(),
+      onStream: (handler: typeof accept) => void (accept = handler),
+    }
+    const router = new StreamRouter(streams, rightsOf(role))
+    const kinds = (await declarations()).streams
+    for (const kind of kinds)
+      router.handle(kind, (_, stream) => void stream.write(Buffer.of(ANSWERS.connected)))
     const opened: string[] = []
-    for (const [name, first] of Object.entries({ forward: id, files: FILES_TUNNEL, models: MODELS_STREAM })) {
-      const answer = await new Promise<number>((resolve) => {
-        const stream = new Duplex({
-          read: () => undefined,
-          write: (chunk: Buffer) => resolve(chunk[0] ?? -1),
-        })
+    for (const { name, header = 'x'.repeat(HEADER_CHARS) } of kinds) {
+      const answer = await new Promise((resolve) => {
+        const stream = new Duplex({ read: () => undefined, write: (chunk: Buffer) => resolve(chunk[0]) })
         accept(A, stream)
-        stream.push(first)
+        stream.push(header)
       })
-      // Nothing listens on these ports, which only an open stream learns.
-      if (answer === 1) opened.push(name)
+      if (answer === ANSWERS.connected) opened.push(name)
     }
     expect(opened).toEqual(allowed('stream', role))
   })
 })
 
-it('the table has a row for every call and route, and none for others', () => {
-  expect(Object.keys(ROLE_TABLE.control).toSorted()).toEqual(Object.keys(CALLS).toSorted())
+it('the table has a row for every route, and none for others', () => {
   const routes = Object.values({ ...ROUTES, ...LEGACY_ROUTES }).map(({ method, path }) => `${method} ${path}`)
   expect(Object.keys(ROLE_TABLE.route).toSorted()).toEqual(routes.toSorted())
 })

@@ -20,19 +20,17 @@ import {
 } from '../../../src/base/index.ts'
 import { encodeStatement, type OrderStatement } from '../../../src/membership/index.ts'
 import { PROTOCOLS } from '../../../src/net/protocols.ts'
-import {
-  AUTHORITY_METHODS,
-  decodeReplyBatch,
-  encodeForwardBatch,
-} from '../../../src/node/authority/authority-protocol.ts'
+import { PROPOSE } from '../../../src/node/authority/authority-protocol.ts'
+import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { Rights } from '../../../src/node/roles/rights.ts'
-import { type NameOf, ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
+import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
 import { guardedTransport } from '../../../src/node/transport/guarded-transport.ts'
-import { Rpc } from '../../../src/node/transport/rpc.ts'
 import { TaskLink } from '../../../src/node/transport/task-link.ts'
 import { encodeTaskMessage, type TaskMessage } from '../../../src/task/index.ts'
 import { TASK_MESSAGE_TYPES } from '../../../src/task/messages.ts'
+import { allRoles, declarations } from '../support/declarations.ts'
 import { standInKeys } from '../support/order-keys.ts'
+import { raw } from '../support/rpc-pair.ts'
 import { entryOf, peerOf, VirtualMesh } from '../support/virtual-mesh.ts'
 import { VirtualNetwork, VirtualTransport } from '../support/virtual-network.ts'
 import { Life, VirtualTime } from '../support/virtual-time.ts'
@@ -56,9 +54,9 @@ async function deskAndGuest(role: Role) {
   transport.setNeighbours([DESK])
   mesh.net.attach(transport)
   await mesh.time.until('they are connected', () => transport.isConnected(DESK))
-  const ask = async (method: NameOf<'request'>, body: Uint8Array): Promise<Uint8Array | CodedError> => {
+  const ask = async (method: string, body: Uint8Array): Promise<Uint8Array | CodedError> => {
     let outcome: Uint8Array | CodedError | undefined
-    rpc.request(DESK, method, body, 5000).then(
+    rpc.request(DESK, raw(method), body, 5000).then(
       (answer) => {
         outcome = answer
       },
@@ -143,17 +141,18 @@ describe.each(ROLES)('%s', (role) => {
   it('reaches the handlers of its requests, and hears what the others need', async () => {
     const { desk, ask } = await deskAndGuest(role)
     const reached: string[] = []
-    for (const method of Object.keys(ROLE_TABLE.request) as NameOf<'request'>[]) {
-      desk.rpc.handle(method, async () => {
+    const { requests } = await declarations()
+    for (const { name: method, roles } of requests) {
+      desk.rpc.handle(raw(method, roles), async () => {
         reached.push(method)
         return NOTHING
       })
       const answer = await ask(method, NOTHING)
       if (!(answer instanceof CodedError)) continue
-      const needed = ROLE_TABLE.request[method].join(' or ')
+      const needed = roles.join(' or ')
       expect(answer.message).toBe(`guest has the role ${role} in its mesh, and this needs the role ${needed}`)
     }
-    expect(reached).toEqual(allowed('request', role))
+    expect(reached).toEqual(requests.filter(({ roles }) => roles.includes(role)).map(({ name }) => name))
   })
 
   it('proposes its commands to the leader', async () => {
@@ -164,9 +163,9 @@ describe.each(ROLES)('%s', (role) => {
         command: withType(one) as ClientCommand,
       }),
     )
-    const answer = await ask(AUTHORITY_METHODS.request, encodeForwardBatch(requests))
+    const answer = await ask(PROPOSE.name, PROPOSE.input.encode(requests))
     if (answer instanceof CodedError) throw answer
-    const replies = decodeReplyBatch(answer)
+    const replies = PROPOSE.output.decode(answer, 'replies')
     const taken = Object.keys(COMMANDS).filter((_, at) => {
       const reply = replies[at]
       return reply?.type !== 'error' || reply.code !== 'role.not_allowed'
@@ -239,8 +238,8 @@ describe('the table', () => {
     expect(Object.keys(ROLE_TABLE.command).toSorted()).toEqual(commands.toSorted())
   })
 
-  it('lets admins do everything', () => {
-    for (const rows of Object.values(ROLE_TABLE))
+  it('lets admins do everything', async () => {
+    for (const rows of Object.values(await allRoles()))
       for (const [name, roles] of Object.entries(rows)) expect(roles, name).toContain('admin')
   })
 })

@@ -1,10 +1,14 @@
 /** The evidence comes from the parts that produce it in a node. `test/e2e/rollout.test.ts` has the verdicts on real drills. */
+
 import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { CodedError, LIMITS } from '../../../src/base/index.ts'
-import { audited } from '../../../src/node/audit/audited-control.ts'
-import { type BrowserView, isReaction, type NodeControl } from '../../../src/node/control/index.ts'
+import type { BrowserView } from '../../../src/features/dashboard/spec.ts'
+import { ALL_CALLS } from '../../../src/features/index.ts'
+import { isReaction, ROLLOUT_CALLS } from '../../../src/features/rollout/spec.ts'
+import { Control } from '../../../src/node/control/control.ts'
+import { CORE_CALLS } from '../../../src/node/control/core-calls.ts'
 import { Listening } from '../../../src/node/listening.ts'
 import { answerCall } from '../../../src/node/page/page-calls.ts'
 import { Deeds } from '../../../src/node/reactions/deeds.ts'
@@ -13,6 +17,7 @@ import { WEEK_MS } from '../../../src/node/rollout/gates.ts'
 import { exposedUrls } from '../../../src/node/rollout/machine-evidence.ts'
 import { executionIdOf } from '../../../src/node/worker/execution-spec.ts'
 import { FakeControl } from '../control/fake-control.ts'
+import { controlOf } from '../control/harness.ts'
 import { news, rulesOf } from '../reactions/support.ts'
 import { switchScene, TOKEN } from './scene.ts'
 
@@ -130,7 +135,11 @@ async function react({ at, mesh }: Scene, rule: string, outcome: 'fired' | 'watc
   )
   const deeds = new Deeds({
     ...at.a,
-    ...{ controlFor: () => new FakeControl(), post: async () => undefined, wins: async () => true },
+    ...{
+      controlFor: (who) => controlOf(new FakeControl()).as(who, CORE_CALLS),
+      post: async () => undefined,
+      wins: async () => true,
+    },
     deliver: () => Promise.reject(new CodedError('notify.failed')),
   })
   for (const one of set.rules)
@@ -146,11 +155,9 @@ it('reactions: one that is marked twice counts once, and does not stand in the w
     return scene.verdict('reactions', 'reactions')
   }
   expect([await after(0), await after(19), await after(1)]).toEqual(['not_yet', 'not_yet', 'go'])
-  const control = audited(
-    { rollout: (request) => rollout.ask(request) } as NodeControl,
-    audit,
-    'command line',
-  )
+  const calls = new Control(audit)
+  calls.add(ROLLOUT_CALLS, { rollout: (request) => rollout.ask(request) })
+  const control = calls.as('command line', ROLLOUT_CALLS)
   const entries = events.query({ kinds: ['control'], node: undefined, sinceUnixMs: undefined, limit: 1 })
   const id = entries.find(isReaction)?.sequence ?? 0
   await control.rollout({ does: 'wrong', id })
@@ -173,7 +180,12 @@ it('speech: it fails with and without a channel for the text', async () => {
 it('companions: one of 100 returns may be late', async () => {
   const { at, verdict } = await switchScene()
   const browser = { id: 1, on: 'wg0', may: [] } as unknown as BrowserView
-  const asked = { ...at.a, browser, control: new FakeControl(), rights: FULL_RIGHTS }
+  const asked = {
+    ...at.a,
+    browser,
+    control: controlOf(new FakeControl()).as('page', ALL_CALLS),
+    rights: FULL_RIGHTS,
+  }
   const after = async (count: number, backAfterMs: number) => {
     for (let done = 0; done < count; done++)
       await answerCall('look', { ...asked, body: JSON.stringify({ backAfterMs }) })

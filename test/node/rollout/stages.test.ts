@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
-import type { Canary } from '../../../src/node/control/index.ts'
+import type { Canary } from '../../../src/features/rollout/spec.ts'
 import { firstCanary, fromShare, hasTask, nextCanary } from '../../../src/node/rollout/canary.ts'
 import { switchScene } from './scene.ts'
 

@@ -1,8 +1,10 @@
 /** Which machines run a schedule: lending, roles, expulsions and versions. */
+
 import { expect, it } from 'vitest'
 import { LOG_FEATURES } from '../../../src/authority/index.ts'
 import { encode, taskId } from '../../../src/base/index.ts'
 import { done, expel } from '../support/expelling.ts'
+import { raw } from '../support/rpc-pair.ts'
 import { peerOf } from '../support/virtual-mesh.ts'
 import { Scene, THREE } from './scene.ts'
 
@@ -48,7 +50,7 @@ it('a machine that does not lend itself runs its own schedule, but nothing that 
   const [{ text }] = scene.row().versions
   const altered = { ...text, json: text.json.replace('sleep', 'other') }
   const question = encode({ name: 'job', taskId: '7', dueUnixMs: 1, text: altered, cancels: false })
-  const asked = scene.mesh.get('desk').node.rpc.request(peerOf('attic'), 'schedules.run', question, 1000)
+  const asked = scene.mesh.get('desk').node.rpc.request(peerOf('attic'), raw('schedules.run'), question, 1000)
   await expect(done(scene.mesh, asked)).rejects.toMatchObject({ code: 'schedule.not_lent' })
   await scene.untilResults(1)
   expect(scene.starts).toMatchObject([{ on: 'attic' }])
@@ -90,7 +92,7 @@ it('the output of a task that is no run stays on its machine', async () => {
   const request = { argv: ['lines', '1', '1'], on: 'attic', env: {}, cwd: undefined, timeoutMs: undefined }
   const { task } = mesh.get('attic').node.submitter.submit(request)
   const question = encode({ taskId: task.taskId, tail: { from: 0 } })
-  const asked = mesh.get('desk').node.rpc.request(peerOf('attic'), 'schedules.output', question, 1000)
+  const asked = mesh.get('desk').node.rpc.request(peerOf('attic'), raw('schedules.output'), question, 1000)
   await expect(done(mesh, asked)).rejects.toMatchObject({ code: 'task.unknown' })
 })
 

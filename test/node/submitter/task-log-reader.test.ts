@@ -54,7 +54,7 @@ function cutTo(log: OutputLog, begin: () => number): OutputLog {
   }
 }
 
-async function read(log: OutputLog, request: Omit<LogRequest, 'taskId'>, task = new Task()): Promise<string> {
+async function read(log: OutputLog, request: LogRequest, task = new Task()): Promise<string> {
   let text = ''
   const report = async (event: LogEvent) => {
     text += event.type === 'output' ? Buffer.from(event.chunk).toString() : `[${event.bytes} missing]`

@@ -1,6 +1,13 @@
 import { type PeerId, silentLogger } from '../../../src/base/index.ts'
+import { peerRequest } from '../../../src/node/peers/request.ts'
+import { Rpc } from '../../../src/node/peers/rpc.ts'
+import { ALL } from '../../../src/node/roles/role-table.ts'
 import type { PeerEvent, Scheduler, SendResult, Transport } from '../../../src/node/transport/ports.ts'
-import { Rpc } from '../../../src/node/transport/rpc.ts'
+
+const BYTES = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
+
+/** A request whose bytes the test writes itself, as a faulty or hostile node would. */
+export const raw = (name: string, roles = ALL) => peerRequest(name, { roles, input: BYTES, output: BYTES })
 
 export const A = 'peer-a' as PeerId
 export const B = 'peer-b' as PeerId

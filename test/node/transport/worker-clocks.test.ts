@@ -32,13 +32,13 @@ beforeEach(() => {
   isSilent = false
   clocks = new WorkerClocks({
     rpc: {
-      handle: (_, handler) => {
-        serve = () => handler(WORKER, new Uint8Array())
+      handle: ({ output }, handler) => {
+        serve = async () => output.encode((await handler(undefined as never, WORKER)) as never)
       },
-      request: async (peer) => {
+      request: async (peer, { output }) => {
         asked.push('clock')
         if (isSilent) throw new CodedError('net.disconnected', { peer })
-        return encode({ life: 3, clockMs: time.now() })
+        return output.decode(encode({ life: 3, clockMs: time.now() }), 'answer')
       },
     },
     transport: {

@@ -1,5 +1,5 @@
 /** Made-up load for the pictures: the overview of the other tests, with figures that vary as real ones do. */
-import type { OverviewView } from '../../../src/node/control/index.ts'
+import type { OverviewView } from '../../../src/features/overview/spec.ts'
 import { OVERVIEW } from '../../node/control/fake-overview.ts'
 
 const training = (minute: number): number => (minute % 13 === 5 ? 35 : 92 + ((minute * 5) % 7))

@@ -1,13 +1,15 @@
 /** The real listener of the page, in front of a made-up mesh. */
+
 import { onTestFinished, vi } from 'vitest'
 import { type Role, silentLogger } from '../../../src/base/index.ts'
+import type { OverviewView } from '../../../src/features/overview/spec.ts'
 import type { OwnInterface } from '../../../src/net/interfaces/index.ts'
 import { Audit } from '../../../src/node/audit/audit.ts'
-import type { OverviewView } from '../../../src/node/control/index.ts'
 import { Dashboard } from '../../../src/node/dashboard.ts'
 import { Rights } from '../../../src/node/roles/rights.ts'
 import { DESK, FakeControl, STATUS } from '../../node/control/fake-control.ts'
 import { OVERVIEW } from '../../node/control/fake-overview.ts'
+import { controlOf } from '../../node/control/harness.ts'
 import { VirtualTime } from '../../node/support/virtual-time.ts'
 
 export async function served(view: Partial<OverviewView> = {}, role: Role = 'admin') {
@@ -20,14 +22,15 @@ export async function served(view: Partial<OverviewView> = {}, role: Role = 'adm
     { name: 'eth0', kind: 'hardware', isDefault: true, addresses: ['127.0.0.3'] },
   ]
   const events = { record: vi.fn() }
+  const audit = new Audit({ record: () => undefined, listen: () => () => undefined }, DESK)
   const start = async () => {
     const dashboard = new Dashboard({
       ...{ clock: time, scheduler: time, logger: silentLogger, identity: { nodeId: DESK } },
       stores: { meta: { get: (key) => disk.get(key), put: async (key, value) => void disk.set(key, value) } },
-      audit: new Audit({ record: () => undefined, listen: () => () => undefined }, DESK),
+      audit,
       rights: new Rights({ self: STATUS.peerId, roleOf: () => role, nameOf: () => DESK }),
       events,
-      control: () => control,
+      control: controlOf(control, audit),
       interfaces: () => interfaces,
     })
     onTestFinished(() => dashboard.stop())

@@ -366,4 +366,4 @@ export const logRequestSchema = z.object({
     ]),
   ),
 })
-export type LogRequest = z.infer<typeof logRequestSchema> & Pick<TaskView, 'taskId'>
+export type LogRequest = z.infer<typeof logRequestSchema>

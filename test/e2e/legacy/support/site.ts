@@ -3,18 +3,19 @@
  * random one, so all nodes have to give the same answers. The choice depends on a seed and the name of the test. A
  * failed test reports both, and which node got which request.
  */
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect } from 'vitest'
 import { freePorts } from '../../../../bootstrap/bench/contestant.ts'
+import { controlClient } from '../../../../bootstrap/control-client.ts'
 import { DemoNode } from '../../../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../../../bootstrap/demo/scenario.ts'
 import { becomes } from '../../../../bootstrap/drill/waiting.ts'
 import { type Answer, type Ask, HttpClient } from '../../../../bootstrap/legacy/http-client.ts'
 import { LegacyClient } from '../../../../bootstrap/legacy/legacy-client.ts'
 import { present, Random } from '../../../../src/base/index.ts'
-import { ControlClient } from '../../../../src/node/control/index.ts'
 
 const SEED = Number(process.env['POPULI_LEGACY_SEED'] ?? Math.floor(Math.random() * 1e9))
 const NAMES = ['north', 'east', 'south'] as const
@@ -178,7 +179,7 @@ export class Site {
 }
 
 async function serverOf(node: DemoNode): Promise<Server> {
-  const { facadeUrls } = await new ControlClient(node.dataDir).status()
+  const { facadeUrls } = await controlClient(node.dataDir).status()
   return { node, client: new HttpClient(present(facadeUrls[0], 'a façade')) }
 }
 

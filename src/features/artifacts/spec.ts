@@ -1,0 +1,43 @@
+/** The small results of a task (`populi artifacts`). */
+
+import { z } from 'zod'
+import { absent, call, count, list, optional, text, unixMsField } from '../../node/control/index.ts'
+import { GIVES } from '../../node/roles/index.ts'
+
+export const artifactsRequestSchema = z.object({
+  /** The absolute path of a file on this machine, which becomes an artifact of the task. */
+  add: optional(text.min(1)),
+  /** Whether the worker is first asked to send what it still has. */
+  fetches: z.boolean(),
+})
+export type ArtifactsRequest = z.infer<typeof artifactsRequestSchema>
+
+const artifactSchema = z.object({
+  /** Its path in `$POPULI_ARTIFACTS`. */
+  name: text,
+  bytes: count,
+  /** When its newest version arrived. */
+  atUnixMs: unixMsField,
+  /** Where it lies on this machine. */
+  path: text,
+})
+export type ArtifactView = z.infer<typeof artifactSchema>
+
+export const artifactsSchema = z.object({
+  artifacts: list(artifactSchema),
+  /** Why a file was not kept, or why newer ones may be missing. */
+  trouble: absent(text),
+})
+export type ArtifactsView = z.infer<typeof artifactsSchema>
+
+export const ARTIFACT_CALLS = {
+  artifacts: call({
+    route: 'POST /v1/tasks/:id/artifacts',
+    roles: GIVES,
+    input: artifactsRequestSchema,
+    output: artifactsSchema,
+    isSlow: true,
+    audit: (id, { add }) => (add === undefined ? add : { action: 'artifact.add', subject: id }),
+  }),
+}
+export { readArtifact } from './read-artifact.ts'

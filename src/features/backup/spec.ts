@@ -1,0 +1,15 @@
+import { z } from 'zod'
+import { aboutThis, type LogEvent, logEventSchema, streamCall } from '../../node/control/index.ts'
+import { ADMIN } from '../../node/roles/index.ts'
+
+export const BACKUP_CALLS = {
+  /** Reports the encoded state of the mesh as output, with everything that was acknowledged before the call. */
+  backup: streamCall({
+    route: 'POST /v1/backup',
+    roles: ADMIN,
+    input: z.object({}),
+    output: logEventSchema as z.ZodType<LogEvent>,
+    about: aboutThis('the backup'),
+    audit: () => ({ action: 'mesh.backup', subject: '' }),
+  }),
+}

@@ -1,0 +1,108 @@
+/** What `populi dashboard` asks of the node, and what the page in the browser asks of it. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../base/index.ts'
+import {
+  absent,
+  call,
+  count,
+  type ExplanationView,
+  list,
+  type NodeEvent,
+  type OrderView,
+  optional,
+  type TaskDetailView,
+  text,
+  unixMsField,
+} from '../../node/control/index.ts'
+import { ALL } from '../../node/roles/index.ts'
+import type { ArtifactsView } from '../artifacts/spec.ts'
+import type { OverviewView } from '../overview/spec.ts'
+
+/** Every browser may `see` the overview. `output` includes the command and history of a task, and `drain` the end of lending. */
+export const PAGE_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain'] as const
+export type PageRight = (typeof PAGE_RIGHTS)[number]
+const rights = list(z.enum(PAGE_RIGHTS))
+
+/** How a browser reaches the page. Without both fields it uses loopback. */
+const waySchema = z.object({
+  /** The interface of an overlay network. */
+  on: optional(text.max(LIMITS.idBytesMax)),
+  /** The address of a tunnel or proxy that leads to the page's port on loopback. */
+  via: optional(z.url({ protocol: /^https$/ }).max(LIMITS.addressBytesMax)),
+})
+export type PageWay = z.infer<typeof waySchema>
+
+export const pageLinkRequestSchema = waySchema.extend({
+  /** Absent: all rights. */
+  may: optional(rights),
+  /** Absent: the port of the last time. */
+  port: optional(count.max(65_535)),
+  /** The link works only in a browser of this account, so other accounts gain nothing if they see it. */
+  account: optional(count),
+})
+export type PageLinkRequest = z.infer<typeof pageLinkRequestSchema>
+
+export const pageLinkSchema = z.object({
+  url: text,
+  /** `url` with a code that signs one browser in. */
+  link: text,
+  /** On which the node listens. */
+  port: count,
+})
+export type PageLinkView = z.infer<typeof pageLinkSchema>
+
+export const browserSchema = waySchema.extend({
+  id: count,
+  /** Such as `Firefox on Android`. */
+  name: text,
+  may: rights,
+  signedInUnixMs: unixMsField,
+  usedUnixMs: unixMsField,
+})
+export type BrowserView = z.infer<typeof browserSchema>
+export const browsersSchema = list(browserSchema)
+
+export const browsersRequestSchema = z.object({ signOut: absent(z.union([count, z.literal('all')])) })
+export type BrowsersRequest = z.infer<typeof browsersRequestSchema>
+
+/** The calls of the page. Each is a POST to `api/NAME`. */
+export interface PageCalls {
+  'sign-in': { asks: { code: string }; gets: { key: string } }
+  'sign-out': { asks: object; gets: object }
+  look: {
+    /** After a failed call: the time from its start to the next answer. The link has come back within this time. */
+    asks: { backAfterMs?: number }
+    gets: { view: OverviewView; may: Record<Exclude<PageRight, 'see'> | 'stopAny' | 'stopLending', boolean> }
+  }
+  artifacts: { asks: { taskId: string }; gets: ArtifactsView }
+  artifact: { asks: { taskId: string; name: string }; gets: { base64: string } }
+  machine: { asks: { node: string }; gets: { events: readonly NodeEvent[] } }
+  task: {
+    asks: { taskId: string }
+    gets: { detail: TaskDetailView; explanation: ExplanationView | undefined; output: readonly string[] }
+  }
+  stop: { asks: { taskId: string; node: string }; gets: object }
+  drain: { asks: { node: string; on: boolean }; gets: OrderView }
+  'stop-lending': { asks: object; gets: { lends: boolean; because: readonly string[] } }
+}
+
+export const DASHBOARD_CALLS = {
+  /** Serves the page, and makes a link that signs one browser in. Each call of the page needs the roles of the control call that it uses. */
+  pageLink: call({
+    route: 'POST /v1/page/links',
+    roles: ALL,
+    input: pageLinkRequestSchema,
+    output: pageLinkSchema,
+    audit: ({ on, via }) => ({ action: 'page.link', subject: on ?? via ?? '' }),
+  }),
+  /** The browsers that may use the page, after those that the request names were signed out. */
+  browsers: call({
+    route: 'POST /v1/page/browsers',
+    roles: ALL,
+    input: browsersRequestSchema,
+    output: browsersSchema,
+    audit: ({ signOut }) =>
+      signOut === undefined ? signOut : { action: 'page.sign_out', subject: `${signOut}` },
+  }),
+}

@@ -1,0 +1,106 @@
+/** What a node finds out for `populi doctor`. The command line makes the findings from it, so these are facts only. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../base/index.ts'
+import { call, count, list, NO_AUDIT, nodeIdField, number, optional, text } from '../../node/control/index.ts'
+import { ALL } from '../../node/roles/index.ts'
+
+const short = text.max(LIMITS.addressBytesMax)
+
+/** See `net/try-address.ts`. */
+const addressTrial = z.object({
+  host: short,
+  port: count,
+  outcome: z.enum(['works', 'long_lost', 'silent', 'refused', 'no_route', 'other_program']),
+  /** Both machines are in the network of the address, so it should work. */
+  isNear: z.boolean(),
+  /** The interface through which the messages leave. */
+  via: optional(z.object({ name: short, mtu: optional(count) })),
+  /** See `net/detour.ts`. */
+  detour: optional(z.object({ through: short, insteadOf: short, ownHost: short })),
+})
+export type AddressTrialView = z.infer<typeof addressTrial>
+
+/** How a port is opened on a machine. */
+const firewall = z.object({
+  kind: z.enum(['ufw', 'firewalld', 'nft']),
+  /** The chains of nftables that decide about incoming packets, such as `inet filter input`, as far as this account may see them. */
+  chains: z.array(short).max(LIMITS.firewallChainsMax).readonly(),
+})
+export type FirewallView = z.infer<typeof firewall>
+
+/** The answer of a node that was asked to call back. It fits into one short packet, because long ones may get lost. */
+export const callBackSchema = z.object({
+  trials: z.array(addressTrial).max(LIMITS.addressesMax).readonly(),
+  firewall: optional(firewall),
+})
+export type CallBackView = z.infer<typeof callBackSchema>
+
+const tailscale = z.object({
+  /** Absent while it is connected, or the owner has switched it off. */
+  state: optional(short),
+  keyExpiresUnixMs: optional(number),
+  /** Tailscale has no direct way to these addresses, and sends everything through its own relay. */
+  relayed: z
+    .array(z.object({ host: short, relay: short }))
+    .max(LIMITS.rosterMax)
+    .readonly(),
+  /** The machines through which Tailscale reaches other networks. */
+  routers: optional(
+    z
+      .array(z.object({ network: short, name: short }))
+      .max(LIMITS.rosterMax)
+      .readonly(),
+  ),
+})
+export type TailscaleView = z.infer<typeof tailscale>
+
+/** What only the machine itself can tell. */
+export const machineSchema = z.object({
+  dataDir: text.max(LIMITS.folderPathCharsMax),
+  isDiskFull: z.boolean(),
+  /** Absent where Tailscale does not run. */
+  tailscale: optional(tailscale),
+  /** The account of a node that works for others and may not block a suspend. The name becomes part of a shell command. */
+  sleepLockDeniedTo: optional(short.regex(/^[\w.@-]+$/)),
+})
+export type MachineView = z.infer<typeof machineSchema>
+
+const member = z.object({
+  node: nodeIdField,
+  /** From this node to the addresses of the member. */
+  there: list(addressTrial),
+  /** From the member to the addresses of this node. Absent unless the member has answered. */
+  back: optional(callBackSchema),
+  /** The member runs a version that cannot call back. */
+  isTooOld: z.boolean(),
+  /** Only for a member that was asked about itself. */
+  machine: optional(machineSchema),
+})
+export type ExaminedMember = z.infer<typeof member>
+
+/** Without `node`, all members are examined. */
+export const doctorRequestSchema = z.object({ node: optional(text) })
+export type DoctorRequest = z.infer<typeof doctorRequestSchema>
+
+export const doctorSchema = z.object({
+  members: list(member),
+  machine: machineSchema,
+  firewall: optional(firewall),
+  /** What `populi status` warns of, with a code for each. */
+  warnings: list(z.object({ code: text, message: text, hint: text })),
+  /** Settings that are less safe than those of a new machine, and work as they always did. */
+  cautions: optional(list(text)),
+})
+export type DoctorView = z.infer<typeof doctorSchema>
+
+export const DOCTOR_CALLS = {
+  /** Examines the connections to all members, or one member closely. */
+  doctor: call({
+    route: 'POST /v1/doctor',
+    roles: ALL,
+    input: doctorRequestSchema,
+    output: doctorSchema,
+    audit: NO_AUDIT,
+  }),
+}

@@ -1,0 +1,112 @@
+/** The control calls of `populi cp` and `populi files`. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../base/index.ts'
+import {
+  aboutThis,
+  absent,
+  call,
+  count,
+  list,
+  nodeIdField,
+  optional,
+  streamCall,
+  taskIdField,
+  taskSchema,
+  text,
+} from '../../node/control/index.ts'
+import { ADMIN, ALL, GIVES } from '../../node/roles/index.ts'
+
+const end = z.object({
+  /** A machine, or the id of a task. Absent: this machine, with an absolute path. */
+  node: absent(text),
+  path: text.max(LIMITS.copyPathCharsMax).regex(/^[^\0]*$/, 'must not contain NUL'),
+})
+
+export const copyRequestSchema = z.object({ from: end, to: end })
+export type CopyRequestView = z.infer<typeof copyRequestSchema>
+
+const moved = { files: count, bytes: count }
+
+export const copyNoticeSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('progress'), ...moved, filesTotal: count, bytesTotal: count }),
+  /** The node cannot be reached. The copy goes on when it is back. */
+  z.object({ type: z.literal('waiting'), node: nodeIdField }),
+  /** The last notice: what has travelled, and where it lies. */
+  z.object({
+    ...{ type: z.literal('copied'), ...moved, from: nodeIdField, to: nodeIdField, path: text },
+    /** Files that the target had already. */
+    unchanged: optional(count),
+    /** Links that lead nowhere, sockets and devices. */
+    skipped: optional(list(text)),
+  }),
+])
+export type CopyNotice = z.infer<typeof copyNoticeSchema>
+
+export const keptRequestSchema = z.object({
+  /** Absent: this node. */
+  on: absent(text),
+  /** Whether copies of folders in which no command runs are deleted. */
+  deletes: z.boolean(),
+})
+export type KeptRequest = z.infer<typeof keptRequestSchema>
+
+const size = { files: count, bytes: count }
+
+/** Times are spans, because the clocks of two machines differ. */
+export const keptSchema = z.object({
+  node: nodeIdField,
+  /** Copies of folders in which commands run. */
+  copies: list(
+    z.object({ name: text, of: optional(nodeIdField), ...size, unusedMs: count, isTaken: z.boolean() }),
+  ),
+  /** Results that wait for the node that submitted the task. */
+  results: list(z.object({ taskId: taskIdField, ...size, ageMs: count, leftMs: count })),
+  /** What else may be kept without deleting anything. */
+  roomBytes: count,
+  deleted: optional(z.object({ copies: count, bytes: count })),
+})
+export type KeptView = z.infer<typeof keptSchema>
+
+/** What to do with the results of a task that wait at its worker. */
+export const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']), attempt: optional(count) })
+export type ResultsRequest = z.infer<typeof resultsRequestSchema>
+
+const placeOf = ({ node, path }: CopyRequestView['to']): string => (node ? `${node}:${path}` : path)
+
+export const FILES_CALLS = {
+  copy: streamCall({
+    route: 'POST /v1/copy',
+    roles: ADMIN,
+    input: copyRequestSchema,
+    output: copyNoticeSchema,
+    lastEvent: 'copied',
+    about: aboutThis('the copy'),
+    audit: ({ from, to }) => {
+      const subject = `${placeOf(from)} to ${placeOf(to)}`
+      return {
+        action: 'files.copy',
+        subject,
+        doneWith: ({ type }) => (type === 'copied' ? subject : undefined),
+      }
+    },
+  }),
+  /** Lists the folders and results of tasks that a node keeps. */
+  kept: call({
+    route: 'POST /v1/files',
+    roles: ALL,
+    input: keptRequestSchema,
+    output: keptSchema,
+    isSlow: true,
+    audit: ({ deletes, on }) => (deletes ? { action: 'files.clean', subject: on ?? '' } : undefined),
+  }),
+  /** Downloads or deletes the results of a task that wait at its worker. */
+  results: call({
+    route: 'POST /v1/tasks/:id/files',
+    roles: GIVES,
+    input: resultsRequestSchema,
+    output: taskSchema,
+    isSlow: true,
+    audit: (id, { does }) => ({ action: `results.${does}`, subject: id }),
+  }),
+}

@@ -1,0 +1,62 @@
+/** `populi forward`: a port of another machine on this machine's loopback. */
+
+import { z } from 'zod'
+import {
+  aboutThis,
+  absent,
+  NO_AUDIT,
+  nodeIdField,
+  optional,
+  streamCall,
+  taskIdField,
+  text,
+} from '../../node/control/index.ts'
+import { GIVES } from '../../node/roles/index.ts'
+
+const port = z.int().min(1).max(65_535)
+
+export const forwardRequestSchema = z.object({
+  /** A node, or the id of a task of this node, which stands for the node that runs it. */
+  to: text,
+  /** The port of that node. */
+  port,
+  /** The port here; 0: any free one. The same port as there when neither this nor `socket` is given. */
+  localPort: optional(z.int().min(0).max(65_535)),
+  /** The absolute path of a unix socket, instead of a port here. */
+  socket: optional(text),
+})
+export type ForwardRequest = z.infer<typeof forwardRequestSchema>
+
+/** Why a connection to the forwarded port has failed. The forward stays open. */
+const TROUBLES = ['nothing_listens', 'unreachable', 'too_many_connections', 'task_not_running'] as const
+export type ForwardTrouble = (typeof TROUBLES)[number]
+
+const where = { node: absent(nodeIdField), port }
+
+export const forwardNoticeSchema = z.discriminatedUnion('type', [
+  /** The port here is open. Exactly one of `localPort` and `socket` is set. */
+  z.object({
+    type: z.literal('open'),
+    ...where,
+    taskId: absent(taskIdField),
+    localPort: absent(port),
+    socket: absent(text),
+  }),
+  /** Told once, until a connection succeeds again. */
+  z.object({ type: z.literal('trouble'), ...where, reason: z.enum(TROUBLES) }),
+  /** The task has ended, and with it the forward. */
+  z.object({ type: z.literal('task_ended'), taskId: taskIdField }),
+])
+export type ForwardNotice = z.infer<typeof forwardNoticeSchema>
+
+export const FORWARD_CALLS = {
+  /** Opens a port of another machine on the loopback of this one, until the caller goes away or the task ends. */
+  forward: streamCall({
+    route: 'POST /v1/forward',
+    roles: GIVES,
+    input: forwardRequestSchema,
+    output: forwardNoticeSchema,
+    about: aboutThis('the forward'),
+    audit: NO_AUDIT,
+  }),
+}

@@ -1,0 +1,141 @@
+/** The overview of the whole mesh, which `populi top` and the dashboard show. */
+
+import { z } from 'zod'
+import {
+  absent,
+  authoritySchema,
+  bannerSchema,
+  call,
+  count,
+  gpuSchema,
+  leaseIdField,
+  list,
+  NO_AUDIT,
+  nodeGpusSchema,
+  nodeIdField,
+  nodeSchema,
+  number,
+  optional,
+  taskIdField,
+  taskState,
+  text,
+  unixMsField,
+} from '../../node/control/index.ts'
+import { ADMIN, ALL } from '../../node/roles/index.ts'
+
+/** Means of whole minutes, the oldest first; the last one is the current minute. Absent: the device slept, or the node was off. */
+const hourSchema = z.object({
+  gpuPercent: list(absent(number)),
+  temperatureC: list(absent(number)),
+  usedMib: list(absent(number)),
+})
+export type GpuHour = z.infer<typeof hourSchema>
+
+const busyGpuSchema = gpuSchema.extend({
+  /** Absent where only the record of the machine is known. */
+  hour: optional(hourSchema),
+})
+
+const loadShape = { ...nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape }
+
+/** What a waiting task waits for. */
+const waitsSchema = z.object({
+  /** How many tasks of the same submitter come before it. */
+  ahead: absent(count),
+  /** The machines that lack least, with everything that must change there. */
+  places: list(z.object({ node: nodeIdField, conditions: list(text) })),
+})
+
+const taskShape = {
+  taskId: taskIdField,
+  /** From `--name`, else the program without its folder. Other machines never learn arguments, environment and output. */
+  name: text,
+  state: taskState,
+  node: absent(nodeIdField),
+  leaseId: absent(leaseIdField),
+  /** A code of the reason vocabulary. */
+  reason: absent(text),
+  /** How the task stands, in the words of `populi explain`. */
+  now: text,
+  /** Only for a task that waits for a machine. Absent beyond the first ones. */
+  waits: absent(waitsSchema),
+}
+
+/** What a machine tells another one. Times are ages, because the clocks of the two may differ. */
+export const partSchema = z.object({
+  ...loadShape,
+  gpus: list(busyGpuSchema),
+  tasks: list(z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })),
+  /** Tasks that have ended lately, the newest first. */
+  ended: list(z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })),
+  /** Tasks that were left out because there are too many. */
+  moreTasks: count,
+  /** What it runs for others, whose machines may be off. */
+  guests: list(
+    z.object({
+      taskId: taskIdField,
+      leaseId: absent(leaseIdField),
+      name: text,
+      submitter: text,
+      inStateMs: count,
+    }),
+  ),
+})
+export type OverviewPart = z.infer<typeof partSchema>
+
+const machineSchema = nodeSchema.extend({
+  ...loadShape,
+  gpus: list(busyGpuSchema),
+  /** Where the GPUs and tasks of the machine are known from. */
+  figures: z.object({
+    /** `told`: the machine said it itself. `record`: its record, which has no load and no tasks, and travels through the whole mesh. */
+    from: z.enum(['told', 'record']),
+    /** Absent for a machine that was never seen. */
+    ageMs: absent(number),
+    /** Why the machine does not tell more at the moment. Absent when it does. */
+    silence: optional(z.enum(['away', 'older_version', 'no_answer', 'not_allowed', 'too_many'])),
+  }),
+  moreTasks: count,
+})
+export type MeshMachineView = z.infer<typeof machineSchema>
+
+const meshTaskSchema = z.object({
+  ...taskShape,
+  /** Where the task was submitted. Only that machine has its output. */
+  submitter: nodeIdField,
+  createdUnixMs: unixMsField,
+  /** Since when it is in its state. */
+  sinceUnixMs: unixMsField,
+})
+export type MeshTaskView = z.infer<typeof meshTaskSchema>
+
+export const overviewSchema = z.object({
+  /** The node that answers. */
+  node: nodeIdField,
+  /** By its clock, like all times here. */
+  atUnixMs: unixMsField,
+  authority: authoritySchema,
+  machines: list(machineSchema),
+  /** Unfinished tasks of the whole mesh, the oldest first. */
+  tasks: list(meshTaskSchema),
+  /** Those that have ended lately, the newest first. */
+  ended: list(meshTaskSchema),
+  banners: list(bannerSchema),
+})
+export type OverviewView = z.infer<typeof overviewSchema>
+
+/** A task that was submitted on another machine. */
+export const cancelRequestSchema = z.object({ taskId: text.min(1), node: text.min(1) })
+export type CancelRequest = z.infer<typeof cancelRequestSchema>
+
+export const OVERVIEW_CALLS = {
+  /** The node asks the other machines, and waits for them for a second at most. Call it every two seconds, and only while somebody watches. */
+  overview: call({ route: 'GET /v1/overview', roles: ALL, output: overviewSchema, audit: NO_AUDIT }),
+  /** Cancels a task that was submitted on another machine. Resolves when that machine has taken the request. */
+  cancelAt: call({
+    route: 'POST /v1/cancel',
+    roles: ADMIN,
+    input: cancelRequestSchema,
+    audit: ({ taskId, node }) => ({ action: 'task.cancel', subject: `${taskId} of ${node}` }),
+  }),
+}

@@ -1,0 +1,82 @@
+/** The rules of `populi.toml` and their channels, as `populi reactions` shows them. No view has the address of a channel. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../base/index.ts'
+import { durationText } from '../../base/values/index.ts'
+import {
+  type AuditEntry,
+  absent,
+  call,
+  count,
+  list,
+  NO_AUDIT,
+  number,
+  optional,
+  text,
+} from '../../node/control/index.ts'
+import { ALL } from '../../node/roles/index.ts'
+
+/** By outcome, since the start of the node. */
+const counts = z.record(text, count).readonly()
+
+export const reactionsSchema = z.object({
+  /** The file with the rules. */
+  path: text,
+  rules: list(z.object({ name: text, when: text, does: text, counts })),
+  channels: list(z.object({ name: text, type: text, waiting: count, counts })),
+  /** Other machines that have rules. */
+  others: list(text),
+  /** The names in `[paths]`, which a reload puts in force too. */
+  paths: optional(list(text)),
+  mutedUntilUnixMs: absent(number),
+  /** Whole sentences that say what to do. */
+  warnings: list(text),
+})
+export type ReactionsView = z.infer<typeof reactionsSchema>
+
+export const reactionsRequestSchema = z.discriminatedUnion('does', [
+  z.object({ does: z.enum(['show', 'reload']) }),
+  /** 0 ends the muting. */
+  z.object({ does: z.literal('mute'), forMs: count.max(LIMITS.ruleSpanMsMax) }),
+  /** A trial message, through the channel as the file has it now. */
+  z.object({ does: z.literal('send'), channel: text, text: absent(text) }),
+])
+export type ReactionsRequest = z.infer<typeof reactionsRequestSchema>
+
+export const replayRequestSchema = z.object({ sinceUnixMs: number })
+export type ReplayRequest = z.infer<typeof replayRequestSchema>
+
+export const replaySchema = z.object({
+  rules: count,
+  events: count,
+  matches: list(z.object({ atUnixMs: number, rule: text, outcome: text, text })),
+})
+export type ReplayView = z.infer<typeof replaySchema>
+
+export const mutingChange = (forMs: number): AuditEntry =>
+  forMs === 0
+    ? { action: 'rules.unmute', subject: '' }
+    : { action: 'rules.mute', subject: durationText(forMs) }
+
+export const REACTIONS_CALLS = {
+  /** Shows, reloads or mutes the rules, or sends a test message. */
+  reactions: call({
+    route: 'POST /v1/reactions',
+    roles: ALL,
+    input: reactionsRequestSchema,
+    output: reactionsSchema,
+    isSlow: ({ does }) => does === 'send',
+    audit: (asked) => {
+      if (asked.does === 'mute') return mutingChange(asked.forMs)
+      return asked.does === 'reload' ? { action: 'rules.reload', subject: '' } : undefined
+    },
+  }),
+  /** Says what the rules in the file would have done with past events. */
+  replayRules: call({
+    route: 'POST /v1/reactions/test',
+    roles: ALL,
+    input: replayRequestSchema,
+    output: replaySchema,
+    audit: NO_AUDIT,
+  }),
+}

@@ -1,0 +1,122 @@
+/** The stages and gates of `populi rollout`. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../base/index.ts'
+import {
+  absent,
+  call,
+  count,
+  list,
+  type NodeEvent,
+  number,
+  optional,
+  text,
+} from '../../node/control/index.ts'
+import { ALL } from '../../node/roles/index.ts'
+
+export const GATED_FEATURES = ['remote', 'queues', 'reactions', 'companions', 'artifacts', 'speech'] as const
+export type GatedFeature = (typeof GATED_FEATURES)[number]
+
+/** The ways on which a task for another machine can come in. */
+export const TASK_CHANNELS = ['cli', 'program'] as const
+
+/** The tasks that may use other machines. */
+export const canarySchema = z.object({
+  sessions: list(text.min(1).max(LIMITS.sessionCharsMax)),
+  /** In percent of all sessions. */
+  share: count.max(100),
+  channels: list(z.enum(TASK_CHANNELS)),
+})
+export type Canary = z.infer<typeof canarySchema>
+
+const wishSchema = canarySchema.extend({ share: optional(canarySchema.shape.share) })
+/** The options of a step. Empty lists stand for options that were not given. */
+export type CanaryWish = z.infer<typeof wishSchema>
+
+export const rolloutRequestSchema = z.discriminatedUnion('does', [
+  /** Without a feature: remote work, and the other features that are in use. */
+  z.object({ does: z.literal('check'), feature: optional(z.enum(GATED_FEATURES)) }),
+  z.object({ does: z.literal('start'), wish: wishSchema }),
+  /** `anyway` is the reason for going on although a gate does not say go. */
+  z.object({
+    does: z.literal('next'),
+    wish: wishSchema,
+    anyway: optional(text.max(LIMITS.orderReasonCharsMax)),
+  }),
+  z.object({ does: z.literal('end') }),
+  /** Marks a reaction as wrong. Its id is the `sequence` of its entry in the audit log. */
+  z.object({ does: z.literal('wrong'), id: count }),
+])
+export type RolloutRequest = z.infer<typeof rolloutRequestSchema>
+
+const verdict = z.enum(['go', 'not_yet', 'no_go'])
+export type Verdict = z.infer<typeof verdict>
+
+const gateSchema = z.object({
+  gate: text,
+  feature: z.enum(GATED_FEATURES),
+  verdict,
+  limit: text,
+  /** What was seen, and what is missing or wrong. */
+  evidence: text,
+  /** During a rollout, a no-go switches remote work off. */
+  takesBack: z.boolean(),
+})
+export type GateView = z.infer<typeof gateSchema>
+
+export const tallySchema = z.object({ ended: count, failed: count })
+
+const stageSchema = z.object({
+  /** Absent for the time before the rollout. */
+  canary: absent(canarySchema),
+  sinceUnixMs: number,
+  anyway: absent(text),
+  remote: tallySchema,
+  home: tallySchema,
+  cancelP95Ms: absent(number),
+  violations: list(text),
+})
+export type StageView = z.infer<typeof stageSchema>
+
+export const rolloutSchema = z.object({
+  verdict,
+  gates: list(gateSchema),
+  /** Absent while no rollout is under way. */
+  canary: absent(canarySchema),
+  /** The sessions of recent tasks. The empty name stands for all tasks without a session. */
+  sessions: list(z.object({ name: text, isIn: z.boolean(), fromShare: count })),
+  /** The oldest one comes first. */
+  stages: list(stageSchema),
+  /** Why the switch `remote` is off; empty while it is on. */
+  offBecause: list(text),
+})
+export type RolloutView = z.infer<typeof rolloutSchema>
+
+/** Whether an entry of the audit log is a message or an action of a rule, also of one that only watches. */
+export const isReaction = ({ type, detail }: NodeEvent): boolean =>
+  type === 'control:done' &&
+  String(detail['who']).startsWith('rule ') &&
+  !['message.speak', 'rules.mute'].includes(String(detail['action']))
+
+/** The ids of the reactions that were marked as wrong in these entries of the audit log. */
+export const wrongIds = (entries: readonly NodeEvent[]): ReadonlySet<number> =>
+  new Set(
+    entries
+      .filter(({ type, detail }) => type === 'control:done' && detail['action'] === 'reaction.wrong')
+      .map(({ detail }) => Number(detail['subject'])),
+  )
+
+export const ROLLOUT_CALLS = {
+  /** The gates and stages of a rollout, after the step that the request names. */
+  rollout: call({
+    route: 'POST /v1/rollout',
+    roles: ALL,
+    input: rolloutRequestSchema,
+    output: rolloutSchema,
+    audit: (asked) => {
+      if (asked.does === 'wrong') return { action: 'reaction.wrong', subject: `${asked.id}` }
+      const subject = asked.does === 'next' && asked.anyway ? `remote, anyway: ${asked.anyway}` : 'remote'
+      return asked.does === 'check' ? undefined : { action: `rollout.${asked.does}`, subject }
+    },
+  }),
+}

@@ -1,0 +1,118 @@
+/**
+ * The declaration of a control call. The client, the server, the role check, the audit log, the reference page and the types of
+ * handlers all derive from it.
+ */
+import { z } from 'zod'
+import type { TaskId } from '../../base/index.ts'
+import type { Roles } from '../roles/role-table.ts'
+
+/** `:id` stands for a task, which is then the first argument of the call. */
+type Route = `${'GET' | 'POST'} /v1/${string}`
+
+/** The audit log leaves this call out, because it changes nothing or belongs to a task that is recorded. */
+export const NO_AUDIT = 'no audit'
+
+/** An input that is sent as it is, and may have no end. */
+export const BYTES = z.custom<AsyncIterable<Uint8Array>>()
+
+/** Made of names and ids only, so that no token, invite or argument of a command can get into the log. */
+export interface AuditEntry<Seen = unknown> {
+  /** Such as `task.cancel`. It is a label in `/metrics`, so it must not come from free text. */
+  readonly action: string
+  readonly subject: string
+  /** Changes that can come by the thousand are kept with the events of tasks, so that they do not displace the others. */
+  readonly isFrequent?: boolean
+  /** The change is done as soon as this returns a subject for the result or for an event. */
+  doneWith?(seen: Seen): string | undefined
+}
+
+type Asked<Path extends Route, Input> = [
+  ...(Path extends `${string}/:id${string}` ? [id: TaskId] : []),
+  ...([Input] extends [never] ? [] : undefined extends Input ? [input?: Input] : [input: Input]),
+]
+
+interface Declared<Path extends Route, Input, Seen> {
+  readonly route: Path
+  /** The roles that this machine must have. */
+  readonly roles: Roles
+  readonly input?: z.ZodType<Input>
+  /** Returns `undefined` for a use that changes nothing. */
+  readonly audit: typeof NO_AUDIT | ((...asked: Asked<Path, Input>) => AuditEntry<NoInfer<Seen>> | undefined)
+}
+
+/** The subject of `control.interrupted`, and the command that shows what became of it. */
+type Interruption = { readonly what: string; readonly look: string }
+
+export interface Call<Args extends readonly unknown[] = never, Result = unknown> {
+  /** `value`: one JSON document. `late`: one frame. `events`: frames until the handler returns. */
+  readonly answer: 'value' | 'late' | 'events'
+  readonly route: Route
+  readonly roles: Roles
+  readonly input?: z.ZodType
+  readonly output?: z.ZodType
+  readonly audit: typeof NO_AUDIT | ((...asked: unknown[]) => AuditEntry | undefined)
+  readonly isSlow?: true | ((...asked: unknown[]) => boolean)
+  readonly lastEvent?: string
+  readonly about?: (task: TaskId | undefined, ...asked: unknown[]) => Interruption
+  /** Only carries the types. */
+  readonly signature?: (...args: Args) => Result
+}
+
+export type Calls = Readonly<Record<string, Call>>
+
+/** A call with one answer. Without `output`, it returns nothing. */
+export const call = <Path extends Route, Input = never, Output = void>(
+  declared: Declared<Path, Input, Output> & {
+    readonly output?: z.ZodType<Output>
+    /** The client waits without a timeout. */
+    readonly isSlow?: true | ((...asked: Asked<Path, Input>) => boolean)
+  },
+): Call<Asked<Path, Input>, Output> => ({ answer: 'value', ...declared }) as never
+
+/** A call whose answer may take for ever. Its handler learns through the signal that the caller has gone. */
+export const lateCall = <Path extends Route, Output, Input = never>(
+  declared: Declared<Path, Input, Output> & {
+    readonly output: z.ZodType<Output>
+    readonly about: (task: TaskId | undefined, ...asked: Asked<Path, Input>) => Interruption
+  },
+): Call<[...Asked<Path, Input>, signal: AbortSignal], Output> => ({ answer: 'late', ...declared }) as never
+
+export type Report<Event> = (event: Event) => Promise<void>
+
+/** A call that reports events. The next one waits until `report` has settled, so a slow reader slows the handler. */
+export const streamCall = <Path extends Route, Event extends { readonly type: string }, Input = never>(
+  declared: Declared<Path, Input, Event> & {
+    /** Events of the type `output` cross as raw bytes, so the schema does not have to describe them. */
+    readonly output: z.ZodType<Event>
+    /** The call is interrupted if it ends without an event of this type. */
+    readonly lastEvent?: NoInfer<Event['type']>
+    /** @param task the one that the last event `state` has named. */
+    readonly about: (task: TaskId | undefined, ...asked: Asked<Path, Input>) => Interruption
+  },
+): Call<[...Asked<Path, Input>, report: Report<Event>, signal: AbortSignal], void> =>
+  ({ answer: 'events', ...declared }) as never
+
+/** For a stream about which `populi status` tells most. */
+export const aboutThis = (what: string) => (): Interruption => ({ what, look: 'populi status' })
+
+/** The functions that answer the calls in a node. */
+export type Handlers<Of extends Calls> = {
+  readonly [Name in keyof Of]: Of[Name] extends Call<infer Args, infer Result>
+    ? (...args: Args) => Result | Promise<Result>
+    : never
+}
+
+/** The same calls for their users. */
+export type Client<Of extends Calls> = {
+  readonly [Name in keyof Of]: Of[Name] extends Call<infer Args, infer Result>
+    ? (...args: Args) => Promise<Result>
+    : never
+}
+
+export const clientOf = <Of extends Calls>(
+  calls: Of,
+  invoke: (call: Call, args: unknown[], name: string) => unknown,
+): Client<Of> =>
+  Object.fromEntries(
+    Object.entries(calls).map(([name, one]) => [name, async (...args: unknown[]) => invoke(one, args, name)]),
+  ) as unknown as Client<Of>

@@ -1,0 +1,70 @@
+/** The handlers of a node's control calls. Every caller reaches them through here, so that the audit log gets each change with the caller's name. */
+import { assert, CodedError, toCodedError } from '../../base/index.ts'
+import { type AuditEntry, type Call, type Calls, type Client, clientOf, type Handlers, NO_AUDIT, type Report } from './call.ts'
+
+type Handler = (...args: unknown[]) => unknown
+export type Change = Omit<AuditEntry, 'doneWith'> & {
+  /** Such as `command line`, `machine attic` or `http 10.8.0.2`. */
+  readonly who: string
+}
+
+interface AuditLog {
+  record(change: Change, failure?: string): void
+  attempt<Result>(change: Change, make: () => Result): Result
+}
+
+export class Control {
+  private readonly audit: AuditLog
+  private readonly routes = new Map<string, { readonly call: Call; readonly handler: Handler }>()
+
+  constructor(audit: AuditLog) {
+    this.audit = audit
+  }
+
+  add<Of extends Calls>(calls: Of, handlers: NoInfer<Handlers<Of>>): void {
+    const named = handlers as Readonly<Record<string, Handler>>
+    for (const [name, call] of Object.entries(calls)) {
+      assert(!this.routes.has(call.route), `${call.route} is declared twice`)
+      this.routes.set(call.route, { call, handler: (...args) => named[name]?.(...args) })
+    }
+  }
+
+  find(route: string): Call | undefined {
+    return this.routes.get(route)?.call
+  }
+
+  /** Checks no role. @param who the caller, such as `browser 1` or `rule nightly`. */
+  as<Of extends Calls>(who: string, calls: Of): Client<Of> {
+    return clientOf(calls, (call, args) => this.invoke(who, call, args))
+  }
+
+  invoke(who: string, call: Call, args: unknown[]): unknown {
+    const handler = this.routes.get(call.route)?.handler
+    if (handler === undefined) throw new CodedError('wire.unknown_type', { what: 'control call', got: call.route })
+    const entry = call.audit === NO_AUDIT ? undefined : call.audit(...args)
+    if (entry === undefined) return handler(...args)
+    if (entry.doneWith === undefined) return this.audit.attempt({ who, ...entry }, () => handler(...args))
+    return this.watch({ who, ...entry }, call, handler, args)
+  }
+
+  private async watch(entry: AuditEntry & Change, call: Call, handler: Handler, args: unknown[]): Promise<unknown> {
+    let isDone = false
+    const see = <Seen>(seen: Seen): Seen => {
+      const subject = isDone ? undefined : entry.doneWith?.(seen)
+      if (subject !== undefined) this.audit.record({ ...entry, subject })
+      isDone ||= subject !== undefined
+      return seen
+    }
+    let failure = 'operation.cancelled'
+    try {
+      if (call.answer !== 'events') return see(await handler(...args))
+      const report = args.at(-2) as Report<unknown>
+      return await handler(...args.with(-2, (event: unknown) => report(see(event))))
+    } catch (thrown) {
+      failure = toCodedError(thrown).code
+      throw thrown
+    } finally {
+      if (!isDone) this.audit.record(entry, failure)
+    }
+  }
+}

@@ -1,0 +1,77 @@
+/** The declaration of a request between two nodes. `Rpc` encodes, checks and authorises both of its ends from it. */
+
+import { z } from 'zod'
+import { CodedError, decode, encode, LIMITS } from '../../base/index.ts'
+import type { Roles } from '../roles/role-table.ts'
+import { fromJson, toJson } from '../transport/json.ts'
+
+/** The encoding of a request or an answer. A plain schema in its place means CBOR. */
+export interface Body<Sent, Received = Sent> {
+  encode(value: Sent): Uint8Array
+  /** @throws CodedError `wire.malformed` */
+  decode(bytes: Uint8Array, what: string): Received
+}
+
+/** No bytes. The receiver ignores any that come. */
+export const EMPTY: Body<void> = { encode: () => new Uint8Array(), decode: () => undefined }
+
+/** An empty CBOR map. */
+export const NO_FIELDS = z.object({})
+
+const errorText = z.string().max(LIMITS.errorTextBytesMax)
+/** A `CodedError` of another node. */
+export const peerErrorSchema = z.object({ code: z.string().max(64), message: errorText, hint: errorText })
+
+/** For bodies that contain views, whose schemas read JSON. */
+export const json = <Value>(schema: z.ZodType<Value>, bytesMax = Number.POSITIVE_INFINITY): Body<Value> => ({
+  encode: (value) => Buffer.from(toJson(value)),
+  decode: (bytes, what) => {
+    if (bytes.length > bytesMax) throw new CodedError('wire.malformed', { what, reason: 'it is too long' })
+    return fromJson(schema, Buffer.from(bytes).toString(), what)
+  },
+})
+
+export interface PeerRequest<Asked, Received, Given, Answer> {
+  /** The method on the wire. */
+  readonly name: string
+  /** The roles that may ask. Both nodes check them. */
+  readonly roles: Roles
+  readonly input: Body<Asked, Received>
+  readonly output: Body<Given, Answer>
+  /** The entry that the asked node adds to its audit log when it has answered. */
+  audit?(input: Received): { readonly action: string; readonly subject: string }
+}
+
+type AnyBody = z.ZodType | Body<never, unknown>
+/** A sender does not have to give up `readonly`, or to fill in defaults. */
+type Sendable<Value> = Value extends Uint8Array
+  ? Value
+  : Value extends string | number
+    ? Value
+    : Value extends object
+      ? { readonly [Key in keyof Value]: Sendable<Value[Key]> }
+      : Value
+type SentAs<Of> = Of extends z.ZodType
+  ? Sendable<z.input<Of>>
+  : Of extends Body<infer Sent, unknown>
+    ? Sent
+    : never
+type ReadAs<Of> = Of extends z.ZodType ? z.output<Of> : Of extends Body<never, infer Read> ? Read : never
+
+export function peerRequest<Input extends AnyBody, Output extends AnyBody>(
+  name: string,
+  declared: Pick<PeerRequest<never, ReadAs<Input>, never, unknown>, 'roles' | 'audit'> & {
+    readonly input: Input
+    readonly output: Output
+  },
+): PeerRequest<SentAs<Input>, ReadAs<Input>, SentAs<Output>, ReadAs<Output>> {
+  return { ...declared, name, input: bodyOf(declared.input), output: bodyOf(declared.output) }
+}
+
+function bodyOf<Of extends AnyBody>(body: Of): Body<SentAs<Of>, ReadAs<Of>> {
+  const cbor = body instanceof z.ZodType && {
+    encode: (value: unknown) => encode(value),
+    decode: (bytes: Uint8Array, what: string) => decode(body, bytes, what),
+  }
+  return (cbor || body) as Body<SentAs<Of>, ReadAs<Of>>
+}

@@ -1,0 +1,64 @@
+/** Byte streams between two nodes begin with a header that names their use. The router checks the sender's role and calls the handler of that use. */
+import type { Duplex } from 'node:stream'
+import type { PeerId } from '../../base/index.ts'
+import type { Guard } from '../roles/rights.ts'
+import type { Roles } from '../roles/role-table.ts'
+import type { ByteStreams } from '../transport/ports.ts'
+import { connectToLoopback, firstBytes, ignoreFailures, join } from './connect-ends.ts'
+
+export const HEADER_CHARS = 16
+
+/** The first byte of the answer on a stream that leads to a port. */
+export const ANSWERS = { connected: 0, nothingListens: 1, unknown: 2, tooMany: 3 } as const
+
+export interface StreamKind {
+  readonly name: string
+  readonly roles: Roles
+  /** `HEADER_CHARS` characters. The kind without one gets all streams that no other kind takes. */
+  readonly header: string | undefined
+}
+
+type StreamHandler = (from: PeerId, stream: Duplex, header: string) => void | Promise<void>
+
+export class StreamRouter implements Pick<ByteStreams, 'open'> {
+  readonly open: ByteStreams['open']
+  private readonly rights: Guard
+  private readonly routes = new Map<string | undefined, { kind: StreamKind; handler: StreamHandler }>()
+
+  constructor(streams: ByteStreams, rights: Guard) {
+    this.rights = rights
+    this.open = (...all) => streams.open(...all)
+    streams.onStream((from, stream) => void this.route(from, stream))
+  }
+
+  get handled(): readonly StreamKind[] {
+    return [...this.routes.values()].map(({ kind }) => kind)
+  }
+
+  handle(kind: StreamKind, handler: StreamHandler): void {
+    this.routes.set(kind.header, { kind, handler })
+  }
+
+  private async route(from: PeerId, stream: Duplex): Promise<void> {
+    const header = (await firstBytes(stream, HEADER_CHARS))?.toString('latin1') ?? ''
+    const route = this.routes.get(header) ?? this.routes.get(undefined)
+    // A stream has no room for a reason. The other node gets it with its next request.
+    if (route === undefined || this.rights.refusal(from, route.kind.roles) !== undefined)
+      return refuseStream(stream, ANSWERS.unknown)
+    await route.handler(from, stream, header)
+  }
+}
+
+/** The other side closes the stream when it has read the answer. */
+export function refuseStream(stream: Duplex, answer: number): void {
+  ignoreFailures(stream).resume()
+  if (!stream.destroyed) stream.end(Buffer.of(answer))
+}
+
+/** Answers the stream, and joins it with a port on loopback. */
+export async function connectStream(stream: Duplex, port: number | undefined): Promise<void> {
+  const socket = port === undefined ? undefined : await connectToLoopback(port)
+  if (socket === undefined) return refuseStream(stream, ANSWERS.nothingListens)
+  stream.write(Buffer.of(ANSWERS.connected))
+  join(stream, socket)
+}

@@ -1,0 +1,31 @@
+/** JSON as it crosses the control socket and some requests between peers. */
+import { z } from 'zod'
+import { CodedError } from '../../base/index.ts'
+
+/** Value to text. JSON has no `undefined`; it crosses as `null`. */
+export function toJson(value: unknown): string {
+  return JSON.stringify(value, (_, field: unknown) => (field === undefined ? null : field))
+}
+
+/** @throws CodedError `wire.malformed` */
+export function fromJson<Schema extends z.ZodType>(
+  schema: Schema,
+  text: string,
+  what: string,
+): z.output<Schema> {
+  let value: unknown
+  try {
+    value = JSON.parse(text)
+  } catch (cause) {
+    throw new CodedError('wire.malformed', { what, reason: 'not JSON' }, { cause })
+  }
+  const result = schema.safeParse(value)
+  if (result.success) return result.data
+  throw new CodedError('wire.malformed', { what, reason: firstIssue(result.error) })
+}
+
+export function firstIssue(error: z.ZodError): string {
+  const issue = error.issues[0]
+  if (issue === undefined) return 'does not fit'
+  return issue.path.length === 0 ? issue.message : `${issue.path.join('.')}: ${issue.message}`
+}
