@@ -8,11 +8,10 @@ const LIGHT = [
   'base',
   'cli',
   'contract',
-  'folder',
+  'features',
   'http',
   'mdns',
   'membership',
-  'models',
   'net',
   'node',
   'placement',
@@ -46,7 +45,7 @@ const LONG = [
   'test/simulations/more-runs.test.ts',
   'test/node/group-faults.test.ts',
   // Ten thousand cron patterns, against another implementation.
-  'test/node/schedules/crontab.test.ts',
+  'test/features/schedules/crontab.test.ts',
   'test/simulations/membership/targets.test.ts',
   // For each checker a deliberate bug that it has to find.
   'test/simulations/mutations/quick.test.ts',

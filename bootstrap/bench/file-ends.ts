@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { mkdir, rm } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { silentLogger } from '../../src/base/index.ts'
-import { FilesClient } from '../../src/files/index.ts'
+import { FilesClient } from '../../src/features/files/process/index.ts'
 import { BenchFailure } from './bench-failure.ts'
 import type { SshServer } from './ssh-server.ts'
 

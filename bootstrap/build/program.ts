@@ -15,7 +15,7 @@ const ENTRIES = {
   'guardian-main': 'src/exec/guardian-main.ts',
   'host-main': 'src/exec/functions/host-main.ts',
   'probe-main': 'src/gpu/probe-main.ts',
-  'files-main': 'src/files/files-main.ts',
+  'files-main': 'src/features/files/process/files-main.ts',
 }
 
 export async function bundleProgram(root: string, folder: string): Promise<void> {

@@ -56,7 +56,7 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     name: 'expelled-stays-connected',
     why: 'A node keeps its connection to a machine that was expelled.',
     edits: [
-      { file: 'src/node/expulsion-effects.ts', find: '    else transport.hangUp(peer)\n', replace: '' },
+      { file: 'src/node/mesh/expulsion-effects.ts', find: '    else transport.hangUp(peer)\n', replace: '' },
     ],
     scenarios,
   },
@@ -76,7 +76,7 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     name: 'work-for-the-expelled-goes-on',
     why: 'The tasks of an expelled machine run on until they end by themselves.',
     edits: [
-      { file: 'src/node/expulsion-effects.ts', find: '    worker.submitterExpelled(peer)\n', replace: '' },
+      { file: 'src/node/mesh/expulsion-effects.ts', find: '    worker.submitterExpelled(peer)\n', replace: '' },
     ],
     scenarios,
   },

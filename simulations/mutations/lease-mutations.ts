@@ -153,7 +153,7 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'log-cut-before-its-effects',
     why: 'The log is compacted up to an entry whose effects are only in memory, so a crash loses them.',
-    edits: [{ file: 'src/node/mesh-node.ts', find: 'await this.authority.save()\n', replace: '\n' }],
+    edits: [{ file: 'src/node/mesh/mesh-node.ts', find: 'await this.authority.save()\n', replace: '\n' }],
     scenarios: ['disks', 'authority'],
   },
   {

@@ -31,7 +31,7 @@ export const LEGACY_MUTATIONS: readonly Mutation[] = [
     why: 'A node answers legacy clients from its own state without asking the leader whether that is new enough.',
     edits: [
       {
-        file: 'src/node/legacy/legacy-authority.ts',
+        file: 'src/features/legacy/node/legacy-authority.ts',
         find: 'await this.applied(await this.init.node.client.readIndex(PATIENCE_MS))',
         replace: 'await this.applied(0)',
       },

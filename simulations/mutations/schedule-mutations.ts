@@ -16,11 +16,11 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
     why: 'A leader begins a due time again that the named machine has run by itself.',
     edits: [
       {
-        file: 'src/node/schedules/due-times.ts',
+        file: 'src/features/schedules/node/due-times.ts',
         find: 'place.peer === row.anchor',
         replace: 'place.peer === undefined',
       },
-      { file: 'src/node/schedules/anchors.ts', find: 'if (oldest === undefined) return', replace: 'return' },
+      { file: 'src/features/schedules/node/anchors.ts', find: 'if (oldest === undefined) return', replace: 'return' },
     ],
     scenarios,
   },
@@ -29,7 +29,7 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
     why: 'The newest due time is made up for, and those before it vanish.',
     edits: [
       {
-        file: 'src/node/schedules/due-times.ts',
+        file: 'src/features/schedules/node/due-times.ts',
         find: 'if (older !== undefined) return miss(older, obstacle)',
         replace: '',
       },

@@ -1,6 +1,6 @@
 import type { CodedError, UnixMs } from '../base/index.ts'
 import type { NodeControlClient } from '../features/index.ts'
-import type { Backup } from '../node/backup/index.ts'
+import type { Backup } from '../features/backup/file/index.ts'
 import type { ConfigFlags } from '../node/config/index.ts'
 import type { LendView, StatusView, SwitchesView, SwitchRequest } from '../node/control/index.ts'
 import type { AsideFolder, HubContents, PreparedRestore } from '../node/index.ts'

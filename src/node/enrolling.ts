@@ -4,7 +4,7 @@ import { answerSearches } from '../mdns/index.ts'
 import { Enrolment } from './joining/enrolment.ts'
 import { standingOf } from './joining/invite-standing.ts'
 import { ShownInvite } from './joining/shown-invite.ts'
-import type { MeshNode } from './mesh-node.ts'
+import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 
 export function createEnrolment(

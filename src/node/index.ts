@@ -3,12 +3,12 @@
  * shows how the parts are connected, `start-node.ts` how a node starts on a real machine.
  */
 export { AuthorityClient } from './authority/authority-client.ts'
-export { type PreparedRestore, prepareRestore, type RestorePlan } from './backup/restore.ts'
+export { type PreparedRestore, prepareRestore, type RestorePlan } from '../features/backup/node/restore.ts'
 export type { ConfigFlags, NodeSettings } from './config/index.ts'
 export { initNode, joinNode, type MadeFolder } from './data-dir/folder.ts'
 export { type AsideFolder, machineAtRest, setAside } from './data-dir/set-aside.ts'
 export { checkStore, isInUse, rejoinStore } from './data-dir/store-care.ts'
-export { obstacleAtRest } from './doctor/at-rest.ts'
+export { obstacleAtRest } from '../features/doctor/node/at-rest.ts'
 export {
   type CommandCall,
   type CommandResult,
@@ -19,16 +19,16 @@ export {
   type MeshTask,
   type NodeOptions,
   TaskError,
-} from './embedding/index.ts'
-export { Expelling } from './expelling.ts'
+} from '../library/index.ts'
+export { Expelling } from './mesh/expelling.ts'
 export { inviteForWords } from './joining/invite-for-words.ts'
-export { type HubContents, readHub } from './legacy/hub-files.ts'
-export { createLegacyMesh } from './legacy/legacy-mesh.ts'
+export { type HubContents, readHub } from '../features/legacy/node/hub-files.ts'
+export { createLegacyMesh } from '../features/legacy/node/legacy-mesh.ts'
 export { RosterBook } from './members/roster-book.ts'
-export { MeshNode } from './mesh-node.ts'
-export type { MeshNodeInit } from './mesh-node-init.ts'
+export { MeshNode } from './mesh/mesh-node.ts'
+export type { MeshNodeInit } from './mesh/mesh-node-init.ts'
 export { Rpc } from './peers/rpc.ts'
-export { lendAtRest, switchAtRest } from './rollout/at-rest.ts'
+export { lendAtRest, switchAtRest } from './policy/at-rest.ts'
 export { type RunningNode, startNode } from './start-node.ts'
 export { fallbackOf } from './submitter/placing.ts'
 export type { TaskIds } from './submitter/task-ids.ts'

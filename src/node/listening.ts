@@ -10,8 +10,8 @@ import { CodedError, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback, isWildcard } from '../base/values/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
 import type { NodeConfig } from './config/index.ts'
-import type { OwnAbsence } from './fleet/own-absence.ts'
-import type { Switches } from './rollout/switches.ts'
+import type { OwnAbsence } from '../features/fleet/node/own-absence.ts'
+import type { Switches } from './policy/switches.ts'
 import type { Scheduler, StopTimer } from './transport/ports.ts'
 
 /** Something that can listen on several addresses of this machine. */

@@ -3,9 +3,9 @@
 import type { Facade } from '../http/index.ts'
 import { MeshNetwork } from '../net/index.ts'
 import type { NodeConfig } from './config/index.ts'
-import { GOODBYE_MS } from './expulsion-effects.ts'
+import { GOODBYE_MS } from './mesh/expulsion-effects.ts'
 import type { Door, Listening } from './listening.ts'
-import type { MeshNode } from './mesh-node.ts'
+import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 
 /** `Listening` opens its listeners when it has started. */

@@ -4,7 +4,7 @@ import { isArrayAtWork, type TaskRecord } from '../task/index.ts'
 import { KeepAwake } from './awake/keep-awake.ts'
 import { takeLock } from './awake/sleep-locks.ts'
 import { isOnBattery } from './battery/index.ts'
-import type { MeshNode } from './mesh-node.ts'
+import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 
 export function createKeepAwake(

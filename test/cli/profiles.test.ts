@@ -1,7 +1,7 @@
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, it } from 'vitest'
-import { folderForTest } from './mesh-file/support.ts'
+import { folderForTest } from '../features/schedules/mesh-file/support.ts'
 import { cli, type Setup } from './support.ts'
 
 const SHARE = '/home/ada/.local/share'

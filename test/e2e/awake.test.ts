@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { isOnBattery } from '../../src/node/battery/index.ts'
-import { PlayedServer } from '../models/played-server.ts'
+import { PlayedServer } from '../features/models/http/played-server.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 import { addressOf, answerer, chat, modelsEnv } from './support/models.ts'
 

@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
-import { folderForTest, meshFile } from '../cli/mesh-file/support.ts'
+import { folderForTest, meshFile } from '../features/schedules/mesh-file/support.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 
 const CLI = join(import.meta.dirname, '../../src/cli/main.ts')

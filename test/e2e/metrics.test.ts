@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
-import { parseStrictly } from '../node/metrics/strict-parser.ts'
+import { parseStrictly } from '../features/metrics/strict-parser.ts'
 import { PATIENT, ran, TestMesh } from './support/mesh.ts'
 import { hasPrometheus, Prometheus } from './support/prometheus.ts'
 

@@ -4,7 +4,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { MiB } from '../../src/base/index.ts'
-import { type Asked, EVENTS, PlayedServer } from '../models/played-server.ts'
+import { type Asked, EVENTS, PlayedServer } from '../features/models/http/played-server.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 import { addressOf, answerer, chat, modelsEnv, modelsOf, placesOf } from './support/models.ts'
 

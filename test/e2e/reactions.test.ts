@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import type { ReactionsView } from '../../src/features/reactions/spec.ts'
 import type { NodeView } from '../../src/node/control/index.ts'
-import { Receiver } from '../node/reactions/support.ts'
+import { Receiver } from '../features/reactions/support.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 
 const phone = new Receiver()

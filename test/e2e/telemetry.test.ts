@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { parseStrictly } from '../node/metrics/strict-parser.ts'
-import { Collector } from '../node/otel/collector.ts'
+import { parseStrictly } from '../features/metrics/strict-parser.ts'
+import { Collector } from '../features/otel/collector.ts'
 import { PATIENT, ran, TestMesh } from './support/mesh.ts'
 
 const TOKEN = 'a-mesh-token-that-must-stay-secret'

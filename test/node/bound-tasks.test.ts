@@ -2,7 +2,7 @@
 import { afterEach, describe, expect, it } from 'vitest'
 import { LOG_FEATURES } from '../../src/authority/index.ts'
 import { nodeId, present, unixMs } from '../../src/base/index.ts'
-import { figuresOfTask } from '../../src/node/rollout/figures.ts'
+import { figuresOfTask } from '../../src/features/rollout/node/figures.ts'
 import { cancelAndWait } from '../../src/node/submitter/cancelling.ts'
 import { stateText } from '../../src/node/submitter/explaining.ts'
 import { fallbackOf } from '../../src/node/submitter/placing.ts'

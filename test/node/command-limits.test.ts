@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { LimitObstacle } from '../../src/base/index.ts'
 import { checkLimits } from '../../src/node/submitter/task-work.ts'
-import { Scene } from './schedules/scene.ts'
+import { Scene } from '../features/schedules/scene.ts'
 import { TaskScene } from './support/task-scene.ts'
 import type { VirtualMesh } from './support/virtual-mesh.ts'
 

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
 import { silentLogger } from '../../src/base/index.ts'
-import { Browsers } from '../../src/node/page/browsers.ts'
+import { Browsers } from '../../src/features/dashboard/node/browsers.ts'
 import { TestClock } from '../http/support/fixtures.ts'
 
 test('a saved list that cannot be read signs all browsers out, with a warning', () => {

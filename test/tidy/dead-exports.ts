@@ -7,7 +7,7 @@ import { roomOf } from './layering.ts'
 import type { Finding, TextFile } from './repository.ts'
 
 /** Started by a person or a browser, or imported by an embedding program, not by our code. */
-const ENTRIES: readonly string[] = ['src/cli/main.ts', 'src/index.ts', 'src/page/index.ts']
+const ENTRIES: readonly string[] = ['src/cli/main.ts', 'src/index.ts', 'src/features/dashboard/page/index.ts']
 
 /** A path of a file in quotes, as in an import, or before a suffix that depends on how this program was started: `./x${suffix}`. */
 const REFERENCE = /'(\.{1,2}\/[^'\n]+\.tsx?)'|`(\.{1,2}\/[\w/-]+)\$\{/g

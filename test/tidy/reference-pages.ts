@@ -6,7 +6,7 @@
 import { EVENT_KINDS, EVENT_TYPES } from '../../src/base/event-types.ts'
 import { type ErrorCode, errorEntries, LIMITS, REASONS, type Role, WORK_TYPES } from '../../src/base/index.ts'
 import { SECRETS } from '../../src/node/config/secrets.ts'
-import type { Setting } from '../../src/node/config/setting.ts'
+import type { Setting } from '../../src/base/values/setting.ts'
 import { SETTINGS } from '../../src/node/config/settings.ts'
 import { REPLACED_VARIABLES } from '../../src/node/config/variables.ts'
 import { RULES, SURFACES, WORK_TYPE_MATRIX } from '../../src/placement/index.ts'

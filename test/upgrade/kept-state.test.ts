@@ -9,7 +9,7 @@ import { freePorts } from '../../bootstrap/bench/contestant.ts'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { SINCE_0_2 } from '../../bootstrap/released/releases.ts'
-import { Receiver } from '../node/reactions/support.ts'
+import { Receiver } from '../features/reactions/support.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { CodedError, taskId, toCodedError } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { renderExplanation } from '../render/explanation.ts'
-import { renderModelChoice } from '../render/models.ts'
+import { renderModelChoice } from '../../features/models/cli/render.ts'
 import { printableLines } from '../render/text.ts'
 
 export function addExplain(cli: Cli, program: Command): void {

@@ -17,8 +17,8 @@ export {
   shortName,
   shown,
   summaryOf,
-} from './overview.ts'
-export { named, progress, timeSince, waitingReasons } from './overview-tasks.ts'
+} from '../../features/overview/render/overview.ts'
+export { named, progress, timeSince, waitingReasons } from '../../features/overview/render/overview-tasks.ts'
 export type { Span } from './paint.ts'
 export { sentenceOf, stateColour } from './task.ts'
 export { capital, sentencesOf } from './text.ts'

@@ -10,7 +10,7 @@ import {
   textKind,
   wholeKind,
 } from '../../base/values/index.ts'
-import { olderNumber, olderOff, olderText, olderTrimmedNumber, setting } from './setting.ts'
+import { olderNumber, olderOff, olderText, olderTrimmedNumber, setting } from '../../base/values/setting.ts'
 import { ed25519KeysKind, ed25519Kind, httpUrlsKind, portKind, spanKind } from './value-kinds.ts'
 
 const TLS_VERSIONS = ['1.2', '1.3'] as const

@@ -10,11 +10,11 @@ export {
   readConfigFile,
   type WholeConfig,
 } from './load-config.ts'
-export type { ModelsConfig } from './models-settings.ts'
-export type { OtelConfig } from './otel-settings.ts'
+export type { ModelsConfig } from '../../features/models/settings.ts'
+export type { OtelConfig } from '../../features/otel/spec.ts'
 export { loadModelsToken, loadSecrets, readServerKey, secretFiles } from './secrets.ts'
 export { SETTINGS } from './settings.ts'
-export { PORT_WORD, type StartedModel } from './started-model.ts'
+export { PORT_WORD, type StartedModel } from '../../features/models/started-model.ts'
 export { PRESETS } from './timings.ts'
 export type { TomlFile } from './toml-file.ts'
 export { flagsOf, type NodeSettings } from './typed-settings.ts'

@@ -3,7 +3,7 @@ import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
 import { pathNameKind, pathVariable, Refused, type ValueKind } from '../../base/values/index.ts'
-import { setting } from './setting.ts'
+import { setting } from '../../base/values/setting.ts'
 import { namedLines } from './value-kinds.ts'
 
 type Paths = Readonly<Record<string, string>>

@@ -4,7 +4,7 @@
  */
 import { CodedError } from '../../base/index.ts'
 import { acceptedBy, Refused, shownText } from '../../base/values/index.ts'
-import type { Setting } from './setting.ts'
+import type { Setting } from '../../base/values/setting.ts'
 
 export interface Layers {
   /** Where the flags come from: a person on the command line, or the program that embeds the node. Errors name it. */

@@ -19,10 +19,10 @@ import {
 import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
 import { FLEET_ROLE } from './fleet-role.ts'
-import { MODELS_SETTINGS } from './models-settings.ts'
-import { OTEL_SETTINGS } from './otel-settings.ts'
+import { MODELS_SETTINGS } from '../../features/models/settings.ts'
+import { OTEL_SETTINGS } from '../../features/otel/spec.ts'
 import { PATHS_SETTING } from './paths-setting.ts'
-import { olderOff, olderTrimmedNumber, setting } from './setting.ts'
+import { olderOff, olderTrimmedNumber, setting } from '../../base/values/setting.ts'
 import { PRESETS, type Preset } from './timings.ts'
 import {
   folderKind,

@@ -1,5 +1,5 @@
 import type { ConfigFlags } from './load-config.ts'
-import type { Setting } from './setting.ts'
+import type { Setting } from '../../base/values/setting.ts'
 import { SETTINGS } from './settings.ts'
 import { unknownKey } from './unknown-key.ts'
 

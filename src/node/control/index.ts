@@ -8,7 +8,7 @@ export { type AuditEntry, aboutThis, type Client, call, NO_AUDIT, streamCall } f
 export { connect } from './control-client.ts'
 export { controlSocketPath } from './control-socket.ts'
 export { CORE_CALLS, type CoreClient } from './core-calls.ts'
-export { OutputLines } from './output-lines.ts'
+export { OutputLines } from '../../features/overview/output-lines.ts'
 export type { EventNotice, EventQuery, NodeEvent } from './views/event-view.ts'
 export type { ExplanationView, NodeVerdictView } from './views/explanation-view.ts'
 export type { ExpulsionPlanView, ExpulsionView } from './views/expulsion-view.ts'

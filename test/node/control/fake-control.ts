@@ -26,7 +26,7 @@ import type {
 } from '../../../src/node/control/index.ts'
 import type { LendRequest, LendView } from '../../../src/node/control/views/lend-view.ts'
 import type { LogEvent } from '../../../src/node/control/views/task-view.ts'
-import { NO_REACTIONS } from '../reactions/support.ts'
+import { NO_REACTIONS } from '../../features/reactions/support.ts'
 import { SOUND_EXAMINATION } from './fake-examination.ts'
 import { FakeExpulsion } from './fake-expulsion.ts'
 import { KEPT } from './fake-kept.ts'

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { ALL_CALLS } from '../../../src/features/index.ts'
 import { initNode } from '../../../src/node/data-dir/folder.ts'
-import { TREE_ROLES } from '../../../src/node/files/messages.ts'
+import { TREE_ROLES } from '../../../src/features/files/node/messages.ts'
 import { ROLE_TABLE, type Roles } from '../../../src/node/roles/role-table.ts'
 import { startNode } from '../../../src/node/start-node.ts'
 

@@ -1,5 +1,5 @@
 import type { ExpulsionView } from '../../../src/node/control/views/expulsion-view.ts'
-import { Expelling } from '../../../src/node/expelling.ts'
+import { Expelling } from '../../../src/node/mesh/expelling.ts'
 import type { Identity } from '../../../src/node/identity/index.ts'
 import { TEST_CONFIG, type VirtualMesh } from './virtual-mesh.ts'
 

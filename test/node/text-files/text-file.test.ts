@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { CodedError, LIMITS, unixMs } from '../../../src/base/index.ts'
 import { loadConfig, loadSecrets } from '../../../src/node/config/index.ts'
-import { readHub } from '../../../src/node/legacy/hub-files.ts'
+import { readHub } from '../../../src/features/legacy/node/hub-files.ts'
 import { parseToml, readTextFile } from '../../../src/node/text-files/index.ts'
 
 let folder: string

@@ -1,0 +1,39 @@
+import type { ValueKind } from './index.ts'
+
+export interface Setting<Value> {
+  /** Path in `populi.toml`: `peer.port` is `port` in the table `[peer]`. */
+  readonly key: string
+  /** Environment variables. The first one that is set and not blank counts. `VOX_…` are names of the older `populi`. */
+  readonly env: readonly string[]
+  /** Flag of `populi up`, without the dashes. */
+  readonly flag: string
+  readonly kind: ValueKind<Value>
+  readonly default: Value
+  /** For people, when the default is more than a value. */
+  readonly defaultText?: string
+  readonly doc: string
+  /**
+   * The older `populi` moved a number from the environment into this range instead of refusing it. The environment, and
+   * only the environment, still does.
+   */
+  readonly environmentClamp?: readonly [min: number, max: number]
+  /**
+   * Reads the variables `VOX_…` like the older `populi`, which ignored every value that it did not understand. Returns
+   * `undefined` for such a value. This applies to these names only.
+   */
+  readonly older?: (raw: string) => string | undefined
+}
+
+export const setting = <Value>(definition: Setting<Value>): Setting<Value> => definition
+
+/** The digits of a number below 2⁶⁴, without spaces around them. */
+export const olderNumber = (raw: string): string | undefined =>
+  /^\+?\d+$/.test(raw) && BigInt(raw) < 2n ** 64n ? raw : undefined
+
+export const olderTrimmedNumber = (raw: string): string | undefined => olderNumber(raw.trim())
+
+export const olderText = (raw: string): string => raw
+
+/** The older `populi` had other defaults for some switches, so only an explicit 0 or false in their variables counts. */
+export const olderOff = (raw: string): string | undefined =>
+  /^(0|false)$/i.test(raw.trim()) ? 'off' : undefined

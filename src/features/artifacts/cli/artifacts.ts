@@ -1,0 +1,49 @@
+import type { Command } from 'commander'
+import { sizeText, taskId } from '../../../base/index.ts'
+import { type ArtifactView, readArtifact } from '../spec.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import { absolutePath } from '../../../cli/io.ts'
+import { type Column, renderTable } from '../../../cli/render/table.ts'
+import { refuseGroup } from '../../../cli/render/task.ts'
+import { printable } from '../../../cli/render/text.ts'
+import { ago } from '../../../cli/render/time.ts'
+
+export function addArtifacts(cli: Cli, program: Command): void {
+  addCommand<{ readonly add?: string }>(
+    cli,
+    program,
+    'artifacts',
+    {
+      group: 'tasks',
+      summary: 'list, print or add small results of a task, such as a loss curve',
+      description:
+        'A command writes them into the folder $POPULI_ARTIFACTS. They come to this machine while it runs, and `populi dashboard` shows them.',
+      examples: ['populi artifacts 4711', 'populi artifacts 4711 loss.png > loss.png'],
+    },
+    async ({ add }, [typed = '', name]) => {
+      const id = taskId(typed)
+      const view = await cli.client.artifacts(id, { add: add && absolutePath(cli.io, add), fetches: true })
+      if (view.artifacts.length === 0) refuseGroup(await cli.client.task(id))
+      if (view.trouble !== undefined && !cli.json) await cli.say(`populi: ${printable(view.trouble)}\n`)
+      if (name === undefined) return cli.answer(view, ({ artifacts }) => listText(cli, artifacts))
+      const bytes = await readArtifact(id, view, name)
+      await cli.io.stdout.write(
+        cli.json ? `${JSON.stringify({ name, base64: bytes.toString('base64') })}\n` : bytes,
+      )
+    },
+  )
+    .argument('<id>', 'id of the task, from `populi tasks`')
+    .argument('[name]', 'print this artifact')
+    .option('--add <file>', 'keep a file of this machine with the task')
+}
+
+function listText({ io, look }: Cli, artifacts: readonly ArtifactView[]): string {
+  if (artifacts.length === 0)
+    return 'The task has no artifacts. A command writes them into $POPULI_ARTIFACTS.\n'
+  const columns: readonly Column<ArtifactView>[] = [
+    { title: 'NAME', cell: ({ name }) => name },
+    { title: 'SIZE', align: 'right', cell: ({ bytes }) => sizeText(bytes) },
+    { title: 'ARRIVED', cell: ({ atUnixMs }) => ago(io.now() - atUnixMs) },
+  ]
+  return renderTable(columns, artifacts, look)
+}

@@ -1,0 +1,163 @@
+/** Connects the folders of running commands at a worker with the artifacts that their submitter keeps (ADR 0060). */
+
+import { realpath } from 'node:fs/promises'
+import { basename, join } from 'node:path'
+import {
+  type Clock,
+  CodedError,
+  type ExecutionId,
+  fileTrouble,
+  type Logger,
+  type PeerId,
+  type TaskId,
+  taskId,
+  toCodedError,
+} from '../../../base/index.ts'
+import type { ArtifactsRequest, ArtifactsView } from '../spec.ts'
+import type { TaskRecord } from '../../../task/index.ts'
+import type { FeatureGate } from '../../../node/authority/feature-gate.ts'
+import type { EventSink } from '../../../node/events/node-events.ts'
+import type { OrdersDriver } from '../../../node/members/orders-driver.ts'
+import { EMPTY, peerRequest } from '../../../node/peers/request.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import { GIVES, RUNS } from '../../../node/roles/role-table.ts'
+import type { Submitter } from '../../../node/submitter/submitter.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import { executionIdOf } from '../../../node/worker/execution-spec.ts'
+import { KeptArtifacts } from './kept-artifacts.ts'
+import { Outbox } from './outbox.ts'
+import { type Piece, pieceSchema, piecesOf } from './piece.ts'
+
+interface ArtifactsInit {
+  readonly dataDir: string
+  readonly identity: { readonly peerId: PeerId }
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  readonly events: EventSink
+}
+
+interface NodeParts {
+  readonly rpc: Rpc
+  readonly submitter: Submitter
+  readonly features: FeatureGate
+  readonly orders: Pick<OrdersDriver, 'nameOf'>
+  canReach(peer: PeerId): boolean
+}
+
+const PIECE_MS_MAX = 30_000
+/** A person waits for this. The files go on travelling afterwards. */
+const FETCH_MS_MAX = 5000
+
+const PUT = peerRequest('artifacts.put', { roles: RUNS, input: pieceSchema, output: EMPTY })
+/** Asks a worker to send the artifacts of an execution now. The answer says whether all have arrived. */
+const FETCH = peerRequest('artifacts.fetch', {
+  roles: GIVES,
+  input: {
+    encode: (id: string) => Buffer.from(id),
+    decode: (bytes: Uint8Array) => Buffer.from(bytes).toString(),
+  },
+  output: {
+    encode: (isAll: boolean) => Uint8Array.of(Number(isAll)),
+    decode: ([isAll]: Uint8Array) => isAll === 1,
+  },
+})
+
+const taskOf = (execution: string): string => execution.replace(/-.*/, '')
+
+export class Artifacts {
+  readonly outbox: Outbox
+  private readonly events: EventSink
+  private readonly node: () => NodeParts
+  private readonly kept: KeptArtifacts
+
+  /** @param node is made afterwards, because its worker needs the outbox. */
+  constructor(init: ArtifactsInit, node: () => NodeParts) {
+    this.events = init.events
+    this.node = node
+    const known = (): ReadonlySet<string> =>
+      new Set(
+        node()
+          .submitter.records()
+          .map((task) => task.taskId),
+      )
+    this.kept = new KeptArtifacts(join(init.dataDir, 'artifacts'), known)
+    this.outbox = new Outbox({
+      ...init,
+      folder: join(init.dataDir, 'artifacts-out'),
+      canReach: (peer) =>
+        peer === init.identity.peerId || (node().canReach(peer) && node().features.knows(peer, 'artifacts')),
+      send: (to, execution, piece) => this.send(to, execution, piece),
+      lost: (submitter, execution) => this.lost(submitter, execution, 'net.peer_unreachable'),
+    })
+  }
+
+  /** Call this when the submitter has read its journal. Before that, it would tell a worker that its task is unknown. */
+  start(): Promise<void> {
+    const { rpc } = this.node()
+    rpc.handle(PUT, (piece, from) => this.receive(from, piece))
+    rpc.handle(FETCH, (execution, from) => this.outbox.flush(execution, from))
+    return this.outbox.start()
+  }
+
+  /** @throws CodedError `task.unknown`, `limit.exceeded`, `input.invalid`, `store.write_failed` */
+  async of(id: TaskId, { add, fetches }: ArtifactsRequest): Promise<ArtifactsView> {
+    const { record } = this.node().submitter.find(id).task
+    const missing = fetches ? await this.fetch(record) : undefined
+    if (add !== undefined) await this.kept.put(id, await piecesToAdd(add))
+    const { artifacts, trouble = missing } = await this.kept.list(id)
+    return { artifacts, trouble }
+  }
+
+  /** The number of tasks whose artifacts are kept here. */
+  countTasks(): Promise<number> {
+    return this.kept.countTasks()
+  }
+
+  /** @returns why artifacts may be missing. */
+  private async fetch({ taskId: id, attempt }: TaskRecord): Promise<string | undefined> {
+    if (attempt?.started !== true) return undefined
+    const { rpc, features } = this.node()
+    const { peer, nodeId } = attempt
+    if (features.lacks(peer, 'artifacts')) return `populi on ${nodeId} needs an update to send artifacts`
+    const execution = executionIdOf({ ...attempt, taskId: id })
+    const isAll = await rpc.request(peer, FETCH, execution, FETCH_MS_MAX).catch(() => false)
+    return isAll ? undefined : `${nodeId} may have more artifacts, and sends them as soon as it can`
+  }
+
+  private async send(to: PeerId, execution: ExecutionId, piece: Piece): Promise<void> {
+    await this.node().rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)
+  }
+
+  /** Fencing: only the worker of the newest attempt changes the artifacts of a task. */
+  private async receive(from: PeerId, { execution, ...piece }: Piece & { execution: string }): Promise<void> {
+    const id = taskId(taskOf(execution))
+    const { attempt } = this.node().submitter.find(id).task.record
+    if (attempt?.peer !== from || executionIdOf({ ...attempt, taskId: id }) !== execution)
+      throw new CodedError('task.unknown', { taskId: id })
+    await this.kept.put(id, [piece]).catch((thrown: unknown) => {
+      if (toCodedError(thrown).code === 'limit.exceeded') this.lost(from, execution, 'limit.exceeded')
+      throw thrown
+    })
+  }
+
+  private lost(other: PeerId, execution: string, reason: string): void {
+    const node = this.node().orders.nameOf(other)
+    this.events.record({
+      kind: 'task',
+      type: 'task:artifacts_lost',
+      node,
+      reason,
+      detail: { taskId: taskOf(execution) },
+    })
+  }
+}
+
+async function piecesToAdd(path: string): Promise<readonly Piece[]> {
+  try {
+    return await piecesOf(await realpath(path), basename(path))
+  } catch (cause) {
+    const accepts = `a file that the node can read (${fileTrouble(cause)})`
+    throw new CodedError('input.invalid', { field: '--add', got: path, accepts }, { cause })
+  }
+}

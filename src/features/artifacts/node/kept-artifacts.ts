@@ -1,0 +1,149 @@
+/** The artifacts of the tasks that were submitted on this node: a folder for each task, with one file for each artifact. */
+import { appendFile, mkdir, open, readdir, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { CodedError, fileTrouble, LIMITS, type TaskId, unixMs } from '../../../base/index.ts'
+import type { ArtifactsView, ArtifactView } from '../spec.ts'
+import type { Piece } from './piece.ts'
+
+interface OfTask {
+  readonly files: Map<string, ArtifactView>
+  bytes: number
+  /** The piece that must come next. */
+  next: string | undefined
+}
+
+const ARRIVING = '.arriving'
+const REFUSAL = '.refusal'
+
+/** Another machine chooses the name. As one file name without a leading dot, it can reach neither another folder nor our own files. */
+const fileNameOf = (name: string): string =>
+  name.replace(/^\.|[%/\0]/g, (sign) => `%${sign.charCodeAt(0).toString(16).padStart(2, '0')}`)
+const nameOf = (fileName: string): string => fileName.replace(/%(?:2e|25|2f|00)/g, decodeURIComponent)
+
+export class KeptArtifacts {
+  private readonly folder: string
+  private readonly knownTasks: () => ReadonlySet<string>
+  /** Read at the first use. The task that wrote longest ago comes first. */
+  private tasks: Map<string, OfTask> | undefined
+  private lastWork: Promise<unknown> = Promise.resolve()
+
+  constructor(folder: string, knownTasks: () => ReadonlySet<string>) {
+    this.folder = folder
+    this.knownTasks = knownTasks
+  }
+
+  countTasks(): Promise<number> {
+    return this.inTurn(async (tasks) => tasks.size)
+  }
+
+  list(task: TaskId): Promise<ArtifactsView> {
+    return this.inTurn(async (tasks) => ({
+      artifacts: [...(tasks.get(task)?.files.values() ?? [])].sort(
+        (one, other) => one.atUnixMs - other.atUnixMs,
+      ),
+      trouble: await readFile(join(this.folder, task, REFUSAL), 'utf8').catch(() => undefined),
+    }))
+  }
+
+  /**
+   * The last piece makes the artifact durable, and replaces its earlier version.
+   * @throws CodedError `limit.exceeded`, `wire.malformed` for a piece out of order, `store.write_failed`
+   */
+  put(task: TaskId, pieces: readonly Piece[]): Promise<void> {
+    return this.inTurn(async (tasks) => {
+      const kept = tasks.get(task) ?? { files: new Map(), bytes: 0, next: undefined }
+      tasks.delete(task)
+      if (pieces[0]?.offset === 0) await this.makeRoom(tasks)
+      tasks.set(task, kept)
+      const folder = join(this.folder, task)
+      await mkdir(folder, { recursive: true, mode: 0o700 })
+      for (const piece of pieces) await write(folder, kept, piece)
+    })
+  }
+
+  /** Deletes the artifacts of forgotten tasks, and the oldest ones until one more task has room. */
+  private async makeRoom(tasks: Map<string, OfTask>): Promise<void> {
+    const known = this.knownTasks()
+    let bytes = LIMITS.artifactsOfTaskBytesMax
+    for (const [task, kept] of [...tasks].reverse()) {
+      bytes += kept.bytes
+      if (known.has(task) && bytes <= LIMITS.artifactsKeptBytesMax) continue
+      tasks.delete(task)
+      await rm(join(this.folder, task), { recursive: true, force: true })
+    }
+  }
+
+  private inTurn<Result>(work: (tasks: Map<string, OfTask>) => Promise<Result>): Promise<Result> {
+    const done = this.lastWork.then(async () => {
+      this.tasks ??= await load(this.folder)
+      return work(this.tasks)
+    })
+    this.lastWork = done.catch(() => undefined)
+    return done.catch((cause: unknown) => {
+      if (cause instanceof CodedError) throw cause
+      throw new CodedError('store.write_failed', { path: this.folder, reason: fileTrouble(cause) }, { cause })
+    })
+  }
+}
+
+async function write(folder: string, kept: OfTask, piece: Piece): Promise<void> {
+  const { name, size, offset, bytes } = piece
+  const total = kept.bytes - (kept.files.get(name)?.bytes ?? 0) + size
+  const refusal = refusalOf(piece, total, kept.files.size + (kept.files.has(name) ? 0 : 1))
+  if (refusal !== undefined) {
+    await writeFile(join(folder, REFUSAL), `a file was not kept: ${refusal.message}`)
+    throw refusal
+  }
+  const end = offset + bytes.length
+  if (end > size || (offset > 0 && kept.next !== `${offset} ${size} ${name}`))
+    throw new CodedError('wire.malformed', { what: 'piece of an artifact', reason: 'it is out of order' })
+  const arriving = join(folder, ARRIVING)
+  kept.next = undefined
+  await appendFile(arriving, bytes, { flag: offset === 0 ? 'w' : 'a', flush: end === size })
+  if (end < size) {
+    kept.next = `${end} ${size} ${name}`
+    return
+  }
+  await rename(arriving, join(folder, fileNameOf(name)))
+  kept.files.set(name, await viewOf(folder, fileNameOf(name)))
+  kept.bytes = total
+  const handle = await open(folder)
+  await handle.sync().finally(() => handle.close())
+}
+
+function refusalOf({ name, size }: Piece, total: number, count: number): CodedError | undefined {
+  const shown = name.slice(0, LIMITS.fileNameBytesMax)
+  const exceeded = [
+    {
+      what: `the length of the name ${shown}`,
+      got: Buffer.byteLength(fileNameOf(name)),
+      max: LIMITS.fileNameBytesMax,
+    },
+    { what: `the size of ${shown} in bytes`, got: size, max: LIMITS.artifactBytesMax },
+    {
+      what: `the size in bytes of all artifacts with ${shown}`,
+      got: total,
+      max: LIMITS.artifactsOfTaskBytesMax,
+    },
+    { what: `the number of artifacts with ${shown}`, got: count, max: LIMITS.artifactsOfTaskMax },
+  ].find(({ got, max }) => got > max)
+  return exceeded && new CodedError('limit.exceeded', exceeded)
+}
+
+async function viewOf(folder: string, fileName: string): Promise<ArtifactView> {
+  const path = join(folder, fileName)
+  const { size, mtimeMs } = await stat(path)
+  return { name: nameOf(fileName), bytes: size, atUnixMs: unixMs(Math.round(mtimeMs)), path }
+}
+
+async function load(root: string): Promise<Map<string, OfTask>> {
+  const found: { task: string; kept: OfTask; at: number }[] = []
+  for (const task of await readdir(root).catch(() => [])) {
+    const names = (await readdir(join(root, task)).catch(() => [])).filter((name) => !name.startsWith('.'))
+    const views = await Promise.all(names.map((name) => viewOf(join(root, task), name)))
+    const files = new Map(views.map((view) => [view.name, view]))
+    const kept = { files, bytes: views.reduce((sum, { bytes }) => sum + bytes, 0), next: undefined }
+    found.push({ task, kept, at: Math.max(0, ...views.map(({ atUnixMs }) => atUnixMs)) })
+  }
+  return new Map(found.sort((one, other) => one.at - other.at).map(({ task, kept }) => [task, kept]))
+}

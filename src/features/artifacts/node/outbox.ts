@@ -1,0 +1,175 @@
+/**
+ * The folders `$POPULI_ARTIFACTS` of the commands that run here. Every two seconds, new and changed files go to the submitter. A folder
+ * stays until its command has ended and the submitter has everything, and its name is all that a restarted node needs to go on.
+ */
+import { mkdirSync, rmdirSync } from 'node:fs'
+import { lstat, opendir, readdir, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import {
+  type Clock,
+  type ExecutionId,
+  LIMITS,
+  type Logger,
+  type PeerId,
+  toCodedError,
+} from '../../../base/index.ts'
+import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import { type Piece, piecesOf } from './piece.ts'
+
+interface OutboxInit {
+  readonly folder: string
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  readonly canReach: (peer: PeerId) => boolean
+  /** @throws CodedError `limit.exceeded` or `task.unknown` when the submitter will never take the file. */
+  readonly send: (to: PeerId, execution: ExecutionId, piece: Piece) => Promise<void>
+  readonly lost: (submitter: PeerId, execution: ExecutionId) => void
+}
+
+interface Box {
+  readonly execution: ExecutionId
+  readonly submitter: PeerId
+  readonly path: string
+  /** For each file, the version that needs no more sending. */
+  sent: ReadonlyMap<string, string>
+  isEnded: boolean
+  delivery: Promise<boolean> | undefined
+}
+
+const LOOK_MS = 2000
+
+export class Outbox {
+  private readonly init: OutboxInit
+  private readonly boxes = new Map<string, Box>()
+  private stopLooking: StopTimer | undefined
+  private isStopped = false
+
+  constructor(init: OutboxInit) {
+    this.init = init
+  }
+
+  /** Takes up the folders of an earlier run of the node, whose commands have ended with it. */
+  async start(): Promise<void> {
+    for (const name of await readdir(this.init.folder).catch(() => [])) {
+      const [execution, submitter] = name.split('.') as [ExecutionId, PeerId?]
+      if (submitter !== undefined && !this.boxes.has(execution)) this.add(execution, submitter).isEnded = true
+    }
+  }
+
+  stop(): void {
+    this.isStopped = true
+    this.stopLooking?.()
+  }
+
+  /** @returns the folder for a command. A full disk does not keep the command from starting. */
+  open(execution: ExecutionId, submitter: PeerId): string {
+    const { path } = this.add(execution, submitter)
+    try {
+      mkdirSync(path, { recursive: true, mode: 0o700 })
+    } catch (err) {
+      this.init.logger.warn({ err }, 'a command has no folder for its artifacts')
+    }
+    return path
+  }
+
+  close(execution: ExecutionId): void {
+    const box = this.boxes.get(execution)
+    if (box === undefined) return
+    box.isEnded = true
+    try {
+      // Most commands write nothing, and then this is all that they cost.
+      rmdirSync(box.path)
+      this.boxes.delete(execution)
+    } catch {
+      void this.deliver(box)
+    }
+  }
+
+  /** @returns whether the submitter has everything that the folder holds at this moment. */
+  async flush(execution: string, asker: PeerId): Promise<boolean> {
+    const box = this.boxes.get(execution)
+    if (box?.submitter !== asker) return true
+    await box.delivery
+    return this.deliver(box)
+  }
+
+  private add(execution: ExecutionId, submitter: PeerId): Box {
+    const path = join(this.init.folder, `${execution}.${submitter}`)
+    const box: Box = { execution, submitter, path, sent: new Map(), isEnded: false, delivery: undefined }
+    this.boxes.set(execution, box)
+    this.lookLater()
+    return box
+  }
+
+  private lookLater(): void {
+    if (this.isStopped || this.boxes.size === 0) return
+    this.stopLooking ??= this.init.scheduler.after(LOOK_MS, () => {
+      this.stopLooking = undefined
+      for (const box of this.boxes.values()) void this.deliver(box)
+      this.lookLater()
+    })
+  }
+
+  /** Never rejects. After a failure, the next look tries again. */
+  private deliver(box: Box): Promise<boolean> {
+    box.delivery ??= this.deliverNow(box).finally(() => {
+      box.delivery = undefined
+    })
+    return box.delivery
+  }
+
+  private async deliverNow(box: Box): Promise<boolean> {
+    const { isEnded, path, execution, submitter } = box
+    const { clock, logger, canReach, lost } = this.init
+    const isDelivered =
+      !this.isStopped && canReach(submitter) && (await this.sendChanged(box).catch(() => false))
+    if (!isEnded) return isDelivered
+    if (!isDelivered) {
+      const { mtimeMs = 0 } = (await lstat(path).catch(() => undefined)) ?? {}
+      if (clock.wall() - mtimeMs < LIMITS.artifactsWaitMsMax) return false
+      lost(submitter, execution)
+    }
+    // A task without a lease begins again under the same name.
+    if (this.boxes.get(execution) !== box) return isDelivered
+    this.boxes.delete(execution)
+    await rm(path, { recursive: true, force: true }).catch((err: unknown) =>
+      logger.warn({ err }, 'a folder of artifacts cannot be deleted'),
+    )
+    return isDelivered
+  }
+
+  private async sendChanged(box: Box): Promise<boolean> {
+    const found = await versionsIn(box.path)
+    const sent = new Map([...box.sent].filter(([name, version]) => found.get(name) === version))
+    box.sent = sent
+    for (const [name, version] of found) {
+      if (sent.has(name)) continue
+      // The command may have deleted the file meanwhile.
+      const pieces = await piecesOf(join(box.path, name), name).catch(() => undefined)
+      try {
+        for (const piece of pieces ?? []) await this.init.send(box.submitter, box.execution, piece)
+      } catch (thrown) {
+        if (!['limit.exceeded', 'task.unknown'].includes(toCodedError(thrown).code)) return false
+      }
+      if (pieces !== undefined) sent.set(name, version)
+    }
+    return sent.size === found.size
+  }
+}
+
+/** Plain files, without hidden ones. The search ends one file above the limit, which the submitter then refuses and reports. */
+async function versionsIn(root: string): Promise<ReadonlyMap<string, string>> {
+  const versions = new Map<string, string>()
+  const folders = ['']
+  for (const folder of folders)
+    for await (const entry of await opendir(join(root, folder)).catch(() => [])) {
+      if (entry.name.startsWith('.')) continue
+      const name = join(folder, entry.name)
+      if (entry.isDirectory() && folders.length <= LIMITS.artifactsOfTaskMax) folders.push(name)
+      const facts = entry.isFile() ? await lstat(join(root, name)).catch(() => undefined) : undefined
+      if (facts !== undefined) versions.set(name, `${facts.ino} ${facts.size} ${facts.ctimeMs}`)
+      if (versions.size > LIMITS.artifactsOfTaskMax) return versions
+    }
+  return versions
+}

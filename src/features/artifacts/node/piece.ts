@@ -1,0 +1,40 @@
+/** An artifact travels in pieces, in order. A new version of it begins at offset 0 again. */
+import { constants, open } from 'node:fs/promises'
+import { z } from 'zod'
+import { bytesSchema, LIMITS } from '../../../base/index.ts'
+
+export const pieceSchema = z.object({
+  /** Names the task and its lease. */
+  execution: z.string().max(LIMITS.idBytesMax),
+  name: z.string().min(1),
+  size: z.int().nonnegative(),
+  offset: z.int().nonnegative(),
+  bytes: bytesSchema,
+})
+export type Piece = Omit<z.infer<typeof pieceSchema>, 'execution'>
+
+/**
+ * Reads a file at once, because a task may write it again while it travels. A file above the limit is not read, and gives one empty piece
+ * with its size, which the receiver refuses.
+ * @throws the error of the system, also for a symbolic link.
+ */
+export async function piecesOf(path: string, name: string): Promise<readonly Piece[]> {
+  const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
+  try {
+    const { size } = await file.stat()
+    if (size === 0 || size > LIMITS.artifactBytesMax)
+      return [{ name, size, offset: 0, bytes: new Uint8Array() }]
+    const whole = await file.readFile()
+    const step = LIMITS.artifactPieceBytesMax
+    return Array.from({ length: Math.ceil(whole.length / step) }, (_, at) => {
+      return {
+        name,
+        size: whole.length,
+        offset: at * step,
+        bytes: whole.subarray(at * step, (at + 1) * step),
+      }
+    })
+  } finally {
+    await file.close()
+  }
+}

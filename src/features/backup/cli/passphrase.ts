@@ -1,0 +1,88 @@
+/** The passphrase of a backup. It is never an argument, because every user of the machine can see those. */
+import { createReadStream } from 'node:fs'
+import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { decodeText } from '../../../node/text-files/index.ts'
+import type { Cli } from '../../../cli/command.ts'
+import { absolutePath } from '../../../cli/io.ts'
+
+const ENDS = ['\r', '\n']
+const ERASES = ['\x7f', '\b']
+/** Ctrl-C and Ctrl-D. */
+const CANCELS = ['\x03', '\x04']
+/** Ctrl-U. */
+const ERASES_ALL = '\x15'
+
+const refusal = (flaw: string): CodedError => new CodedError('backup.passphrase', { flaw })
+const tooLong = (): CodedError => refusal(`is longer than ${LIMITS.passphraseBytesMax} bytes`)
+
+/**
+ * @param file its first line is the passphrase. Without one, the person at the terminal is asked.
+ * @throws CodedError `backup.passphrase`, `input.not_text`, `operation.cancelled`
+ */
+export async function passphraseFor(
+  cli: Cli,
+  use: 'seal' | 'open',
+  file: string | undefined,
+): Promise<string> {
+  const { io } = cli
+  const isTyped = io.isStdinTerminal && (file ?? '-') === '-'
+  const questions = use === 'seal' ? ['Passphrase for the backup: ', 'The same again: '] : ['Passphrase: ']
+  const [first = '', second = first] = isTyped
+    ? await askUnseen(cli, questions)
+    : [await firstLine(cli, file)]
+  if (first === '') throw refusal('is empty')
+  if (first !== second) throw refusal('was not the same both times')
+  if (use === 'seal' && [...first].length < LIMITS.passphraseCharsMin)
+    throw refusal(`needs at least ${LIMITS.passphraseCharsMin} characters, such as five random words`)
+  return first
+}
+
+/** The file can be a pipe, as in `<(pass show mesh)`. Errors leave its name out, because that may be the passphrase itself. */
+async function firstLine({ io }: Cli, file: string | undefined): Promise<string> {
+  if (file === undefined) throw refusal('is missing')
+  let bytes = Buffer.alloc(0)
+  try {
+    for await (const chunk of file === '-' ? io.stdin : createReadStream(absolutePath(io, file))) {
+      bytes = Buffer.concat([bytes, chunk])
+      if (bytes.length > LIMITS.passphraseBytesMax) throw tooLong()
+    }
+  } catch (cause) {
+    throw cause instanceof CodedError ? cause : refusal(`cannot be read from its file: ${fileTrouble(cause)}`)
+  }
+  return decodeText('the file with the passphrase', bytes).split(/[\r\n]/)[0] ?? ''
+}
+
+/** Standard input stays open for further questions. */
+async function askUnseen(cli: Cli, questions: readonly string[]): Promise<readonly string[]> {
+  const terminal = await cli.io.terminal.pass()
+  const keys = keysOf(cli.io.stdin)
+  const answers: string[] = []
+  try {
+    for (const question of questions) {
+      await cli.say(question)
+      answers.push(await lineOf(keys).finally(() => void cli.say('\r\n')))
+    }
+    return answers
+  } finally {
+    terminal.restore(false)
+  }
+}
+
+async function* keysOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
+  const decoder = new TextDecoder()
+  for await (const chunk of chunks) yield* decoder.decode(chunk, { stream: true }).replaceAll('\r\n', '\n')
+}
+
+async function lineOf(keys: AsyncIterator<string>): Promise<string> {
+  let typed: string[] = []
+  while (typed.length <= LIMITS.passphraseBytesMax) {
+    const { done, value: key } = await keys.next()
+    if (done === true || CANCELS.includes(key))
+      throw new CodedError('operation.cancelled', { what: 'the command' })
+    if (ENDS.includes(key)) return typed.join('')
+    if (ERASES.includes(key)) typed.pop()
+    else if (key === ERASES_ALL) typed = []
+    else typed.push(key)
+  }
+  throw tooLong()
+}

@@ -1,0 +1,97 @@
+/** Writes and reads the file of a backup. The command does this itself, so that the passphrase never reaches the node. */
+import { existsSync } from 'node:fs'
+import { open, readFile, realpath, stat } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import { CodedError, decode, encode, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { replaceFile } from '../../../node/config/index.ts'
+import {
+  type BackupSummary,
+  type Contents,
+  contentsSchema,
+  FILES,
+  type MeshCopy,
+  meshCopySchema,
+  summaryOf,
+} from './contents.ts'
+import { HEAD_BYTES, isBackup, seal, unseal } from './seal.ts'
+
+export interface Backup {
+  readonly mesh: MeshCopy
+  readonly files: Contents['files']
+  readonly summary: BackupSummary
+}
+
+interface NewBackup {
+  readonly dataDir: string
+  /** Answers the control call `backup`. */
+  readonly copy: () => Promise<Uint8Array>
+  readonly passphrase: () => Promise<string>
+}
+
+/** Replaces an earlier backup in one step, and no other file. @throws CodedError `input.invalid`, `store.*` */
+export async function writeBackup(path: string, init: NewBackup): Promise<BackupSummary> {
+  const target = await targetOf(path)
+  const files = await filesIn(init.dataDir)
+  const passphrase = await init.passphrase()
+  const copy = init.copy()
+  const [bytes, summary] = await Promise.all([
+    seal(
+      copy.then((mesh) => encode({ mesh, files } satisfies Contents)),
+      passphrase,
+    ),
+    copy.then((mesh) => summaryOf(path, decode(meshCopySchema, mesh, 'state of the mesh'))),
+  ])
+  try {
+    replaceFile({ path: target, mode: 0o600 }, bytes)
+  } catch (cause) {
+    throw new CodedError('store.write_failed', { path, reason: fileTrouble(cause) }, { cause })
+  }
+  return summary
+}
+
+/** @throws CodedError `input.invalid`, or as `unseal` */
+export async function readBackup(path: string, passphrase: () => Promise<string>): Promise<Backup> {
+  const flaw = await flawOf(path)
+  if (flaw !== undefined) throw invalidFile(path, `a file of \`populi backup\` (${flaw})`)
+  const contents = decode(contentsSchema, await unseal(path, await readFile(path), passphrase), 'backup')
+  const mesh = decode(meshCopySchema, contents.mesh, 'backup')
+  return { mesh, files: contents.files, summary: summaryOf(path, mesh) }
+}
+
+/** The file itself where `path` is a link to it. An empty file, such as one of `mktemp`, may be replaced as well. */
+async function targetOf(path: string): Promise<string> {
+  if (!existsSync(dirname(path))) throw invalidFile(path, 'a file in a folder that exists')
+  if (!existsSync(path)) return path
+  const found = await stat(path)
+  const flaw = found.isFile() && found.size === 0 ? undefined : await flawOf(path)
+  if (flaw !== undefined) throw invalidFile(path, `a new file or an earlier backup (${flaw})`)
+  return realpath(path)
+}
+
+/** Why the path does not name a backup. */
+async function flawOf(path: string): Promise<string | undefined> {
+  try {
+    const found = await stat(path)
+    if (!found.isFile()) return found.isDirectory() ? 'it is a folder' : 'it is not a regular file'
+    const file = await open(path)
+    const { buffer } = await file.read(Buffer.alloc(HEAD_BYTES)).finally(() => file.close())
+    return isBackup(buffer) && found.size <= LIMITS.backupBytesMax ? undefined : 'it contains something else'
+  } catch (cause) {
+    return fileTrouble(cause)
+  }
+}
+
+async function filesIn(dataDir: string): Promise<Contents['files']> {
+  const files: Contents['files'] = {}
+  for (const name of FILES) {
+    const path = join(dataDir, name)
+    if (!name.startsWith('identity.') && !existsSync(path)) continue
+    files[name] = await readFile(path).catch((cause: unknown) => {
+      throw new CodedError('store.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+    })
+  }
+  return files
+}
+
+const invalidFile = (got: string, accepts: string): CodedError =>
+  new CodedError('input.invalid', { field: 'file', got, accepts })

@@ -1,0 +1,77 @@
+/** What a backup contains, and the figures by which a person compares two copies of it. */
+import { createHash } from 'node:crypto'
+import { z } from 'zod'
+import { bytesSchema, encode } from '../../../base/index.ts'
+import { nodeIdField, peerIdField, scopeIdField, unixMsField } from '../../../node/control/views/fields.ts'
+
+/** A folder belongs to a mesh as soon as it has the last of these files. */
+export const FILES = [
+  'populi.toml',
+  'switches.json',
+  'scope-root.key',
+  'identity.key',
+  'identity.cbor',
+] as const
+
+const machineSchema = z.object({
+  peer: peerIdField,
+  node: nodeIdField,
+  addresses: z.array(z.string()).readonly(),
+  isAdmin: z.boolean(),
+  isVoter: z.boolean(),
+})
+export type Machine = z.output<typeof machineSchema>
+
+/** The part that the running node gives. It contains no key of the machine. */
+export const meshCopySchema = z.object({
+  scopeId: scopeIdField,
+  rootPublicKey: bytesSchema,
+  madeUnixMs: unixMsField,
+  self: machineSchema,
+  others: z.array(machineSchema),
+  term: z.int().nonnegative(),
+  index: z.int().nonnegative(),
+  /** The longest time to live of a lease that the node asked for or knew. */
+  ttlMs: z.number().positive(),
+  /** The rows of the replicated state, under `table/key`. */
+  records: z.array(z.tuple([z.string(), bytesSchema]).readonly()).readonly(),
+  orders: z.array(z.object({ statement: bytesSchema, signature: bytesSchema })).readonly(),
+})
+export type MeshCopy = z.output<typeof meshCopySchema>
+
+export const contentsSchema = z.object({
+  /** An encoded `MeshCopy`. */
+  mesh: bytesSchema,
+  files: z.partialRecord(z.enum(FILES), bytesSchema),
+})
+export type Contents = z.output<typeof contentsSchema>
+
+export interface Figures {
+  /** The number of rows in each table that has any. Admin orders count as the table `order`. */
+  readonly rows: Readonly<Record<string, number>>
+  /** SHA-256 of all rows. */
+  readonly digest: string
+}
+
+export function figuresOf({ records, orders }: Pick<MeshCopy, 'records' | 'orders'>): Figures {
+  const all = [...records, ...orders.map((order, at) => [`order/${at}`, encode(order)] as const)]
+  const rows: Record<string, number> = {}
+  const hash = createHash('sha256')
+  for (const [key, value] of all.sort(([one], [other]) => (one < other ? -1 : 1))) {
+    const table = key.slice(0, key.indexOf('/'))
+    rows[table] = (rows[table] ?? 0) + 1
+    hash.update(`${Buffer.byteLength(key)} ${value.length} ${key}`).update(value)
+  }
+  return { rows, digest: hash.digest('hex') }
+}
+
+export interface BackupSummary extends Figures, Pick<MeshCopy, 'scopeId' | 'madeUnixMs'> {
+  readonly path: string
+  /** The machine on which it was made. */
+  readonly nodeId: string
+}
+
+export function summaryOf(path: string, mesh: MeshCopy): BackupSummary {
+  const { self, scopeId, madeUnixMs } = mesh
+  return { path, nodeId: self.node, scopeId, madeUnixMs, ...figuresOf(mesh) }
+}

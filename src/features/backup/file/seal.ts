@@ -1,0 +1,65 @@
+/**
+ * The bytes of a backup:
+ *
+ *     "populi backup\n", format (1 byte), salt (16), nonce (12), AES-256-GCM of the contents, tag (16), SHA-256 of all that
+ *
+ * The key comes from the passphrase by scrypt (RFC 7914). The tag protects against changes. The hash only tells a damaged
+ * file from a wrong passphrase.
+ */
+import { createCipheriv, createDecipheriv, createHash, randomBytes, scrypt } from 'node:crypto'
+import { CodedError } from '../../../base/index.ts'
+
+const MARK = Buffer.from('populi backup\n')
+const FORMAT = 1
+const CIPHER = 'aes-256-gcm'
+const SALT_AT = MARK.length + 1
+const NONCE_AT = SALT_AT + 16
+export const HEAD_BYTES = NONCE_AT + 12
+const TAG_BYTES = 16
+const HASH_BYTES = 32
+/** Each guess takes 128 MiB, which a small machine can still spare. */
+const COST = { N: 2 ** 17, r: 8, p: 1, maxmem: 2 ** 28 }
+
+export const isBackup = (bytes: Uint8Array): boolean => MARK.equals(bytes.subarray(0, MARK.length))
+
+/** @param contents are collected while the key is computed. */
+export async function seal(contents: Promise<Uint8Array>, passphrase: string): Promise<Buffer> {
+  const head = Buffer.concat([MARK, Buffer.of(FORMAT), randomBytes(HEAD_BYTES - SALT_AT)])
+  const [key, plain] = await Promise.all([keyOf(passphrase, head), contents])
+  const cipher = createCipheriv(CIPHER, key, head.subarray(NONCE_AT)).setAAD(head)
+  const body = Buffer.concat([head, cipher.update(plain), cipher.final(), cipher.getAuthTag()])
+  return Buffer.concat([body, hashOf(body)])
+}
+
+/**
+ * @param passphrase is asked for only if the file is whole.
+ * @throws CodedError `backup.damaged`, `backup.too_new`, `backup.wrong_passphrase`
+ */
+export async function unseal(
+  path: string,
+  bytes: Buffer,
+  passphrase: () => Promise<string>,
+): Promise<Buffer> {
+  const body = bytes.subarray(0, -HASH_BYTES)
+  if (body.length < HEAD_BYTES + TAG_BYTES || !hashOf(body).equals(bytes.subarray(-HASH_BYTES)))
+    throw new CodedError('backup.damaged', { path, why: 'a part of it is missing or was changed' })
+  if (body[MARK.length] !== FORMAT) throw new CodedError('backup.too_new', { path })
+  const head = body.subarray(0, HEAD_BYTES)
+  const decipher = createDecipheriv(CIPHER, await keyOf(await passphrase(), head), head.subarray(NONCE_AT))
+  decipher.setAAD(head).setAuthTag(body.subarray(-TAG_BYTES))
+  try {
+    return Buffer.concat([decipher.update(body.subarray(HEAD_BYTES, -TAG_BYTES)), decipher.final()])
+  } catch (cause) {
+    throw new CodedError('backup.wrong_passphrase', { path }, { cause })
+  }
+}
+
+/** Keyboards differ in whether `é` is one character or two, so the passphrase is normalised. */
+const keyOf = (passphrase: string, head: Buffer): Promise<Buffer> =>
+  new Promise((resolve, reject) =>
+    scrypt(passphrase.normalize('NFC'), head.subarray(SALT_AT, NONCE_AT), 32, COST, (error, key) =>
+      error === null ? resolve(key) : reject(error),
+    ),
+  )
+
+const hashOf = (bytes: Buffer): Buffer => createHash('sha256').update(bytes).digest()

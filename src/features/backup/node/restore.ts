@@ -1,0 +1,211 @@
+/**
+ * Brings the machine of a backup back in an empty data directory. Its log begins like that of a takeover (ADR 0050), so
+ * tokens rise, the others follow, and leases that the backup lacks are waited for.
+ */
+import { existsSync } from 'node:fs'
+import { mkdtemp, readdir, rename, rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { AuthorityStateMachine } from '../../../authority/index.ts'
+import {
+  CodedError,
+  LIMITS,
+  logIndex,
+  SystemClock,
+  silentLogger,
+  term,
+  type UnixMs,
+} from '../../../base/index.ts'
+import { momentText } from '../../../base/values/index.ts'
+import { encodeStatement, OrderBook, readOrder, type SignedOrder } from '../../../membership/index.ts'
+import { takeoverBase, takeoverIndex } from '../../../raft/index.ts'
+import { type NodeStores, openStores } from '../../../store/index.ts'
+import { eventsPath, storePath } from '../../../node/data-dir/folder.ts'
+import { checkFolder } from '../../../node/data-dir/folder-access.ts'
+import { EventLog } from '../../../node/events/event-log.ts'
+import {
+  createPrivateFile,
+  ensurePrivateFolder,
+  type Identity,
+  loadIdentity,
+  orderKeysOf,
+  syncFolder,
+} from '../../../node/identity/index.ts'
+import { saveEndedInvites } from '../../../node/joining/expulsion-duties.ts'
+import { saveAddresses } from '../../../node/members/address-book.ts'
+import { keepLife, lifeAfterLoss } from '../../../node/members/life-store.ts'
+import { loadOrders, saveOrders } from '../../../node/members/orders-store.ts'
+import { saveRoster } from '../../../node/members/roster-store.ts'
+import type { Backup } from '../file/backup-file.ts'
+import { FILES, type Figures, figuresOf, type Machine, type MeshCopy } from '../file/contents.ts'
+import { findSurvivors } from './survivors.ts'
+
+/** What a restore means for the other machines, by their names. */
+export interface RestorePlan {
+  /** The other voters. They could otherwise come back and form a majority of their own. */
+  readonly expelled: readonly string[]
+  readonly answering: readonly string[]
+  readonly silent: readonly string[]
+  /** Machines that joined after the backup, and have to join again. */
+  readonly newer: readonly string[]
+  /** Schedules that were written on the expelled machines. */
+  readonly stoppedSchedules: readonly string[]
+  /** How long after the start of the node schedules and tasks that were running have to wait. */
+  readonly waitMs: number
+}
+
+export interface PreparedRestore {
+  readonly plan: RestorePlan
+  /** @returns the figures of what was read back from the disk. @throws CodedError `backup.damaged`, `store.*`, `node.ended` */
+  carryOut(): Promise<Figures>
+}
+
+const clock = new SystemClock()
+
+/** Changes nothing. @throws CodedError `backup.*` */
+export async function prepareRestore(dataDir: string, backup: Backup): Promise<PreparedRestore> {
+  const { mesh, summary } = backup
+  checkFolder(dataDir, { command: 'restore', isMaking: true })
+  refuseUsed(dataDir)
+  if (clock.wall() < mesh.madeUnixMs - LIMITS.restoreClockBehindMsMax)
+    throw new CodedError('backup.clock_behind', {
+      made: momentText(mesh.madeUnixMs),
+      now: momentText(clock.wall()),
+    })
+  const machine = new AuthorityStateMachine({
+    appliedIndex: logIndex(mesh.index),
+    records: new Map(mesh.records),
+  })
+  if (machine.outdatedBy !== undefined) throw new CodedError('backup.too_new', { path: summary.path })
+  const { answering, newer } = await findSurvivors(backup)
+  const voters = mesh.others.filter(({ isVoter }) => isVoter)
+  const plan = {
+    ...{
+      expelled: namesOf(voters),
+      answering: namesOf(answering),
+      newer: namesOf(newer),
+      waitMs: mesh.ttlMs,
+    },
+    silent: namesOf(mesh.others.filter((other) => !other.isVoter && !answering.includes(other))),
+    stoppedSchedules: [...machine.schedules()]
+      .filter(({ versions }) => voters.some(({ peer }) => peer === versions[0].text.author))
+      .map(({ name }) => name),
+  }
+  return { plan, carryOut: () => restore(dataDir, backup, machine) }
+}
+
+const namesOf = (machines: readonly Machine[]): readonly string[] => machines.map(({ node }) => node)
+
+function refuseUsed(dataDir: string): void {
+  const used = [
+    storePath(dataDir),
+    eventsPath(dataDir),
+    join(dataDir, 'output'),
+    join(dataDir, 'identity.cbor'),
+  ]
+  if (used.some(existsSync)) throw new CodedError('backup.folder_used', { path: dataDir })
+}
+
+/** The draft is inside the data directory, because that may be a mount point. */
+async function restore(dataDir: string, backup: Backup, machine: AuthorityStateMachine): Promise<Figures> {
+  await ensurePrivateFolder(dataDir)
+  const draft = await mkdtemp(join(dataDir, 'restoring-'))
+  try {
+    for (const name of FILES) {
+      const bytes = backup.files[name]
+      // Settings that were written for the new machine are kept.
+      const isKept = name === 'populi.toml' && existsSync(join(dataDir, name))
+      if (bytes !== undefined && !isKept) await createPrivateFile(join(draft, name), bytes)
+    }
+    const figures = await fillStores(draft, backup, machine)
+    await recordRestore(draft, backup)
+    refuseUsed(dataDir)
+    const others = (await readdir(draft)).filter((name) => name !== 'identity.cbor')
+    for (const names of [others, ['identity.cbor']]) {
+      for (const name of names) await rename(join(draft, name), join(dataDir, name))
+      await syncFolder(dataDir)
+    }
+    return figures
+  } finally {
+    await rm(draft, { recursive: true, force: true })
+  }
+}
+
+/** The rows are written unchanged and read back first, so that their figures can be compared. */
+async function fillStores(
+  draft: string,
+  { mesh, summary }: Backup,
+  machine: AuthorityStateMachine,
+): Promise<Figures> {
+  const now = clock.wall()
+  const identity = await loadIdentity(draft, now)
+  const index = takeoverIndex({ term: term(mesh.term), lastIndex: logIndex(mesh.index) }, now)
+  await withStores(draft, true, async (stores) => {
+    const learners = mesh.others.filter(({ isAdmin, isVoter }) => isAdmin && !isVoter).map(({ peer }) => peer)
+    const base = takeoverBase(identity.peerId, index, learners)
+    const hardState = { term: base.term, vote: undefined, commitIndex: index }
+    await stores.installSnapshot({ hardState, base, records: new Map(mesh.records) })
+    await saveOrders(stores.meta, mesh.orders)
+  })
+  return withStores(draft, false, async ({ state, meta }) => {
+    const { records } = await state.load()
+    const figures = figuresOf({ records: [...records], orders: loadOrders(meta, silentLogger) })
+    if (figures.digest !== summary.digest)
+      throw new CodedError('backup.damaged', {
+        path: summary.path,
+        why: 'the restored rows have another digest',
+      })
+    const wait = { holder: identity.peerId, ttlMs: mesh.ttlMs, grantedUnixMs: now }
+    machine.beginTakeover(index, wait, now)
+    await Promise.all([
+      state.commit(index, machine.takeChanges()),
+      saveRoster(meta, machine.roster()),
+      keepLife(meta, lifeAfterLoss(clock)),
+      saveAddresses(meta, new Map(mesh.others.map(({ peer, addresses }) => [peer, addresses]))),
+      saveOrders(meta, [...mesh.orders, ...expulsions(identity, mesh, now)]),
+      // They may have been used since the backup.
+      saveEndedInvites(
+        meta,
+        machine.invites().map(({ inviteId }) => inviteId),
+      ),
+    ])
+    return figures
+  })
+}
+
+async function withStores<Result>(
+  folder: string,
+  create: boolean,
+  work: (stores: NodeStores) => Promise<Result>,
+): Promise<Result> {
+  const stores = await openStores(storePath(folder), { create })
+  return work(stores).finally(() => stores.close())
+}
+
+/** The orders that `populi expel` would give about the other voters. */
+function expulsions({ key, peerId: issuer, scopeId }: Identity, mesh: MeshCopy, now: UnixMs): SignedOrder[] {
+  const book = new OrderBook()
+  for (const signed of mesh.orders) book.merge(readOrder(signed))
+  return mesh.others
+    .filter(({ isVoter }) => isVoter)
+    .flatMap(({ peer: subject }) =>
+      (['expel', 'retire'] as const).map((field) => {
+        const statement = encodeStatement({
+          version: 1,
+          scopeId,
+          issuer,
+          subject,
+          field,
+          on: true,
+          ...book.nextTime(now),
+        })
+        return { statement, signature: orderKeysOf(key).sign(statement) }
+      }),
+    )
+}
+
+async function recordRestore(draft: string, { mesh, summary }: Backup): Promise<void> {
+  const events = await EventLog.open(eventsPath(draft), { clock, logger: silentLogger })
+  const detail = { made: new Date(mesh.madeUnixMs).toISOString(), digest: summary.digest }
+  events.record({ kind: 'authority', type: 'authority:restored', node: mesh.self.node, detail })
+  await events.close()
+}

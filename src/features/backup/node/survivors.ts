@@ -1,0 +1,99 @@
+/** Looks for what is left of a mesh before its backup is restored. */
+
+import { randomInt } from 'node:crypto'
+import {
+  CodedError,
+  LIMITS,
+  type PeerId,
+  present,
+  Random,
+  SystemClock,
+  silentLogger,
+} from '../../../base/index.ts'
+import { MeshNetwork, PROTOCOLS, whoAnswers } from '../../../net/index.ts'
+import { readCredential, roleOfCredential } from '../../../node/identity/index.ts'
+import { LIST_ROSTER } from '../../../node/members/roster-exchange.ts'
+import { Rpc } from '../../../node/peers/rpc.ts'
+import { SystemScheduler } from '../../../node/transport/ports.ts'
+import type { Backup } from '../file/backup-file.ts'
+import type { Machine, MeshCopy } from '../file/contents.ts'
+
+interface Survivors {
+  /** Machines of the backup that run. None of them is an admin. */
+  readonly answering: readonly Machine[]
+  /** Machines that joined after the backup, as far as the answering ones know. */
+  readonly newer: readonly Machine[]
+}
+
+/** @throws CodedError `backup.original_runs`, `backup.mesh_lives` */
+export async function findSurvivors(backup: Backup): Promise<Survivors> {
+  const { mesh } = backup
+  const answering = await withoutAdmins(mesh, [mesh.self, ...mesh.others])
+  if (answering.length === 0) return { answering, newer: [] }
+  // The key of the backup is used only now, because it would take the connections of a machine that still runs.
+  const { newer, located } = await askWitnesses(backup, answering)
+  await withoutAdmins(mesh, located)
+  return { answering, newer }
+}
+
+/** The machines that answer. An admin among them has a newer state than the backup, and may be a voter. */
+async function withoutAdmins(
+  { scopeId, self }: MeshCopy,
+  machines: readonly Machine[],
+): Promise<readonly Machine[]> {
+  const answering = await whoAnswers(scopeId, machines, LIMITS.restoreAnswerMsMax)
+  if (answering.includes(self)) throw new CodedError('backup.original_runs', { node: self.node })
+  const admins = answering.filter(({ isAdmin }) => isAdmin).map(({ node }) => node)
+  if (admins.length > 0)
+    throw new CodedError('backup.mesh_lives', { nodes: admins.join(', '), node: self.node })
+  return answering
+}
+
+/** Workers and submitters know the machines that joined since the backup, and where the admins are today. */
+async function askWitnesses(
+  { mesh, files }: Backup,
+  witnesses: readonly Machine[],
+): Promise<{ readonly newer: readonly Machine[]; readonly located: readonly Machine[] }> {
+  const network = new MeshNetwork({
+    ...{ scopeId: mesh.scopeId, listen: [], logger: silentLogger, clock: new SystemClock() },
+    privateKeySeed: present(files['identity.key'], 'the key in a backup'),
+    isAdmitted: (peer) => witnesses.some((witness) => witness.peer === peer),
+    random: new Random(randomInt(2 ** 32)),
+  })
+  const scheduler = new SystemScheduler()
+  const rpc = new Rpc(network, scheduler, silentLogger)
+  for (const protocol of PROTOCOLS) if (protocol !== 'rpc') network.onMessage(protocol, () => undefined)
+  const connected = Promise.withResolvers<void>()
+  const stopTimer = scheduler.after(LIMITS.restoreAnswerMsMax, connected.resolve)
+  network.onPeer(() => {
+    if (witnesses.every(({ peer }) => network.isConnected(peer))) connected.resolve()
+  })
+  network.setPeers(witnesses)
+  try {
+    await network.start()
+    await connected.promise
+    const told = await Promise.all(network.connectedPeers().map((peer) => newerAt(peer, rpc, mesh)))
+    const newer = [...new Map(told.flat().map((machine) => [machine.peer, machine])).values()]
+    const signal = AbortSignal.timeout(LIMITS.restoreAnswerMsMax)
+    const located = [...mesh.others, ...newer]
+      .filter(({ isAdmin }) => isAdmin)
+      .map(async (admin) => ({ ...admin, addresses: await network.findAddresses(admin.peer, { signal }) }))
+    return { newer, located: await Promise.all(located) }
+  } finally {
+    stopTimer()
+    await network.stop()
+  }
+}
+
+const ROSTER_TIMEOUT_MS = 5000
+
+async function newerAt(witness: PeerId, rpc: Rpc, mesh: MeshCopy): Promise<readonly Machine[]> {
+  const known = [mesh.self, ...mesh.others].map(({ peer }) => peer)
+  const { entries } = await rpc.request(witness, LIST_ROSTER, { known, withTold: true }, ROSTER_TIMEOUT_MS)
+  return entries.map((entry) => {
+    const credential = readCredential(mesh.rootPublicKey, mesh.scopeId, entry)
+    const isAdmin = roleOfCredential(credential) === 'admin'
+    const { peerId: peer, nodeId: node } = credential
+    return { peer, node, addresses: [], isAdmin, isVoter: false }
+  })
+}

@@ -1,0 +1,129 @@
+import { type Command, Option } from 'commander'
+import { LIMITS } from '../../../base/index.ts'
+import {
+  choiceKind,
+  eitherKind,
+  listKind,
+  Refused,
+  valueFrom,
+  wholeKind,
+  wordKind,
+} from '../../../base/values/index.ts'
+import {
+  type BrowserView,
+  PAGE_RIGHTS,
+  type PageLinkRequest,
+  type PageLinkView,
+} from '../spec.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import { type Column, renderTable } from '../../../cli/render/table.ts'
+import { ago, duration } from '../../../cli/render/time.ts'
+
+interface Options {
+  readonly link?: boolean
+  readonly on?: string
+  readonly via?: string
+  readonly may?: string
+  readonly port?: string
+  readonly list?: boolean
+  readonly signOut?: string
+}
+
+const LINK_OPTIONS = ['link', 'on', 'via', 'may', 'port']
+/** A phone is easily lost, and commands and output can contain secrets. */
+const COMPANION_RIGHTS = 'see,artifacts,stop'
+
+export function addDashboard(cli: Cli, program: Command): void {
+  addCommand<Options>(
+    cli,
+    program,
+    'dashboard',
+    {
+      group: 'inspect',
+      summary: 'show the mesh in your browser, or on your phone',
+      values: { '--sign-out': ['all'] },
+      description:
+        'The page shows what `populi top` shows. It can stop tasks and drain machines, but it cannot start a command. A link signs one browser in; after that, a bookmark is enough. On a machine without a desktop, the link is printed.',
+      examples: ['populi dashboard', 'populi dashboard --on tailscale0', 'populi dashboard --sign-out all'],
+    },
+    (options) =>
+      options.list === true || options.signOut !== undefined ? list(cli, options) : open(cli, options),
+  )
+    .option('--link', 'print the link instead of opening a browser')
+    .option('--on <interface>', 'make a link for another device in this WireGuard or Tailscale network')
+    .addOption(new Option('--via <url>', 'make a link through your own proxy with TLS').conflicts('on'))
+    .option(
+      '--may <rights>',
+      `some of ${PAGE_RIGHTS.join()} (default: ${COMPANION_RIGHTS} with --on and --via, otherwise all)`,
+    )
+    .option('--port <number>', 'serve the page on this port from now on (at first 9848; 0: any free one)')
+    .addOption(new Option('--list', 'list the browsers that are signed in').conflicts(LINK_OPTIONS))
+    .addOption(new Option('--sign-out <id|all>', 'take back the key of a browser').conflicts(LINK_OPTIONS))
+}
+
+const proxyKind = wordKind('an address with TLS, such as https://desk.example.ts.net', (text) => {
+  const url = URL.parse(text.includes('://') ? text : `https://${text}`)
+  return url?.protocol === 'https:' ? `${url.origin}${url.pathname.replace(/\/?$/, '/')}` : new Refused()
+})
+
+const rightsKind = listKind(choiceKind(PAGE_RIGHTS), {
+  accepts: `some of ${PAGE_RIGHTS.join(', ')}`,
+  max: PAGE_RIGHTS.length,
+  splitsAtSpaces: true,
+})
+
+async function open(cli: Cli, { link, on, via, may, port }: Options): Promise<void> {
+  const { io, client } = cli
+  const isForHere = on === undefined && via === undefined
+  const rights = may ?? (isForHere ? undefined : COMPANION_RIGHTS)
+  let request: PageLinkRequest = {
+    may: rights === undefined ? undefined : valueFrom(rightsKind, '--may', rights),
+    on: on?.trim(),
+    via: via === undefined ? undefined : valueFrom(proxyKind, '--via', via),
+    port: port === undefined ? undefined : valueFrom(wholeKind(0, 65_535), '--port', port),
+  }
+  const hasDesktop = Boolean(io.env['DISPLAY'] || io.env['WAYLAND_DISPLAY'])
+  if (isForHere && hasDesktop && link !== true && !cli.json) {
+    // Every account can read the arguments of a process, so this link works for our account only.
+    const made = await client.pageLink({ ...request, account: io.account })
+    if (await io.openInBrowser(made.link))
+      return io.stdout.write(`${made.url} is open in your browser. You can bookmark it.\n`)
+    request = { may: request.may }
+  }
+  const made = await client.pageLink(request)
+  const picture = isForHere || !io.stdout.isTerminal ? '' : await codeToScan(made.link)
+  await cli.answer(made, () => `${picture}${made.link}\n`)
+  if (!cli.json) await cli.say(advice(made, request))
+}
+
+function advice({ port }: PageLinkView, { on, via }: PageLinkRequest): string {
+  const once = `Open this link within ${duration(LIMITS.pageCodeMsMax)}. It signs one browser in.\n`
+  if (on !== undefined) return once
+  return via === undefined
+    ? `${once}For a browser on another machine, first connect from there with \`ssh -L ${port}:127.0.0.1:${port}\` to this one.\n`
+    : `${once}Your proxy must lead to http://127.0.0.1:${port}.\n`
+}
+
+/** The colours are set, because many cameras do not read a code whose light and dark are swapped. */
+async function codeToScan(link: string): Promise<string> {
+  const { renderUnicodeCompact } = await import('uqr')
+  const lines = renderUnicodeCompact(link, { border: 2 }).split('\n')
+  return lines.map((line) => `\u001b[97;40m${line}\u001b[0m\n`).join('')
+}
+
+async function list(cli: Cli, { signOut }: Options): Promise<void> {
+  const kind = eitherKind(choiceKind(['all'] as const), wholeKind(1, 1_000_000))
+  const which = signOut === undefined ? undefined : valueFrom(kind, '--sign-out', signOut)
+  const now = cli.io.now()
+  const columns: readonly Column<BrowserView>[] = [
+    { title: 'ID', align: 'right', cell: ({ id }) => id },
+    { title: 'BROWSER', cell: ({ name }) => name },
+    { title: 'SIGNED IN', cell: ({ signedInUnixMs }) => ago(now - signedInUnixMs) },
+    { title: 'USED', cell: ({ usedUnixMs }) => ago(now - usedUnixMs) },
+    { title: 'OVER', cell: ({ on, via }) => on ?? via ?? 'loopback' },
+    { title: 'MAY', cell: ({ may }) => may.join() },
+  ]
+  await cli.answer(await cli.client.browsers({ signOut: which }), (browsers) =>
+    browsers.length === 0 ? 'No browser is signed in.\n' : renderTable(columns, browsers, cli.look),
+  )
+}

@@ -1,0 +1,34 @@
+/** Keeps other web pages out. Any page that a person visits can send requests to loopback, but it cannot forge these headers. */
+import type { IncomingHttpHeaders } from 'node:http'
+import { CodedError } from '../../../base/index.ts'
+
+const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '[::1]']
+
+/**
+ * A foreign domain can be pointed at this machine (DNS rebinding), and then its name is in `Host`. The port does not count, because a
+ * tunnel may change it.
+ * @param origins the addresses of the page besides loopback.
+ * @throws CodedError `page.foreign_name`
+ */
+export function checkName({ host = '' }: IncomingHttpHeaders, origins: readonly string[]): void {
+  const name = host.toLowerCase().replace(/:\d+$/, '')
+  const isOwn = LOOPBACK_NAMES.includes(name) || origins.some((origin) => new URL(origin).hostname === name)
+  if (!isOwn) throw new CodedError('page.foreign_name')
+}
+
+/** A program that is no browser sends neither header, and needs a key like a browser. @throws CodedError `page.foreign_page` */
+export function checkSender(headers: IncomingHttpHeaders, origins: readonly string[]): void {
+  const { origin, host, 'sec-fetch-site': site = 'same-origin' } = headers
+  const isOwn = origin === undefined || origin === `http://${host}` || origins.includes(origin)
+  if (!isOwn || site !== 'same-origin') throw new CodedError('page.foreign_page')
+}
+
+/** Only the page's own script runs, it talks to nothing else, and no other page may frame it or load its files. */
+export const PROTECTING_HEADERS: Readonly<Record<string, string>> = {
+  'content-security-policy':
+    "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'",
+  'cross-origin-resource-policy': 'same-origin',
+  'x-content-type-options': 'nosniff',
+  'referrer-policy': 'same-origin',
+  'cache-control': 'no-store',
+}

@@ -1,0 +1,133 @@
+/** Serves the files of the page to any browser, and passes the page's calls to the node, which checks their key. */
+import { once } from 'node:events'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
+import { promisify } from 'node:util'
+import { gzip } from 'node:zlib'
+import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { ByteRoom } from '../../../http/byte-room.ts'
+import { Connections } from '../../../http/connections.ts'
+import { listenError } from '../../../http/listen-error.ts'
+import { readBody } from '../../../http/request-body.ts'
+import { TIME_LIMITS } from '../../../http/server.ts'
+import { checkName, checkSender, PROTECTING_HEADERS } from './own-page.ts'
+import type { Content } from './page-files.ts'
+
+export interface PageRequest {
+  readonly call: string
+  /** JSON that was not checked yet. */
+  readonly body: string
+  /** Empty when the browser has none. */
+  readonly key: string
+  readonly userAgent: string
+  readonly socket: Pick<Socket, 'remoteAddress' | 'remotePort' | 'localPort'>
+}
+
+interface PageServerInit {
+  readonly files: ReadonlyMap<string, Content>
+  /** The addresses of the page besides loopback. */
+  readonly origins: () => readonly string[]
+  /** @throws CodedError, which the browser gets. */
+  readonly answer: (request: PageRequest) => Promise<object>
+  readonly logger: Logger
+}
+
+const CALLS = '/api/'
+/** A shorter answer fits into one packet anyway. */
+const COMPRESSED_FROM_BYTES = 1024
+
+export class PageServer {
+  private readonly init: PageServerInit
+  private readonly servers = new Map<string, Server>()
+  private readonly connections = new Connections(LIMITS.pageConnectionsMax)
+  private readonly room = new ByteRoom(LIMITS.pageConnectionsMax * LIMITS.pageRequestBytesMax)
+
+  constructor(init: PageServerInit) {
+    this.init = init
+  }
+
+  /**
+   * Replaces the listener that `host` has on another port, if the new one can be opened.
+   * @returns the port. @throws CodedError `net.port_in_use`, `net.address_absent`, `net.cannot_listen`
+   */
+  async listen(host: string, port: number): Promise<number> {
+    const options = { ...TIME_LIMITS, maxHeaderSize: LIMITS.pageHeaderBytesMax }
+    const server = process.getBuiltinModule('node:http').createServer(options, (request, response) => {
+      this.handle(request, response).catch(() => response.destroy())
+    })
+    this.connections.watch(server)
+    await once(server.setTimeout(LIMITS.facadeIdleMsMax).listen(port, host), 'listening').catch((cause) => {
+      throw listenError(cause, `${host}:${port}`, { port: '--port', any: '--port' })
+    })
+    server.on('error', (err) => this.init.logger.warn({ err }, 'the page could not accept a connection'))
+    this.leave(host)
+    this.servers.set(host, server)
+    return (server.address() as AddressInfo).port
+  }
+
+  get hosts(): readonly string[] {
+    return [...this.servers.keys()]
+  }
+
+  leave(host: string): void {
+    this.servers.get(host)?.close().closeAllConnections()
+    this.servers.delete(host)
+  }
+
+  private async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { type, bytes } = await this.contentFor(request).catch((thrown: unknown): Content => {
+      const error = toCodedError(thrown)
+      if (error.code === 'internal') this.init.logger.error({ err: thrown }, 'a call of the page failed')
+      response.statusCode = error.httpStatus
+      return request.method === 'POST'
+        ? json(error.toShape())
+        : { type: 'text/plain', bytes: Buffer.from(`${error.message}: ${error.hint}\n`) }
+    })
+    const isCompressed =
+      bytes.length >= COMPRESSED_FROM_BYTES && /\bgzip\b/.test(request.headers['accept-encoding'] ?? '')
+    const sent = isCompressed ? await promisify(gzip)(bytes) : bytes
+    response.writeHead(response.statusCode, {
+      ...PROTECTING_HEADERS,
+      'content-type': `${type}; charset=utf-8`,
+      'content-length': sent.length,
+      // A phone that changes its network would try each kept connection, and wait for each in vain.
+      connection: 'close',
+      ...(isCompressed && { 'content-encoding': 'gzip' }),
+    })
+    response.end(sent)
+    this.connections.idle(request.socket)
+  }
+
+  private async contentFor(request: IncomingMessage): Promise<Content> {
+    const { method, url = '', headers, socket } = request
+    const [path = ''] = url.split('?', 1)
+    const origins = this.init.origins()
+    checkName(headers, origins)
+    const file = this.init.files.get(path)
+    if (file !== undefined && (method === 'GET' || method === 'HEAD')) return file
+    if (method !== 'POST' || !path.startsWith(CALLS)) throw new CodedError('page.unknown_path')
+    checkSender(headers, origins)
+    const body = await this.bodyOf(request)
+    this.connections.busy(socket)
+    // A proxy in front of the page may use `Authorization` for a login of its own.
+    const key = String(headers['x-populi-key'] ?? '')
+    const userAgent = headers['user-agent'] ?? ''
+    return json(await this.init.answer({ call: path.slice(CALLS.length), body, key, userAgent, socket }))
+  }
+
+  private async bodyOf(request: IncomingMessage): Promise<string> {
+    const max = LIMITS.pageRequestBytesMax
+    const body = await readBody(request, max, this.room)
+    if (typeof body === 'string') {
+      const got = Number(request.headers['content-length'] ?? max + 1)
+      throw new CodedError('limit.exceeded', { what: 'the size of the request', got, max })
+    }
+    this.room.giveBack(body.length)
+    return body.toString()
+  }
+}
+
+const json = (value: object): Content => ({
+  type: 'application/json',
+  bytes: Buffer.from(JSON.stringify(value)),
+})

@@ -1,0 +1,154 @@
+/**
+ * The browsers that may use the page. A link carries a code, which a browser trades once for a key. The node keeps only hashes of both,
+ * so a copy of its disk opens no page.
+ */
+import { hash, randomBytes } from 'node:crypto'
+import { z } from 'zod'
+import { type Clock, CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import type { MetaStore } from '../../../store/index.ts'
+import { fromJson, toJson } from '../../../node/transport/json.ts'
+import { count, text } from '../../../node/control/views/fields.ts'
+import {
+  type BrowserView,
+  browserSchema,
+  PAGE_RIGHTS,
+  type PageLinkRequest,
+  type PageWay,
+} from '../spec.ts'
+
+const META_KEY = 'page'
+const USUAL_PORT = 9848
+/** An open page asks every two seconds, which is too often for the disk. */
+const USE_SAVED_EVERY_MS = 3_600_000
+
+const savedSchema = z.object({
+  port: count,
+  lastId: count,
+  browsers: z.array(browserSchema.extend({ keyHash: text })),
+})
+
+interface Code extends PageLinkRequest {
+  readonly codeHash: string
+  readonly until: number
+}
+
+interface Visitor {
+  readonly code: string
+  /** The key that the browser has from an earlier visit; empty without one. */
+  readonly key: string
+  readonly name: string
+  /** The account of the browser, if it runs on this machine. */
+  readonly account: () => Promise<number | undefined>
+}
+
+const newSecret = (): string => randomBytes(16).toString('base64url')
+const hashOf = (secret: string): string => hash('sha256', secret)
+
+export class Browsers {
+  private readonly meta: MetaStore
+  private readonly clock: Clock
+  private readonly saved: z.infer<typeof savedSchema>
+  private savedAt = Number.NEGATIVE_INFINITY
+  private codes: readonly Code[] = []
+
+  constructor(meta: MetaStore, clock: Clock, logger: Logger) {
+    this.meta = meta
+    this.clock = clock
+    this.saved = { port: USUAL_PORT, lastId: 0, browsers: [] }
+    const bytes = meta.get(META_KEY)
+    try {
+      if (bytes !== undefined)
+        this.saved = fromJson(savedSchema, Buffer.from(bytes).toString(), 'list of browsers')
+    } catch (thrown) {
+      logger.warn(
+        { err: toCodedError(thrown) },
+        'the list of browsers cannot be read, so all of them are signed out',
+      )
+    }
+  }
+
+  /** The port of the last link. A browser keeps its key for one port only, so the page comes back there. */
+  get port(): number {
+    return this.saved.port
+  }
+
+  list(): readonly BrowserView[] {
+    return this.saved.browsers.map(({ keyHash: _, ...browser }) => browser)
+  }
+
+  /** How browsers come that are signed in or have a link. */
+  ways(): readonly PageWay[] {
+    return [...this.saved.browsers, ...this.openCodes()]
+  }
+
+  newCode(request: PageLinkRequest & { readonly port: number }): string {
+    const code = newSecret()
+    const open = { ...request, codeHash: hashOf(code), until: this.clock.now() + LIMITS.pageCodeMsMax }
+    this.codes = [...this.openCodes(), open].slice(-LIMITS.pageCodesMax)
+    this.saved.port = request.port
+    return code
+  }
+
+  /** @returns the key, when it is on disk. @throws CodedError `page.link_used`, `page.other_account` */
+  async signIn(visitor: Visitor): Promise<string> {
+    const wanted = hashOf(visitor.code)
+    const code = this.openCodes().find(({ codeHash }) => codeHash === wanted)
+    if (code?.account !== undefined && code.account !== (await visitor.account()))
+      throw new CodedError('page.other_account')
+    // Another request may have used the code meanwhile.
+    if (code === undefined || !this.codes.includes(code)) throw new CodedError('page.link_used')
+    this.codes = this.codes.filter((other) => other !== code)
+    // A browser that comes again keeps its key, which its other tabs use, and gets the rights of the new link.
+    const known = this.find(visitor.key)
+    const key = known === undefined ? newSecret() : visitor.key
+    const { on, via, may = PAGE_RIGHTS } = code
+    const now = this.clock.wall()
+    const others = this.saved.browsers
+      .filter((other) => other !== known)
+      .sort((one, other) => one.usedUnixMs - other.usedUnixMs)
+      .slice(1 - LIMITS.pageKeysMax)
+    const browser = { id: known?.id ?? ++this.saved.lastId, name: visitor.name, on, via, may }
+    this.saved.browsers = [
+      ...others,
+      { ...browser, signedInUnixMs: now, usedUnixMs: now, keyHash: hashOf(key) },
+    ]
+    await this.save()
+    return key
+  }
+
+  /** The browser that has this key. @throws CodedError `page.signed_out` */
+  use(key: string): BrowserView {
+    const browser = this.find(key)
+    if (browser === undefined) throw new CodedError('page.signed_out')
+    browser.usedUnixMs = this.clock.wall()
+    // The page must work while the disk is full, and the store reports its own failures.
+    if (this.clock.now() - this.savedAt >= USE_SAVED_EVERY_MS) this.save().catch(() => undefined)
+    return browser
+  }
+
+  /** `all` also ends the links that were not opened yet. @throws CodedError `input.invalid` */
+  async signOut(which: number | 'all'): Promise<void> {
+    const { browsers } = this.saved
+    if (which === 'all') this.codes = []
+    else if (!browsers.some(({ id }) => id === which)) {
+      const accepts = 'all, or a number that `populi dashboard --list` shows'
+      throw new CodedError('input.invalid', { field: '--sign-out', got: which, accepts })
+    }
+    this.saved.browsers = browsers.filter(({ id }) => which !== 'all' && id !== which)
+    await this.save()
+  }
+
+  private find(key: string): BrowserView | undefined {
+    const wanted = hashOf(key)
+    return this.saved.browsers.find(({ keyHash }) => keyHash === wanted)
+  }
+
+  private openCodes(): readonly Code[] {
+    return this.codes.filter(({ until }) => until > this.clock.now())
+  }
+
+  private save(): Promise<void> {
+    this.savedAt = this.clock.now()
+    return this.meta.put(META_KEY, Buffer.from(toJson(this.saved)))
+  }
+}

@@ -1,0 +1,193 @@
+/**
+ * Opens the port of the page, and keeps it open where a browser is signed in or has a link. A node whose owner never typed
+ * `populi dashboard` has no such port (ADR 0057).
+ */
+
+import { isIPv6 } from 'node:net'
+import { fileURLToPath } from 'node:url'
+import { z } from 'zod'
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import type {
+  BrowsersRequest,
+  BrowserView,
+  PageLinkRequest,
+  PageLinkView,
+} from '../spec.ts'
+import type { PageRequest, PageServer } from '../http/index.ts'
+import { type OwnInterface, ownInterfaces } from '../../../net/interfaces/index.ts'
+import type { Control } from '../../../node/control/control.ts'
+import { accountOf } from '../../../os/linux/sockets.ts'
+import { Listening } from '../../../node/listening.ts'
+import type { OpenedNode } from '../../../node/open-node.ts'
+import { Browsers } from './browsers.ts'
+import { answerCall, USED_CALLS } from './page-calls.ts'
+import { browserName } from './visitor.ts'
+import type { Guard } from '../../../node/roles/rights.ts'
+import { fromJson } from '../../../node/transport/json.ts'
+import type { StopTimer } from '../../../node/transport/ports.ts'
+
+interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger' | 'audit'> {
+  readonly stores: Pick<OpenedNode['stores'], 'meta'>
+  readonly identity: Pick<OpenedNode['identity'], 'nodeId'>
+  readonly rights: Guard
+  readonly events: Pick<OpenedNode['events'], 'record'>
+  /** While the switch `mesh` is off, the page is served on loopback only. */
+  readonly switches?: OpenedNode['switches']
+  readonly control: Pick<Control, 'as'>
+  readonly interfaces?: () => readonly OwnInterface[]
+}
+
+const LOOPBACK = '127.0.0.1'
+const FILES = new URL('../../../../dist/page/', import.meta.url)
+/** A timer may fire a little before the clock says that a link has ended. */
+const LINK_ENDED_MS = LIMITS.pageCodeMsMax + 1000
+
+const signInSchema = z.object({ code: z.string() })
+
+export class Dashboard {
+  private readonly init: DashboardInit
+  private readonly browsers: Browsers
+  private open: { readonly server: PageServer; readonly port: number } | undefined
+  private overlays: { readonly wanted: string; readonly listening: Listening } | undefined
+  private stopWaiting: StopTimer = () => undefined
+  private lastChange: Promise<unknown> = Promise.resolve()
+
+  constructor(init: DashboardInit) {
+    this.init = init
+    this.browsers = new Browsers(init.stores.meta, init.clock, init.logger)
+  }
+
+  /** Never rejects, because a node must start without its page, too. */
+  async start(): Promise<void> {
+    if (this.browsers.list().length === 0) return
+    await this.inTurn(() => this.listen(undefined)).catch(this.warn)
+    await this.tidy()
+  }
+
+  stop(): Promise<void> {
+    return this.inTurn(async () => {
+      this.stopWaiting()
+      await this.overlays?.listening.stop()
+      for (const host of this.open?.server.hosts ?? []) this.open?.server.leave(host)
+      this.open = undefined
+    })
+  }
+
+  link(request: PageLinkRequest): Promise<PageLinkView> {
+    return this.inTurn(async () => {
+      const host = request.on === undefined ? LOOPBACK : this.addressOf(request.on)
+      const port = await this.listen(request.port)
+      const code = this.browsers.newCode({ ...request, port })
+      this.stopWaiting()
+      this.stopWaiting = this.init.scheduler.after(LINK_ENDED_MS, () => void this.tidy())
+      await this.followOverlays()
+      const url = request.via ?? `${originOf(host, port)}/`
+      return { url, link: `${url}#code=${code}`, port }
+    })
+  }
+
+  async signedIn({ signOut }: BrowsersRequest): Promise<readonly BrowserView[]> {
+    if (signOut !== undefined) await this.browsers.signOut(signOut)
+    await this.tidy()
+    return this.browsers.list()
+  }
+
+  private async answer({ call, body, key, userAgent, socket }: PageRequest): Promise<object> {
+    if (call === 'sign-in') {
+      const { code } = fromJson(signInSchema, body, 'request')
+      const visitor = { code, key, name: browserName(userAgent), account: () => accountOf(socket) }
+      return { key: await this.browsers.signIn(visitor) }
+    }
+    const browser = this.browsers.use(key)
+    const { audit, events, rights, identity } = this.init
+    const who = `browser ${browser.id} (${browser.name})`
+    const control = this.init.control.as(who, USED_CALLS)
+    if (call !== 'sign-out')
+      return answerCall(call, { control, rights, events, browser, self: identity.nodeId, body })
+    await this.browsers.signOut(browser.id)
+    audit.record({ who, action: 'page.sign_out', subject: `${browser.id}` })
+    // The answer has to leave before its listener closes.
+    this.init.scheduler.after(0, () => void this.tidy())
+    return {}
+  }
+
+  /** Listens on loopback. A port that the owner has not asked for this time gives way to a free one. */
+  private async listen(asked: number | undefined): Promise<number> {
+    if (this.open !== undefined && (asked ?? this.open.port) === this.open.port) return this.open.port
+    const server = this.open?.server ?? (await this.createServer())
+    const port = await server.listen(LOOPBACK, asked ?? this.browsers.port).catch((thrown: unknown) => {
+      if (asked !== undefined) throw thrown
+      return server.listen(LOOPBACK, 0)
+    })
+    this.open = { server, port }
+    return port
+  }
+
+  private async createServer(): Promise<PageServer> {
+    const { PageServer, readPageFiles } = await import('../http/index.ts')
+    const server: PageServer = new PageServer({
+      files: await readPageFiles(fileURLToPath(FILES)),
+      origins: () => [
+        ...server.hosts.map((host) => originOf(host, this.open?.port ?? 0)),
+        ...this.browsers.ways().flatMap(({ via }) => (via === undefined ? [] : [new URL(via).origin])),
+      ],
+      answer: (request) => this.answer(request),
+      logger: this.init.logger,
+    })
+    return server
+  }
+
+  /** Listens on the interfaces over which browsers come, and on no others. */
+  private async followOverlays(): Promise<void> {
+    if (this.open === undefined) return
+    const { server, port } = this.open
+    const peerOn = [...new Set(this.browsers.ways().flatMap(({ on }) => on ?? []))].sort()
+    const wanted = [port, ...peerOn].join()
+    if (wanted === this.overlays?.wanted) return
+    await this.overlays?.listening.stop()
+    this.overlays = undefined
+    for (const host of server.hosts) if (host !== LOOPBACK) server.leave(host)
+    if (peerOn.length === 0) return
+    const listening = new Listening({
+      ...this.init,
+      config: { peerOn, peerHost: LOOPBACK, facadeHost: LOOPBACK },
+      interfaces: () => this.overlayInterfaces(),
+    })
+    const open = async (host: string): Promise<void> => void (await server.listen(host, port))
+    await listening.add(
+      { open, close: (host) => server.leave(host), isForThisMachineToo: true },
+      { host: LOOPBACK },
+    )
+    listening.start()
+    this.overlays = { wanted, listening }
+  }
+
+  /** The page has no TLS of its own, so its keys may only cross a network that encrypts. */
+  private overlayInterfaces(): readonly OwnInterface[] {
+    return (this.init.interfaces ?? ownInterfaces)().filter(({ kind }) => kind === 'overlay')
+  }
+
+  private addressOf(name: string): string {
+    const overlays = this.overlayInterfaces()
+    const address = overlays.find((one) => one.name === name)?.addresses[0]
+    if (address !== undefined) return address
+    const here = overlays.map((one) => one.name).join(', ') || 'none'
+    const accepts = `an interface of an encrypted network such as WireGuard or Tailscale (this machine has ${here})`
+    throw new CodedError('input.invalid', { field: '--on', got: name, accepts })
+  }
+
+  private tidy(): Promise<void> {
+    return this.inTurn(() => this.followOverlays()).catch(this.warn)
+  }
+
+  /** Listeners are changed by one caller at a time. */
+  private inTurn<Result>(change: () => Promise<Result>): Promise<Result> {
+    const done = this.lastChange.then(change)
+    this.lastChange = done.catch(() => undefined)
+    return done
+  }
+
+  private readonly warn = (err: unknown): void => this.init.logger.warn({ err }, 'the page cannot be served')
+}
+
+const originOf = (host: string, port: number): string => `http://${isIPv6(host) ? `[${host}]` : host}:${port}`

@@ -1,0 +1,81 @@
+/** The artifacts of a task. Pictures are shown in `img`, where an SVG can run no script, and everything else as text or not at all. */
+
+import type { VNode } from 'preact'
+import { useEffect, useMemo, useState } from 'preact/hooks'
+import { KiB, MiB, sizeText } from '../../../base/index.ts'
+import type { ArtifactView } from '../../artifacts/spec.ts'
+import { Trouble } from './banners.tsx'
+import { type Answer, call } from './calls.ts'
+import { useLive } from './live.ts'
+import { Output } from './output.tsx'
+
+/** The newest few are shown without a click, unless they would cost a phone much. */
+const UNFOLDED_MAX = 4
+const UNFOLDED_BYTES_MAX = MiB
+const TEXT_BYTES_MAX = 256 * KiB
+/** The largest artifact over a slow mobile link. */
+const PATIENCE_MS = 120_000
+
+export function Artifacts({ taskId }: { taskId: string }): VNode | null {
+  const { artifacts = [], trouble } = useLive('artifacts', { taskId }).value ?? {}
+  if (artifacts.length === 0 && trouble === undefined) return null
+  const newest = artifacts.slice(-UNFOLDED_MAX)
+  const { compare } = new Intl.Collator(undefined, { numeric: true })
+  return (
+    <section aria-label="Artifacts">
+      <h2>Artifacts</h2>
+      {trouble !== undefined && <p class="banner yellow">{trouble}</p>}
+      {artifacts
+        .toSorted((one, other) => compare(one.name, other.name))
+        .map((one) => (
+          <Artifact key={one.name} taskId={taskId} {...one} isNew={newest.includes(one)} />
+        ))}
+    </section>
+  )
+}
+
+type ArtifactProps = ArtifactView & { readonly taskId: string; readonly isNew: boolean }
+
+function Artifact({ taskId, name, bytes, atUnixMs, isNew }: ArtifactProps): VNode {
+  const [isOpen, setOpen] = useState(isNew && bytes <= UNFOLDED_BYTES_MAX)
+  const [isLoading, setLoading] = useState(false)
+  const [got, setGot] = useState<Answer<'artifact'> & { atUnixMs: number }>()
+  useEffect(() => {
+    if (!isOpen) return setGot(undefined)
+    if (isLoading || got?.atUnixMs === atUnixMs) return
+    setLoading(true)
+    void call('artifact', { taskId, name }, PATIENCE_MS).then((answer) => {
+      setGot({ ...answer, atUnixMs })
+      setLoading(false)
+    })
+  }, [isOpen, isLoading, atUnixMs])
+  return (
+    <details class="artifact" open={isOpen} onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
+      <summary>
+        {name} <span class="dim">{sizeText(bytes)}</span>
+      </summary>
+      <Trouble failure={got?.failure} />
+      {got?.value && <Content name={name} base64={got.value.base64} />}
+    </details>
+  )
+}
+
+function Content({ name, base64 }: { name: string; base64: string }): VNode {
+  const bytes = useMemo(() => Uint8Array.from(atob(base64), (sign) => sign.charCodeAt(0)), [base64])
+  const picture = /\.(png|jpe?g|gif|webp|avif|svg)$/.exec(name.toLowerCase())?.[1]?.replace('svg', 'svg+xml')
+  const isText = picture === undefined && bytes.length <= TEXT_BYTES_MAX && !bytes.includes(0)
+  const save = (): void => {
+    const href = URL.createObjectURL(new Blob([bytes], { type: 'application/octet-stream' }))
+    Object.assign(document.createElement('a'), { href, download: name }).click()
+    setTimeout(() => URL.revokeObjectURL(href), PATIENCE_MS)
+  }
+  return (
+    <>
+      {picture !== undefined && <img alt={name} src={`data:image/${picture};base64,${base64}`} />}
+      {isText && <Output text={new TextDecoder().decode(bytes)} />}
+      <button type="button" aria-label={`Save ${name}`} onClick={save}>
+        Save
+      </button>
+    </>
+  )
+}

@@ -1,0 +1,55 @@
+/** What is wrong now, and what helps. */
+import type { VNode } from 'preact'
+import { capital, sentencesOf, shortName } from '../../../cli/render/index.ts'
+import type { BannerView } from '../../../node/control/index.ts'
+import type { Failure } from './calls.ts'
+import { linkTo } from './live.ts'
+import { Sentence } from './parts.tsx'
+
+/** More of them would push the machines off the screen. */
+const UNFOLDED_MAX = 3
+
+export function Banners({ banners }: { banners: readonly BannerView[] }): VNode | null {
+  if (banners.length === 0) return null
+  const all = banners.map((banner, at) => <Banner key={at} {...banner} />)
+  return (
+    <section aria-label="What is wrong" class="wide">
+      {all.slice(0, UNFOLDED_MAX)}
+      {all.length > UNFOLDED_MAX && (
+        <details>
+          <summary>and {all.length - UNFOLDED_MAX} more</summary>
+          {all.slice(UNFOLDED_MAX)}
+        </details>
+      )}
+    </section>
+  )
+}
+
+function Banner({ node, subject, fault, remedy }: BannerView): VNode {
+  return (
+    <div class="banner yellow">
+      <p>
+        {node !== undefined && <a href={linkTo('machine', node)}>{node}</a>}
+        {subject !== undefined && `${node === undefined ? '' : ', '}${shortName(subject)}`}
+        {(node ?? subject) !== undefined && ': '}
+        <Sentence text={fault} />
+      </p>
+      {remedy !== undefined && (
+        <p class="dim">
+          <Sentence text={`${capital(remedy)}.`} />
+        </p>
+      )}
+    </div>
+  )
+}
+
+export function Trouble({ failure }: { failure: Failure | undefined }): VNode | null {
+  if (failure === undefined) return null
+  return (
+    <div class="banner red" role="alert">
+      <p>
+        <Sentence text={sentencesOf(failure)} />
+      </p>
+    </div>
+  )
+}

@@ -1,0 +1,66 @@
+/** The page's calls to its node, and the key that they carry. */
+import type { PageCalls } from '../spec.ts'
+
+export interface Failure {
+  /** Absent when no answer of the node has come. */
+  readonly code?: string
+  readonly message: string
+  readonly hint: string
+}
+
+export type Answer<Name extends keyof PageCalls> =
+  | { readonly value: PageCalls[Name]['gets']; readonly failure?: undefined }
+  | { readonly value?: undefined; readonly failure: Failure }
+
+const KEY_NAME = 'populi-key'
+/** Long enough to stop a task that ignores its first signal. */
+const PATIENCE_MS = 15_000
+const NO_ANSWER: Failure = {
+  message: 'the node behind this page does not answer',
+  hint: 'the page goes on when it is back; `populi up` on its machine starts it',
+}
+
+/** A browser may forbid storage. The key then lasts as long as the tab. */
+let keyOfTab = ''
+
+function storedKey(): string {
+  try {
+    return localStorage.getItem(KEY_NAME) ?? keyOfTab
+  } catch {
+    return keyOfTab
+  }
+}
+
+/** Never rejects. */
+export async function call<Name extends keyof PageCalls>(
+  name: Name,
+  asks: PageCalls[Name]['asks'],
+  patienceMs = PATIENCE_MS,
+): Promise<Answer<Name>> {
+  try {
+    const response = await fetch(`api/${name}`, {
+      method: 'POST',
+      headers: { 'x-populi-key': storedKey() },
+      body: JSON.stringify(asks),
+      signal: AbortSignal.timeout(patienceMs),
+    })
+    const body: unknown = await response.json()
+    if (response.ok) return { value: body as PageCalls[Name]['gets'] }
+    // A proxy has errors of its own.
+    return { failure: 'hint' in (body as object) ? (body as Failure) : NO_ANSWER }
+  } catch {
+    return { failure: NO_ANSWER }
+  }
+}
+
+/** Trades the code of a link for a key. @returns why that failed. */
+export async function signIn(code: string): Promise<Failure | undefined> {
+  const { value, failure } = await call('sign-in', { code })
+  if (value === undefined) return failure
+  try {
+    localStorage.setItem(KEY_NAME, value.key)
+  } catch {
+    keyOfTab = value.key
+  }
+  return undefined
+}

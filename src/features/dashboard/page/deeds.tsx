@@ -1,0 +1,68 @@
+/** The buttons that change something. A button is missing where the rights of the browser or the role of its machine do not allow it. */
+
+import type { VNode } from 'preact'
+import { orderText, sentencesOf } from '../../../cli/render/index.ts'
+import type { PageCalls } from '../spec.ts'
+import type { MeshMachineView, MeshTaskView } from '../../overview/spec.ts'
+import { call } from './calls.ts'
+import type { Deed, Scene } from './scene.ts'
+
+async function told<Name extends keyof PageCalls>(
+  name: Name,
+  asks: PageCalls[Name]['asks'],
+  success: (value: PageCalls[Name]['gets']) => string,
+): Promise<string> {
+  const answer = await call(name, asks)
+  return answer.failure === undefined ? success(answer.value) : sentencesOf(answer.failure)
+}
+
+function DeedButton({
+  scene,
+  of,
+  title,
+  ...deed
+}: Deed & { scene: Scene; of: string; title?: string }): VNode {
+  return (
+    <button type="button" title={title} aria-label={`${deed.label} ${of}`} onClick={() => scene.begin(deed)}>
+      {deed.label}
+    </button>
+  )
+}
+
+export function Stop({ task, scene }: { task: MeshTaskView; scene: Scene }): VNode | null {
+  const { taskId, name, node, submitter } = task
+  const isOwn = submitter === scene.view.node
+  if (!scene.view.tasks.includes(task) || !(isOwn ? scene.may.stop : scene.may.stopAny)) return null
+  const question = `Stop "${name}"${node === undefined ? '' : ` on ${node}`}?`
+  const done = (): string => `"${name}" ${isOwn ? 'was stopped' : 'is being stopped'}.`
+  const run = (): Promise<string> => told('stop', { taskId, node: submitter }, done)
+  return <DeedButton scene={scene} label="Stop" of={name} question={question} run={run} />
+}
+
+export function Drain({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode | null {
+  if (!scene.may.drain) return null
+  const { nodeId: node, orders } = machine
+  const on = !orders.maintenance
+  const run = (): Promise<string> => told('drain', { node, on }, (order) => `${orderText(order)}.`)
+  const title = on ? 'Give it no new tasks. Running ones may finish.' : 'Give it tasks again.'
+  return <DeedButton scene={scene} title={title} label={on ? 'Drain' : 'Resume'} of={node} run={run} />
+}
+
+export function StopLending({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode | null {
+  const { nodeId, self, remoteExecute } = machine
+  if (!self || !remoteExecute || !scene.may.stopLending) return null
+  const question = `Should ${nodeId} take no more tasks of other machines? Only \`populi lend on\` switches that on again.`
+  const run = (): Promise<string> =>
+    told('stop-lending', {}, ({ lends, because }) =>
+      lends
+        ? `The page cannot change this, because ${because.join(' and ')}.`
+        : `${nodeId} takes no more tasks of other machines.`,
+    )
+  return <DeedButton scene={scene} label="Stop lending" of={nodeId} question={question} run={run} />
+}
+
+export function SignOut({ scene }: { scene: Scene }): VNode {
+  const question = 'Sign this browser out? `populi dashboard` signs it in again.'
+  const run = (): Promise<string> => told('sign-out', {}, () => 'This browser is signed out.')
+  return <DeedButton scene={scene} label="Sign out" of="this browser" question={question} run={run} />
+}

@@ -1,0 +1,96 @@
+/** An opened machine: its facts, the last hour of its GPUs, and what happened to it. */
+
+import type { VNode } from 'preact'
+import {
+  eventSentence,
+  type Gpu,
+  gib,
+  gpuWork,
+  isThere,
+  machineNotes,
+  sentenceOf,
+} from '../../../cli/render/index.ts'
+import type { MeshMachineView } from '../../overview/spec.ts'
+import { Banners } from './banners.tsx'
+import { Chart, degrees, percent } from './chart.tsx'
+import { Drain, StopLending } from './deeds.tsx'
+import { useLive } from './live.ts'
+import { placeOf } from './machines.tsx'
+import { Facts, Heading, History, Tags } from './parts.tsx'
+import type { Scene } from './scene.ts'
+import { Tasks } from './tasks.tsx'
+
+export function MachineDetails({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode {
+  const { nodeId, role = 'admin', authority, gpus, others } = machine
+  const { events = [] } = useLive('machine', { node: nodeId }).value ?? {}
+  const { banners, tasks } = scene.view
+  const facts = {
+    Link: placeOf(machine),
+    Role: authority === 'none' ? role : `${role}, ${authority}`,
+    Lending: `runs ${machine.remoteExecute ? '' : 'no '}tasks of other machines`,
+    Version: machine.version,
+    Labels: machine.labels.join(', '),
+    Addresses: machine.addresses.join('\n'),
+    Driver: machine.driver,
+    Trouble: machine.trouble,
+    'Unused GPUs': others.map(({ name }) => name).join(', '),
+  }
+  const history = events.map(({ atUnixMs, type, reason }) => {
+    return [
+      atUnixMs,
+      `${nodeId} ${eventSentence(type)}${reason === undefined ? '' : ` (${sentenceOf(reason)})`}`,
+    ] as const
+  })
+  return (
+    <>
+      <Heading title={nodeId}>
+        <StopLending machine={machine} scene={scene} />
+        <Drain machine={machine} scene={scene} />
+      </Heading>
+      <Tags spans={machineNotes(machine)} />
+      <Banners banners={banners.filter(({ node }) => node === nodeId)} />
+      <Facts of={facts} />
+      {isThere(machine) && gpus.map((gpu) => <GpuDetails key={gpu.uuid} gpu={gpu} scene={scene} />)}
+      <Tasks title="Running here" tasks={tasks.filter(({ node }) => node === nodeId)} scene={scene} />
+      {history.length > 0 && (
+        <section>
+          <h2>History</h2>
+          <History of={history.reverse()} />
+        </section>
+      )}
+    </>
+  )
+}
+
+function GpuDetails({ gpu, scene }: { gpu: Gpu; scene: Scene }): VNode {
+  const { name, uuid, reason, hour, now, memoryMib } = gpu
+  const evidence = (now?.evidence ?? []).map(
+    (one) => [one.atUnixMs, `${sentenceOf(one.reason)} (${one.detail})`] as const,
+  )
+  const facts = {
+    State: <Tags spans={gpuWork(gpu, scene.view)} />,
+    Because: reason && sentenceOf(reason),
+    Power: now?.powerW === undefined ? undefined : `${now.powerW} W`,
+    UUID: uuid,
+  }
+  return (
+    <section>
+      <h2>{name}</h2>
+      <Facts of={facts} />
+      {hour && (
+        <div class="charts">
+          <Chart isLarge name="Load" values={hour.gpuPercent} max={100} text={percent} />
+          <Chart
+            isLarge
+            name="Memory"
+            values={hour.usedMib}
+            max={memoryMib}
+            text={(mib) => `${gib(mib)} GiB`}
+          />
+          <Chart isLarge name="Heat" values={hour.temperatureC} max={100} text={degrees} />
+        </div>
+      )}
+      <History of={evidence} />
+    </section>
+  )
+}

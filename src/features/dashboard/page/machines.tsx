@@ -1,0 +1,91 @@
+/** The list of machines, with a line for each GPU. */
+
+import type { VNode } from 'preact'
+import {
+  awayText,
+  type Gpu,
+  gpuWork,
+  isThere,
+  isTroubled,
+  linkText,
+  machineNotes,
+  machineWork,
+  memoryText,
+  noGpu,
+  OLD_MS,
+  shortName,
+} from '../../../cli/render/index.ts'
+import type { MeshMachineView } from '../../overview/spec.ts'
+import { Chart, degrees, percent } from './chart.tsx'
+import { Drain } from './deeds.tsx'
+import { linkTo } from './live.ts'
+import { Tags } from './parts.tsx'
+import type { Scene } from './scene.ts'
+
+export function Machines({ machines, scene }: { machines: readonly MeshMachineView[]; scene: Scene }): VNode {
+  const ordered = [...machines.filter(isThere), ...machines.filter((one) => !isThere(one))]
+  return (
+    <section aria-label="Machines" class="wide">
+      <h2>Machines</h2>
+      <ul class="card">
+        {ordered.map((machine) => (
+          <Machine key={machine.nodeId} machine={machine} scene={scene} />
+        ))}
+        {ordered.length === 0 && <li class="dim">No machine matches.</li>}
+      </ul>
+    </section>
+  )
+}
+
+export function placeOf(machine: MeshMachineView): string | undefined {
+  if (machine.self) return 'this machine'
+  return isThere(machine) ? linkText(machine) : awayText(machine)
+}
+
+function Machine({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode {
+  const { nodeId, gpus, figures, status } = machine
+  const isAway = !isThere(machine)
+  const isOld = figures.from === 'told' && (figures.ageMs ?? 0) >= OLD_MS
+  const colour = isTroubled(machine) || status === 'suspect' ? 'yellow' : 'green'
+  return (
+    <li class={`machine${isAway || isOld ? ' old' : ''}`}>
+      <div class="subject">
+        <i class={`dot ${isAway ? 'hollow' : colour}`} />
+        <a href={linkTo('machine', nodeId)}>{nodeId}</a>
+        <p class="dim">{placeOf(machine)}</p>
+        <Tags spans={machineNotes(machine)} />
+      </div>
+      {!isAway && (
+        <div class="gpus">
+          {gpus.map((gpu) => (
+            <GpuLine key={gpu.uuid} gpu={gpu} scene={scene} />
+          ))}
+          {gpus.length === 0 && (
+            <div class="gpu">
+              <span class="name dim">{noGpu(machine)}</span>
+              <Tags spans={machineWork(machine, scene.view)} />
+            </div>
+          )}
+        </div>
+      )}
+      {!isAway && <Drain machine={machine} scene={scene} />}
+    </li>
+  )
+}
+
+function GpuLine({ gpu, scene }: { gpu: Gpu; scene: Scene }): VNode {
+  const { name, hour, now, memoryMib, freeMib } = gpu
+  const usedShare = (now?.usedMib ?? memoryMib - freeMib) / (memoryMib || 1)
+  return (
+    <div class="gpu">
+      <span class="name">{shortName(name)}</span>
+      {hour && <Chart name="Load" values={hour.gpuPercent} max={100} text={percent} />}
+      {now?.gpuPercent !== undefined && <b class="load">{percent(now.gpuPercent)}</b>}
+      {now?.temperatureC !== undefined && <span class="heat">{degrees(now.temperatureC)}</span>}
+      <span class="memory" style={{ '--used': `${Math.round(usedShare * 100)}%` }}>
+        {memoryText(gpu)}
+      </span>
+      <Tags spans={gpuWork(gpu, scene.view)} />
+    </div>
+  )
+}

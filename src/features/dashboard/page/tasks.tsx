@@ -1,0 +1,68 @@
+/** A list of tasks. A task that waits says what must change on each machine. */
+
+import type { VNode } from 'preact'
+import { ago, progress, stateColour, waitingReasons } from '../../../cli/render/index.ts'
+import type { MeshTaskView } from '../../overview/spec.ts'
+import { Stop } from './deeds.tsx'
+import { linkTo } from './live.ts'
+import { Sentence } from './parts.tsx'
+import type { Scene } from './scene.ts'
+
+interface TasksProps {
+  readonly title: string
+  readonly tasks: readonly MeshTaskView[]
+  /** Stands in an empty list. Without it, an empty list is left out. */
+  readonly none?: string | undefined
+  readonly isWide?: boolean
+  readonly scene: Scene
+}
+
+export function Tasks({ title, tasks, none, isWide = false, scene }: TasksProps): VNode | null {
+  if (tasks.length === 0 && none === undefined) return null
+  return (
+    <section aria-label={title} class={isWide ? 'wide' : undefined}>
+      <h2>{title}</h2>
+      <ul class="card">
+        {tasks.map((task) => (
+          <Task key={task.taskId} task={task} scene={scene} />
+        ))}
+        {tasks.length === 0 && (
+          <li class="dim">
+            <Sentence text={none ?? ''} />
+          </li>
+        )}
+      </ul>
+    </section>
+  )
+}
+
+function Task({ task, scene }: { task: MeshTaskView; scene: Scene }): VNode {
+  const { view, time } = scene
+  const { taskId, name, state, submitter, now, sinceUnixMs } = task
+  return (
+    <li class="task">
+      <div class="subject">
+        <i class={`dot ${state === 'queued' ? 'hollow' : stateColour(state)}`} />
+        <a href={linkTo('task', taskId)}>{name}</a>
+        <p class="dim">
+          {view.ended.includes(task) ? `${now}, ${ago(time - sinceUnixMs)}` : progress(task, time)}
+          {submitter !== view.node && `, from ${submitter}`}
+        </p>
+        {state === 'queued' && <Reasons of={waitingReasons(task, view)} />}
+      </div>
+      <Stop task={task} scene={scene} />
+    </li>
+  )
+}
+
+export function Reasons({ of }: { of: readonly string[] }): VNode {
+  return (
+    <div class="reasons">
+      {of.map((reason) => (
+        <p key={reason}>
+          <Sentence text={reason} />
+        </p>
+      ))}
+    </div>
+  )
+}

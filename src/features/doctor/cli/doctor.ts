@@ -1,0 +1,124 @@
+/** `populi doctor`: finds what is wrong, and names the command that mends it. */
+
+import type { Command } from 'commander'
+import { CodedError } from '../../../base/index.ts'
+import type { NodeControlClient } from '../../index.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import { checkedText, notesOf } from './checked.ts'
+import type { Facts } from './facts.ts'
+import { type Finding, findingOf } from './finding.ts'
+import { findingsOf } from './findings.ts'
+import { EXIT_FAILED } from '../../../cli/exit-code.ts'
+import { printable, sentencesOf } from '../../../cli/render/text.ts'
+import { userOf } from '../../../cli/commands/service.ts'
+
+/** The answer of `populi doctor --json`. */
+const LEADER_POLLS = 10
+const LEADER_POLL_MS = 500
+
+interface Diagnosis {
+  readonly findings: readonly Finding[]
+  /** What was examined, as clauses for people. */
+  readonly checked: readonly string[]
+  /** Skipped checks with their reasons, and warnings that leave the exit code at 0. */
+  readonly notes: readonly string[]
+}
+
+export function addDoctor(cli: Cli, program: Command): void {
+  addCommand(
+    cli,
+    program,
+    'doctor',
+    {
+      group: 'mesh',
+      summary: 'find what is wrong with a machine or its connections',
+      description:
+        'The command checks this machine and its connections to all other nodes, in both directions. With a node, it looks at that one more closely. For each problem it prints the command that mends it. It changes nothing. Its exit code is 1 when something is wrong.',
+      examples: ['populi doctor', 'populi doctor attic'],
+    },
+    async (_, [about]) => {
+      const diagnosis = await diagnose(cli, about)
+      if (diagnosis.findings.length > 0) cli.exitCode = EXIT_FAILED
+      await cli.answer(diagnosis, () => renderDiagnosis(cli, diagnosis))
+    },
+  ).argument('[node]', 'as `populi nodes` lists it')
+}
+
+async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis> {
+  let status: Awaited<ReturnType<NodeControlClient['status']>>
+  try {
+    status = await cli.client.status()
+  } catch (thrown) {
+    if (!(thrown instanceof CodedError)) throw thrown
+    return { findings: [await whyUnanswered(cli, thrown)], checked: ['the node of this machine'], notes: [] }
+  }
+  const first = await examine(cli, about, status)
+  // A node that has just started reaches the others, but has not heard of the leader yet.
+  const mayBeStarting = first.examined.members.some(({ there }) =>
+    there.some(({ outcome }) => outcome === 'works'),
+  )
+  for (
+    let polls = 0;
+    mayBeStarting && status.authority.leader === undefined && polls < LEADER_POLLS;
+    polls++
+  ) {
+    await cli.io.pause(LEADER_POLL_MS)
+    status = await cli.client.status()
+  }
+  const facts =
+    status.authority.leader === first.status.authority.leader ? first : await examine(cli, about, status)
+  const findings = findingsOf(facts)
+  return { findings, checked: checkedText(facts), notes: notesOf(facts, findings) }
+}
+
+async function examine(cli: Cli, about: string | undefined, status: Facts['status']): Promise<Facts> {
+  const [nodes, examined, service, switched] = await Promise.all([
+    cli.client.nodes(),
+    cli.client.doctor({ node: about }),
+    serviceOf(cli),
+    // A node with version 0.1 has no switches.
+    cli.client.switches({}).catch(() => undefined),
+  ])
+  const [only] = examined.members
+  return {
+    ...{ status, nodes, examined, service },
+    isMeshOff: switched?.switches.some(({ name, on }) => name === 'mesh' && !on) === true,
+    about: about === undefined ? undefined : (only?.node ?? status.nodeId),
+    user: userOf(cli.io),
+    nowUnixMs: cli.io.now(),
+  }
+}
+
+/** The cause takes the place of "no node is running", because it has another remedy. */
+async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
+  const here = 'this machine'
+  if (error.code !== 'node.not_running') return findingOf(here, error)
+  const service = await serviceOf(cli)
+  if (typeof service === 'object' && service.failure !== undefined) {
+    const next = 'correct the cause, then run `populi service install` again'
+    const details = { reason: service.failure, next, log: service.log }
+    return findingOf(here, new CodedError('service.not_started', details))
+  }
+  return findingOf(here, (await cli.deps.obstacleAtRest(cli.dataDir)) ?? error)
+}
+
+/** The service of this account may run a node in another folder, which says nothing about this one. */
+async function serviceOf({ deps, dataDir }: Cli): Promise<Facts['service']> {
+  if (deps.service.obstacle() !== undefined) return undefined
+  const view = await deps.service.status()
+  if (view === undefined) return 'none'
+  return view.dataDir === dataDir ? view : undefined
+}
+
+function renderDiagnosis({ look: { paint } }: Cli, { findings, checked, notes }: Diagnosis): string {
+  const problems = findings.map(
+    (one) => `${paint('red', printable(one.node))}: ${printable(sentencesOf(one))}\n`,
+  )
+  const result = findings.length === 0 ? [`${paint('green', 'Nothing is wrong.')}\n`] : []
+  return [
+    ...problems,
+    ...result,
+    `Checked: ${printable(checked.join('; '))}.\n`,
+    ...notes.map((note) => `${printable(note)}\n`),
+  ].join('')
+}

@@ -1,0 +1,114 @@
+/** What is wrong with a running node and its mesh, the worst first. Pure. */
+
+import { REASONS } from '../../../base/index.ts'
+import type { MachineView } from '../spec.ts'
+import { listed } from '../../../cli/render/text.ts'
+import { clocksText } from '../../../cli/render/time.ts'
+import type { Facts } from './facts.ts'
+import { type Finding, finding, findingOf } from './finding.ts'
+import { pathFindings } from './path-findings.ts'
+
+const DAY_MS = 24 * 3_600_000
+/** Time to react, also on a holiday. */
+const KEY_NOTICE_DAYS = 14
+
+export function findingsOf(facts: Facts): readonly Finding[] {
+  const { status, examined, about } = facts
+  const ofMember = examined.members.find(({ node }) => node === about)?.machine
+  // The other machines are not to blame when this one has closed its connections.
+  const isAway = facts.isMeshOff || examined.warnings.some(({ code }) => code === 'absence.away')
+  const examinedHere = [
+    ...(isAway ? [] : leaderFindings(facts)),
+    ...examined.warnings.map((warning) => findingOf(status.nodeId, warning)),
+    ...(isAway ? [] : pathFindings(facts)),
+    ...clockFindings(facts),
+    ...machineFindings(facts, status.nodeId, examined.machine),
+    ...(about === undefined || ofMember === undefined ? [] : machineFindings(facts, about, ofMember)),
+  ]
+  return [...examinedHere, ...problemFindings(facts, examinedHere), ...serviceFindings(facts)]
+}
+
+/** The doctor has examined these more closely than the node does for the other views. */
+const EXAMINED = /^(authority\.|clock\.|link_)/
+
+function problemFindings({ status, about }: Facts, found: readonly Finding[]): readonly Finding[] {
+  return (status.problems ?? []).flatMap(({ code, node = status.nodeId, subject, fault, remedy }) => {
+    const isFound = found.some(
+      (one) => (one.code === code && one.node === node) || fault.startsWith(one.message),
+    )
+    if (isFound || EXAMINED.test(code) || (about !== undefined && node !== about && node !== status.nodeId))
+      return []
+    // A warning has its remedy after the first semicolon.
+    const [message = '', hint = '`populi status` shows whether it lasts'] =
+      remedy === undefined ? fault.split(/; (.*)/s) : [fault, remedy]
+    return { code, node, message: subject === undefined ? message : `${subject}: ${message}`, hint }
+  })
+}
+
+function leaderFindings({ status, nodes }: Facts): readonly Finding[] {
+  const { leader, voters } = status.authority
+  if (leader !== undefined) return []
+  const isThere = (name: string): boolean =>
+    nodes.some(({ nodeId, status: state, self }) => nodeId === name && (self || state === 'alive'))
+  const missing = voters.filter((name) => !isThere(name))
+  if (2 * missing.length < voters.length || missing.length === 0)
+    return [finding(status.nodeId, 'authority.no_leader')]
+  const details = { missing: listed(missing), count: voters.length }
+  return [finding(status.nodeId, 'authority.voters_missing', details)]
+}
+
+function clockFindings({ status, nodes, about }: Facts): readonly Finding[] {
+  const isHere = (name: string): boolean =>
+    nodes.some(({ nodeId, status: state }) => nodeId === name && state === 'alive')
+  const apart = (status.clocksApart ?? []).filter(({ node }) =>
+    about === undefined ? isHere(node) : node === about,
+  )
+  return apart.length === 0 ? [] : [finding(status.nodeId, 'clock.apart', { clocks: clocksText(apart) })]
+}
+
+function machineFindings(
+  { nodes, nowUnixMs }: Facts,
+  node: string,
+  { dataDir, isDiskFull, tailscale, sleepLockDeniedTo: user }: MachineView,
+): readonly Finding[] {
+  const withheld = nodes.find(({ nodeId }) => nodeId === node)?.gpusWithheld ?? []
+  // A node of a newer version may have reasons that are unknown here, and `populi nodes` shows them.
+  const reasons = [...new Set(withheld.map(({ reason }) => reason))].filter(isReason)
+  const days = Math.floor(((tailscale?.keyExpiresUnixMs ?? Number.POSITIVE_INFINITY) - nowUnixMs) / DAY_MS)
+  return [
+    ...(isDiskFull ? [finding(node, 'store.full', { path: dataDir })] : []),
+    ...reasons.map((code) => {
+      const { sentence: message, hint } = REASONS[code]
+      return findingOf(node, { code, message, hint })
+    }),
+    ...(tailscale?.state === undefined ? [] : [stoppedTailscale(node, tailscale.state, days)]),
+    ...(days < KEY_NOTICE_DAYS && tailscale?.state === undefined
+      ? [finding(node, 'tailscale.key_expires', { node, days: Math.max(0, days) })]
+      : []),
+    ...(user === undefined
+      ? []
+      : [finding(node, 'sleep.lock_denied', { node, user, command: allowSleepLock(user) })]),
+  ]
+}
+
+const stoppedTailscale = (node: string, state: string, days: number): Finding =>
+  finding(node, state === 'NeedsLogin' && days < 0 ? 'tailscale.key_expired' : 'tailscale.down', {
+    node,
+    state,
+  })
+
+/** The command that adds a polkit rule for this one action and account. Polkit reads a new file at once. */
+function allowSleepLock(user: string): string {
+  const applies = `action.id == "org.freedesktop.login1.inhibit-block-sleep" && subject.user == "${user}"`
+  const rule = `polkit.addRule(function (action, subject) { if (${applies}) return polkit.Result.YES; });`
+  return `\`echo '${rule}' | sudo tee /etc/polkit-1/rules.d/50-populi-${user}.rules\``
+}
+
+const isReason = (code: string): code is keyof typeof REASONS => Object.hasOwn(REASONS, code)
+
+function serviceFindings({ service, status, user }: Facts): readonly Finding[] {
+  if (service === undefined) return []
+  if (service === 'none') return [finding(status.nodeId, 'service.absent')]
+  if (service.startsAtBoot) return []
+  return [finding(status.nodeId, 'service.not_at_boot', { user })]
+}

@@ -1,0 +1,96 @@
+/** Finds out why the node of a data directory does not run, or what would keep it from starting. */
+import { once } from 'node:events'
+import { createServer } from 'node:net'
+import { resolve } from 'node:path'
+import { CodedError, isErrorCode, SystemClock, silentLogger } from '../../../base/index.ts'
+import { ownInterfaces } from '../../../net/interfaces/index.ts'
+import { isDiskFull, requireFree } from '../../../store/index.ts'
+import { loadConfig, type WholeConfig } from '../../../node/config/index.ts'
+import { eventsPath, storePath } from '../../../node/data-dir/folder.ts'
+import { checkFolder } from '../../../node/data-dir/folder-access.ts'
+import { EventLog } from '../../../node/events/event-log.ts'
+import { loadIdentity } from '../../../node/identity/index.ts'
+
+/** An error as the node has reported it, or would report it. */
+type Obstacle = Pick<CodedError, 'code' | 'message' | 'hint'>
+
+/** `undefined` when nothing keeps the node from starting. */
+export async function obstacleAtRest(folder: string): Promise<Obstacle | undefined> {
+  const dataDir = resolve(folder)
+  try {
+    checkFolder(dataDir, { command: 'up' })
+    await loadIdentity(dataDir, new SystemClock().wall())
+    const config = loadConfig({ dataDir, env: process.env, flags: {} })
+    await requireFree(storePath(dataDir))
+    if (await isDiskFull(dataDir)) return new CodedError('store.full', { path: dataDir })
+    return (await portTaken(config)) ?? (await lastFailure(dataDir))
+  } catch (thrown) {
+    if (thrown instanceof CodedError) return thrown
+    throw thrown
+  }
+}
+
+/** Listens on both ports of the node for a moment, because only the system knows whether that works. */
+async function portTaken(config: WholeConfig): Promise<CodedError | undefined> {
+  const { peerOn, peerHost, peerPort, facadeHost, facadePort } = config
+  const agreed = ownInterfaces()
+    .filter(({ name }) => peerOn.includes(name))
+    .flatMap(({ addresses }) => addresses)
+  const [peerHosts, facadeHosts] =
+    peerOn.length > 0 ? [agreed, ['127.0.0.1', ...agreed]] : [[peerHost], [facadeHost]]
+  for (const host of peerHosts) {
+    const failure = await failureToListen(host, peerPort, '--peer-port', '--peer-host')
+    if (failure !== undefined) return failure
+  }
+  for (const host of facadeHosts) {
+    const failure = await failureToListen(host, facadePort, '--facade-port', '--facade-host')
+    if (failure !== undefined) return failure
+  }
+  return undefined
+}
+
+/** `undefined` also for an address that is missing, because a node starts and waits for it. */
+async function failureToListen(
+  host: string,
+  port: number,
+  portFlag: string,
+  hostFlag: string,
+): Promise<CodedError | undefined> {
+  const server = createServer()
+  try {
+    server.listen({ host, port, exclusive: true })
+    await once(server, 'listening')
+    return undefined
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException
+    if (code === 'EADDRNOTAVAIL') return undefined
+    const address = `${host}:${port}`
+    if (code === 'EADDRINUSE')
+      return new CodedError('net.port_in_use', { address, flag: portFlag }, { cause })
+    const reason = code ?? String(cause)
+    return new CodedError('net.cannot_listen', { address, reason, flag: hostFlag }, { cause })
+  } finally {
+    server.close()
+  }
+}
+
+/** The error with which the last run ended, from the node's own events. */
+async function lastFailure(dataDir: string): Promise<Obstacle | undefined> {
+  const events = await EventLog.open(eventsPath(dataDir), { clock: new SystemClock(), logger: silentLogger })
+  const lastRun = events
+    .query({ kinds: ['node'], node: undefined, sinceUnixMs: undefined, limit: LAST_RUN_EVENTS })
+    .findLast(({ type }) => type === 'node:started' || type === 'node:failed')
+  await events.close()
+  const { reason, detail } = lastRun?.type === 'node:failed' ? lastRun : {}
+  if (reason === undefined || !isErrorCode(reason)) return undefined
+  return { code: reason, message: String(detail?.['message']), hint: hintOf(reason, dataDir) }
+}
+
+/** A run ends with its failure, a request to stop, and the stop. */
+const LAST_RUN_EVENTS = 4
+
+/** Events have no hints. One that names more than the folder cannot be made again. */
+function hintOf(code: CodedError['code'], path: string): string {
+  const { hint } = new CodedError(code, { path })
+  return hint.includes('?)') ? 'start the node with `populi up`, which tells what to do' : hint
+}

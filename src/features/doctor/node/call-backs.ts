@@ -1,0 +1,96 @@
+import { type BootMs, type Clock, CodedError, LIMITS, type PeerId } from '../../../base/index.ts'
+import {
+  type CallBackView,
+  callBackSchema,
+  type FirewallView,
+  type MachineView,
+  machineSchema,
+} from '../spec.ts'
+import type { MemberView } from '../../../membership/index.ts'
+import type { LinkFacts, PeerTrial } from '../../../net/index.ts'
+import { NO_FIELDS, peerRequest } from '../../../node/peers/request.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import { ADMIN, ALL } from '../../../node/roles/role-table.ts'
+
+const CALL_BACK = peerRequest('doctor.call_back', { roles: ALL, input: NO_FIELDS, output: callBackSchema })
+const MACHINE = peerRequest('doctor.machine', { roles: ADMIN, input: NO_FIELDS, output: machineSchema })
+
+type TryPeer = (
+  peer: PeerId,
+  addresses: readonly string[],
+  link: LinkFacts | undefined,
+) => Promise<readonly PeerTrial[]>
+
+export interface CallBacksInit {
+  readonly rpc: Pick<Rpc, 'handle' | 'request'>
+  readonly clock: Clock
+  readonly member: (peer: PeerId) => MemberView | undefined
+  readonly addressesOf: (peer: PeerId) => readonly string[]
+  readonly linkOf: (peer: PeerId) => LinkFacts | undefined
+  readonly tryPeer: TryPeer
+  readonly firewall: () => Promise<FirewallView | undefined>
+  readonly machine: () => Promise<MachineView>
+}
+
+interface Called {
+  readonly at: BootMs
+  readonly answer: Promise<CallBackView>
+}
+
+export class CallBacks {
+  private readonly init: CallBacksInit
+  /** The last call-back to each member that asked lately. */
+  private readonly called = new Map<PeerId, Called>()
+  private running = 0
+
+  constructor(init: CallBacksInit) {
+    this.init = init
+    init.rpc.handle(CALL_BACK, (_, from) => this.serve(from))
+    init.rpc.handle(MACHINE, () => init.machine())
+  }
+
+  /** Tries the last known addresses of the member from here. It may not have told its record since its last start. */
+  tryMember(peer: PeerId): Promise<readonly PeerTrial[]> {
+    return this.try(peer, this.init.addressesOf(peer))
+  }
+
+  /** @throws CodedError as `Rpc.request` */
+  ask(peer: PeerId): Promise<CallBackView> {
+    return this.init.rpc.request(peer, CALL_BACK, {}, LIMITS.callBackMsMax)
+  }
+
+  /** @throws CodedError as `Rpc.request` */
+  askMachine(peer: PeerId): Promise<MachineView> {
+    return this.init.rpc.request(peer, MACHINE, {}, LIMITS.callBackMsMax)
+  }
+
+  private try(peer: PeerId, addresses: readonly string[]): Promise<readonly PeerTrial[]> {
+    const { linkOf, tryPeer } = this.init
+    return tryPeer(peer, addresses.slice(0, LIMITS.addressesMax), linkOf(peer))
+  }
+
+  private serve(from: PeerId): Promise<CallBackView> {
+    const now = this.init.clock.now()
+    for (const [peer, { at }] of this.called)
+      if (now - at >= LIMITS.callBackEveryMsMin) this.called.delete(peer)
+    const last = this.called.get(from)
+    if (last !== undefined) return last.answer
+    const max = LIMITS.callBacksAtOnceMax
+    if (this.running >= max)
+      throw new CodedError('limit.exceeded', { what: 'the number of call-backs', got: max + 1, max })
+    const answer = this.callBack(from)
+    this.called.set(from, { at: now, answer })
+    return answer
+  }
+
+  private async callBack(from: PeerId): Promise<CallBackView> {
+    this.running += 1
+    try {
+      const addresses = this.init.member(from)?.record?.addresses ?? []
+      const [trials, firewall] = await Promise.all([this.try(from, addresses), this.init.firewall()])
+      return { trials, firewall }
+    } finally {
+      this.running -= 1
+    }
+  }
+}

@@ -1,0 +1,69 @@
+/**
+ * Notices paths on which only short messages arrive. A VPN that says it carries larger packets than its path does
+ * loses every long one without an error. The two nodes then connect, find each other alive, and lose the connection as
+ * soon as a task prints more than a few lines.
+ *
+ * Each new connection is tried once, because a connection that long messages have blocked is soon made again.
+ */
+import type { NodeId, PeerId } from '../../../base/index.ts'
+import type { EventSink } from '../../../node/events/node-events.ts'
+import type { Scheduler, StopTimer, Transport } from '../../../node/transport/ports.ts'
+
+/** A peer that connects again and again is tried this often at most, and so is a path that loses long messages. */
+const PAUSE_MS = 60_000
+
+interface LongMessagesInit {
+  readonly transport: Pick<Transport, 'onPeer' | 'isConnected'>
+  readonly scheduler: Scheduler
+  readonly events: EventSink
+  readonly nameOf: (peer: PeerId) => NodeId | undefined
+  /** Whether long messages arrive at the other end of the connection; `undefined` when that cannot be tried. */
+  readonly arrive: (peer: PeerId) => Promise<boolean | undefined>
+}
+
+export class LongMessages {
+  private readonly init: LongMessagesInit
+  /** Peers that were tried within the last `PAUSE_MS`. Each is a member, so there are no more than those. */
+  private readonly tried = new Map<PeerId, StopTimer>()
+  private readonly lossy = new Set<PeerId>()
+  private isStopped = false
+
+  constructor(init: LongMessagesInit) {
+    this.init = init
+    init.transport.onPeer(({ type, peer }) => {
+      if (type === 'connected' && !this.tried.has(peer)) void this.look(peer)
+    })
+  }
+
+  stop(): void {
+    this.isStopped = true
+    for (const cancel of this.tried.values()) cancel()
+  }
+
+  /** Whether only short messages of this node arrive there. */
+  areLostTo(peer: PeerId): boolean {
+    return this.lossy.has(peer)
+  }
+
+  private async look(peer: PeerId): Promise<void> {
+    if (this.isStopped) return
+    const { scheduler, transport, arrive } = this.init
+    const cancel = scheduler.after(PAUSE_MS, () => {
+      this.tried.delete(peer)
+      if (this.lossy.has(peer) && transport.isConnected(peer)) void this.look(peer)
+    })
+    this.tried.set(peer, cancel)
+    // A busy machine can be too slow once, so only the second failure counts.
+    const first = await arrive(peer)
+    const doArrive = first === false ? await arrive(peer) : first
+    if (!this.isStopped && doArrive !== undefined) this.tell(peer, !doArrive)
+  }
+
+  private tell(peer: PeerId, isLossy: boolean): void {
+    if (isLossy === this.lossy.has(peer)) return
+    if (isLossy) this.lossy.add(peer)
+    else this.lossy.delete(peer)
+    const type = isLossy ? 'link:long_lost' : 'link:long_arrive'
+    this.init.events.record({ kind: 'link', type, node: this.init.nameOf(peer) })
+  }
+}

@@ -1,0 +1,125 @@
+import { posix } from 'node:path'
+import type { Command } from 'commander'
+import { CodedError, toCodedError, unreachable } from '../../../base/index.ts'
+import type { CopyNotice, CopyRequestView } from '../spec.ts'
+import { toJson } from '../../../node/control/index.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import { FilesLine } from '../../../cli/files-line.ts'
+import { absolutePath, type CliIo } from '../../../cli/io.ts'
+import { copiedText, namedText } from '../../../cli/render/files.ts'
+import { paintFor } from '../../../cli/render/paint.ts'
+import { printable } from '../../../cli/render/text.ts'
+
+type End = CopyRequestView['from']
+
+export function addCp(cli: Cli, program: Command): void {
+  addCommand(
+    cli,
+    program,
+    'cp',
+    {
+      group: 'access',
+      summary: 'copy files and folders between machines and tasks',
+      values: { source: 'files', target: 'files' },
+      description:
+        'Relative paths on another machine begin in its home folder, and those of a task where its command runs. A target that is a folder gets the copy into it. Only what differs from the target is sent. If the connection breaks, the copy continues when it is back; after Ctrl-C, the same command continues it. The other machine must lend itself (`populi lend on`).',
+      examples: [
+        'populi cp attic:models/llama.gguf .',
+        'populi cp data nas:',
+        'populi cp attic:runs/7 nas:backup/',
+        'populi cp 4711:runs/loss.csv .',
+      ],
+    },
+    async (_, paths) => {
+      const sources = paths.slice(0, -1).map((typed) => sourceOf(cli.io, typed))
+      const target = paths.at(-1) ?? ''
+      if (target === '' || target === '-') throw refused('target', target, 'a path, such as . or attic:')
+      const to = endOf(cli.io, target)
+      await copyAll(
+        cli,
+        sources,
+        sources.length === 1 || /(^|\/)$/.test(to.path) ? to : { ...to, path: `${to.path}/` },
+      )
+    },
+  )
+    .argument('<source>', 'a path here, NODE:PATH or TASK:PATH; a name with a colon here is written ./a:b')
+    .argument(
+      '<target...>',
+      'the same; `attic:` is the home folder of attic. With more paths, the last one is a folder that gets all others',
+    )
+    .option('-r, --recursive', 'accepted like that of `cp`: folders are always copied with what is in them')
+}
+
+const refused = (field: string, got: string, accepts: string): CodedError =>
+  new CodedError('input.invalid', { field, got, accepts })
+
+function sourceOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
+  const from = endOf(io, typed)
+  if (from.path !== '') return from
+  throw refused('source', typed, 'a file or folder, such as attic:notes.txt; attic:~ is the home folder')
+}
+
+/** As with `cp`, a source that is missing does not hold back the others. */
+async function copyAll(cli: Cli, sources: readonly End[], to: End): Promise<void> {
+  for (const [name, same] of Map.groupBy(sources, ({ path }) => posix.basename(path)))
+    if (same.length > 1)
+      throw refused('source', name, 'different names, because one copy would replace the other')
+  let missing: CodedError | undefined
+  for (const from of sources) {
+    try {
+      await copy(cli, { from, to })
+    } catch (thrown) {
+      const error = toCodedError(thrown)
+      if (error.code !== 'files.absent') throw thrown
+      if (missing !== undefined) await cli.say(`populi: ${printable(missing.message)}\n`)
+      missing = error
+    }
+  }
+  if (missing !== undefined) throw missing
+}
+
+/** `C:\` begins a path and names no node. */
+function endOf(io: Pick<CliIo, 'cwd'>, typed: string): End {
+  const [, node, path = ''] = /^([^/:]+):(.*)$/s.exec(typed) ?? []
+  if (node !== undefined && !/^[a-z]:\\/i.test(typed)) return { node, path }
+  if (typed === '') return { node: undefined, path: '' }
+  // The node must learn that the copy belongs into this folder, and `resolve` removes the signs of it.
+  const isContainer = /(^|\/)\.{0,2}$/.test(typed)
+  return { node: undefined, path: `${absolutePath(io, typed)}${isContainer ? '/' : ''}` }
+}
+
+async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
+  const { from, to } = request
+  const line = new FilesLine(cli.io)
+  const begunMs = cli.io.now()
+  const here = to.node === undefined ? 'receives' : from.node === undefined ? 'sends' : undefined
+  const say = (text: string, colour: 'green' | 'yellow'): Promise<void> =>
+    cli.say(`${paintFor(cli.io, cli.io.stderr)(colour, 'populi:')} ${text}\n`)
+  const tell = async (notice: CopyNotice): Promise<void> => {
+    if (cli.json) return cli.io.stdout.write(`${toJson(notice)}\n`)
+    if (notice.type === 'progress')
+      return line.show(
+        { way: here === 'receives' ? 'home' : 'out', ...notice },
+        here === 'receives' ? from.node : to.node,
+      )
+    await line.clear()
+    switch (notice.type) {
+      case 'waiting':
+        return say(`${notice.node} cannot be reached; the copy continues when it is back`, 'yellow')
+      case 'copied':
+        if (notice.skipped !== undefined)
+          await say(
+            `skipped what is neither a file, a folder nor a link to one: ${namedText(notice.skipped)}`,
+            'yellow',
+          )
+        return say(copiedText(notice, here, cli.io.now() - begunMs), 'green')
+      default:
+        return unreachable(notice)
+    }
+  }
+  try {
+    await cli.client.copy(request, tell, cli.untilEnd)
+  } finally {
+    await line.clear()
+  }
+}

@@ -1,0 +1,153 @@
+import type { Command } from 'commander'
+import { CodedError, type TaskId, taskId } from '../../../base/index.ts'
+import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import { FilesLine } from '../../../cli/files-line.ts'
+import { refuseOlderNode } from '../../../cli/older-node.ts'
+import { attemptOption } from '../../../cli/options.ts'
+import { homeRemarks, homeText, staysText } from '../../../cli/render/files.ts'
+import { keptText } from './kept.ts'
+import { type EarlierView, earlierText } from '../../../cli/render/task.ts'
+import { printable } from '../../../cli/render/text.ts'
+
+const LOOK_EVERY_MS = 250
+/** As of `net.peer_unreachable`. */
+const EXIT_NOT_NOW = 5
+
+interface FilesOptions {
+  readonly on?: string
+  readonly get?: boolean
+  readonly attempt?: number
+  readonly delete?: boolean
+}
+
+export function addFiles(cli: Cli, program: Command): void {
+  addCommand<FilesOptions>(
+    cli,
+    program,
+    'files',
+    {
+      group: 'access',
+      summary: 'show the folders and results of tasks that a machine keeps',
+      description:
+        'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when their room is needed. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get brings them home. For a running task, --get fetches what it has made so far.',
+      examples: ['populi files --on nas', 'populi files 62290318 --get'],
+    },
+    async (options, [task]) => {
+      if (task === undefined) await showKept(cli, options)
+      else await showResults(cli, taskId(task), options)
+    },
+  )
+    .argument('[task]', 'id of a task that was submitted here')
+    .option('--on <node>', 'show what this machine keeps, instead of the own one')
+    .option('--get', 'bring the files of the task home')
+    .option('--attempt <n>', 'the files of this earlier attempt, which `populi task` lists', attemptOption)
+    .option(
+      '--delete',
+      'delete the files of the task on the other machine; without a task, all copies of folders that no command uses',
+    )
+}
+
+async function showKept(
+  cli: Cli,
+  { on, get, attempt, delete: deletes = false }: FilesOptions,
+): Promise<void> {
+  if (attempt !== undefined)
+    throw refused('--attempt', 'no task', 'the id of a task: `populi files 4711 --attempt 1`')
+  if (get === true) throw refused('--get', 'no task', 'the id of a task: `populi files 4711 --get`')
+  const kept = await cli.client.kept({ on, deletes })
+  await cli.answer(kept, (view) => keptText(view, cli.io.now(), cli.look))
+}
+
+async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise<void> {
+  const { on, get = false, attempt, delete: deletes = false } = options
+  if (on !== undefined) throw refused('--on', on, 'no value together with a task, whose machine is known')
+  if (get && deletes) throw refused('--delete', '--get', 'one of the two')
+  await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
+  const begunMs = cli.io.now()
+  const asked = await resultsOf(cli, id, { get, deletes, attempt })
+  const detail = await cli.client.task(id)
+  const isInterim = get && attempt === undefined && asked.state === 'running'
+  const earlier = isInterim ? undefined : earlierMeant(detail, attempt)
+  const isListed = !get && !deletes && !cli.json
+  const unfetched = (detail.earlierAttempts ?? []).filter(({ files, home }) => files?.files && !home)
+  if (isListed)
+    for (const one of unfetched)
+      await cli.io.stdout.write(`attempt ${one.attempt} on ${printable(earlierText(detail, one))}\n`)
+  if (isListed && earlier !== undefined && earlier.home === undefined) return
+  const task =
+    earlier === undefined || asked.folder === undefined
+      ? asked
+      : { ...asked, node: earlier.node, folder: { ...asked.folder, home: earlier.home } }
+  await sayResults(cli, task, options)
+  const { state, files = 0, atUnixMs = begunMs } = task.folder?.home ?? {}
+  if (get && !cli.json && state === 'home' && files > 0 && atUnixMs < begunMs)
+    await cli.say(
+      `populi: that was before this command; ${task.node} keeps results only until they are home\n`,
+    )
+}
+
+async function sayResults(
+  cli: Cli,
+  task: TaskView,
+  { get = false, delete: deletes }: FilesOptions,
+): Promise<void> {
+  const { taskId: id, folder, state, node = 'the other machine' } = task
+  if (folder === undefined) throw new CodedError('task.files_absent', { taskId: id })
+  if (get && folder.home?.state !== 'home') cli.exitCode = EXIT_NOT_NOW
+  if (cli.json) return cli.answer(task, () => '')
+  const remarks = [
+    staysText(task, true) ?? [],
+    homeRemarks({ ...task, folder: { ...folder, unfetched: undefined } }),
+  ].flat()
+  for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
+  const home = folder.home && homeText(folder.home, cli.io.now())
+  if (deletes) return cli.io.stdout.write(`${node} has deleted the files of task ${id}.\n`)
+  if (home !== undefined) return cli.io.stdout.write(`${home}\n`)
+  if (remarks.length > 0) return
+  const isOver = task.endedUnixMs !== undefined
+  const now = state === 'running' ? `; \`populi files ${id} --get\` fetches what it has made so far` : ''
+  const text =
+    isOver || folder.home !== undefined
+      ? `it has made no files${isOver ? '' : ' so far'}`
+      : `it is ${state}, and its files come home when it has ended${now}`
+  await cli.io.stdout.write(`task ${id}: ${text}\n`)
+}
+
+/** As the node chooses: without a number, the files of the result come before those of the newest earlier attempt. */
+function earlierMeant(task: TaskDetailView, attempt: number | undefined): EarlierView | undefined {
+  if (attempt === undefined && task.folder?.home !== undefined) return undefined
+  return task.earlierAttempts?.findLast(
+    (one) => (one.files ?? one.home) !== undefined && (attempt ?? one.attempt) === one.attempt,
+  )
+}
+
+async function resultsOf(
+  cli: Cli,
+  id: TaskId,
+  {
+    get,
+    deletes,
+    attempt,
+  }: { readonly get: boolean; readonly deletes: boolean; readonly attempt: number | undefined },
+): Promise<TaskView> {
+  const which = attempt === undefined ? {} : { attempt }
+  if (deletes) return cli.client.results(id, { does: 'delete', ...which })
+  if (!get) return cli.client.task(id)
+  const line = new FilesLine(cli.io)
+  let isOver = false
+  const getting = cli.client.results(id, { does: 'get', ...which }).finally(() => {
+    isOver = true
+  })
+  getting.catch(() => undefined)
+  while (!isOver && cli.io.stderr.isTerminal && !cli.json) {
+    const { folder, node } = await cli.client.task(id)
+    if (folder?.moved?.way === 'home') await line.show(folder.moved, node)
+    await Promise.race([getting.catch(() => undefined), cli.io.pause(LOOK_EVERY_MS)])
+  }
+  await line.clear()
+  return getting
+}
+
+const refused = (field: string, got: string, accepts: string): CodedError =>
+  new CodedError('input.invalid', { field, got, accepts })

@@ -1,0 +1,46 @@
+/** Describes what a node keeps of the folders and results of tasks. */
+
+import { sizeText } from '../../../base/index.ts'
+import type { KeptView } from '../spec.ts'
+import { type Column, renderTable } from '../../../cli/render/table.ts'
+import { ago, moment } from '../../../cli/render/time.ts'
+
+interface Row {
+  readonly what: string
+  readonly files: number
+  readonly bytes: number
+  readonly ageMs: number
+  readonly kept: string
+}
+
+const COLUMNS: readonly Column<Row>[] = [
+  { title: 'WHAT', cell: ({ what }) => what },
+  { title: 'SIZE', align: 'right', cell: ({ bytes }) => sizeText(bytes) },
+  { title: 'FILES', align: 'right', cell: ({ files }) => files },
+  { title: 'USED', cell: ({ ageMs }) => ago(ageMs) },
+  { title: 'KEPT', cell: ({ kept }) => kept },
+]
+
+/** @param now the time of this machine. */
+export function keptText(
+  { node, copies, results, roomBytes, deleted }: KeptView,
+  now: number,
+  look: Parameters<typeof renderTable>[2],
+): string {
+  const rows: readonly Row[] = [
+    ...copies.map(({ name, of, files, bytes, unusedMs, isTaken }) => ({
+      ...{ what: `folder ${name}${of === undefined ? '' : ` of ${of}`}`, files, bytes, ageMs: unusedMs },
+      kept: isTaken ? 'in use' : 'until room is needed',
+    })),
+    ...results.map(({ taskId, files, bytes, ageMs, leftMs }) => ({
+      ...{ what: `results of task ${taskId}`, files, bytes, ageMs },
+      kept: `until fetched, or until ${moment(now + leftMs).slice(0, 10)}`,
+    })),
+  ]
+  const gone =
+    deleted === undefined
+      ? ''
+      : `${node} has deleted ${deleted.copies === 1 ? '1 folder' : `${deleted.copies} folders`} (${sizeText(deleted.bytes)}).\n`
+  const table = rows.length === 0 ? `${node} keeps no files of tasks.\n` : renderTable(COLUMNS, rows, look)
+  return `${gone}${table}There is room for ${sizeText(roomBytes)} more.\n`
+}

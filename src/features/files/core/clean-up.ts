@@ -1,0 +1,71 @@
+/**
+ * Decides what a node deletes of the files that it keeps for tasks. Results are deleted only when they are due. Copies of folders are made again when
+ * they are needed, so they go when room is needed, beginning with the one that has been unused longest.
+ */
+import { LIMITS } from '../../../base/index.ts'
+
+export interface KeptCopy {
+  readonly id: string
+  readonly bytes: number
+  readonly usedUnixMs: number
+  /** A command runs in it. */
+  readonly isTaken: boolean
+}
+
+interface KeptResults {
+  readonly id: string
+  readonly bytes: number
+  readonly untilUnixMs: number
+}
+
+interface Disk {
+  readonly totalBytes: number
+  readonly freeBytes: number
+}
+
+interface Kept {
+  readonly copies: readonly KeptCopy[]
+  readonly results: readonly KeptResults[]
+  readonly disk: Disk
+}
+
+/** @param copiesMin how many copies must go, even if there is enough room. */
+export function chooseDeletions(
+  { copies, results, disk }: Kept,
+  nowUnixMs: number,
+  copiesMin = 0,
+): { readonly copies: readonly string[]; readonly results: readonly string[] } {
+  const due = results.filter(({ untilUnixMs }) => untilUnixMs <= nowUnixMs)
+  let excess = excessBytes({ copies, results, disk }) - sizeOf(due)
+  const chosen: string[] = []
+  const idle = copies.filter(({ isTaken }) => !isTaken).sort((a, b) => a.usedUnixMs - b.usedUnixMs)
+  for (const { id, bytes } of idle) {
+    if (excess <= 0 && chosen.length >= copiesMin) break
+    chosen.push(id)
+    excess -= bytes
+  }
+  return { copies: chosen, results: due.map(({ id }) => id) }
+}
+
+/** What else may be kept: a part of the disk, and never the last of it. Copies that can be deleted count as free. */
+export function roomFor({ copies, results, disk }: Kept): number {
+  const taken = copies.filter(({ isTaken }) => isTaken)
+  const freeBytes = disk.freeBytes + sizeOf(copies) - sizeOf(taken)
+  return Math.max(0, -excessBytes({ copies: taken, results, disk: { ...disk, freeBytes } }))
+}
+
+/** What may be written to a disk of the user. It leaves a reserve, or half of the free space where that is less. */
+export function usableBytes({ totalBytes, freeBytes }: Disk): number {
+  const reserve = Math.min(totalBytes * LIMITS.keptFilesDiskReserve, LIMITS.downloadReserveBytesMax)
+  return Math.max(freeBytes - reserve, freeBytes / 2)
+}
+
+function excessBytes({ copies, results, disk }: Kept): number {
+  const { totalBytes, freeBytes } = disk
+  const aboveShare = sizeOf(copies) + sizeOf(results) - totalBytes * LIMITS.keptFilesDiskShare
+  const belowReserve = totalBytes * LIMITS.keptFilesDiskReserve - freeBytes
+  return Math.max(aboveShare, belowReserve)
+}
+
+const sizeOf = (kept: readonly { readonly bytes: number }[]): number =>
+  kept.reduce((sum, { bytes }) => sum + bytes, 0)

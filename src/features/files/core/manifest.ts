@@ -1,0 +1,156 @@
+/**
+ * A list of entries as bytes. Columns keep half a million entries small, and are read and written in a fraction of the time that a look at the disk
+ * takes. Equal lists have equal bytes, so one hash tells whether anything has changed.
+ */
+import { z } from 'zod'
+import { bytesSchema, CodedError, decode, encode, LIMITS } from '../../../base/index.ts'
+import { type Entry, linkStaysInside } from './entry.ts'
+
+const KINDS = ['folder', 'file', 'link'] as const
+const KIND = { folder: 0, file: 1, link: 2 } as const
+const KIND_BITS = 3
+const EXECUTABLE = 4
+const FRESH = 8
+/** Version 0.2 ignores these two. */
+const PRIVATE = 16
+const OPTIONAL = 32
+const NUMBERS = 4
+
+const columnsSchema = z.strictObject({
+  kinds: bytesSchema,
+  /** Each path and the target of each link, with a zero byte after it. */
+  texts: bytesSchema,
+  /** Size, modification time, change time and inode of each file, as 64-bit floats. */
+  numbers: bytesSchema,
+})
+
+export function encodeManifest(entries: readonly Entry[]): Uint8Array {
+  const kinds = new Uint8Array(entries.length)
+  const numbers = new Float64Array(entries.length * NUMBERS)
+  const texts: string[] = []
+  let at = 0
+  for (const [index, entry] of entries.entries()) {
+    texts.push(entry.path)
+    kinds[index] = flagsOf(entry)
+    if (entry.kind === 'link') texts.push(entry.target)
+    if (entry.kind !== 'file') continue
+    numbers[at++] = entry.size
+    numbers[at++] = entry.mtimeMs
+    numbers[at++] = entry.ctimeMs
+    numbers[at++] = entry.ino
+  }
+  texts.push('')
+  return encode({
+    kinds,
+    texts: new TextEncoder().encode(texts.join('\0')),
+    numbers: new Uint8Array(numbers.buffer, 0, at * Float64Array.BYTES_PER_ELEMENT),
+  })
+}
+
+function flagsOf(entry: Entry): number {
+  if (entry.kind === 'link') return KIND.link
+  const flags = KIND[entry.kind] | (entry.isPrivate ? PRIVATE : 0)
+  if (entry.kind === 'folder') return flags
+  return (
+    flags |
+    (entry.isExecutable ? EXECUTABLE : 0) |
+    (entry.isFresh ? FRESH : 0) |
+    (entry.isOptional ? OPTIONAL : 0)
+  )
+}
+
+/** The columns of a manifest. Its texts are those of all entries in a row, and so are its numbers. */
+interface ManifestColumns {
+  readonly kinds: readonly Entry['kind'][]
+  readonly flags: Uint8Array
+  readonly texts: readonly string[]
+  readonly numbers: Float64Array
+}
+
+/** Reads a manifest without a look at its paths. */
+export function readColumns(bytes: Uint8Array): ManifestColumns {
+  const { kinds, texts, numbers } = decode(columnsSchema, bytes, 'manifest')
+  if (kinds.length > LIMITS.folderEntriesMax) throw malformed(`${kinds.length} entries are too many`)
+  if (numbers.length % Float64Array.BYTES_PER_ELEMENT !== 0) throw malformed('half a number')
+  return {
+    kinds: Array.from(kinds, (code) => KINDS[code & KIND_BITS] ?? 'file'),
+    flags: kinds,
+    texts: textOf(texts).split('\0'),
+    numbers: new Float64Array(numbers.slice().buffer),
+  }
+}
+
+/**
+ * Reads a manifest that another machine has written.
+ * @throws CodedError `wire.malformed` when a path could lie outside of its tree, also through a link, or when the order is wrong.
+ */
+export function decodeManifest(bytes: Uint8Array): Entry[] {
+  const { kinds, flags, texts, numbers } = readColumns(bytes)
+  const order = new WalkOrder()
+  const entries: Entry[] = []
+  let [word, value] = [0, 0]
+  const text = (): string => texts[word++] ?? ''
+  const number = (): number => {
+    const next = numbers[value++]
+    if (next === undefined || !(next >= 0 && next <= Number.MAX_SAFE_INTEGER)) throw malformed('a bad number')
+    return next
+  }
+  for (const [index, kind] of kinds.entries()) {
+    const path = text()
+    const flag = flags[index] ?? 0
+    order.take(path, kind === 'folder')
+    const privacy = (flag & PRIVATE) === 0 ? undefined : ({ isPrivate: true } as const)
+    if (kind === 'folder') entries.push({ kind, path, ...privacy })
+    else if (kind === 'link') entries.push({ kind, path, target: safeTarget(path, text()) })
+    else
+      entries.push({
+        kind,
+        path,
+        isExecutable: (flag & EXECUTABLE) !== 0,
+        isFresh: (flag & FRESH) !== 0,
+        size: Math.trunc(number()),
+        mtimeMs: number(),
+        ctimeMs: number(),
+        ino: number(),
+        ...privacy,
+        ...((flag & OPTIONAL) !== 0 && { isOptional: true }),
+      })
+  }
+  if (word !== texts.length - 1 || value !== numbers.length)
+    throw malformed('its columns do not fit together')
+  return entries
+}
+
+function textOf(bytes: Uint8Array): string {
+  try {
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes)
+  } catch {
+    throw malformed('a path is no valid text')
+  }
+}
+
+/** Checks that entries have the order of a walk. So each has its folder before it, and no two have the same path. */
+class WalkOrder {
+  /** The open folders, from the root. `last` is the newest name in each. */
+  private readonly open: { readonly prefix: string; last: string }[] = [{ prefix: '', last: '' }]
+
+  take(path: string, isFolder: boolean): void {
+    const prefix = path.slice(0, path.lastIndexOf('/') + 1)
+    while (this.open.length > 1 && this.open.at(-1)?.prefix !== prefix) this.open.pop()
+    const folder = this.open.at(-1)
+    const name = path.slice(prefix.length)
+    if (folder === undefined || folder.prefix !== prefix) throw malformed(`${path} lies in no folder`)
+    if (name === '' || name === '.' || name === '..') throw malformed(`${path} is no path`)
+    if (name <= folder.last) throw malformed(`${path} is not in order`)
+    folder.last = name
+    if (isFolder) this.open.push({ prefix: `${path}/`, last: '' })
+  }
+}
+
+function safeTarget(path: string, target: string): string {
+  if (!linkStaysInside(path, target)) throw malformed(`the link ${path} leads out of the folder`)
+  return target
+}
+
+const malformed = (reason: string): CodedError =>
+  new CodedError('wire.malformed', { what: 'manifest', reason })

@@ -1,0 +1,127 @@
+/**
+ * `populi cp`. The node that gets the files does the work, and this one asks it how far it is, also when it is this one itself.
+ */
+
+import { randomBytes } from 'node:crypto'
+import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/index.ts'
+import type { CopyNotice, CopyRequestView } from '../spec.ts'
+import { WANTED_MS } from '../../../node/policy/access-rules.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import { isLostLink } from './file-links.ts'
+import { COPY, type CopyAnswer, END_COPY } from './messages.ts'
+import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
+import type { ServedPaths } from './served-paths.ts'
+import type { End } from './task-paths.ts'
+
+const ID_BYTES = 16
+const TIMEOUT_MS = 10_000
+const RETRY_MS = 1000
+
+interface CopiesInit extends OtherNodesInit {
+  readonly rpc: Rpc
+  readonly scheduler: Scheduler
+  readonly paths: Pick<ServedPaths, 'allow'>
+  /** @returns `undefined` when the name is no id of a task. @throws CodedError */
+  readonly inTask: (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined>
+}
+
+type Report = (notice: CopyNotice) => Promise<void>
+
+interface Copy {
+  readonly id: string
+  readonly source: PeerId
+  readonly target: PeerId
+  readonly path: string
+  readonly to: string
+}
+
+export class Copies {
+  private readonly init: CopiesInit
+  private readonly nodes: OtherNodes
+
+  constructor(init: CopiesInit) {
+    this.init = init
+    this.nodes = new OtherNodes(init)
+  }
+
+  /** Answers the control call `copy`. */
+  async run(request: CopyRequestView, report: Report, signal: AbortSignal): Promise<void> {
+    const { transport, paths, rpc } = this.init
+    const [from, to] = [
+      await this.resolved(request.from, 'source'),
+      await this.resolved(request.to, 'target'),
+    ]
+    const [source, target] = [this.nodes.at(from.node), this.nodes.at(to.node)]
+    const isOfTask = from !== request.from || to !== request.to
+    if (source === transport.self && target === transport.self && !isOfTask)
+      throw new CodedError('files.all_here')
+    for (const peer of [source, target]) this.nodes.require(peer)
+    const id = randomBytes(ID_BYTES).toString('hex')
+    const withdraw =
+      source === transport.self ? paths.allow(target, { copy: id, path: from.path }) : () => undefined
+    try {
+      const noted: Report = async (notice) => {
+        if (notice.type === 'copied' && target === transport.self) await from.onCopiedHere?.(notice.path)
+        return report(notice)
+      }
+      await this.follow({ id, source, target, path: from.path, to: to.path }, noted, signal)
+    } finally {
+      // A node that does not hear it ends the copy when it is not asked any more.
+      rpc.request(target, END_COPY, { id }, TIMEOUT_MS).catch(() => undefined)
+      withdraw()
+    }
+  }
+
+  /** The name of a machine comes before the id of a task. */
+  private async resolved(end: End, use: 'source' | 'target'): Promise<End> {
+    if (end.node === undefined || this.init.peerOf(end.node) !== undefined) return end
+    return (await this.init.inTask(end.node, end.path, use)) ?? end
+  }
+
+  /** Asks the target again and again. When it was restarted, that starts the copy anew, at the same place. */
+  private async follow(copy: Copy, report: Report, signal: AbortSignal): Promise<void> {
+    const { source, target } = copy
+    let place: string | undefined
+    let heardAt: number | undefined
+    let isWaiting = false
+    while (!signal.aborted) {
+      for (const peer of [source, target]) this.nodes.requireAllowed(peer, true)
+      const answer = await this.ask(copy, place, heardAt)
+      if (answer?.error !== undefined) throw CodedError.fromShape(answer.error)
+      place = answer?.place ?? place
+      if (answer?.copied !== undefined) {
+        const [from, to] = [this.nodes.nameOf(source), this.nodes.nameOf(target)]
+        const { unchanged, skipped } = answer
+        const rest = { ...(unchanged && { unchanged }), ...(skipped && { skipped }) }
+        return report({ type: 'copied', ...answer.copied, ...rest, from, to, path: place ?? '' })
+      }
+      const missing = answer === undefined ? target : answer.isWaiting ? source : undefined
+      if (missing !== undefined && !isWaiting)
+        await report({ type: 'waiting', node: this.nodes.nameOf(missing) })
+      isWaiting = missing !== undefined
+      if (answer !== undefined) heardAt = this.init.scheduler.now()
+      if (answer?.progress !== undefined && !isWaiting) await report({ type: 'progress', ...answer.progress })
+    }
+  }
+
+  /** @returns `undefined` when the target cannot be reached, and may be back soon. @param heardAt its last answer. */
+  private async ask(
+    { id, source, target, path, to }: Copy,
+    place: string | undefined,
+    heardAt: number | undefined,
+  ): Promise<CopyAnswer | undefined> {
+    const { rpc, scheduler, transport } = this.init
+    if (target !== transport.self) transport.want(target, WANTED_MS)
+    const request = { id, from: source, path, to, ...(place === undefined ? {} : { place }) }
+    try {
+      return await rpc.request(target, COPY, request, TIMEOUT_MS)
+    } catch (thrown) {
+      const error = toCodedError(thrown)
+      const isOver = heardAt === undefined || scheduler.now() - heardAt > LIMITS.copySilenceMsMax
+      if (isOver || !isLostLink(error)) throw error
+    }
+    await new Promise<void>((resolve) => void scheduler.after(RETRY_MS, resolve))
+    return undefined
+  }
+}

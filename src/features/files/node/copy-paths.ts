@@ -1,0 +1,81 @@
+/** Paths of `populi cp` on the machine that has them. */
+import { realpath, stat } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { basename, dirname, join, posix, resolve } from 'node:path'
+import { CodedError, fileTrouble } from '../../../base/index.ts'
+
+/** Relative paths begin in the home folder, as with `scp`. */
+function pathHere(typed: string): string {
+  const below = typed === '~' || typed.startsWith('~/') ? `.${typed.slice(1)}` : typed
+  return resolve(homedir(), below)
+}
+
+interface Found {
+  /** Without symbolic links. */
+  readonly path: string
+  readonly name: string
+  readonly isFolder: boolean
+}
+
+/** @throws CodedError `files.absent`, `files.unreadable` */
+async function findSource(typed: string, node: string): Promise<Found> {
+  const path = pathHere(typed)
+  try {
+    const real = await realpath(path)
+    return { path: real, name: basename(path) || 'root', isFolder: (await stat(real)).isDirectory() }
+  } catch (cause) {
+    if (isAbsent(cause)) throw new CodedError('files.absent', { node, path }, { cause })
+    throw new CodedError('files.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+  }
+}
+
+/**
+ * Where a copy lies. As with `cp -r`, a folder that exists gets the copy into it. A folder with the same name as the source is an
+ * earlier copy and is renewed, so that a command can be repeated.
+ * @throws CodedError `files.no_target`
+ */
+async function placeOfCopy(
+  typed: string,
+  { name, isFolder }: Omit<Found, 'path'>,
+  node: string,
+): Promise<string> {
+  const path = pathHere(typed)
+  const isContainer = typed === '~' || /(^|\/)\.{0,2}$/.test(typed)
+  const isThere = await isDirectory(path)
+  const isCopy = !isContainer && (!isThere || (isFolder && basename(path) === name))
+  const place = isCopy ? path : join(path, name)
+  if (await isDirectory(dirname(place))) return place
+  throw new CodedError('files.no_target', { node, path: dirname(place) })
+}
+
+/** Whether `placeOfCopy` has taken the target itself for the copy, where `scp -r` would copy into it. */
+export const isRenewal = (typed: string, place: string, name: string): boolean =>
+  pathHere(typed) === place && basename(place) === name
+
+/**
+ * The source says what the copy is called, and could so choose where it lands. Only `~`, `.` and `..` have a name that this machine cannot know.
+ * @throws CodedError `wire.malformed`
+ */
+export function requireNameOf(typed: string, name: string): void {
+  const known = posix.basename(
+    posix.normalize(`/${typed === '~' || typed.startsWith('~/') ? typed.slice(1) : typed}`),
+  )
+  if (known === '' ? name.startsWith('.') : name !== known)
+    throw new CodedError('wire.malformed', {
+      what: 'name of a copy',
+      reason: `${name} is not the name of ${typed}`,
+    })
+}
+
+const isDirectory = (path: string): Promise<boolean> =>
+  stat(path).then(
+    (found) => found.isDirectory(),
+    () => false,
+  )
+
+const isAbsent = (cause: unknown): boolean =>
+  cause instanceof Error && 'code' in cause && (cause.code === 'ENOENT' || cause.code === 'ENOTDIR')
+
+/** Looks at the disk, which may be slow or on another machine. */
+export const COPY_PATHS = { findSource, placeOfCopy }
+export type CopyPaths = typeof COPY_PATHS

@@ -1,0 +1,57 @@
+/** Where the files process of another node can be reached. */
+
+import { CodedError, type PeerId } from '../../../base/index.ts'
+import type { Source } from '../process/index.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import type { Transport } from '../../../node/transport/ports.ts'
+import type { FileTunnels } from './file-tunnels.ts'
+import { RELEASE, SERVE, type TreeRequest } from './messages.ts'
+
+const LOOPBACK = '127.0.0.1'
+/** The other node may have to start its files process, and to read a large folder. */
+const SERVE_TIMEOUT_MS = 60_000
+const RELEASE_TIMEOUT_MS = 5000
+
+export interface FileLinks {
+  readonly rpc: Rpc
+  readonly transport: Transport
+  readonly tunnels?: Pick<FileTunnels, 'portTo'> | undefined
+}
+
+/** Asks a node for a tree of files. @throws CodedError of that node, `net.peer_unreachable`, … */
+export async function askForFiles(links: FileLinks, peer: PeerId, tree: TreeRequest): Promise<Source> {
+  return (await askForPath(links, peer, tree)).from
+}
+
+/** The same with what the node says of a path. */
+export async function askForPath(
+  { rpc, transport, tunnels }: FileLinks,
+  peer: PeerId,
+  tree: TreeRequest,
+): Promise<{ from: Source; name: string | undefined; isFolder: boolean | undefined }> {
+  const { name, isFolder, ...served } = await rpc.request(peer, SERVE, tree, SERVE_TIMEOUT_MS)
+  const host = peer === transport.self ? LOOPBACK : transport.linkOf(peer)?.remoteAddress
+  if (host === undefined) throw new CodedError('net.peer_unreachable', { peer: rpc.nameOf(peer) })
+  const tunnelPort = peer === transport.self ? undefined : await tunnels?.portTo(peer)
+  return { from: { ...served, hosts: [host], tunnelPort }, name, isFolder }
+}
+
+/** Says that the tree has arrived, and is needed no more. Without this message, it is deleted later. */
+export function releaseFiles(links: FileLinks, peer: PeerId, tree: TreeRequest): void {
+  dropFiles(links, peer, tree).catch(() => undefined)
+}
+
+/** The same when the answer counts. @throws CodedError of that node, `net.*` */
+export async function dropFiles({ rpc }: FileLinks, peer: PeerId, tree: TreeRequest): Promise<void> {
+  await rpc.request(peer, RELEASE, tree, RELEASE_TIMEOUT_MS)
+}
+
+/** Whether another try can succeed without anybody's help. */
+export function isLostLink({ code }: CodedError): boolean {
+  return (
+    code.startsWith('net.') ||
+    code === 'operation.timeout' ||
+    code === 'files.process_lost' ||
+    code === 'node.stopping'
+  )
+}

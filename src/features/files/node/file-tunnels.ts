@@ -1,0 +1,59 @@
+/**
+ * The way for files where a firewall lets only the nodes connect: a port on this machine's loopback that leads over the connection of the nodes to the
+ * files process of the other one. It is slower, because it passes both nodes, and so it is tried after the direct way.
+ */
+
+import { once } from 'node:events'
+import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
+import { LIMITS, type PeerId } from '../../../base/index.ts'
+import { firstBytes, ignoreFailures, join, reset } from '../../../node/peers/connect-ends.ts'
+import { ANSWERS, type StreamRouter } from '../../../node/peers/stream-router.ts'
+import { FILES_STREAM } from './messages.ts'
+
+export class FileTunnels {
+  private readonly streams: StreamRouter
+  private readonly servers = new Map<PeerId, Promise<Server>>()
+
+  constructor(streams: StreamRouter) {
+    this.streams = streams
+  }
+
+  /** The port stays open, because the next transfer needs it again. */
+  async portTo(peer: PeerId): Promise<number> {
+    const listening = this.servers.get(peer) ?? this.listen(peer)
+    this.servers.set(peer, listening)
+    return ((await listening).address() as AddressInfo).port
+  }
+
+  stop(): void {
+    for (const listening of this.servers.values()) void listening.then((server) => server.close())
+    this.servers.clear()
+  }
+
+  private async listen(peer: PeerId): Promise<Server> {
+    const server = createServer(
+      { allowHalfOpen: true, noDelay: true },
+      (socket) => void this.pass(peer, socket),
+    )
+    server.listen(0, '127.0.0.1').unref()
+    await once(server, 'listening')
+    return server
+  }
+
+  private async pass(peer: PeerId, socket: Socket): Promise<void> {
+    ignoreFailures(socket)
+    try {
+      const stream = await this.streams.open(peer, AbortSignal.timeout(LIMITS.filesSilentMsMax))
+      stream.write(FILES_STREAM.header)
+      const answer = await firstBytes(stream, 1)
+      if (answer?.[0] === ANSWERS.connected) join(socket, stream)
+      else {
+        stream.destroy()
+        reset(socket)
+      }
+    } catch {
+      // The files process reports that no way has worked.
+      reset(socket)
+    }
+  }
+}

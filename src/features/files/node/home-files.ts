@@ -1,0 +1,269 @@
+/** The folders of this node's tasks: what goes along with them, and what comes home after their end. */
+import { isAbsolute, join, relative } from 'node:path'
+import {
+  CodedError,
+  commandLine,
+  LIMITS,
+  type Logger,
+  type PeerId,
+  present,
+  sizeText,
+  type TaskId,
+  toCodedError,
+} from '../../../base/index.ts'
+import { sizeOfRanges } from '../../../base/values/index.ts'
+import type { FilesClient, GitState, LookSummary, Source } from '../process/index.ts'
+import {
+  attemptLabel,
+  type ComeHome,
+  type EarlierAttempt,
+  type FilesProgress,
+  filesOf,
+  type TaskRecord,
+} from '../../../task/index.ts'
+import type { RunRequest } from '../../../node/control/views/task-view.ts'
+import type { Homecomings } from '../../../node/submitter/submitter-context.ts'
+import type { TaskIds } from '../../../node/submitter/task-ids.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import { askForFiles, dropFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
+import { resultsIdOf } from './results-id.ts'
+
+/** Ten minutes. */
+const RELEASE_TRIES_MAX = 60
+const HOME_AGAIN_MS = 30_000
+const RELEASE_AGAIN_MS = 10_000
+
+interface HomeFilesInit extends FileLinks {
+  readonly client: FilesClient
+  readonly logger: Logger
+  readonly taskIds: TaskIds
+  readonly scheduler: Pick<Scheduler, 'after'>
+  readonly rooms: Rooms
+  readonly lacksLiveResults: (peer: PeerId) => boolean
+  /** @throws CodedError `task.unknown` */
+  readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
+  /** See `CheckpointKeeper`. */
+  readonly catchUp: (record: TaskRecord) => Promise<void>
+}
+
+/** The room for files at other nodes. */
+export interface Rooms {
+  /** According to the record of the node. */
+  told(node: string): number | undefined
+  /** The node measures it. */
+  ask(node: string): Promise<number>
+}
+
+export class HomeFiles implements Homecomings {
+  private readonly init: HomeFilesInit
+
+  constructor(init: HomeFilesInit) {
+    this.init = init
+  }
+
+  /**
+   * Looks at the folder that goes along with a new task, and remembers how it is now.
+   * @returns the request with the names of the task. `sent` is missing without a folder.
+   * @throws CodedError `files.stays_here`, `files.no_room_there`, …
+   */
+  async look(
+    request: RunRequest,
+    isDryRun = false,
+  ): Promise<{ request: RunRequest; sent: LookSummary | undefined }> {
+    const { folder, argv, on } = request
+    if (folder === undefined) return { request, sent: undefined }
+    const { client, taskIds } = this.init
+    const names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() }
+    const { path, also, alsoIfThere = [], keep, checkpoint } = folder
+    const after = request.folderSeen?.after ?? this.tasksBefore(request)
+    // An earlier task may make what `--with` names.
+    const isLater = request.after !== undefined
+    const start = startOf(argv, folder)
+    const seen = await client.look({
+      ...{ task: names.taskId, folder: path, also: isLater ? [] : also, keep, after, start, isDryRun },
+      alsoIfThere: [
+        ...alsoIfThere,
+        ...(isLater ? also : []),
+        ...(checkpoint === undefined ? [] : [checkpoint]),
+      ],
+    })
+    try {
+      if (seen.hasStart !== true && !isLater) requireStart(start, folder, seen)
+      const folderBytes = await this.sizeFor(on, seen.bytes)
+      // The machine that has made them has them.
+      const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
+      const sent = {
+        files: seen.files,
+        bytes: seen.bytes,
+        leftOut,
+        ...(seen.unsaved && { unsaved: seen.unsaved }),
+      }
+      return { request: { ...request, names, folderBytes, folderSeen: { git: seen.git, after } }, sent }
+    } catch (thrown) {
+      await client.forget({ task: names.taskId })
+      throw thrown
+    }
+  }
+
+  private tasksBefore({ after }: RunRequest): readonly (readonly [number, number])[] | undefined {
+    const ranges = after?.flatMap(({ taskId }) => {
+      const { folder, array, group } = this.init.findTask(taskId).task.record
+      const last = Number(taskId) + (array === undefined ? 0 : sizeOfRanges(array.indices))
+      const members = group?.members.map((one) => [Number(one.taskId), Number(one.taskId)] as const) ?? []
+      return [...(folder?.after ?? []), [Number(taskId), last] as const, ...members]
+    })
+    return ranges && [...new Map(ranges)].slice(-LIMITS.resultsNeededTasksMax)
+  }
+
+  /** The same for a command that is not run. Nothing is remembered. @throws as `look`. */
+  async measure(asked: RunRequest): Promise<RunRequest> {
+    const { request } = await this.look(asked, true)
+    if (request.names !== undefined) await this.init.client.forget({ task: request.names.taskId })
+    return request
+  }
+
+  /**
+   * @returns the size by which placement judges the room of nodes. It is missing when the requested node was asked for its room, because its record may
+   * still tell an older value.
+   */
+  private async sizeFor(node: string | undefined, bytes: number): Promise<number | undefined> {
+    const { rooms } = this.init
+    if (node === undefined || bytes <= (rooms.told(node) ?? bytes)) return bytes
+    // A node that does not answer has other reasons against it, and they may pass.
+    const room = await rooms.ask(node).catch(() => bytes)
+    if (bytes <= room) return undefined
+    throw new CodedError('files.no_room_there', { node, room: sizeText(room), needed: sizeText(bytes) })
+  }
+
+  async lookAgain({ taskId: task, folder, work }: TaskRecord): Promise<GitState | undefined> {
+    if (folder === undefined) return undefined
+    const { path, also = [], keep, after } = folder
+    const checkpoint = filesOf(work)?.checkpoint
+    const alsoIfThere = checkpoint === undefined ? also : [...also, checkpoint]
+    return (await this.init.client.look({ task, folder: path, also: [], alsoIfThere, keep, after })).git
+  }
+
+  async share({ taskId: like, folder }: TaskRecord, task: TaskId): Promise<void> {
+    if (folder !== undefined) await this.init.client.share({ task, like })
+  }
+
+  ended({ taskId: task }: TaskRecord): void {
+    this.init.client.forget({ task, only: 'snapshot' }).catch(this.notDeleted)
+  }
+
+  later(callback: () => void): void {
+    this.init.scheduler.after(HOME_AGAIN_MS, callback)
+  }
+
+  async bringHome(
+    record: TaskRecord,
+    report: (progress: FilesProgress) => void,
+    of?: EarlierAttempt,
+  ): Promise<ComeHome> {
+    const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
+    const execution = resultsIdOf(record, attempt)
+    const from = await askForFiles(this.init, attempt.peer, { kind: 'held', execution })
+    const deletes = record.folder?.deletes === true && of === undefined
+    const request = { ...originOf(record, attempt), execution, from, deletes, earlierAttempt: of?.number }
+    return { ...(await this.init.client.bringHome(request, report)), state: 'home' }
+  }
+
+  async bringSoFar(
+    record: TaskRecord,
+    report: (progress: FilesProgress) => void,
+  ): Promise<ComeHome | undefined> {
+    const attempt = present(record.attempt, 'the attempt of a task that has started')
+    const { peer, nodeId: node } = attempt
+    if (this.init.lacksLiveResults(peer)) {
+      if (record.state === 'running') throw new CodedError('files.needs_update', { node })
+      return undefined
+    }
+    const execution = resultsIdOf(record, attempt)
+    const ask = (kind: 'made' | 'held'): Promise<Source | undefined> =>
+      askForFiles(this.init, peer, { kind, execution }).catch(unlessForgotten)
+    const from = (await ask('made')) ?? (await ask('held'))
+    if (from === undefined) return undefined
+    const request = { ...originOf(record, attempt), execution, from, deletes: false, isInterim: true }
+    try {
+      return { ...(await this.init.client.bringHome(request, report)), state: 'home' }
+    } finally {
+      releaseFiles(this.init, peer, { kind: 'made', execution })
+    }
+  }
+
+  async bringCheckpoints(record: TaskRecord): Promise<ComeHome | undefined> {
+    const { client, catchUp } = this.init
+    const below = filesOf(record.work)?.checkpoint
+    const attempt = record.attempt?.started ? record.attempt : (record.earlier?.at(-1) ?? record.attempt)
+    if (below === undefined || attempt === undefined) return undefined
+    await catchUp(record)
+    const home = await client.placeCheckpoints({ ...originOf(record, attempt), below }).catch(unlessForgotten)
+    if (home !== undefined) client.forget({ task: record.taskId, only: 'checkpoints' }).catch(this.notDeleted)
+    return home && { ...home, state: 'home' }
+  }
+
+  async drop(record: TaskRecord, of?: EarlierAttempt): Promise<void> {
+    const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
+    await dropFiles(this.init, attempt.peer, { kind: 'held', execution: resultsIdOf(record, attempt) })
+  }
+
+  release(record: TaskRecord, of: EarlierAttempt): void {
+    this.releaseAt(of.peer, resultsIdOf(record, of))
+  }
+
+  forget(record: TaskRecord): void {
+    const { attempt, taskId } = record
+    if (attempt !== undefined) this.releaseAt(attempt.peer, resultsIdOf(record, attempt))
+    this.init.client.forget({ task: taskId }).catch(this.notDeleted)
+  }
+
+  private readonly notDeleted = (thrown: unknown): void =>
+    this.init.logger.warn({ err: toCodedError(thrown) }, 'files of an ended task were not deleted')
+
+  /** A worker that does not hear this keeps the results for a month. */
+  private releaseAt(peer: PeerId, execution: string, triesLeft = RELEASE_TRIES_MAX): void {
+    const { logger, scheduler } = this.init
+    dropFiles(this.init, peer, { kind: 'held', execution, isHome: true }).catch((thrown: unknown) => {
+      const error = toCodedError(thrown)
+      if (triesLeft > 1 && isLostLink(error))
+        scheduler.after(RELEASE_AGAIN_MS, () => this.releaseAt(peer, execution, triesLeft - 1))
+      else logger.info({ err: error, peer }, 'results that are home stay at their worker for a while')
+    })
+  }
+}
+
+function originOf(
+  { taskId: task, folder }: TaskRecord,
+  attempt: Pick<EarlierAttempt, 'nodeId' | 'leaseId' | 'serial'>,
+): { task: string; folder: string; node: string; label: string } {
+  const { nodeId: node } = attempt
+  return {
+    task,
+    folder: present(folder, 'the folder of the task').path,
+    node,
+    label: `${node}-${attemptLabel(attempt)}`,
+  }
+}
+
+function unlessForgotten(thrown: unknown): undefined {
+  if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
+  return undefined
+}
+
+type Folder = NonNullable<RunRequest['folder']>
+
+/** Other programs are found in `PATH` of the worker. The folder in which the command starts must be there in any case. */
+function startOf([program = '']: readonly string[], { inside = '' }: Folder): string {
+  return join(inside, program.includes('/') && !isAbsolute(program) ? program : '')
+}
+
+/** @throws CodedError `files.of_this_machine`, `files.stays_here` when the command needs something that does not go along. */
+function requireStart(needed: string, { inside: start = '', setup }: Folder, { leftOut }: LookSummary): void {
+  const stays = leftOut.find(({ path }) => needed === path || needed.startsWith(`${path}/`))
+  // A setup can make a virtual environment there, and an earlier command may have filled a cache or a kept path.
+  const isMade = stays?.because === 'machine' && (setup !== undefined || stays.by !== undefined)
+  if (stays === undefined || isMade) return
+  const path = relative(`/${start}`, `/${stays.path}`) || '.'
+  if (stays.because === 'machine') throw new CodedError('files.of_this_machine', { path })
+  throw new CodedError('files.stays_here', { path, quoted: commandLine([path]) })
+}

@@ -1,0 +1,146 @@
+/**
+ * What nodes keep of the folders and results of tasks: `populi files` shows it, here and at other nodes, and each node deletes its own now and then when
+ * it is due.
+ */
+
+import { type Logger, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
+import type { KeptRequest, KeptView } from '../spec.ts'
+import type { FilesClient, KeptList } from '../process/index.ts'
+import type { EventSink } from '../../../node/events/node-events.ts'
+import { refusalToServe } from '../../../node/policy/access-rules.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import { KEPT } from './messages.ts'
+import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
+import { taskOfResults } from './results-id.ts'
+import { toldRoom } from './told-room.ts'
+import { ownerOf, type WorkerFiles } from './worker-files.ts'
+
+/** When the node has settled. */
+const FIRST_LOOK_MS = 60_000
+const LOOK_EVERY_MS = 3_600_000
+/** A large folder takes a while to be measured. */
+const TIMEOUT_MS = 60_000
+const ALL_COPIES = Number.MAX_SAFE_INTEGER
+/** After the end of a task, when its results are usually home. */
+const MEASURE_AGAIN_MS = 30_000
+
+interface KeptByNodesInit extends OtherNodesInit {
+  readonly client: Pick<FilesClient, 'kept' | 'cleanUp' | 'roomWhenEmpty'>
+  readonly rpc: Rpc
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  readonly events: EventSink
+  readonly peers: () => readonly PeerId[]
+  readonly needs: () => ReturnType<WorkerFiles['needs']>
+  /** Tasks of this node whose files are not home yet. */
+  readonly openTasks: () => readonly TaskId[]
+  readonly unfinishedTasks: () => readonly TaskId[]
+}
+
+export class KeptByNodes {
+  private readonly init: KeptByNodesInit
+  private readonly nodes: OtherNodes
+  /** The room of this node for its record; `undefined` until it was measured. */
+  roomBytes: number | undefined
+  /** Running tasks and waiting results took room when it was measured. */
+  private mayGrow = false
+  private isMeasuringSoon = false
+
+  constructor(init: KeptByNodesInit) {
+    this.init = init
+    this.nodes = new OtherNodes(init)
+    const { rpc, scheduler, transport } = init
+    this.tellRoom(init.client.roomWhenEmpty())
+    rpc.handle(KEPT, (question, from) => {
+      const refusal = from === transport.self ? undefined : refusalToServe(init, 'files', from, false)
+      if (refusal !== undefined) throw refusal
+      return this.here(question)
+    })
+    scheduler.after(FIRST_LOOK_MS, () => void this.look())
+    scheduler.every(LOOK_EVERY_MS, () => void this.look())
+  }
+
+  /** Answers the control call `kept`. */
+  async ask({ on, deletes }: KeptRequest): Promise<KeptView> {
+    const peer = this.nodes.at(on)
+    this.nodes.require(peer)
+    return this.init.rpc.request(peer, KEPT, { deletes }, TIMEOUT_MS)
+  }
+
+  /** Deletes what is due, and at least so many copies that no command needs. @returns how many that were, and their size. */
+  async cleanUp(copiesMin: number): Promise<{ copies: number; bytes: number }> {
+    const { client, events, needs, openTasks, unfinishedTasks } = this.init
+    const done = await client.cleanUp({
+      ...needs(),
+      tasks: openTasks(),
+      unfinished: unfinishedTasks(),
+      copiesMin,
+    })
+    for (const execution of done?.results ?? [])
+      events.record({
+        ...{ kind: 'task', type: 'task:files_deleted' },
+        detail: { taskId: taskOfResults(execution), at: 'worker' },
+      })
+    return { copies: done?.copies ?? 0, bytes: done?.bytes ?? 0 }
+  }
+
+  /** A task with files has ended here. */
+  taskEnded(): void {
+    if (!this.mayGrow || this.isMeasuringSoon) return
+    this.isMeasuringSoon = true
+    this.init.scheduler.after(MEASURE_AGAIN_MS, () => {
+      this.isMeasuringSoon = false
+      this.measure().catch(this.failed)
+    })
+  }
+
+  private tellRoom(bytes: number | undefined): void {
+    if (bytes !== undefined) this.roomBytes = toldRoom(bytes, this.roomBytes)
+  }
+
+  private async measure(): Promise<KeptList> {
+    const kept = await this.init.client.kept()
+    this.mayGrow = kept.results.length > 0 || kept.copies.some(({ isTaken }) => isTaken)
+    this.tellRoom(kept.roomBytes)
+    return kept
+  }
+
+  private async look(): Promise<void> {
+    try {
+      await this.cleanUp(0)
+      const room = this.init.client.roomWhenEmpty()
+      if (room === undefined) await this.measure()
+      else this.tellRoom(room)
+    } catch (thrown) {
+      this.failed(thrown)
+    }
+  }
+
+  private readonly failed = (thrown: unknown): void =>
+    this.init.logger.warn({ err: toCodedError(thrown) }, 'the kept files of tasks could not be looked at')
+
+  private async here({ deletes }: { readonly deletes: boolean }): Promise<KeptView> {
+    const deleted = deletes ? await this.cleanUp(ALL_COPIES) : undefined
+    const view = this.viewOf(await this.measure())
+    return deleted === undefined ? view : { ...view, deleted }
+  }
+
+  private viewOf({ copies, results, roomBytes }: KeptList): KeptView {
+    const { clock, transport, peers } = this.init
+    const since = (unixMs: number): number => Math.max(0, clock.wall() - unixMs)
+    return {
+      node: this.nodes.nameOf(transport.self),
+      copies: copies.map(({ id, name, files, bytes, usedUnixMs, isTaken }) => {
+        const owner = ownerOf(id, peers())
+        const of = owner && this.nodes.nameOf(owner)
+        return { name, of, files, bytes, unusedMs: since(usedUnixMs), isTaken }
+      }),
+      results: results.map(({ execution, files, bytes, sinceUnixMs, untilUnixMs }) => ({
+        ...{ taskId: taskOfResults(execution), files, bytes, ageMs: since(sinceUnixMs) },
+        leftMs: Math.max(0, untilUnixMs - clock.wall()),
+      })),
+      roomBytes,
+    }
+  }
+}

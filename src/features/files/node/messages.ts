@@ -1,0 +1,136 @@
+/** What two nodes say to each other about files. The files themselves travel between the files processes. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+import { keptSchema } from '../spec.ts'
+import { progressSchema, servedSchema } from '../process/index.ts'
+import { NO_FIELDS, peerErrorSchema, peerRequest } from '../../../node/peers/request.ts'
+import type { StreamKind } from '../../../node/peers/stream-router.ts'
+import { ADMIN, ALL, GIVES, type Roles, RUNS } from '../../../node/roles/role-table.ts'
+
+const id = z.string().min(1).max(LIMITS.idBytesMax)
+/** As a person has typed it. */
+const path = z.string().max(LIMITS.copyPathCharsMax)
+
+/** One name and no path, because it becomes a part of one. */
+const name = z
+  .string()
+  .max(LIMITS.fileNameBytesMax)
+  .regex(/^(?!\.{0,2}$)[^/\0]+$/)
+
+/** A path within a folder. */
+const inside = path.refine((text) => !text.split('/').includes('..'), 'must not lead out of the folder')
+
+/** A path may begin with `../`, because commands write beside their folder too. */
+const locateRequest = z.object({
+  ...{ workspace: id, execution: id },
+  path: path.refine(
+    (text) => inside.safeParse(text.replace(/^\.\.\//, '')).success,
+    'must not lead out of the copy',
+  ),
+})
+
+const checkpointsAnswer = z.object({
+  settled: z.array(z.object({ name, stamp: z.string().max(LIMITS.idBytesMax) })).max(LIMITS.checkpointsMax),
+})
+
+const treeRequest = z.discriminatedUnion('kind', [
+  /** The folder that goes along with a task of the asked node. */
+  z.object({ kind: z.literal('sent'), task: id }),
+  /** What an execution at the asked node has made. */
+  z.object({ kind: z.literal('held'), execution: id, isHome: z.boolean().optional() }),
+  /** The same while it runs. */
+  z.object({ kind: z.literal('made'), execution: id }),
+  /** Its complete checkpoints. */
+  z.object({ kind: z.literal('complete'), execution: id, below: inside }),
+  /** Version 0.2: one checkpoint of a running execution at the asked node. */
+  z.object({ kind: z.literal('checkpoint'), execution: id, name }),
+  /** The checkpoints that the asked node has kept for a task of its own. */
+  z.object({ kind: z.literal('checkpoints'), task: id }),
+  /** A file or folder of the asked node. `copy` names the copy for which it is needed. */
+  z.object({ kind: z.literal('path'), path, copy: id }),
+])
+export type TreeRequest = z.output<typeof treeRequest>
+export type PathRequest = Extract<TreeRequest, { kind: 'path' }>
+
+const serveAnswer = z.object({
+  ...servedSchema.shape,
+  /** The last name of a path, and whether it is a folder. */
+  name: name.optional(),
+  isFolder: z.boolean().optional(),
+})
+export type ServeAnswer = z.output<typeof serveAnswer>
+
+const copyRequest = z.object({
+  id,
+  /** The node that has the files. */
+  from: id,
+  path,
+  to: path,
+  /** Where the copy lies, as an earlier answer has said. */
+  place: path.optional(),
+})
+export type CopyJob = z.output<typeof copyRequest>
+
+const copyAnswer = z.object({
+  place: path.optional(),
+  progress: progressSchema.optional(),
+  /** The node that has the files cannot be reached now. */
+  isWaiting: z.boolean(),
+  /** What has travelled, or why the copy has failed. Absent while it goes on. */
+  copied: progressSchema.pick({ files: true, bytes: true }).optional(),
+  /** With `copied`: how many files were up to date, and what cannot be copied. */
+  unchanged: z.int().min(0).optional(),
+  skipped: z.array(path).max(LIMITS.namedPathsMax).optional(),
+  error: peerErrorSchema.optional(),
+})
+export type CopyAnswer = z.output<typeof copyAnswer>
+
+/** The roles that may ask for each kind of tree. */
+export const TREE_ROLES = {
+  /** The folder and the checkpoints that the worker of a task needs. */
+  sent: RUNS,
+  checkpoints: RUNS,
+  /** The results and checkpoints of a task, for its submitter. */
+  held: GIVES,
+  checkpoint: GIVES,
+  made: GIVES,
+  complete: GIVES,
+  /** Any file, for `populi cp`. */
+  path: ADMIN,
+  /** A file that the user of the asked machine is copying to the asking one. */
+  'given path': ALL,
+} as const satisfies Record<string, Roles>
+
+/** Goes to the node that has the files. */
+export const SERVE = peerRequest('files.serve', { roles: ALL, input: treeRequest, output: serveAnswer })
+/** Says that the asking node has the files now. */
+export const RELEASE = peerRequest('files.release', { roles: ALL, input: treeRequest, output: NO_FIELDS })
+/** Asks a worker where a path of an execution lies. */
+export const LOCATE = peerRequest('files.locate', {
+  roles: ADMIN,
+  input: locateRequest,
+  output: z.object({ path }),
+})
+/** Goes to a worker of version 0.2, or comes from such a submitter. */
+export const CHECKPOINTS = peerRequest('files.checkpoints', {
+  roles: GIVES,
+  input: z.object({ execution: id }),
+  output: checkpointsAnswer,
+})
+/** Goes to the node that receives files by `populi cp`. A repeated request asks for the progress. */
+export const COPY = peerRequest('files.copy', { roles: ADMIN, input: copyRequest, output: copyAnswer })
+export const END_COPY = peerRequest('files.end_copy', {
+  roles: ADMIN,
+  input: z.object({ id }),
+  output: NO_FIELDS,
+})
+/** Asks which folders and results a node keeps. */
+export const KEPT = peerRequest('files.kept', {
+  roles: ADMIN,
+  input: z.object({ deletes: z.boolean() }),
+  output: keptSchema,
+})
+
+/** Leads to the files process, which authenticates its clients itself. */
+export const FILES_STREAM: StreamKind = { name: 'files', roles: ALL, header: 'populi-files-tls' }

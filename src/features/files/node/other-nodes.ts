@@ -1,0 +1,48 @@
+/** The nodes whose files this one uses. */
+import { CodedError, type NodeId, type PeerId } from '../../../base/index.ts'
+import { type RuleContext, refusalToUse } from '../../../node/policy/access-rules.ts'
+import type { Transport } from '../../../node/transport/ports.ts'
+
+export interface OtherNodesInit extends RuleContext {
+  readonly transport: Transport
+  readonly peerOf: (node: string) => PeerId | undefined
+  readonly noSuchNode: (node: string) => CodedError
+  /** Whether the node is known to run a version that gives and takes no files. */
+  readonly isTooOld: (peer: PeerId) => boolean
+}
+
+export class OtherNodes {
+  private readonly init: OtherNodesInit
+
+  constructor(init: OtherNodesInit) {
+    this.init = init
+  }
+
+  /** @param node absent for this one. @throws CodedError `task.no_such_node` */
+  at(node: string | undefined): PeerId {
+    if (node === undefined) return this.init.transport.self
+    const peer = this.init.peerOf(node)
+    if (peer === undefined) throw this.init.noSuchNode(node)
+    return peer
+  }
+
+  /** @throws CodedError `files.off_here`, `files.barred`, `files.too_old`, `net.peer_unreachable` */
+  require(peer: PeerId): void {
+    const { transport, isTooOld } = this.init
+    this.requireAllowed(peer, false)
+    if (peer === transport.self) return
+    if (!transport.canReach(peer)) throw new CodedError('net.peer_unreachable', { peer: this.nameOf(peer) })
+    if (isTooOld(peer)) throw new CodedError('files.too_old', { node: this.nameOf(peer) })
+  }
+
+  /** @param isOpen whether the use has begun. @throws CodedError `files.off_here`, `files.barred` */
+  requireAllowed(peer: PeerId, isOpen: boolean): void {
+    const isHere = peer === this.init.transport.self
+    const refusal = isHere ? undefined : refusalToUse(this.init, 'files', peer, isOpen)
+    if (refusal !== undefined) throw refusal
+  }
+
+  nameOf(peer: PeerId): NodeId {
+    return this.init.nameOf(peer) as NodeId
+  }
+}

@@ -1,0 +1,18 @@
+import { createHash } from 'node:crypto'
+import type { TaskId } from '../../../base/index.ts'
+import { type AttemptName, attemptLabel } from '../../../task/index.ts'
+
+/**
+ * Names the results of an execution at its worker. The idempotency key is random, and only the submitter and the worker of a task know
+ * it. So whoever can name the results may have them, and the worker needs no list of owners.
+ */
+export function resultsIdOf(
+  { taskId, idempotencyKey }: { readonly taskId: number | string; readonly idempotencyKey: string },
+  attempt: AttemptName,
+): string {
+  const proof = createHash('sha256').update(idempotencyKey).digest('base64url').slice(0, 22)
+  return `${taskId}-${attemptLabel(attempt)}-${proof}`
+}
+
+/** The task whose results have this name. The rest of the name is a secret. */
+export const taskOfResults = (id: string): TaskId => (id.split('-', 1)[0] ?? '') as TaskId

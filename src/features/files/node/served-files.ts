@@ -1,0 +1,97 @@
+/** Answers nodes that want files of this one: workers that run a task of it, submitters of tasks that ran here, and `populi cp`. */
+
+import { join } from 'node:path'
+import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
+import type { FilesClient, Served, Tree } from '../process/index.ts'
+import { isFinal, type TaskRecord } from '../../../task/index.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import type { Guard } from '../../../node/roles/rights.ts'
+import type { Transport } from '../../../node/transport/ports.ts'
+import { type PathRequest, RELEASE, SERVE, TREE_ROLES, type TreeRequest } from './messages.ts'
+import type { ServedPaths } from './served-paths.ts'
+
+interface ServedFilesInit {
+  readonly rpc: Rpc
+  readonly transport: Pick<Transport, 'self'>
+  readonly rights: Guard
+  readonly client: FilesClient
+  readonly paths: ServedPaths
+  /** Where a running execution has its checkpoints. */
+  readonly checkpointsOf: (execution: string) => string | undefined
+  /** Whether an execution of this life of the node has a copy. */
+  readonly isAtWork: (execution: string) => boolean
+  /** Fetches the last checkpoints of the attempt before. */
+  readonly catchUp: (record: TaskRecord) => Promise<void>
+  /** @throws CodedError `task.unknown` */
+  readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
+}
+
+export function serveFiles({
+  rpc,
+  transport,
+  rights,
+  client,
+  paths,
+  checkpointsOf,
+  isAtWork,
+  catchUp,
+  findTask,
+}: ServedFilesInit): void {
+  /** The ids of trees that are served now. */
+  const served = new Map<string, string>()
+  const refuseRole = (from: PeerId, what: keyof typeof TREE_ROLES): void => {
+    const refusal = from === transport.self ? undefined : rights.refusal(from, TREE_ROLES[what])
+    if (refusal !== undefined) throw refusal
+  }
+  const refuse = (from: PeerId, tree: TaskTree): void => {
+    // Only the submitter of an execution can name it.
+    if ('execution' in tree) return
+    const { state, attempt, folder } = findTask(taskId(tree.task)).task.record
+    const isWorker = !isFinal(state) && attempt?.peer === from && folder !== undefined
+    if (!isWorker) throw new CodedError('task.ended', { taskId: tree.task })
+  }
+  const checkpointTree = ({ execution, name }: Extract<TaskTree, { kind: 'checkpoint' }>): Tree => {
+    const folder = checkpointsOf(execution)
+    if (folder === undefined) throw new CodedError('files.forgotten', { id: execution })
+    return { kind: 'path', path: join(folder, name) }
+  }
+  /** A crash can leave results in a copy before the journal knows of their execution. */
+  const serve = (tree: Tree): Promise<Served> =>
+    client.serve(tree).catch(async (thrown: unknown) => {
+      if (tree.kind !== 'held' || toCodedError(thrown).code !== 'files.forgotten' || isAtWork(tree.execution))
+        throw thrown
+      await client.collect(tree.execution)
+      return client.serve(tree)
+    })
+  rpc.handle(SERVE, async (tree, from) => {
+    refuseRole(from, tree.kind === 'path' && paths.isGiven(from, tree) ? 'given path' : tree.kind)
+    if (tree.kind === 'path') return paths.serve(from, tree)
+    refuse(from, tree)
+    if (tree.kind === 'checkpoints') await catchUp(findTask(taskId(tree.task)).task.record)
+    const answer = await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree))
+    served.set(keyOf(tree), answer.id)
+    return answer
+  })
+
+  rpc.handle(RELEASE, async (tree, from) => {
+    if (tree.kind === 'path') {
+      await paths.release(from, tree)
+      return {}
+    }
+    refuseRole(from, tree.kind)
+    refuse(from, tree)
+    const id = served.get(keyOf(tree))
+    served.delete(keyOf(tree))
+    if (id !== undefined) await client.stopServing(id)
+    // What went along is needed once more when the results come home.
+    if (tree.kind === 'held') await client.forget({ execution: tree.execution, isHome: tree.isHome })
+    return {}
+  })
+}
+
+type TaskTree = Exclude<TreeRequest, PathRequest>
+
+const plain = <Asked extends TaskTree>(tree: Asked) =>
+  tree.kind === 'held' ? { kind: tree.kind, execution: tree.execution } : tree
+
+const keyOf = (tree: TaskTree): string => JSON.stringify(plain(tree))

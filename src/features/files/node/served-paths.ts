@@ -1,0 +1,144 @@
+/** Files and folders of this machine that other nodes copy with `populi cp`, or that its own user copies to them. */
+import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
+import type { FilesClient } from '../process/index.ts'
+import type { EventSink } from '../../../node/events/node-events.ts'
+import {
+  CHECK_MS,
+  type RuleContext,
+  refusalToServe,
+  refusalToUse,
+  WANTED_MS,
+} from '../../../node/policy/access-rules.ts'
+import type { Scheduler, StopTimer, Transport } from '../../../node/transport/ports.ts'
+import type { CopyPaths } from './copy-paths.ts'
+import type { PathRequest, ServeAnswer } from './messages.ts'
+
+interface ServedPathsInit extends RuleContext {
+  readonly client: Pick<FilesClient, 'serve' | 'stopServing'>
+  readonly transport: Transport
+  readonly scheduler: Scheduler
+  readonly disk: Pick<CopyPaths, 'findSource'>
+  readonly events: EventSink
+}
+
+interface Offer {
+  readonly peer: PeerId
+  readonly stopChecks: StopTimer
+  /** Names the served tree, when it has been read. Several copies of the same path share it. */
+  id: string | undefined
+}
+
+export class ServedPaths {
+  private readonly init: ServedPathsInit
+  private readonly offers = new Map<string, Offer>()
+  /** The paths that this machine's user copies to other nodes. Each may be read by one node, also when this machine does not lend itself. */
+  private readonly outgoing = new Map<string, string>()
+
+  constructor(init: ServedPathsInit) {
+    this.init = init
+    // The receiver asks again, and then gets the files as they are at that time.
+    init.transport.onPeer(({ type, peer }) => {
+      if (type !== 'disconnected') return
+      for (const [key, offer] of [...this.offers]) if (offer.peer === peer) this.withdraw(key)
+    })
+  }
+
+  /** Lets `peer` read a path for one copy. @returns what ends that. */
+  allow(peer: PeerId, { copy, path }: Omit<PathRequest, 'kind'>): () => void {
+    const key = keyOf(peer, copy)
+    this.outgoing.set(key, path)
+    return () => {
+      this.outgoing.delete(key)
+      this.withdraw(key)
+    }
+  }
+
+  /** Whether this machine's user copies this path to `peer`. */
+  isGiven(peer: PeerId, { copy, path }: Omit<PathRequest, 'kind'>): boolean {
+    return this.outgoing.get(keyOf(peer, copy)) === path
+  }
+
+  /** @throws CodedError `files.not_lent`, `files.barred`, `files.absent`, … */
+  async serve(from: PeerId, request: PathRequest): Promise<ServeAnswer> {
+    const refusal = this.refusal(from, request, false)
+    if (refusal !== undefined) throw refusal
+    const key = keyOf(from, request.copy)
+    const isNew = !this.offers.has(key)
+    this.withdraw(key)
+    if (this.offers.size >= LIMITS.copiesMax)
+      throw new CodedError('limit.exceeded', {
+        what: 'the number of simultaneous copies from one machine',
+        got: this.offers.size + 1,
+        max: LIMITS.copiesMax,
+      })
+    const stopChecks = this.init.scheduler.every(CHECK_MS, () => this.check(key, from, request))
+    const offer: Offer = { peer: from, stopChecks, id: undefined }
+    this.offers.set(key, offer)
+    try {
+      const answer = await this.open(request.path, offer)
+      if (isNew) this.record(from, answer.name)
+      return answer
+    } catch (thrown) {
+      if (this.offers.get(key) === offer) this.withdraw(key)
+      throw thrown
+    }
+  }
+
+  private async open(typed: string, offer: Offer): Promise<ServeAnswer & { readonly name: string }> {
+    const { client, disk, nameOf, transport } = this.init
+    const { path, name, isFolder } = await disk.findSource(typed, nameOf(transport.self))
+    const served = await client.serve({ kind: 'path', path })
+    offer.id = served.id
+    // Reading a large folder takes a while, and the other node may have given up meanwhile.
+    if (![...this.offers.values()].includes(offer)) {
+      this.endUnused(served.id)
+      throw new CodedError('operation.cancelled', { what: 'the copy' })
+    }
+    return { ...served, name, isFolder }
+  }
+
+  private check(key: string, from: PeerId, request: PathRequest): void {
+    if (this.refusal(from, request, true) !== undefined) this.withdraw(key)
+    else this.init.transport.want(from, WANTED_MS)
+  }
+
+  private record(from: PeerId, name: string): void {
+    const { transport, events, nameOf } = this.init
+    if (from === transport.self) return
+    const node = nameOf(from) as NodeId
+    events.record({ kind: 'link', type: 'link:files_read', node, detail: { name } })
+  }
+
+  async release(from: PeerId, { copy }: PathRequest): Promise<void> {
+    this.withdraw(keyOf(from, copy))
+  }
+
+  stop(): void {
+    for (const key of [...this.offers.keys()]) this.withdraw(key)
+  }
+
+  private refusal(from: PeerId, request: PathRequest, isOpen: boolean): CodedError | undefined {
+    if (from === this.init.transport.self) return undefined
+    return this.isGiven(from, request)
+      ? refusalToUse(this.init, 'files', from, isOpen)
+      : refusalToServe(this.init, 'files', from, isOpen)
+  }
+
+  /** Ends a running transfer as well. */
+  private withdraw(key: string): void {
+    const offer = this.offers.get(key)
+    if (offer === undefined) return
+    offer.stopChecks()
+    this.offers.delete(key)
+    if (offer.id !== undefined) this.endUnused(offer.id)
+  }
+
+  /** Another copy of the same path may need the tree. */
+  private endUnused(id: string): void {
+    const isShared = [...this.offers.values()].some((offer) => offer.id === id)
+    // When the files process has ended, nothing is served any more.
+    if (!isShared) this.init.client.stopServing(id).catch(() => undefined)
+  }
+}
+
+const keyOf = (peer: PeerId, copy: string): string => `${peer} ${copy}`

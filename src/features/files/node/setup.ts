@@ -1,0 +1,49 @@
+/**
+ * Prepares the copy of a folder before a command, such as with `uv sync`. A shell runs the setup and then becomes the command, so the guardian, the
+ * lease and the output treat both as one. What was prepared last stands in a file beside the copy, with the names that were in the copy then.
+ */
+import { createHash } from 'node:crypto'
+import { existsSync, lstatSync, readFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import type { Command, FilesAlong } from '../../../task/index.ts'
+
+/** Standard output belongs to the command alone, and so does standard input. */
+const SCRIPT = `
+printf 'populi: setup: %s\\n' "$POPULI_SETUP" >&2
+(cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP") </dev/null >&2 || {
+  code=$?
+  echo "populi: the setup failed with exit code $code, so the command was not started" >&2
+  exit $code
+}
+{ echo "$POPULI_SETUP_STATE"; ls -A "$POPULI_SETUP_FOLDER"; } > "$POPULI_SETUP_FILE"
+unset POPULI_SETUP POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
+exec "$@"
+`
+
+/** @param folder the copy. @returns the command itself when nothing has changed since its last setup. */
+export function afterSetup(
+  command: Command,
+  folder: string,
+  { run, when }: NonNullable<FilesAlong['setup']>,
+): Command {
+  const file = join(dirname(folder), 'setup')
+  const hash = createHash('sha256').update(run)
+  for (const path of when) hash.update(`\0${path}\0`).update(contentOf(join(folder, path)))
+  const state = hash.digest('hex')
+  // What the setup has made may be gone: the copy keeps only what belongs to the machine, and what is sent again.
+  const [last, ...made] = contentOf(file).toString().trimEnd().split('\n')
+  if (last === state && made.every((name) => isThere(join(folder, name)))) return command
+  const env = {
+    ...command.env,
+    POPULI_SETUP: run,
+    POPULI_SETUP_FOLDER: folder,
+    POPULI_SETUP_STATE: state,
+    POPULI_SETUP_FILE: file,
+  }
+  return { ...command, argv: ['/bin/sh', '-c', SCRIPT, 'sh', ...command.argv], env }
+}
+
+/** Also a link that leads nowhere. */
+const isThere = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false }) !== undefined
+
+const contentOf = (path: string): Buffer => (existsSync(path) ? readFileSync(path) : Buffer.alloc(0))

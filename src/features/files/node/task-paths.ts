@@ -1,0 +1,87 @@
+/** `populi cp 4711:PATH`: finds the machine of a task, and the place there at which a path of its command begins. */
+
+import { posix } from 'node:path'
+import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
+import type { CopyRequestView } from '../spec.ts'
+import type { FilesClient } from '../process/index.ts'
+import { commandOf, type TaskRecord } from '../../../task/index.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import { LOCATE } from './messages.ts'
+import { resultsIdOf } from './results-id.ts'
+import { workspaceOf } from './worker-files.ts'
+
+const TIMEOUT_MS = 15_000
+
+interface TaskPathsInit {
+  readonly rpc: Rpc
+  readonly client: Pick<FilesClient, 'locate' | 'noteCopied'>
+  readonly lacksLiveResults: (peer: PeerId) => boolean
+  /** @throws CodedError `task.unknown` */
+  readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
+}
+
+export type End = CopyRequestView['from'] & {
+  /** Is told where the copy of this source lies on this machine. */
+  readonly onCopiedHere?: (place: string) => Promise<void>
+}
+
+/** Also answers other nodes about the tasks that they run here. */
+export function taskPaths({
+  rpc,
+  client,
+  lacksLiveResults,
+  findTask,
+}: TaskPathsInit): (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined> {
+  rpc.handle(LOCATE, async ({ workspace, ...asked }, from) => ({
+    path: await client.locate({ ...asked, workspace: workspaceOf(from, workspace) }),
+  }))
+  return async (name, typed, use) => {
+    if (!/^\d+$/.test(name)) return undefined
+    const { record } = findTask(taskId(name)).task
+    const { state, attempt, work, group } = record
+    const members = group?.members.map((one) => `${one.taskId} on ${one.nodeId}`).join(', ')
+    if (members) throw new CodedError('task.is_group', { taskId: name, members })
+    if (attempt?.started !== true || (use === 'target' && state !== 'running'))
+      throw new CodedError('files.not_running', { taskId: name, state })
+    const { peer, nodeId: node } = attempt
+    const { files, cwd = '~' } = commandOf(work) ?? {}
+    if (/^(\/|~$|~\/)/.test(typed)) return { node, path: typed }
+    // A slash at the end says that the copy belongs into that folder.
+    const end = /(^|\/)\.{0,2}$/.test(typed) ? '/' : ''
+    if (files === undefined) return { node, path: `${cwd}/${typed}` }
+    if (lacksLiveResults(peer)) throw new CodedError('files.needs_update', { node })
+    const path = posix.join(files.inside ?? '', typed)
+    if (/^\.\.\/?$|^\.\.\/\.\.(\/|$)/.test(path))
+      throw new CodedError('input.invalid', {
+        field: 'path',
+        got: typed,
+        accepts: 'a path in the folder of the task',
+      })
+    const question = { workspace: files.workspace, execution: resultsIdOf(record, attempt), path }
+    const answer = await rpc.request(peer, LOCATE, question, TIMEOUT_MS).catch((thrown: unknown) => {
+      throw toCodedError(thrown).code === 'files.forgotten'
+        ? new CodedError('files.copy_gone', { node, taskId: name })
+        : thrown
+    })
+    const found = answer.path.replace(/\/+$/, '')
+    // The copy gets the last name of this path, so the worker must not choose it.
+    const last = posix.basename(posix.join(files.name, path))
+    if (posix.basename(found) !== last)
+      throw new CodedError('wire.malformed', {
+        what: 'path of a task',
+        reason: `${found} does not end with ${last}`,
+      })
+    // The later versions of the task replace a file that was fetched to its own place.
+    const onCopiedHere = async (to: string): Promise<void> => {
+      const folder = record.folder?.path
+      if (
+        state === 'running' &&
+        folder !== undefined &&
+        to === posix.resolve(folder, path) &&
+        !path.startsWith('../')
+      )
+        await client.noteCopied({ task: name, folder, to })
+    }
+    return { node, path: found + end, onCopiedHere }
+  }
+}

@@ -1,0 +1,234 @@
+/** The folders that came along with commands of other nodes, and what the commands have made of them. */
+import { writeFile } from 'node:fs/promises'
+import { dirname, join } from 'node:path'
+import {
+  type CodedError,
+  type ExecutionId,
+  LIMITS,
+  type Logger,
+  type PeerId,
+  present,
+  toCodedError,
+} from '../../../base/index.ts'
+import type { FilesClient, Filled } from '../process/index.ts'
+import {
+  type Command,
+  type FilesProgress,
+  filesOf,
+  type OfferRecord,
+  type Outcome,
+} from '../../../task/index.ts'
+import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import { executionIdOf } from '../../../node/worker/execution-spec.ts'
+import type { TaskFiles } from '../../../node/worker/worker-context.ts'
+import { askForFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
+import { resultsIdOf } from './results-id.ts'
+import { afterSetup } from './setup.ts'
+
+/** After this time without a byte, the lease is given back. What has arrived stays for the next try. */
+const SILENCE_MS_MAX = 600_000
+/** A disk is often full for a moment only. Its owner should soon hear of it otherwise. */
+const FULL_MS_MAX = 10_000
+const RETRY_MS = 2000
+/** A file that is not in the snapshot of its task can shrink while it is read. The next try gets it as it is then. */
+const CHANGED_TRIES_MAX = 3
+const ALIVE_EVERY_MS = 5000
+/** How often the submitter hears how far its files are. */
+const REPORT_MS = 250
+
+interface WorkerFilesInit extends FileLinks {
+  readonly client: FilesClient
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  /** Deletes copies that no command needs. @returns whether there were any. */
+  readonly makeRoom: () => Promise<boolean>
+  readonly onEnded: () => void
+}
+
+export class WorkerFiles implements TaskFiles {
+  private readonly init: WorkerFilesInit
+  /** The copies of running executions. */
+  private readonly folders = new Map<ExecutionId, Pick<Filled, 'folder' | 'git'>>()
+  /** Executions that have a copy or are getting one: the names of their results, and of their workspaces. */
+  private readonly taking = new Map<string, string>()
+  /** Where running executions have their checkpoints, by the id of their results. */
+  private readonly checkpoints = new Map<string, { readonly folder: string; readonly stop: StopTimer }>()
+
+  constructor(init: WorkerFilesInit) {
+    this.init = init
+  }
+
+  /** What must stay when old copies are deleted. */
+  needs(): { readonly executions: readonly string[]; readonly workspaces: readonly string[] } {
+    return { executions: [...this.taking.keys()], workspaces: [...this.taking.values()] }
+  }
+
+  inFolder(record: OfferRecord, around: OfferRecord | undefined, command: Command): Command {
+    const { folder: root, git } = this.folders.get(executionIdOf(around ?? record)) ?? {}
+    if (root === undefined || command.cwd !== undefined) return command
+    const env = {
+      // Git must not find a repository above the copy, such as one for the home folder.
+      GIT_CEILING_DIRECTORIES: dirname(root),
+      ...(git && { POPULI_GIT_COMMIT: git.commit, POPULI_GIT_DIRTY: git.isDirty ? '1' : '0' }),
+      ...command.env,
+    }
+    const along = filesOf(present((around ?? record).work, 'the work of what runs'))
+    const inside = { ...command, env, cwd: join(root, along?.inside ?? ''), at_home: false }
+    return around === undefined && along?.setup !== undefined ? afterSetup(inside, root, along.setup) : inside
+  }
+
+  async bring(
+    record: OfferRecord,
+    report: (progress: FilesProgress) => void,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
+    const { scheduler, logger, transport } = this.init
+    let changes = 0
+    let heardAt = scheduler.now()
+    let toldAt = Number.NEGATIVE_INFINITY
+    const hear = (progress: FilesProgress): void => {
+      heardAt = scheduler.now()
+      if (heardAt - toldAt < REPORT_MS) return
+      toldAt = heardAt
+      report(progress)
+    }
+    for (;;) {
+      try {
+        return await this.fill(record, hear, signal)
+      } catch (thrown) {
+        const error = toCodedError(thrown)
+        if (error.code === 'files.no_room' && !signal.aborted && (await this.init.makeRoom())) continue
+        if (error.code === 'files.changed' && !signal.aborted && ++changes < CHANGED_TRIES_MAX) continue
+        const patienceMs = patienceWith(error)
+        if (signal.aborted || scheduler.now() - heardAt >= patienceMs) {
+          this.forget(record)
+          throw error
+        }
+        logger.info({ err: error, task: record.taskId }, 'the files of a task stopped on their way')
+      }
+      transport.want(record.submitter, RETRY_MS * 2)
+      await this.pause()
+    }
+  }
+
+  async collect(
+    record: OfferRecord,
+    end: Pick<Outcome, 'cause' | 'exitCode'>,
+    signal: AbortSignal,
+  ): Promise<Outcome['files']> {
+    const { client, scheduler, logger } = this.init
+    const results = resultsIdOf(record, record)
+    const keptMs = end.cause === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs
+    // A shell gives 128 and more for a program that a signal has ended.
+    const hasExited = end.exitCode !== undefined && end.exitCode < 128
+    this.endCheckpoints(results)
+    const since = scheduler.now()
+    try {
+      for (;;) {
+        try {
+          const { deleted, ...held } = await client.collect(results, keptMs, hasExited)
+          return { ...held, deleted: deleted.length }
+        } catch (thrown) {
+          const error = toCodedError(thrown)
+          // The work is done, so this has more patience with a full disk than the way out.
+          const mayPass = patienceWith(error) > 0
+          if (!mayPass || signal.aborted || scheduler.now() - since > SILENCE_MS_MAX) throw error
+          logger.info({ err: error, task: record.taskId }, 'the files of a task are not put aside yet')
+        }
+        await this.pause()
+      }
+    } finally {
+      this.forget(record)
+    }
+  }
+
+  private pause(): Promise<void> {
+    return new Promise((resolve) => this.init.scheduler.after(RETRY_MS, resolve))
+  }
+
+  async leave(record: OfferRecord): Promise<void> {
+    await this.init.client.forget({ execution: resultsIdOf(record, record) })
+    this.forget(record)
+  }
+
+  private forget(record: OfferRecord): void {
+    this.folders.delete(executionIdOf(record))
+    const results = resultsIdOf(record, record)
+    this.taking.delete(results)
+    this.endCheckpoints(results)
+    this.init.onEnded()
+  }
+
+  readonly checkpointsOf = (execution: string): string | undefined => this.checkpoints.get(execution)?.folder
+
+  /** After a loss of power, the time of the file `alive` tells which checkpoints were complete. */
+  private watchCheckpoints(execution: string, copy: string, below: string): void {
+    const alive = join(dirname(copy), '.populi', 'alive')
+    const stop = this.init.scheduler.every(
+      ALIVE_EVERY_MS,
+      () => void writeFile(alive, '').catch(() => undefined),
+    )
+    this.endCheckpoints(execution)
+    this.checkpoints.set(execution, { folder: join(copy, below), stop })
+  }
+
+  private endCheckpoints(execution: string): void {
+    this.checkpoints.get(execution)?.stop()
+    this.checkpoints.delete(execution)
+  }
+
+  /** Puts the checkpoints of a lost attempt in their place. */
+  private async restore(
+    record: OfferRecord,
+    below: string,
+    report: (progress: FilesProgress) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const tree = { kind: 'checkpoints', task: String(record.taskId) } as const
+    try {
+      const from = await askForFiles(this.init, record.submitter, tree)
+      await this.init.client.restore({ execution: resultsIdOf(record, record), below, from }, report, signal)
+      releaseFiles(this.init, record.submitter, tree)
+    } catch (thrown) {
+      if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
+    }
+  }
+
+  private async fill(
+    record: OfferRecord,
+    report: (progress: FilesProgress) => void,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
+    const { client } = this.init
+    const { workspace, name, checkpoint } = present(record.work && filesOf(record.work), 'the folder')
+    const tree = { kind: 'sent', task: String(record.taskId) } as const
+    const from = await askForFiles(this.init, record.submitter, tree)
+    signal.throwIfAborted()
+    const id = workspaceOf(record.submitter, workspace)
+    const results = resultsIdOf(record, record)
+    this.taking.set(results, id)
+    const filled = await client.fill({ workspace: id, name, execution: results, from }, report, signal)
+    releaseFiles(this.init, record.submitter, tree)
+    if (checkpoint !== undefined) {
+      await this.restore(record, checkpoint, report, signal)
+      this.watchCheckpoints(results, filled.folder, checkpoint)
+    }
+    this.folders.set(executionIdOf(record), filled)
+    return filled.notes ?? []
+  }
+}
+
+/** How long an error may last before an attempt fails with it. */
+function patienceWith(error: CodedError): number {
+  if (isLostLink(error)) return SILENCE_MS_MAX
+  return error.code === 'files.disk_full' ? FULL_MS_MAX : 0
+}
+
+/** Two machines may have a folder of the same name. */
+export const workspaceOf = (submitter: PeerId, workspace: string): string =>
+  `${ownerMark(submitter)}-${workspace}`
+const ownerMark = (submitter: PeerId): string => submitter.slice(-12)
+
+/** The node whose folder a workspace is a copy of. */
+export const ownerOf = (workspace: string, peers: readonly PeerId[]): PeerId | undefined =>
+  peers.find((peer) => workspace.startsWith(`${ownerMark(peer)}-`))

@@ -1,0 +1,131 @@
+/** Checkpoints of running tasks at their submitter. Each file has one complete version, which a newer one replaces as a whole. */
+import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { CodedError } from '../../../base/index.ts'
+import { type Entry, judgeCheckpoints, linkStaysInside, selected } from '../core/index.ts'
+import { copyTree } from './copy.ts'
+import { look, textOf } from './moves.ts'
+import type { Request } from './operations.ts'
+import { pathTree } from './path-tree.ts'
+import { removeTree } from './remove-tree.ts'
+import { folderNameOf } from './safe-name.ts'
+import { ServedTree } from './served-tree.ts'
+import type { OpenFiles } from './settled.ts'
+import type { Running, Told } from './transfer.ts'
+import { walk } from './walk.ts'
+
+interface Made {
+  readonly folder: string
+  /** What an execution has made in the folder `below`, and what it has deleted. */
+  readonly entries: readonly Entry[]
+  readonly deleted: readonly string[]
+  readonly below: string
+  /** The last moment at which the command is known to have run. */
+  readonly nowMs: number
+  readonly open: OpenFiles
+}
+
+/** The worker's side: the checkpoints that are complete, with paths from their folder. */
+export function completeTree({ folder, entries: all, deleted, below, nowMs, open }: Made): ServedTree {
+  const isInside = (path: string): boolean => path.startsWith(`${below}/`)
+  const inside = (path: string): string => path.slice(below.length + 1)
+  const entries = all
+    .filter(({ path }) => isInside(path))
+    .map((entry) => ({ ...entry, path: inside(entry.path) }))
+  const root = join(folder, below)
+  const files = entries.filter((entry) => entry.kind === 'file')
+  const { complete, writing } = judgeCheckpoints(
+    files.map(({ path, mtimeMs }) => ({
+      ...{ path, idleMs: nowMs - mtimeMs, open: open.get(`${root}/${path}`) },
+      ageMs: nowMs - (look(`${root}/${path}`)?.birthtimeMs || nowMs),
+    })),
+  )
+  // A link such as `latest` must not come before what it leads to.
+  const isServed = (entry: Entry): boolean =>
+    entry.kind === 'link'
+      ? writing.length === 0 && linkStaysInside(entry.path, entry.target)
+      : complete.has(entry.path)
+  const withheld = entries
+    .filter((entry) => entry.kind !== 'folder' && !isServed(entry))
+    .map(({ path }) => path)
+  return new ServedTree({
+    ...{ folder: root, entries: selected(entries, isServed) },
+    ...{ deleted: deleted.filter(isInside).map(inside), about: { withheld, writing } },
+  })
+}
+
+export class Checkpoints {
+  private readonly root: string
+  /** By task: files that the command has deleted, with those that it was writing then. They go when their successors are here. */
+  private readonly outdated = new Map<string, Map<string, readonly string[]>>()
+
+  /** @param root has one folder for each task. */
+  constructor(root: string) {
+    this.root = root
+  }
+
+  /** @returns the newest file that has arrived. */
+  async sync({ task, from }: Request<'syncCheckpoints'>, running: Running): Promise<string | null> {
+    const folder = this.folderOf(task)
+    const to = join(folder, 'complete')
+    const { changed, told } = await copyTree({ from, to, records: folder, makesParents: true }, running)
+    this.followDeletions(task, told)
+    const newestFirst = changed.toSorted((one, other) => other.mtimeMs - one.mtimeMs)
+    return newestFirst[0]?.path ?? null
+  }
+
+  private followDeletions(task: string, { placed, deleted, about }: Told): void {
+    const folder = join(this.folderOf(task), 'complete')
+    const { withheld = [], writing = [] } = about ?? {}
+    const there = new Set([...placed.entries.map(({ path }) => path), ...withheld])
+    const kept = walk(folder)
+    const missing = kept
+      .filter(({ kind, path }) => kind !== 'folder' && !there.has(path))
+      .map(({ path }) => path)
+    const before = this.outdated.get(task)
+    const outdated = new Map([...missing, ...deleted].map((path) => [path, before?.get(path) ?? writing]))
+    this.outdated.set(task, outdated)
+    const isWritten = new Set(writing)
+    const isDue = (path: string): boolean => outdated.get(path)?.some((one) => isWritten.has(one)) === false
+    for (const path of missing.filter(isDue)) rmSync(join(folder, path))
+    for (const { kind, path } of kept.toReversed())
+      if (kind === 'folder' && readdirSync(join(folder, path)).length === 0) rmdirSync(join(folder, path))
+    const [file, text] = [join(this.folderOf(task), 'deleted'), deleted.filter(isDue).join('\0')]
+    if ((textOf(file) ?? '') !== text) writeFileSync(file, text)
+  }
+
+  /** For a worker of version 0.2, which offers each name in the folder by itself. */
+  async keep({ task, name, from }: Request<'keepCheckpoint'>, running: Running): Promise<null> {
+    const [complete, coming, old] = ['complete', 'coming', 'old'].map((state) =>
+      join(this.folderOf(task), state),
+    )
+    for (const folder of [complete, coming, old]) mkdirSync(`${folder}`, { recursive: true })
+    await copyTree({ from, to: `${coming}/${name}` }, running)
+    if (existsSync(`${complete}/${name}`)) renameSync(`${complete}/${name}`, `${old}/${name}`)
+    renameSync(`${coming}/${name}`, `${complete}/${name}`)
+    rmSync(`${old}/${name}`, { recursive: true, force: true })
+    return null
+  }
+
+  /** For the next attempt. @throws CodedError `files.forgotten` when there is none. */
+  tree(task: string): ServedTree {
+    return pathTree(this.completeOf(task), textOf(join(this.folderOf(task), 'deleted'))?.split('\0'))
+  }
+
+  /** @throws CodedError `files.forgotten` when there is none. */
+  completeOf(task: string): string {
+    const folder = join(this.folderOf(task), 'complete')
+    if (!existsSync(folder) || readdirSync(folder).length === 0)
+      throw new CodedError('files.forgotten', { id: task })
+    return folder
+  }
+
+  forget(task: string): void {
+    this.outdated.delete(task)
+    removeTree(this.folderOf(task))
+  }
+
+  private folderOf(task: string): string {
+    return join(this.root, folderNameOf(task))
+  }
+}

@@ -1,0 +1,250 @@
+/**
+ * The files of tasks as the node sees them. Looking at folders, hashing and enciphering would keep a node from its heartbeats, so a process of its own
+ * does it. It is started with the first call, and ended when it has had nothing to do for a minute. If it fails, its calls fail with
+ * `files.process_lost`, trees are served no longer, and the next call starts a new one.
+ */
+import { existsSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { CodedError, conform, LIMITS, type Logger } from '../../../base/index.ts'
+import { roomFor } from '../core/index.ts'
+import { diskOf } from './disk-of.ts'
+import { FilesProcess } from './files-process.ts'
+import type { Answer } from './messages.ts'
+import {
+  type CleanedUp,
+  type CleanUpRequest,
+  type Copied,
+  type CopyRequest,
+  type Filled,
+  type FillRequest,
+  type Held,
+  type Home,
+  type HomeRequest,
+  type KeptList,
+  type LookRequest,
+  type LookSummary,
+  OPERATIONS,
+  type OperationName,
+  type Progress,
+  type Request,
+  type Result,
+  type Served,
+  type Tree,
+} from './operations.ts'
+
+interface FilesClientInit {
+  /** `files` in the data directory. */
+  readonly folder: string
+  readonly logger: Logger
+  /** Replaces the usual time after which an idle process ends. */
+  readonly idleMs?: number
+}
+
+interface Call {
+  readonly process: FilesProcess
+  readonly report: (progress: Progress) => void
+  readonly resolve: (result: unknown) => void
+  readonly reject: (error: CodedError) => void
+}
+
+interface CallOptions {
+  readonly report?: (progress: Progress) => void
+  readonly signal?: AbortSignal | undefined
+}
+
+export class FilesClient {
+  private readonly init: FilesClientInit
+  private readonly calls = new Map<number, Call>()
+  private readonly served = new Set<string>()
+  private process: FilesProcess | undefined
+  private servedPort: number | undefined
+  private idle: NodeJS.Timeout | undefined
+  private callsMade = 0
+
+  constructor(init: FilesClientInit) {
+    this.init = init
+  }
+
+  /** Where served trees are, while there are any. */
+  get port(): number | undefined {
+    return this.served.size === 0 ? undefined : this.servedPort
+  }
+
+  /** Looks at the user's folder, and keeps what it has seen until `forget`. */
+  look(request: LookRequest, signal?: AbortSignal): Promise<LookSummary> {
+    return this.call('look', request, { signal })
+  }
+
+  /** Gives a task the folder that another one has. */
+  async share(request: Request<'share'>): Promise<void> {
+    await this.call('share', request)
+  }
+
+  /** Repeated calls for the same tree give the same answer while it is served. */
+  async serve(tree: Tree): Promise<Served> {
+    const served = await this.call('serve', tree)
+    this.served.add(served.id)
+    this.servedPort = served.port
+    return served
+  }
+
+  async stopServing(id: string): Promise<void> {
+    if (!this.served.delete(id)) return
+    await this.call('stopServing', { id })
+  }
+
+  /** Makes a workspace equal to a served tree. A repeated call gives the same result. */
+  fill(request: FillRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Filled> {
+    return this.call('fill', request, { report, signal })
+  }
+
+  /**
+   * Moves what a command has made or changed out of its workspace. Nothing of the command may be left running.
+   * @param keptMs how long it is kept.
+   */
+  collect(execution: string, keptMs: number = LIMITS.resultsKeptMs, hasExited = false): Promise<Held> {
+    return this.call('collect', { execution, keptMs, hasExited })
+  }
+
+  /** Puts the checkpoints of earlier attempts into the copy of an execution. */
+  async restore(
+    request: Request<'restore'>,
+    report: (progress: Progress) => void,
+    signal?: AbortSignal,
+  ): Promise<void> {
+    await this.call('restore', request, { report, signal })
+  }
+
+  locate(request: Request<'locate'>): Promise<string> {
+    return this.call('locate', request)
+  }
+
+  /** @returns the newest checkpoint, if any has arrived. */
+  async syncCheckpoints(request: Request<'syncCheckpoints'>): Promise<string | undefined> {
+    return (await this.call('syncCheckpoints', request)) ?? undefined
+  }
+
+  placeCheckpoints(request: Request<'placeCheckpoints'>): Promise<Home> {
+    return this.call('placeCheckpoints', request)
+  }
+
+  /** Puts the results of an execution into the user's folder. */
+  bringHome(request: HomeRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Home> {
+    return this.call('bringHome', request, { report, signal })
+  }
+
+  /** Copies a served file or folder to a path of the user. */
+  copy(request: CopyRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Copied> {
+    return this.call('copy', request, { report, signal })
+  }
+
+  async noteCopied(request: Request<'noteCopied'>): Promise<void> {
+    await this.call('noteCopied', request)
+  }
+
+  /** What a program has finished writing in the folder of its checkpoints. */
+  settled(folder: string): Promise<Result<'settled'>> {
+    return this.call('settled', { folder })
+  }
+
+  /** Fetches a checkpoint for the next attempt of a task. It replaces the one with the same name when it is complete. */
+  async keepCheckpoint(request: Request<'keepCheckpoint'>): Promise<void> {
+    await this.call('keepCheckpoint', request)
+  }
+
+  /** Deletes what `look` or `collect` has kept. */
+  async forget(what: Request<'forget'>): Promise<void> {
+    await this.call('forget', what)
+  }
+
+  kept(): Promise<KeptList> {
+    return this.call('kept', {})
+  }
+
+  /** What may be kept, as long as nothing is. That is known without the process. */
+  roomWhenEmpty(): number | undefined {
+    const { folder } = this.init
+    return existsSync(folder)
+      ? undefined
+      : roomFor({ copies: [], results: [], disk: diskOf(dirname(folder)) })
+  }
+
+  /** @returns `undefined` when nothing was ever kept. That is known without the process. */
+  async cleanUp(request: CleanUpRequest): Promise<CleanedUp | undefined> {
+    return existsSync(this.init.folder) ? this.call('cleanUp', request) : undefined
+  }
+
+  /** Ends the process. Running calls fail. */
+  stop(): void {
+    clearTimeout(this.idle)
+    this.process?.kill()
+    this.forgetProcess()
+  }
+
+  private async call<Name extends OperationName>(
+    operation: Name,
+    request: Request<Name>,
+    { report = () => undefined, signal }: CallOptions = {},
+  ): Promise<Result<Name>> {
+    const cancelled = (): CodedError =>
+      new CodedError('operation.cancelled', { what: `${operation} of files` })
+    if (signal?.aborted === true) throw cancelled()
+    if (this.calls.size >= LIMITS.filesCallsMax)
+      throw new CodedError('limit.exceeded', {
+        what: 'the number of running calls for files',
+        got: this.calls.size + 1,
+        max: LIMITS.filesCallsMax,
+      })
+    clearTimeout(this.idle)
+    this.process ??= this.start()
+    const { process } = this
+    const call = this.callsMade++
+    const { promise, resolve, reject } = Promise.withResolvers<unknown>()
+    this.calls.set(call, { process, report, resolve, reject })
+    const abort = (): void => process.send({ kind: 'abort', call })
+    signal?.addEventListener('abort', abort, { once: true })
+    process.send({ kind: 'call', call, operation, request })
+    try {
+      const result = conform(OPERATIONS[operation].result, await promise, `answer to ${operation}`)
+      return result as Result<Name>
+    } finally {
+      signal?.removeEventListener('abort', abort)
+      this.calls.delete(call)
+      this.rest()
+    }
+  }
+
+  private start(): FilesProcess {
+    const process = new FilesProcess({
+      folder: this.init.folder,
+      logger: this.init.logger,
+      onAnswer: (answer) => this.take(answer),
+      onEnd: () => {
+        if (this.process === process) this.forgetProcess()
+        for (const call of this.calls.values())
+          if (call.process === process) call.reject(new CodedError('files.process_lost'))
+      },
+    })
+    return process
+  }
+
+  private forgetProcess(): void {
+    this.process = undefined
+    this.served.clear()
+  }
+
+  private take(answer: Answer): void {
+    const call = this.calls.get(answer.call)
+    if (answer.kind === 'progress') call?.report(answer.progress)
+    else if (answer.kind === 'result') call?.resolve(answer.result)
+    else call?.reject(CodedError.fromShape(answer.error))
+  }
+
+  /** Ends the process after a while, if nobody needs it until then. */
+  private rest(): void {
+    if (this.calls.size > 0 || this.served.size > 0) return
+    clearTimeout(this.idle)
+    this.idle = setTimeout(() => this.stop(), this.init.idleMs ?? LIMITS.filesIdleMs)
+    this.idle.unref()
+  }
+}

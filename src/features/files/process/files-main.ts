@@ -1,0 +1,49 @@
+/**
+ * The files process: looks at folders, and sends and receives trees of files. It may use calls that block, because nothing else waits for it. It ends
+ * together with its node, when their channel closes.
+ *
+ * Usage: node files-main.ts FOLDER, with `files` of the data directory, and an IPC channel.
+ */
+import { flushCompileCache } from 'node:module'
+import { resolve } from 'node:path'
+import { CodedError, conform, present, toCodedError } from '../../../base/index.ts'
+import { FilesWork } from './files-work.ts'
+import { type Answer, type Question, questionSchema } from './messages.ts'
+import type { Running } from './transfer.ts'
+
+const work = new FilesWork(resolve(present(process.argv[2], 'the folder')))
+const running = new Map<number, AbortController>()
+
+const answer = (message: Answer): void => void process.send?.(message)
+
+async function execute({ call, operation, request }: Question & { kind: 'call' }): Promise<void> {
+  const abort = new AbortController()
+  running.set(call, abort)
+  try {
+    const report: Running = {
+      signal: abort.signal,
+      report: (progress) => answer({ kind: 'progress', call, progress }),
+    }
+    answer({ kind: 'result', call, result: await work.execute(operation, request, report) })
+  } catch (thrown) {
+    const error = abort.signal.aborted
+      ? new CodedError('operation.cancelled', { what: `${operation} of files` })
+      : toCodedError(thrown)
+    answer({ kind: 'error', call, error: error.toShape() })
+  } finally {
+    running.delete(call)
+  }
+}
+
+// The process is ended by KILL, after which Node.js writes no compile cache, so it is written here for the next one.
+flushCompileCache()
+// The folder in which the node was started can be deleted, or on a disk that shall be removed.
+process.chdir('/')
+// A terminal or service manager sends these signals to all processes of the node. The node decides how to react.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)
+process.on('disconnect', () => process.exit(0))
+process.on('message', (message) => {
+  const question = conform(questionSchema, message, 'question to the files process')
+  if (question.kind === 'abort') running.get(question.call)?.abort()
+  else void execute(question)
+})

@@ -1,0 +1,170 @@
+import { join } from 'node:path'
+import { conform } from '../../../base/index.ts'
+import { sha256 } from './blocks.ts'
+import { Checkpoints } from './checkpoints.ts'
+import { copyTree } from './copy.ts'
+import { Homecomings } from './homecomings.ts'
+import { KeptFiles } from './kept-files.ts'
+import {
+  type CleanedUp,
+  type CleanUpRequest,
+  type Copied,
+  type CopyRequest,
+  type LookRequest,
+  type LookSummary,
+  OPERATIONS,
+  type OperationName,
+  type Request,
+  type Result,
+  type Served,
+  type Tree,
+} from './operations.ts'
+import { pathTree } from './path-tree.ts'
+import { PlacedTree } from './placed.ts'
+import { PlacedResults } from './placed-results.ts'
+import { SentFolders } from './sent-folders.ts'
+import type { ServedTree, TreeSource } from './served-tree.ts'
+import { settledIn } from './settled.ts'
+import type { Running } from './transfer.ts'
+import { TreeServer } from './tree-server.ts'
+import { WorkerCopies } from './worker-copies.ts'
+import { fullDiskOr } from './write-error.ts'
+
+type Operations = {
+  readonly [Name in OperationName]: (
+    request: Request<Name>,
+    running: Running,
+  ) => Result<Name> | Promise<Result<Name>>
+}
+
+/** The operations of the files process. */
+export class FilesWork {
+  private readonly folder: string
+  private readonly sent: SentFolders
+  private readonly copies: WorkerCopies
+  private readonly homecomings: Homecomings
+  private readonly kept: KeptFiles
+  private readonly checkpoints: Checkpoints
+  private readonly server = new TreeServer()
+  /** By the name of the tree. */
+  private readonly served = new Map<string, Promise<Served>>()
+
+  private readonly operations: Operations = {
+    look: (request) => this.look(request),
+    share: ({ task, like }) => this.sent.share(task, like),
+    serve: (tree) => this.serve(tree),
+    stopServing: ({ id }) => this.stopServing(id),
+    fill: (request, running) => this.copies.fill(request, running),
+    restore: (request, running) => this.copies.restore(request, running),
+    collect: (request) => this.copies.collect(request),
+    locate: (request) => this.copies.locate(request),
+    bringHome: (request, running) => this.homecomings.bring(request, running),
+    placeCheckpoints: (request) => this.homecomings.placeCheckpoints(request),
+    copy: (request, running) => this.copy(request, running),
+    noteCopied: (request) =>
+      this.homecomings.noteCopied(
+        request,
+        PlacedTree.read(join(this.recordsOf(request.to), 'placed'))?.entries ?? [],
+      ),
+    syncCheckpoints: (request, running) => this.checkpoints.sync(request, running),
+    settled: ({ folder }) => [...settledIn(folder, Date.now())],
+    keepCheckpoint: (request, running) => this.checkpoints.keep(request, running),
+    forget: (what) => this.forget(what),
+    kept: () => this.kept.list(),
+    cleanUp: (request) => this.cleanUp(request),
+  }
+
+  /** @param folder `files` in the data directory. */
+  constructor(folder: string) {
+    const results = new PlacedResults(join(folder, 'results'))
+    this.folder = folder
+    this.kept = new KeptFiles(folder)
+    this.sent = new SentFolders(folder, results)
+    this.copies = new WorkerCopies(folder, this.kept)
+    this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
+    this.homecomings = new Homecomings(this.sent, results, this.checkpoints)
+  }
+
+  async execute(operation: OperationName, request: unknown, running: Running): Promise<unknown> {
+    const execute = this.operations[operation] as (request: unknown, running: Running) => unknown
+    const checked = conform(OPERATIONS[operation].request, request, `request to ${operation}`)
+    try {
+      return await execute(checked, running)
+    } catch (cause) {
+      throw fullDiskOr(cause, this.folder)
+    }
+  }
+
+  private async look(request: LookRequest): Promise<LookSummary> {
+    // A worker that was lost has not said that it needs the earlier look no more.
+    const earlier = await this.served.get(JSON.stringify({ kind: 'sent', task: request.task }))
+    if (earlier !== undefined) await this.stopServing(earlier.id)
+    return await this.sent.look(request)
+  }
+
+  private serve(tree: Tree): Promise<Served> {
+    const name = JSON.stringify(tree)
+    const running = this.served.get(name)
+    if (running !== undefined) return running
+    const served = this.server.serve(this.sourceOf(tree))
+    this.served.set(name, served)
+    served.catch(() => this.served.delete(name))
+    return served
+  }
+
+  /** A tree that can change is listed now, so that the node hears of an error, and again for each later transfer. */
+  private sourceOf(tree: Tree): TreeSource {
+    if (tree.kind === 'sent') return this.sent.source(tree.task)
+    let listed: ServedTree | undefined = this.treeOf(tree)
+    return () => {
+      const served = listed ?? this.treeOf(tree)
+      listed = undefined
+      return served
+    }
+  }
+
+  private treeOf(tree: Exclude<Tree, { kind: 'sent' }>): ServedTree {
+    switch (tree.kind) {
+      case 'held':
+        return this.copies.heldTree(tree.execution)
+      case 'made':
+        return this.copies.madeTree(tree.execution)
+      case 'complete':
+        return this.copies.checkpointTree(tree.execution, tree.below)
+      case 'checkpoints':
+        return this.checkpoints.tree(tree.task)
+      case 'path':
+        return pathTree(tree.path)
+    }
+  }
+
+  private async stopServing(id: string): Promise<null> {
+    for (const [name, served] of this.served) if ((await served).id === id) this.served.delete(name)
+    this.server.stopServing(id)
+    return null
+  }
+
+  private async copy(request: CopyRequest, running: Running): Promise<Copied> {
+    return (await copyTree({ ...request, records: this.recordsOf(request.to) }, running)).copied
+  }
+
+  private recordsOf(target: string): string {
+    return join(this.folder, 'copies', sha256(Buffer.from(target)).toString('hex').slice(0, 32))
+  }
+
+  private forget(what: Request<'forget'>): null {
+    if ('execution' in what) this.copies.forget(what.execution, what.isHome === true)
+    else if (what.only === 'snapshot') this.sent.snapshots.forget(what.task)
+    else {
+      if (what.only === undefined) this.sent.forget(what.task)
+      this.checkpoints.forget(what.task)
+    }
+    return null
+  }
+
+  private cleanUp(request: CleanUpRequest): Promise<CleanedUp> {
+    this.copies.collectAllBut(request.executions)
+    this.sent.snapshots.cleanUp(request.unfinished ?? request.tasks)
+    return this.kept.cleanUp(request)
+  }
+}

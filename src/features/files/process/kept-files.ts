@@ -1,0 +1,107 @@
+/**
+ * What lies in the folder of the files process: copies of folders in which commands run, results that wait for their submitters, and descriptions of
+ * folders that were sent along with tasks.
+ */
+import { mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { LIMITS } from '../../../base/index.ts'
+import { chooseDeletions, roomFor } from '../core/index.ts'
+import { diskOf } from './disk-of.ts'
+import { namesIn, textOf } from './moves.ts'
+import type { CleanedUp, CleanUpRequest, KeptList } from './operations.ts'
+import { removeTree, removeTreeSlowly } from './remove-tree.ts'
+import { folderNameOf } from './safe-name.ts'
+import { sizeOnDisk } from './size-on-disk.ts'
+
+/** The notes of `Workspaces`. */
+const [NOTES, HOLDER, NAME] = ['.populi', 'execution', 'name']
+/** In the folder of results. Without it, they are kept for the usual time. */
+const UNTIL = 'until'
+
+export class KeptFiles {
+  private readonly folder: string
+
+  /** @param folder `files` in the data directory. */
+  constructor(folder: string) {
+    this.folder = folder
+  }
+
+  async list(): Promise<KeptList> {
+    mkdirSync(this.folder, { recursive: true })
+    const copies: KeptList['copies'] = []
+    for (const id of namesIn(this.at('workspaces'))) {
+      const name = textOf(this.at('workspaces', id, NOTES, NAME))
+      const usedUnixMs = changedAt(this.at('workspaces', id, NOTES))
+      if (name === undefined || usedUnixMs === undefined) continue
+      const isTaken = this.holderOf(id) !== undefined
+      copies.push({ id, name, usedUnixMs, isTaken, ...(await sizeOnDisk(this.at('workspaces', id))) })
+    }
+    const results: KeptList['results'] = []
+    for (const id of namesIn(this.at('held'))) {
+      const sinceUnixMs = changedAt(this.at('held', id, 'manifest'))
+      if (sinceUnixMs === undefined) continue
+      const untilUnixMs = this.untilOf(id) ?? sinceUnixMs + LIMITS.resultsKeptMs
+      const size = await sizeOnDisk(this.at('held', id, 'tree'))
+      results.push({ id, execution: decodeURIComponent(id), sinceUnixMs, untilUnixMs, ...size })
+    }
+    const disk = diskOf(this.folder)
+    return { copies, results, disk, roomBytes: Math.floor(roomFor({ copies, results, disk })) }
+  }
+
+  /** Deletes what is due, and what must go to make room. */
+  async cleanUp({ workspaces, tasks, copiesMin }: CleanUpRequest): Promise<CleanedUp> {
+    for (const id of namesIn(this.at('copies')))
+      if ((changedAt(this.at('copies', id)) ?? 0) < Date.now() - LIMITS.reusedRecordsKeptMs)
+        rmSync(this.at('copies', id), { recursive: true })
+    const sent = new Set(tasks.map(folderNameOf))
+    for (const kind of ['sent', 'checkpoints'] as const)
+      for (const id of namesIn(this.at(kind)))
+        if (!sent.has(id) && (changedAt(this.at(kind, id)) ?? 0) < Date.now() - LIMITS.sentFolderUnknownMsMax)
+          this.discard(kind, id)
+    const kept = await this.list()
+    // Half of a copy that is on its way belongs to nobody after a lost connection.
+    const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
+    const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
+    const chosen = chooseDeletions({ ...kept, copies }, Date.now(), copiesMin)
+    // A command may have got its copy while the others were being measured.
+    const gone = copies.filter(({ id }) => chosen.copies.includes(id) && this.holderOf(id) === undefined)
+    for (const { id } of gone) this.discard('workspaces', id)
+    for (const id of chosen.results) this.discard('held', id)
+    await removeTreeSlowly(this.at('deleted'))
+    return {
+      copies: gone.length,
+      bytes: gone.reduce((sum, { bytes }) => sum + bytes, 0),
+      results: kept.results.filter(({ id }) => chosen.results.includes(id)).map(({ execution }) => execution),
+    }
+  }
+
+  /** Results of a cancelled task are kept for a shorter time than others. */
+  keepUntil(execution: string, unixMs: number): void {
+    writeFileSync(this.at('held', folderNameOf(execution), UNTIL), String(unixMs))
+  }
+
+  private untilOf(id: string): number | undefined {
+    const text = textOf(this.at('held', id, UNTIL))
+    return text === undefined ? undefined : Number(text)
+  }
+
+  private holderOf(id: string): string | undefined {
+    return textOf(this.at('workspaces', id, NOTES, HOLDER))
+  }
+
+  /** Deleting a large folder takes a while, and nobody may use half of one meanwhile. */
+  private discard(kind: 'workspaces' | 'held' | 'sent' | 'checkpoints', id: string): void {
+    mkdirSync(this.at('deleted'), { recursive: true })
+    removeTree(this.at('deleted', `${kind}-${id}`))
+    renameSync(this.at(kind, id), this.at('deleted', `${kind}-${id}`))
+  }
+
+  private at(...names: readonly string[]): string {
+    return join(this.folder, ...names)
+  }
+}
+
+const changedAt = (path: string): number | undefined => {
+  const found = statSync(path, { throwIfNoEntry: false })
+  return found && Math.floor(found.mtimeMs)
+}

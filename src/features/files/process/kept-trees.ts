@@ -1,0 +1,89 @@
+/** Trees that a node keeps for later: the user's folder as it was sent with a task, and the results of an execution. */
+import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { z } from 'zod'
+import { bytesSchema, CodedError, decode, encode } from '../../../base/index.ts'
+import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
+import { staysSchema } from './operations.ts'
+import { removeTree } from './remove-tree.ts'
+import { folderNameOf } from './safe-name.ts'
+import type { SentHashes } from './served-tree.ts'
+import { aboutSchema } from './wire.ts'
+
+const notesSchema = z.object({
+  about: aboutSchema.optional(),
+  /** A sent folder has the stamps under which workers know its files that were results, four numbers for each entry. */
+  origins: bytesSchema.optional(),
+  /** Results that were changed after this time may be incomplete. */
+  completeUntilMs: z.number().optional(),
+  /** What the command has made that stays in its copy. */
+  stays: z.array(staysSchema).optional(),
+})
+type Notes = Readonly<z.infer<typeof notesSchema>>
+
+const treeSchema = notesSchema.extend({
+  folder: z.string(),
+  manifest: bytesSchema,
+  deleted: z.array(z.string()),
+  hashes: z.array(z.tuple([z.string(), z.string()])),
+})
+
+export interface KeptTree extends Notes {
+  /** Where its files lie. */
+  readonly folder: string
+  readonly entries: readonly Entry[]
+  /** The entries as bytes. */
+  readonly manifest: Uint8Array
+  readonly deleted: readonly string[]
+  readonly hashes: SentHashes
+}
+
+/** One folder for each task or execution, with a file that describes its tree. */
+export class KeptTrees {
+  private readonly root: string
+  /** The newest one is usually needed at once. */
+  private newest: { readonly id: string; readonly tree: KeptTree } | undefined
+
+  constructor(root: string) {
+    this.root = root
+  }
+
+  folderOf(id: string): string {
+    return join(this.root, folderNameOf(id))
+  }
+
+  keep(id: string, tree: Omit<KeptTree, 'manifest'>, manifest = encodeManifest(tree.entries)): KeptTree {
+    const { entries: _, hashes, ...rest } = tree
+    mkdirSync(this.folderOf(id), { recursive: true })
+    const path = join(this.folderOf(id), 'manifest')
+    writeFileSync(`${path}.new`, encode({ ...rest, manifest, hashes: [...hashes] }))
+    renameSync(`${path}.new`, path)
+    this.newest = { id, tree: { ...tree, manifest } }
+    return this.newest.tree
+  }
+
+  find(id: string): KeptTree | undefined {
+    const path = join(this.folderOf(id), 'manifest')
+    if (this.newest?.id === id && existsSync(path)) return this.newest.tree
+    let bytes: Buffer
+    try {
+      bytes = readFileSync(path)
+    } catch {
+      return undefined
+    }
+    const { hashes, ...tree } = decode(treeSchema, bytes, 'kept manifest')
+    return { ...tree, entries: decodeManifest(tree.manifest), hashes: new Map(hashes) }
+  }
+
+  /** @throws CodedError `files.forgotten` when there is none. */
+  get(id: string): KeptTree {
+    const tree = this.find(id)
+    if (tree === undefined) throw new CodedError('files.forgotten', { id })
+    return tree
+  }
+
+  forget(id: string): void {
+    if (this.newest?.id === id) this.newest = undefined
+    removeTree(this.folderOf(id))
+  }
+}

@@ -1,0 +1,72 @@
+import { lstatSync, readdirSync } from 'node:fs'
+import { LIMITS } from '../../../base/index.ts'
+import type { LookSummary } from './operations.ts'
+
+export type LeftOut = LookSummary['leftOut'][number]
+
+/** More names that are left out for the same reason are told as one. */
+const TOLD_ONE_BY_ONE_MAX = 3
+
+interface Group {
+  readonly told: Omit<LeftOut, 'bytes'>
+  readonly paths: string[]
+  count: number
+}
+
+/** Gathers what a look leaves out, and adds up its size where that is quick. */
+export class LeftOutTally {
+  private readonly groups = new Map<string, Group>()
+
+  /** `told.path` stands for all names with the same reason. */
+  add(path: string, told: Omit<LeftOut, 'bytes'>): void {
+    const key = `${told.because} ${told.by ?? ''} ${told.path}`
+    const group = this.groups.get(key) ?? { told, paths: [], count: 0 }
+    this.groups.set(key, group)
+    group.count++
+    if (group.paths.length < LIMITS.leftOutLooksMax) group.paths.push(path)
+  }
+
+  list(folder: string): LeftOut[] {
+    let looksLeft: number = LIMITS.leftOutLooksTotalMax
+    return [...this.groups.values()].flatMap(({ told, paths, count }) => {
+      const isTogether = count > TOLD_ONE_BY_ONE_MAX
+      const parts = isTogether ? [paths] : paths.map((path) => [path])
+      return parts.map((part) => {
+        const size = new Size(Math.min(looksLeft, LIMITS.leftOutLooksMax))
+        for (const path of part) size.add(`${folder}/${path}`)
+        looksLeft -= size.looks
+        const isKnown = !size.isCut && part.length === (isTogether ? count : 1)
+        return {
+          ...told,
+          path: isTogether ? told.path : part.join(),
+          ...(isKnown ? { bytes: size.bytes } : {}),
+        }
+      })
+    })
+  }
+}
+
+class Size {
+  bytes = 0
+  looks = 0
+  isCut = false
+  private readonly looksMax: number
+
+  constructor(looksMax: number) {
+    this.looksMax = looksMax
+  }
+
+  add(path: string): void {
+    if (this.looks >= this.looksMax) this.isCut = true
+    if (this.isCut) return
+    this.looks++
+    try {
+      const stats = lstatSync(path)
+      if (stats.isDirectory()) for (const name of readdirSync(path)) this.add(`${path}/${name}`)
+      else this.bytes += stats.size
+    } catch {
+      // What cannot be read has no known size, and it stays here anyway.
+      this.isCut = true
+    }
+  }
+}

@@ -1,0 +1,63 @@
+import { realpathSync, type Stats, statSync } from 'node:fs'
+import { basename, dirname } from 'node:path'
+import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { type Entry, linkStaysInside } from '../core/index.ts'
+import { ServedTree } from './served-tree.ts'
+import { fileEntry, folderEntry, isPrivate, walk } from './walk.ts'
+
+/**
+ * A file or folder as `populi cp` copies it. A symbolic link that leads out of it becomes a copy of what it leads to, because it would lead nowhere
+ * on the other machine.
+ */
+export function pathTree(path: string, deleted: readonly string[] = []): ServedTree {
+  const stats = statsOf(path)
+  // A log that is being written can be copied.
+  const how = { isFollowed: true, tolerates: 'growth' } as const
+  if (stats.isDirectory()) {
+    const skipped: string[] = []
+    const entries = listed(path, [path], (one) => skipped.push(one))
+    const about = { skipped: skipped.slice(0, LIMITS.namedPathsMax), isPrivate: isPrivate(stats.mode) }
+    return new ServedTree({ ...how, folder: path, entries, deleted, about })
+  }
+  if (!stats.isFile())
+    throw new CodedError('files.unreadable', { path, reason: 'it is no file and no folder' })
+  const entries = [fileEntry(stats, basename(path), Date.now())]
+  return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
+}
+
+function statsOf(path: string): Stats {
+  try {
+    return statSync(path)
+  } catch (cause) {
+    throw new CodedError('files.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+  }
+}
+
+/** @param around the folders that this one lies in. A link back to one of them would never end. */
+function listed(folder: string, around: readonly string[], skip: (path: string) => void): Entry[] {
+  return walk(folder, undefined, skip).flatMap((entry) => {
+    if (entry.kind !== 'link' || linkStaysInside(entry.path, entry.target)) return entry
+    const location = `${folder}/${entry.path}`
+    const stats = targetOf(location)
+    if (stats?.isFile() === true) return fileEntry(stats, entry.path, Date.now())
+    const real = stats?.isDirectory() === true ? realpathSync(location) : undefined
+    if (stats === undefined || real === undefined || around.some((one) => `${one}/`.startsWith(`${real}/`))) {
+      skip(entry.path)
+      return []
+    }
+    const inside = listed(real, [...around, real], (path) => skip(`${entry.path}/${path}`))
+    return [
+      folderEntry(stats, entry.path),
+      ...inside.map((one) => ({ ...one, path: `${entry.path}/${one.path}` })),
+    ]
+  })
+}
+
+/** `undefined` for a link that leads nowhere, in a circle, or to a place that this account may not enter. */
+function targetOf(link: string): Stats | undefined {
+  try {
+    return statSync(link)
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,89 @@
+import { constants, lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs'
+import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import type { Entry, FileEntry } from '../core/index.ts'
+
+const { S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IXUSR } = constants
+
+export type Omits = (path: string, inside?: readonly string[]) => boolean
+
+/**
+ * Lists everything in a folder but sockets, pipes and devices. The calls block, because a promise for each file would cost several times as much.
+ * @param omits leaves out a name with all that is in it. It is asked about each name, and again about each folder with the names inside.
+ * @param skip is told of sockets, pipes and devices.
+ */
+export function walk(folder: string, omits: Omits = () => false, skip?: (path: string) => void): Entry[] {
+  const entries: Entry[] = []
+  const beganMs = Date.now()
+  const enter = (prefix: string): void => {
+    const names = namesIn(`${folder}/${prefix}`)
+    if (prefix !== '' && omits(prefix.slice(0, -1), names)) return void entries.pop()
+    for (const name of names) {
+      const path = `${prefix}${name}`
+      if (omits(path)) continue
+      const entry = entryOf(`${folder}/${path}`, path, beganMs)
+      if (entry === undefined) {
+        skip?.(path)
+        continue
+      }
+      entries.push(entry)
+      if (entries.length > LIMITS.folderEntriesMax)
+        throw new CodedError('limit.exceeded', {
+          what: `the number of files in ${folder}`,
+          got: entries.length,
+          max: LIMITS.folderEntriesMax,
+        })
+      if (entry.kind === 'folder') enter(`${path}/`)
+    }
+  }
+  enter('')
+  return entries
+}
+
+function namesIn(path: string): string[] {
+  try {
+    return readdirSync(path).sort()
+  } catch (cause) {
+    throw new CodedError('files.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+  }
+}
+
+/** @returns `undefined` for what cannot travel, and for a file that was deleted meanwhile. */
+function entryOf(location: string, path: string, beganMs: number): Entry | undefined {
+  const stats = lstatSync(location, { throwIfNoEntry: false })
+  switch (stats && stats.mode & S_IFMT) {
+    case S_IFREG:
+      return stats && fileEntry(stats, path, beganMs)
+    case S_IFDIR:
+      return stats && folderEntry(stats, path)
+    case S_IFLNK:
+      return { kind: 'link', path, target: readlinkSync(location) }
+    default:
+      return undefined
+  }
+}
+
+/** Each change sets `ctimeMs`, also when a program sets the modification time back. */
+export const fileEntry = (stats: Stats, path: string, beganMs: number): FileEntry => ({
+  kind: 'file',
+  path,
+  isExecutable: (stats.mode & S_IXUSR) !== 0,
+  isFresh: stats.ctimeMs > beganMs - LIMITS.folderFreshMs,
+  size: stats.size,
+  mtimeMs: stats.mtimeMs,
+  ctimeMs: stats.ctimeMs,
+  ino: stats.ino,
+  ...(isPrivate(stats.mode) && { isPrivate: true }),
+})
+
+export const folderEntry = ({ mode }: Stats, path: string): Entry & { kind: 'folder' } => ({
+  kind: 'folder',
+  path,
+  ...(isPrivate(mode) && { isPrivate: true }),
+})
+
+export const isPrivate = (mode: number): boolean => (mode & 0o077) === 0
+
+export function sizeOf(entries: readonly Entry[]): { files: number; bytes: number } {
+  const files = entries.filter((entry) => entry.kind === 'file')
+  return { files: files.length, bytes: files.reduce((sum, { size }) => sum + size, 0) }
+}

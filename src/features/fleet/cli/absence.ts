@@ -1,0 +1,100 @@
+import { type Command, Option } from 'commander'
+import { CodedError, type ErrorCode, LIMITS } from '../../../base/index.ts'
+import { durationKind } from '../../../base/values/index.ts'
+import type { AbsenceView } from '../spec.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import { EXIT_FAILED } from '../../../cli/exit-code.ts'
+import { optionOf } from '../../../cli/options.ts'
+import { absenceText, awayText } from './render-absence.ts'
+import { printable } from '../../../cli/render/text.ts'
+
+const LOOK_EVERY_MS = 1000
+/** The exit code of errors that may pass by themselves. */
+const EXIT_NOT_YET = 5
+/** This node or the observer may be restarted during a day. */
+const PASSING: readonly ErrorCode[] = [
+  'absence.unknown',
+  'node.not_running',
+  'node.stopping',
+  'net.disconnected',
+]
+
+interface AbsenceOptions {
+  readonly for?: number
+  readonly anyway?: boolean
+  readonly end?: boolean
+  readonly wait?: boolean
+}
+
+export function addAbsence(cli: Cli, program: Command): void {
+  const span = durationKind({ minMs: LIMITS.absenceMsMin, maxMs: LIMITS.absenceMsMax })
+  addCommand<AbsenceOptions>(
+    cli,
+    program,
+    'absence',
+    {
+      group: 'machines',
+      summary: 'test whether the mesh works without a node',
+      description:
+        'With --for, the node closes its connections to the mesh, and opens them again by itself. Another admin watches schedules, leases and waiting tasks meanwhile. Without options, the command shows the newest absence of the node. The exit code is 0 if it has passed, 1 if it has failed, and 5 while it has no verdict.',
+      examples: ['populi absence laptop --for 24h', 'populi absence laptop', 'populi absence laptop --end'],
+    },
+    (options, [node = '']) => absence(cli, node, options),
+  )
+    .argument('<node>', 'name of the node, from `populi nodes`')
+    .option(
+      '--for <duration>',
+      'begin an absence of this length, and wait for its verdict',
+      optionOf('--for', span),
+    )
+    .option('--anyway', 'begin although `populi depends` lists something that needs the node')
+    .option('--wait', 'wait for the verdict, also without --for')
+    .option('--no-wait', 'return as soon as the absence has begun')
+    .addOption(new Option('--end', 'on the absent machine: come back now').conflicts('for'))
+}
+
+async function absence(cli: Cli, node: string, options: AbsenceOptions): Promise<void> {
+  const { for: forMs, anyway = false, end = false, wait = forMs !== undefined } = options
+  if (anyway && forMs === undefined)
+    throw new CodedError('input.invalid', {
+      field: '--anyway',
+      got: 'without --for',
+      accepts: '--for as well, such as --for 1h',
+    })
+  const first = await cli.client.absence(
+    forMs === undefined ? { does: end ? 'end' : 'show', node } : { does: 'begin', node, forMs, anyway },
+  )
+  const again = `populi absence ${first.node}`
+  const begun = `${awayText(first)}.\n\`${again}\` shows the state, and \`${again} --end\` on ${first.node} brings it back early.\n`
+  if (forMs !== undefined && !wait) return cli.answer(first, () => begun)
+  if (wait && first.state === 'away') await cli.say(`${begun}Ctrl-C ends only the waiting.\n`)
+  const view = wait ? await untilVerdict(cli, first) : first
+  await cli.answer(view, () => absenceText(view, cli.look))
+  if (view.state !== 'passed' && (wait || !end))
+    cli.exitCode = view.state === 'failed' ? EXIT_FAILED : EXIT_NOT_YET
+}
+
+async function untilVerdict(cli: Cli, first: AbsenceView): Promise<AbsenceView> {
+  const { node, observer } = first
+  const said = new Set<string>()
+  let view = first
+  let heardAt = cli.io.now()
+  while (view.state === 'away' || view.state === 'returning') {
+    for (const failure of view.failures.filter((one) => !said.has(one))) {
+      said.add(failure)
+      await cli.say(`It will fail, because ${printable(failure)}.\n`)
+    }
+    await cli.io.pause(LOOK_EVERY_MS)
+    try {
+      const next = await cli.client.absence({ does: 'show', node })
+      // While the observer is off, another admin may answer with an earlier absence.
+      if (next.observer !== observer) throw new CodedError('absence.unknown', { node })
+      view = next
+      heardAt = cli.io.now()
+    } catch (thrown) {
+      const mayPass = thrown instanceof CodedError && PASSING.includes(thrown.code)
+      if (!mayPass || cli.io.now() - heardAt > LIMITS.absenceUnwatchedMsMax) throw thrown
+    }
+  }
+  return view
+}

@@ -1,0 +1,127 @@
+/** `populi leave`: this machine is sold, given away or installed anew. */
+
+import type { Command } from 'commander'
+import { CodedError, commandLine } from '../../../base/index.ts'
+import type { DependsView, Need } from '../spec.ts'
+import type { ExpulsionView, StatusView } from '../../../node/control/index.ts'
+import { type Archive, writeArchive } from './archive.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import { absolutePath } from '../../../cli/io.ts'
+import { listed, printable, sentencesOf } from '../../../cli/render/text.ts'
+import { stopNode } from '../../../cli/commands/down.ts'
+import { isAgreed } from '../../../cli/commands/expel.ts'
+
+interface LeaveOptions {
+  readonly yes?: true
+  readonly force?: true
+  readonly archive?: string
+}
+
+/** These would be lost. The node itself sees to its vote, and the other kinds are only named. */
+const HOLDING: ReadonlySet<Need['kind']> = new Set(['schedule', 'task', 'results'])
+
+export function addLeave(cli: Cli, program: Command): void {
+  addCommand<LeaveOptions>(
+    cli,
+    program,
+    'leave',
+    {
+      group: 'machines',
+      summary: 'take this machine out of its mesh for good, before you sell it',
+      description:
+        'The command refuses while a task, a result or a schedule needs this machine, or no other one can take its vote. Otherwise the others refuse the machine from now on, its node stops, its service is removed, and its name is free. The data stay on the disk until you delete them. The machine can only join again with a new key.',
+      examples: ['populi leave', 'populi leave --archive /mnt/usb/attic'],
+    },
+    (options) => leave(cli, options),
+  )
+    .option(
+      '--archive <folder>',
+      'first copy tasks, output, artifacts, events and settings into this new folder',
+    )
+    .option('--force', 'leave although something needs this machine')
+    .option('--yes', 'do not ask')
+}
+
+async function leave(cli: Cli, { yes, force, archive: folder }: LeaveOptions): Promise<void> {
+  const status = await cli.client.status()
+  const { nodeId } = status
+  const warnings = await checkNeeds(cli, status, force)
+  if (!cli.json) await cli.say(warnings)
+  const text = `${nodeId} will leave its mesh, and its node will stop.\n`
+  if (!yes && !(await isAgreed(cli, text, `Take ${nodeId} out of the mesh for good?`, nodeId))) return
+  const archive =
+    folder === undefined ? undefined : await writeArchive(cli, absolutePath(cli.io, folder), status)
+  // Work may have arrived during the question or the copy.
+  if (!yes || archive !== undefined) await checkNeeds(cli, await cli.client.status(), force)
+  const left = await cli.client.expel({ nodes: [nodeId], force })
+  const service = await cli.deps.service.status()
+  const isServed = service?.dataDir === cli.dataDir
+  if (isServed) await cli.deps.service.remove()
+  await stopNode(cli, isServed)
+  await cli.answer({ dataDir: cli.dataDir, archive, ...left }, () => leftText(cli, nodeId, left, archive))
+}
+
+/** @returns what the person should know. @throws CodedError `leave.needed` */
+async function checkNeeds(cli: Cli, status: StatusView, force = false): Promise<string> {
+  const { nodeId: node, role = 'admin' } = status
+  const found = role === 'admin' ? await cli.client.depends({ node }) : await ownNeeds(cli, status)
+  const needs = found.needs.filter(({ kind }) => kind !== 'vote')
+  const lines = needs.map(sentencesOf)
+  if (found.unasked.length > 0) lines.push(`${listed(found.unasked)} could not be asked what needs ${node}.`)
+  if (role !== 'admin')
+    lines.push(`Only \`populi depends ${node}\` on an admin knows which schedules need ${node}.`)
+  const text = lines.map((line) => `${printable(line)}\n`).join('')
+  const holding = needs.filter(({ kind }) => HOLDING.has(kind)).map(({ kind, name }) => `${kind} ${name}`)
+  if (force || holding.length === 0) return text
+  if (!cli.json) await cli.say(text)
+  throw new CodedError('leave.needed', { node, what: listed(holding) })
+}
+
+/** A worker or submitter may not ask the others, and knows only its own tasks and the results that it keeps. */
+async function ownNeeds(
+  cli: Cli,
+  { nodeId, unfinishedTasks, runningHere }: StatusView,
+): Promise<Pick<DependsView, 'needs' | 'unasked'>> {
+  const { results } = await cli.client.kept({ on: undefined, deletes: false })
+  const needs = results.map(
+    ({ taskId }): Need => ({
+      ...{ kind: 'results', name: taskId, when: 'removed' },
+      message: `the files that task ${taskId} has made are only on ${nodeId}`,
+      hint: 'fetch them on the machine that submitted the task',
+    }),
+  )
+  if (unfinishedTasks + runningHere > 0)
+    needs.push({
+      ...{ kind: 'task', name: 'that has not ended', when: 'off' },
+      message: `tasks that were submitted or run on ${nodeId} have not ended`,
+      hint: 'wait for their end, or cancel them',
+    })
+  return { needs, unasked: [] }
+}
+
+function leftText(
+  { dataDir }: Cli,
+  nodeId: string,
+  left: ExpulsionView,
+  archive: Archive | undefined,
+): string {
+  const { confirmed, silent, orders } = left
+  const others = [
+    ...(confirmed.length === 0 ? [] : [` ${listed(confirmed)} confirmed it.`]),
+    ...(silent.length === 0 ? [] : [` ${listed(silent)} did not answer.`]),
+  ].join('')
+  const lines = [
+    `${nodeId} has left the mesh, and its node has stopped.${others}`,
+    confirmed.length === 0 &&
+      silent.length > 0 &&
+      `Run \`populi expel ${nodeId}\` on another machine, because no other machine knows it yet.`,
+    confirmed.length > 0 &&
+      `Its name is free. \`populi invite --like ${nodeId}\` on an admin invites a successor.`,
+    orders.length > 0 &&
+      `Its orders do not count any more: ${listed(orders.map(({ node, field }) => `${field} of ${node}`))}.`,
+    archive &&
+      `The archive is in ${printable(archive.path)} (tasks: ${archive.tasks}, events: ${archive.events}).`,
+    `Its keys, the output of its tasks, and the names and addresses of your other machines are still in ${dataDir}. To delete them, run \`${commandLine(['rm', '-r', dataDir])}\`.`,
+  ]
+  return lines.map((line) => (line ? `${line}\n` : '')).join('')
+}

@@ -1,0 +1,143 @@
+/** `populi absence` at the node where it is typed (ADR 0065). That may be the machine itself, its observer, or a third one. */
+
+import { CodedError } from '../../../base/index.ts'
+import type { AbsenceRequest, AbsenceView } from '../spec.ts'
+import type { Candidate } from '../../../placement/index.ts'
+import type { Guard } from '../../../node/roles/rights.ts'
+import { OBSERVE, VERDICT } from './absence-questions.ts'
+import { Absentee, type AbsenteeInit } from './absentee.ts'
+import type { Dependents } from './dependents.ts'
+import { ANSWER_MS, askAll, canAsk, type Machine, machineNamed } from './fleet-context.ts'
+import { Observer, type ObserverInit } from './observer.ts'
+import type { Stay } from './own-absence.ts'
+
+/** For this long after its return, a machine that does not reach its observer is still connecting. */
+const CONNECT_MS = 60_000
+
+interface AbsenceControlInit extends AbsenteeInit, ObserverInit {
+  readonly dependents: Dependents
+  readonly rights: Guard
+  /** Closes or opens the ports and connections of this node. */
+  readonly followCut: () => Promise<void>
+}
+
+export class AbsenceControl {
+  private readonly init: AbsenceControlInit
+  private readonly observer: Observer
+
+  constructor(init: AbsenceControlInit) {
+    this.init = init
+    this.observer = new Observer(init)
+    new Absentee(init, this.observer)
+  }
+
+  /** @returns a function that stops it. */
+  start(): () => Promise<void> {
+    const { ownAbsence, followCut } = this.init
+    ownAbsence.start(followCut)
+    this.observer.start()
+    return async () => {
+      ownAbsence.stop()
+      this.observer.stop()
+    }
+  }
+
+  /** Answers the control call `absence`. */
+  async ask(request: AbsenceRequest): Promise<AbsenceView> {
+    const machine = machineNamed(this.init, request.node)
+    if (request.does === 'begin') return this.begin(machine, request)
+    return request.does === 'end' ? this.end(machine) : this.show(machine)
+  }
+
+  private async begin(
+    machine: Machine,
+    { forMs, anyway }: { forMs: number; anyway: boolean },
+  ): Promise<AbsenceView> {
+    const { node, dependents } = this.init
+    const { peer, nodeId } = machine
+    this.requireAdmin()
+    node.features.refuseIfLacked('fleet', [peer])
+    const { state } = this.ownView(machine) ?? (await this.newest(machine)) ?? {}
+    if (state === 'away' || state === 'returning') throw new CodedError('absence.under_way', { node: nodeId })
+    if (!canAsk(this.init, peer)) throw new CodedError('absence.unreachable', { node: nodeId })
+    const observer = this.observerFor(machine)
+    const need = anyway
+      ? undefined
+      : (await dependents.of({ node: nodeId })).needs.find(({ when }) => when === 'off')
+    if (need !== undefined) throw new CodedError('absence.needed', { node: nodeId, need: need.message })
+    return this.init.node.rpc
+      .request(observer.peer, OBSERVE, { ...machine, forMs }, 2 * ANSWER_MS)
+      .catch((thrown: unknown) => {
+        // This machine may have left before the answer came.
+        return this.ownView(machine) ?? Promise.reject(thrown)
+      })
+  }
+
+  private async end(machine: Machine): Promise<AbsenceView> {
+    const { ownAbsence, self } = this.init
+    if (machine.peer !== self.peer) throw new CodedError('absence.elsewhere', { node: machine.nodeId })
+    const stay = ownAbsence.present
+    if (stay === undefined) return this.show(machine)
+    await ownAbsence.end()
+    return viewOf(stay, 'returning')
+  }
+
+  private async show(machine: Machine): Promise<AbsenceView> {
+    const { ownAbsence, self, clock } = this.init
+    const own = this.ownView(machine)
+    if (own !== undefined) return own
+    this.requireAdmin()
+    const stay = machine.peer === self.peer ? ownAbsence.stay : undefined
+    // Another admin may have the verdict of an earlier absence.
+    const found = await this.newest(machine, stay?.observer)
+    if (found !== undefined) return found
+    if (stay?.backUnixMs !== undefined && clock.wall() - stay.backUnixMs < CONNECT_MS)
+      return viewOf(stay, 'returning')
+    throw new CodedError('absence.unknown', { node: machine.nodeId })
+  }
+
+  private ownView({ peer }: Machine): AbsenceView | undefined {
+    const { ownAbsence, self } = this.init
+    return peer === self.peer ? ownAbsence.present && viewOf(ownAbsence.present, 'away') : undefined
+  }
+
+  private async newest(machine: Machine, observer?: string): Promise<AbsenceView | undefined> {
+    const asked = this.adminsBeside(machine).filter(({ nodeId }) => nodeId === (observer ?? nodeId))
+    const answers = await askAll(this.init, asked, VERDICT, machine)
+    return [...answers.values()]
+      .flatMap((view) => view ?? [])
+      .sort((one, other) => other.fromUnixMs - one.fromUnixMs)[0]
+  }
+
+  /** Production machines and voters are the most likely to stay on. */
+  private observerFor(machine: Machine): Machine {
+    const { membership, core } = this.init.node
+    const merit = ({ peer, self }: Candidate): number =>
+      4 * Number(membership.member(peer)?.record?.fleet_role === 'production') +
+      2 * Number(core.status.configuration.voters.includes(peer)) +
+      Number(self)
+    const [best] = this.adminsBeside(machine)
+      .filter(
+        ({ peer, status, barredBy }) =>
+          status === 'alive' && barredBy === undefined && canAsk(this.init, peer),
+      )
+      .sort((one, other) => merit(other) - merit(one))
+    if (best === undefined) throw new CodedError('absence.no_observer', { node: machine.nodeId })
+    return best
+  }
+
+  private adminsBeside(machine: Machine): readonly Candidate[] {
+    const { node, book } = this.init
+    return node.queue.members().filter(({ peer }) => peer !== machine.peer && book.isAdmin(peer))
+  }
+
+  /** Every machine may see and end its own absence, so the table of roles lets the call through. */
+  private requireAdmin(): void {
+    const refusal = this.init.rights.refusalHere(OBSERVE.roles)
+    if (refusal !== undefined) throw refusal
+  }
+}
+
+function viewOf({ node, observer, fromUnixMs, forMs }: Stay, state: AbsenceView['state']): AbsenceView {
+  return { node, observer, fromUnixMs, forMs, state, evidence: undefined, failures: [] }
+}

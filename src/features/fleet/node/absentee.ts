@@ -1,0 +1,58 @@
+/** The answers of the machine that goes away and comes back. */
+import { CodedError, present } from '../../../base/index.ts'
+import { durationText } from '../../../base/values/index.ts'
+import type { Audit } from '../../../node/audit/audit.ts'
+import { LEAVE, WHERE, type Whereabouts } from './absence-questions.ts'
+import { type FleetContext, orNothing } from './fleet-context.ts'
+import { keptWork } from './kept-work.ts'
+import type { Observer } from './observer.ts'
+import type { OwnAbsence } from './own-absence.ts'
+
+/** Longer than the usual lease, for whose end a task may have to wait. */
+const SETTLE_MS = 180_000
+const LEADER_MS = 2000
+
+export interface AbsenteeInit extends FleetContext {
+  readonly ownAbsence: OwnAbsence
+  readonly audit: Pick<Audit, 'record'>
+}
+
+export class Absentee {
+  private readonly init: AbsenteeInit
+  private arrival: { readonly askedAt: number; tookMs?: number } | undefined
+
+  constructor(init: AbsenteeInit, observer: Pick<Observer, 'watched'>) {
+    const { self, book, ownAbsence, audit } = init
+    this.init = init
+    init.node.rpc.handle(WHERE, () => this.whereabouts())
+    init.node.rpc.handle(LEAVE, async ({ forMs }, from) => {
+      if (observer.watched !== undefined)
+        throw new CodedError('absence.under_way', { node: observer.watched })
+      const by = present(book.nodeIdOf(from), 'the name of an admin')
+      await ownAbsence.begin({ node: self.nodeId, observer: by, forMs })
+      this.arrival = undefined
+      audit.record({ who: `machine ${by}`, action: 'absence.leave', subject: durationText(forMs) })
+      return {}
+    })
+  }
+
+  private async whereabouts(): Promise<Whereabouts> {
+    const { ownAbsence, clock, node } = this.init
+    if (ownAbsence.present !== undefined) return { state: ownAbsence.isCut ? 'cut' : 'leaving' }
+    const { fromUnixMs = clock.wall(), backUnixMs = clock.wall() } = ownAbsence.stay ?? {}
+    this.arrival ??= { askedAt: clock.now() }
+    const { arrival } = this
+    if (arrival.tookMs === undefined && (await this.isUpToDate()))
+      arrival.tookMs = Math.max(0, Math.round(clock.wall() - backUnixMs))
+    const { isSettled, ...work } = keptWork(node.submitter.records(), fromUnixMs, backUnixMs)
+    const isOver = (isSettled && arrival.tookMs !== undefined) || clock.now() - arrival.askedAt > SETTLE_MS
+    return { state: 'back', report: isOver ? { ...work, tookMs: arrival.tookMs } : undefined }
+  }
+
+  /** Only admins keep the log. The others just have to find the leader. */
+  private async isUpToDate(): Promise<boolean> {
+    const { node, book, self } = this.init
+    if (book.isAdmin(self.peer)) return (await orNothing(node.schedules.requests.catchUp())) === true
+    return (await orNothing(node.client.view(LEADER_MS))) !== undefined
+  }
+}

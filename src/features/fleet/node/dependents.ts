@@ -1,0 +1,85 @@
+/** `populi depends`: collects what needs a machine, from the replicated state and from every machine that answers. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+import { type DependsRequest, type DependsView, type Need, needSchema } from '../spec.ts'
+import { count, nodeIdField, peerIdField } from '../../../node/control/views/fields.ts'
+import { json, peerRequest } from '../../../node/peers/request.ts'
+import { ADMIN } from '../../../node/roles/role-table.ts'
+import { askAll, type Machine, machineNamed, shortened } from './fleet-context.ts'
+import { ofInvites, ofRules, ofSchedule, ofVote } from './mesh-needs.ts'
+import { type OwnParts, ownNeeds } from './own-needs.ts'
+
+const NEEDS = peerRequest('fleet.needs', {
+  roles: ADMIN,
+  input: json(z.object({ peer: peerIdField, nodeId: nodeIdField })),
+  output: json(z.object({ needs: z.array(needSchema).max(LIMITS.fleetNeedsMax), more: count })),
+})
+
+export class Dependents {
+  private readonly init: OwnParts
+
+  constructor(init: OwnParts) {
+    this.init = init
+    init.node.rpc.handle(NEEDS, async (subject) => {
+      const all = presented(await ownNeeds(init, subject))
+      const needs = all.slice(0, LIMITS.fleetNeedsMax)
+      return { needs, more: all.length - needs.length }
+    })
+  }
+
+  /** Answers the control call `depends`. */
+  async of(request: DependsRequest): Promise<DependsView> {
+    const { init } = this
+    const subject = machineNamed(init, request.node)
+    const [told, { schedules }] = await Promise.all([
+      this.told(subject),
+      init.node.schedules.requests.ask({ does: 'list' }),
+    ])
+    const needs = presented([
+      ...ofVote(init, subject),
+      ...schedules.flatMap((schedule) => ofSchedule(subject, schedule)),
+      ...told.needs,
+      ...ofInvites(init, subject),
+      ...ofRules(init, subject),
+    ])
+    return { ...told, needs }
+  }
+
+  /** The part that the machines report. */
+  async told(subject: Machine): Promise<DependsView> {
+    const { node, book } = this.init
+    // A machine with the role worker has no tasks of its own.
+    const others = node.membership
+      .members()
+      .filter(
+        ({ peer }) =>
+          peer !== subject.peer && book.roleOf(peer) !== 'worker' && !node.orders.standing(peer).isRetired,
+      )
+    const machines = [...others, subject]
+    const answers = await askAll(this.init, machines, NEEDS, subject)
+    const parts = machines.flatMap(({ peer }) => answers.get(peer) ?? [])
+    // Worker and submitter both report a task. The submitter comes first, and knows more.
+    const reports = Map.groupBy(
+      parts.flatMap(({ needs }) => needs),
+      ({ kind, name }) => `${kind} ${name}`,
+    )
+    return {
+      node: subject.nodeId,
+      needs: [...reports.values()].flatMap((same) => same.slice(0, 1)),
+      more: parts.reduce((sum, { more }) => sum + more, 0),
+      unasked: machines.filter(({ peer }) => !answers.has(peer)).map(({ nodeId }) => nodeId),
+    }
+  }
+}
+
+/** The urgent ones come first, so that a cut list still has them. */
+const presented = (needs: readonly Need[]): readonly Need[] =>
+  needs
+    .toSorted((one, other) => Number(other.when === 'off') - Number(one.when === 'off'))
+    .map((need) => ({
+      ...need,
+      name: shortened(need.name),
+      message: shortened(need.message),
+      hint: shortened(need.hint),
+    }))

@@ -1,0 +1,65 @@
+/** Counts the due times of schedules during an absence. A row lists only its newest runs, so they are counted as they end. */
+import type { EndedRun, Schedule } from '../../../authority/index.ts'
+import type { ScheduleView } from '../../schedules/spec.ts'
+import { PUNCTUAL_MS } from '../../schedules/node/due-times.ts'
+import { type Watch, withTrouble } from './verdict.ts'
+
+export const newestRuns = (rows: readonly Schedule[]): Watch['counted'] =>
+  rows.map(({ name, ended: [newest] }) => ({ name, run: newest?.number ?? 0, times: newest?.times ?? 1 }))
+
+export function withEndedRuns(before: Watch, rows: readonly Schedule[]): Watch {
+  let watch = before
+  for (const { name, ended, runs } of rows) {
+    // A schedule that was removed and added again numbers its runs from the start.
+    const counted = before.counted.find((one) => one.name === name && one.run <= runs) ?? { run: 0, times: 0 }
+    const unseen = (ended.at(-1)?.number ?? 0) - counted.run - 1
+    if (unseen > 0) watch = withTimes(watch, name, unseen, `had runs that ${watch.observer} did not see`)
+    for (const run of ended.filter(({ number }) => number >= counted.run).reverse()) {
+      // Missed times that follow each other share one entry.
+      const times = (run.times ?? 1) - (run.number === counted.run ? counted.times : 0)
+      if (times > 0) watch = withRun(watch, name, run, times)
+    }
+  }
+  return { ...watch, counted: newestRuns(rows) }
+}
+
+function withRun(watch: Watch, name: string, run: EndedRun, times: number): Watch {
+  const { number, dueUnixMs, beganUnixMs, place, result } = run
+  if (dueUnixMs === undefined || result.state === 'cancelled') return watch
+  if (result.state === 'missed') return withTimes(watch, name, times, `missed a due time (${result.why})`)
+  if (result.state === 'failed') return withTimes(watch, name, 1, `failed in run ${number}`)
+  if (place?.peer !== watch.peer) return withTimes(watch, name, 1)
+  // The machine itself can have run it only before it left, or after it came back.
+  return beganUnixMs - dueUnixMs > PUNCTUAL_MS ? withTimes(watch, name, 1, `waited for ${watch.node}`) : watch
+}
+
+/** Adds the due times that have no result when the absence ends. One that has only just come does not count. */
+export function withOpenTimes(before: Watch, schedules: readonly ScheduleView[], nowUnixMs: number): Watch {
+  let watch = before
+  for (const {
+    name,
+    runs: [newest],
+    dueSinceUnixMs,
+    obstacle,
+    machines,
+  } of schedules) {
+    if (newest?.state === 'running' && newest.node !== watch.node) {
+      if (newest.dueUnixMs !== undefined) watch = withTimes(watch, name, 1)
+      continue
+    }
+    const isOpen = newest?.state === 'running' || newest?.state === 'waiting'
+    const due = isOpen ? newest.dueUnixMs : dueSinceUnixMs
+    if (due === undefined) continue
+    if (machines.join() === watch.node) watch = withTimes(watch, name, 1, `waited for ${watch.node}`)
+    else if (obstacle !== undefined && nowUnixMs - due > PUNCTUAL_MS)
+      watch = withTimes(watch, name, 1, `could not run (${obstacle})`)
+  }
+  return watch
+}
+
+function withTimes(watch: Watch, name: string, times: number, trouble?: string): Watch {
+  const { all, ran } = watch.dueTimes
+  if (trouble === undefined) return { ...watch, dueTimes: { all: all + times, ran: ran + times } }
+  const schedule = `the schedule ${name}`
+  return withTrouble({ ...watch, dueTimes: { all: all + times, ran } }, schedule, `${schedule} ${trouble}`)
+}

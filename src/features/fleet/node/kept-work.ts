@@ -1,0 +1,54 @@
+/** Judges what has become of the tasks of a machine that was away. */
+
+import { LIMITS, type Reason } from '../../../base/index.ts'
+import type { ReturnReport } from '../spec.ts'
+import { isFinal, type TaskRecord } from '../../../task/index.ts'
+import { stateText } from '../../../node/submitter/explaining.ts'
+import { shortened } from './fleet-context.ts'
+
+const OUT_OF_REACH: ReadonlySet<Reason | undefined> = new Set<Reason>([
+  'worker_not_alive',
+  'worker_not_connected',
+  'worker_suspect',
+  'worker_unknown',
+])
+
+interface KeptWork extends Omit<ReturnReport, 'tookMs'> {
+  /** No task waits for a connection, a lease or an answer. */
+  readonly isSettled: boolean
+}
+
+export function keptWork(records: readonly TaskRecord[], fromUnixMs: number, backUnixMs: number): KeptWork {
+  // Runs of schedules have moved on, and the members of an array or a group have records of their own.
+  const tasks = records.filter(
+    ({ schedule, array, group, createdUnixMs }) =>
+      (schedule ?? array ?? group) === undefined && createdUnixMs <= backUnixMs,
+  )
+  const kept = tasks.filter(({ endedUnixMs = backUnixMs }) => endedUnixMs >= backUnixMs)
+  const offline = tasks.filter(
+    ({ endedUnixMs = 0, starts }) => starts > 0 && endedUnixMs >= fromUnixMs && endedUnixMs < backUnixMs,
+  )
+  return {
+    ranOffline: offline.length,
+    kept: kept.length,
+    startedOnce: kept.filter((task) => task.starts > 0 && !isRepeated(task)).length,
+    troubles: kept.flatMap(troubleOf).slice(0, LIMITS.absenceTroublesMax).map(shortened),
+    isSettled: !kept.some(
+      (task) => isOnItsWay(task) || (task.state === 'queued' && OUT_OF_REACH.has(task.reason)),
+    ),
+  }
+}
+
+const isOnItsWay = ({ state }: TaskRecord): boolean =>
+  !isFinal(state) && state !== 'running' && state !== 'queued'
+
+const isRepeated = ({ starts, retries }: TaskRecord): boolean => starts > 1 + (retries?.failedOn.length ?? 0)
+
+/** A command that fails by itself is no fault of the mesh. */
+function troubleOf(task: TaskRecord): readonly string[] {
+  const { taskId, starts, state, outcome } = task
+  if (isRepeated(task)) return [`task ${taskId} was started ${starts} times`]
+  const isLost = state === 'failed' && outcome === undefined
+  // The error may quote the command, which other machines must not learn.
+  return isLost || isOnItsWay(task) ? [`task ${taskId} ${stateText({ ...task, error: undefined })}`] : []
+}

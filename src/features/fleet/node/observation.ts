@@ -1,0 +1,128 @@
+/** Collects the evidence about one absence, look by look. */
+
+import { CodedError, type LeaseId, LIMITS, type ScopeKey } from '../../../base/index.ts'
+import { momentText } from '../../../base/values/index.ts'
+import { WHERE, type Whereabouts } from './absence-questions.ts'
+import type { Dependents } from './dependents.ts'
+import { withEndedRuns, withOpenTimes } from './due-count.ts'
+import { ANSWER_MS, type FleetContext, orNothing } from './fleet-context.ts'
+import { LEAVE_MS } from './own-absence.ts'
+import { returnMsMax, type Watch, withTrouble } from './verdict.ts'
+
+/** A long absence has a trial each minute, and a short one about this many. */
+const TRIALS = 20
+const TRIAL_EVERY_MS_MAX = 60_000
+/** Enough for several elections. */
+const TRIAL_MS = 20_000
+/** No look takes this long, so the observer was off or asleep. */
+const GAP_MS = 2 * TRIAL_MS
+const LATE_LOOKS_MAX = 30
+const RELEASE_MS = 2000
+
+export interface ObservationInit extends FleetContext {
+  readonly dependents: Pick<Dependents, 'told'>
+}
+
+export class Observation {
+  watch: Watch
+  private readonly init: ObservationInit
+  private nextTrialMs = 3 * LEAVE_MS
+  /** Everything between the saved evidence and the first look of this process is a gap. */
+  private gapMs: number
+  private lateLooks = 0
+
+  constructor(init: ObservationInit, watch: Watch, how: 'new' | 'saved') {
+    this.init = init
+    this.watch = watch
+    this.gapMs = how === 'new' ? GAP_MS : 0
+  }
+
+  /** @returns whether the evidence should be saved. */
+  async look(): Promise<boolean> {
+    if (this.watch.phase === 'returning') return this.awaitReturn()
+    const state = (await this.whereabouts())?.state
+    this.count()
+    const { node, awayMs, forMs } = this.watch
+    if (state === 'cut') this.trouble('connections', `${node} could be reached while it was away`)
+    if (state === 'back' || awayMs >= forMs) await this.close()
+    else if (state !== 'leaving' && awayMs >= this.nextTrialMs) {
+      this.nextTrialMs = awayMs + Math.min(forMs / TRIALS, TRIAL_EVERY_MS_MAX)
+      await Promise.all([this.tryLease(), this.findWaiting()])
+    } else return false
+    return true
+  }
+
+  private get passedMs(): number {
+    return Math.max(0, Math.round(this.init.clock.wall() - this.watch.fromUnixMs))
+  }
+
+  private count(): void {
+    const awayMs = Math.min(this.passedMs, this.watch.forMs)
+    const sinceMs = awayMs - this.watch.awayMs
+    const unwatchedMs = this.watch.unwatchedMs + (sinceMs > this.gapMs ? sinceMs : 0)
+    this.gapMs = GAP_MS
+    this.watch = withEndedRuns({ ...this.watch, awayMs, unwatchedMs }, [
+      ...this.init.node.authority.machine.schedules(),
+    ])
+  }
+
+  private async close(): Promise<void> {
+    const { node } = this.init
+    const { schedules } = await node.schedules.requests.ask({ does: 'list' })
+    this.count()
+    this.watch = { ...withOpenTimes(this.watch, schedules, node.authorityNow), phase: 'returning' }
+  }
+
+  private async awaitReturn(): Promise<boolean> {
+    const answer = await this.whereabouts()
+    const isLate = this.passedMs > this.watch.forMs + returnMsMax(this.watch)
+    // An observer that was off itself needs some time to connect.
+    this.lateLooks = isLate && answer?.state !== 'back' ? this.lateLooks + 1 : 0
+    if (answer?.report === undefined && this.lateLooks < LATE_LOOKS_MAX) return false
+    this.watch = { ...this.watch, phase: 'over', back: answer?.report }
+    return true
+  }
+
+  private async whereabouts(): Promise<Whereabouts | undefined> {
+    const { peer } = this.watch
+    const { node } = this.init
+    return node.canReach(peer) ? orNothing(node.rpc.request(peer, WHERE, {}, ANSWER_MS)) : undefined
+  }
+
+  /** A trial ends before the machine comes back, so that its vote cannot help. One that was cut short by this does not count. */
+  private async tryLease(): Promise<void> {
+    const { node, self, clock } = this.init
+    const at = clock.wall()
+    const patienceMs = Math.min(TRIAL_MS, this.watch.forMs - this.watch.awayMs)
+    const scopeKey = `absence:${this.watch.node}:${at}` as ScopeKey
+    try {
+      const { answer } = await node.client.execute(
+        { type: 'lease.grant', scopeKey, holder: self.peer, ttlMs: LIMITS.firstLeaseTtlMsMax },
+        patienceMs,
+      )
+      this.countLease(1)
+      await orNothing(
+        node.client.execute({ type: 'lease.release', leaseId: answer.id as LeaseId }, RELEASE_MS),
+      )
+    } catch (thrown) {
+      if (!(thrown instanceof CodedError)) throw thrown
+      if (patienceMs < TRIAL_MS || thrown.code === 'node.stopping') return
+      this.countLease(0)
+      this.trouble('leases', `a trial lease was refused at ${momentText(at)}: ${thrown.message}`)
+    }
+  }
+
+  private countLease(more: 0 | 1): void {
+    const { asked, granted } = this.watch.leases
+    this.watch = { ...this.watch, leases: { asked: asked + 1, granted: granted + more } }
+  }
+
+  private async findWaiting(): Promise<void> {
+    const { needs } = await this.init.dependents.told({ peer: this.watch.peer, nodeId: this.watch.node })
+    for (const { when, name, message } of needs) if (when === 'off') this.trouble(name, message)
+  }
+
+  private trouble(about: string, sentence: string): void {
+    this.watch = withTrouble(this.watch, about, sentence)
+  }
+}

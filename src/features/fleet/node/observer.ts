@@ -1,0 +1,120 @@
+/** The admin that sends a machine away and watches the mesh meanwhile. It keeps the newest absence of each machine on its disk. */
+
+import {
+  CodedError,
+  encode,
+  LIMITS,
+  type Logger,
+  type NodeId,
+  type PeerId,
+  toCodedError,
+} from '../../../base/index.ts'
+import type { AbsenceView } from '../spec.ts'
+import { type MetaStore, savedItems } from '../../../store/index.ts'
+import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import { LEAVE, OBSERVE, VERDICT } from './absence-questions.ts'
+import { newestRuns } from './due-count.ts'
+import { ANSWER_MS, type Machine } from './fleet-context.ts'
+import { Observation, type ObservationInit } from './observation.ts'
+import { verdictOf, watchSchema } from './verdict.ts'
+
+const KEY = 'observed-absences'
+const LOOK_MS = 1000
+
+export interface ObserverInit extends ObservationInit {
+  readonly meta: MetaStore
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+}
+
+export class Observer {
+  private readonly init: ObserverInit
+  /** The oldest first. */
+  private readonly all = new Map<PeerId, Observation>()
+  private readonly timers = new Map<PeerId, StopTimer>()
+  private isStopped = false
+
+  constructor(init: ObserverInit) {
+    this.init = init
+    for (const watch of savedItems(init.meta, KEY, watchSchema, 'absence', init.logger))
+      this.all.set(watch.peer, new Observation(init, watch, 'saved'))
+    init.node.rpc.handle(OBSERVE, ({ forMs, ...machine }) => this.begin(machine, forMs))
+    init.node.rpc.handle(VERDICT, ({ peer }) => {
+      const found = this.all.get(peer)
+      return found && verdictOf(found.watch)
+    })
+  }
+
+  /** A machine whose absence has no verdict yet. */
+  get watched(): NodeId | undefined {
+    return [...this.all.values()].find(({ watch }) => watch.phase !== 'over')?.watch.node
+  }
+
+  start(): void {
+    for (const observation of this.all.values()) this.lookSoon(observation)
+  }
+
+  stop(): void {
+    this.isStopped = true
+    for (const stop of this.timers.values()) stop()
+  }
+
+  private async begin({ peer, nodeId }: Machine, forMs: number): Promise<AbsenceView> {
+    const { node, self, clock } = this.init
+    if ((this.all.get(peer)?.watch.phase ?? 'over') !== 'over')
+      throw new CodedError('absence.under_way', { node: nodeId })
+    if (!this.all.has(peer)) this.makeRoom()
+    const fromUnixMs = clock.wall()
+    await this.init.node.rpc.request(peer, LEAVE, { forMs }, ANSWER_MS).catch((thrown: unknown) => {
+      // Without an answer the machine may have left all the same. If it has not, the first look finds it.
+      const { code } = toCodedError(thrown)
+      if (code !== 'operation.timeout' && code !== 'net.disconnected') throw thrown
+    })
+    const observation = new Observation(
+      this.init,
+      {
+        ...{ peer, node: nodeId, observer: self.nodeId, fromUnixMs, forMs, phase: 'away' },
+        ...{ awayMs: 0, unwatchedMs: 0, dueTimes: { all: 0, ran: 0 }, leases: { asked: 0, granted: 0 } },
+        ...{ counted: newestRuns([...node.authority.machine.schedules()]), troubles: [] },
+      },
+      'new',
+    )
+    this.all.delete(peer)
+    this.all.set(peer, observation)
+    this.lookSoon(observation)
+    await this.save()
+    return verdictOf(observation.watch)
+  }
+
+  private makeRoom(): void {
+    const max = LIMITS.absencesKeptMax
+    if (this.all.size < max) return
+    const oldest = [...this.all.values()].find(({ watch }) => watch.phase === 'over')
+    if (oldest === undefined)
+      throw new CodedError('limit.exceeded', { what: 'the number of absent machines', got: max + 1, max })
+    this.all.delete(oldest.watch.peer)
+  }
+
+  private lookSoon(observation: Observation): void {
+    const { peer, phase } = observation.watch
+    if (phase === 'over' || this.isStopped) this.timers.delete(peer)
+    else
+      this.timers.set(
+        peer,
+        this.init.scheduler.after(LOOK_MS, () => void this.look(observation)),
+      )
+  }
+
+  private async look(observation: Observation): Promise<void> {
+    try {
+      if ((await observation.look()) && !this.isStopped) await this.save()
+    } catch (err) {
+      this.init.logger.warn({ err }, 'a look at an absence failed, and is tried again')
+    }
+    this.lookSoon(observation)
+  }
+
+  private save(): Promise<void> {
+    return this.init.meta.put(KEY, encode(Array.from(this.all.values(), ({ watch }) => watch)))
+  }
+}

@@ -1,0 +1,112 @@
+/**
+ * Whether this machine stays away from the mesh. It needs no message to come back: the absence ends when either of its own clocks
+ * says so, when the wall clock is set back before the beginning, and when the saved record cannot be read.
+ */
+
+import type { z } from 'zod'
+import { type Clock, CodedError, encode, type Logger } from '../../../base/index.ts'
+import { momentText } from '../../../base/values/index.ts'
+import { absenceSchema } from '../spec.ts'
+import { type MetaStore, savedItems } from '../../../store/index.ts'
+import { optional, unixMsField } from '../../../node/control/views/fields.ts'
+import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+
+const KEY = 'own-absence'
+/** Timers stand still while a machine sleeps, so the clocks are read again and again. */
+const LOOK_MS = 500
+/** The connections stay open for this long, so that the answer to the request still leaves. */
+export const LEAVE_MS = 1000
+/** A clock that is set back by less has only been corrected. */
+const CORRECTION_MS = 60_000
+
+const staySchema = absenceSchema
+  .pick({ node: true, observer: true, fromUnixMs: true, forMs: true })
+  .extend({ backUnixMs: optional(unixMsField) })
+export type Stay = z.infer<typeof staySchema>
+
+interface OwnAbsenceInit {
+  readonly meta: MetaStore
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+}
+
+export class OwnAbsence {
+  /** The present or the last absence. */
+  stay: Stay | undefined
+  /** While this is set, the node neither listens nor connects. */
+  isCut: boolean
+  private readonly init: OwnAbsenceInit
+  private follow: () => Promise<void> = () => Promise.resolve()
+  private stopLooking: StopTimer | undefined
+
+  constructor(init: OwnAbsenceInit) {
+    this.init = init
+    this.stay = savedItems(init.meta, KEY, staySchema, 'absence', init.logger)[0]
+    this.isCut = this.present !== undefined
+  }
+
+  get present(): Stay | undefined {
+    return this.stay?.backUnixMs === undefined ? this.stay : undefined
+  }
+
+  /** @param follow closes or opens ports and connections, as `isCut` says. */
+  start(follow: () => Promise<void>): void {
+    this.follow = follow
+    if (this.present !== undefined) this.keepTime(this.present)
+  }
+
+  stop(): void {
+    this.stopLooking?.()
+  }
+
+  /** @throws CodedError `absence.under_way` */
+  async begin(wish: Pick<Stay, 'node' | 'observer' | 'forMs'>): Promise<void> {
+    if (this.present !== undefined) throw new CodedError('absence.under_way', { node: wish.node })
+    this.stay = { ...wish, fromUnixMs: this.init.clock.wall() }
+    this.keepTime(this.stay)
+    await this.save()
+  }
+
+  /** The machine comes back before the disk is asked, which may be full. */
+  async end(): Promise<void> {
+    if (this.present === undefined) return
+    this.stop()
+    this.stay = { ...this.present, backUnixMs: this.init.clock.wall() }
+    await this.cut(false)
+    await this.save()
+  }
+
+  warnings(): readonly CodedError[] {
+    if (this.present === undefined) return []
+    const { node, fromUnixMs, forMs } = this.present
+    return [new CodedError('absence.away', { node, until: momentText(fromUnixMs + forMs) })]
+  }
+
+  private keepTime({ fromUnixMs, forMs }: Stay): void {
+    const { clock, scheduler, logger } = this.init
+    const beganAt = clock.now() - Math.max(0, clock.wall() - fromUnixMs)
+    const look = async (): Promise<void> => {
+      const byWallMs = clock.wall() - fromUnixMs
+      const passedMs = Math.max(byWallMs, clock.now() - beganAt)
+      if (passedMs >= LEAVE_MS + forMs || byWallMs < -CORRECTION_MS) await this.end()
+      else if (passedMs >= LEAVE_MS && !this.isCut) await this.cut(true)
+    }
+    this.stopLooking = scheduler.every(LOOK_MS, () => {
+      look().catch((err: unknown) => logger.error({ err }, 'a step of the absence failed'))
+    })
+  }
+
+  private cut(on: boolean): Promise<void> {
+    this.isCut = on
+    this.init.logger.info(
+      {},
+      on ? 'the node leaves the mesh for an absence' : 'the absence of the node is over',
+    )
+    return this.follow()
+  }
+
+  private save(): Promise<void> {
+    return this.init.meta.put(KEY, encode([this.stay]))
+  }
+}

@@ -1,0 +1,111 @@
+/** What only one machine knows: which of its tasks, results, models and HTTP clients need a given machine. */
+import { isLoopback } from '../../../base/values/index.ts'
+import { canPass } from '../../../placement/index.ts'
+import { hasPlace, isFinal, type TaskRecord } from '../../../task/index.ts'
+import type { Need } from '../spec.ts'
+import type { ModelView } from '../../models/spec.ts'
+import { nameOfWork } from '../../../node/events/task-facts.ts'
+import type { FleetContext, Machine } from './fleet-context.ts'
+
+export interface OwnParts extends FleetContext {
+  /** The addresses of the HTTP clients of this node. */
+  readonly clients: () => readonly string[]
+  /** The models of the mesh, if this node shares its own. */
+  readonly models: () => Promise<readonly ModelView[]>
+}
+
+export async function ownNeeds(context: OwnParts, subject: Machine): Promise<readonly Need[]> {
+  const ofTasks = context.node.submitter
+    .records()
+    .flatMap((record) => (isFinal(record.state) ? ofResults : ofTask)(context, subject, record) ?? [])
+  if (subject.peer !== context.self.peer) return ofTasks
+  return [
+    ...ofModels(subject, await context.models()),
+    ...context.clients().map((address) => ofClient(subject, address)),
+    ...ofTasks,
+    ...ofGuests(context),
+  ]
+}
+
+const titleOf = ({ taskId, name, work }: TaskRecord): string => `task ${taskId} (${name ?? nameOfWork(work)})`
+
+function ofTask(
+  { self, node }: FleetContext,
+  { peer, nodeId }: Machine,
+  record: TaskRecord,
+): Need | undefined {
+  const { taskId, attempt, attached, group } = record
+  // The members of a running group have entries of their own.
+  if (group !== undefined && record.state === 'running') return undefined
+  const need = (when: Need['when'], does: string): Need => ({
+    ...{ kind: 'task', name: taskId, when, message: `${titleOf(record)} ${does}` },
+    hint: `wait for its end, or use \`populi cancel ${taskId}\` on ${self.nodeId}`,
+  })
+  const place = hasPlace(record) ? attempt : undefined
+  if (place?.peer === peer)
+    return need('off', `${record.state === 'running' ? 'runs on' : 'waits for'} ${nodeId}`)
+  if (peer === self.peer) {
+    if (place === undefined) return need('off', `waits in the queue of ${nodeId}`)
+    if (record.state === 'leasing' || record.state === 'fallback')
+      return need('off', `waits on ${nodeId} for a lease`)
+    if (record.cancelRequested)
+      return need('off', `is cancelled, but only ${nodeId} can tell that to ${place.nodeId}`)
+    if (attached) return need('off', `runs on ${place.nodeId}, and ends with \`populi run\` on ${nodeId}`)
+    return need('removed', `runs on ${place.nodeId}, and only ${nodeId} takes its result`)
+  }
+  if (place !== undefined) return undefined
+  const able = node.queue
+    .planFor(record)
+    .verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(canPass))
+  if (able.length > (group?.size ?? 1) || !able.some((one) => one.peer === peer)) return undefined
+  return need(
+    'off',
+    group ? `waits, and has too few machines without ${nodeId}` : `waits, and only ${nodeId} can run it`,
+  )
+}
+
+function ofResults({ self }: FleetContext, { peer, nodeId }: Machine, record: TaskRecord): Need | undefined {
+  const { taskId, attempt, folder, outcome } = record
+  if (
+    attempt?.peer !== peer ||
+    folder === undefined ||
+    outcome?.files === undefined ||
+    folder.home?.state === 'home'
+  )
+    return undefined
+  return {
+    ...{ kind: 'results', name: taskId, when: folder.home?.state === 'kept' ? 'removed' : 'off' },
+    message: `the files that ${titleOf(record)} has made are only on ${nodeId}`,
+    hint: `use \`populi files ${taskId} --get\` on ${self.nodeId}`,
+  }
+}
+
+/** Their submitters may be off. A worker keeps an ended task until its submitter has the result. */
+function ofGuests({ node, self, book }: FleetContext): readonly Need[] {
+  const { live, ended } = node.worker.book
+  return [...live, ...ended].flatMap(({ ended: hasEnded, task: { submitter, record } }): Need | [] => {
+    if (submitter === self.peer || !book.isAdmitted(submitter)) return []
+    const owner = book.nodeIdOf(submitter) ?? submitter
+    return {
+      ...{ kind: hasEnded ? 'results' : 'task', name: String(record.taskId), when: 'off' },
+      message: `task ${record.taskId} of ${owner} ${hasEnded ? 'has its result only' : 'runs'} on ${self.nodeId}`,
+      hint: `wait until ${owner} has its result`,
+    }
+  })
+}
+
+/** A program on the machine itself is off whenever the machine is. */
+const ofClient = ({ nodeId }: Machine, address: string): Need => ({
+  ...{ kind: 'client', name: address, when: isLoopback(address) ? 'removed' : 'off' },
+  message: `a program at ${address} uses the HTTP address of ${nodeId}`,
+  hint: 'give it the address of another admin, which `populi status` shows there',
+})
+
+function ofModels({ nodeId }: Machine, models: readonly ModelView[]): readonly Need[] {
+  const only = new Set(models.map(({ name }) => name))
+  for (const { name, node } of models) if (node !== nodeId) only.delete(name)
+  return Array.from(only, (name) => ({
+    ...{ kind: 'model', name, when: 'off', message: `only ${nodeId} shares the model ${name}` },
+    hint: 'put the model on another machine, and use `populi models share on` there',
+  }))
+}

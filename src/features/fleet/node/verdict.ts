@@ -1,0 +1,67 @@
+/** The evidence about one absence, and its verdict. Everything here is a pure function. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+import { durationText } from '../../../base/values/index.ts'
+import { type AbsenceView, absenceSchema, evidenceSchema } from '../spec.ts'
+import { count, list, peerIdField, text } from '../../../node/control/views/fields.ts'
+import { shortened } from './fleet-context.ts'
+
+/** Long enough for a reboot. */
+const REBOOT_MS = 600_000
+
+export const watchSchema = absenceSchema
+  .pick({ node: true, observer: true, fromUnixMs: true, forMs: true })
+  .extend({
+    ...evidenceSchema.shape,
+    peer: peerIdField,
+    phase: z.enum(['away', 'returning', 'over']),
+    /** The newest ended run of each schedule that was counted. */
+    counted: list(z.object({ name: text, run: count, times: count })),
+    troubles: list(z.object({ about: text, text })),
+  })
+export type Watch = Readonly<z.infer<typeof watchSchema>>
+
+/** Keeps the first trouble about each thing. */
+export function withTrouble(watch: Watch, about: string, sentence: string): Watch {
+  const { troubles } = watch
+  if (troubles.length >= LIMITS.absenceTroublesMax || troubles.some((one) => one.about === about))
+    return watch
+  return { ...watch, troubles: [...troubles, { about, text: shortened(sentence) }] }
+}
+
+/** How long the machine may take to come back. A laptop may well be asleep when its time is over. */
+export const returnMsMax = ({ forMs }: Pick<Watch, 'forMs'>): number => Math.max(forMs, REBOOT_MS)
+
+export function verdictOf(watch: Watch): AbsenceView {
+  const { node, observer, fromUnixMs, forMs, phase, awayMs, unwatchedMs, dueTimes, leases, back } = watch
+  const failures = [
+    ...watch.troubles.map((one) => one.text),
+    ...gapsOf(watch),
+    ...(phase === 'over' ? againstReturn(watch) : []),
+  ]
+  return {
+    ...{ node, observer, fromUnixMs, forMs },
+    state: phase !== 'over' ? phase : failures.length === 0 ? 'passed' : 'failed',
+    evidence: { awayMs, unwatchedMs, dueTimes, leases, back },
+    failures,
+  }
+}
+
+/** An absence that was cut short, or that no machine has watched, proves nothing. */
+function gapsOf({ node, observer, phase, forMs, awayMs, unwatchedMs, leases }: Watch): readonly string[] {
+  if (unwatchedMs > Math.min(forMs / 2, LIMITS.absenceUnwatchedMsMax))
+    return [`the observer ${observer} was off for ${durationText(unwatchedMs)}`]
+  if (phase === 'away') return []
+  // The two machines measure the time with different clocks.
+  if (awayMs < 0.99 * forMs)
+    return [`${node} came back after ${durationText(awayMs)} of ${durationText(forMs)}`]
+  return leases.asked === 0 ? ['no trial lease was asked for'] : []
+}
+
+function againstReturn({ node, back, forMs }: Watch): readonly string[] {
+  if (back === undefined) return [`${node} has not come back within ${durationText(returnMsMax({ forMs }))}`]
+  return back.tookMs === undefined
+    ? [`${node} is back, but reaches no leader`, ...back.troubles]
+    : back.troubles
+}

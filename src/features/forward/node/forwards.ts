@@ -1,0 +1,82 @@
+/** All forwards of this node: those that its owner opened, and those of other nodes to ports of this machine. */
+
+import { CodedError, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
+import type { ForwardNotice, ForwardRequest } from '../spec.ts'
+import { isFinal, type TaskRecord } from '../../../task/index.ts'
+import type { ForwardContext } from '../../../node/policy/access-rules.ts'
+import { FORWARD_CLOSED } from './messages.ts'
+import { type ForwardTarget, OpenForward } from './open-forward.ts'
+import { ServedForwards, type ServedInit } from './served-forwards.ts'
+
+interface ForwardsInit extends ForwardContext, Omit<ServedInit, 'ownPorts'> {
+  readonly peerOf: (node: string) => PeerId | undefined
+  readonly noSuchNode: (node: string) => CodedError
+  /** @throws CodedError `task.unknown` */
+  readonly findTask: (id: TaskId) => {
+    readonly task: { readonly record: Pick<TaskRecord, 'state' | 'attempt'> }
+  }
+  /** Whether the node is known to run a version without forwards. */
+  readonly isTooOld: (peer: PeerId) => boolean
+  /** Ports on which the node listens, apart from those of its forwards. */
+  readonly nodePorts: () => readonly number[]
+}
+
+export class Forwards {
+  private readonly init: ForwardsInit
+  private readonly open = new Set<OpenForward>()
+  private readonly served: ServedForwards
+
+  constructor(init: ForwardsInit) {
+    this.init = init
+    this.served = new ServedForwards({ ...init, ownPorts: () => this.ownPorts() })
+    init.rpc.handle(FORWARD_CLOSED, ({ id, error }, from) => {
+      for (const forward of this.open)
+        if (forward.id === id && forward.isKnownTo(from)) forward.fail(CodedError.fromShape(error))
+      return {}
+    })
+    init.transport.onPeer(({ type, peer }) => {
+      if (type === 'disconnected') for (const forward of this.open) forward.disconnected(peer)
+    })
+  }
+
+  /** Answers the control call `forward`. */
+  async run(
+    request: ForwardRequest,
+    report: (notice: ForwardNotice) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const target = this.targetOf(request.to)
+    const forward = new OpenForward({ ...this.init, request, target, report })
+    this.open.add(forward)
+    try {
+      await forward.run(signal)
+    } finally {
+      this.open.delete(forward)
+    }
+  }
+
+  stop(): void {
+    this.served.stop()
+    for (const forward of this.open) forward.fail(new CodedError('node.stopping'))
+  }
+
+  /** @throws CodedError `task.no_such_node`, `task.unknown`, `task.ended` */
+  private targetOf(to: string): () => ForwardTarget {
+    const { peerOf, noSuchNode, findTask } = this.init
+    const peer = peerOf(to)
+    if (peer !== undefined) return () => ({ taskId: undefined, peer, hasEnded: false })
+    if (!/^\d+$/.test(to)) throw noSuchNode(to)
+    const id = taskId(to)
+    const { task } = findTask(id)
+    if (isFinal(task.record.state)) throw new CodedError('task.ended', { taskId: id })
+    return () => {
+      const { state, attempt } = task.record
+      return { taskId: id, peer: state === 'running' ? attempt?.peer : undefined, hasEnded: isFinal(state) }
+    }
+  }
+
+  private ownPorts(): ReadonlySet<number> {
+    const forwarded = [...this.open].flatMap(({ localPort }) => localPort ?? [])
+    return new Set([...this.init.nodePorts(), ...forwarded])
+  }
+}

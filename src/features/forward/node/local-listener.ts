@@ -1,0 +1,107 @@
+/** The near end of a forward: a port on this machine's loopback, or a unix socket that only the account can open. */
+import { lstat, rm } from 'node:fs/promises'
+import { createServer, type Server, type Socket } from 'node:net'
+import { CodedError } from '../../../base/index.ts'
+import { someoneListens, systemCode } from '../../../node/control/control-socket.ts'
+import { holderOf, listeningPorts } from '../../../os/linux/sockets.ts'
+
+/** The mode of the socket is 0600. */
+const SOCKET_UMASK = 0o177
+/** A free port of IPv4 is seldom taken in IPv6. */
+const ATTEMPTS_MAX = 10
+
+export interface LocalListener {
+  /** `undefined` for a unix socket. */
+  readonly port: number | undefined
+  close(): void
+}
+
+type OnConnection = (socket: Socket) => void
+
+/**
+ * Listens on 127.0.0.1, and on ::1 where the machine has it, because `localhost` can be either.
+ * @param port 0: any free one.
+ * @param about the forward, for the command that the error suggests.
+ * @throws CodedError `forward.port_taken`, `input.invalid`
+ */
+export async function listenOnPort(
+  port: number,
+  about: { readonly to: string; readonly remote: number },
+  onConnection: OnConnection,
+): Promise<LocalListener> {
+  for (let attempt = 1; ; attempt++) {
+    const servers: Server[] = []
+    const close = (): void => {
+      for (const server of servers) server.close()
+    }
+    try {
+      const first = await listening(onConnection, { host: '127.0.0.1', port })
+      servers.push(first.server)
+      const second = await listening(onConnection, { host: '::1', port: first.port }).catch(ignoreMissing)
+      if (second !== undefined) servers.push(second.server)
+      return { port: first.port, close }
+    } catch (cause) {
+      close()
+      if (systemCode(cause) !== 'EADDRINUSE') throw notAllowed(port, cause)
+      if (port !== 0 || attempt === ATTEMPTS_MAX) throw await taken(port, about)
+    }
+  }
+}
+
+/** @throws CodedError `net.port_in_use`, `input.invalid` */
+export async function listenOnSocket(path: string, onConnection: OnConnection): Promise<LocalListener> {
+  const found = await lstat(path).catch(() => undefined)
+  if (found?.isSocket()) {
+    if (await someoneListens(path))
+      throw new CodedError('net.port_in_use', { address: path, flag: '--socket' })
+    // A node that was killed leaves its sockets behind.
+    await rm(path, { force: true })
+  }
+  const umask = process.umask(SOCKET_UMASK)
+  try {
+    const starting = listening(onConnection, { path })
+    process.umask(umask)
+    const { server } = await starting
+    return { port: undefined, close: () => server.close() }
+  } catch (cause) {
+    const accepts = `the path of a new socket, in a folder that you may write to (${systemCode(cause)})`
+    throw new CodedError('input.invalid', { field: '--socket', got: path, accepts }, { cause })
+  }
+}
+
+/** The socket exists when this function returns. */
+function listening(
+  onConnection: OnConnection,
+  where: { readonly host: string; readonly port: number } | { readonly path: string },
+): Promise<{ readonly server: Server; readonly port: number }> {
+  const server = createServer({ allowHalfOpen: true, noDelay: true, pauseOnConnect: true }, onConnection)
+  return new Promise((resolve, reject) => {
+    server.once('error', reject)
+    server.listen(where, () => {
+      const address = server.address()
+      resolve({ server, port: typeof address === 'object' ? (address?.port ?? 0) : 0 })
+    })
+  })
+}
+
+function ignoreMissing(cause: unknown): undefined {
+  if (!['EADDRNOTAVAIL', 'EAFNOSUPPORT'].includes(systemCode(cause))) throw cause
+}
+
+function notAllowed(port: number, cause: unknown): CodedError {
+  const accepts = `a port that the account of the node may open (${systemCode(cause)})`
+  return new CodedError('input.invalid', { field: 'port', got: port, accepts }, { cause })
+}
+
+async function taken(port: number, { to, remote }: { to: string; remote: number }): Promise<CodedError> {
+  const ports = await listeningPorts()
+  let other = port + 1
+  while (ports?.has(other)) other += 1
+  return new CodedError('forward.port_taken', {
+    port,
+    holder: await holderOf(ports?.get(port)),
+    to,
+    other,
+    remote,
+  })
+}

@@ -1,0 +1,31 @@
+/**
+ * The messages of a forward. Requests open and close it. Each connection then has a byte stream of its own, whose header is the id of
+ * the forward.
+ */
+
+import { z } from 'zod'
+import { NO_FIELDS, peerErrorSchema, peerRequest } from '../../../node/peers/request.ts'
+import { HEADER_CHARS, type StreamKind } from '../../../node/peers/stream-router.ts'
+import { GIVES, RUNS } from '../../../node/roles/role-table.ts'
+
+const id = z.string().length(HEADER_CHARS)
+
+export const OPEN_FORWARD = peerRequest('forward.open', {
+  roles: GIVES,
+  input: z.object({ id, port: z.number().int().min(1).max(65_535) }),
+  // `listens` is missing where the system does not tell it.
+  output: z.object({ listens: z.boolean().optional() }),
+})
+export const CLOSE_FORWARD = peerRequest('forward.close', {
+  roles: GIVES,
+  input: z.object({ id }),
+  output: NO_FIELDS,
+})
+/** Tells the node that opened the forward why it has ended. */
+export const FORWARD_CLOSED = peerRequest('forward.closed', {
+  roles: RUNS,
+  input: z.object({ id, error: peerErrorSchema }),
+  output: NO_FIELDS,
+})
+
+export const FORWARD_STREAM: StreamKind = { name: 'forward', roles: GIVES, header: undefined }

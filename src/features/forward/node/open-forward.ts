@@ -1,0 +1,217 @@
+/** One forward that was opened on this node, from `populi forward` to Ctrl-C. */
+
+import { randomBytes } from 'node:crypto'
+import type { Socket } from 'node:net'
+import type { Duplex } from 'node:stream'
+import { CodedError, LIMITS, type NodeId, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
+import type { ForwardNotice, ForwardRequest, ForwardTrouble } from '../spec.ts'
+import { firstBytes, ignoreFailures, join, reset } from '../../../node/peers/connect-ends.ts'
+import { ANSWERS, HEADER_CHARS } from '../../../node/peers/stream-router.ts'
+import { CHECK_MS, type ForwardContext, refusalToUse, WANTED_MS } from '../../../node/policy/access-rules.ts'
+import { type LocalListener, listenOnPort, listenOnSocket } from './local-listener.ts'
+import { CLOSE_FORWARD, OPEN_FORWARD } from './messages.ts'
+
+const TIMEOUT_MS = 10_000
+
+/** Where the forward leads. `peer` is absent while no node runs the task. */
+export interface ForwardTarget {
+  readonly taskId: TaskId | undefined
+  readonly peer: PeerId | undefined
+  readonly hasEnded: boolean
+}
+
+interface OpenForwardInit extends ForwardContext {
+  readonly request: ForwardRequest
+  readonly target: () => ForwardTarget
+  readonly isTooOld: (peer: PeerId) => boolean
+  readonly report: (notice: ForwardNotice) => Promise<void>
+}
+
+export class OpenForward {
+  readonly id = randomBytes(HEADER_CHARS / 2).toString('hex')
+  private readonly init: OpenForwardInit
+  private readonly sockets = new Set<Socket>()
+  private readonly end = Promise.withResolvers<void>()
+  private readonly ending = new AbortController()
+  /** The node that knows this forward. */
+  private knownTo: PeerId | undefined
+  private lastTrouble: ForwardTrouble | undefined
+  localPort: number | undefined
+
+  constructor(init: OpenForwardInit) {
+    this.init = init
+    this.end.promise.catch(() => undefined)
+  }
+
+  /** Resolves when `signal` aborts or the task ends. @throws CodedError when the forward is not allowed, or no longer. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { request, scheduler } = this.init
+    const { taskId, peer } = this.init.target()
+    const trouble = peer === undefined ? 'task_not_running' : await this.introduce(peer).catch(unreachableOr)
+    const listener = await this.listen()
+    this.localPort = listener.port
+    const stop = (): void => this.end.resolve()
+    signal.addEventListener('abort', stop, { once: true })
+    if (signal.aborted) stop()
+    const stopChecks = scheduler.every(CHECK_MS, () => this.check())
+    this.record('link:forward_opened', peer)
+    try {
+      const { port, socket } = request
+      this.tell({ type: 'open', node: this.nameOf(peer), port, taskId, localPort: listener.port, socket })
+      if (trouble !== undefined) this.tellTrouble(trouble)
+      await this.end.promise
+      this.record('link:forward_closed', this.knownTo)
+    } catch (thrown) {
+      this.record('link:forward_closed', this.knownTo, toCodedError(thrown).code)
+      throw thrown
+    } finally {
+      signal.removeEventListener('abort', stop)
+      stopChecks()
+      this.close(listener)
+    }
+  }
+
+  fail(error: CodedError): void {
+    this.end.reject(error)
+  }
+
+  /** The other node has forgotten the forward, because the connection to it has ended. */
+  disconnected(peer: PeerId): void {
+    if (this.knownTo === peer) this.knownTo = undefined
+  }
+
+  isKnownTo(peer: PeerId): boolean {
+    return this.knownTo === peer
+  }
+
+  private listen(): Promise<LocalListener> {
+    const { to, port, localPort = port, socket } = this.init.request
+    const onConnection = (connection: Socket): void => void this.connect(connection)
+    return socket === undefined
+      ? listenOnPort(localPort, { to, remote: port }, onConnection)
+      : listenOnSocket(socket, onConnection)
+  }
+
+  private close(listener: LocalListener): void {
+    this.ending.abort()
+    listener.close()
+    for (const socket of this.sockets) reset(socket)
+    const { knownTo: peer, id } = this
+    if (peer === undefined) return
+    // A node that does not hear it forgets the forward when the connection ends.
+    this.init.rpc.request(peer, CLOSE_FORWARD, { id }, TIMEOUT_MS).catch(() => undefined)
+  }
+
+  private check(): void {
+    const { taskId, peer, hasEnded } = this.init.target()
+    if (hasEnded && taskId !== undefined) {
+      this.tell({ type: 'task_ended', taskId })
+      return this.end.resolve()
+    }
+    if (peer === undefined) return
+    const refusal = this.refusal(peer, true)
+    if (refusal !== undefined) this.fail(refusal)
+    else this.init.transport.want(peer, WANTED_MS)
+  }
+
+  private refusal(peer: PeerId, isOpen: boolean): CodedError | undefined {
+    const { transport, request } = this.init
+    if (peer === transport.self) return new CodedError('forward.runs_here', { port: request.port })
+    return refusalToUse(this.init, 'forward', peer, isOpen)
+  }
+
+  /** Opens the forward at the other node. */
+  private async introduce(peer: PeerId): Promise<'nothing_listens' | undefined> {
+    const { transport, rpc, request, isTooOld, nameOf } = this.init
+    const refusal = this.refusal(peer, false)
+    if (refusal !== undefined) throw refusal
+    if (!transport.canReach(peer)) throw new CodedError('net.peer_unreachable', { peer: nameOf(peer) })
+    if (isTooOld(peer)) throw new CodedError('forward.too_old', { node: nameOf(peer) })
+    const { listens } = await rpc.request(peer, OPEN_FORWARD, { id: this.id, port: request.port }, TIMEOUT_MS)
+    this.knownTo = peer
+    return listens === false ? 'nothing_listens' : undefined
+  }
+
+  private async connect(socket: Socket): Promise<void> {
+    ignoreFailures(socket)
+    const isFull = this.sockets.size >= LIMITS.forwardConnectionsMax
+    this.sockets.add(socket)
+    socket.once('close', () => this.sockets.delete(socket))
+    const stream = isFull ? 'too_many_connections' : await this.dial()
+    if (typeof stream === 'string') {
+      reset(socket)
+      this.tellTrouble(stream)
+      return
+    }
+    this.lastTrouble = undefined
+    join(socket, stream)
+  }
+
+  private async dial(): Promise<Duplex | ForwardTrouble> {
+    try {
+      // The other node may have been restarted, and then does not know the forward.
+      return (await this.dialOnce()) ?? (await this.dialOnce()) ?? 'unreachable'
+    } catch (thrown) {
+      if (toCodedError(thrown).code === 'limit.exceeded') return 'too_many_connections'
+      try {
+        return unreachableOr(thrown)
+      } catch (refusal) {
+        this.fail(toCodedError(refusal))
+        return 'unreachable'
+      }
+    }
+  }
+
+  /** `undefined` when the other node does not know this forward. */
+  private async dialOnce(): Promise<Duplex | ForwardTrouble | undefined> {
+    const { peer } = this.init.target()
+    if (peer === undefined) return 'task_not_running'
+    if (this.knownTo !== peer) await this.introduce(peer)
+    const signal = AbortSignal.any([this.ending.signal, AbortSignal.timeout(TIMEOUT_MS)])
+    const stream = await this.init.streams.open(peer, signal).catch((cause: CodedError) => {
+      throw cause.code === 'net.peer_unreachable'
+        ? new CodedError(cause.code, { peer: this.init.nameOf(peer) })
+        : cause
+    })
+    ignoreFailures(stream).write(this.id)
+    const [answer] = (await firstBytes(stream, 1)) ?? []
+    if (answer === ANSWERS.connected) return stream
+    stream.destroy()
+    if (answer === ANSWERS.nothingListens) return 'nothing_listens'
+    if (answer === ANSWERS.tooMany) return 'too_many_connections'
+    this.disconnected(peer)
+    return undefined
+  }
+
+  private tellTrouble(reason: ForwardTrouble): void {
+    if (this.lastTrouble === reason || this.ending.signal.aborted) return
+    this.lastTrouble = reason
+    const { target, request } = this.init
+    this.tell({ type: 'trouble', node: this.nameOf(target().peer), port: request.port, reason })
+  }
+
+  private tell(notice: ForwardNotice): void {
+    // A reader that has gone away ends the forward by its signal.
+    this.init.report(notice).catch(() => undefined)
+  }
+
+  private nameOf(peer: PeerId | undefined): NodeId | undefined {
+    return peer && (this.init.nameOf(peer) as NodeId)
+  }
+
+  private record(
+    type: 'link:forward_opened' | 'link:forward_closed',
+    peer: PeerId | undefined,
+    reason?: string,
+  ): void {
+    const { port, socket } = this.init.request
+    const detail = { port, localPort: this.localPort, socket, taskId: this.init.target().taskId }
+    this.init.events.record({ kind: 'link', type, node: this.nameOf(peer), reason, detail })
+  }
+}
+
+/** A node that cannot be reached now may be back later. @throws every other error */
+function unreachableOr(thrown: unknown): 'unreachable' {
+  if (/^(net|operation|node)\./.test(toCodedError(thrown).code)) return 'unreachable'
+  throw thrown
+}

@@ -1,0 +1,136 @@
+/**
+ * Forwards that other nodes have opened to ports of this machine. A forward ends with the connection between the two
+ * nodes, and the other one opens it again when it needs it.
+ */
+
+import type { Duplex } from 'node:stream'
+import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
+import { reset } from '../../../node/peers/connect-ends.ts'
+import { ANSWERS, connectStream, refuseStream } from '../../../node/peers/stream-router.ts'
+import type { StopTimer } from '../../../node/transport/ports.ts'
+import { CHECK_MS, type ForwardContext, refusalToServe, WANTED_MS } from '../../../node/policy/access-rules.ts'
+import { listeningPorts } from '../../../os/linux/sockets.ts'
+import { CLOSE_FORWARD, FORWARD_CLOSED, FORWARD_STREAM, OPEN_FORWARD } from './messages.ts'
+
+const CLOSED_TIMEOUT_MS = 5000
+
+export interface ServedInit extends ForwardContext {
+  /** Ports on which this node itself listens. */
+  readonly ownPorts: () => ReadonlySet<number>
+
+  /** Whether the machine may use ports here at any time. Others may while a task of theirs runs here. */
+  readonly isAdmin: (peer: PeerId) => boolean
+  readonly hasTaskHere: (peer: PeerId) => boolean
+}
+
+interface Served {
+  readonly peer: PeerId
+  readonly id: string
+  readonly port: number
+  readonly connections: Set<Duplex>
+  readonly stopChecks: StopTimer
+}
+
+export class ServedForwards {
+  private readonly init: ServedInit
+  private readonly open = new Map<string, Served>()
+
+  constructor(init: ServedInit) {
+    this.init = init
+    const { rpc, streams, transport } = init
+    rpc.handle(OPEN_FORWARD, ({ id, port }, from) => this.onOpen(from, id, port))
+    rpc.handle(CLOSE_FORWARD, ({ id }, from) => {
+      const forward = this.open.get(keyOf(from, id))
+      if (forward !== undefined) this.close(forward)
+      return {}
+    })
+    streams.handle(FORWARD_STREAM, (from, stream, id) => this.serve(from, stream, id))
+    transport.onPeer(({ type, peer }) => {
+      if (type === 'disconnected')
+        for (const one of [...this.open.values()]) if (one.peer === peer) this.close(one)
+    })
+  }
+
+  stop(): void {
+    for (const forward of [...this.open.values()]) this.close(forward)
+  }
+
+  private async onOpen(from: PeerId, id: string, port: number): Promise<{ listens?: boolean }> {
+    const refusal = this.refusalOf(from, false) ?? this.refusalOfPort(port)
+    if (refusal !== undefined) throw refusal
+    const key = keyOf(from, id)
+    const max = LIMITS.forwardsServedMax
+    if (this.open.size >= max && !this.open.has(key))
+      throw new CodedError('limit.exceeded', {
+        what: 'the number of forwards to one machine',
+        got: max + 1,
+        max,
+      })
+    if (!this.open.has(key)) {
+      const stopChecks = this.init.scheduler.every(CHECK_MS, () => this.check(key))
+      this.open.set(key, { peer: from, id, port, connections: new Set(), stopChecks })
+      this.record('link:forward_served', from, port)
+    }
+    const listens = (await listeningPorts())?.has(port)
+    return listens === undefined ? {} : { listens }
+  }
+
+  private refusalOf(user: PeerId, isOpen: boolean): CodedError | undefined {
+    const { isAdmin, hasTaskHere, nameOf, transport } = this.init
+    const refusal = refusalToServe(this.init, 'forward', user, isOpen)
+    if (refusal !== undefined || isAdmin(user) || hasTaskHere(user)) return refusal
+    return new CodedError('forward.no_task', { user: nameOf(user), node: nameOf(transport.self) })
+  }
+
+  private refusalOfPort(port: number): CodedError | undefined {
+    const { ownPorts, transport, nameOf } = this.init
+    if (!ownPorts().has(port)) return undefined
+    return new CodedError('forward.node_port', { port, node: nameOf(transport.self) })
+  }
+
+  /** Closes a forward that is not allowed any more, and tells the other node why. */
+  private check(key: string): void {
+    const forward = this.open.get(key)
+    const refusal = forward && this.refusalOf(forward.peer, true)
+    if (forward === undefined) return
+    // A forwarded connection may be silent for days.
+    if (refusal === undefined) return void this.init.transport.want(forward.peer, WANTED_MS)
+    this.close(forward, refusal)
+    const { code, message, hint } = refusal.toShape()
+    const request = { id: forward.id, error: { code, message, hint } }
+    // Without an answer, the other node hears the reason when it opens the next connection.
+    this.init.rpc.request(forward.peer, FORWARD_CLOSED, request, CLOSED_TIMEOUT_MS).catch(() => undefined)
+  }
+
+  private close(forward: Served, refusal?: CodedError): void {
+    forward.stopChecks()
+    this.open.delete(keyOf(forward.peer, forward.id))
+    for (const connection of forward.connections) reset(connection)
+    this.record('link:forward_closed', forward.peer, forward.port, refusal?.code)
+  }
+
+  private async serve(from: PeerId, stream: Duplex, id: string): Promise<void> {
+    const forward = this.open.get(keyOf(from, id))
+    // The node may have opened this port for itself since. The other one asks again, and hears that.
+    if (forward === undefined || this.refusalOfPort(forward.port) !== undefined)
+      return refuseStream(stream, ANSWERS.unknown)
+    const { connections, port } = forward
+    if (connections.size >= LIMITS.forwardConnectionsMax) return refuseStream(stream, ANSWERS.tooMany)
+    // The stream counts while the program is being connected to, so that its reset ends both.
+    connections.add(stream)
+    stream.once('close', () => connections.delete(stream))
+    await connectStream(stream, port)
+  }
+
+  private record(
+    type: 'link:forward_served' | 'link:forward_closed',
+    peer: PeerId,
+    port: number,
+    reason?: string,
+  ): void {
+    const node = this.init.nameOf(peer) as NodeId
+    this.init.events.record({ kind: 'link', type, node, reason, detail: { port, at: 'worker' } })
+  }
+}
+
+const keyOf = (peer: PeerId, id: string): string => `${peer} ${id}`

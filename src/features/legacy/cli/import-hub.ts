@@ -1,0 +1,100 @@
+import type { Command } from 'commander'
+import { LIMITS, unixMs } from '../../../base/index.ts'
+import { toJson } from '../../../node/control/index.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import type { HubContents } from '../../../cli/deps.ts'
+import { renderTable } from '../../../cli/render/table.ts'
+
+type Item = HubContents['items'][number]
+
+const NAMES: Readonly<Record<Item['kind'], string>> = {
+  message: 'messages',
+  lease: 'leases',
+  token: 'used tokens',
+  quarantine: 'quarantines',
+}
+
+/** Items in one request. Each needs a commit, and all of them must be answered well within `controlSilenceMsMax`. */
+const TOGETHER_MAX = 50
+/** Half of the largest request, because the next item may be as large as all before it. */
+const TOGETHER_BYTES_MAX = LIMITS.controlRequestBytesMax / 2
+
+interface Row {
+  readonly what: string
+  readonly count: number
+  readonly outcome: string
+}
+
+export function addImportHub(cli: Cli, program: Command): void {
+  addCommand<{ apply?: boolean; source: string }>(
+    cli,
+    program,
+    'import-hub',
+    {
+      group: 'data',
+      summary: 'import the data of a former hub from its JSON files',
+      description:
+        'Without --apply the command only shows what it would import. Nothing is imported twice, so you can repeat the command, for example after an interruption. Stop the hub first.',
+      examples: ['populi import-hub ~/.vox/cache/populi', 'populi import-hub ~/.vox/cache/populi --apply'],
+    },
+    async ({ apply = false, source }, [folder = '']) => {
+      const { items, leftOut } = await cli.deps.readHub(folder, unixMs(cli.io.now()))
+      const rows: Row[] = []
+      for (const together of portions(items)) {
+        const outcomes = await cli.client.importHub({ source, isTrial: !apply, items: together })
+        for (const [at, { kind }] of together.entries())
+          count(rows, NAMES[kind], outcomes[at] ?? 'not answered')
+      }
+      for (const { what, count: number, why } of leftOut)
+        rows.push({ what, count: number, outcome: `left: ${why}` })
+      await cli.answer({ folder, source, isTrial: !apply, rows }, () => render(cli, rows, apply))
+    },
+  )
+    .argument('<folder>', 'folder with a2a-store.json and the other files of the hub')
+    .option('--apply', 'import the data; without this option nothing is changed')
+    .option('--source <name>', 'name of the hub, if there was more than one', 'hub')
+}
+
+function* portions(items: readonly Item[]): Generator<readonly Item[]> {
+  let portion: Item[] = []
+  let bytes = 0
+  for (const item of items) {
+    const size = Buffer.byteLength(toJson(item))
+    if (portion.length === TOGETHER_MAX || (portion.length > 0 && bytes + size > TOGETHER_BYTES_MAX)) {
+      yield portion
+      portion = []
+      bytes = 0
+    }
+    portion.push(item)
+    bytes += size
+  }
+  if (portion.length > 0) yield portion
+}
+
+function count(rows: Row[], what: string, outcome: string): void {
+  const at = rows.findIndex((row) => row.what === what && row.outcome === outcome)
+  const row = rows[at]
+  if (row === undefined) rows.push({ what, count: 1, outcome })
+  else rows[at] = { ...row, count: row.count + 1 }
+}
+
+function render(cli: Cli, rows: readonly Row[], isApplied: boolean): string {
+  if (rows.length === 0) return 'The files of the hub contain no data.\n'
+  const outcomes: Readonly<Record<string, string>> = {
+    taken: isApplied ? 'imported' : 'would be imported',
+    known: 'already imported',
+  }
+  const table = renderTable(
+    [
+      { title: 'COUNT', align: 'right', cell: (row: Row) => row.count },
+      { title: 'WHAT', cell: (row) => row.what },
+      {
+        title: 'OUTCOME',
+        cell: (row) => outcomes[row.outcome] ?? row.outcome.replace(/^left: /, 'not imported: '),
+      },
+    ],
+    rows,
+    cli.look,
+  )
+  return isApplied ? table : `${table}Nothing was changed. To import the data, add --apply.\n`
+}

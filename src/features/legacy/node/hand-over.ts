@@ -1,0 +1,156 @@
+/**
+ * Runs a task on an old worker (ADR 0025). This execution is not a process here but an envelope in the inbox of that
+ * worker. For the task core it is like any other: it runs under a lease of this node, prints, ends, and can be ended.
+ *
+ * Nobody can prove what an old worker does. So when a task is taken back from it, the end counts as unproven, and its
+ * lease has to run out before another attempt begins.
+ */
+import { type Clock, CodedError, type ErrorShape, LIMITS, toCodedError } from '../../../base/index.ts'
+import { CANCEL_TYPE, ENVELOPE_TYPE, RESULT_TYPE, remoteTaskResult } from '../../../contract/index.ts'
+import type {
+  Execution,
+  ExecutionDeadline,
+  ExecutionEnd,
+  ExecutionSpec,
+  OutputReader,
+} from '../../../exec/index.ts'
+import { dedupeKeyOf, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import { parsedPayload } from './payload.ts'
+
+const LOOK_MS = 250
+
+/**
+ * Types of the messages that carry a result. The last two may carry a signature, which was verified when they were
+ * delivered.
+ */
+const RESULT_TYPES: ReadonlySet<string> = new Set([RESULT_TYPE, 'job_result', 'job_fail'])
+/** Old workers may take the most urgent message first. */
+const URGENT = 255
+
+export interface HandOverParts {
+  readonly mesh: LegacyMesh
+  /** The messages in an inbox, as this node knows them. */
+  readonly inbox: (agent: string) => readonly StoredMessage[]
+  /** Whether the old worker still sends heartbeats and may work. */
+  readonly isThere: (nodeId: string) => boolean
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+}
+
+export interface OldWorker {
+  readonly nodeId: string
+  /** The agent whose inbox the worker reads. */
+  readonly agent: string
+}
+
+export class HandOver implements Execution {
+  readonly executionId: ExecutionSpec['executionId']
+  readonly started: Execution['started']
+  readonly ended: Promise<ExecutionEnd>
+  private readonly parts: HandOverParts
+  private readonly spec: ExecutionSpec
+  private readonly worker: OldWorker
+  private deadline: ExecutionDeadline
+  private isUnwanted = false
+
+  constructor(parts: HandOverParts, spec: ExecutionSpec, worker: OldWorker, onOutput: OutputReader) {
+    this.executionId = spec.executionId
+    this.parts = parts
+    this.spec = spec
+    this.worker = worker
+    this.deadline = spec.deadline
+    this.started = Promise.resolve({ pid: process.pid })
+    this.ended = this.run(onOutput).catch((thrown: unknown) => lost(toCodedError(thrown).toShape()))
+  }
+
+  extend(deadline: ExecutionDeadline): void {
+    this.deadline = deadline
+  }
+
+  end(): void {
+    this.isUnwanted = true
+  }
+
+  /** The result is sent to an inbox that belongs to this task alone. */
+  private get sender(): string {
+    return this.spec.env['POPULI_TASK_ID'] ?? ''
+  }
+
+  private async run(onOutput: OutputReader): Promise<ExecutionEnd> {
+    const { clock, scheduler, isThere } = this.parts
+    const { nodeId } = this.worker
+    const gone = lost(new CodedError('net.peer_unreachable', { peer: nodeId }).toShape())
+    // An old worker reads its inbox whatever was ordered, so a task that it must not begin is not put there.
+    if (!isThere(nodeId)) return { ...gone, quiet: true }
+    const id = await this.send(ENVELOPE_TYPE, this.envelope(), LIMITS.taskPriorityDefault)
+    for (;;) {
+      const result = this.result()
+      if (result !== undefined) return this.take(result, onOutput)
+      const isLate = clock.now() >= this.deadline.termAt
+      if (this.isUnwanted || isLate || !isThere(nodeId)) break
+      await new Promise<void>((resolve) => scheduler.after(LOOK_MS, resolve))
+    }
+    // If the worker has not begun, it no longer finds the task. If it has, it may finish it.
+    await this.parts.mesh.acknowledge(this.worker.agent, id)
+    await this.send(CANCEL_TYPE, { ...this.names(), reason: 'taken back' }, URGENT)
+    if (this.isUnwanted) return { ...NOT_QUIET, cause: 'killed-on-order' }
+    if (clock.now() >= this.deadline.termAt) return { ...NOT_QUIET, cause: 'deadline' }
+    return gone
+  }
+
+  private names() {
+    return { idempotency_key: this.executionId, task_id: Number(this.sender) }
+  }
+
+  /**
+   * The task's environment stays here, because messages are copied to every node, and any worker's token can read them.
+   */
+  private envelope(): object {
+    const { argv, cwd, env } = this.spec
+    const work = { task_description: argv.join(' '), assigned_agent_id: Number(this.worker.agent) }
+    return {
+      ...this.names(),
+      repository_id: 'populi-mesh',
+      capability_requirements_json: '{}',
+      payload: JSON.stringify({ ...work, command: { argv, cwd } }),
+      exec_lease_id: env['POPULI_FENCING_TOKEN'],
+    }
+  }
+
+  private send(type: string, body: object, priority: number): Promise<number> {
+    const { agent: receiver } = this.worker
+    return this.parts.mesh.deliver({
+      sender: this.sender,
+      receiver,
+      type,
+      payload: JSON.stringify(body),
+      priority,
+      dedupeKey: dedupeKeyOf(this.sender, receiver, `${type}-${this.executionId}`),
+      privacyClass: 'private',
+    })
+  }
+
+  private result(): StoredMessage | undefined {
+    return this.parts.inbox(this.sender).find((row) => {
+      const said = RESULT_TYPES.has(row.type) ? parsedPayload(remoteTaskResult, row) : undefined
+      return said?.idempotency_key === this.executionId
+    })
+  }
+
+  private async take(row: StoredMessage, onOutput: OutputReader): Promise<ExecutionEnd> {
+    const said = parsedPayload(remoteTaskResult, row)
+    const print = async (stream: 'stdout' | 'stderr', text: string | null = null): Promise<void> => {
+      if (text !== null && text !== '') await onOutput(stream, Buffer.from(`${text.replace(/\n$/, '')}\n`))
+    }
+    await print('stdout', said?.result)
+    await print('stderr', said?.error)
+    await this.parts.mesh.acknowledge(row.receiver, row.id)
+    return { exitCode: said?.success === true ? 0 : 1, signal: undefined, cause: 'exited', quiet: true }
+  }
+}
+
+const NOT_QUIET = { exitCode: undefined, signal: undefined, quiet: false } as const
+
+/** Ends as if the guardian had died: the task is not over, and runs elsewhere when its lease has ended. */
+const lost = (error: ErrorShape): ExecutionEnd => ({ ...NOT_QUIET, cause: 'guardian-lost', error })

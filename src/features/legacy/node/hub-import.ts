@@ -1,0 +1,131 @@
+/**
+ * Takes over the content of a former hub at a running node. Each item is taken once, however often the import is
+ * repeated.
+ */
+
+import { CodedError, type ErrorCode, LIMITS, type ScopeKey, toCodedError } from '../../../base/index.ts'
+import type { LegacyNodeRecord } from '../../../http/index.ts'
+import type { HubImportRequest, HubItem, HubOutcome } from '../spec.ts'
+import { LegacyAuthority, type LegacyAuthorityInit } from './legacy-authority.ts'
+import { letterOf } from './legacy-letters.ts'
+import { LegacyRegistry } from './legacy-registry.ts'
+
+/**
+ * With these errors one item is refused, and the import continues. Every other error ends the import, which can be
+ * repeated.
+ */
+const REFUSALS: ReadonlySet<ErrorCode> = new Set([
+  'limit.exceeded',
+  'lease.held',
+  'lease.cooling',
+  'lease.holder_quarantined',
+  'lease.holder_in_maintenance',
+  'member.unknown',
+])
+
+type Item<Kind extends HubItem['kind']> = Extract<HubItem, { kind: Kind }>
+
+export class HubImport {
+  private readonly init: LegacyAuthorityInit
+  private readonly authority: LegacyAuthority
+  private readonly registry: LegacyRegistry
+
+  constructor(init: LegacyAuthorityInit) {
+    this.init = init
+    this.authority = new LegacyAuthority(init)
+    this.registry = new LegacyRegistry(this.authority, init)
+  }
+
+  /**
+   * Items are taken one after another, because messages arrive in rising order. @throws CodedError
+   * `authority.no_leader`, `mail.full`, …
+   */
+  async take({ source, isTrial, items }: HubImportRequest): Promise<readonly HubOutcome[]> {
+    await this.authority.confirmed()
+    const outcomes: HubOutcome[] = []
+    for (const item of items) outcomes.push(await this.outcomeOf(item, source, isTrial))
+    return outcomes
+  }
+
+  private async outcomeOf(item: HubItem, source: string, isTrial: boolean): Promise<HubOutcome> {
+    if (this.isKnown(item, source)) return 'known'
+    if (isTrial) return 'taken'
+    try {
+      await this.takeOne(item, source)
+      return 'taken'
+    } catch (thrown) {
+      const { code } = toCodedError(thrown)
+      if (REFUSALS.has(code)) return code
+      throw thrown
+    }
+  }
+
+  private isKnown(item: HubItem, source: string): boolean {
+    const { machine } = this.authority
+    switch (item.kind) {
+      case 'message':
+        return item.id <= (machine.legacy.mailbox.taken.get(source) ?? 0)
+      case 'lease':
+        return machine
+          .leases()
+          .some(({ scopeKey, client }) => scopeKey === item.scopeKey && client?.nodeId === item.holder)
+      case 'token':
+        return machine.legacy.usedOnce.get(item.key) !== undefined
+      case 'quarantine': {
+        const peer = machine.peerOf(item.nodeId)
+        return peer !== undefined && this.init.node.orders.standing(peer).isQuarantined
+      }
+    }
+  }
+
+  private async takeOne(item: HubItem, source: string): Promise<void> {
+    switch (item.kind) {
+      case 'message':
+        return this.takeMessage(item, source)
+      case 'lease':
+        return this.takeLease(item)
+      case 'token':
+        await this.authority.execute({ type: 'once.use', key: item.key, untilUnixMs: item.forgetUnixMs })
+        return
+      case 'quarantine':
+        await this.meet(item.record)
+        await this.registry.quarantine(item.nodeId, true)
+    }
+  }
+
+  private async takeMessage(
+    { id, createdUnixMs, ...message }: Item<'message'>,
+    source: string,
+  ): Promise<void> {
+    const { kind: _, ...rest } = message
+    const origin = { source, id, createdUnixMs }
+    const rowsMax = this.init.messagesMax
+    await this.authority.execute({ type: 'mail.deliver', ...letterOf(rest), origin, rowsMax })
+  }
+
+  /** The holder cannot renew its lease under the old id, but until the promised end no other node gets the key. */
+  private async takeLease({ scopeKey, holder, expiresUnixMs, record }: Item<'lease'>): Promise<void> {
+    const leftMs = expiresUnixMs - this.init.clock.wall()
+    if (leftMs <= 0) return
+    await this.meet(record ?? { id: holder })
+    const ttlMs = Math.min(Math.max(leftMs, LIMITS.leaseTtlMsMin), LIMITS.leaseTtlMsMax)
+    if (Buffer.byteLength(scopeKey) > LIMITS.scopeKeyBytesMax)
+      throw new CodedError('limit.exceeded', {
+        what: 'a scope key',
+        got: 'too long',
+        max: `${LIMITS.scopeKeyBytesMax} bytes`,
+      })
+    await this.authority.execute({
+      type: 'exec.grant',
+      scopeKey: scopeKey as ScopeKey,
+      claimer: holder,
+      ttlMs,
+    })
+  }
+
+  /** A node that the mesh does not know joins with the record that the hub had of it. */
+  private async meet(record: LegacyNodeRecord): Promise<void> {
+    if (this.authority.machine.peerOf(record.id) !== undefined) return
+    await this.registry.heartbeat({ capabilities: {}, version: 'unknown', ...record })
+  }
+}

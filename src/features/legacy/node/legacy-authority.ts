@@ -1,0 +1,124 @@
+/**
+ * The authority as the façade's handlers use it at any node.
+ *
+ * A change is one request to the leader, with the same (session, sequence) in all its tries, so that a change of leader
+ * neither loses nor repeats it. A question is answered from this node's own state: the leader names an index that
+ * covers everything acknowledged so far, and the answer is read when this node has applied that index. Questions within
+ * one turn of the event loop share the request to the leader.
+ */
+import type { AuthorityStateMachine, ClientCommand } from '../../../authority/index.ts'
+import {
+  type Clock,
+  CodedError,
+  type ErrorCode,
+  logIndex,
+  toCodedError,
+  type UnixMs,
+} from '../../../base/index.ts'
+import type { AuthorityClient } from '../../../node/authority/authority-client.ts'
+import type { AuthorityDriver } from '../../../node/authority/authority-driver.ts'
+import type { MembershipDriver } from '../../../node/members/membership-driver.ts'
+import type { OrdersDriver } from '../../../node/members/orders-driver.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import type { WallClocks } from '../../../node/transport/wall-clocks.ts'
+
+/**
+ * Long enough for an election or two. After that the client is told to try again. Must be below `facadeHandlerMsMax`.
+ */
+const PATIENCE_MS = 6000
+/** Most elections on a LAN take less. */
+const ELECTION_MS = 1000
+
+type Accepted = Awaited<ReturnType<AuthorityClient['execute']>>['answer']
+
+/** The parts of a node that serve legacy clients. */
+export interface LegacyNodeParts {
+  readonly authority: AuthorityDriver
+  readonly authorityNow: UnixMs
+  readonly client: AuthorityClient
+  readonly orders: OrdersDriver
+  readonly membership: MembershipDriver
+  readonly wallClocks: WallClocks
+}
+
+export interface LegacyAuthorityInit {
+  readonly node: LegacyNodeParts
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  /** The TTL of leases and claims. */
+  readonly leaseTtlMs: number
+  /** Messages that are kept, including acknowledged ones. */
+  readonly messagesMax: number
+}
+
+export class LegacyAuthority {
+  private readonly init: LegacyAuthorityInit
+  private reading: Promise<void> | undefined
+
+  constructor(init: LegacyAuthorityInit) {
+    this.init = init
+  }
+
+  /** Leases, claims and nodes have their times by the leader's clock. */
+  get now(): UnixMs {
+    return this.init.node.authorityNow
+  }
+
+  get machine(): AuthorityStateMachine {
+    return this.init.node.authority.machine
+  }
+
+  /** @throws CodedError the refusal; `authority.*` and `net.*` when the authority cannot answer now. */
+  async execute(command: ClientCommand): Promise<Accepted> {
+    try {
+      return (await this.init.node.client.execute(command, PATIENCE_MS)).answer
+    } catch (thrown) {
+      // Nobody can say whether the command was executed before the session was forgotten, so this is not a refusal.
+      if (toCodedError(thrown).code === 'authority.session_expired')
+        throw new CodedError('authority.overloaded')
+      throw thrown
+    }
+  }
+
+  /** Returns `undefined` for a refusal that is itself an answer. */
+  async attempt(
+    command: ClientCommand,
+    isAnswer: (code: ErrorCode) => boolean,
+  ): Promise<Accepted | undefined> {
+    try {
+      return await this.execute(command)
+    } catch (thrown) {
+      if (isAnswer(toCodedError(thrown).code)) return undefined
+      throw thrown
+    }
+  }
+
+  /** Resolves when this node's own state can answer. @throws CodedError `authority.no_leader`, `operation.timeout` */
+  confirmed(): Promise<void> {
+    this.reading ??= new Promise((resolve, reject) => {
+      this.init.scheduler.after(0, () => {
+        this.reading = undefined
+        this.confirm().then(resolve, reject)
+      })
+    })
+    return this.reading
+  }
+
+  /** The same for callers that accept this node's state as it is when no leader answers soon. */
+  async refreshed(): Promise<void> {
+    await Promise.race([this.confirmed().catch(() => undefined), this.pause(ELECTION_MS)])
+  }
+
+  /** Resolves when this node has applied the entry. */
+  async applied(index: number): Promise<void> {
+    await this.init.node.authority.applied(logIndex(index), PATIENCE_MS)
+  }
+
+  pause(ms: number): Promise<void> {
+    return new Promise((resolve) => this.init.scheduler.after(ms, resolve))
+  }
+
+  private async confirm(): Promise<void> {
+    await this.applied(await this.init.node.client.readIndex(PATIENCE_MS))
+  }
+}

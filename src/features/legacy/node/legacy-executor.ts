@@ -1,0 +1,69 @@
+/**
+ * Runs commands here, except those that were requested on an old worker, which it hands over (`hand-over.ts`). When the
+ * core repeats such a task because the old worker was lost, it runs here, if its user allowed that.
+ */
+import type { Execution, ExecutionSpec, OutputReader } from '../../../exec/index.ts'
+import type { Fallback } from '../../../task/index.ts'
+import type { WholeConfig } from '../../../node/config/index.ts'
+import type { Executor } from '../../../node/worker/worker-context.ts'
+import { HandOver, type HandOverParts, type OldWorker } from './hand-over.ts'
+
+/** A variable in the task's environment, because that is the only part of a task that is for the executor alone. */
+const VARIABLE = 'POPULI_OLD_WORKER'
+/** The same, for a task that may not run here when its old worker is lost. */
+const ONLY_VARIABLE = 'POPULI_ONLY_OLD_WORKER'
+/** The label with which an old worker names the agent whose inbox it reads, as in `VOX_MESH_LABELS=agent=2`. */
+const AGENT_LABEL = /^agent=([0-9]+)$/
+/** Old nodes send a heartbeat each 30 seconds. */
+const SILENCE_MS_MAX = 100_000
+/** Number of handed-over tasks that are remembered. An older one would be handed over again. */
+const REMEMBERED_MAX = 1000
+
+/** The variables of a task that an old worker shall execute. */
+export const variablesFor = (
+  { nodeId, agent }: OldWorker,
+  fallback: Fallback,
+): Readonly<Record<string, string>> => ({
+  [fallback === 'local' ? VARIABLE : ONLY_VARIABLE]: `${agent}@${nodeId}`,
+})
+
+/** `undefined`: the node takes no work, or this node hands none over. @param record the node's own record. */
+export function oldWorkerOf(
+  { remote }: Pick<WholeConfig, 'remote'>,
+  nodeId: string,
+  record: Readonly<Record<string, unknown>>,
+): OldWorker | undefined {
+  if (!remote.remoteExecute || !remote.leaseGating) return undefined
+  const { capabilities } = record
+  const labels = typeof capabilities === 'object' && capabilities !== null && 'labels' in capabilities
+  const texts = labels && Array.isArray(capabilities.labels) ? capabilities.labels : []
+  const [agent] = texts.flatMap((label) => AGENT_LABEL.exec(String(label))?.[1] ?? [])
+  return agent === undefined ? undefined : { nodeId, agent }
+}
+
+export const isSilent = (seenUnixMs: number, now: number): boolean => now - seenUnixMs > SILENCE_MS_MAX
+
+export class LegacyExecutor implements Executor {
+  private readonly executor: Executor
+  private readonly parts: () => HandOverParts
+  private readonly handedOver = new Set<string>()
+
+  /** @param parts called with the first task of this kind. */
+  constructor(executor: Executor, parts: () => HandOverParts) {
+    this.executor = executor
+    this.parts = parts
+  }
+
+  run(spec: ExecutionSpec, onOutput: OutputReader): Execution {
+    const { [VARIABLE]: first, [ONLY_VARIABLE]: only, ...env } = spec.env
+    const task = env['POPULI_TASK_ID'] ?? ''
+    const target = only ?? first
+    const [agent = '', ...name] = target?.split('@') ?? []
+    if (target === undefined || (only === undefined && this.handedOver.has(task)))
+      return this.executor.run({ ...spec, env }, onOutput)
+    const [oldest] = this.handedOver
+    if (oldest !== undefined && this.handedOver.size >= REMEMBERED_MAX) this.handedOver.delete(oldest)
+    this.handedOver.add(task)
+    return new HandOver(this.parts(), { ...spec, env }, { agent, nodeId: name.join('@') }, onOutput)
+  }
+}

@@ -1,0 +1,262 @@
+/** One envelope of an old orchestrator, from the row in the inbox to the result in the sender's inbox. */
+import { createHash } from 'node:crypto'
+import { CodedError, LIMITS, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
+import { RESULT_TYPE, type RemoteTaskEnvelope, type RemoteTaskResult } from '../../../contract/index.ts'
+import { dedupeKeyOf, type ExecLease, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
+import type { Submission } from '../../../node/submitter/submission.ts'
+import type { Submitter } from '../../../node/submitter/submitter.ts'
+import { readTaskLog } from '../../../node/submitter/task-log-reader.ts'
+import { gapText } from '../../../node/submitter/task-output.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+
+/** Between two tries while the mesh cannot answer. */
+const PAUSE_MS = 500
+const RENEWALS_PER_TTL = 3
+/** Part of the TTL after the last renewal at which the work is ended, because ending it takes time, too. */
+const PATIENCE_PART = 2 / 3
+/** As many bits as the id of any task has. */
+const TASK_ID_BITS = 49
+
+/** A lease that is held while the task runs, and its holder. */
+type Held = Pick<ExecLease, 'leaseId' | 'holderNodeId'>
+
+export interface LegacyItemInit {
+  /** The agent whose inbox it is. */
+  readonly agent: string
+  /** For a shell; gets the envelope on its standard input, and what it prints is the result. */
+  readonly command: string
+  readonly nodeId: string
+  readonly mesh: LegacyMesh
+  readonly submitter: Pick<Submitter, 'submitWork' | 'find'>
+  /** Signs what is delivered as a result. */
+  readonly attest: (payload: string) => Promise<Pick<StoredMessage, 'payloadBlake3Hex' | 'workerSignature'>>
+  readonly leaseTtlMs: number
+  readonly scheduler: Scheduler
+}
+
+export class LegacyItem {
+  readonly key: string
+  private readonly init: LegacyItemInit
+  private readonly row: StoredMessage
+  private readonly envelope: RemoteTaskEnvelope
+  private readonly stopping: AbortSignal
+  private submission: Submission | undefined
+  private isUnwanted = false
+
+  constructor(init: LegacyItemInit, row: StoredMessage, envelope: RemoteTaskEnvelope, stopping: AbortSignal) {
+    this.key = envelope.idempotency_key
+    this.init = init
+    this.row = row
+    this.envelope = envelope
+    this.stopping = stopping
+  }
+
+  /** The sender no longer wants the result, or may run the task itself from now on. */
+  cancel(): void {
+    this.isUnwanted = true
+    this.submission?.cancel()
+  }
+
+  /**
+   * Resolves when the item is done, or when another node has it. @throws CodedError when it must be tried again later.
+   */
+  async run(): Promise<void> {
+    const { mesh, nodeId } = this.init
+    const own = await this.lease(`mail:${this.row.id}`)
+    if (own === undefined) return
+    try {
+      // The previous holder of the lease may have finished it a moment ago, before this node heard of it.
+      if (!(await this.isOpen())) return
+      const theirs = await this.leaseOfTask()
+      if (theirs === undefined) return
+      await this.execute([own, theirs])
+      // A lease that the sender took is returned by its holder, after it has read the result.
+      if (theirs.holderNodeId === nodeId) await mesh.release(String(theirs.leaseId), nodeId)
+    } finally {
+      await mesh.release(String(own.leaseId), nodeId).catch(() => undefined)
+    }
+  }
+
+  private async isOpen(): Promise<boolean> {
+    const { receiver, id } = this.row
+    const [newest] = await this.init.mesh.messages({ receiver, limit: 1, beforeId: id + 1 })
+    return newest?.id === id
+  }
+
+  /** `undefined`: another node has it. */
+  private async lease(scopeKey: string): Promise<Held | undefined> {
+    try {
+      return await this.init.mesh.grant(scopeKey, this.init.nodeId)
+    } catch (thrown) {
+      if (toCodedError(thrown).code === 'lease.held') return undefined
+      throw thrown
+    }
+  }
+
+  /**
+   * While this lease lives, no other node runs the task. It is the lease of the sender or, if the sender took none, one
+   * of this node. `undefined`: the lease cannot be had now, or is lost for good.
+   */
+  private async leaseOfTask(): Promise<Held | undefined> {
+    const { exec_lease_id: id, task_id } = this.envelope
+    if (id == null || id.trim() === '') return this.lease(`task:${task_id}`)
+    const held = (await this.init.mesh.leases()).find(({ leaseId }) => String(leaseId) === id.trim())
+    // The sender has lost the lease and runs the task itself.
+    if (held === undefined) await this.acknowledge()
+    return held
+  }
+
+  private async execute(held: readonly Held[]): Promise<void> {
+    const endKeeping = this.keep(held)
+    try {
+      const result = await this.result()
+      if (result !== undefined) await this.insist(() => this.deliver(result))
+      await this.insist(() => this.acknowledge())
+    } finally {
+      endKeeping()
+    }
+  }
+
+  /** `undefined`: nobody wants a result. */
+  private async result(): Promise<RemoteTaskResult | undefined> {
+    const { task_id } = this.envelope
+    const about = { idempotency_key: this.key, task_id }
+    let submission: Submission
+    try {
+      submission = this.submit()
+    } catch (thrown) {
+      const error = toCodedError(thrown)
+      if (error.code !== 'task.too_large') throw error
+      return { ...about, success: false, result: null, error: error.message }
+    }
+    this.submission = submission
+    if (this.isUnwanted) submission.cancel()
+    await this.unlessStopping(submission.ended)
+    if (this.isUnwanted) return undefined
+    const { state, error, outcome } = submission.task.record
+    const printed = await this.printed(submission)
+    if (state === 'completed') return { ...about, success: true, result: printed.stdout, error: null }
+    const why = error ?? outcome?.error ?? `exit ${outcome?.exitCode ?? '?'}`
+    return { ...about, success: false, result: printed.stdout, error: `${why}\n${printed.stderr}`.trim() }
+  }
+
+  /**
+   * The task's id follows from its key, and the name of its lease from the id. So it is the same task at whichever node
+   * and however often it is submitted.
+   */
+  private submit(): Submission {
+    const { submitter, command, nodeId } = this.init
+    const digest = createHash('sha256').update(`${this.row.sender}\u001f${this.key}`).digest()
+    const id = taskId(String(BigInt.asUintN(TASK_ID_BITS, digest.readBigUInt64BE()) || 1n))
+    const known = this.known(id)
+    if (known !== undefined) return known
+    return submitter.submitWork({
+      names: { taskId: id, idempotencyKey: digest.toString('hex', 0, 16) },
+      work: { command: shellCommand(command, this.row.payload) },
+      on: nodeId,
+      demand: {},
+      attached: false,
+      fallback: 'local',
+      traceparent: this.row.traceparent,
+      deadlineUnixMs: undefined,
+    })
+  }
+
+  /** The task may exist already, from before a restart of this node or from an earlier message with the same key. */
+  private known(id: TaskId): Submission | undefined {
+    try {
+      return this.init.submitter.find(id)
+    } catch (thrown) {
+      if (toCodedError(thrown).code === 'task.unknown') return undefined
+      throw thrown
+    }
+  }
+
+  private async printed(submission: Submission): Promise<Record<'stdout' | 'stderr', string>> {
+    const pieces: Record<'stdout' | 'stderr', Uint8Array[]> = { stdout: [], stderr: [] }
+    const request = { follow: false, tail: { bytes: LIMITS.legacyResultBytesMax } }
+    const log = await submission.output.open()
+    await readTaskLog(
+      log,
+      submission,
+      request,
+      async (event) => {
+        if (event.type === 'output') pieces[event.stream].push(event.chunk)
+        else pieces.stderr.push(gapText(event.bytes))
+      },
+      this.stopping,
+    )
+    const text = (stream: 'stdout' | 'stderr'): string => Buffer.concat(pieces[stream]).toString()
+    return { stdout: text('stdout'), stderr: text('stderr') }
+  }
+
+  private async deliver(result: RemoteTaskResult): Promise<void> {
+    const { mesh, agent, attest } = this.init
+    const { sender: receiver, privacyClass, traceparent } = this.row
+    const payload = JSON.stringify(result)
+    const key = `remote-result-${result.task_id}-${result.idempotency_key}`
+    await mesh.deliver({
+      ...(await attest(payload)),
+      sender: agent,
+      receiver,
+      type: RESULT_TYPE,
+      payload,
+      priority: LIMITS.taskPriorityDefault,
+      dedupeKey: dedupeKeyOf(agent, receiver, key),
+      privacyClass,
+      traceparent,
+    })
+  }
+
+  private async acknowledge(): Promise<void> {
+    await this.init.mesh.acknowledge(this.row.receiver, this.row.id)
+  }
+
+  /** Renews the leases until the returned function is called. A lost lease ends the work. */
+  private keep(held: readonly Held[]): () => void {
+    const { mesh, scheduler, leaseTtlMs } = this.init
+    let renewedAt = scheduler.now()
+    const renew = async (): Promise<void> => {
+      const sentAt = scheduler.now()
+      for (const { leaseId, holderNodeId } of held) await mesh.renew(String(leaseId), holderNodeId)
+      renewedAt = sentAt
+    }
+    return scheduler.every(leaseTtlMs / RENEWALS_PER_TTL, () => {
+      if (scheduler.now() - renewedAt > leaseTtlMs * PATIENCE_PART) this.cancel()
+      renew().catch((thrown: unknown) => {
+        if (!isNotNow(thrown)) this.cancel()
+      })
+    })
+  }
+
+  private async insist(work: () => Promise<void>): Promise<void> {
+    for (;;) {
+      try {
+        return await this.unlessStopping(work())
+      } catch (thrown) {
+        if (!isNotNow(thrown) || this.stopping.aborted) throw thrown
+      }
+      await new Promise<void>((resolve) => this.init.scheduler.after(PAUSE_MS, resolve))
+    }
+  }
+
+  private unlessStopping<Value>(work: Promise<Value>): Promise<Value> {
+    const { promise, reject } = Promise.withResolvers<never>()
+    const stop = (): void => reject(new CodedError('node.stopping'))
+    if (this.stopping.aborted) stop()
+    this.stopping.addEventListener('abort', stop, { once: true })
+    return Promise.race([work, promise]).finally(() => this.stopping.removeEventListener('abort', stop))
+  }
+}
+
+/** The authority could not answer, which says nothing about the lease. */
+const isNotNow = (thrown: unknown): boolean => toCodedError(thrown).httpStatus >= 500
+
+/**
+ * The kernel limits a variable to 128 KiB, which is more than a task may have. `printf` is built into the shell, so the
+ * envelope appears in no process's arguments, and it is removed from the environment of the command.
+ */
+function shellCommand(command: string, envelope: string) {
+  const script = `printf %s "$POPULI_ENVELOPE" | { unset POPULI_ENVELOPE\n${command}\n}`
+  return { argv: ['/bin/sh', '-c', script] as [string, ...string[]], env: { POPULI_ENVELOPE: envelope } }
+}

@@ -1,0 +1,95 @@
+/** Leases for legacy clients. */
+import { untilOf } from '../../../authority/index.ts'
+import {
+  CodedError,
+  type LeaseId,
+  type PeerId,
+  type ScopeKey,
+  toCodedError,
+  unixMs,
+} from '../../../base/index.ts'
+import type { ExecLease, LegacyMesh } from '../../../http/index.ts'
+import type { LegacyAuthority } from './legacy-authority.ts'
+import { claimerNamed, leaseIdOf } from './legacy-names.ts'
+
+type Part = Pick<LegacyMesh, 'grant' | 'renew' | 'release' | 'leases' | 'revoke'>
+
+/**
+ * A lease whose promised end has passed ends within a moment, unless the leader has just changed and must wait for the
+ * whole span.
+ */
+const ENDING_MS = 1500
+const ENDING_LOOK_MS = 50
+/** The leader ends a lease at the time that its client was told, and this node hears of it a moment later. */
+const EXPIRY_MS = 200
+
+interface LegacyLeasesInit {
+  readonly authority: LegacyAuthority
+  readonly leaseTtlMs: number
+  readonly nameOf: (peer: PeerId) => string | undefined
+}
+
+export class LegacyLeases implements Part {
+  private readonly init: LegacyLeasesInit
+
+  constructor(init: LegacyLeasesInit) {
+    this.init = init
+  }
+
+  async grant(scopeKey: string, claimer: string): Promise<ExecLease> {
+    const { authority, leaseTtlMs: ttlMs } = this.init
+    const wanted = { scopeKey: scopeKey as ScopeKey, claimer: claimerNamed(claimer), ttlMs }
+    const command = { type: 'exec.grant', ...wanted } as const
+    for (let waitedMs = 0; ; waitedMs += ENDING_LOOK_MS) {
+      try {
+        const answer = await authority.execute(command)
+        const leaseId = answer.id as LeaseId
+        return { leaseId, scopeKey, holderNodeId: claimer, expiresUnixMs: untilOf(answer) }
+      } catch (thrown) {
+        const { code, details } = toCodedError(thrown)
+        if (code !== 'lease.held' || details['isOver'] !== true) throw thrown
+        if (waitedMs >= ENDING_MS)
+          throw new CodedError('operation.timeout', { what: 'the end of a lease', ms: ENDING_MS })
+        await authority.pause(ENDING_LOOK_MS)
+      }
+    }
+  }
+
+  async renew(leaseId: string, claimer: string): Promise<void> {
+    await this.init.authority.execute({ type: 'exec.renew', ...heldBy(leaseId, claimer) })
+  }
+
+  async release(leaseId: string, claimer: string): Promise<void> {
+    await this.init.authority.execute({ type: 'exec.release', ...heldBy(leaseId, claimer) })
+  }
+
+  /** Returns exactly the leases that can still be renewed. */
+  async leases(): Promise<readonly ExecLease[]> {
+    const { authority, nameOf } = this.init
+    await authority.confirmed()
+    for (let waitedMs = 0; waitedMs < EXPIRY_MS && this.isAnyOver(); waitedMs += ENDING_LOOK_MS)
+      await authority.pause(ENDING_LOOK_MS)
+    const { now, machine } = authority
+    return machine.leases().map(({ leaseId, scopeKey, holder, client, ttlMs }) => {
+      // A node renews its lease while it needs it. For clients, a new leader adds a whole span to the end that they
+      // were told.
+      const isTold = client !== undefined && client.untilUnixMs > now
+      const expiresUnixMs = isTold ? client.untilUnixMs : unixMs(now + ttlMs)
+      return { leaseId, scopeKey, holderNodeId: client?.nodeId ?? nameOf(holder) ?? holder, expiresUnixMs }
+    })
+  }
+
+  private isAnyOver(): boolean {
+    const { now, machine } = this.init.authority
+    return machine.leases().some(({ client }) => client !== undefined && client.untilUnixMs <= now)
+  }
+
+  async revoke(leaseId: string): Promise<void> {
+    await this.init.authority.execute({ type: 'lease.revoke', leaseId: leaseIdOf(leaseId), force: false })
+  }
+}
+
+const heldBy = (leaseId: string, claimer: string) => ({
+  leaseId: leaseIdOf(leaseId),
+  claimer: claimerNamed(claimer),
+})

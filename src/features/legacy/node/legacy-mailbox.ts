@@ -1,0 +1,78 @@
+/** The mailbox for legacy clients. */
+import { type Letter, untilOf } from '../../../authority/index.ts'
+import { CodedError } from '../../../base/index.ts'
+import type { LegacyMesh, NewMessage, QueueStats, StoredMessage } from '../../../http/index.ts'
+import { obstacleOfRefusal } from '../../../node/members/order-bars.ts'
+import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
+import { letterOf, queueStats, storedMessage } from './legacy-letters.ts'
+import { addressOf, claimerNamed } from './legacy-names.ts'
+
+type Part = Pick<LegacyMesh, 'queueStats' | 'deliver' | 'messages' | 'claim' | 'acknowledge' | 'renewClaim'>
+
+export class LegacyMailbox implements Part {
+  private readonly authority: LegacyAuthority
+  private readonly init: LegacyAuthorityInit
+
+  constructor(authority: LegacyAuthority, init: LegacyAuthorityInit) {
+    this.authority = authority
+    this.init = init
+  }
+
+  async queueStats(): Promise<QueueStats> {
+    await this.authority.refreshed()
+    return queueStats(this.mailbox.waiting(this.authority.now))
+  }
+
+  async deliver(message: NewMessage): Promise<number> {
+    const rowsMax = this.init.messagesMax
+    const { id } = await this.authority.execute({ type: 'mail.deliver', ...letterOf(message), rowsMax })
+    return id
+  }
+
+  async messages(query: Parameters<LegacyMesh['messages']>[0]): Promise<readonly StoredMessage[]> {
+    await this.authority.confirmed()
+    const { receiver, limit, beforeId = Number.POSITIVE_INFINITY } = query
+    const { now } = this.authority
+    return this.mailbox
+      .list(receiver, beforeId, limit)
+      .map((letter) => storedMessage(letter, this.mailbox.claimOf(letter.id, now)))
+  }
+
+  async claim(receiver: string, claimer: string): Promise<StoredMessage | undefined> {
+    const { authority, init } = this
+    // Most requests find nothing to claim, and then no log entry is written.
+    if (this.next(receiver, claimer) === undefined) {
+      await authority.confirmed()
+      if (authority.machine.peerOf(claimer) === undefined)
+        throw new CodedError('claimer.unknown', { claimer })
+      if (this.next(receiver, claimer) === undefined) return undefined
+    }
+    const wanted = { receiver, claimer: claimerNamed(claimer), ttlMs: init.leaseTtlMs }
+    const command = { type: 'mail.claim', ...wanted } as const
+    const claimed = await authority.attempt(command, (code) => obstacleOfRefusal(code) !== undefined)
+    if (claimed === undefined || claimed.id === 0) return undefined
+    if (this.mailbox.open(claimed.id) === undefined) await authority.confirmed()
+    const letter = this.mailbox.open(claimed.id)
+    // Another client has acknowledged the message meanwhile, so the next one is tried.
+    if (letter === undefined) return this.claim(receiver, claimer)
+    return storedMessage(letter, { nodeId: claimer, untilUnixMs: untilOf(claimed) })
+  }
+
+  async acknowledge(receiver: string, id: number): Promise<void> {
+    await this.authority.execute({ type: 'mail.acknowledge', ...addressOf(receiver, id) })
+  }
+
+  async renewClaim(receiver: string, id: number, claimer: string): Promise<void> {
+    const ttlMs = this.init.leaseTtlMs
+    const wanted = { ...addressOf(receiver, id), claimer: claimerNamed(claimer), ttlMs }
+    await this.authority.execute({ type: 'mail.renew', ...wanted })
+  }
+
+  private get mailbox() {
+    return this.authority.machine.legacy.mailbox
+  }
+
+  private next(receiver: string, claimer: string): Letter | undefined {
+    return this.authority.machine.legacy.nextLetter(receiver, claimer, this.authority.now)
+  }
+}

@@ -1,0 +1,148 @@
+/** The nodes of the mesh for legacy clients: listing them, joining and leaving over HTTP, and admin orders. */
+import type { ClientCommand, LegacyNode } from '../../../authority/index.ts'
+import { CodedError, encode, LIMITS, type PeerId, present, type UnixMs } from '../../../base/index.ts'
+import type { LegacyMesh, LegacyNodeRecord } from '../../../http/index.ts'
+import type { NewOrder } from '../../../node/members/new-order.ts'
+import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
+import { checkBytes, checkSize } from './legacy-letters.ts'
+import { legacyRecord, machineRecord } from './legacy-records.ts'
+
+/**
+ * Several clients that join at once may take the place that one of them made. This is enough for a few dozen at the
+ * same moment.
+ */
+const ROOM_TRIES_MAX = 8
+/** How long an admin's request waits for peers that do not answer. All others have the order by then. */
+const TELL_MS = 1000
+
+type Part = Pick<
+  LegacyMesh,
+  'nodes' | 'join' | 'heartbeat' | 'leave' | 'degrade' | 'quarantine' | 'maintenance'
+>
+
+type RegisterCommand = Extract<ClientCommand, { readonly type: 'legacy.join' | 'legacy.beat' }>
+
+export class LegacyRegistry implements Part {
+  private readonly authority: LegacyAuthority
+  private readonly init: LegacyAuthorityInit
+
+  constructor(authority: LegacyAuthority, init: LegacyAuthorityInit) {
+    this.authority = authority
+    this.init = init
+  }
+
+  async nodes(): Promise<readonly LegacyNodeRecord[]> {
+    await this.authority.refreshed()
+    const { node, clock } = this.init
+    const moment = { now: clock.now(), wall: clock.wall() }
+    const machines = node.membership
+      .members()
+      .flatMap((member) => machineRecord(member, node.orders.says, moment) ?? [])
+    const names = new Set(machines.map(({ id }) => id))
+    const joined = [...this.authority.machine.legacy.nodes.values()].filter(
+      ({ nodeId }) => !names.has(nodeId),
+    )
+    return [...machines, ...joined.map((one) => this.recordOf(one))]
+  }
+
+  join(record: LegacyNodeRecord): Promise<LegacyNodeRecord> {
+    return this.register('legacy.join', record)
+  }
+
+  heartbeat(record: LegacyNodeRecord): Promise<LegacyNodeRecord> {
+    return this.register('legacy.beat', record)
+  }
+
+  async leave(id: string): Promise<boolean> {
+    if (Buffer.byteLength(id) > LIMITS.legacyNodeIdBytesMax) return false
+    const left = await this.authority.attempt(
+      { type: 'legacy.leave', nodeId: id },
+      (code) => code === 'member.unknown',
+    )
+    return left !== undefined
+  }
+
+  async degrade(id: string): Promise<void> {
+    await this.authority.execute({ type: 'legacy.degrade', nodeId: id })
+  }
+
+  async quarantine(nodeId: string, on: boolean): Promise<void> {
+    await this.order(nodeId, (subject) => ({ field: 'quarantine', subject, on, reason: undefined }))
+  }
+
+  async maintenance(nodeId: string, on: boolean, untilUnixMs: UnixMs | undefined): Promise<void> {
+    const latest = this.init.clock.wall() + LIMITS.orderSpanMsMax
+    const until = !on || untilUnixMs === undefined ? undefined : Math.min(untilUnixMs, latest)
+    const order = { field: 'maintenance', on, untilUnixMs: until, reason: undefined } as const
+    await this.order(nodeId, (subject) => ({ ...order, subject }))
+  }
+
+  private async register(
+    type: 'legacy.join' | 'legacy.beat',
+    record: LegacyNodeRecord,
+  ): Promise<LegacyNodeRecord> {
+    const { authority } = this
+    checkBytes('node id', record.id, LIMITS.legacyNodeIdBytesMax)
+    checkSize('size of the node record in bytes', encode(record).length, LIMITS.legacyRecordBytesMax)
+    const command = { type, nodeId: record.id, record } as const
+    const { id } = (await this.registered(command)) ?? (await authority.execute(command))
+    await authority.applied(id)
+    const node = authority.machine.legacy.nodes.get(record.id)
+    // The node has left again meanwhile.
+    if (node === undefined) return { ...record, last_seen_unix_ms: this.init.clock.wall() }
+    return this.recordOf(node)
+  }
+
+  /**
+   * Programs without a fixed name join with a new one at each start, and would fill the table for an hour. So the node
+   * that was silent longest is removed, by a command of its own that every version applies alike. `undefined`: other
+   * clients took the place, or no node can be removed.
+   */
+  private async registered(command: RegisterCommand): Promise<{ readonly id: number } | undefined> {
+    for (let tries = 0; tries < ROOM_TRIES_MAX; tries += 1) {
+      const registered = await this.authority.attempt(command, (code) => code === 'limit.exceeded')
+      if (registered !== undefined) return registered
+      await this.authority.confirmed()
+      const silent = this.longestSilent()
+      if (silent === undefined) return undefined
+      await this.leave(silent.nodeId)
+    }
+    return undefined
+  }
+
+  /**
+   * A node that holds a lease, or that an admin gave an order about, is not removed, because both would end with it.
+   */
+  private longestSilent(): LegacyNode | undefined {
+    const { machine } = this.authority
+    const holders = new Set(machine.leases().map(({ client }) => client?.nodeId))
+    const { says } = this.init.node.orders
+    const isOrdered = (subject: PeerId) =>
+      (['quarantine', 'retire', 'maintenance'] as const).some((field) => says(subject, field)?.on === true)
+    return [...machine.legacy.nodes.values()]
+      .sort((left, right) => left.seenUnixMs - right.seenUnixMs)
+      .find(({ nodeId }) => {
+        const subject = machine.peerOf(nodeId)
+        return !holders.has(nodeId) && subject !== undefined && !isOrdered(subject)
+      })
+  }
+
+  /** Orders about a machine with the same name also count for the legacy node. */
+  private recordOf(node: LegacyNode): LegacyNodeRecord {
+    const { machine } = this.authority
+    const { authority, orders, wallClocks } = this.init.node
+    const subject = present(machine.peerOf(node.nodeId), 'the peer id of a legacy node')
+    const { leader } = authority
+    const seenUnixMs = leader === undefined ? node.seenUnixMs : wallClocks.here(leader, node.seenUnixMs)
+    return legacyRecord({ ...node, seenUnixMs }, subject, orders.says, this.init.clock.wall())
+  }
+
+  /** Needs no leader when this node knows the subject. */
+  private async order(nodeId: string, orderOf: (subject: PeerId) => NewOrder): Promise<void> {
+    const { machine } = this.authority
+    if (machine.peerOf(nodeId) === undefined) await this.authority.refreshed()
+    const subject = machine.peerOf(nodeId)
+    if (subject === undefined) throw new CodedError('member.unknown', { node: nodeId })
+    await this.init.node.orders.giveToAll(orderOf(subject), TELL_MS)
+  }
+}

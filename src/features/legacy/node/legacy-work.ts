@@ -1,0 +1,104 @@
+/**
+ * Executes tasks of old orchestrators on this node (ADR 0025). It looks into the inbox of one agent for envelopes and
+ * runs each as a task of this node, with the command that the owner has configured. Without such a command this is off.
+ *
+ * All nodes with this setting look into the same inbox. A row stays there until its task is done, so nothing is stored
+ * here that could be lost. A lease on the row decides which node executes it.
+ */
+
+import { LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { CANCEL_TYPE, ENVELOPE_TYPE, remoteTaskCancel, remoteTaskEnvelope } from '../../../contract/index.ts'
+import type { StoredMessage } from '../../../http/index.ts'
+import type { StopTimer } from '../../../node/transport/ports.ts'
+import { LegacyItem, type LegacyItemInit } from './legacy-item.ts'
+import { parsedPayload } from './payload.ts'
+
+/**
+ * Old workers looked every five seconds. Here a look costs no message, because the inbox is in this node's own state.
+ */
+const LOOK_MS = 500
+
+interface LegacyWorkInit extends LegacyItemInit {
+  /** The inbox as this node knows it, the newest message first. */
+  readonly inbox: () => readonly StoredMessage[]
+  /** Tells with each look whether this node takes new work of others. */
+  readonly remote: { readonly lends: boolean }
+  readonly logger: Logger
+}
+
+export class LegacyWork {
+  private readonly init: LegacyWorkInit
+  /** By the id of the row. */
+  private readonly items = new Map<number, LegacyItem>()
+  private readonly stopping = new AbortController()
+  private cancelLook: StopTimer | undefined
+
+  constructor(init: LegacyWorkInit) {
+    this.init = init
+  }
+
+  start(): void {
+    this.cancelLook = this.init.scheduler.every(LOOK_MS, () => this.look())
+  }
+
+  /** A running task continues after the restart of this node, which then takes the row up again. */
+  stop(): void {
+    this.cancelLook?.()
+    this.stopping.abort()
+  }
+
+  private look(): void {
+    const { lends } = this.init.remote
+    if (!lends && this.items.size === 0) return
+    const rows = this.init.inbox()
+    const cancelled = this.takeBack(rows)
+    if (!lends) return
+    for (const row of rows.toReversed()) {
+      if (this.items.size >= LIMITS.legacyTasksMax) return
+      if (row.type === ENVELOPE_TYPE && !this.items.has(row.id)) this.take(row, cancelled)
+    }
+  }
+
+  /** @returns the keys of the tasks that nobody wants any more. */
+  private takeBack(rows: readonly StoredMessage[]): ReadonlySet<string> {
+    const keys = new Set<string>()
+    for (const row of rows) {
+      if (row.type !== CANCEL_TYPE) continue
+      const cancel = parsedPayload(remoteTaskCancel, row)
+      if (cancel !== undefined) keys.add(cancel.idempotency_key)
+      const isOpen = rows.some((one) => one.type === ENVELOPE_TYPE && keyOf(one) === cancel?.idempotency_key)
+      // While the envelope is there, the node that works on it still has to read this message.
+      if (!isOpen) this.acknowledge(row)
+    }
+    for (const item of this.items.values()) if (keys.has(item.key)) item.cancel()
+    return keys
+  }
+
+  private take(row: StoredMessage, cancelled: ReadonlySet<string>): void {
+    const envelope = parsedPayload(remoteTaskEnvelope, row)
+    // Nothing could ever be done with it, and it would be looked at for ever.
+    if (envelope === undefined)
+      this.init.logger.warn({ message: row.id }, 'a message does not contain a valid task and was ignored')
+    if (envelope === undefined || cancelled.has(envelope.idempotency_key)) return this.acknowledge(row)
+    const item = new LegacyItem(this.init, row, envelope, this.stopping.signal)
+    this.items.set(row.id, item)
+    item
+      .run()
+      .catch((thrown: unknown) => this.failed(row, thrown))
+      .finally(() => this.items.delete(row.id))
+  }
+
+  private acknowledge({ receiver, id }: StoredMessage): void {
+    this.init.mesh.acknowledge(receiver, id).catch((thrown: unknown) => this.failed({ id }, thrown))
+  }
+
+  /** The row is still there, so the next look finds it. */
+  private failed({ id }: Pick<StoredMessage, 'id'>, thrown: unknown): void {
+    const error = toCodedError(thrown)
+    if (error.code !== 'node.stopping')
+      this.init.logger.debug({ message: id, err: error }, 'tried again later')
+  }
+}
+
+const keyOf = (row: StoredMessage): string | undefined =>
+  parsedPayload(remoteTaskEnvelope, row)?.idempotency_key

@@ -1,0 +1,24 @@
+import { type Clock, LIMITS } from '../../../base/index.ts'
+
+/** The addresses from which older programs have lately used this node, for `populi depends`. */
+export class RecentClients {
+  private readonly clock: Pick<Clock, 'now'>
+  /** The address that was silent longest comes first. */
+  private readonly heardAt = new Map<string, number>()
+
+  constructor(clock: Pick<Clock, 'now'>) {
+    this.clock = clock
+  }
+
+  heard(address: string): void {
+    this.heardAt.delete(address)
+    this.heardAt.set(address, this.clock.now())
+    const [oldest = ''] = this.heardAt.keys()
+    if (this.heardAt.size > LIMITS.fleetClientsMax) this.heardAt.delete(oldest)
+  }
+
+  readonly list = (): readonly string[] =>
+    [...this.heardAt].flatMap(([address, at]) =>
+      this.clock.now() - at < LIMITS.fleetClientSilentMsMax ? address.replace(/^::ffff:/, '') : [],
+    )
+}

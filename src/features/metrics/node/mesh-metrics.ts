@@ -1,0 +1,114 @@
+/**
+ * The figures for `/metrics`. Each scrape makes them from what the node knows at that moment. The figures of another
+ * node come from that node, so a machine that is away has none, and Prometheus sees that it is away.
+ */
+
+import { hostname } from 'node:os'
+import { z } from 'zod'
+import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
+import { nameAmong } from '../../../base/values/index.ts'
+import type { MetricsHandler } from '../../../http/index.ts'
+import type { MemberView, Standing } from '../../../membership/index.ts'
+import type { MetricsConfig } from '../../../node/config/index.ts'
+import type { BannerView } from '../../../node/control/views/node-view.ts'
+import type { Gpus } from '../../../node/devices/gpus.ts'
+import { NO_FIELDS, peerRequest } from '../../../node/peers/request.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import type { Rights } from '../../../node/roles/rights.ts'
+import { ADMIN } from '../../../node/roles/role-table.ts'
+import { noSuchNode } from '../../../node/submitter/placing.ts'
+import { dcgmFamilies } from './dcgm-series.ts'
+import { gpuFamilies } from './gpu-series.ts'
+import { type MeshFigures, meshFamilies, nodeInfo } from './mesh-series.ts'
+import { problemFamilies } from './problem-series.ts'
+import { type RuleFigures, ruleFamilies } from './rule-series.ts'
+import { textOf } from './text-format.ts'
+
+const READ_METRICS = peerRequest('metrics.read', {
+  roles: ADMIN,
+  input: NO_FIELDS,
+  output: z.object({ text: z.string().max(LIMITS.metricsCharsMax) }),
+})
+
+interface MeshMetricsInit {
+  readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId }
+  readonly version: string
+  readonly config: MetricsConfig
+  readonly rpc: Pick<Rpc, 'handle' | 'request'>
+  readonly rights: Pick<Rights, 'refusalHere' | 'role'>
+  readonly members: () => readonly MemberView[]
+  readonly standing: (peer: PeerId) => Standing
+  /** Whether the node has a version that cannot answer. */
+  readonly isTooOld: (peer: PeerId) => boolean
+  readonly figures: () => MeshFigures
+  readonly rules: () => RuleFigures
+  readonly problems: () => Promise<readonly BannerView[]>
+  readonly gpus: Pick<Gpus, 'facts' | 'tasksOn' | 'lastXids'>
+}
+
+export class MeshMetrics implements MetricsHandler {
+  private readonly init: MeshMetricsInit
+  private readonly hostname = hostname()
+
+  constructor(init: MeshMetricsInit) {
+    this.init = init
+    init.rpc.handle(READ_METRICS, async () => ({ text: await this.own() }))
+  }
+
+  /**
+   * @param name of a machine; `undefined`: this one.
+   * @throws CodedError `task.no_such_node`; `net.peer_unreachable` and others when the machine does not answer.
+   */
+  async read(name: string | undefined): Promise<string> {
+    if (name === undefined) return this.own()
+    const { rpc, members, isTooOld } = this.init
+    const all = members()
+    const names = all.map(({ nodeId }) => nodeId)
+    const meant = nameAmong(name, names)
+    const member = all.find(({ nodeId }) => nodeId === meant)
+    if (member === undefined) throw noSuchNode(name, names)
+    if (member.self) return this.own()
+    if (isTooOld(member.peer)) return olderNode(member)
+    return (await rpc.request(member.peer, READ_METRICS, {}, LIMITS.metricsReadMsMax)).text
+  }
+
+  /** Machines that belong to the mesh, those that are away included. A machine that may not ask others names itself. */
+  targets(): readonly string[] {
+    const { self, rights, members, standing } = this.init
+    if (rights.refusalHere(READ_METRICS.roles) !== undefined) return [self.nodeId]
+    const isExpected = ({ self: isSelf, status, peer }: MemberView): boolean =>
+      isSelf || (status !== 'left' && status !== 'unseen' && !standing(peer).isRetired)
+    return members()
+      .filter(isExpected)
+      .map(({ nodeId }) => nodeId)
+  }
+
+  private async own(): Promise<string> {
+    const problems = await this.init.problems()
+    const { self, version, rights, figures, gpus, config } = this.init
+    const { gpus: offered, look } = gpus.facts
+    const info = { nodename: this.hostname, version, role: rights.role }
+    const families = [
+      nodeInfo(info),
+      ...meshFamilies(figures()),
+      ...problemFamilies(problems),
+      ...ruleFamilies(this.init.rules()),
+      ...gpuFamilies(offered, (uuid) => gpus.tasksOn(uuid)),
+    ]
+    const text = textOf(families, { node: self.nodeId })
+    if (!config.dcgm || look?.state !== 'ready') return text
+    const machine = {
+      hostname: this.hostname,
+      hostLabel: config.hostLabel,
+      lastXidOf: (uuid: string) => gpus.lastXids.of(uuid),
+    }
+    return text + textOf(dcgmFamilies(look, machine))
+  }
+}
+
+/** The figures of a node that cannot answer, from its record. @throws CodedError `net.peer_unreachable` */
+function olderNode({ nodeId, status, record }: MemberView): string {
+  if (status !== 'alive' && status !== 'suspect')
+    throw new CodedError('net.peer_unreachable', { peer: nodeId })
+  return textOf([nodeInfo({ version: record?.version })], { node: nodeId })
+}

@@ -1,0 +1,166 @@
+/** What this node knows of the mesh, and what it has counted since its start. */
+import type { Traffic } from '../../../net/index.ts'
+import type { TaskRecord } from '../../../task/index.ts'
+import type { MemberStatus } from '../../../node/control/views/node-view.ts'
+import type { EventCounts } from '../../../node/events/event-counts.ts'
+import type { Family, Labels, Sample } from './text-format.ts'
+
+type Outcomes = ReadonlyMap<string, Readonly<Record<string, number>>>
+
+export interface MeshFigures {
+  readonly members: Readonly<Record<MemberStatus, number>>
+  readonly isLeader: boolean
+  /** `undefined` on a machine without the replicated state. */
+  readonly leases: number | undefined
+  readonly counts: EventCounts
+  /** Unfinished tasks that were submitted here. */
+  readonly tasks: readonly Pick<TaskRecord, 'state' | 'reason'>[]
+  /** Commands that run here, for this node and others. */
+  readonly running: number
+  readonly refusedResults: number
+  /** Entries of the audit log, by action. */
+  readonly changes?: Outcomes
+  /** Spans and log records, by signal. */
+  readonly exported?: Outcomes | undefined
+  readonly traffic: Readonly<Record<string, Partial<Traffic>>>
+}
+
+/** The states of a task that has not ended. */
+const TASK_STATES = ['queued', 'placing', 'leasing', 'offered', 'running', 'fallback'] as const
+
+const family = (type: Family['type'], name: string, help: string, ...samples: readonly Sample[]): Family => ({
+  name: `populi_${name}`,
+  type,
+  help,
+  samples,
+})
+
+/** One series for each entry. */
+const each = (label: string, values: Readonly<Record<string, number>>): readonly Sample[] =>
+  Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }))
+
+const byOutcome = (label: string, all: Outcomes = new Map()): readonly Sample[] =>
+  [...all].flatMap(([name, counts]) =>
+    Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
+  )
+
+export const nodeInfo = (labels: Labels): Family =>
+  family(
+    'gauge',
+    'node_info',
+    'Always 1. `nodename` is the name of the machine in the figures of node_exporter.',
+    {
+      labels,
+      value: 1,
+    },
+  )
+
+export function meshFamilies(figures: MeshFigures): readonly Family[] {
+  const { members, isLeader, running, traffic } = figures
+  return [
+    family('gauge', 'members', 'Machines of the mesh, as this node sees them.', ...each('status', members)),
+    family(
+      'gauge',
+      'authority_leader',
+      '1 on the machine that leads the lease authority, and 0 on all others.',
+      { value: Number(isLeader) },
+    ),
+    ...leaseFamilies(figures),
+    ...taskFamilies(figures),
+    family(
+      'counter',
+      'control_events_total',
+      'Changes in the audit log of this node. `outcome` is `done` or `failed`.',
+      ...byOutcome('action', figures.changes),
+    ),
+    family(
+      'counter',
+      'otlp_items_total',
+      'Spans and log records for the OpenTelemetry collector. `outcome` is `sent` or `dropped`.',
+      ...byOutcome('signal', figures.exported),
+    ),
+    family('gauge', 'running', 'Commands that run on this machine, for itself and for others.', {
+      value: running,
+    }),
+    family(
+      'counter',
+      'net_messages_total',
+      'Messages between this node and others.',
+      ...trafficSamples(traffic, 'messages'),
+    ),
+    family(
+      'counter',
+      'net_bytes_total',
+      'Bytes between this node and others, before encryption. `streams` are files and forwarded connections.',
+      ...trafficSamples(traffic, 'bytes'),
+    ),
+  ]
+}
+
+function leaseFamilies({ leases, counts }: MeshFigures): readonly Family[] {
+  return [
+    family('gauge', 'leases', 'Live leases of the whole mesh. Every admin has the same number.', {
+      value: leases,
+    }),
+    family(
+      'counter',
+      'lease_events_total',
+      'What happened to leases of the whole mesh, as this node saw it.',
+      ...(leases === undefined ? [] : each('event', counts.leases)),
+    ),
+    family('histogram', 'lease_grant_seconds', 'Time in which tasks of this node got their leases.', {
+      value: counts.leaseGrant,
+    }),
+  ]
+}
+
+function taskFamilies({ tasks, counts, refusedResults }: MeshFigures): readonly Family[] {
+  const times = [...counts.taskTimes]
+  const timesOf = (what: 'wait' | 'run' | 'cancel'): readonly Sample[] =>
+    times.map(([work_type, histograms]) => ({ labels: { work_type }, value: histograms[what] }))
+  return [
+    family('gauge', 'tasks', 'Unfinished tasks that were submitted here.', ...taskSamples(tasks)),
+    family(
+      'counter',
+      'tasks_ended_total',
+      'Ended tasks that were submitted here. `on` is the machine that had the task last.',
+      ...counts.endedTasks.map(({ count, result, reason, on }) => ({
+        labels: { result, reason, on },
+        value: count,
+      })),
+    ),
+    family('histogram', 'task_wait_seconds', 'Time until a task ran for the first time.', ...timesOf('wait')),
+    family('histogram', 'task_run_seconds', 'Time that a task ran, at its last attempt.', ...timesOf('run')),
+    family(
+      'histogram',
+      'task_cancel_seconds',
+      'Time from a cancel until nothing of the task was left.',
+      ...timesOf('cancel'),
+    ),
+    family('counter', 'results_refused_total', 'Results that came too late to count.', {
+      value: refusedResults,
+    }),
+    family('counter', 'results_doubled_total', 'Tasks with two final results. There must be none.', {
+      value: counts.doubledResults,
+    }),
+  ]
+}
+
+/** Each state has a series, so that a chart has no gap while there are no tasks. Reasons come and go. */
+function taskSamples(tasks: MeshFigures['tasks']): readonly Sample[] {
+  const kinds = new Map(TASK_STATES.map((state) => [`${state} `, 0]))
+  for (const { state, reason = '' } of tasks) {
+    const kind = `${state} ${reason}`
+    kinds.set(kind, (kinds.get(kind) ?? 0) + 1)
+  }
+  return [...kinds].map(([kind, value]) => {
+    const [state, reason] = kind.split(' ')
+    return { labels: { state, reason }, value }
+  })
+}
+
+const trafficSamples = (traffic: MeshFigures['traffic'], what: 'messages' | 'bytes'): readonly Sample[] =>
+  Object.entries(traffic).flatMap(([protocol, counts]) => [
+    { labels: { protocol, direction: 'sent' }, value: counts[`${what}Sent`] },
+    { labels: { protocol, direction: 'received' }, value: counts[`${what}Received`] },
+  ])

@@ -1,0 +1,60 @@
+/**
+ * Writes figures in the text format of Prometheus, version 0.0.4
+ * (https://prometheus.io/docs/instrumenting/exposition_formats). A figure without a value leaves no line, because a
+ * line must have a number, and every number would be wrong.
+ */
+import { Histogram } from '../../../node/events/histogram.ts'
+
+/** A label whose value is `undefined` is left out. */
+export type Labels = Readonly<Record<string, string | undefined>>
+
+export interface Sample {
+  readonly labels?: Labels
+  readonly value: number | Histogram | undefined
+}
+
+/** All series with one name. Their labels have to differ. */
+export interface Family {
+  readonly name: string
+  readonly type: 'gauge' | 'counter' | 'histogram'
+  /** One sentence for the person who searches for the name. */
+  readonly help: string
+  readonly samples: readonly Sample[]
+}
+
+/** @param common labels of every series. */
+export const textOf = (families: readonly Family[], common: Labels = {}): string =>
+  families.map((family) => familyText(family, common)).join('')
+
+function familyText({ name, type, help, samples }: Family, common: Labels): string {
+  const lines = samples.flatMap(({ labels, value }) => {
+    const all = { ...common, ...labels }
+    return value instanceof Histogram ? histogramLines(name, all, value) : numberLine(name, all, value)
+  })
+  if (lines.length === 0) return ''
+  return [`# HELP ${name} ${escaped(help)}`, `# TYPE ${name} ${type}`, ...lines, ''].join('\n')
+}
+
+function numberLine(name: string, labels: Labels, value: number | undefined): readonly string[] {
+  return value === undefined || !Number.isFinite(value) ? [] : [`${name}${labelsText(labels)} ${value}`]
+}
+
+/** Each class of Prometheus also contains the smaller values. */
+function histogramLines(name: string, labels: Labels, { bounds, counts, sum }: Histogram): readonly string[] {
+  let total = 0
+  const classes = counts.map((count, at) => {
+    total += count
+    return `${name}_bucket${labelsText({ ...labels, le: String(bounds[at] ?? '+Inf') })} ${total}`
+  })
+  const text = labelsText(labels)
+  return [...classes, `${name}_sum${text} ${sum}`, `${name}_count${text} ${total}`]
+}
+
+function labelsText(labels: Labels): string {
+  const pairs = Object.entries(labels).flatMap(([name, value]) =>
+    value === undefined ? [] : [`${name}="${escaped(value).replaceAll('"', '\\"')}"`],
+  )
+  return pairs.length === 0 ? '' : `{${pairs.join()}}`
+}
+
+const escaped = (text: string): string => text.replaceAll('\\', '\\\\').replaceAll('\n', '\\n')

@@ -1,0 +1,69 @@
+import type { Command } from 'commander'
+import { switchKind, valueFrom } from '../../../base/values/index.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import { renderModelChoice, renderModels } from './render.ts'
+
+/** The exit code when a switch has no effect. */
+const EXIT_WITHOUT_EFFECT = 1
+const KEPT =
+  'The choice is kept in populi.toml. The node follows at once, and reads its other settings for models again. Open requests go on, unless what they use is switched off.'
+
+export function addModels(cli: Cli, program: Command): void {
+  const command = addCommand(
+    cli,
+    program,
+    'models',
+    {
+      group: 'access',
+      summary: 'list the language models of the mesh, and their address',
+      description:
+        'With the name of a model, the command says where a request would go, and why. docs/guides/models.md explains the address.',
+      examples: ['populi models', 'populi models qwen3:14b', 'populi models on', 'populi models share on'],
+    },
+    async (_, [model]) =>
+      cli.answer(await cli.client.models({ model }), (view) =>
+        (model === undefined ? renderModels : renderModelChoice)(view, cli.look),
+      ),
+  ).argument('[model]', 'name of a model, or MODEL@NODE')
+  for (const [word, verb] of [
+    ['on', 'open'],
+    ['off', 'close'],
+  ] as const)
+    addCommand(
+      cli,
+      command,
+      word,
+      {
+        summary: `${verb} the address for models on this machine`,
+        description: KEPT,
+        examples: [`populi models ${word}`],
+      },
+      () => change(cli, 'enabled', word === 'on'),
+    )
+  addCommand(
+    cli,
+    command,
+    'share',
+    {
+      summary: 'let your other machines use the models of this one, or end that',
+      description: KEPT,
+      examples: ['populi models share on'],
+    },
+    (_, [word]) => change(cli, 'share', valueFrom(switchKind, 'argument', word)),
+  ).argument('<on|off>', 'whether the other machines may send requests')
+}
+
+async function change(cli: Cli, name: 'enabled' | 'share', on: boolean): Promise<void> {
+  const view = await cli.client.models({ [name]: on })
+  const overruled =
+    view[name] === on
+      ? []
+      : [
+          `the node was started with a flag or variable that overrides \`models.${name}\`; start it again without that`,
+        ]
+  if (view[name] !== on || (name === 'enabled' && on && view.urls.length === 0))
+    cli.exitCode = EXIT_WITHOUT_EFFECT
+  await cli.answer({ ...view, warnings: [...view.warnings, ...overruled] }, (shown) =>
+    renderModels(shown, cli.look),
+  )
+}

@@ -1,0 +1,77 @@
+import { sizeText } from '../../../base/index.ts'
+import type { ModelsView, ModelView } from '../spec.ts'
+import { type Column, renderTable } from '../../../cli/render/table.ts'
+import { printable } from '../../../cli/render/text.ts'
+
+type Look = Parameters<typeof renderTable>[2]
+
+const STATES: Readonly<Record<string, string>> = { on_disk: 'on disk', stopped: 'starts when asked for' }
+
+const COLUMNS: readonly Column<ModelView>[] = [
+  { title: 'MODEL', cell: ({ name }) => name },
+  { title: 'ON', cell: ({ node }) => node },
+  { title: 'SERVER', cell: ({ server }) => server },
+  {
+    title: 'SIZE',
+    align: 'right',
+    cell: ({ sizeBytes }) => (sizeBytes === undefined ? undefined : sizeText(sizeBytes)),
+  },
+  {
+    title: 'STATE',
+    cell: stateOf,
+    colour: ({ why, hasFailed }) => (why !== undefined || hasFailed ? 'yellow' : undefined),
+  },
+]
+
+const requests = (count: number): string => `${count} ${count === 1 ? 'request' : 'requests'}`
+
+function stateOf({ why, state, openRequests, fitsGpu, hasFailed }: ModelView): string {
+  const parts = [
+    STATES[state] ?? state,
+    openRequests > 0 && requests(openRequests),
+    !fitsGpu && 'no GPU for it',
+    hasFailed && 'failed a moment ago',
+  ]
+  return why ?? parts.filter((part) => part !== false).join(', ')
+}
+
+export function renderModels(view: ModelsView, look: Look): string {
+  const { enabled, share, urls, models } = view
+  const none =
+    enabled || share
+      ? 'No models were found. Start a server such as ollama, and run `populi models share on` on its machine.\n\n'
+      : ''
+  return (
+    (models.length === 0 ? none : `${renderTable(COLUMNS, models, look)}\n`) +
+    lines([
+      ...urls.map((url) => `Programs reach the models at ${url}/v1 (OpenAI) and ${url} (ollama).`),
+      ...(enabled ? [] : ['This machine has no address for models. To open one, use `populi models on`.']),
+      share
+        ? 'Your other machines may use the model servers of this one.'
+        : 'This machine does not share its model servers. To change this, use `populi models share on`.',
+      ...notes(view),
+    ])
+  )
+}
+
+/** The servers of one model, in the order in which they would be asked. */
+export function renderModelChoice(view: ModelsView, look: Look): string {
+  const chosen = view.models.find(({ reasons }) => reasons.length === 0)
+  const awaited = view.models.find(({ mayWait }) => mayWait)
+  const otherwise =
+    awaited === undefined ? 'fails, because no server can take it' : `waits for ${awaited.node}`
+  const outcome = chosen === undefined ? otherwise : `goes to ${chosen.server} on ${chosen.node}`
+  // The reasons are in the last column, which must not be cut here.
+  return (
+    lines([`A request ${outcome}.`, '']) +
+    renderTable(COLUMNS, view.models, { ...look, width: undefined }) +
+    lines(notes(view))
+  )
+}
+
+const notes = ({ waiting, warnings }: ModelsView): readonly string[] => [
+  ...(waiting === 0 ? [] : [`${requests(waiting)} ${waiting === 1 ? 'waits' : 'wait'} for a server.`]),
+  ...warnings.map((warning) => `warning: ${warning}`),
+]
+
+const lines = (all: readonly string[]): string => all.map((line) => `${printable(line)}\n`).join('')

@@ -1,0 +1,141 @@
+/** The model proxy: the HTTP server at which the programs of this machine ask for models. */
+import type { IncomingMessage, ServerResponse } from 'node:http'
+import { CodedError, LIMITS, sizeText, toCodedError } from '../../../base/index.ts'
+import { shownText } from '../../../base/values/index.ts'
+import { type CallPath, callPathOf, PROPS } from './call.ts'
+import { type CallerRules, checkCaller } from './callers.ts'
+import { Cancel } from './cancel.ts'
+import { Listeners } from './listeners.ts'
+import { type ListedModel, listAt, oneModelAt, openAiEntry, unknownModel } from './lists.ts'
+import { type Question, readQuestion } from './question.ts'
+import { Reply } from './reply.ts'
+import { readBody } from './request-body.ts'
+import { RequestRoom } from './request-room.ts'
+
+export interface ModelService {
+  /** With a name, which may end in `@machine`: only the models that would answer for it. */
+  list(model?: string): Promise<readonly ListedModel[]>
+  /** Resolves when `reply` is finished. @param cancel fires when the client leaves. */
+  answer(question: Question, reply: Reply, cancel: Cancel): Promise<void>
+}
+
+interface Exchange {
+  readonly request: IncomingMessage
+  readonly response: ServerResponse
+  readonly reply: Reply
+}
+
+const COMMENT_EVERY_MS = 10_000
+
+export class ModelAddress {
+  readonly listeners: Listeners
+  private readonly service: ModelService
+  private rules: CallerRules = { origins: [], token: undefined }
+  private readonly room = new RequestRoom()
+
+  constructor(service: ModelService) {
+    this.service = service
+    this.listeners = new Listeners((request, response, isOnLoopback) => {
+      // Programs that join a base URL and a path often double the slash.
+      const asked = (request.url ?? '')
+        .replace(/\?.*/, '')
+        .replace(/\/+/g, '/')
+        .replace(/(?<=.)\/$/, '')
+      const path = callPathOf(request.method ?? '', asked) ?? asked
+      const reply = new Reply(response, path)
+      this.serve({ request, response, reply }, path, isOnLoopback).catch((thrown) =>
+        reply.fail(toCodedError(thrown)),
+      )
+    })
+  }
+
+  /** Open requests go on. Calls must not overlap. */
+  follow(addresses: readonly string[], rules: CallerRules): Promise<void> {
+    this.rules = rules
+    return this.listeners.follow(addresses, rules.token !== undefined)
+  }
+
+  private async serve(exchange: Exchange, path: string, isOnLoopback: boolean): Promise<void> {
+    const { request, response, reply } = exchange
+    const { method = '', headers } = request
+    checkCaller(method, headers, this.rules, isOnLoopback)
+    if (headers.origin !== undefined) allowOrigin(exchange, headers.origin)
+    const callPath = callPathOf(method, path)
+    if (callPath !== undefined)
+      return this.read(exchange, callPath, (question, cancel) => this.service.answer(question, reply, cancel))
+    if (method === 'OPTIONS') return void response.writeHead(204).end()
+    // `ollama run` tries to download a model that it did not find, and shows only the error of that.
+    if (method === 'POST' && path === '/api/pull')
+      await this.read(exchange, '/api/show', async ({ model = '' }) => {
+        if ((await this.one(model)).ollamaVersion === undefined)
+          throw new CodedError('models.needs_ollama', { model, path: 'the command `ollama`' })
+      })
+    const answer = method === 'GET' || method === 'HEAD' ? await this.pageAt(path) : undefined
+    if (answer === undefined)
+      throw new CodedError('models.no_route', { route: shownText(`${method} ${path}`) })
+    if (typeof answer === 'string') response.setHeader('content-type', 'text/plain').end(answer)
+    else reply.json(200, answer)
+  }
+
+  private async pageAt(path: string): Promise<unknown> {
+    // Programs that look for ollama compare this text.
+    if (path === '/') return 'Ollama is running'
+    if (path === '/health' || path === '/v1/health') return { status: 'ok' }
+    const model = oneModelAt(path)
+    if (model !== undefined) return openAiEntry(await this.one(model))
+    const list = listAt(path)
+    return list?.(await this.service.list())
+  }
+
+  /** @throws CodedError `models.unknown` */
+  private async one(model: string): Promise<ListedModel> {
+    const [found] = await this.service.list(model)
+    if (found === undefined) throw unknownModel(model, await this.service.list())
+    return found
+  }
+
+  private async read(
+    { request, response, reply }: Exchange,
+    path: CallPath,
+    answer: (question: Question, cancel: Cancel) => Promise<void>,
+  ): Promise<void> {
+    this.room.take(1, 0)
+    const cancel = new Cancel()
+    let bytes = 0
+    let comments: NodeJS.Timeout | undefined
+    response.on('close', () => {
+      if (!response.writableEnded) cancel.fire(new CodedError('operation.cancelled', { what: 'the request' }))
+    })
+    try {
+      const body = await readBody(request, (more) => {
+        if (bytes + more > LIMITS.modelBodyBytesMax)
+          throw tooLarge(Math.max(Number(request.headers['content-length'] ?? 0), bytes + more))
+        this.room.take(0, more)
+        bytes += more
+      })
+      const question = await readQuestion(path, path === PROPS ? queryAsBody(request) : body)
+      if (question.wantsEvents) comments = setInterval(() => reply.keepWaiting(), COMMENT_EVERY_MS)
+      await answer(question, cancel)
+    } finally {
+      clearInterval(comments)
+      this.room.giveBack(1, bytes)
+    }
+  }
+}
+
+const queryAsBody = ({ url = '' }: IncomingMessage): Buffer =>
+  Buffer.from(JSON.stringify({ model: new URLSearchParams(url.split('?')[1]).get('model') ?? undefined }))
+
+function allowOrigin({ request, response }: Exchange, origin: string): void {
+  response.setHeader('access-control-allow-origin', origin)
+  response.setHeader('access-control-allow-headers', request.headers['access-control-request-headers'] ?? '')
+  response.setHeader('access-control-expose-headers', 'x-populi-node')
+  response.setHeader('vary', 'origin')
+}
+
+const tooLarge = (bytes: number): CodedError =>
+  new CodedError('limit.exceeded', {
+    what: 'the body of the request',
+    got: sizeText(bytes),
+    max: sizeText(LIMITS.modelBodyBytesMax),
+  })

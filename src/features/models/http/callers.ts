@@ -1,0 +1,45 @@
+/**
+ * Access control for the proxy. A website can make a browser send requests to localhost, but the browser then names the site
+ * in `Origin` or `Sec-Fetch-Site`. A site that points its own name at 127.0.0.1 shows in `Host`.
+ */
+import { hash, timingSafeEqual } from 'node:crypto'
+import type { IncomingHttpHeaders } from 'node:http'
+import { CodedError, isForwarded, isLocalHost } from '../../../base/index.ts'
+import { shownText } from '../../../base/values/index.ts'
+import { VIA } from './model-server.ts'
+
+export interface CallerRules {
+  /** `*` stands for any host or port. */
+  readonly origins: readonly string[]
+  readonly token: string | undefined
+}
+
+/**
+ * @param isOnLoopback whether the connection came in at a loopback address of `models.listen`.
+ * @throws CodedError `models.website`, `models.foreign_host`, `models.wrong_token`, `models.loop`
+ */
+export function checkCaller(
+  method: string,
+  headers: IncomingHttpHeaders,
+  { origins, token }: CallerRules,
+  isOnLoopback: boolean,
+): void {
+  const { origin, host = '', via, authorization, 'sec-fetch-site': site = 'none' } = headers
+  if (via === VIA) throw new CodedError('models.loop')
+  if (origin === undefined ? site !== 'none' : !origins.some((one) => isOrigin(one, origin.toLowerCase())))
+    throw new CodedError('models.website', { origin: shownText(origin ?? 'another site') })
+  // Reverse proxies and Tailscale in userspace deliver the requests of other machines to loopback.
+  if (isOnLoopback && isLocalHost(host) && (token === undefined || !isForwarded(headers))) return
+  if (token === undefined) throw new CodedError('models.foreign_host', { host: shownText(host) })
+  const given = authorization?.replace(/^bearer +/i, '') ?? String(headers['x-api-key'] ?? '')
+  // A browser asks for permission before it sends a token.
+  if (method !== 'OPTIONS' && !timingSafeEqual(digest(given), digest(token)))
+    throw new CodedError('models.wrong_token')
+}
+
+function isOrigin(allowed: string, origin: string): boolean {
+  if (allowed.endsWith('://*')) return origin.startsWith(allowed.slice(0, -1))
+  return allowed.endsWith(':*') ? origin.replace(/:\d+$/, '') === allowed.slice(0, -2) : origin === allowed
+}
+
+const digest = (text: string): Buffer => hash('sha256', text, 'buffer')

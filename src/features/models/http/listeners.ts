@@ -1,0 +1,129 @@
+/** The listening sockets of the proxy. They can change while requests are open. */
+import { once } from 'node:events'
+import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import { hostAndPort, isLoopback } from '../../../base/values/index.ts'
+
+type Handler = (request: IncomingMessage, response: ServerResponse, isOnLoopback: boolean) => void
+
+/** Longer than clients keep an unused connection, so that none is closed under a new request. */
+const KEEP_ALIVE_MS = 120_000
+
+const LISTEN_TROUBLES: Readonly<Record<string, string>> = {
+  EADDRINUSE: 'another program uses the port',
+  EADDRNOTAVAIL: 'this machine does not have that address',
+  EACCES: 'the account of the node may not open the port',
+}
+
+interface Opened {
+  readonly port: number
+  /** None if a wildcard address with the same port takes its connections. */
+  readonly servers: readonly Server[]
+}
+
+export class Listeners {
+  /** Why addresses are not open. */
+  failures: readonly CodedError[] = []
+  private readonly handler: Handler
+  private addresses: readonly string[] = []
+  private readonly opened = new Map<string, Opened>()
+  private readonly connections = new Set<Socket>()
+
+  constructor(handler: Handler) {
+    this.handler = handler
+  }
+
+  get urls(): readonly string[] {
+    return this.addresses.flatMap((address) => {
+      const port = this.opened.get(address)?.port
+      return port === undefined ? [] : `http://${address.replace(/\d+$/, String(port))}`
+    })
+  }
+
+  /**
+   * Opens the addresses that are not open yet, and closes all others. Calls must not overlap.
+   * @param addresses such as `127.0.0.1:9849`.
+   */
+  async follow(addresses: readonly string[], hasToken: boolean): Promise<void> {
+    const wanted = addresses.filter((address) => hasToken || isLoopback(hostAndPort(address).host))
+    const changed = [...wanted, ...this.opened.keys()].filter(
+      (one) => wanted.includes(one) !== this.addresses.includes(one),
+    )
+    // A wildcard cannot be bound beside another address with its port.
+    const ports = changed.map(portOf).filter((port) => port !== 0)
+    for (const address of this.opened.keys())
+      if (!wanted.includes(address) || ports.includes(portOf(address))) this.release(address)
+    this.addresses = wanted
+    const failures = addresses
+      .filter((address) => !wanted.includes(address))
+      .map((address) => refusal(address, 'an address beyond loopback needs the variable POPULI_MODELS_TOKEN'))
+    for (const address of wanted.toSorted((one, other) => widthOf(other) - widthOf(one)))
+      if (!this.opened.has(address))
+        await this.open(address).catch(({ code = '', message }: NodeJS.ErrnoException) =>
+          failures.push(refusal(address, LISTEN_TROUBLES[code] ?? message)),
+        )
+    this.failures = failures
+  }
+
+  /** Also ends open requests. */
+  close(): void {
+    for (const address of this.opened.keys()) this.release(address)
+    for (const socket of this.connections) socket.destroy()
+    this.addresses = []
+    this.failures = []
+  }
+
+  private release(address: string): void {
+    for (const server of this.opened.get(address)?.servers ?? []) server.close()
+    this.opened.delete(address)
+  }
+
+  private async open(address: string): Promise<void> {
+    const { host } = hostAndPort(address)
+    const isCovered = [...this.opened.keys()].some(
+      (other) =>
+        portOf(other) !== 0 &&
+        portOf(other) === portOf(address) &&
+        widthOf(other) > (host.includes(':') ? 1 : 0),
+    )
+    const first = isCovered ? undefined : await this.bind(host, portOf(address))
+    const port = (first?.address() as AddressInfo | undefined)?.port ?? portOf(address)
+    // Some programs take `localhost` for ::1 alone, which not every machine has.
+    const second = host === '127.0.0.1' ? await this.bind('::1', port).catch(() => undefined) : undefined
+    this.opened.set(address, { port, servers: [first, second].filter((server) => server !== undefined) })
+  }
+
+  private async bind(host: string, port: number): Promise<Server> {
+    const server = process
+      .getBuiltinModule('node:http')
+      .createServer({ keepAliveTimeout: KEEP_ALIVE_MS }, (request, response) => {
+        // A connection to an address that was given up ends after its last answer.
+        if (!server.listening) response.shouldKeepAlive = false
+        this.handler(request, response, isLoopback(host) || this.isListedLoopback(request.socket))
+      })
+      .on('connection', (socket) => {
+        this.connections.add(socket)
+        socket.once('close', () => this.connections.delete(socket))
+      })
+    server.maxConnections = LIMITS.modelConnectionsMax
+    await once(server.listen(port, host), 'listening')
+    // A connection that cannot be accepted must not end the node.
+    return server.on('error', () => undefined)
+  }
+
+  private isListedLoopback({ localAddress = '', localPort }: Socket): boolean {
+    return (
+      isLoopback(localAddress.replace(/^::ffff:/, '')) &&
+      this.addresses.some((address) => portOf(address) === localPort && isLoopback(hostAndPort(address).host))
+    )
+  }
+}
+
+const portOf = (address: string): number => Number(hostAndPort(address).port)
+
+/** 2 for an address that takes all connections to its port, 1 for one that takes those of IPv4. */
+const widthOf = (address: string): number => ['0.0.0.0', '::'].indexOf(hostAndPort(address).host) + 1
+
+const refusal = (address: string, why: string): CodedError =>
+  new CodedError('models.not_listening', { address, why })

@@ -1,0 +1,190 @@
+/** The HTTP client for one model server of this machine. */
+import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import { hostAndPort } from '../../../base/values/index.ts'
+import { answerEndOf } from './answer-end.ts'
+import { valueAt } from './body-fields.ts'
+import { type AnswerSink, type ModelCall, PROPS } from './call.ts'
+import { Cancel } from './cancel.ts'
+
+const http = process.getBuiltinModule('node:http')
+
+/** Marks the requests of a node, so that an address for models at ollama's port is not taken for ollama. */
+export const VIA = '1.1 populi'
+/** Servers close unused connections after five seconds. */
+const UNUSED_MS = 4000
+const CHECK_EVERY_MS = 2000
+
+interface JsonAnswer {
+  readonly status: number
+  /** `undefined` when the answer is not JSON. */
+  readonly json: unknown
+}
+
+export class ModelServer {
+  /** Such as `127.0.0.1:11434`. */
+  readonly address: string
+  /** Sent as a bearer token. */
+  key: string | undefined
+  /** Only a server that answers whatever else it is doing can be asked whether it is alive. */
+  checksHealth = false
+  private readonly target: { readonly host: string; readonly port: string | undefined; readonly agent: Agent }
+  private checking: Promise<boolean> | undefined
+  private isClosed = false
+
+  constructor(address: string) {
+    this.address = address
+    this.target = { ...hostAndPort(address), agent: new http.Agent({ keepAlive: true, timeout: UNUSED_MS }) }
+  }
+
+  /** The local ports of the connections of this client. */
+  get ownPorts(): readonly (number | undefined)[] {
+    const { sockets, freeSockets } = this.target.agent
+    return [sockets, freeSockets]
+      .flatMap((all) => Object.values(all).flat())
+      .map((socket) => socket?.localPort)
+  }
+
+  /**
+   * Resolves when the whole answer is in `sink`. Silence alone is no failure, because a model can take minutes to load.
+   * @throws CodedError `models.server_failed`, or the reason of `cancel`.
+   */
+  async ask({ path, body }: ModelCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
+    if (path === PROPS) return this.exchange(`${path}?model=${modelIn(body)}`, undefined, sink, cancel)
+    if (!this.checksHealth) return this.exchange(path, body, sink, cancel)
+    const attempt = new Cancel()
+    cancel.during((reason) => attempt.fire(reason))
+    let [chunks, checkedAt] = [0, 0]
+    const check = async (): Promise<void> => {
+      const [before, isSilent] = [chunks, chunks === checkedAt]
+      checkedAt = chunks
+      if (isSilent && !(await this.isAlive()) && chunks === before)
+        attempt.fire(this.failure('it does not answer'))
+    }
+    const data: AnswerSink['data'] = (chunk) => {
+      chunks += 1
+      return sink.data(chunk)
+    }
+    const checks = setInterval(() => void check(), CHECK_EVERY_MS)
+    try {
+      await this.exchange(path, body, { head: sink.head, data }, attempt)
+    } finally {
+      clearInterval(checks)
+    }
+  }
+
+  /** A GET, or with `body` a POST. @throws CodedError `models.server_failed` */
+  async json(path: string, body?: object): Promise<JsonAnswer> {
+    const cancel = new Cancel()
+    const timer = setTimeout(() => cancel.fire(this.failure('it does not answer')), LIMITS.modelSilenceMsMax)
+    const chunks: Buffer[] = []
+    let [status, bytes] = [0, 0]
+    const sink: AnswerSink = {
+      head: (told) => {
+        status = told
+      },
+      data: (chunk) => {
+        chunks.push(chunk)
+        bytes += chunk.length
+        if (bytes > LIMITS.modelListBytesMax) cancel.fire(this.failure(`its answer to ${path} is too long`))
+        return undefined
+      },
+    }
+    await this.exchange(path, body && Buffer.from(JSON.stringify(body)), sink, cancel).finally(() =>
+      clearTimeout(timer),
+    )
+    try {
+      return { status, json: JSON.parse(Buffer.concat(chunks).toString()) }
+    } catch {
+      return { status, json: undefined }
+    }
+  }
+
+  /** Whether a server that has just been started takes requests. */
+  async isReady(): Promise<boolean> {
+    const statusOf = (path: string): Promise<number> =>
+      this.json(path).then(
+        ({ status }) => status,
+        () => 0,
+      )
+    const status = await statusOf('/health')
+    return (status === 404 ? await statusOf('/v1/models') : status) === 200
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.target.agent.destroy()
+  }
+
+  failure(why: string, isAbsent = false): CodedError {
+    return new CodedError('models.server_failed', { server: this.address, why, isAbsent })
+  }
+
+  /** Any status counts, because not every server has this route. */
+  private isAlive(): Promise<boolean> {
+    this.checking ??= this.json('/health')
+      .then(
+        () => true,
+        () => false,
+      )
+      .finally(() => {
+        this.checking = undefined
+      })
+    return this.checking
+  }
+
+  private exchange(path: string, body: Buffer | undefined, sink: AnswerSink, cancel: Cancel): Promise<void> {
+    return new Promise((resolve, reject) => {
+      let request: ClientRequest | undefined
+      // Servers stop their work when the connection closes.
+      cancel.during((reason) => {
+        reject(reason)
+        request?.destroy()
+      })
+      if (this.isClosed) throw this.failure('the node has stopped using it')
+      const headers = ['host', this.address, 'via', VIA]
+      if (this.key !== undefined) headers.push('authorization', `Bearer ${this.key}`)
+      // An idle connection would look like a request to another node of this machine (`found-server.ts`).
+      if (body === undefined) headers.push('connection', 'close')
+      else headers.push('content-type', 'application/json', 'content-length', String(body.length))
+      let isAnswered = false
+      request = http.request(
+        { ...this.target, method: body === undefined ? 'GET' : 'POST', path, headers },
+        (response) => {
+          isAnswered = true
+          const brokeOff = (): void => reject(this.failure('its answer broke off'))
+          const { statusCode, headers: told } = response
+          const isFramed = told['content-length'] !== undefined || told['transfer-encoding'] !== undefined
+          const end = isFramed || statusCode !== 200 ? undefined : answerEndOf(told['content-type'] ?? '')
+          if (end !== undefined) response.on('data', (chunk: Buffer) => end.read(chunk))
+          passOn(response, sink, cancel)
+          response.on('end', () => (end?.isComplete === false ? brokeOff() : resolve())).on('error', brokeOff)
+        },
+      )
+      request.on('error', ({ code }: NodeJS.ErrnoException) => {
+        // The server may have closed an unused connection at the moment when it was used again.
+        if (request?.reusedSocket && !isAnswered && cancel.reason === undefined)
+          resolve(this.exchange(path, body, sink, cancel))
+        else if (code === 'ECONNREFUSED') reject(this.failure('nothing listens there', true))
+        else reject(this.failure(`the connection broke (${code})`))
+      })
+      request.end(body)
+    })
+  }
+}
+
+/** The body comes from another node, so it may be anything. */
+function modelIn(body: Buffer): string {
+  const { model } = Object(valueAt(body, [0, body.length]))
+  return encodeURIComponent(typeof model === 'string' ? model.toWellFormed() : '')
+}
+
+function passOn(response: IncomingMessage, sink: AnswerSink, cancel: Cancel): void {
+  sink.head(response.statusCode ?? 0, response.headers['content-type'] ?? 'application/json')
+  response.on('data', (chunk: Buffer) => {
+    const drained = cancel.reason === undefined ? sink.data(chunk) : undefined
+    if (drained === undefined) return
+    response.pause()
+    void drained.then(() => response.resume())
+  })
+}

@@ -1,0 +1,100 @@
+/** Reads from a request what the choice of a server needs. The body goes on as it came. */
+import { crc32 } from 'node:zlib'
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import { shownText } from '../../../base/values/index.ts'
+import { type Field, fieldsOf, type Span, valueAt } from './body-fields.ts'
+import { type CallPath, type ModelCall, mayOmitModel, needsOllama } from './call.ts'
+
+export interface Question extends ModelCall {
+  /** As the client wrote it. `undefined` at routes whose clients know only one model. */
+  readonly model: string | undefined
+  /** Where the body has the value of `model`. */
+  readonly modelSpan: Span | undefined
+  /** Whether the client expects server-sent events. */
+  readonly wantsEvents: boolean
+  /** The same for all turns of one conversation. */
+  readonly conversation: number | undefined
+  /** The id of an earlier answer, which only its own server knows. */
+  readonly continues: string | undefined
+  /** Whether this is how `ollama stop` unloads a model. */
+  readonly unloads: boolean
+}
+
+const FIELDS = [
+  'model',
+  'name',
+  'stream',
+  'messages',
+  'input',
+  'prompt',
+  'keep_alive',
+  'previous_response_id',
+]
+const BYTE_ORDER_MARK = Buffer.from('\ufeff')
+/** This much of the first question tells conversations apart. */
+const OPENING_CHARS = 512
+
+/** @throws CodedError `input.invalid`, which never contains the prompt, or `limit.exceeded`. */
+export async function readQuestion(path: CallPath, sent: Buffer): Promise<Question> {
+  const body = BYTE_ORDER_MARK.equals(sent.subarray(0, 3)) ? sent.subarray(3) : sent
+  const fields = await fieldsOf(body, FIELDS)
+  const read = (name: string): unknown => {
+    const field = fields.get(name)
+    return field && (valueAt(body, field.span) ?? null)
+  }
+  const isEmpty = (name: string): boolean => {
+    const [start, end] = fields.get(name)?.span ?? [0, 0]
+    return (
+      end - start < OPENING_CHARS && /^(""|\[\s*\]|null)?$/.test(body.toString('utf8', start, end).trim())
+    )
+  }
+  // ollama's own command line sends `name` and an empty `model` to `/api/show`.
+  const model = read('model') || (needsOllama(path) ? read('name') : undefined) || undefined
+  const isName = typeof model === 'string' && model.length <= LIMITS.modelNameCharsMax
+  if (!isName && !(model === undefined && mayOmitModel(path) && body.includes('{')))
+    throw new CodedError('input.invalid', {
+      field: 'model',
+      got: shownText(model ?? ''),
+      accepts: 'a name that `populi models` lists',
+    })
+  const continues = read('previous_response_id')
+  const generates = path === '/api/generate' || path === '/api/chat'
+  return {
+    ...{ path, body, model: isName ? model : undefined, modelSpan: fields.get('model')?.span },
+    wantsEvents: read('stream') === true && !needsOllama(path),
+    conversation: conversationOf(body, fields.get(path === '/v1/responses' ? 'input' : 'messages')),
+    continues: typeof continues === 'string' ? continues : undefined,
+    unloads:
+      generates &&
+      /^0+(\.0+)?[a-z]*$/.test(String(read('keep_alive'))) &&
+      isEmpty('prompt') &&
+      isEmpty('messages'),
+  }
+}
+
+/** `input` of `/v1/responses` can be a text in the first turn, and a list that begins with this text in the next. */
+function conversationOf(body: Buffer, turns: Field | undefined): number | undefined {
+  if (turns === undefined) return undefined
+  if (turns.items.length === 0) return hashOf(valueAt(body, turns.span))
+  for (const [start, end] of turns.items) {
+    const turn = valueAt(body, [start, end]) as { role?: unknown; content?: unknown } | null | undefined
+    // A turn with a photo is too large to parse. Its bytes tell conversations apart just as well.
+    if (turn === undefined) return crc32(body.subarray(start, Math.min(end, start + 64 * OPENING_CHARS)))
+    if (turn?.role !== 'user') continue
+    return hashOf(Array.isArray(turn.content) ? turn.content.find((part) => part?.text)?.text : turn.content)
+  }
+  return undefined
+}
+
+const hashOf = (text: unknown): number | undefined =>
+  typeof text === 'string' ? crc32(text.slice(0, OPENING_CHARS), text.length) : undefined
+
+/** The body for a server that calls the model `name`. All other bytes stay, because a seed can have 64 bits. */
+export function bodyFor({ body, model, modelSpan }: Question, name: string): Buffer {
+  if (model === name) return body
+  const inside = body.indexOf('{') + 1
+  const [start, end] = modelSpan ?? [inside, inside]
+  const hasFields = body.includes('"', inside)
+  const text = modelSpan ? JSON.stringify(name) : `"model":${JSON.stringify(name)}${hasFields ? ',' : ''}`
+  return Buffer.concat([body.subarray(0, start), Buffer.from(text), body.subarray(end)])
+}

@@ -1,0 +1,163 @@
+/**
+ * The answer to one client. It passes on only complete parts: an event, a line, or a whole JSON document. Until the
+ * first part has left, another server can take over. After that, an error can follow in a form that the client reads.
+ */
+import type { ServerResponse } from 'node:http'
+import { type CodedError, LIMITS } from '../../../base/index.ts'
+import { valueAt } from './body-fields.ts'
+import { type AnswerSink, needsOllama } from './call.ts'
+import { drained } from './drain.ts'
+
+const EVENTS = 'text/event-stream'
+const LINES = 'application/x-ndjson'
+
+interface Answer {
+  readonly node: string
+  status: number
+  contentType: string
+  held: Buffer[]
+  heldBytes: number
+}
+
+export class Reply {
+  /** Whether a part of a server's answer has left. */
+  hasBegun = false
+  private readonly response: ServerResponse
+  private readonly path: string
+  /** The content type that the client was told. */
+  private sentType: string | undefined
+  private current: Answer | undefined
+  /** The last error that a server answered. The client gets it if no other server does better. */
+  private declined: Answer | undefined
+
+  constructor(response: ServerResponse, path: string) {
+    this.response = response
+    this.path = path
+  }
+
+  /** Takes the answer of a server on `node`, in place of any earlier one. */
+  from(node: string): AnswerSink {
+    const answer: Answer = { node, status: 0, contentType: '', held: [], heldBytes: 0 }
+    this.current = answer
+    return {
+      head: (status, contentType) => {
+        answer.status = status
+        answer.contentType = contentType
+      },
+      data: (chunk) => this.take(answer, chunk),
+    }
+  }
+
+  /** The status that the last server has answered. */
+  get status(): number | undefined {
+    return this.current?.status
+  }
+
+  /** The server's answer is complete. @returns false if it is an error that another server may not have. */
+  finish(): boolean {
+    const answer = this.current
+    if (answer === undefined || answer.status >= 500 || [401, 404, 405, 429].includes(answer.status)) {
+      this.declined = answer
+      return false
+    }
+    this.end(answer)
+    return true
+  }
+
+  /** Sends a comment to a client that waits for events, so that it does not give up while a model loads. */
+  keepWaiting(): void {
+    if (this.hasBegun) return
+    this.begin(200, EVENTS)
+    this.response.write(': waiting for the model\n\n')
+  }
+
+  /** Forgets the error that a server has answered, so that the client gets the node's own. */
+  dropDeclined(): void {
+    this.declined = undefined
+  }
+
+  fail({ httpStatus, message, hint, code }: CodedError): void {
+    if (this.declined !== undefined && !this.hasBegun) this.end(this.declined)
+    else this.endWithError(httpStatus, `${message}; ${hint}`, code)
+  }
+
+  json(status: number, value: unknown): void {
+    this.begin(status, 'application/json')
+    this.response.end(`${JSON.stringify(value)}\n`)
+  }
+
+  private take(answer: Answer, chunk: Buffer): Promise<void> | undefined {
+    const isFull = answer.heldBytes + chunk.length > LIMITS.modelHeldBytesMax
+    const isError = answer.status >= 300
+    if (isError && isFull) return undefined
+    const complete = isError ? 0 : isFull ? chunk.length : completeBytes(answer, chunk)
+    if (complete === 0) {
+      answer.held.push(chunk)
+      answer.heldBytes += chunk.length
+      return undefined
+    }
+    const part = Buffer.concat([...answer.held, chunk.subarray(0, complete)])
+    answer.held = complete < chunk.length ? [chunk.subarray(complete)] : []
+    answer.heldBytes = chunk.length - complete
+    this.begin(answer.status, answer.contentType, answer.node)
+    this.hasBegun = true
+    return this.response.write(part) ? undefined : drained(this.response)
+  }
+
+  private begin(status: number, contentType: string, node?: string): void {
+    if (this.sentType !== undefined) return
+    this.sentType = contentType
+    this.response.statusCode = status
+    this.response.setHeader('content-type', contentType)
+    if (node !== undefined) this.response.setHeader('x-populi-node', node)
+  }
+
+  private end({ node, status, contentType, held }: Answer): void {
+    const rest = Buffer.concat(held)
+    if (status >= 300 && this.sentType !== undefined) {
+      // A comment has used up the status, but clients still read the code and the message from an event.
+      const own = Object(valueAt(rest, [0, rest.length]))
+      if (own.error) return this.endStream(rest.toString().replace(/[\r\n]/g, ''))
+      return this.endWithError(
+        status,
+        `the server on ${node} answered ${status}: ${rest}`,
+        'models.server_failed',
+      )
+    }
+    this.begin(status, contentType, node)
+    this.response.end(rest)
+  }
+
+  private endWithError(status: number, message: string, code: string): void {
+    const { path, sentType } = this
+    const type = status < 500 ? 'invalid_request_error' : 'server_error'
+    const body = needsOllama(path)
+      ? { error: message, code }
+      : { type: 'error', error: { message, type, param: null, code } }
+    if (sentType === undefined) this.json(status, body)
+    else this.endStream(JSON.stringify(body))
+  }
+
+  private endStream(error: string): void {
+    const { path, response, sentType = '' } = this
+    // The events of these two routes have names.
+    const name = path === '/v1/messages' || path === '/v1/responses' ? 'event: error\n' : ''
+    if (sentType.startsWith(EVENTS)) response.end(`${name}data: ${error}\n\n`)
+    else if (sentType.startsWith(LINES)) response.end(`${error}\n`)
+    else response.destroy()
+  }
+}
+
+const [LF, CR] = [10, 13]
+
+/** How many bytes of `chunk` reach to the end of the last complete line or event. */
+function completeBytes({ contentType, held }: Answer, chunk: Buffer): number {
+  if (contentType.startsWith(LINES)) return chunk.lastIndexOf(LF) + 1
+  if (!contentType.startsWith(EVENTS)) return 0
+  // The empty line that ends an event may have begun in an earlier chunk.
+  const byteAt = (at: number): number | undefined =>
+    at < 0 ? Buffer.concat(held.slice(-2)).at(at) : chunk[at]
+  for (let at = chunk.length - 1; at >= 0; at--)
+    if (chunk[at] === LF && byteAt(byteAt(at - 1) === CR ? at - 2 : at - 1) === LF) return at + 1
+  return 0
+}

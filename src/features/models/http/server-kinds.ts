@@ -1,0 +1,193 @@
+/** Finds out which program a model server is, which models it has, and which of them are loaded. */
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+import type { ModelServer } from './model-server.ts'
+
+type Entry = Readonly<Record<string, unknown>>
+
+export interface ServerModel {
+  readonly name: string
+  readonly isLoaded: boolean
+  readonly sizeBytes?: number | undefined
+  /** What the server's own list says about the model. */
+  readonly entry?: Entry | undefined
+  /** The entry in ollama's list of loaded models. */
+  readonly running?: Entry | undefined
+  readonly ollamaVersion?: string | undefined
+  /** A further name of a model. It can be asked for, and stands in no list. */
+  readonly isUnlisted?: boolean | undefined
+  /** The file of the weights, as the server names it. It stays on this machine. */
+  readonly path?: string | undefined
+}
+
+export interface Inventory {
+  readonly kind: 'ollama' | 'llama-server' | 'vLLM' | 'LM Studio' | 'other'
+  readonly models: readonly ServerModel[]
+  /** The requests that unload what is loaded. Absent for a server that cannot unload. */
+  readonly unloads?: readonly { readonly path: string; readonly body: object }[] | undefined
+  /** The server lists its models, but refuses requests with the key that it gets. */
+  readonly needsKey?: boolean | undefined
+}
+
+const size = z.number().nonnegative().optional().catch(undefined)
+
+const names = z.array(z.string()).optional().catch(undefined)
+
+const openAiList = z.object({
+  // ollama without models answers `null`.
+  data: z
+    .array(
+      z.looseObject({
+        id: z.string(),
+        owned_by: z.string().optional().catch(undefined),
+        meta: z.looseObject({ size }).optional().catch(undefined),
+        aliases: names,
+        status: z.object({ value: z.string(), args: names }).optional().catch(undefined),
+      }),
+    )
+    .nullable(),
+})
+const ollamaList = z.object({ models: z.array(z.looseObject({ name: z.string(), size })) })
+const ollamaVersion = z.object({ version: z.string().max(LIMITS.idBytesMax) })
+const studioList = z.object({
+  models: z.array(
+    z.object({
+      key: z.string(),
+      size_bytes: size,
+      loaded_instances: z.array(z.object({ id: z.string() })),
+      variants: names,
+      selected_variant: z.string().optional().catch(undefined),
+    }),
+  ),
+})
+
+type Listed = NonNullable<z.output<typeof openAiList>['data']>[number]
+
+/** Both `loading` and `unavailable` answer 503. The first does it as llama-server does until its model is in memory. */
+export type NoInventory = 'stranger' | 'loading' | 'unavailable' | 'needs_key' | 'busy'
+
+/**
+ * @param known the kind at the last poll, which saves requests.
+ * @param isBusy whether the server may be answering somebody. llama-cpp-python ends an answer when a request for its
+ * list of models arrives, so only servers that are known to bear that are asked for it then.
+ * @throws CodedError `models.server_failed`
+ */
+export async function inventoryOf(
+  server: ModelServer,
+  known?: Inventory['kind'],
+  isBusy = false,
+): Promise<Inventory | NoInventory> {
+  if (isBusy && known === 'other') return 'busy'
+  const mustTell = isBusy && known === undefined
+  const same =
+    (known === 'ollama' || mustTell ? await ofOllama(server) : undefined) ??
+    (known === 'LM Studio' || mustTell ? await ofStudio(server) : undefined)
+  if (same !== undefined) return same
+  if (mustTell && !(await isLlamaOrVllm(server))) return 'busy'
+  const { status, json } = await server.json('/v1/models')
+  if (status === 401) return 'needs_key'
+  if (status === 503) return /load/i.test(String(Object(json).error?.message)) ? 'loading' : 'unavailable'
+  const list = openAiList.safeParse(json).data
+  if (list === undefined) return 'stranger'
+  const listed = list.data ?? []
+  const owner = listed[0]?.owned_by
+  if (owner === 'llamacpp') return ofLlama(server, listed)
+  const models = listed.map(modelOf)
+  if (owner === 'vllm') return { kind: 'vLLM', models }
+  return (await ofOllama(server)) ?? (await ofStudio(server)) ?? { kind: 'other', models }
+}
+
+const isLlamaOrVllm = async (server: ModelServer): Promise<boolean> =>
+  [200, 401, 503].includes((await server.json('/props')).status) ||
+  (await server.json('/version')).status === 200
+
+const modelOf = ({ id, status, meta, created, max_model_len }: Listed): ServerModel => ({
+  name: id,
+  isLoaded: status === undefined || status.value === 'loaded' || status.value === 'loading',
+  sizeBytes: meta?.size,
+  // The other fields stay here, because llama-server lists its command line.
+  entry: short({ created, meta, max_model_len }),
+})
+
+async function ofLlama(server: ModelServer, listed: readonly Listed[]): Promise<Inventory> {
+  // Its list of models needs no key.
+  const props = await server.json('/props')
+  const ownPath = z.object({ model_path: z.string() }).safeParse(props.json).data?.model_path
+  const models = listed.flatMap((one) => {
+    const args = one.status?.args
+    const path = args === undefined ? ownPath : args.find((_, at) => args[at - 1] === '--model')
+    return [...new Set([one.id, ...(one.aliases ?? [])])].map((name) => ({ ...modelOf(one), name, path }))
+  })
+  const unloads = listed
+    .filter((one) => modelOf(one).isLoaded)
+    .map(({ id }) => ({ path: '/models/unload', body: { model: id } }))
+  // Only a llama-server that was started without a model tells a status, and can unload.
+  return {
+    kind: 'llama-server',
+    models,
+    unloads: listed[0]?.status && unloads,
+    needsKey: props.status === 401,
+  }
+}
+
+async function ofOllama(server: ModelServer): Promise<Inventory | undefined> {
+  const loaded = await read(server, '/api/ps', ollamaList)
+  if (loaded === undefined) return undefined
+  const [tags, about] = await Promise.all([
+    read(server, '/api/tags', ollamaList),
+    read(server, '/api/version', ollamaVersion),
+  ])
+  if (tags === undefined || about === undefined) return undefined
+  const models = tags.models.map((entry) => {
+    const running = loaded.models.find(({ name }) => name === entry.name)
+    return {
+      name: entry.name,
+      isLoaded: running !== undefined,
+      sizeBytes: entry.size,
+      entry: short(entry),
+      running: running && short(running),
+      ollamaVersion: about.version,
+    }
+  })
+  const unloads = loaded.models.map(({ name }) => ({
+    path: '/api/generate',
+    body: { model: name, keep_alive: 0 },
+  }))
+  return { kind: 'ollama', models, unloads }
+}
+
+async function ofStudio(server: ModelServer): Promise<Inventory | undefined> {
+  const list = await read(server, '/api/v1/models', studioList)
+  if (list === undefined) return undefined
+  const models = list.models.flatMap(
+    ({ key, size_bytes, loaded_instances, variants = [], selected_variant }) => {
+      const instances = loaded_instances.map(({ id }) => id)
+      const isLoaded = instances.length > 0
+      const others = [...new Set([...variants, ...instances])].filter((name) => name !== key)
+      return [
+        { name: key, isLoaded, sizeBytes: size_bytes },
+        ...others.map((name) => ({
+          name,
+          isLoaded: instances.includes(name) || (isLoaded && name === selected_variant),
+          isUnlisted: name === selected_variant,
+        })),
+      ]
+    },
+  )
+  const unloads = list.models.flatMap(({ loaded_instances }) =>
+    loaded_instances.map(({ id }) => ({ path: '/api/v1/models/unload', body: { instance_id: id } })),
+  )
+  return { kind: 'LM Studio', models, unloads }
+}
+
+const read = async <Value>(
+  server: ModelServer,
+  path: string,
+  schema: z.ZodType<Value>,
+): Promise<Value | undefined> => schema.safeParse((await server.json(path)).json).data
+
+/** The entry without fields that are `undefined`, or an empty one if it is too long. */
+function short(entry: Entry): Entry {
+  const text = JSON.stringify(entry)
+  return text.length <= LIMITS.modelEntryCharsMax ? JSON.parse(text) : {}
+}

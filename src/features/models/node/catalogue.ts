@@ -1,0 +1,272 @@
+/** Finds the servers of the mesh for the name of a model, and lets placement put them in order. */
+import { LIMITS, REASONS, type Reason } from '../../../base/index.ts'
+import {
+  isFirstPath,
+  type ListedModel,
+  makesVectors,
+  modelKey,
+  type Question,
+  runsModel,
+} from '../http/index.ts'
+import {
+  type Candidate,
+  type ModelCandidate,
+  type ModelVerdict,
+  mayAnswer,
+  rankModels,
+  referenceOf,
+  samenessOf,
+  type VariantFacts,
+} from '../../../placement/index.ts'
+import type { ModelsConfig } from '../../../node/config/index.ts'
+import { knownReason } from '../../../node/submitter/candidates.ts'
+import { policyOf } from '../../../node/submitter/placing.ts'
+import type { ModelsContext } from './context.ts'
+import type { Offer } from './messages.ts'
+import type { OwnModels } from './own-models.ts'
+import { PeerOffers } from './peer-offers.ts'
+
+export interface Place extends ModelCandidate {
+  /** Names the model, its server and its machine. */
+  readonly key: string
+  readonly node: Candidate
+  readonly offer: Offer
+}
+export type Verdict = ModelVerdict<Place>
+
+/** For this long after a failure, a server is asked last. */
+const FAILED_MS = 30_000
+
+export class Catalogue {
+  readonly peers: PeerOffers
+  private readonly context: ModelsContext
+  private readonly own: OwnModels
+  private aliasNames: readonly string[] = []
+  private aliases: ReadonlyMap<string, readonly string[]> = new Map()
+  private readonly open = new Map<string, number>()
+  private readonly failedUntil = new Map<string, number>()
+  private readonly conversations = new Map<number | undefined, string>()
+  /** The servers of answers to `/v1/responses`, by the ids of these. */
+  private readonly responses = new Map<string | undefined, string>()
+
+  constructor(context: ModelsContext, own: OwnModels) {
+    this.context = context
+    this.own = own
+    this.peers = new PeerOffers(context)
+  }
+
+  follow({ aliases }: ModelsConfig): void {
+    this.aliasNames = Object.keys(aliases)
+    this.aliases = new Map(Object.entries(aliases).map(([name, models]) => [modelKey(name), models]))
+  }
+
+  /** Asks every server that can be reached. */
+  async look(): Promise<void> {
+    await Promise.all([this.own.look(), this.peers.look()])
+  }
+
+  /** The servers for a request, the best one first. Without a model: all models of all servers. */
+  rank(asked: Partial<Question>, nodes = this.context.nodes()): readonly Verdict[] {
+    const { key, on } =
+      asked.model === undefined ? { key: undefined, on: undefined } : wishOf(asked.model, nodes)
+    const wishes = this.aliases.get(key ?? '')?.map((name) => wishOf(name, nodes)) ?? [{ key, on }]
+    const isForVectors = asked.path !== undefined && makesVectors(asked.path)
+    const wished = wishes.flatMap((wish, preference) => {
+      const named = on ?? wish.on
+      const isWanted = (name: string): boolean => wish.key === undefined || modelKey(name) === wish.key
+      const all = nodes
+        .filter(({ nodeId }) => named === undefined || nodeId === named)
+        .flatMap((node) => {
+          const offers = node.self ? this.own.offers(node.peer, isWanted) : this.peers.of(node, isWanted)
+          return offers.map((offer) =>
+            this.placeOf(node, offer, asked, { preference, isNamed: named !== undefined }),
+          )
+        })
+      return isForVectors ? forVectors(all) : withVariants(all)
+    })
+    const places = isForVectors && wishes.length > 1 ? likeTheFirst(wished) : wished
+    const author = places.filter(({ key }) => key === this.responses.get(asked.continues))
+    return rankModels(author.length > 0 ? author : places, policyOf(this.context.config))
+  }
+
+  /** The model for a request that names none: the only one that a llama-server or a started server offers. */
+  soleModels(): readonly string[] {
+    const all = this.rank({})
+      .filter(mayAnswer)
+      .map(({ candidate }) => candidate.offer)
+      .filter(({ ollamaVersion, kind }) => ollamaVersion === undefined && kind !== 'LM Studio')
+    // Further names of one model have the same weights.
+    const byWeights = Map.groupBy(all, ({ weights, name }) => weights ?? modelKey(name))
+    return [...new Set([...byWeights.values()].flatMap(([first]) => first?.name ?? []))]
+  }
+
+  /** Such as `desk: the server at 127.0.0.1:8080 is loading a model`. */
+  loading(nodes: readonly Candidate[]): readonly string[] {
+    return nodes.flatMap((node) =>
+      (node.self ? this.own.loading : this.peers.loadingOn(node)).map(
+        (server) => `${node.nodeId}: the server at ${server} is loading a model`,
+      ),
+    )
+  }
+
+  /** A sentence for each name that means different models. */
+  variantWarnings(verdicts: readonly Verdict[]): readonly string[] {
+    const places = verdicts.map(({ candidate }) => candidate)
+    return [...Map.groupBy(places, ({ offer }) => modelKey(offer.name))].flatMap(([name, holders]) => {
+      const others = holders.filter(({ isOtherVariant }) => isOtherVariant).map(({ node }) => node.nodeId)
+      const usual = referenceOf(holders.filter(({ isOtherVariant }) => !isOtherVariant))?.node.nodeId
+      if (others.length === 0) return []
+      return `${name} is another model on ${others.join(' and ')} than on ${usual}. That of ${usual} answers; the other one only while it cannot, and never for embeddings. To choose, ask for ${name}@${others[0]}`
+    })
+  }
+
+  /** The server has given an answer that a later request can continue. */
+  answered({ key }: Place, responseId: string): void {
+    remember(this.responses, responseId, key)
+  }
+
+  /** The names for which a request can expect an answer. Those of rented machines end in `@machine`. */
+  listed(model?: string): readonly ListedModel[] {
+    const all = this.rank({}).filter(({ candidate }) => candidate.offer.isUnlisted !== true)
+    const rented = all.flatMap(({ candidate: { node, offer } }) =>
+      node.surface === 'cloud' ? [`${offer.name}@${node.nodeId}`] : [],
+    )
+    const listed = (verdicts: readonly Verdict[], name?: string): readonly ListedModel[] =>
+      verdicts
+        .filter(mayAnswer)
+        .map(({ candidate: { node, offer } }) => ({ ...offer, name: name ?? offer.name, node: node.nodeId }))
+    if (model !== undefined) {
+      const found = this.rank({ model })
+      const isPlain = found.every(({ candidate }) => modelKey(candidate.offer.name) === modelKey(model))
+      return listed(found, isPlain ? undefined : model)
+    }
+    const named = [...this.aliasNames, ...rented].flatMap((model) => listed(this.rank({ model }), model))
+    return [...named, ...listed(all)].sort((one, other) => one.name.localeCompare(other.name, 'en'))
+  }
+
+  began({ key }: Place, { conversation }: Question): void {
+    this.open.set(key, (this.open.get(key) ?? 0) + 1)
+    if (conversation !== undefined) remember(this.conversations, conversation, key)
+  }
+
+  ended({ key }: Place, hasFailed: boolean): void {
+    const left = (this.open.get(key) ?? 1) - 1
+    if (left === 0) this.open.delete(key)
+    else this.open.set(key, left)
+    if (hasFailed) remember(this.failedUntil, key, this.context.scheduler.now() + FAILED_MS)
+    else this.failedUntil.delete(key)
+  }
+
+  private placeOf(
+    node: Candidate,
+    offer: Offer,
+    { path, conversation }: Partial<Question>,
+    { preference, isNamed }: Pick<Place, 'preference' | 'isNamed'>,
+  ): Place {
+    const key = `${node.nodeId} ${offer.server} ${offer.name}`
+    const { fitsGpu, isLastResort, loadMs, othersRequests } = offer
+    const objection = path === undefined || runsModel(path) || isOfServer(offer) ? offer.objection : undefined
+    const isTooOld =
+      path !== undefined && !isFirstPath(path) && !node.self && !this.context.knowsRoutes(node.peer)
+    return {
+      key,
+      node,
+      offer,
+      preference,
+      isNamed,
+      fitsGpu,
+      isLastResort,
+      loadMs,
+      isOtherVariant: false,
+      objection: isTooOld
+        ? 'worker_outdated'
+        : objection && (knownReason(objection.reason) ?? 'worker_refuses_remote'),
+      openRequests: othersRequests + (this.open.get(key) ?? 0),
+      hasFailed: this.context.scheduler.now() < (this.failedUntil.get(key) ?? 0),
+      knowsConversation: this.conversations.get(conversation) === key,
+    }
+  }
+}
+
+const isOfServer = ({ objection }: Offer): boolean => objection?.reason.startsWith('model_server_') === true
+
+/** The size of a started server is the memory that its settings ask for. */
+const factsOf = ({ offer }: Place): VariantFacts => ({
+  weights: offer.weights,
+  sizeBytes: offer.entry === undefined && offer.kind !== 'LM Studio' ? undefined : offer.sizeBytes,
+})
+
+/** Calls `judge` for each server, with how its model compares to the one that its name usually means. */
+function compared(
+  places: readonly Place[],
+  judge: (place: Place, sameness: ReturnType<typeof samenessOf>) => Place,
+): readonly Place[] {
+  if (places.length < 2) return places
+  return [...Map.groupBy(places, ({ offer }) => modelKey(offer.name)).values()].flatMap((holders) => {
+    // A rented machine answers only by name, so it cannot stand for the others.
+    const reference = referenceOf(holders.filter(({ node, isNamed }) => isNamed || node.surface !== 'cloud'))
+    return holders.map((place) =>
+      reference === undefined || place === reference
+        ? place
+        : judge(place, samenessOf(factsOf(reference), factsOf(place))),
+    )
+  })
+}
+
+const withVariants = (places: readonly Place[]): readonly Place[] =>
+  compared(places, (place, sameness) => ({ ...place, isOtherVariant: sameness === 'different' }))
+
+/** Embeddings are spread only over models that are known to be the same. */
+const forVectors = (places: readonly Place[]): readonly Place[] =>
+  compared(places, (place, sameness) => ({
+    ...place,
+    isOtherVariant: sameness !== 'same',
+    objection: sameness === 'different' ? 'model_differs' : place.objection,
+  }))
+
+/** The later models of an alias make no vectors if they are known to differ from the first. */
+function likeTheFirst(places: readonly Place[]): readonly Place[] {
+  const first = places.find(({ isOtherVariant }) => !isOtherVariant)
+  return places.map((place) =>
+    first !== undefined && samenessOf(factsOf(first), factsOf(place)) === 'different'
+      ? { ...place, objection: 'model_differs' }
+      : place,
+  )
+}
+
+/** Splits `model@machine`. Any other text after an `@` is a part of the name, as in LM Studio's `qwen3@q4_k_m`. */
+function wishOf(
+  name: string,
+  nodes: readonly Candidate[],
+): { readonly key: string; readonly on: string | undefined } {
+  const key = modelKey(name)
+  const at = key.lastIndexOf('@')
+  const on = at < 0 ? undefined : nodes.find(({ nodeId }) => nodeId === key.slice(at + 1))?.nodeId
+  return { key: on === undefined ? key : modelKey(key.slice(0, at)), on }
+}
+
+function remember<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): void {
+  map.delete(key)
+  map.set(key, value)
+  const [oldest = key] = map.keys()
+  if (map.size > LIMITS.modelMemoriesMax) map.delete(oldest)
+}
+
+/** The sentences of these reasons speak of tasks. */
+const FOR_REQUESTS: Partial<Record<Reason, string>> = {
+  worker_not_connected: 'the node cannot be reached',
+  worker_suspect: 'the node did not answer a moment ago',
+  maintenance: 'the node is in maintenance',
+  worker_outdated: 'the node needs a newer populi for this route',
+  work_type_by_name_only: 'the node is rented, so it answers only for MODEL@NODE',
+}
+
+/** Why a server cannot be asked, for people. */
+export function whyNot({ candidate: { offer }, objections }: Verdict): string | undefined {
+  const sentenceOf = (reason: Reason): string | undefined =>
+    offer.objection !== undefined &&
+    reason === (knownReason(offer.objection.reason) ?? 'worker_refuses_remote')
+      ? offer.objection.text
+      : (FOR_REQUESTS[reason] ?? REASONS[reason].sentence)
+  return objections.map(sentenceOf).join(', and ') || undefined
+}

@@ -1,0 +1,33 @@
+import type { Logger, NodeId, PeerId } from '../../../base/index.ts'
+import type { ProcessOwner } from '../../../exec/index.ts'
+import type { Candidate } from '../../../placement/index.ts'
+import type { NodeConfig } from '../../../node/config/index.ts'
+import type { CoreClient } from '../../../node/control/core-calls.ts'
+import type { Gpus } from '../../../node/devices/gpus.ts'
+import type { ForwardContext } from '../../../node/policy/access-rules.ts'
+import type { Rights } from '../../../node/roles/rights.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+
+/** The parts of the node that the drivers for models use. */
+export interface ModelsContext extends Omit<ForwardContext, 'remote'> {
+  readonly self: NodeId
+  readonly config: NodeConfig
+  readonly logger: Logger
+  readonly rights: Rights
+  readonly gpus: Gpus
+  readonly lookAtGpus: () => Promise<void>
+  readonly ownerOf: (pid: number) => ProcessOwner
+  /** All nodes of the mesh, this one included. */
+  readonly nodes: () => readonly Candidate[]
+  /** The field `models_version` of a node's record; `undefined` when it shares no models. */
+  readonly versionAt: (peer: PeerId) => number | undefined
+  /** Whether a node has the feature `model_routes`. */
+  readonly knowsRoutes: (peer: PeerId) => boolean
+  readonly runTask: CoreClient['run']
+  readonly refreshRecord: () => void
+  /** Keeps the machine awake until the request has settled, and settles like it. */
+  readonly awakeDuring: (request: Promise<void>) => Promise<void>
+}
+
+export const pause = (scheduler: Scheduler, ms: number): Promise<void> =>
+  new Promise((resolve) => scheduler.after(ms, resolve))

@@ -1,0 +1,239 @@
+/** A port of this machine at which the owner may run a model server, and what was found there at the last poll. */
+import { CodedError, toCodedError } from '../../../base/index.ts'
+import { hostAndPort } from '../../../base/values/index.ts'
+import type { DeviceProcess } from '../../../gpu/index.ts'
+import {
+  fileWeights,
+  type Inventory,
+  inventoryOf,
+  ModelServer,
+  type NoInventory,
+  ollamaWeights,
+  type ServerModel,
+} from '../http/index.ts'
+import { clientPortsOf } from '../../../os/linux/sockets.ts'
+import type { StopTimer } from '../../../node/transport/ports.ts'
+import { type Objection, OwnServer } from './own-server.ts'
+import { ServerProcesses } from './server-processes.ts'
+
+/** Why the port offers no models, or only those of an earlier poll. */
+interface Trouble {
+  readonly is: NoInventory | 'absent' | 'failing'
+  readonly why: string
+}
+
+const TROUBLES: Readonly<Record<Exclude<NoInventory, 'needs_key'>, string>> = {
+  stranger: 'the program there is no model server',
+  loading: 'it is not ready yet',
+  unavailable: 'it answers 503',
+  busy: 'it is answering another program, and is not disturbed',
+}
+
+/** Requests wait for a server that loads its model. */
+const LOADING_POLL_MS = 1000
+
+export class FoundServer extends OwnServer {
+  trouble: Trouble | undefined
+  /** Whether `models.servers` names it. */
+  isNamed = false
+  private readonly client = new ModelServer(this.id)
+  private readonly port = Number(hostAndPort(this.id).port)
+  private readonly processes = new ServerProcesses(this.port)
+  /** Kept while the server is stopped or loads, so that an error can name it. */
+  private inventory: Inventory | undefined
+  /** By `sourceOf`. */
+  private weights = new Map<string, string | undefined>()
+  private looking: Promise<void> | undefined
+  private weighing: Promise<void> = Promise.resolve()
+  private stopPoll: StopTimer | undefined
+  private isClosed = false
+
+  get kind(): string {
+    return this.inventory?.kind ?? 'other'
+  }
+
+  get models(): readonly ServerModel[] {
+    return this.inventory?.models ?? []
+  }
+
+  get canUnload(): boolean {
+    return this.inventory?.unloads !== undefined
+  }
+
+  /** A program of an unknown kind is asked only when a list or a request needs that, because a poll may disturb it. */
+  get bearsPolls(): boolean {
+    return this.kind !== 'other' || this.trouble?.is === 'absent' || this.inventory === undefined
+  }
+
+  override get objection(): Objection | undefined {
+    const text = (what: string): string => `the server at ${this.id} ${what}`
+    if (this.trouble?.is === 'absent') return { reason: 'model_server_down', text: text('has stopped') }
+    if (this.trouble?.is === 'loading')
+      return { reason: 'model_server_loading', text: text('is loading a model') }
+    if (this.trouble?.is === 'needs_key')
+      return {
+        reason: 'model_server_down',
+        text: text('asks for an API key; `populi models` on its machine says more'),
+      }
+    return undefined
+  }
+
+  override get isDoubtful(): boolean {
+    return this.trouble?.is === 'failing'
+  }
+
+  override weightsOf(model: ServerModel): string | undefined {
+    return this.weights.get(sourceOf(model) ?? '')
+  }
+
+  override async ask(...request: Parameters<OwnServer['ask']>): Promise<void> {
+    try {
+      await super.ask(...request)
+    } catch (thrown) {
+      if (toCodedError(thrown).details['isAbsent'] !== true) throw thrown
+      await this.renew()
+      throw new CodedError('models.refused', {
+        node: this.context.self,
+        why: `the server at ${this.id} has stopped`,
+      })
+    }
+  }
+
+  owns(process: DeviceProcess): boolean {
+    return this.inventory !== undefined && this.processes.has(process, this.kind)
+  }
+
+  async unload(): Promise<void> {
+    await this.renew()
+    for (const { path, body } of this.inventory?.unloads ?? []) {
+      const answer = await this.client.json(path, body).then(({ status }) => status, String)
+      if (answer !== 200)
+        this.context.logger.warn({ server: this.id, answer }, 'a model server has not unloaded a model')
+    }
+  }
+
+  /** Also finds out the weights of new models. Never rejects. */
+  async look(): Promise<void> {
+    await this.poll()
+    await this.weighing
+  }
+
+  close(): void {
+    this.isClosed = true
+    this.stopPoll?.()
+    this.client.close()
+  }
+
+  protected reach(): ModelServer | Promise<ModelServer> {
+    // A poll that overlaps with the beginning of an answer could end it.
+    return this.kind === 'other' && this.looking !== undefined
+      ? this.looking.then(() => this.client)
+      : this.client
+  }
+
+  async renew(): Promise<void> {
+    // A poll that is under way may have begun too early.
+    await this.looking
+    await this.poll()
+  }
+
+  private poll(): Promise<void> {
+    this.looking ??= this.read().finally(() => {
+      this.looking = undefined
+      this.stopPoll?.()
+      if (this.isClosed) return
+      if (this.trouble?.is === 'loading')
+        this.stopPoll = this.context.scheduler.after(LOADING_POLL_MS, () => void this.poll())
+      this.weighing = this.weighing.then(() => this.weigh())
+      this.onChange()
+    })
+    return this.looking
+  }
+
+  private async read(): Promise<void> {
+    // Another program may listen at the port now, and a restarted server may have another file.
+    const isNew = await this.processes.renew()
+    if (isNew) this.weights.clear()
+    const wasStranger = !isNew && this.trouble?.is === 'stranger'
+    const known = isNew ? undefined : this.inventory?.kind
+    const isBusy = (known ?? 'other') === 'other' && (await this.hasClients())
+    if (isBusy && wasStranger) return
+    this.client.key = this.key
+    try {
+      const found = await inventoryOf(this.client, known, isBusy)
+      // A web server at a usual port may answer 503 for good.
+      this.take(found === 'unavailable' && (this.isNamed || this.inventory !== undefined) ? 'loading' : found)
+    } catch (thrown) {
+      const { details, message } = toCodedError(thrown)
+      const { isAbsent, why = message } = details
+      if (isAbsent === true) this.keepNames({ is: 'absent', why: String(why) })
+      // A server with one thread answers no poll while it works.
+      else if (this.isIdle) this.trouble = { is: 'failing', why: String(why) }
+    }
+    this.client.checksHealth = this.kind === 'ollama'
+  }
+
+  private take(found: Inventory | NoInventory): void {
+    if (typeof found === 'object') {
+      this.inventory = found
+      this.trouble = found.needsKey === true ? { is: 'needs_key', why: this.keyTrouble() } : undefined
+    } else if (found === 'busy') {
+      this.trouble = this.inventory === undefined ? { is: found, why: TROUBLES.busy } : undefined
+      if (this.inventory?.kind === 'other')
+        this.inventory = {
+          ...this.inventory,
+          models: this.models.map((model) => ({ ...model, isLoaded: true })),
+        }
+    } else {
+      if (found === 'stranger') this.inventory = undefined
+      this.keepNames({ is: found, why: found === 'needs_key' ? this.keyTrouble() : TROUBLES[found] })
+    }
+  }
+
+  private keyTrouble(): string {
+    if (this.keyFile === undefined)
+      return 'it asks for an API key; name a file with the key under `[models.keyFiles]` in populi.toml, and run `populi models share on` or `populi models on` again'
+    return this.client.key === undefined
+      ? `it asks for an API key, and ${this.keyFile} cannot be read or has none; write only the key into that file`
+      : `it refuses the API key in ${this.keyFile}; write the right one into that file`
+  }
+
+  private keepNames(trouble: Trouble): void {
+    this.trouble = trouble
+    const models = this.models.map((model) => ({ ...model, isLoaded: false, running: undefined }))
+    this.inventory &&= { ...this.inventory, models }
+  }
+
+  private async hasClients(): Promise<boolean> {
+    const ports = await clientPortsOf(this.port)
+    const { ownPorts } = this.client
+    return !this.isIdle || ports.some((port) => !ownPorts.includes(port))
+  }
+
+  private async weigh(): Promise<void> {
+    if (this.trouble !== undefined) return
+    const weights = new Map<string, string | undefined>()
+    let hasChanged = false
+    for (const model of this.models) {
+      const source = sourceOf(model)
+      if (source === undefined || this.isClosed) continue
+      const isKnown = this.weights.has(source)
+      hasChanged ||= !isKnown
+      weights.set(source, isKnown ? this.weights.get(source) : await this.readWeights(model))
+    }
+    this.weights = weights
+    if (hasChanged && !this.isClosed) this.onChange()
+  }
+
+  private async readWeights({ name, path }: ServerModel): Promise<string | undefined> {
+    return path === undefined
+      ? ollamaWeights(this.client, name)
+      : fileWeights(await this.processes.pathOf(path))
+  }
+}
+
+/** Changes when the weights may have changed. */
+function sourceOf({ path, entry }: ServerModel): string | undefined {
+  const digest = entry?.['digest']
+  return path ?? (typeof digest === 'string' ? digest : undefined)
+}

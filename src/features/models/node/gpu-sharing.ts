@@ -1,0 +1,242 @@
+/**
+ * Shares the GPUs of this machine among its owner, tasks and models, in this order. A server that has to leave gets no
+ * new requests, finishes its open ones, and unloads. The driver then shows when the GPU is free.
+ */
+import { REASONS, type Reason, type Resources } from '../../../base/index.ts'
+import type { DeviceProcess } from '../../../gpu/index.ts'
+import type { ServerModel } from '../http/index.ts'
+import { deviceObjections } from '../../../placement/index.ts'
+import { isLarge, nameOf } from '../../../node/devices/gpu-users.ts'
+import { type Gpu, processesOn } from '../../../node/devices/inventory.ts'
+import type { ModelUse } from '../../../node/devices/offered-gpus.ts'
+import type { StopTimer } from '../../../node/transport/ports.ts'
+import { type ModelsContext, pause } from './context.ts'
+import type { Objection, OwnServer } from './own-server.ts'
+import { OwnerUse } from './owner-use.ts'
+
+/** The node of a waiting task asks again every second. */
+const WANTED_MS = 3000
+/** After an unload the driver is asked this often, so that a task need not wait for the next regular look. */
+const FREED_CHECK_MS = 100
+const FREED_CHECKS_MAX = 50
+
+export class GpuSharing implements ModelUse {
+  private readonly context: ModelsContext
+  private readonly servers: readonly OwnServer[]
+  private readonly onChange: () => void
+  private readonly owner: OwnerUse
+  /** GPUs that models must leave, by uuid, with the tasks that had them when they were asked for. */
+  private readonly wanted = new Map<string, { readonly tasks: readonly string[]; readonly stop: StopTimer }>()
+  private readonly unloading = new Set<OwnServer>()
+  /** Servers that have left for the owner. A model that they load afterwards stays, because the owner has asked for it. */
+  private readonly yielded = new Set<OwnServer>()
+  private readonly besideTask = new Set<OwnServer>()
+  private pids = ''
+
+  constructor(context: ModelsContext, servers: readonly OwnServer[], onChange: () => void) {
+    this.context = context
+    this.servers = servers
+    this.onChange = onChange
+    this.owner = new OwnerUse(context, (process) => servers.some((server) => server.owns(process)))
+  }
+
+  isServer(process: DeviceProcess): boolean {
+    return this.servers.some((server) => server.canUnload && server.owns(process))
+  }
+
+  isServerTask(taskId: string): boolean {
+    return this.servers.some(({ task }) => task?.id === taskId)
+  }
+
+  holderOf(gpu: Gpu): string | undefined {
+    for (const server of this.servers.filter(({ canUnload }) => canUnload)) {
+      const process = this.processOf(server, gpu)
+      if (process !== undefined) return nameOf(process)
+      // The driver does not show yet which GPU the server will take.
+      if (server.isLoading) return server.kind
+    }
+    return undefined
+  }
+
+  changed(): void {
+    const { gpus } = this.context
+    this.owner.observe()
+    const pids = gpus.inventory.flatMap(({ computing = [] }) => computing.map(({ pid }) => pid)).join()
+    // A model may have been loaded or unloaded without a request of this node.
+    if (pids !== this.pids) for (const server of this.servers) if (server.canUnload) void server.renew()
+    this.pids = pids
+    for (const [uuid, { tasks }] of this.wanted)
+      if (gpus.tasksOn(uuid).some((task) => !tasks.includes(task))) this.unwant(uuid)
+    for (const server of this.servers) this.giveWay(server)
+    this.onChange()
+  }
+
+  /** Takes the models off these GPUs, and keeps them off for a moment. */
+  clear(uuids: readonly string[]): void {
+    const { gpus, scheduler } = this.context
+    const movable = this.servers.filter(
+      (server) => server.canUnload && (server.hasModel || this.unloading.has(server)),
+    )
+    for (const { uuid } of movable.flatMap((server) => this.gpusOf(server))) {
+      if (!uuids.includes(uuid)) continue
+      this.unwant(uuid)
+      const stop = scheduler.after(WANTED_MS, () => {
+        this.unwant(uuid)
+        this.onChange()
+      })
+      this.wanted.set(uuid, { tasks: gpus.tasksOn(uuid), stop })
+    }
+    this.changed()
+  }
+
+  /**
+   * A server that is no task cannot wait in the queue for a GPU, so a started server is asked to leave here.
+   * @returns whether the server has to wait for that.
+   */
+  clearFor(server: OwnServer): boolean {
+    const { gpus } = this.context
+    const usable = gpus.inventory.filter((gpu) => !this.isTaken(gpu))
+    const [first] = usable
+    if (
+      server.task !== undefined ||
+      first === undefined ||
+      usable.some(({ uuid }) => gpus.tasksOn(uuid).length === 0)
+    )
+      return false
+    this.clear([first.uuid])
+    return true
+  }
+
+  /** Why the model may not answer now. */
+  objectionTo(server: OwnServer, { isLoaded }: ServerModel): Objection | undefined {
+    const { inventory } = this.context.gpus
+    if (server.objection !== undefined) return server.objection
+    if (server.task?.needs.gpus === 0) return undefined
+    const isLeaving =
+      !isLoaded || this.unloading.has(server)
+        ? this.wanted.size > 0
+        : server.canUnload && this.isWanted(server)
+    if (isLeaving) return { reason: 'gpu_wanted', text: 'the GPU is being cleared for other work' }
+    if (server.task !== undefined && !server.hasModel) return this.objectionToStart(server.task.needs)
+    // A server chooses the GPU with the most free memory, so one free GPU is enough.
+    const [task] = isLoaded ? [] : inventory.flatMap((gpu) => this.tasksOn(gpu))
+    if (task !== undefined && inventory.every((gpu) => this.isTaken(gpu)))
+      return { reason: 'gpu_leased', text: `task ${task} has the GPU` }
+    const program = this.ownerBeside(server)
+    return program === undefined
+      ? undefined
+      : { reason: 'gpu_foreign_use', text: `the owner uses the GPU (${program})`, sparesOwner: true }
+  }
+
+  /** Unloads the server if it has to leave and has no open request. */
+  giveWay(server: OwnServer): void {
+    if (!server.canUnload) return
+    this.reportBesideTask(server)
+    const hasOwner = this.ownerBeside(server) !== undefined
+    if (!hasOwner && !server.isLoading) this.yielded.delete(server)
+    if (!server.isIdle || this.unloading.has(server)) return
+    const reason =
+      hasOwner && !this.yielded.has(server) ? 'gpu_foreign_use' : this.isWanted(server) && 'gpu_wanted'
+    if (hasOwner) this.yielded.add(server)
+    if (reason !== false && server.hasModel) void this.unload(server, reason)
+  }
+
+  stop(): void {
+    for (const uuid of this.wanted.keys()) this.unwant(uuid)
+    this.unloading.clear()
+  }
+
+  /** Other models are no objection, because they leave for the task of the server. */
+  private objectionToStart(needs: Resources): Objection | undefined {
+    const reasons = deviceObjections(needs, this.context.gpus.facts.gpus)
+    const [reason] = reasons.includes('gpu_serving') ? [] : reasons
+    return reason && { reason, text: REASONS[reason].sentence }
+  }
+
+  private async unload(server: OwnServer, reason: Reason): Promise<void> {
+    const { events, self, scheduler, lookAtGpus } = this.context
+    this.unloading.add(server)
+    events.record({
+      kind: 'gpu',
+      type: 'gpu:model_leaves',
+      node: self,
+      reason,
+      detail: { server: server.kind },
+    })
+    await server.unload()
+    for (let checks = 0; checks < FREED_CHECKS_MAX && this.unloading.has(server); checks++) {
+      await Promise.all([lookAtGpus(), server.hasModel && server.renew()])
+      if (!server.hasModel && this.gpusOf(server).length === 0) break
+      await pause(scheduler, FREED_CHECK_MS)
+    }
+    this.unloading.delete(server)
+  }
+
+  private reportBesideTask(server: OwnServer): void {
+    const { gpus, events, self } = this.context
+    const gpu = gpus.inventory.find(
+      (one) => this.tasksOn(one).length > 0 && this.processOf(server, one) !== undefined,
+    )
+    if (gpu === undefined) this.besideTask.delete(server)
+    else if (!this.besideTask.has(server)) {
+      this.besideTask.add(server)
+      events.record({
+        kind: 'gpu',
+        type: 'gpu:model_beside_task',
+        node: self,
+        detail: { uuid: gpu.uuid, server: server.kind },
+      })
+    }
+  }
+
+  /** The owner's program on a GPU of the server, or on all GPUs if the server is seen on none. */
+  private ownerBeside(server: OwnServer): string | undefined {
+    const { inventory } = this.context.gpus
+    const own = inventory.filter((gpu) => this.isSeenOn(server, gpu))
+    if (own.length > 0) return own.flatMap((gpu) => this.owner.programOn(gpu) ?? [])[0]
+    if (server.task !== undefined) return undefined
+    // Any program that computes could be this server under another name.
+    const programs = inventory.map((gpu) => this.owner.programOn(gpu, { onlyDrawing: server.hasModel }))
+    return programs.includes(undefined) ? undefined : programs[0]
+  }
+
+  private isTaken(gpu: Gpu): boolean {
+    return this.tasksOn(gpu).length > 0 || this.owner.programOn(gpu) !== undefined
+  }
+
+  private isWanted(server: OwnServer): boolean {
+    return this.wanted.size > 0 && this.gpusOf(server).some(({ uuid }) => this.wanted.has(uuid))
+  }
+
+  private unwant(uuid: string): void {
+    this.wanted.get(uuid)?.stop()
+    this.wanted.delete(uuid)
+  }
+
+  private gpusOf(server: OwnServer): readonly Gpu[] {
+    return this.context.gpus.inventory.filter((gpu) => server.isLoading || this.isSeenOn(server, gpu))
+  }
+
+  private isSeenOn(server: OwnServer, gpu: Gpu): boolean {
+    const id = server.task?.id
+    return id === undefined
+      ? this.processOf(server, gpu) !== undefined
+      : this.context.gpus.tasksOn(gpu.uuid).includes(id)
+  }
+
+  /** A server without a model may keep a little memory, as a desktop does. */
+  private processOf(server: OwnServer, gpu: Gpu): DeviceProcess | undefined {
+    const { gpuDesktopMib } = this.context.config
+    return processesOn(gpu).find(
+      (process) =>
+        server.owns(process) &&
+        !this.owner.isTask(gpu, process) &&
+        (server.hasModel || isLarge(process, gpuDesktopMib)),
+    )
+  }
+
+  /** Without the tasks that are model servers. */
+  private tasksOn({ uuid }: Gpu): readonly string[] {
+    return this.context.gpus.tasksOn(uuid).filter((task) => !this.isServerTask(task))
+  }
+}

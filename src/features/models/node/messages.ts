@@ -1,0 +1,76 @@
+/** What nodes say to each other about models. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+import { CALL_PATHS } from '../http/index.ts'
+import { NO_FIELDS, peerRequest } from '../../../node/peers/request.ts'
+import type { StreamKind } from '../../../node/peers/stream-router.ts'
+import { GIVES } from '../../../node/roles/role-table.ts'
+
+const name = z.string().max(LIMITS.modelNameCharsMax)
+const amount = z.number().nonnegative()
+const entry = z.record(z.string(), z.json()).optional() as z.ZodOptional<
+  z.ZodType<Readonly<Record<string, unknown>>, Readonly<Record<string, unknown>>>
+>
+
+/** One model of one server, as its machine offers it. */
+const offerSchema = z.object({
+  name,
+  /** Tells the servers of one machine apart. */
+  server: name,
+  kind: name,
+  /** As in `ModelView`. */
+  state: name,
+  sizeBytes: amount.optional(),
+  fitsGpu: z.boolean(),
+  isLastResort: z.boolean(),
+  /** 0 for a model that is loaded. */
+  loadMs: amount,
+  /** Open requests of machines other than the one that gets the offer. */
+  othersRequests: z.int().nonnegative(),
+  objection: z.object({ reason: name, text: z.string().max(LIMITS.errorTextBytesMax) }).optional(),
+  entry,
+  running: entry,
+  ollamaVersion: name.optional(),
+  isUnlisted: z.boolean().optional(),
+  /** `METHOD:HASH`. Two hashes of one method are equal for the same weights. */
+  weights: name.optional(),
+})
+export type Offer = Readonly<z.output<typeof offerSchema>>
+
+/** With `looks`, the node asks its servers before it answers. */
+export const LIST_MODELS = peerRequest('models.list', {
+  roles: GIVES,
+  input: z.object({ looks: z.boolean() }),
+  output: z.object({
+    offers: z.array(offerSchema).max(LIMITS.modelsMax).readonly(),
+    /** Servers that are loading a model whose name they do not tell yet. */
+    loading: z.array(name).max(LIMITS.modelServersMax).readonly().optional(),
+  }),
+})
+
+/** The GPUs that a waiting task would get. */
+export const CLEAR_GPUS = peerRequest('models.clear', {
+  roles: GIVES,
+  input: z.object({ uuids: z.array(name).max(LIMITS.gpuDevicesMax) }),
+  output: NO_FIELDS,
+})
+
+/** Carries requests for the models that the other node shares. */
+export const MODELS_STREAM: StreamKind = { name: 'models', roles: GIVES, header: 'populi-models-v1' }
+
+export const callFrame = z.object({
+  server: name,
+  name,
+  path: z.enum(CALL_PATHS),
+  bytes: z
+    .int()
+    .positive()
+    .max(2 * LIMITS.modelBodyBytesMax),
+})
+export const headFrame = z.object({
+  status: z.int().min(200).max(599),
+  contentType: z.string().regex(/^[ -~]{0,256}$/),
+})
+const text = z.string().max(LIMITS.errorTextBytesMax)
+export const errorFrame = z.object({ code: name, message: text, hint: text })

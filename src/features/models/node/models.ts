@@ -1,0 +1,131 @@
+import { CodedError } from '../../../base/index.ts'
+import type { ModelsRequest, ModelsView } from '../spec.ts'
+import { loadModelsToken, type ModelsConfig, SETTINGS, writeSettings } from '../../../node/config/index.ts'
+import { CORE_CALLS } from '../../../node/control/core-calls.ts'
+import { barred } from '../../../node/policy/access-rules.ts'
+import type { StopTimer } from '../../../node/transport/ports.ts'
+import type { ModelsContext } from './context.ts'
+import { CLEAR_GPUS, LIST_MODELS, MODELS_STREAM } from './messages.ts'
+import type { RunningModels } from './running-models.ts'
+
+const OFF: ModelsView = { enabled: false, share: false, urls: [], models: [], waiting: 0, warnings: [] }
+
+const LISTEN_RETRY_MS = 2000
+
+interface ModelsInit {
+  readonly dataDir: string
+  /** Loads the settings as at the start. */
+  readonly readConfig: () => ModelsConfig
+}
+
+export class Models {
+  private readonly context: ModelsContext
+  private readonly init: ModelsInit
+  private running: RunningModels | undefined
+  private stopRetry: StopTimer | undefined
+  /** Changes of the settings happen one after the other. */
+  private changing: Promise<unknown> = Promise.resolve()
+
+  constructor(context: ModelsContext, init: ModelsInit) {
+    this.context = context
+    this.init = init
+    context.rpc.handle(CLEAR_GPUS, ({ uuids }, user) => {
+      const owner = context.transport.self
+      const mayRunHere =
+        user === owner ||
+        (context.config.remote.lends && barred(context, 'models', { user, owner }, false) === undefined)
+      if (mayRunHere) this.running?.own.sharing.clear(uuids)
+      return {}
+    })
+    context.rpc.handle(LIST_MODELS, async ({ looks }, from) => {
+      const own = this.shared?.own
+      if (looks) await own?.look()
+      return own === undefined ? { offers: [] } : { offers: own.offers(from), loading: own.loading }
+    })
+    context.streams.handle(MODELS_STREAM, (from, stream) => {
+      if (this.shared === undefined) stream.destroy()
+      else this.shared.served.serve(from, stream)
+    })
+  }
+
+  /** For the node's record. */
+  get version(): number | undefined {
+    return this.shared?.own.version
+  }
+
+  get urls(): readonly string[] {
+    return this.running?.address.listeners.urls ?? []
+  }
+
+  get warnings(): readonly string[] {
+    return this.running === undefined ? [] : [...this.running.failures, ...this.running.own.lastingFaults()]
+  }
+
+  /** Follows these settings. @throws CodedError `config.invalid` */
+  follow(config: ModelsConfig): Promise<void> {
+    return this.inTurn(() => this.change(config))
+  }
+
+  async stop(): Promise<void> {
+    await this.changing
+    this.stopRetry?.()
+    this.running?.stop()
+    this.running = undefined
+  }
+
+  /** Answers the control call `models`. */
+  async control({ model, enabled, share }: ModelsRequest): Promise<ModelsView> {
+    const refusal = share === true ? this.refusalToShare() : undefined
+    if (refusal !== undefined) throw refusal
+    if (enabled !== undefined) await this.write(SETTINGS.modelsEnabled.key, enabled)
+    if (share !== undefined) await this.write(SETTINGS.modelsShare.key, share)
+    if (this.running === undefined && model !== undefined) throw new CodedError('models.off')
+    return this.running?.view(model) ?? OFF
+  }
+
+  private inTurn(change: () => Promise<void>): Promise<void> {
+    const changed = this.changing.then(change).finally(() => {
+      this.stopRetry?.()
+      // An address may appear later, such as that of Docker's bridge or of a VPN.
+      if (this.running !== undefined && this.running.failures.length > 0)
+        this.stopRetry = this.context.scheduler.after(
+          LISTEN_RETRY_MS,
+          () => void this.inTurn(async () => this.running?.listen()),
+        )
+    })
+    this.changing = changed.catch(() => undefined)
+    return changed
+  }
+
+  private get shared(): RunningModels | undefined {
+    return this.running?.config.share === true ? this.running : undefined
+  }
+
+  /** The roles that may lend a machine may share its models. */
+  private refusalToShare(): CodedError | undefined {
+    return this.context.rights.refusalHere(CORE_CALLS.lend.roles)
+  }
+
+  private write(key: string, on: boolean): Promise<void> {
+    const { dataDir, readConfig } = this.init
+    // A file with a mistake is reported and not changed.
+    readConfig()
+    writeSettings(dataDir, { [key]: on })
+    return this.follow(readConfig())
+  }
+
+  private async change(given: ModelsConfig): Promise<void> {
+    const config = { ...given, share: given.share && this.refusalToShare() === undefined }
+    if (config.enabled || config.share) {
+      const token = loadModelsToken(process.env)
+      const { RunningModels } = await import('./running-models.ts')
+      this.running ??= new RunningModels(this.context, config)
+      await this.running.follow(config, token)
+    } else if (this.running !== undefined) {
+      this.running.served.refuse()
+      this.running.stop()
+      this.running = undefined
+    } else return
+    this.context.refreshRecord()
+  }
+}

@@ -1,0 +1,198 @@
+/** The model servers of this machine: what they offer, and the last word on each request to them. */
+import { isDeepStrictEqual } from 'node:util'
+import { CodedError, LIMITS, MiB, type PeerId } from '../../../base/index.ts'
+import {
+  type AnswerSink,
+  type Cancel,
+  type ModelCall,
+  runsModel,
+  type ServerModel,
+} from '../http/index.ts'
+import type { ModelsConfig } from '../../../node/config/index.ts'
+import type { StopTimer } from '../../../node/transport/ports.ts'
+import { type ModelsContext, pause } from './context.ts'
+import { FoundServer } from './found-server.ts'
+import { GpuSharing } from './gpu-sharing.ts'
+import type { Offer } from './messages.ts'
+import type { OwnServer } from './own-server.ts'
+import { StartedServer } from './started-server.ts'
+
+export type AddressedCall = ModelCall & Pick<Offer, 'server' | 'name'>
+
+const USUAL_SERVERS = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
+/** Seldom, because servers log every request. A list or an unknown model leads to a look at once. */
+const LOOK_EVERY_MS = 30_000
+/** A server that hangs delays a list by no more than this. */
+const LOOK_PATIENCE_MS = 1000
+/** Graphics in a processor report up to this much memory, and are no faster than the processor. */
+const BUILT_IN_GPU_MIB = 2048
+
+export class OwnModels {
+  /** Changes with the offers, so that other nodes see in the record when to ask for them. */
+  version: number
+  readonly sharing: GpuSharing
+  private readonly context: ModelsContext
+  private readonly servers: OwnServer[] = []
+  private readonly stopLooks: StopTimer
+  private told = ''
+
+  constructor(context: ModelsContext) {
+    this.context = context
+    this.version = context.clock.wall()
+    this.sharing = new GpuSharing(context, this.servers, () => this.changed())
+    context.gpus.models = this.sharing
+    this.stopLooks = context.scheduler.every(LOOK_EVERY_MS, () => {
+      // A web server at a usual port is left alone.
+      for (const server of this.found)
+        if (server.bearsPolls && (server.isNamed || server.trouble?.is !== 'stranger')) void server.look()
+    })
+  }
+
+  /** Servers whose settings are the same stay, with their requests. */
+  follow(config: ModelsConfig): void {
+    const { context } = this
+    // The GPUs tell `sharing`, which tells this object.
+    const changed = (): void => {
+      if (context.gpus.models === this.sharing) context.gpus.refresh()
+    }
+    const started = config.start.map(
+      (model) =>
+        this.servers.find((one) => one instanceof StartedServer && isDeepStrictEqual(one.model, model)) ??
+        new StartedServer(context, model, changed),
+    )
+    const found = (config.servers ?? USUAL_SERVERS).map(
+      (address) => this.found.find(({ id }) => id === address) ?? new FoundServer(context, address, changed),
+    )
+    for (const server of found) server.isNamed = config.servers !== undefined
+    const before = this.servers.splice(0, this.servers.length, ...started, ...found)
+    for (const server of before) if (!this.servers.includes(server)) server.close()
+    const keyFiles = new Map(Object.entries(config.keyFiles))
+    for (const server of this.servers) server.keyFile = keyFiles.get(server.id)
+    if (before.length > 0) changed()
+  }
+
+  /** The servers that are loading a model whose name they do not tell yet. */
+  get loading(): readonly string[] {
+    return this.found.filter(({ trouble }) => trouble?.is === 'loading').map(({ id }) => id)
+  }
+
+  /** Faults of configured servers that need the owner's action. */
+  lastingFaults(): readonly string[] {
+    return this.found.flatMap(({ id, trouble, isNamed, keyFile }) => {
+      if (trouble?.is === 'needs_key' && (isNamed || keyFile !== undefined))
+        return `the model server at ${id} cannot be used: ${trouble.why}`
+      return trouble?.is === 'absent' && isNamed
+        ? `the model server at ${id} does not run; start it, or take it out of \`models.servers\` in populi.toml`
+        : []
+    })
+  }
+
+  private get found(): readonly FoundServer[] {
+    return this.servers.filter((server) => server instanceof FoundServer)
+  }
+
+  async look(): Promise<void> {
+    await Promise.race([
+      Promise.all(this.found.map((server) => server.look())),
+      pause(this.context.scheduler, LOOK_PATIENCE_MS),
+    ])
+  }
+
+  offers(to: PeerId, isWanted: (name: string) => boolean = () => true): readonly Offer[] {
+    return this.servers
+      .flatMap((server) =>
+        server.models
+          .filter(({ name }) => name.length <= LIMITS.modelNameCharsMax && isWanted(name))
+          .map((model) => this.offerOf(server, model, to)),
+      )
+      .slice(0, LIMITS.modelsMax)
+  }
+
+  /** @throws CodedError `models.refused`, `models.server_failed`, or the reason of `cancel`. */
+  async ask(from: PeerId, call: AddressedCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
+    const server = this.servers.find(({ id }) => id === call.server)
+    const model = server?.models.find(({ name }) => name === call.name)
+    if (server === undefined || model === undefined)
+      throw this.refusal('its server does not have the model any more')
+    const objection = runsModel(call.path) ? this.offerOf(server, model, from).objection : undefined
+    if (objection !== undefined) throw this.refusal(objection.text)
+    if (runsModel(call.path) && !model.isLoaded && this.sharing.clearFor(server))
+      throw this.refusal('another model has to leave the GPU first')
+    const answered = server.ask(from, model, call, sink, cancel).finally(() => this.sharing.giveWay(server))
+    await (runsModel(call.path) ? this.context.awakeDuring(answered) : answered)
+  }
+
+  warnings(): readonly string[] {
+    const count = this.servers.reduce((sum, { models }) => sum + models.length, 0)
+    return [
+      ...this.found.flatMap(({ id, trouble, isNamed }) =>
+        trouble !== undefined && (isNamed || !['absent', 'stranger', 'unavailable'].includes(trouble.is))
+          ? [
+              `the server at ${id} cannot be ${trouble.is === 'needs_key' ? 'used' : 'asked for its models'}: ${trouble.why}`,
+            ]
+          : [],
+      ),
+      ...(count > LIMITS.modelsMax
+        ? [`this machine has ${count} models, and lists only the first ${LIMITS.modelsMax}`]
+        : []),
+    ]
+  }
+
+  stop(): void {
+    this.stopLooks()
+    this.context.gpus.models = undefined
+    this.sharing.stop()
+    for (const server of this.servers) server.close()
+  }
+
+  private offerOf(server: OwnServer, model: ServerModel, to: PeerId): Offer {
+    const { name, sizeBytes, entry, running, ollamaVersion, isUnlisted } = model
+    const against = this.sharing.objectionTo(server, model)
+    const isLastResort = against?.sparesOwner === true && to === this.context.transport.self
+    return {
+      name,
+      sizeBytes,
+      entry,
+      running,
+      ollamaVersion,
+      isUnlisted,
+      weights: server.weightsOf(model),
+      isLastResort: isLastResort || server.isDoubtful,
+      objection:
+        against === undefined || isLastResort ? undefined : { reason: against.reason, text: against.text },
+      server: server.id,
+      kind: server.kind,
+      state: server.stateOf(model),
+      fitsGpu: this.fitsGpu(server, model),
+      loadMs: server.loadMsOf(model),
+      othersRequests: server.requestsFor(name, to),
+    }
+  }
+
+  /** A model that is half on a GPU is still faster than one on a processor. */
+  private fitsGpu({ task }: OwnServer, { sizeBytes = 0 }: ServerModel): boolean {
+    const { gpus, others } = this.context.gpus.facts
+    if (others.some(({ layer }) => layer === 'metal')) return true
+    const mib = [...(task?.needs.gpus === 0 ? [] : gpus), ...others].reduce(
+      (sum, { memoryMib = 0 }) => sum + memoryMib,
+      0,
+    )
+    return mib > BUILT_IN_GPU_MIB && mib * MiB >= sizeBytes / 2
+  }
+
+  private changed(): void {
+    const offers = this.offers(this.context.transport.self)
+    const text = JSON.stringify(
+      [offers, this.loading],
+      ['weights', 'name', 'server', 'state', 'fitsGpu', 'isLastResort', 'objection', 'text'],
+    )
+    if (text === this.told) return
+    this.told = text
+    this.version += 1
+    this.context.refreshRecord()
+  }
+
+  private refusal(why: string): CodedError {
+    return new CodedError('models.refused', { node: this.context.self, why })
+  }
+}

@@ -1,0 +1,152 @@
+/** A model server of this machine. It counts its requests, because ollama does not tell them, and measures loading times. */
+import type { PeerId, Reason, Resources, TaskId } from '../../../base/index.ts'
+import type { DeviceProcess } from '../../../gpu/index.ts'
+import {
+  type AnswerSink,
+  type Cancel,
+  type ModelCall,
+  type ModelServer,
+  runsModel,
+  type ServerModel,
+} from '../http/index.ts'
+import { readServerKey } from '../../../node/config/index.ts'
+import type { ModelsContext } from './context.ts'
+
+/** Counts for a model until its loading was measured. */
+const USUAL_LOAD_MS = 5000
+
+export interface Objection {
+  readonly reason: Reason
+  readonly text: string
+  /** Requests of this machine are the owner's too, so they get the server if no other one can answer. */
+  readonly sparesOwner?: boolean
+}
+
+export abstract class OwnServer {
+  readonly id: string
+  /** The file with its API key, which never leaves this machine. */
+  keyFile: string | undefined
+  abstract readonly kind: string
+  abstract readonly models: readonly ServerModel[]
+  abstract readonly canUnload: boolean
+  protected readonly context: ModelsContext
+  protected readonly onChange: () => void
+  private readonly open = new Set<{ readonly from: PeerId; readonly name: string }>()
+  private readonly loadTimes = new Map<string, number>()
+  private loads = 0
+
+  constructor(context: ModelsContext, id: string, onChange: () => void) {
+    this.context = context
+    this.id = id
+    this.onChange = onChange
+  }
+
+  /** For a server that runs as a task: what it needs, and the task while there is one. */
+  get task(): { readonly id: TaskId | undefined; readonly needs: Resources } | undefined {
+    return undefined
+  }
+
+  /** Read each time, so that a corrected file counts at the next poll. */
+  protected get key(): string | undefined {
+    return this.keyFile === undefined ? undefined : readServerKey(this.keyFile)
+  }
+
+  /** Why the server itself takes no request now. */
+  get objection(): Objection | undefined {
+    return undefined
+  }
+
+  /** It has answered no poll, so it is asked last. */
+  get isDoubtful(): boolean {
+    return false
+  }
+
+  weightsOf(_model: ServerModel): string | undefined {
+    return undefined
+  }
+
+  get isIdle(): boolean {
+    return this.open.size === 0
+  }
+
+  /** Whether a model may be on its way to a GPU on which the driver does not show it yet. */
+  get isLoading(): boolean {
+    return this.loads > 0
+  }
+
+  get hasModel(): boolean {
+    return this.isLoading || this.models.some(({ isLoaded }) => isLoaded)
+  }
+
+  stateOf({ isLoaded }: ServerModel): string {
+    return isLoaded ? 'loaded' : 'on_disk'
+  }
+
+  loadMsOf({ name, isLoaded }: ServerModel): number {
+    return isLoaded ? 0 : (this.loadTimes.get(name) ?? USUAL_LOAD_MS)
+  }
+
+  requestsFor(name: string, except: PeerId): number {
+    let count = 0
+    for (const request of this.open) if (request.name === name && request.from !== except) count += 1
+    return count
+  }
+
+  async ask(
+    from: PeerId,
+    { name, isLoaded }: ServerModel,
+    call: ModelCall,
+    sink: AnswerSink,
+    cancel: Cancel,
+  ): Promise<void> {
+    const { scheduler } = this.context
+    const request = { from, name }
+    const begin = scheduler.now()
+    const loads = !isLoaded && runsModel(call.path)
+    const answered = Promise.withResolvers<void>()
+    let isStale = false
+    const head: AnswerSink['head'] = (status, contentType) => {
+      // The head of an answer that is no stream comes only after its last token.
+      if (loads && status === 200 && !contentType.startsWith('application/json'))
+        this.loadTimes.set(name, scheduler.now() - begin)
+      isStale = status === 401 || status === 404 || status === 503
+      answered.resolve()
+      sink.head(status, contentType)
+    }
+    this.open.add(request)
+    if (loads) void this.loadUntil(answered.promise)
+    try {
+      await (await this.reach(cancel)).ask(call, { head, data: sink.data }, cancel)
+    } catch (thrown) {
+      isStale = cancel.reason === undefined
+      throw thrown
+    } finally {
+      this.open.delete(request)
+      if (isStale) void this.renew()
+      answered.resolve()
+    }
+  }
+
+  /** Whether a process on a GPU belongs to this server. */
+  abstract owns(process: DeviceProcess): boolean
+
+  /** Unloads all models. Never rejects. */
+  abstract unload(): Promise<void>
+
+  abstract close(): void
+
+  /** The client for a request. */
+  protected abstract reach(cancel: Cancel): ModelServer | Promise<ModelServer>
+
+  /** Brings `models` up to date. Never rejects. */
+  abstract renew(): Promise<void>
+
+  private async loadUntil(answered: Promise<void>): Promise<void> {
+    this.loads += 1
+    this.onChange()
+    await answered
+    await Promise.all([this.renew(), this.context.lookAtGpus()])
+    this.loads -= 1
+    this.onChange()
+  }
+}

@@ -1,0 +1,114 @@
+/** Sends requests to the model servers of other machines. Streams are used again, because a new one costs a round trip. */
+
+import { CodedError, decode, encode, LIMITS, type PeerId } from '../../../base/index.ts'
+import type { AnswerSink, Cancel } from '../http/index.ts'
+import { WANTED_MS } from '../../../node/policy/access-rules.ts'
+import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
+import { type ModelsContext, pause } from './context.ts'
+import { errorFrame, headFrame, MODELS_STREAM } from './messages.ts'
+import type { AddressedCall } from './own-models.ts'
+
+const UNUSED_MS = 60_000
+/** A request that can still go elsewhere leaves a machine after this much silence, if membership doubts it too. */
+const DOUBT_MS = 1500
+const CONNECT_MS = 3000
+const CONNECT_CHECK_MS = 20
+
+export class PeerCalls {
+  private readonly context: ModelsContext
+  private readonly unused = new Map<PeerId, Set<CallStream>>()
+
+  constructor(context: ModelsContext) {
+    this.context = context
+  }
+
+  /** @throws CodedError `models.machine_lost`, the error of the other node, or the reason of `cancel`. */
+  async ask(peer: PeerId, call: AddressedCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
+    const [kept] = this.unused.get(peer) ?? []
+    // This takes the stream out of the unused ones.
+    kept?.onClose()
+    const calls = kept === undefined || kept.stream.destroyed ? await this.open(peer) : kept
+    try {
+      await this.exchange(peer, calls, call, sink, cancel)
+      this.keep(peer, calls)
+    } catch (thrown) {
+      calls.stream.destroy()
+      throw thrown
+    }
+  }
+
+  stop(): void {
+    for (const streams of this.unused.values()) for (const { stream } of streams) stream.destroy()
+  }
+
+  private async open(peer: PeerId): Promise<CallStream> {
+    const { transport, streams, scheduler } = this.context
+    const signal = AbortSignal.timeout(CONNECT_MS)
+    // In a large mesh, nodes connect only when they have something to send.
+    transport.want(peer, WANTED_MS)
+    while (!transport.isConnected(peer) && transport.canReach(peer) && !signal.aborted)
+      await pause(scheduler, CONNECT_CHECK_MS)
+    const stream = await streams.open(peer, signal).catch(() => undefined)
+    if (stream === undefined || stream.destroyed) throw this.lost(peer)
+    stream.write(MODELS_STREAM.header)
+    return new CallStream(stream)
+  }
+
+  private keep(peer: PeerId, calls: CallStream): void {
+    const streams = this.unused.get(peer) ?? new Set()
+    const close = (): void => void calls.stream.destroy()
+    if (streams.size >= LIMITS.modelIdleStreamsMax || calls.stream.destroyed) return close()
+    this.unused.set(peer, streams.add(calls))
+    const stopTimer = this.context.scheduler.after(UNUSED_MS, close)
+    calls.stream.resume()
+    calls.onFrame = close
+    calls.onClose = () => {
+      stopTimer()
+      if (streams.delete(calls) && streams.size === 0) this.unused.delete(peer)
+    }
+  }
+
+  private exchange(
+    peer: PeerId,
+    calls: CallStream,
+    { body, ...call }: AddressedCall,
+    sink: AnswerSink,
+    cancel: Cancel,
+  ): Promise<void> {
+    const { scheduler, transport, nodes } = this.context
+    const { promise, resolve, reject } = Promise.withResolvers<void>()
+    const { stream } = calls
+    let [silentMs, hasHead] = [0, false]
+    cancel.during(reject)
+    calls.onClose = () => reject(this.lost(peer))
+    calls.onFrame = (kind, content) => {
+      silentMs = 0
+      if (kind === 'data' && hasHead) {
+        const drained = sink.data(content)
+        if (drained !== undefined) stream.pause()
+        void drained?.then(() => stream.resume())
+      } else if (kind === 'head' && !hasHead) {
+        const { status, contentType } = decode(headFrame, content, 'head of an answer')
+        hasHead = true
+        sink.head(status, contentType)
+      } else if (kind === 'end' && hasHead) resolve()
+      else if (kind === 'error') reject(CodedError.fromShape(decode(errorFrame, content, 'error of a model')))
+      else if (kind !== 'alive') throw unexpected(kind)
+    }
+    void calls.send('call', encode({ ...call, bytes: body.length }))
+    void calls.send('data', body)
+    // Ticks are counted instead of time, so that a sleep of this machine is not held against the other one.
+    const stopWatch = scheduler.every(ALIVE_EVERY_MS, () => {
+      transport.want(peer, WANTED_MS)
+      silentMs = stream.isPaused() ? 0 : silentMs + ALIVE_EVERY_MS
+      const isDoubted =
+        !hasHead && silentMs >= DOUBT_MS && nodes().find((node) => node.peer === peer)?.status !== 'alive'
+      if (isDoubted || silentMs >= LIMITS.modelSilenceMsMax) reject(this.lost(peer))
+    })
+    return promise.finally(stopWatch)
+  }
+
+  private lost(peer: PeerId): CodedError {
+    return new CodedError('models.machine_lost', { node: this.context.nameOf(peer) })
+  }
+}

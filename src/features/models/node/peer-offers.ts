@@ -1,0 +1,112 @@
+/**
+ * The models of other machines. They would not fit into a node's record, so the record has only a version, and the list is
+ * fetched when it is needed and the version has changed.
+ */
+
+import { type PeerId, toCodedError } from '../../../base/index.ts'
+import type { Candidate } from '../../../placement/index.ts'
+import type { ModelsContext } from './context.ts'
+import { LIST_MODELS, type Offer } from './messages.ts'
+
+const FETCH_MS = 2000
+/** Older counts of other machines' requests say nothing. */
+const COUNTS_MS = 5000
+
+interface Known {
+  readonly offers: readonly Offer[]
+  readonly loading?: readonly string[] | undefined
+  readonly version: number | undefined
+  readonly at: number
+  readonly failure: string | undefined
+}
+
+export class PeerOffers {
+  private readonly context: ModelsContext
+  private readonly known = new Map<PeerId, Known>()
+  private readonly fetching = new Map<string, Promise<void>>()
+
+  constructor(context: ModelsContext) {
+    this.context = context
+  }
+
+  /** The offers of a machine that is away stay known, so that an error can name it. */
+  of(node: Candidate, isWanted: (name: string) => boolean): readonly Offer[] {
+    const known = this.shares(node) ? this.known.get(node.peer) : undefined
+    const offers = known?.offers.filter(({ name }) => isWanted(name)) ?? []
+    return this.ageMs(node) < COUNTS_MS ? offers : offers.map((offer) => ({ ...offer, othersRequests: 0 }))
+  }
+
+  loadingOn(node: Candidate): readonly string[] {
+    return this.reachable([node]).flatMap(({ peer }) => this.known.get(peer)?.loading ?? [])
+  }
+
+  /** Fetches the lists that have changed; `undefined` when there is nothing to wait for. */
+  update(nodes: readonly Candidate[]): Promise<unknown> | undefined {
+    const fetches: Promise<void>[] = []
+    for (const node of this.reachable(nodes)) {
+      const known = this.known.get(node.peer)
+      if (known?.version !== this.context.versionAt(node.peer)) fetches.push(this.fetch(node.peer, false))
+      else if (known?.failure !== undefined) void this.fetch(node.peer, false)
+    }
+    return fetches.length === 0 ? undefined : Promise.all(fetches)
+  }
+
+  /** Asks how busy these machines are, for the requests that follow. */
+  recount(nodes: readonly Candidate[]): void {
+    for (const node of this.reachable(nodes))
+      if (this.ageMs(node) > COUNTS_MS / 5) void this.fetch(node.peer, false)
+  }
+
+  /** Lets every machine look at its servers. */
+  async look(): Promise<void> {
+    const nodes = this.context.nodes()
+    for (const peer of this.known.keys())
+      if (!nodes.some((node) => node.peer === peer)) this.known.delete(peer)
+    await Promise.all(this.reachable(nodes).map(({ peer }) => this.fetch(peer, true)))
+  }
+
+  warnings(): readonly string[] {
+    return this.reachable(this.context.nodes()).flatMap(({ peer, nodeId }) => {
+      const failure = this.known.get(peer)?.failure
+      return failure === undefined ? [] : [`${nodeId} has not listed its models: ${failure}`]
+    })
+  }
+
+  /** Never rejects. */
+  fetch(peer: PeerId, looks: boolean): Promise<void> {
+    const key = `${peer} ${looks}`
+    const fetching =
+      this.fetching.get(key) ?? this.request(peer, looks).finally(() => this.fetching.delete(key))
+    this.fetching.set(key, fetching)
+    return fetching
+  }
+
+  private async request(peer: PeerId, looks: boolean): Promise<void> {
+    const { rpc, scheduler, versionAt } = this.context
+    const version = versionAt(peer)
+    try {
+      const { offers, loading } = await rpc.request(peer, LIST_MODELS, { looks }, FETCH_MS)
+      this.known.set(peer, { offers, loading, version, at: scheduler.now(), failure: undefined })
+    } catch (thrown) {
+      this.known.set(peer, {
+        offers: [],
+        at: 0,
+        ...this.known.get(peer),
+        version,
+        failure: toCodedError(thrown).message,
+      })
+    }
+  }
+
+  private shares({ self, peer, isSubmitter }: Candidate): boolean {
+    return !self && !isSubmitter && this.context.versionAt(peer) !== undefined
+  }
+
+  private reachable(nodes: readonly Candidate[]): readonly Candidate[] {
+    return nodes.filter((node) => node.status === 'alive' && node.connected && this.shares(node))
+  }
+
+  private ageMs({ peer }: Candidate): number {
+    return this.context.scheduler.now() - (this.known.get(peer)?.at ?? 0)
+  }
+}

@@ -1,0 +1,258 @@
+/** Takes a request from server to server until one of them answers. */
+import { CodedError, toCodedError } from '../../../base/index.ts'
+import {
+  type AnswerSink,
+  bodyFor,
+  type Cancel,
+  type ListedModel,
+  type ModelService,
+  modelKey,
+  needsOllama,
+  type Question,
+  type Reply,
+  readQuestion,
+  unknownModel,
+} from '../http/index.ts'
+import { mayAnswer } from '../../../placement/index.ts'
+import { type Catalogue, type Place, type Verdict, whyNot } from './catalogue.ts'
+import { type ModelsContext, pause } from './context.ts'
+import type { OwnModels } from './own-models.ts'
+import { PeerCalls } from './peer-calls.ts'
+
+/** How often a waiting request looks for a server. This sends nothing while no offer changes. */
+const RETRY_MS = 100
+
+/** Servers put the id of an answer before its text. */
+const ID_WITHIN_BYTES = 4096
+const OVERLOADED = [429, 503]
+
+type Named = Question & { readonly model: string }
+
+interface RouterInit {
+  readonly own: OwnModels
+  readonly catalogue: Catalogue
+  readonly waitMs: () => number
+}
+
+export class Router implements ModelService {
+  /** Requests that wait for a server. */
+  waiting = 0
+  private readonly context: ModelsContext
+  private readonly init: RouterInit
+  private readonly peers: PeerCalls
+
+  constructor(context: ModelsContext, init: RouterInit) {
+    this.context = context
+    this.init = init
+    this.peers = new PeerCalls(context)
+  }
+
+  async list(model?: string): Promise<readonly ListedModel[]> {
+    await this.init.catalogue.look()
+    return this.init.catalogue.listed(model)
+  }
+
+  async answer(question: Question, reply: Reply, cancel: Cancel): Promise<void> {
+    const model = question.model ?? (await this.soleModel())
+    const full =
+      question.model === undefined ? await readQuestion(question.path, bodyFor(question, model)) : question
+    const asked = { ...full, model }
+    if (!asked.unloads || !(await this.unloadEverywhere(asked, reply, cancel)))
+      await this.route(asked, reply, cancel)
+  }
+
+  private async route(question: Named, reply: Reply, cancel: Cancel): Promise<void> {
+    const { catalogue, waitMs } = this.init
+    const { scheduler } = this.context
+    const waitsUntil = scheduler.now() + waitMs()
+    const tries = new Tries()
+    let hasLooked = false
+    for (;;) {
+      const nodes = this.context.nodes()
+      await catalogue.peers.update(nodes)
+      const all = catalogue.rank(question, nodes)
+      const left = all.filter(
+        ({ candidate }) => understands(candidate, question) && !tries.hasFailed(candidate),
+      )
+      const next = left.find(
+        ({ candidate, objections }) => objections.length === 0 && !tries.hasRefused(candidate),
+      )?.candidate
+      if (next !== undefined) {
+        if (left.length > 1) catalogue.peers.recount(left.map(({ candidate }) => candidate.node))
+        const error = await this.attempt(next, question, reply, cancel)
+        if (error === undefined) return
+        if (reply.hasBegun || cancel.reason !== undefined) throw error
+        tries.add(next, error, reply.status)
+      } else if (!hasLooked) {
+        // The model may have been downloaded a moment ago.
+        hasLooked = true
+        await catalogue.look()
+      } else if (
+        scheduler.now() < waitsUntil &&
+        (all.length === 0 ? catalogue.loading(nodes).length > 0 : left.some(mayAnswer))
+      ) {
+        this.waiting += 1
+        await cancel.race(pause(scheduler, RETRY_MS)).finally(() => {
+          this.waiting -= 1
+        })
+        tries.forgetRefusals()
+      } else if (left.some(({ objections }) => objections.includes('model_server_loading'))) {
+        reply.dropDeclined()
+        throw this.noServer(question, all)
+      } else throw tries.lastError ?? this.noServer(question, all)
+    }
+  }
+
+  /** @throws CodedError `input.invalid` */
+  private async soleModel(): Promise<string> {
+    const { catalogue } = this.init
+    await catalogue.peers.update(this.context.nodes())
+    if (catalogue.soleModels().length !== 1) await catalogue.look()
+    const [model, ...others] = catalogue.soleModels()
+    if (model !== undefined && others.length === 0) return model
+    const accepts =
+      'a name that `populi models` lists; it can be left out only if llama-server offers exactly one model'
+    throw new CodedError('input.invalid', { field: 'model', got: '', accepts })
+  }
+
+  /** @returns false if the model is loaded nowhere. @throws CodedError if it stays loaded on a machine. */
+  private async unloadEverywhere(question: Named, reply: Reply, cancel: Cancel): Promise<boolean> {
+    await this.init.catalogue.look()
+    const loaded = this.init.catalogue
+      .rank(question)
+      .map(({ candidate }) => candidate)
+      .filter(({ offer, node }) => offer.running !== undefined && (node.self || node.connected))
+    const errors: CodedError[] = []
+    for (const place of loaded) {
+      const error = await this.attempt(
+        place,
+        question,
+        reply,
+        cancel,
+        place === loaded.at(-1) && errors.length === 0,
+      )
+      if (error !== undefined) errors.push(error)
+    }
+    if (errors[0] !== undefined) throw errors[0]
+    return loaded.length > 0
+  }
+
+  stop(): void {
+    this.peers.stop()
+  }
+
+  /** @param isForClient false: only the status of the answer counts. @returns why the server has not answered. */
+  private async attempt(
+    place: Place,
+    question: Named,
+    reply: Reply,
+    cancel: Cancel,
+    isForClient = true,
+  ): Promise<CodedError | undefined> {
+    const { catalogue, own } = this.init
+    const {
+      node,
+      offer: { server, name, ollamaVersion },
+    } = place
+    // ollama reads names as the mesh does, so a long body need not be written again for it.
+    const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(question.model)
+    const call = {
+      server,
+      name,
+      path: question.path,
+      body: isSameName ? question.body : bodyFor(question, name),
+    }
+    let [error, status]: [CodedError | undefined, number] = [undefined, 0]
+    const toClient = isForClient ? this.notingId(place, question, reply.from(node.nodeId)) : undefined
+    const sink: AnswerSink = {
+      head: (told, contentType) => {
+        status = told
+        toClient?.head(told, contentType)
+      },
+      data: (chunk) => toClient?.data(chunk),
+    }
+    catalogue.began(place, question)
+    try {
+      await (node.self ? own : this.peers).ask(node.peer, call, sink, cancel)
+    } catch (thrown) {
+      error = toCodedError(thrown)
+    }
+    // Servers answer 500 or 404 to a bad request too, so no other status counts against them.
+    const hasFailed =
+      error === undefined
+        ? OVERLOADED.includes(status)
+        : error.code !== 'models.refused' && cancel.reason === undefined
+    if (error === undefined && !(isForClient ? reply.finish() : status === 200))
+      error = new CodedError('models.server_failed', { server, why: `it answered ${status}` })
+    catalogue.ended(place, hasFailed)
+    if (hasFailed)
+      this.context.logger.warn(
+        { model: name, on: node.nodeId, why: error?.message },
+        'a model server has not answered',
+      )
+    if (error?.code !== 'models.server_failed') return error
+    return CodedError.fromShape({ ...error.toShape(), message: `on ${node.nodeId}, ${error.message}` })
+  }
+
+  /** Remembers which server has given an answer to `/v1/responses`, for `previous_response_id`. */
+  private notingId(place: Place, { path }: Question, sink: AnswerSink): AnswerSink {
+    if (path !== '/v1/responses') return sink
+    let beginning: string | undefined = ''
+    const data: AnswerSink['data'] = (chunk) => {
+      if (beginning !== undefined) {
+        beginning += chunk.toString('latin1', 0, ID_WITHIN_BYTES)
+        const id = /"id": ?"([^"]{1,256})"/.exec(beginning)?.[1]
+        if (id !== undefined) this.init.catalogue.answered(place, id)
+        if (id !== undefined || beginning.length >= ID_WITHIN_BYTES) beginning = undefined
+      }
+      return sink.data(chunk)
+    }
+    return { head: sink.head, data }
+  }
+
+  private noServer(question: Named, all: readonly Verdict[]): CodedError {
+    const { model, path } = question
+    const loading = this.init.catalogue.loading(this.context.nodes())
+    if (all.length === 0 && loading.length > 0)
+      return new CodedError('models.unavailable', { model, why: loading.join('; ') })
+    if (all.length === 0) return unknownModel(model, this.init.catalogue.listed())
+    const fitting = all.filter(({ candidate }) => understands(candidate, question))
+    if (fitting.length === 0) return new CodedError('models.needs_ollama', { model, path })
+    const why = fitting.map((verdict) => `${verdict.candidate.node.nodeId}: ${whyNot(verdict)}`).join('; ')
+    return new CodedError('models.unavailable', { model, why })
+  }
+}
+
+/** The failed and refused attempts of one request. */
+class Tries {
+  lastError: CodedError | undefined
+  private readonly failed = new Set<string>()
+  /** A server that has refused is asked again after a pause. */
+  private readonly refused = new Set<string>()
+  private readonly excused = new Set<string>()
+
+  add({ key }: Place, error: CodedError, status: number | undefined): void {
+    this.lastError = error
+    // A lost connection may have been replaced already, as after a sleep. A server that answers 503 may be loading.
+    const mayPass = error.code === 'models.machine_lost' || status === 503
+    const isExcused = mayPass && !this.excused.has(key)
+    if (mayPass) this.excused.add(key)
+    const tried = error.code === 'models.refused' || isExcused ? this.refused : this.failed
+    tried.add(key)
+  }
+
+  hasFailed({ key }: Place): boolean {
+    return this.failed.has(key)
+  }
+
+  hasRefused({ key }: Place): boolean {
+    return this.refused.has(key)
+  }
+
+  forgetRefusals(): void {
+    this.refused.clear()
+  }
+}
+
+const understands = ({ offer }: Place, { path }: Question): boolean =>
+  !needsOllama(path) || offer.ollamaVersion !== undefined

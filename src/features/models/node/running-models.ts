@@ -1,0 +1,102 @@
+import type { ModelsView, ModelView } from '../spec.ts'
+import { ModelAddress, unknownModel } from '../http/index.ts'
+import { mayAnswer } from '../../../placement/index.ts'
+import type { ModelsConfig } from '../../../node/config/index.ts'
+import { Catalogue, type Verdict, whyNot } from './catalogue.ts'
+import type { ModelsContext } from './context.ts'
+import { OwnModels } from './own-models.ts'
+import { Router } from './router.ts'
+import { ServedCalls } from './served-calls.ts'
+
+export class RunningModels {
+  config: ModelsConfig
+  readonly own: OwnModels
+  readonly served: ServedCalls
+  readonly address: ModelAddress
+  private token: string | undefined
+  private readonly catalogue: Catalogue
+  private readonly router: Router
+
+  constructor(context: ModelsContext, config: ModelsConfig) {
+    this.config = config
+    this.own = new OwnModels(context)
+    this.served = new ServedCalls(context, this.own)
+    this.catalogue = new Catalogue(context, this.own)
+    this.router = new Router(context, {
+      own: this.own,
+      catalogue: this.catalogue,
+      waitMs: () => this.config.waitMs,
+    })
+    this.address = new ModelAddress(this.router)
+  }
+
+  /** Addresses that could not be opened. The node goes on without them. */
+  get failures(): readonly string[] {
+    return this.address.listeners.failures.map(({ message, hint }) => `${message}; ${hint}`)
+  }
+
+  /** Requests end only if what they use is switched off. Calls must not overlap. */
+  async follow(config: ModelsConfig, token: string | undefined): Promise<void> {
+    this.config = config
+    this.token = token
+    if (!config.share) this.served.refuse()
+    if (!config.enabled) this.address.listeners.close()
+    this.own.follow(config)
+    this.catalogue.follow(config)
+    await this.listen()
+    void this.own.look()
+  }
+
+  /** Opens the addresses that are not open yet. */
+  listen(): Promise<void> {
+    const { enabled, listen, origins } = this.config
+    return this.address.follow(enabled ? listen : [], { origins, token: this.token })
+  }
+
+  stop(): void {
+    this.address.listeners.close()
+    this.router.stop()
+    this.served.stop()
+    this.own.stop()
+  }
+
+  /** @throws CodedError `models.unknown` */
+  async view(model: string | undefined): Promise<ModelsView> {
+    const {
+      catalogue,
+      config: { enabled, share },
+    } = this
+    await catalogue.look()
+    const verdicts = catalogue
+      .rank(model === undefined ? {} : { model })
+      .filter(({ candidate }) => model !== undefined || candidate.offer.isUnlisted !== true)
+    const models = verdicts.map(viewOf)
+    if (model === undefined) models.sort((one, other) => one.name.localeCompare(other.name, 'en'))
+    else if (models.length === 0) throw unknownModel(model, catalogue.listed())
+    const warnings = [
+      ...this.failures,
+      ...this.own.warnings(),
+      ...catalogue.peers.warnings(),
+      ...catalogue.variantWarnings(verdicts),
+    ]
+    return {
+      enabled,
+      share,
+      urls: this.address.listeners.urls,
+      models,
+      waiting: this.router.waiting,
+      warnings,
+    }
+  }
+}
+
+function viewOf(verdict: Verdict): ModelView {
+  const { node, offer, fitsGpu, openRequests, hasFailed } = verdict.candidate
+  const { name, kind, state, sizeBytes } = offer
+  return {
+    ...{ name, node: node.nodeId, server: kind, state, sizeBytes, fitsGpu, openRequests, hasFailed },
+    reasons: verdict.objections,
+    why: whyNot(verdict),
+    mayWait: verdict.objections.length > 0 && mayAnswer(verdict),
+  }
+}

@@ -1,0 +1,109 @@
+/** Answers the requests of other machines with the model servers of this one. */
+import type { Duplex } from 'node:stream'
+import type { z } from 'zod'
+import { CodedError, decode, encode, type PeerId, toCodedError } from '../../../base/index.ts'
+import { type AnswerSink, Cancel, RequestRoom } from '../http/index.ts'
+import { barred, WANTED_MS } from '../../../node/policy/access-rules.ts'
+import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
+import type { ModelsContext } from './context.ts'
+import { callFrame } from './messages.ts'
+import type { OwnModels } from './own-models.ts'
+
+export class ServedCalls {
+  private readonly context: ModelsContext
+  private readonly own: OwnModels
+  private readonly room = new RequestRoom()
+  private readonly streams = new Set<Duplex>()
+  private readonly answering = new Map<Duplex, Cancel>()
+
+  constructor(context: ModelsContext, own: OwnModels) {
+    this.context = context
+    this.own = own
+  }
+
+  serve(from: PeerId, stream: Duplex): void {
+    if (stream.destroyed) return
+    this.streams.add(stream)
+    stream.once('close', () => this.streams.delete(stream))
+    this.expectCall(from, new CallStream(stream))
+  }
+
+  /** Tells the open requests why they end. The other node closes their streams when it has read that. */
+  refuse(): void {
+    const why = 'its owner has stopped sharing models'
+    for (const stream of this.streams) {
+      const cancel = this.answering.get(stream)
+      if (cancel === undefined) stream.destroy()
+      else cancel.fire(new CodedError('models.refused', { node: this.context.self, why }))
+    }
+    this.streams.clear()
+  }
+
+  stop(): void {
+    for (const stream of this.streams) stream.destroy()
+  }
+
+  private expectCall(from: PeerId, calls: CallStream): void {
+    calls.onFrame = (kind, content) => {
+      if (kind !== 'call') throw unexpected(kind)
+      this.answer(from, calls, decode(callFrame, content, 'request for a model')).catch((thrown) => {
+        // The rest of the body may still come. The other node closes the stream when it has read the error.
+        calls.onFrame = () => undefined
+        void calls.send('error', encode({ ...toCodedError(thrown).toShape() }))
+      })
+    }
+  }
+
+  private async answer(
+    from: PeerId,
+    calls: CallStream,
+    { bytes, ...call }: z.output<typeof callFrame>,
+  ): Promise<void> {
+    const { scheduler, transport } = this.context
+    const body = readBody(calls, bytes)
+    const cancel = new Cancel()
+    const obeyOrders = (isOpen: boolean): void => {
+      const refusal = barred(this.context, 'models', { user: from, owner: transport.self }, isOpen)
+      if (refusal !== undefined) cancel.fire(refusal)
+      else if (!this.context.config.remote.remoteExecute)
+        cancel.fire(new CodedError('switch.remote_off', { node: this.context.self }))
+    }
+    obeyOrders(false)
+    this.room.take(1, bytes)
+    calls.onClose = () => cancel.fire(new CodedError('operation.cancelled', { what: 'the request' }))
+    const stopTicks = scheduler.every(ALIVE_EVERY_MS, () => {
+      obeyOrders(true)
+      transport.want(from, WANTED_MS)
+      if (!calls.stream.writableNeedDrain) void calls.send('alive')
+    })
+    const sink: AnswerSink = {
+      head: (status, contentType) => void calls.send('head', encode({ status, contentType })),
+      data: (chunk) => calls.send('data', chunk),
+    }
+    this.answering.set(calls.stream, cancel)
+    try {
+      await this.own.ask(from, { ...call, body: await cancel.race(body) }, sink, cancel)
+      if (cancel.reason !== undefined) throw cancel.reason
+      void calls.send('end')
+      this.expectCall(from, calls)
+    } finally {
+      this.answering.delete(calls.stream)
+      stopTicks()
+      calls.onClose = () => undefined
+      this.room.giveBack(1, bytes)
+    }
+  }
+}
+
+function readBody(calls: CallStream, bytes: number): Promise<Buffer> {
+  return new Promise((resolve) => {
+    const parts: Buffer[] = []
+    let missing = bytes
+    calls.onFrame = (kind, content) => {
+      if (kind !== 'data' || content.length === 0 || content.length > missing) throw unexpected(kind)
+      parts.push(content)
+      missing -= content.length
+      if (missing === 0) resolve(Buffer.concat(parts.splice(0)))
+    }
+  })
+}

@@ -1,0 +1,91 @@
+/** Sends spans or log records in batches, one request at a time. Callers never wait, and an empty queue has no timer. */
+import { LIMITS } from '../../../base/index.ts'
+import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import type { Posted } from './otlp-post.ts'
+
+/** Items of this time share a request. It is also the first pause after a failure. */
+const GATHER_MS = 1000
+
+interface ExportQueueInit {
+  readonly scheduler: Pick<Scheduler, 'after'>
+  /** Never rejects, and settles soon after `stop` aborts. */
+  readonly post: (items: readonly string[], stop: AbortSignal) => Promise<Posted>
+  /** Called when `trouble` has a new text. */
+  readonly onTrouble: (why: string) => void
+}
+
+export class ExportQueue {
+  readonly counts = { sent: 0, dropped: 0 }
+  /** Why items were last lost or held up; `undefined` when the collector has caught up since. */
+  trouble: string | undefined
+  private readonly init: ExportQueueInit
+  private readonly waiting: string[] = []
+  private readonly givenUp = new AbortController()
+  private failures = 0
+  private stopTimer: StopTimer | undefined
+  private sending: Promise<void> | undefined
+  private isStopping = false
+
+  constructor(init: ExportQueueInit) {
+    this.init = init
+  }
+
+  /** Takes all of the items or none, so that a full queue does not leave half a trace. */
+  add(items: readonly string[]): void {
+    if (this.waiting.length + items.length > LIMITS.otlpWaitingMax) {
+      this.counts.dropped += items.length
+      this.complain(this.trouble ?? 'it is too slow')
+      return
+    }
+    this.waiting.push(...items)
+    if (this.sending === undefined && this.stopTimer === undefined) this.sendAfter(GATHER_MS)
+  }
+
+  /** Tries once more to send what waits, for `otlpStopMsMax` at most. */
+  async stop(): Promise<void> {
+    this.isStopping = true
+    this.stopTimer?.()
+    const stopPatience = this.init.scheduler.after(LIMITS.otlpStopMsMax, () => this.givenUp.abort())
+    await this.sending
+    let pauseMs: number | undefined
+    while (this.waiting.length > 0 && pauseMs === undefined && !this.givenUp.signal.aborted)
+      pauseMs = await this.sendBatch()
+    stopPatience()
+  }
+
+  private sendAfter(delayMs: number): void {
+    if (this.isStopping || this.waiting.length === 0) return
+    this.stopTimer = this.init.scheduler.after(delayMs, () => {
+      this.stopTimer = undefined
+      this.sending = this.sendBatch().then((pauseMs) => {
+        this.sending = undefined
+        this.sendAfter(pauseMs ?? (this.waiting.length < LIMITS.otlpBatchMax ? GATHER_MS : 0))
+      })
+    })
+  }
+
+  /** @returns the pause before the next try, if the batch has to be sent again. */
+  private async sendBatch(): Promise<number | undefined> {
+    const batch = this.waiting.slice(0, LIMITS.otlpBatchMax)
+    const posted = await this.init.post(batch, this.givenUp.signal)
+    if (posted.type !== 'taken') this.complain(posted.why)
+    else if (posted.rejected > 0) this.complain('it rejected a part of them')
+    else if (this.waiting.length < 2 * LIMITS.otlpBatchMax) this.trouble = undefined
+    if (posted.type === 'later' && this.failures < LIMITS.otlpRetriesMax) {
+      const pauseMs = Math.max(posted.afterMs, GATHER_MS * 2 ** this.failures)
+      this.failures += 1
+      return Math.min(pauseMs, LIMITS.otlpWaitMsMax)
+    }
+    const dropped = posted.type === 'taken' ? Math.min(posted.rejected, batch.length) : batch.length
+    this.counts.dropped += dropped
+    this.counts.sent += batch.length - dropped
+    this.waiting.splice(0, batch.length)
+    this.failures = 0
+    return undefined
+  }
+
+  private complain(why: string): void {
+    if (why !== this.trouble) this.init.onTrouble(why)
+    this.trouble = why
+  }
+}

@@ -1,0 +1,99 @@
+/** Sends the traces of tasks and the audit log to an OpenTelemetry collector. A node without one does not load this folder. */
+import { hostname } from 'node:os'
+import type { Logger } from '../../../base/index.ts'
+import { type OfferRecord, type TaskRecord, type TraceContext, traceContextOf } from '../../../task/index.ts'
+import type { OtelConfig } from '../../../node/config/index.ts'
+import type { EventLog } from '../../../node/events/event-log.ts'
+import type { TaskTracer } from '../../../node/events/event-sources.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import { ExportQueue } from './export-queue.ts'
+import { otelOptions, type Sampler } from './otel-options.ts'
+import { type Attributes, controlRecordJson, requestJson, type Signal, spanJson } from './otlp-json.ts'
+import { type Destination, post } from './otlp-post.ts'
+import { executionSpans, taskSpans } from './task-spans.ts'
+
+interface OtelExportInit {
+  readonly config: OtelConfig
+  readonly dataDir: string
+  readonly env: Readonly<Record<string, string | undefined>>
+  readonly nodeId: string
+  readonly version: string
+  readonly events: Pick<EventLog, 'listen'>
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+}
+
+export class OtelExport implements TaskTracer {
+  private readonly outlets = new Map<Signal, { readonly to: Destination; readonly queue: ExportQueue }>()
+  private readonly sampler: Sampler
+  private readonly misread: readonly string[]
+
+  /** @throws CodedError `config.invalid` */
+  constructor({ config, dataDir, env, nodeId, version, events, scheduler, logger }: OtelExportInit) {
+    const options = otelOptions(config, dataDir, env)
+    this.sampler = options.sampler
+    this.misread = options.warnings
+    for (const warning of options.warnings) logger.warn({}, warning)
+    const resource: Attributes = {
+      'service.name': 'populi',
+      'service.version': version,
+      'service.instance.id': nodeId,
+      'host.name': hostname(),
+      ...options.resource,
+    }
+    for (const signal of ['traces', 'logs'] as const) {
+      const to = options[signal]
+      if (to === undefined) continue
+      const queue = new ExportQueue({
+        scheduler,
+        post: (items, stop) => post(to, requestJson(signal, resource, items), stop),
+        onTrouble: (why) => logger.warn({}, troubleText(signal, to, why)),
+      })
+      this.outlets.set(signal, { to, queue })
+      logger.info({ signal, to: to.url.origin }, 'the node sends to an OpenTelemetry collector')
+    }
+    events.listen((event) => {
+      if (event.kind === 'control') this.outlets.get('logs')?.queue.add([controlRecordJson(event)])
+    })
+  }
+
+  taskEnded(record: TaskRecord): void {
+    const trace = traceContextOf(record.traceparent)
+    if (trace === undefined) return
+    const isCallersChoice = this.sampler.followsCaller && record.continuesTrace === true
+    if (isCallersChoice ? trace.isSampled : this.isInShare(trace))
+      this.outlets.get('traces')?.queue.add(taskSpans(record, trace).map(spanJson))
+  }
+
+  /** A worker cannot tell whether a task has a caller, so it sends only what its submitter would send in both cases. */
+  executionEnded(record: OfferRecord): void {
+    const trace = traceContextOf(record.traceparent)
+    if (trace !== undefined && this.isInShare(trace) && (trace.isSampled || !this.sampler.followsCaller))
+      this.outlets.get('traces')?.queue.add(executionSpans(record, trace).map(spanJson))
+  }
+
+  get counts(): ReadonlyMap<Signal, ExportQueue['counts']> {
+    return new Map([...this.outlets].map(([signal, { queue }]) => [signal, queue.counts]))
+  }
+
+  /** For `populi status`. */
+  warnings(): readonly string[] {
+    const troubles = [...this.outlets].flatMap(([signal, { to, queue }]) =>
+      queue.trouble === undefined ? [] : [troubleText(signal, to, queue.trouble)],
+    )
+    return [...this.misread, ...troubles]
+  }
+
+  async stop(): Promise<void> {
+    await Promise.all([...this.outlets.values()].map(({ queue }) => queue.stop()))
+  }
+
+  /** The end of a trace id is random, so all machines choose the same share. */
+  private isInShare({ traceId }: TraceContext): boolean {
+    return Number.parseInt(traceId.slice(-8), 16) < this.sampler.ratio * 2 ** 32
+  }
+}
+
+/** Only the origin is shown, because the rest of an address can hold a key. */
+const troubleText = (signal: Signal, { url }: Destination, why: string): string =>
+  `the collector at ${url.origin} does not take the ${signal} of this node, because ${why}; check the collector, its address and the headers`

@@ -1,0 +1,74 @@
+/** Makes one request of OTLP/HTTP (https://opentelemetry.io/docs/specs/otlp/#otlphttp), and judges the answer. */
+import type { IncomingMessage } from 'node:http'
+import { promisify } from 'node:util'
+import { gzip } from 'node:zlib'
+import { LIMITS } from '../../../base/index.ts'
+import { requestOutside } from '../../../node/transport/outbound-http.ts'
+
+export interface Destination {
+  readonly url: URL
+  readonly headers: Readonly<Record<string, string>>
+  readonly timeoutMs: number
+  readonly isCompressed: boolean
+  /** As PEM text. */
+  readonly tls: Readonly<Record<'ca' | 'cert' | 'key', string | undefined>>
+}
+
+/** `why` never quotes the collector, which might repeat a secret header. */
+export type Posted =
+  | { readonly type: 'taken'; readonly rejected: number }
+  | { readonly type: 'refused'; readonly why: string }
+  | { readonly type: 'later'; readonly why: string; readonly afterMs: number }
+
+/** The standard allows a repetition after these statuses only. */
+const PASSING: ReadonlySet<number> = new Set([429, 502, 503, 504])
+
+/** Never rejects. Redirects are not followed, so the headers reach no other host. */
+export async function post(to: Destination, json: string, stop: AbortSignal): Promise<Posted> {
+  const late = AbortSignal.timeout(Math.ceil(to.timeoutMs))
+  try {
+    const answer = await send(to, json, AbortSignal.any([stop, late]))
+    const text = await beginningOf(answer)
+    const { statusCode = 0, headers } = answer
+    if (statusCode >= 200 && statusCode < 300)
+      return { type: 'taken', rejected: Number(/"rejected\w+"\s*:\s*"?(\d+)/.exec(text)?.[1] ?? 0) }
+    const why = `it answered with status ${statusCode}`
+    if (!PASSING.has(statusCode)) return { type: 'refused', why }
+    return { type: 'later', why, afterMs: 1000 * (Number(headers['retry-after']) || 0) }
+  } catch (cause) {
+    const why = late.aborted || stop.aborted ? 'it did not answer in time' : troubleOf(cause)
+    return { type: 'later', why, afterMs: 0 }
+  }
+}
+
+async function send(to: Destination, json: string, signal: AbortSignal): Promise<IncomingMessage> {
+  const { url, isCompressed, tls } = to
+  const body = isCompressed ? await promisify(gzip)(json) : Buffer.from(json)
+  const headers = {
+    ...to.headers,
+    'content-type': 'application/json',
+    'content-length': body.length,
+    ...(isCompressed && { 'content-encoding': 'gzip' }),
+  }
+  return new Promise((resolve, reject) => {
+    requestOutside(url, { method: 'POST', headers, signal, ...tls }, resolve)
+      .on('error', reject)
+      .end(body)
+  })
+}
+
+async function beginningOf(answer: IncomingMessage): Promise<string> {
+  let text = ''
+  for await (const piece of answer) {
+    text += piece
+    if (text.length > LIMITS.otlpAnswerCharsMax) break
+  }
+  return text
+}
+
+function troubleOf(cause: unknown): string {
+  const code = cause instanceof Error && 'code' in cause ? String(cause.code) : 'an unknown error'
+  if (code === 'ECONNREFUSED') return 'nothing listens there'
+  if (code.startsWith('HPE_')) return 'it does not speak HTTP/1.1, so this may be its port for gRPC'
+  return `the connection failed with ${code}`
+}

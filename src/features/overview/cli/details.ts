@@ -1,0 +1,142 @@
+/** What `populi top` shows of the machine or task that was opened, and the output of a task. */
+
+import { commandLine } from '../../../base/index.ts'
+import type { MeshMachineView, MeshTaskView } from '../spec.ts'
+import { isTroubled, linkText, ordersOf } from '../../../cli/render/node.ts'
+import { isThere } from '../render/overview.ts'
+import { timeSince } from '../render/overview-tasks.ts'
+import { reasonText, sentenceOf } from '../../../cli/render/task.ts'
+import { ago, moment } from '../../../cli/render/time.ts'
+import { chart, type Line, type Look, wrapped } from './spans.ts'
+import { type Shown, selectionOf, type TopState, timeOf } from './state.ts'
+import { waitingLines } from './task-rows.ts'
+
+const LABEL = 12
+
+export function detailLines(what: Shown, state: TopState, look: Look): readonly Line[] {
+  const { machine, task } = selectionOf(state, what.view)
+  if (state.pane === 'output') return outputLines(what, task)
+  if (machine !== undefined) return machineLines(machine, what, look)
+  if (task !== undefined) return taskLines(task, what, look)
+  return [['It is not there any more. Escape goes back.']]
+}
+
+/** Names and values. A long value goes on below itself, and a missing one takes no line. */
+function fields(
+  look: Look,
+  values: readonly (readonly [name: string, value: string | undefined])[],
+): readonly Line[] {
+  return values.flatMap(([name, value]) =>
+    value === undefined || value === ''
+      ? []
+      : wrapped(value, look.columns - LABEL).map((part, at): Line => {
+          return [['dim', (at === 0 ? name : '').padEnd(LABEL)], part]
+        }),
+  )
+}
+
+function machineLines(machine: MeshMachineView, { view }: Shown, look: Look): readonly Line[] {
+  const { nodeId, status, lastSeenAgoMs, version, labels, addresses, driver, figures, trouble } = machine
+  const tasks = view.tasks.filter(({ node, state }) => node === nodeId && state === 'running')
+  const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
+  const faults = view.banners.filter(({ node }) => node === nodeId)
+  return [
+    [['bold', nodeId], isThere(machine) ? '' : `  ${seen}`],
+    ...fields(look, [
+      ['status', machine.self ? 'this machine' : `${status}, ${seen}`],
+      [
+        'link',
+        machine.self
+          ? undefined
+          : `${linkText(machine) ?? 'none'}${isTroubled(machine) ? ' (worse than it could be)' : ''}`,
+      ],
+      ['orders', ordersOf(machine)],
+      ['authority', machine.authority === 'none' ? undefined : machine.authority],
+      ['version', version],
+      ['labels', labels.join(', ')],
+      ['addresses', addresses.join(' ')],
+      ['driver', driver],
+      ['trouble', trouble],
+      ['figures', figures.from === 'record' ? 'from its record, which has no load and no tasks' : undefined],
+      ...faults.map(({ fault, remedy }) => ['fault', `${fault}. Remedy: ${remedy}`] as const),
+      ...tasks.map(({ name, taskId }) => ['runs', `"${name}" (task ${taskId})`] as const),
+    ]),
+    ...machine.gpus.flatMap((gpu) => gpuLines(gpu, look)),
+  ]
+}
+
+function gpuLines(
+  { uuid, name, state, reason, heldBy, now, hour, memoryMib }: MeshMachineView['gpus'][number],
+  look: Look,
+): readonly Line[] {
+  const width = Math.max(10, Math.min(60, look.columns - LABEL - 20))
+  const bars = (
+    title: string,
+    values: readonly (number | undefined)[] | undefined,
+    max: number,
+    last: string,
+  ): Line[] =>
+    values === undefined
+      ? []
+      : [[['dim', title.padEnd(LABEL)], ['cyan', chart(values, width, max)], `  ${last}`]]
+  const evidence = now?.evidence.map(({ reason: code, detail, atUnixMs }) => {
+    return `${moment(atUnixMs)}: ${sentenceOf(code)} (${detail})`
+  })
+  return [
+    [],
+    [['bold', name], `  ${state}${heldBy === undefined ? '' : `, ${heldBy}`}`, ['dim', `  ${uuid}`]],
+    ...fields(look, [['because', reason === undefined ? undefined : reasonText(reason)]]),
+    ...bars('load', hour?.gpuPercent, 100, `${now?.gpuPercent ?? '?'} %`),
+    ...bars('memory', hour?.usedMib, memoryMib, `${((now?.usedMib ?? 0) / 1024).toFixed(1)} GiB`),
+    ...bars('heat', hour?.temperatureC, 100, `${now?.temperatureC ?? '?'} °C`),
+    ...fields(
+      look,
+      (evidence ?? []).map((one) => ['evidence', one] as const),
+    ),
+  ]
+}
+
+function taskLines(task: MeshTaskView, what: Shown, look: Look): readonly Line[] {
+  const { view } = what
+  const time = timeOf(what)
+  const detail = what.task?.taskId === task.taskId ? what.task.detail : undefined
+  const waits = task.waits === undefined ? [] : waitingLines(task, view, time, look.columns).slice(1)
+  return [
+    [['bold', `"${task.name}"`], `  task ${task.taskId}`],
+    ...fields(look, [
+      ['state', task.now],
+      [
+        'since',
+        `${timeSince(task.sinceUnixMs, time)}, submitted ${ago(time - task.createdUnixMs)} on ${task.submitter}`,
+      ],
+      ['lease', task.leaseId === undefined ? undefined : String(task.leaseId)],
+      ['command', detail && commandLine(detail.argv)],
+      [
+        'more',
+        task.submitter === view.node ? undefined : `\`populi task ${task.taskId}\` on ${task.submitter}`,
+      ],
+    ]),
+    ...(waits.length === 0 ? [] : [[], [['bold', 'WHAT MUST CHANGE']] as const, ...waits]),
+    ...(detail === undefined ? [] : [[], [['bold', 'HISTORY']] as const]),
+    ...fields(
+      look,
+      (detail?.history ?? []).map(({ state, node, atUnixMs, reason }) => [
+        state,
+        `${moment(atUnixMs)}${node === undefined ? '' : ` ${node}`}${reason === undefined ? '' : `, ${sentenceOf(reason)}`}`,
+      ]),
+    ),
+  ]
+}
+
+function outputLines({ task: text }: Shown, task: MeshTaskView | undefined): readonly Line[] {
+  const lines = text?.lines ?? []
+  const title: Line = [
+    ['bold', `Output of ${task === undefined ? 'a task that has ended' : `"${task.name}"`}`],
+  ]
+  return [
+    title,
+    ...(lines.length === 0
+      ? [[['dim', 'It has printed nothing yet.'] as const]]
+      : lines.map((line) => [line])),
+  ]
+}

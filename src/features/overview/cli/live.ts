@@ -1,0 +1,232 @@
+/** `populi top` while a person looks: asks the node, reads keys, and draws. The terminal is as before when it ends. */
+
+import { CodedError, type TaskId, toCodedError } from '../../../base/index.ts'
+import type { OverviewView } from '../spec.ts'
+import { OutputLines } from '../../../node/control/index.ts'
+import type { Cli } from '../../../cli/command.ts'
+import { exitCodeOfSignal } from '../../../cli/exit-code.ts'
+import { orderText } from '../../../cli/render/order.ts'
+import { KeyReader } from './keys.ts'
+import { screen } from './picture.ts'
+import { hasUnicode } from './spans.ts'
+import { press, START, type TaskText, type TopAction, type TopState } from './state.ts'
+
+const ASK_MS = 2000
+const PAUSE_MS_MIN = 500
+const DRAW_MS = 1000
+/** The other screen of the terminal, without a cursor, and without breaking lines at the edge. */
+const OPEN = '\u001b[?1049h\u001b[?25l\u001b[?7l'
+const CLOSE = '\u001b[?7h\u001b[?25h\u001b[?1049l'
+const CLEAR = '\u001b[2J'
+const SHOWN_BYTES = 65_536
+
+export class LiveTop {
+  private readonly cli: Cli
+  private readonly left = Promise.withResolvers<void>()
+  private isOver = false
+  private state: TopState = START
+  private view: OverviewView
+  private heardAt: number
+  private trouble: string | undefined
+  private task: TaskText | undefined
+  private output: AbortController | undefined
+  /** What the terminal shows, so that only changed lines are written. */
+  private drawn: readonly string[] = []
+
+  constructor(cli: Cli, view: OverviewView) {
+    this.cli = cli
+    this.view = view
+    this.heardAt = cli.io.now()
+  }
+
+  /** Resolves when the person leaves, or a signal ends the program. */
+  async run(): Promise<void> {
+    const { io } = this.cli
+    const ignore = io.onInterrupt((signal) => {
+      this.cli.exitCode = exitCodeOfSignal(signal)
+      this.leave()
+    })
+    const passed = await io.terminal.pass()
+    try {
+      await io.stdout.write(OPEN + CLEAR)
+      io.terminal.onResized(() => this.redraw())
+      this.redraw()
+      for (const work of [this.readKeys(passed.keys ?? io.stdin), this.ask(), this.tick()])
+        work.catch((thrown: unknown) => this.left.reject(thrown))
+      await this.left.promise
+    } finally {
+      this.isOver = true
+      this.output?.abort()
+      ignore()
+      // A terminal that was closed takes nothing any more.
+      await io.stdout.write(CLOSE).catch(() => undefined)
+      passed.restore(false)
+    }
+  }
+
+  private leave(): void {
+    this.left.resolve()
+  }
+
+  private async readKeys(pieces: AsyncIterable<Uint8Array>): Promise<void> {
+    const reader = new KeyReader()
+    for await (const piece of pieces) {
+      for (const key of reader.read(piece)) {
+        const { state, action } = press(
+          this.state,
+          key,
+          this.view,
+          Math.max(1, this.cli.io.terminal.size.rows - 3),
+        )
+        this.state = state
+        if (state.pane !== 'output') this.output?.abort()
+        if (action !== undefined) this.does(action)
+      }
+      if (this.isOver) return
+      this.draw()
+    }
+    this.leave()
+  }
+
+  private async ask(): Promise<void> {
+    const { io } = this.cli
+    while (!this.isOver) {
+      const from = io.now()
+      try {
+        this.view = await this.cli.client.overview()
+        this.heardAt = this.cli.io.now()
+        this.trouble = undefined
+      } catch (thrown) {
+        this.trouble = messageOf(thrown)
+      }
+      this.draw()
+      // Without a leader, some answers take as long as the pause.
+      await io.pause(Math.max(PAUSE_MS_MIN, ASK_MS - (io.now() - from)))
+    }
+  }
+
+  /** The picture gets older even when no answer comes. */
+  private async tick(): Promise<void> {
+    while (!this.isOver) {
+      await this.cli.io.pause(DRAW_MS)
+      this.draw()
+    }
+  }
+
+  private does(action: TopAction): void {
+    const { client } = this.cli
+    switch (action.type) {
+      case 'leave':
+        return this.leave()
+      case 'redraw':
+        return this.redraw()
+      case 'stop': {
+        const { taskId, submitter, name } = action.task
+        const isOwn = submitter === this.view.node
+        const stopped = isOwn ? client.cancel(taskId) : client.cancelAt({ taskId, node: submitter })
+        return this.report(stopped.then(() => `"${name}" ${isOwn ? 'was stopped' : 'is being stopped'}`))
+      }
+      case 'drain': {
+        const { node, on } = action
+        const order = {
+          node,
+          field: 'maintenance',
+          on,
+          reason: undefined,
+          until: undefined,
+          drainMs: undefined,
+        } as const
+        return this.report(
+          client.order(order).then((given) => `${orderText(given)}${on ? '; d takes it back' : ''}`),
+        )
+      }
+      case 'details':
+        this.task = { taskId: action.taskId, lines: [] }
+        return this.report(this.readDetails(action.taskId))
+      case 'output':
+        return this.report(this.follow(action.taskId))
+    }
+  }
+
+  /** Shows the result of some work, or why it failed. */
+  private report(work: Promise<string | undefined>): void {
+    const show = (note: string | undefined): void => {
+      if (note !== undefined) this.state = { ...this.state, note }
+      this.draw()
+    }
+    work.then(show, (thrown: unknown) => show(messageOf(thrown)))
+  }
+
+  private async readDetails(taskId: TaskId): Promise<undefined> {
+    const detail = await this.cli.client.task(taskId)
+    if (this.task?.taskId === taskId) this.task = { ...this.task, detail }
+  }
+
+  private async follow(taskId: TaskId): Promise<undefined> {
+    this.output?.abort()
+    const reader = new AbortController()
+    this.output = reader
+    const output = new OutputLines()
+    this.task = { taskId, lines: [] }
+    try {
+      await this.cli.client.logs(
+        taskId,
+        { follow: true, tail: { bytes: SHOWN_BYTES } },
+        async (event) => {
+          if (event.type !== 'output' || reader.signal.aborted) return
+          output.add(event.chunk)
+          this.task = { taskId, lines: output.lines }
+          this.draw()
+        },
+        reader.signal,
+      )
+    } catch (thrown) {
+      if (!reader.signal.aborted) throw thrown
+    }
+  }
+
+  private redraw(): void {
+    this.drawn = []
+    this.write(CLEAR)
+    this.draw()
+  }
+
+  /** A mistake here ends the program, and not without restoring the terminal. */
+  private draw(): void {
+    try {
+      if (!this.isOver) this.drawLines()
+    } catch (thrown) {
+      this.left.reject(thrown)
+    }
+  }
+
+  private drawLines(): void {
+    const { io, look } = this.cli
+    const { columns, rows } = io.terminal.size
+    const what = {
+      view: this.view,
+      heardAt: this.heardAt,
+      now: io.now(),
+      trouble: this.trouble,
+      task: this.task,
+    }
+    const lines = screen(what, this.state, {
+      ...{ columns: columns || 80, rows: rows || 24, paint: look.paint, isUnicode: hasUnicode(io) },
+    })
+    const changed = lines.flatMap((line, at) =>
+      line === this.drawn[at] ? [] : [`\u001b[${at + 1};1H\u001b[K${line}`],
+    )
+    this.drawn = lines
+    if (changed.length > 0) this.write(changed.join(''))
+  }
+
+  private write(text: string): void {
+    this.cli.io.stdout.write(text).catch(() => this.leave())
+  }
+}
+
+/** One line: what happened, and what to do. */
+function messageOf(thrown: unknown): string {
+  const { message, hint } = toCodedError(thrown)
+  return thrown instanceof CodedError ? `${message} (${hint})` : message
+}

@@ -1,0 +1,116 @@
+/** The machines of the picture: a row for each GPU, and one for a machine without any. */
+import type { MeshMachineView, OverviewView } from '../spec.ts'
+import { isTroubled, linkText } from '../../../cli/render/node.ts'
+import {
+  awayText,
+  type Gpu,
+  gpuWork,
+  isThere,
+  machineNotes,
+  machineWork,
+  memoryText,
+  noGpu,
+  shortName,
+} from '../render/overview.ts'
+import type { Colour } from '../../../cli/render/paint.ts'
+import { chart, type Line, widthOf } from './spans.ts'
+
+interface Row {
+  readonly machine: MeshMachineView
+  readonly gpu: Gpu | undefined
+  /** The first row of a machine has its name. */
+  readonly isFirst: boolean
+}
+
+interface Column {
+  /** Columns with the highest number go first when there is too little room. */
+  readonly rank: number
+  readonly isRight?: boolean
+  readonly cell: (row: Row) => Line
+}
+
+const cell = (text: string | undefined, colour?: Colour): Line =>
+  text === undefined || text === '' ? [] : [colour === undefined ? text : [colour, text]]
+
+function columnsOf(view: OverviewView, chartWidth: number): readonly Column[] {
+  return [
+    { rank: 0, cell: ({ machine, isFirst }) => cell(isFirst ? machine.nodeId : undefined, 'bold') },
+    {
+      rank: 3,
+      cell: ({ machine, isFirst }) =>
+        isFirst ? cell(placeOf(machine), isTroubled(machine) ? 'yellow' : undefined) : [],
+    },
+    { rank: 1, cell: ({ machine, gpu }) => cell(gpu === undefined ? noGpu(machine) : shortName(gpu.name)) },
+    { rank: 4, cell: ({ gpu }) => cell(gpu?.hour && chart(gpu.hour.gpuPercent, chartWidth), 'cyan') },
+    { rank: 1, isRight: true, cell: ({ gpu }) => cell(unit(gpu?.now?.gpuPercent, ' %')) },
+    { rank: 5, isRight: true, cell: ({ gpu }) => cell(unit(gpu?.now?.temperatureC, ' °C')) },
+    { rank: 6, isRight: true, cell: ({ gpu }) => cell(gpu && memoryText(gpu)) },
+    { rank: 2, cell: (row) => workOf(row, view) },
+  ]
+}
+
+const unit = (value: number | undefined, text: string): string | undefined =>
+  value === undefined ? undefined : `${value}${text}`
+
+function placeOf(machine: MeshMachineView): string | undefined {
+  if (machine.self) return 'this machine'
+  return isThere(machine) ? linkText(machine) : undefined
+}
+
+/** Why the machine or the GPU gets no work, or else what it works on. */
+function workOf({ machine, gpu, isFirst }: Row, view: OverviewView): Line {
+  const work = gpu === undefined ? machineWork(machine, view) : gpuWork(gpu, view)
+  const spans = [...(isFirst ? machineNotes(machine) : []), ...work]
+  return spans.flatMap((span, at) => (at === 0 ? [span] : [', ', span]))
+}
+
+const GAP = 2
+const GAP_TEXT = ' '.repeat(GAP)
+
+/** @param width the room for a row. Columns that matter less are left out until the others fit. */
+export function machineRows(
+  view: OverviewView,
+  machines: readonly MeshMachineView[],
+  width: number,
+): readonly { readonly machine: MeshMachineView; readonly line: Line }[] {
+  const rows = machines.filter(isThere).flatMap((machine) =>
+    (machine.gpus.length === 0 ? [undefined] : machine.gpus).map((gpu, at) => ({
+      machine,
+      gpu,
+      isFirst: at === 0,
+    })),
+  )
+  const all = columnsOf(view, width >= WIDE ? 20 : 6)
+  let columns = all.map(({ cell: draw, ...column }) => {
+    const cells = rows.map(draw)
+    return { ...column, cells, width: Math.max(0, ...cells.map(widthOf)) }
+  })
+  columns = columns.filter((column) => column.width > 0)
+  // The last column can be cut.
+  const needed = (): number =>
+    columns.reduce((sum, column, at) => {
+      return sum + GAP + (at < columns.length - 1 ? column.width : Math.min(column.width, LAST_WIDTH_MIN))
+    }, -GAP)
+  while (needed() > width && columns.some(({ rank }) => rank > 2)) {
+    const last = Math.max(...columns.map(({ rank }) => rank))
+    columns = columns.filter(({ rank }) => rank !== last)
+  }
+  const lines = rows.map(({ machine }, at) => {
+    const line = columns.flatMap(({ cells, width: room, isRight }, place) => {
+      const drawnCell = cells[at] ?? []
+      if (place === columns.length - 1) return drawnCell
+      const missing = ' '.repeat(room - widthOf(drawnCell))
+      return isRight === true ? [missing, ...drawnCell, GAP_TEXT] : [...drawnCell, missing, GAP_TEXT]
+    })
+    return { machine, line }
+  })
+  const away = machines
+    .filter((machine) => !isThere(machine))
+    .map((machine) => ({ machine, line: awayLine(machine) }))
+  return [...lines, ...away]
+}
+
+const WIDE = 120
+const LAST_WIDTH_MIN = 20
+
+const awayLine = (machine: MeshMachineView): Line => [['dim', `${machine.nodeId}  ${awayText(machine)}`]]

@@ -1,0 +1,163 @@
+/** The picture of `populi top`: a pure function from the overview and what a person has chosen to lines. */
+import type { OverviewView } from '../spec.ts'
+import type { BannerView } from '../../../node/control/index.ts'
+import { counted, shortName, shown, summaryOf } from '../render/overview.ts'
+import type { Colour } from '../../../cli/render/paint.ts'
+import { duration } from '../../../cli/render/time.ts'
+import { detailLines } from './details.ts'
+import { machineRows } from './machine-rows.ts'
+import { drawn, type Line, type Look, wrapped } from './spans.ts'
+import { isOld, machineKey, type Shown, type TopState, taskKey, timeOf } from './state.ts'
+import { endedLine, runningLine, waitingLines } from './task-rows.ts'
+
+/** A line that belongs to something that can be selected. */
+interface Row {
+  readonly key?: string
+  readonly line: Line
+}
+
+const KEYS = 'arrows select  Enter opens  l output  c stop  d drain  / filter  ? keys  q quit'
+
+/** Everything on one page, for a file or a terminal that is looked at once. */
+export function wholePicture(what: Shown, look: Look): readonly string[] {
+  const rows = [...bannerRows(what, look, Number.POSITIVE_INFINITY), ...meshRows(what, '', look)]
+  return [title(what), ...rows.map(({ line }) => line)].map((line) => drawn(line, look))
+}
+
+/** Exactly as many lines as the terminal has, or fewer. */
+export function screen(
+  what: Shown,
+  state: TopState,
+  look: Look & { readonly rows: number },
+): readonly string[] {
+  const room = Math.max(1, look.rows - 2)
+  const body = state.pane === 'mesh' ? meshBody(what, state, look, room) : paneBody(what, state, look, room)
+  const lines = [title(what), ...body, ...Array.from({ length: room - body.length }, (): Line => [])]
+  const all = look.rows < 3 ? lines.slice(0, look.rows) : [...lines, footer(what.view, state)]
+  const text = all.map((line) => drawn(line, look))
+  return isOld(what) ? text.map((line, at) => (at === 0 ? line : look.paint('dim', line))) : text
+}
+
+function title(what: Shown): Line {
+  const { view, now, heardAt } = what
+  const state: Line = isOld(what)
+    ? [['red', `not live: ${duration(Math.max(0, now - heardAt))} old`]]
+    : [['green', 'live']]
+  return [['bold', `Populi on ${view.node}`], '  ', ...state, `  ${summaryOf(view).join(' · ')}`]
+}
+
+type ShownBanner = Pick<BannerView, 'fault'> & Partial<BannerView>
+
+/** @param room lines for whole banners. The first one is always shown. */
+function bannerRows({ view, trouble }: Shown, { columns }: Look, room: number): readonly Row[] {
+  const own = trouble === undefined ? [] : [{ fault: trouble, node: undefined }]
+  const all = [...own, ...view.banners].map(({ node, subject, fault, remedy }: ShownBanner) => {
+    const about = [node, subject && shortName(subject)].filter((part) => part !== undefined).join(', ')
+    const words = `${about === '' ? '' : `${about}: `}${fault}${remedy === undefined ? '' : `. Remedy: ${remedy}`}`
+    return wrapped(words, columns - BANNER_MARK.length).map((part, at): Row => {
+      return { line: [['yellow', at === 0 ? BANNER_MARK : '   '], part] }
+    })
+  })
+  const kept = all.filter((_, at) => at === 0 || all.slice(0, at + 1).flat().length <= room)
+  const more = all.length - kept.length
+  return [
+    ...kept.flat(),
+    ...(more === 0 ? [] : [text('yellow', `   and ${more} more: \`populi top --once\` shows all`)]),
+  ]
+}
+
+const BANNER_MARK = ' ! '
+
+function meshRows(what: Shown, filter: string, { columns }: Look): readonly Row[] {
+  const { view } = what
+  const { machines, running, waiting, ended } = shown(view, filter)
+  const width = columns - MARK.length
+  const time = timeOf(what)
+  const more = machines.reduce((sum, { moreTasks }) => sum + moreTasks, 0)
+  const marked = (key: string, line: Line): Row => ({ key, line: [MARK, ...line] })
+  return [
+    text('bold', 'MACHINES'),
+    ...machineRows(view, machines, width).map(({ machine, line }) => marked(machineKey(machine), line)),
+    ...(view.tasks.length === 0 ? [text('dim', 'Nothing runs and nothing waits.')] : []),
+    ...(running.length === 0 ? [] : [text('bold', 'RUNNING')]),
+    ...running.map((task) => marked(taskKey(task), runningLine(task, view, time))),
+    ...(waiting.length === 0 ? [] : [text('bold', 'WAITING, AND WHY')]),
+    ...waiting.flatMap((task) =>
+      waitingLines(task, view, time, width).map((line) => marked(taskKey(task), line)),
+    ),
+    ...(more === 0 ? [] : [text('dim', `and ${counted(more, 'task')} more`)]),
+    ...(ended.length === 0 ? [] : [text('bold', 'ENDED')]),
+    ...ended.map((task) => marked(taskKey(task), endedLine(task, time))),
+  ]
+}
+
+const text = (colour: Colour, words: string): Row => ({ line: [[colour, words]] })
+const MARK = '  '
+const SELECTED_MARK: Line = [['bold', '> ']]
+
+/** Scrolls as far as the selection needs. */
+function meshBody(what: Shown, state: TopState, look: Look, room: number): readonly Line[] {
+  // In a small window the machines matter more.
+  const kept = bannerRows(what, look, room / 3).slice(0, room / 2)
+  const rows = meshRows(what, state.filter, look)
+  const size = room - kept.length
+  const last = rows.findLastIndex(({ key }) => key !== undefined && key === state.selected)
+  const from = Math.max(0, Math.min(last + 2 - size, rows.length - size))
+  const marked = rows.map(({ key, line }, at): Line => {
+    if (key === undefined || key !== state.selected) return line
+    return rows[at - 1]?.key === key ? line : [...SELECTED_MARK, ...line.slice(1)]
+  })
+  return [...kept.map(({ line }) => line), ...marked.slice(from, from + size)]
+}
+
+function paneBody(what: Shown, state: TopState, look: Look, room: number): readonly Line[] {
+  const lines = state.pane === 'help' ? HELP : detailLines(what, state, look)
+  const hidden = Math.max(0, lines.length - room)
+  const scrolled = Math.min(state.scrolled, hidden)
+  const from = state.pane === 'output' ? hidden - scrolled : scrolled
+  return lines.slice(from, from + room)
+}
+
+function footer(view: OverviewView, state: TopState): Line {
+  const { asksToStop, isTyping, filter, note, pane } = state
+  if (asksToStop !== undefined) {
+    const { name, node } = view.tasks.find(({ taskId }) => taskId === asksToStop) ?? { name: asksToStop }
+    return [
+      [
+        'bold',
+        `Stop "${name}"${node === undefined ? '' : ` on ${node}`}? y stops it, any other key does not`,
+      ],
+    ]
+  }
+  if (isTyping)
+    return [
+      ['bold', `Show only: ${filter}_`],
+      ['dim', '  Enter keeps the filter, Escape ends it'],
+    ]
+  if (note !== undefined) return [['bold', note]]
+  if (pane !== 'mesh') return [['dim', 'arrows scroll  Escape goes back  c stop  ? keys']]
+  return filter === ''
+    ? [['dim', KEYS]]
+    : [
+        ['bold', `only "${filter}"  `],
+        ['dim', 'Escape shows all'],
+      ]
+}
+
+const HELP: readonly Line[] = [
+  [['bold', 'KEYS']],
+  ['  arrows, j, k     select a machine or a task; scroll a text'],
+  ['  Enter            open what is selected'],
+  ['  l                show the output of the selected task, as it comes'],
+  ['  c                stop the selected task, after a question'],
+  ['  d                give the selected machine no new tasks; again: give it some'],
+  ['  /                show only machines and tasks that contain a text'],
+  ['  Escape           go back; show everything again'],
+  ['  Ctrl-L           draw the screen again'],
+  ['  q                leave'],
+  [],
+  [['bold', 'WHAT YOU SEE']],
+  ['  The bars are the load of a GPU in the last hour, the newest on the right.'],
+  ['  Yellow lines with ! say what is wrong and what helps. They go when it is over.'],
+  ['  `populi explain TASK` says more about a task that waits.'],
+]

@@ -1,0 +1,78 @@
+/** Lines of coloured text that fit into a terminal, also one without colours or Unicode. */
+import type { CliIo } from '../../../cli/io.ts'
+import type { Paint, Span } from '../../../cli/render/paint.ts'
+import { cutText, printable, textWidth } from '../../../cli/render/text.ts'
+
+export type Line = readonly Span[]
+
+export interface Look {
+  readonly columns: number
+  readonly paint: Paint
+  /** Whether the terminal shows more than ASCII. */
+  readonly isUnicode: boolean
+}
+
+/** The order in which the C library looks at the variables. */
+export function hasUnicode({ env }: Pick<CliIo, 'env'>): boolean {
+  const locale = [env['LC_ALL'], env['LC_CTYPE'], env['LANG']].find(
+    (value) => value !== undefined && value !== '',
+  )
+  return /utf-?8/i.test(locale ?? '')
+}
+
+const BARS = '▁▂▃▄▅▆▇█'
+/** Characters of about the same meaning. */
+const IN_ASCII: Readonly<Record<string, string>> = {
+  ...Object.fromEntries([...BARS].map((bar, at) => [bar, '_.:-=+*#'[at] ?? '#'])),
+  '…': '~',
+  '·': '-',
+  '°': ' ',
+}
+
+const inAscii = (text: string): string =>
+  text.replace(/[^\x20-\x7e]/gu, (character) => IN_ASCII[character] ?? '?')
+
+const textOf = (span: Span): string => (typeof span === 'string' ? span : span[1])
+
+/** The line as the terminal gets it, cut at its right edge. Text of other machines cannot move the cursor. */
+export function drawn(line: Line, { columns, paint, isUnicode }: Look): string {
+  let room = columns
+  let text = ''
+  for (const span of line) {
+    const clean = printable(textOf(span))
+    const shown = cutText(isUnicode ? clean : inAscii(clean), room)
+    const cut = isUnicode ? shown : inAscii(shown)
+    room -= textWidth(cut)
+    text += typeof span === 'string' ? cut : paint(span[0], cut)
+    if (room <= 0) break
+  }
+  return text.trimEnd()
+}
+
+export const widthOf = (line: Line): number =>
+  line.reduce((sum, span) => sum + textWidth(printable(textOf(span))), 0)
+
+/** Breaks a text between words, and no command in backticks. What is longer than a line is cut by `drawn`. */
+export function wrapped(text: string, width: number): readonly string[] {
+  const lines: string[] = []
+  for (const word of printable(text).match(/(?:`[^`]*`|\S)+/g) ?? []) {
+    const last = lines.at(-1)
+    if (last !== undefined && textWidth(last) + 1 + textWidth(word) <= width)
+      lines.splice(-1, 1, `${last} ${word}`)
+    else lines.push(word)
+  }
+  return lines
+}
+
+/** One bar for each part of the values, which are between 0 and `max`. A part without values is empty. */
+export function chart(values: readonly (number | undefined)[], width: number, max = 100): string {
+  const bars = Array.from({ length: width }, (_, at) => {
+    const from = Math.floor((at * values.length) / width)
+    const part = values.slice(from, Math.max(from + 1, Math.floor(((at + 1) * values.length) / width)))
+    const known = part.filter((value) => value !== undefined)
+    if (known.length === 0) return ' '
+    const mean = known.reduce((sum, value) => sum + value, 0) / known.length
+    return BARS[Math.min(BARS.length - 1, Math.floor((mean / max) * BARS.length))] ?? ' '
+  })
+  return bars.join('')
+}

@@ -1,0 +1,180 @@
+/** What a person has chosen in `populi top`, and what each key does. Pure. */
+
+import type { TaskId } from '../../../base/index.ts'
+import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
+import type { TaskDetailView } from '../../../node/control/index.ts'
+import { OLD_MS, shown } from '../render/overview.ts'
+import type { Key } from './keys.ts'
+
+/** What is known of the task that is open. */
+export interface TaskText {
+  readonly taskId: string
+  readonly detail?: TaskDetailView | undefined
+  readonly lines: readonly string[]
+}
+
+/** What there is to show. */
+export interface Shown {
+  readonly view: OverviewView
+  /** When the view arrived, and the time now, by the clock of this process. */
+  readonly heardAt: number
+  readonly now: number
+  /** Why no newer view came. */
+  readonly trouble?: string | undefined
+  readonly task?: TaskText | undefined
+}
+
+export const isOld = ({ now, heardAt, trouble }: Shown): boolean =>
+  trouble !== undefined || now - heardAt >= OLD_MS
+
+/** By the clock of the node, like all times of the view. The times of an old picture stand still. */
+export const timeOf = (what: Shown): number =>
+  what.view.atUnixMs + (isOld(what) ? 0 : what.now - what.heardAt)
+
+/** What is shown below the first line. */
+type Pane = 'mesh' | 'details' | 'output' | 'help'
+
+export interface TopState {
+  readonly pane: Pane
+  /** `machine attic` or `task 81`; `undefined` until an arrow was pressed. */
+  readonly selected: string | undefined
+  /** Its place in the list, for when it is gone. */
+  readonly place: number
+  readonly filter: string
+  readonly isTyping: boolean
+  /** A task that is stopped when the person says yes. */
+  readonly asksToStop: TaskId | undefined
+  /** What the last key has done, or why it did nothing. */
+  readonly note: string | undefined
+  /** Lines that a long pane is scrolled: down from its top, and for output up from its end. */
+  readonly scrolled: number
+}
+
+export const START: TopState = {
+  ...{ pane: 'mesh', selected: undefined, place: 0, scrolled: 0, filter: '', isTyping: false },
+  ...{ asksToStop: undefined, note: undefined },
+}
+
+/** What the program has to do after a key. */
+export type TopAction =
+  | { readonly type: 'leave' }
+  | { readonly type: 'redraw' }
+  | { readonly type: 'stop'; readonly task: MeshTaskView }
+  | { readonly type: 'drain'; readonly node: string; readonly on: boolean }
+  /** Show the output, or the details that only this node knows. */
+  | { readonly type: 'output' | 'details'; readonly taskId: TaskId }
+
+interface Pressed {
+  readonly state: TopState
+  readonly action?: TopAction
+}
+
+export const machineKey = ({ nodeId }: MeshMachineView): string => `machine ${nodeId}`
+export const taskKey = ({ taskId }: MeshTaskView): string => `task ${taskId}`
+
+function keysOf(view: OverviewView, filter: string): readonly string[] {
+  const { machines, running, waiting, ended } = shown(view, filter)
+  return [...machines.map(machineKey), ...[...running, ...waiting, ...ended].map(taskKey)]
+}
+
+/** What is selected, as long as it is there. */
+export function selectionOf({ selected }: TopState, { machines, tasks, ended }: OverviewView) {
+  return {
+    machine: machines.find((one) => machineKey(one) === selected),
+    task: [...tasks, ...ended].find((one) => taskKey(one) === selected),
+  }
+}
+
+/** @param page how many lines a page has. */
+export function press(before: TopState, key: Key, view: OverviewView, page: number): Pressed {
+  const state = { ...before, note: undefined }
+  if (key === 'ctrl-c') return { state, action: { type: 'leave' } }
+  if (key === 'ctrl-l') return { state, action: { type: 'redraw' } }
+  if (state.asksToStop !== undefined) return answer(state, key, view)
+  if (state.isTyping) return { state: type(state, key) }
+  if (key === 'q')
+    return state.pane === 'mesh' ? { state, action: { type: 'leave' } } : { state: toMesh(state) }
+  if (key === 'escape' || key === 'left' || key === 'backspace')
+    return { state: state.pane === 'mesh' ? { ...state, filter: '', selected: undefined } : toMesh(state) }
+  if (key === '?') return { state: { ...state, pane: state.pane === 'help' ? 'mesh' : 'help', scrolled: 0 } }
+  const steps = stepsOf(key, page)
+  if (steps !== undefined) return { state: move(state, steps, view) }
+  return command(state, key, view)
+}
+
+const toMesh = (state: TopState): TopState => ({ ...state, pane: 'mesh', scrolled: 0 })
+
+function stepsOf(key: Key, page: number): number | undefined {
+  const steps: Readonly<Record<string, number>> = {
+    ...{ up: -1, k: -1, down: 1, j: 1, 'page-up': -page, 'page-down': page, ' ': page },
+    ...{ home: Number.NEGATIVE_INFINITY, end: Number.POSITIVE_INFINITY },
+  }
+  return Object.hasOwn(steps, key) ? steps[key] : undefined
+}
+
+function move(state: TopState, steps: number, view: OverviewView): TopState {
+  if (state.pane !== 'mesh') {
+    // The newest output is at the bottom, and the pane stays there.
+    const scrolled = state.scrolled + (state.pane === 'output' ? -steps : steps)
+    return { ...state, scrolled: Math.max(0, Math.min(scrolled, SCROLLED_MAX)) }
+  }
+  const keys = keysOf(view, state.filter)
+  const at = keys.indexOf(state.selected ?? '')
+  // What came after a task that has ended is at its place now.
+  const next = at >= 0 ? at + steps : steps > 0 ? state.place + steps - 1 : state.place + steps
+  const place = Math.max(0, Math.min(next, keys.length - 1))
+  return { ...state, place, selected: keys[place] }
+}
+
+/** More than any pane has. The picture ends at its last line. */
+const SCROLLED_MAX = 100_000
+
+function type(state: TopState, key: Key): TopState {
+  if (key === 'enter') return { ...state, isTyping: false }
+  if (key === 'escape') return { ...state, isTyping: false, filter: '' }
+  if (key === 'backspace') return { ...state, filter: [...state.filter].slice(0, -1).join('') }
+  // The names of other keys are longer than one character.
+  return [...key].length === 1 ? { ...state, filter: state.filter + key } : state
+}
+
+function answer(asked: TopState, key: Key, view: OverviewView): Pressed {
+  const state = { ...asked, asksToStop: undefined }
+  const task = view.tasks.find(({ taskId }) => taskId === asked.asksToStop)
+  if (key !== 'y' && key !== 'Y') return { state: { ...state, note: 'nothing was stopped' } }
+  if (task === undefined) return { state: { ...state, note: 'the task has ended already' } }
+  return { state: { ...state, note: `"${task.name}" is being stopped` }, action: { type: 'stop', task } }
+}
+
+function command(state: TopState, key: Key, view: OverviewView): Pressed {
+  const { machine, task } = selectionOf(state, view)
+  const say = (note: string): Pressed => ({ state: { ...state, note } })
+  switch (key) {
+    case '/':
+      return { state: { ...toMesh(state), isTyping: true } }
+    case 'enter':
+    case 'right':
+      if (machine === undefined && task === undefined)
+        return say('select a machine or a task with the arrows first')
+      return {
+        state: { ...state, pane: 'details', scrolled: 0 },
+        ...(task?.submitter === view.node ? { action: { type: 'details', taskId: task.taskId } } : {}),
+      }
+    case 'l':
+      if (task === undefined) return say('select a task with the arrows first')
+      if (task.submitter !== view.node)
+        return say(`its output is on ${task.submitter}: use \`populi logs ${task.taskId}\` there`)
+      return {
+        state: { ...state, pane: 'output', scrolled: 0 },
+        action: { type: 'output', taskId: task.taskId },
+      }
+    case 'c':
+      if (task === undefined) return say('select a task with the arrows first')
+      if (!view.tasks.includes(task)) return say('the task has ended already')
+      return { state: { ...state, asksToStop: task.taskId } }
+    case 'd':
+      if (machine === undefined) return say('select a machine with the arrows first')
+      return { state, action: { type: 'drain', node: machine.nodeId, on: !machine.orders.maintenance } }
+    default:
+      return { state }
+  }
+}

@@ -1,0 +1,37 @@
+import type { Command } from 'commander'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+
+/** Where the output is no terminal. */
+const COLUMNS = 100
+
+export function addTop(cli: Cli, program: Command): void {
+  addCommand<{ readonly once?: boolean }>(
+    cli,
+    program,
+    'top',
+    {
+      group: 'mesh',
+      summary: 'watch GPUs, tasks and problems of all machines',
+      description:
+        'The picture is renewed every two seconds. Arrows select, Enter opens, `l` shows the output of a task, `c` stops it, `d` drains a machine, `/` filters, `?` lists the keys, and `q` leaves. Without a terminal, one picture is printed.',
+      examples: ['populi top', 'populi top --once', 'populi top --json'],
+    },
+    async ({ once }) => {
+      const { io, look, json } = cli
+      const view = await cli.client.overview()
+      const isLive = once !== true && !json && io.stdout.isTerminal && io.env['TERM'] !== 'dumb'
+      if (isLive && (io.isStdinTerminal || io.terminal.streams.length > 0)) {
+        const { LiveTop } = await import('./live.ts')
+        return new LiveTop(cli, view).run()
+      }
+      // Other commands start faster without this code.
+      const [{ wholePicture }, { hasUnicode }] = await Promise.all([
+        import('./picture.ts'),
+        import('./spans.ts'),
+      ])
+      const now = io.now()
+      const size = { columns: look.width ?? COLUMNS, paint: look.paint, isUnicode: hasUnicode(io) }
+      await cli.answer(view, () => `${wholePicture({ view, heardAt: now, now }, size).join('\n')}\n`)
+    },
+  ).option('--once', 'print one picture and end')
+}

@@ -1,0 +1,100 @@
+/** Puts the overview together from what this node knows and what the other machines have told. */
+import type { NodeId, UnixMs } from '../../../base/index.ts'
+import { unixMs } from '../../../base/index.ts'
+import type { NodeGpusView } from '../../../node/control/views/gpu-view.ts'
+import type { NodeView, StatusView } from '../../../node/control/views/node-view.ts'
+import type {
+  MeshMachineView,
+  MeshTaskView,
+  OverviewPart,
+  OverviewView,
+} from '../spec.ts'
+
+/** What is known of one machine from itself. */
+export interface Told {
+  /** `undefined`: nothing yet. */
+  readonly part: OverviewPart | undefined
+  readonly ageMs: number
+  readonly silence: MeshMachineView['figures']['silence']
+}
+
+interface Known {
+  readonly now: UnixMs
+  readonly self: NodeId
+  readonly status: Pick<StatusView, 'authority' | 'problems'>
+  readonly nodes: readonly NodeView[]
+  /** As the records of the machines list them. */
+  readonly gpus: readonly NodeGpusView[]
+  readonly told: ReadonlyMap<string, Told>
+}
+
+export function assemble(known: Known): OverviewView {
+  const { now, self, status } = known
+  const machines = known.nodes.map((node) => machineOf(node, known))
+  return {
+    ...{ node: self, atUnixMs: now, authority: status.authority, machines },
+    ...tasksOf(known),
+    banners: status.problems ?? [],
+  }
+}
+
+const NO_GPUS = { driver: undefined, cuda: undefined, trouble: undefined, others: [], gpus: [] }
+
+function machineOf(node: NodeView, { told, gpus }: Known): MeshMachineView {
+  const { part, ageMs, silence } = told.get(node.nodeId) ?? { ageMs: 0, silence: 'away' }
+  const why = silence === undefined ? {} : { silence }
+  if (part !== undefined) {
+    const { tasks: _, ended: __, guests: ___, ...load } = part
+    return { ...node, ...load, figures: { from: 'told', ageMs, ...why } }
+  }
+  const {
+    nodeId: _,
+    self: __,
+    isThere: ___,
+    ...recorded
+  } = gpus.find(({ nodeId }) => nodeId === node.nodeId) ?? {
+    ...NO_GPUS,
+    ...{ nodeId: node.nodeId, self: false, isThere: false },
+  }
+  return {
+    ...node,
+    ...recorded,
+    moreTasks: 0,
+    figures: { from: 'record', ageMs: node.lastSeenAgoMs, ...why },
+  }
+}
+
+/** The submitter of a task knows most of it. What a machine runs for one that does not tell is known from the machine. */
+function tasksOf({ now, told, nodes }: Known): Pick<OverviewView, 'tasks' | 'ended'> {
+  const parts = nodes.flatMap(({ nodeId }) => {
+    const { part, ageMs = 0 } = told.get(nodeId) ?? {}
+    return part === undefined ? [] : [{ nodeId, part, at: now - ageMs }]
+  })
+  const submitted = (which: 'tasks' | 'ended'): readonly MeshTaskView[] =>
+    parts.flatMap(({ nodeId: submitter, part, at }) =>
+      part[which].map(({ createdAgoMs, inStateMs, ...task }) => {
+        const times = { createdUnixMs: unixMs(at - createdAgoMs), sinceUnixMs: unixMs(at - inStateMs) }
+        return { ...task, submitter, ...times }
+      }),
+    )
+  const own = submitted('tasks')
+  const seen = new Set(own.map(({ taskId }) => taskId))
+  const tellers = new Set<string>(parts.map(({ nodeId }) => nodeId))
+  const guests = parts.flatMap(({ nodeId: node, part, at }) =>
+    part.guests
+      // A submitter that tells and does not name the task has seen its end.
+      .filter(({ taskId, submitter }) => !seen.has(taskId) && !tellers.has(submitter))
+      .map(({ taskId, leaseId, name, submitter, inStateMs }): MeshTaskView => {
+        const since = unixMs(at - inStateMs)
+        return {
+          ...{ taskId, leaseId, name, node, submitter: submitter as NodeId, state: 'running' },
+          ...{ reason: undefined, waits: undefined, now: `runs on ${node}` },
+          ...{ createdUnixMs: since, sinceUnixMs: since },
+        }
+      }),
+  )
+  return {
+    tasks: [...own, ...guests].toSorted((one, other) => one.createdUnixMs - other.createdUnixMs),
+    ended: submitted('ended').toSorted((one, other) => other.sinceUnixMs - one.sinceUnixMs),
+  }
+}

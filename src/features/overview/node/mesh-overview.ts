@@ -1,0 +1,202 @@
+/**
+ * The overview of the whole mesh. A node knows only its own tasks and the load of its own GPUs, so it asks every connected machine
+ * when a person looks (ADR 0054). Nothing runs while nobody does.
+ */
+
+import { z } from 'zod'
+import {
+  type Clock,
+  CodedError,
+  type Feature,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  taskId,
+} from '../../../base/index.ts'
+import {
+  type CancelRequest,
+  type OverviewPart,
+  type OverviewView,
+  partSchema,
+} from '../spec.ts'
+import type { MemberView } from '../../../membership/index.ts'
+import type { FeatureGate } from '../../../node/authority/feature-gate.ts'
+import type { CoreClient } from '../../../node/control/core-calls.ts'
+import { gpusOfMesh } from '../../../node/devices/gpu-views.ts'
+import type { Gpus } from '../../../node/devices/gpus.ts'
+import type { OrdersDriver } from '../../../node/members/orders-driver.ts'
+import { EMPTY, json, peerRequest } from '../../../node/peers/request.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import type { Rights } from '../../../node/roles/rights.ts'
+import { ADMIN, GIVES } from '../../../node/roles/role-table.ts'
+import type { PlacementQueue } from '../../../node/submitter/placement-queue.ts'
+import type { Submitter } from '../../../node/submitter/submitter.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import type { Worker } from '../../../node/worker/worker.ts'
+import { assemble, type Told } from './assemble.ts'
+import { ownPart } from './own-part.ts'
+
+const FEATURE: Feature = 'overview'
+/** Several people who look share the answers of this time. */
+const FRESH_MS = 1000
+/** A person waits no longer for a machine. Its answer counts for the next look. */
+const PATIENCE_MS = 1000
+const ANSWER_MS_MAX = 10_000
+
+interface OverviewInit {
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId }
+  readonly gpus: Pick<Gpus, 'facts' | 'hours'>
+  readonly node: {
+    readonly rpc: Rpc
+    readonly rights: Rights
+    readonly features: FeatureGate
+    readonly membership: { members(): readonly MemberView[] }
+    readonly submitter: Submitter
+    readonly queue: PlacementQueue
+    readonly worker: Pick<Worker, 'book'>
+    readonly orders: Pick<OrdersDriver, 'nameOf'>
+    canReach(peer: PeerId): boolean
+  }
+}
+
+interface Asked {
+  readonly at: number
+  isOpen: boolean
+  told: { readonly part: OverviewPart; readonly at: number } | undefined
+}
+
+/** A rented worker must not learn the names of tasks. */
+const READ_PART = peerRequest('overview.part', {
+  roles: GIVES,
+  input: EMPTY,
+  output: json(partSchema, LIMITS.overviewBytesMax),
+})
+const CANCEL_TASK = peerRequest('tasks.cancel', {
+  roles: ADMIN,
+  input: z.object({ task: z.string().max(LIMITS.idBytesMax) }),
+  output: EMPTY,
+  audit: ({ task }) => ({ action: 'task.cancel', subject: taskId(task) }),
+})
+
+export class MeshOverview {
+  private readonly init: OverviewInit
+  private readonly asked = new Map<PeerId, Asked>()
+
+  constructor(init: OverviewInit) {
+    this.init = init
+    const { rpc, submitter } = init.node
+    rpc.handle(READ_PART, () => this.own())
+    rpc.handle(CANCEL_TASK, ({ task }) => {
+      const submission = submitter.find(taskId(task))
+      if (submission.isEnded) throw new CodedError('task.ended', { taskId: submission.task.taskId })
+      submission.cancel()
+    })
+  }
+
+  async look(control: Pick<CoreClient, 'status' | 'nodes'>): Promise<OverviewView> {
+    const { node, gpus, clock, self } = this.init
+    const [status, nodes] = await Promise.all([control.status(), control.nodes(), this.ask()])
+    const members = node.membership.members()
+    const told = new Map(members.map((member) => [member.nodeId as string, this.toldBy(member)]))
+    return assemble({
+      ...{ now: clock.wall(), self: self.nodeId, status, nodes, told },
+      gpus: gpusOfMesh(members, gpus.facts),
+    })
+  }
+
+  /**
+   * Asks the machine where the task was submitted to cancel it. Resolves when that machine has taken the request.
+   * @throws CodedError `task.unknown`, `task.ended`, `task.no_such_node`, `role.not_allowed`, `task.elsewhere`, `net.*`
+   */
+  async cancel({ taskId: task, node: name }: CancelRequest): Promise<void> {
+    const { node } = this.init
+    const member = node.membership.members().find(({ nodeId }) => nodeId === name)
+    if (member === undefined) throw new CodedError('task.no_such_node', { node: name })
+    if (node.features.lacks(member.peer, FEATURE))
+      throw new CodedError('task.elsewhere', { taskId: task, node: name })
+    await node.rpc.request(member.peer, CANCEL_TASK, { task }, ANSWER_MS_MAX)
+  }
+
+  private own(): OverviewPart {
+    const { node, gpus, clock, self } = this.init
+    const members = node.membership.members().filter((member) => member.self)
+    return ownPart({
+      gpus: gpusOfMesh(members, gpus.facts)[0],
+      hourOf: (uuid) => gpus.hours.of(uuid, clock.now()),
+      tasks: node.submitter.records(),
+      waiting: node.queue.waiting(LIMITS.overviewExplainedMax),
+      guests: [...node.worker.book.live].flatMap(({ task }) =>
+        task.submitter === self.peerId ? [] : [task.record],
+      ),
+      nameOf: (peer) => node.orders.nameOf(peer) ?? peer,
+      now: clock.wall(),
+    })
+  }
+
+  /** Resolves when everybody has answered who was asked now, or when a person should not wait any longer. */
+  private async ask(): Promise<void> {
+    const { node, clock, scheduler } = this.init
+    const able = node.membership
+      .members()
+      .filter((member) => !member.self && this.silenceOf(member) === undefined)
+      .slice(0, LIMITS.overviewMachinesMax)
+    for (const peer of this.asked.keys())
+      if (!able.some((member) => member.peer === peer)) this.asked.delete(peer)
+    const due = able.filter(({ peer }) => {
+      const { isOpen = false, at = Number.NEGATIVE_INFINITY } = this.asked.get(peer) ?? {}
+      return !isOpen && clock.now() - at >= FRESH_MS
+    })
+    if (due.length === 0) return
+    const answers = Promise.all(due.map(({ peer }) => this.askOne(peer)))
+    await new Promise<void>((resolve) => {
+      const cancel = scheduler.after(PATIENCE_MS, resolve)
+      void answers.then(() => {
+        cancel()
+        resolve()
+      })
+    })
+  }
+
+  /** Never rejects. A machine that gives no proper answer is shown as one that does not answer. */
+  private async askOne(peer: PeerId): Promise<void> {
+    const { node, clock } = this.init
+    const asked: Asked = { at: clock.now(), isOpen: true, told: this.asked.get(peer)?.told }
+    this.asked.set(peer, asked)
+    try {
+      asked.told = {
+        part: await node.rpc.request(peer, READ_PART, undefined, ANSWER_MS_MAX),
+        at: clock.now(),
+      }
+    } catch (thrown) {
+      if (!(thrown instanceof CodedError)) throw thrown
+    } finally {
+      asked.isOpen = false
+    }
+  }
+
+  private toldBy(member: MemberView): Told {
+    if (member.self) return { part: this.own(), ageMs: 0, silence: undefined }
+    const silence = this.silenceOf(member)
+    const asked = this.asked.get(member.peer)
+    if (silence !== undefined || asked === undefined)
+      return { part: undefined, ageMs: 0, silence: silence ?? 'too_many' }
+    const { told, at, isOpen } = asked
+    const hasAnswered = told !== undefined && told.at >= at
+    const now = this.init.clock.now()
+    // A question of another reader may have been asked just now.
+    const isLate = !hasAnswered && (!isOpen || now - at >= PATIENCE_MS / 2)
+    return { part: told?.part, ageMs: now - (told?.at ?? now), silence: isLate ? 'no_answer' : undefined }
+  }
+
+  /** Why a machine is not asked. */
+  private silenceOf({ peer, status }: MemberView): Told['silence'] {
+    const { node } = this.init
+    if ((status !== 'alive' && status !== 'suspect') || !node.canReach(peer)) return 'away'
+    if (node.rights.refusalHere(READ_PART.roles) !== undefined) return 'not_allowed'
+    if (node.features.knows(peer, FEATURE)) return undefined
+    // A machine that has just come has not told its version yet.
+    return node.features.lacks(peer, FEATURE) ? 'older_version' : 'away'
+  }
+}

@@ -1,0 +1,98 @@
+/**
+ * What this machine tells of itself for the overview of the mesh: its GPUs with their last hour, the tasks that were submitted
+ * here, and those that it runs for others. Other machines learn the name of a task, and never its arguments, environment or output.
+ */
+import { LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
+import { canPass, type PlacementPlan } from '../../../placement/index.ts'
+import { isFinal, type OfferRecord, type TaskRecord } from '../../../task/index.ts'
+import { toJson } from '../../../node/transport/json.ts'
+import type { NodeGpusView } from '../../../node/control/views/gpu-view.ts'
+import type { GpuHour, OverviewPart } from '../spec.ts'
+import { nameOfWork } from '../../../node/events/task-facts.ts'
+import { stateText } from '../../../node/submitter/explaining.ts'
+
+type ToldTask = OverviewPart['tasks'][number]
+
+interface OwnFacts {
+  readonly gpus: NodeGpusView | undefined
+  readonly hourOf: (uuid: string) => GpuHour | undefined
+  /** Tasks that were submitted here, the oldest first. */
+  readonly tasks: readonly TaskRecord[]
+  /** What placement says of the first ones that wait, in the order of their turns. */
+  readonly waiting: readonly { readonly taskId: string; readonly plan: PlacementPlan }[]
+  /** What runs here for other machines. */
+  readonly guests: readonly OfferRecord[]
+  readonly nameOf: (peer: PeerId) => string
+  readonly now: UnixMs
+}
+
+export function ownPart(facts: OwnFacts): OverviewPart {
+  const { gpus, others = [], driver, cuda, trouble } = facts.gpus ?? { gpus: [] }
+  const { now, nameOf, hourOf } = facts
+  // Tasks that run come before those that wait, which may be thousands.
+  const ordered = facts.tasks
+    .filter(({ state }) => !isFinal(state))
+    .toSorted((a, b) => Number(a.state === 'queued') - Number(b.state === 'queued'))
+  const told = ordered.slice(0, LIMITS.overviewTasksMax).map((record) => toldTask(record, facts))
+  return fitting({
+    ...{ driver, cuda, trouble, others },
+    gpus: gpus.map((gpu) => ({
+      ...gpu,
+      hour: hourOf(gpu.uuid),
+      // Programs outside of the mesh are the business of their owner.
+      now: gpu.now && { ...gpu.now, programs: [] },
+    })),
+    tasks: told,
+    ended: endedOf(facts).map((record) => toldTask(record, facts)),
+    moreTasks: ordered.length - told.length,
+    guests: facts.guests
+      .slice(0, LIMITS.overviewTasksMax)
+      .map(({ taskId, leaseId, submitter, work, runs }) => ({
+        ...{ taskId: String(taskId) as ToldTask['taskId'], leaseId, submitter: nameOf(submitter) },
+        name: work === undefined ? 'unknown' : nameOfWork(work),
+        inStateMs: age(runs[0]?.atUnixMs ?? now, now),
+      })),
+  })
+}
+
+const endedOf = ({ tasks, now }: OwnFacts): readonly TaskRecord[] =>
+  tasks
+    .filter(({ endedUnixMs = 0 }) => now - endedUnixMs < LIMITS.overviewEndedMsMax)
+    .toSorted((one, other) => (other.endedUnixMs ?? 0) - (one.endedUnixMs ?? 0))
+    .slice(0, LIMITS.overviewEndedMax)
+
+function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
+  const { taskId, name, work, state, attempt, reason, createdUnixMs, history, outcome } = record
+  const turn = waiting.findIndex((one) => one.taskId === taskId)
+  const plan = waiting[turn]?.plan
+  // A submitter that was away notes the state again when it is back.
+  const since = history.find((change) => change.state === state && change.leaseId === attempt?.leaseId)
+  return {
+    ...{ taskId, state, reason, node: attempt?.nodeId, leaseId: attempt?.leaseId },
+    name: name ?? nameOfWork(work),
+    // An error may quote the command.
+    now: stateText({ ...record, error: undefined, outcome: outcome && { ...outcome, error: undefined } }),
+    waits: plan && { ahead: turn, places: placesOf(plan) },
+    createdAgoMs: age(createdUnixMs, now),
+    inStateMs: age(since?.atUnixMs ?? createdUnixMs, now),
+  }
+}
+
+/** The nodes for which waiting helps. Those that lack least come first. */
+const placesOf = ({ verdicts }: PlacementPlan) =>
+  verdicts
+    .filter(({ eligible, reasons }) => !eligible && reasons.every(canPass))
+    .toSorted((one, other) => one.conditions.length - other.conditions.length)
+    .slice(0, LIMITS.overviewPlacesMax)
+    .map(({ nodeId: node, conditions }) => ({ node, conditions }))
+
+/** The wall clock may have been set back. */
+const age = (at: UnixMs, now: UnixMs): number => Math.max(0, Math.round(now - at))
+
+/** Leaves the last tasks out until the others fit. */
+function fitting(part: OverviewPart): OverviewPart {
+  const { tasks, moreTasks } = part
+  if (tasks.length === 0 || Buffer.byteLength(toJson(part)) <= LIMITS.overviewBytesMax) return part
+  const kept = tasks.slice(0, Math.floor(tasks.length / 2))
+  return fitting({ ...part, tasks: kept, moreTasks: moreTasks + tasks.length - kept.length })
+}

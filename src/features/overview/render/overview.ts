@@ -1,0 +1,108 @@
+/** Describes the mesh and its machines, in the same words in `populi top` and on the page. */
+import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
+import { ordersOf } from '../../../cli/render/node.ts'
+import type { Span } from '../../../cli/render/paint.ts'
+import { ago, duration } from '../../../cli/render/time.ts'
+
+export type Gpu = MeshMachineView['gpus'][number]
+
+/** Figures that are older do not look like those of now. */
+export const OLD_MS = 5000
+
+export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
+
+export const isThere = ({ self, status }: MeshMachineView): boolean =>
+  self || status === 'alive' || status === 'suspect' || status === 'legacy'
+
+/** Without the words that all cards of a maker have. */
+export const shortName = (name: string): string => name.replace(/^(NVIDIA |GeForce |Tesla )+/, '')
+
+/** The machines and tasks that the filter lets pass, in the order in which they are shown. */
+export function shown({ machines, tasks, ended }: OverviewView, filter: string) {
+  const wanted = filter.toLowerCase()
+  const has = (...texts: readonly (string | undefined)[]): boolean =>
+    texts.some((text) => text?.toLowerCase().includes(wanted) === true)
+  const matches = ({ name, taskId, node, submitter, state }: MeshTaskView): boolean =>
+    has(name, taskId, node, submitter, state)
+  const kept = tasks.filter(matches)
+  return {
+    machines: machines.filter(({ nodeId, gpus, labels }) =>
+      has(nodeId, ...gpus.map(({ name }) => name), ...labels),
+    ),
+    running: kept.filter(({ state }) => state !== 'queued'),
+    waiting: kept.filter(({ state }) => state === 'queued'),
+    ended: ended.filter(matches),
+  }
+}
+
+/** Such as `3 of 4 machines`, `2 running`. */
+export function summaryOf({ machines, tasks }: OverviewView): readonly string[] {
+  const gpus = machines.filter(isThere).flatMap((machine) => machine.gpus)
+  const atWork = gpus.filter(({ state }) => state === 'leased' || state === 'shared').length
+  const waiting = tasks.filter(({ state }) => state === 'queued').length
+  return [
+    `${machines.filter(isThere).length} of ${counted(machines.length, 'machine')}`,
+    ...(gpus.length === 0 ? [] : [`${atWork} of ${counted(gpus.length, 'GPU')} busy`]),
+    `${tasks.length - waiting} running`,
+    ...(waiting === 0 ? [] : [`${waiting} waiting`]),
+  ]
+}
+
+export const gib = (mib: number): string => (mib / 1024).toFixed(1)
+
+export const noGpu = (machine: MeshMachineView): string | undefined =>
+  machine.others.length > 0 ? 'no usable GPU' : machine.status === 'legacy' ? 'joined over HTTP' : 'no GPU'
+
+export function memoryText({ now, memoryMib, freeMib }: Gpu): string {
+  return `${gib(now?.usedMib ?? memoryMib - freeMib)} of ${Math.round(memoryMib / 1024)} GiB`
+}
+
+export function awayText({ status, lastSeenAgoMs }: MeshMachineView): string {
+  const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
+  return `${status === 'left' ? 'has left, ' : ''}${seen}`
+}
+
+/** Why the machine gets no work, or why little is known of it. */
+export function machineNotes(machine: MeshMachineView): readonly Span[] {
+  const orders = ordersOf(machine)
+  return [
+    ...(machine.status === 'suspect' ? [['yellow', 'does not answer'] as const] : []),
+    ...(orders === undefined ? [] : [['yellow', orders] as const]),
+    ...staleness(machine),
+  ]
+}
+
+function staleness({ figures }: MeshMachineView): readonly Span[] {
+  const { from, ageMs = 0, silence } = figures
+  if (from === 'told' && ageMs >= OLD_MS) return [['yellow', `figures are ${duration(ageMs)} old`]]
+  if (silence === 'too_many') return [['dim', 'was not asked for its load']]
+  return silence === 'older_version' ? [['dim', 'needs an update to tell its load']] : []
+}
+
+export function gpuWork(
+  { uuid, state, heldBy = '' }: Gpu,
+  { tasks, machines }: OverviewView,
+): readonly Span[] {
+  if (state === 'quarantined' || state === 'withheld') return [['red', 'put aside']]
+  if (state === 'foreign') return [['yellow', `used by ${heldBy}`]]
+  const isBarred = ({ gpus, orders }: MeshMachineView): boolean =>
+    (orders.quarantined || orders.maintenance || orders.retired) && gpus.some((gpu) => gpu.uuid === uuid)
+  if ((state === 'free' || state === 'probation') && machines.some(isBarred))
+    return [['yellow', 'gets no tasks']]
+  if (state === 'free' || state === 'probation')
+    return [['dim', state === 'free' ? 'free' : 'free, on probation']]
+  return heldBy.split(' ').map((id) => {
+    const task = tasks.find(({ taskId }) => taskId === id)
+    return task === undefined ? `task ${id}` : `"${task.name}"`
+  })
+}
+
+export function machineWork(
+  { nodeId, runningTasks }: MeshMachineView,
+  { tasks }: OverviewView,
+): readonly Span[] {
+  const here = tasks.filter(({ node, state }) => node === nodeId && state === 'running')
+  if (here.length === 0) return runningTasks === 0 ? [] : [`${runningTasks} running`]
+  const [first, ...more] = here
+  return [`"${first?.name}"${more.length === 0 ? '' : ` and ${more.length} more`}`]
+}

@@ -1,0 +1,92 @@
+/** Prints rules, channels, and what the rules would have done with past events. */
+import type { ReactionsView, ReplayView } from '../spec.ts'
+import type { Paint } from '../../../cli/render/paint.ts'
+import { type Column, renderFields, renderTable } from '../../../cli/render/table.ts'
+import { printable } from '../../../cli/render/text.ts'
+import { moment } from '../../../cli/render/time.ts'
+
+interface Look {
+  readonly paint: Paint
+  readonly width: number | undefined
+}
+
+const OUTCOMES: Readonly<Record<string, string>> = {
+  brief: 'skipped (did not last)',
+  laptop: 'skipped (a laptop)',
+  cooldown: 'skipped (cooldown)',
+  recursion: 'skipped (caused by rules)',
+  muted: 'skipped (muted)',
+  flood: 'muted the rule',
+  elsewhere: 'left to another machine',
+}
+
+const FIRST_RULE = `
+[[notify]]
+type = "desktop"
+
+[[reaction]]
+on = ["task:completed", "task:failed"]
+ranLongerThan = "5m"
+do = { notify = "desktop" }
+`
+
+export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
+
+const countsText = (counts: Readonly<Record<string, number>>): string =>
+  Object.entries(counts)
+    .flatMap(([outcome, count]) => (count === 0 ? [] : [`${count} ${OUTCOMES[outcome] ?? outcome}`]))
+    .join(', ') || 'nothing'
+
+export const warningLines = ({ warnings }: ReactionsView, { paint }: Look): string =>
+  warnings.map((text) => `${paint('yellow', `! ${printable(text)}`)}\n`).join('')
+
+const CHANNELS: readonly Column<ReactionsView['channels'][number]>[] = [
+  { title: 'CHANNEL', cell: ({ name }) => name },
+  { title: 'TYPE', cell: ({ type }) => type },
+  { title: 'WAITING', align: 'right', cell: ({ waiting }) => waiting },
+  { title: 'SO FAR', cell: ({ counts }) => countsText(counts) },
+]
+
+export function renderReactions(view: ReactionsView, look: Look): string {
+  const { rules, channels, others, path, warnings } = view
+  const advice =
+    channels.length + others.length + warnings.length > 0
+      ? '\n'
+      : ` To hear when a long task ends, add these lines to ${printable(path)} and run \`populi reload\`:\n${FIRST_RULE}`
+  return [
+    rules.length === 0 ? `This machine has no rules in force.${advice}` : '',
+    ...rules.map(({ name, when, does, counts }) =>
+      renderFields(
+        [
+          ['rule', name, 'bold'],
+          ['on', when],
+          ['do', does],
+          ['so far', countsText(counts)],
+        ],
+        look,
+      ),
+    ),
+    channels.length === 0 ? '' : renderTable(CHANNELS, channels, look),
+    others.length === 0 ? '' : `Other machines with rules: ${printable(others.join(', '))}.\n`,
+    warningLines(view, look),
+  ]
+    .filter((part) => part !== '')
+    .join('\n')
+}
+
+const MATCHES: readonly Column<ReplayView['matches'][number]>[] = [
+  { title: 'TIME', cell: ({ atUnixMs }) => moment(atUnixMs) },
+  { title: 'RULE', cell: ({ rule }) => rule },
+  {
+    title: 'OUTCOME',
+    cell: ({ outcome }) => OUTCOMES[outcome] ?? outcome,
+    colour: ({ outcome }) => (outcome === 'fired' ? 'green' : 'dim'),
+  },
+  { title: 'MESSAGE', cell: ({ text }) => text },
+]
+
+export function renderReplay({ rules, events, matches }: ReplayView, look: Look): string {
+  const fired = matches.filter(({ outcome }) => outcome === 'fired').length
+  const table = matches.length === 0 ? '' : `${renderTable(MATCHES, matches, look)}\n`
+  return `${table}${counted(rules, 'rule')} would have fired ${counted(fired, 'time')} for ${counted(events, 'event')} of this machine. Nothing was sent or changed.\n`
+}

@@ -1,0 +1,105 @@
+/**
+ * Decides which machine acts when several have the same rule. A machine asks all machines with rules, itself included, one after the
+ * other in the order of their peer ids, and gives up at the first refusal. Each grants a claim to the first machine that asks. So one
+ * machine always wins, and two win only if no machine has answered both.
+ */
+
+import { z } from 'zod'
+import type { Clock, PeerId } from '../../../base/index.ts'
+import { peerRequest } from '../../../node/peers/request.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import { GIVES } from '../../../node/roles/role-table.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import { remember } from './memory.ts'
+import { DIGEST_CHARS } from './rule.ts'
+
+const ANSWER_MS_MAX = 2000
+const ASK_AGAIN_MS = 250
+/** A machine that was away is connected to the others again after this time. */
+const RECONNECT_MS = 15_000
+/** Two events that look alike count as one within this time. */
+const ALIKE_MS = 60_000
+
+export const claimSchema = z.object({
+  key: z.string().max(DIGEST_CHARS),
+  isUnique: z.boolean(),
+  /** The name of a machine that is not asked, because it has just fallen silent. It still asks this one, so only one of them wins. */
+  silent: z.string().nullish(),
+})
+export type Claim = z.infer<typeof claimSchema>
+
+const grantSchema = z.object({ to: z.string(), atUnixMs: z.number() })
+export const grantsSchema = z.array(z.tuple([z.string(), grantSchema]))
+
+const CLAIM = peerRequest('reactions.claim', {
+  roles: GIVES,
+  input: claimSchema,
+  output: z.object({ isGranted: z.boolean() }),
+})
+
+interface ClaimsInit {
+  readonly self: PeerId
+  readonly clock: Pick<Clock, 'wall'>
+  readonly scheduler: Scheduler
+  readonly rpc: Pick<Rpc, 'handle' | 'request'>
+  /** The other machines that have rules, or may have some. */
+  readonly rivals: (except?: Claim['silent']) => readonly PeerId[]
+  /** Alive or suspect. */
+  readonly mayAnswer: (peer: PeerId) => boolean
+  readonly onChanged: () => void
+}
+
+export class Claims {
+  readonly grants: Map<string, z.infer<typeof grantSchema>>
+  private readonly init: ClaimsInit
+  private patientUntil = Number.NEGATIVE_INFINITY
+
+  constructor(init: ClaimsInit, saved: z.infer<typeof grantsSchema> = []) {
+    this.init = init
+    this.grants = new Map(saved)
+    init.rpc.handle(CLAIM, (claim, from) => ({ isGranted: this.grant(from, claim) }))
+  }
+
+  /** This machine was away. It may learn of old events before it reaches the machine that has already told of them. */
+  cameBack(): void {
+    this.patientUntil = this.init.scheduler.now() + RECONNECT_MS
+  }
+
+  /** Never rejects. */
+  readonly wins = async (claim: Claim): Promise<boolean> => {
+    const { self, rivals } = this.init
+    for (const peer of [self, ...rivals(claim.silent)].sort())
+      if (!(peer === self ? this.grant(self, claim) : await this.ask(peer, claim))) return false
+    return true
+  }
+
+  /**
+   * A machine that cannot answer does not object, because two messages are better than none. One failed request does not show that: after
+   * a stall that is too short to count as sleep, the connections come back one after the other.
+   */
+  private async ask(peer: PeerId, claim: Claim): Promise<boolean> {
+    const { key, isUnique } = claim
+    const { rpc, scheduler, mayAnswer, rivals } = this.init
+    const askUntil = scheduler.now() + RECONNECT_MS
+    while (rivals().includes(peer)) {
+      const answer = mayAnswer(peer)
+        ? await rpc.request(peer, CLAIM, { key, isUnique }, ANSWER_MS_MAX).catch(() => undefined)
+        : undefined
+      if (answer !== undefined) return answer.isGranted
+      const now = scheduler.now()
+      if (now >= this.patientUntil && (now >= askUntil || !mayAnswer(peer))) break
+      await new Promise<void>((resolve) => scheduler.after(ASK_AGAIN_MS, resolve))
+    }
+    return true
+  }
+
+  private grant(to: PeerId, { key, isUnique }: Claim): boolean {
+    const atUnixMs = this.init.clock.wall()
+    const known = this.grants.get(key)
+    const holds = known !== undefined && (isUnique || atUnixMs - known.atUnixMs < ALIKE_MS)
+    if (holds && known.to !== to) return false
+    remember(this.grants, key, { to, atUnixMs })
+    this.init.onChanged()
+    return true
+  }
+}

@@ -1,0 +1,157 @@
+/** Carries out verdicts: posts messages, speaks, starts commands and gives orders. It counts them, and records them in the audit log. */
+
+import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { durationText } from '../../../base/values/index.ts'
+import type { Audit } from '../../../node/audit/audit.ts'
+import type { CoreClient } from '../../../node/control/core-calls.ts'
+import { CAUSED_BY_VARIABLE } from '../../../node/events/task-facts.ts'
+import type { Claim } from './claims.ts'
+import { type Message, variablesOf } from './deliver.ts'
+import { RULE_OUTCOMES, type Verdict } from './judge.ts'
+import { Tally } from './memory.ts'
+import { causesOf, FAULTS, identityOf, orderReasonOf } from './news.ts'
+import type { Letter } from './outbox.ts'
+import { publicPart } from './relay.ts'
+import { type Act, type Argv, type Channel, digestOf, type RuleSet } from './rule.ts'
+import { textOf } from './wording.ts'
+
+interface DeedsInit {
+  readonly self: string
+  readonly logger: Logger
+  readonly audit: Pick<Audit, 'record'>
+  /** The calls of the node, which the audit log records under this name. */
+  readonly controlFor: (who: string) => Pick<CoreClient, 'submit' | 'order' | 'orders'>
+  readonly post: (letter: Letter) => Promise<void>
+  readonly deliver: (channel: Channel, message: Message) => Promise<void>
+  readonly wins: (claim: Claim) => Promise<boolean>
+}
+
+export class Deeds {
+  /** `failed` counts speech, commands and orders. */
+  readonly tally = new Tally([...RULE_OUTCOMES, 'failed'])
+  private readonly init: DeedsInit
+  /** Acts follow one another, in the order of the rules' priorities. */
+  private acting: Promise<void> = Promise.resolve()
+  private speaking: Promise<void> = Promise.resolve()
+  private unspoken = 0
+
+  constructor(init: DeedsInit) {
+    this.init = init
+  }
+
+  carryOut(verdict: Verdict, set: RuleSet): void {
+    const { rule, news, outcome } = verdict
+    this.tally.add(rule.name, outcome)
+    const who = `rule ${rule.name}`
+    if (outcome === 'watched')
+      this.init.audit.record({ who, action: 'rule.watch', subject: textOf(news), isFrequent: true })
+    else if (outcome === 'flood') this.tellOfFlood(verdict, set)
+    else if (outcome === 'fired') this.fire(verdict, set)
+  }
+
+  private fire(verdict: Verdict, { channels }: RuleSet): void {
+    const { rule, news } = verdict
+    const { key, isUnique } = identityOf(news)
+    const id = digestOf(rule.id, key, isUnique ? 0 : news.atUnixMs)
+    const message = { id, text: textOf(news), rule: rule.name, event: publicPart(news) }
+    // `lasts` is a part of the key, so that a second rule can remind of a fault later.
+    const claim = {
+      key: digestOf(key, rule.lastsMs),
+      isUnique,
+      silent: news.detail['silentSubmitter']?.toString(),
+    }
+    const waitedMs = Object.hasOwn(FAULTS, news.type) ? rule.lastsMs : 0
+    const posted = this.post(
+      channels.filter(({ name }) => rule.notify.includes(name)),
+      { message, atUnixMs: news.atUnixMs + waitedMs, claim },
+    )
+    if (rule.speak !== undefined) this.speak(rule.speak, message, posted)
+    for (const act of rule.acts)
+      this.acting = this.acting
+        .then(() => this.init.wins({ ...claim, key: digestOf(claim.key, act) }))
+        .then((wins) => (wins ? this.act(act, verdict, message) : undefined))
+        .catch((thrown: unknown) => void this.failure(rule.name, thrown))
+  }
+
+  /** Channels with the same destination share their claims, whatever their names. Each machine has a desktop of its own. */
+  private async post(
+    channels: readonly Channel[],
+    letter: Omit<Letter, 'channel'> & { claim: Claim },
+  ): Promise<void> {
+    await Promise.all(
+      channels.map(({ name: channel, ...to }) => {
+        const claim = { ...letter.claim, key: digestOf(letter.claim.key, { ...to, token: undefined }) }
+        return this.init.post({ ...letter, channel, claim: to.type === 'desktop' ? undefined : claim })
+      }),
+    )
+  }
+
+  /** Silence must not look like good news, so the channels of the rule get a last message, or else those of the others. */
+  private tellOfFlood({ rule, atUnixMs }: Verdict, { rules, channels }: RuleSet): void {
+    const { self, audit } = this.init
+    const span = durationText(LIMITS.ruleFloodMuteMs)
+    const text = `The rule ${rule.name} of ${self} is muted for ${span}, because it has fired more than ${LIMITS.ruleFiringsPerMinuteMax} times in a minute. To end this, run: populi reactions unmute`
+    audit.record({ who: `rule ${rule.name}`, action: 'rules.mute', subject: span })
+    const tellers = rule.notify.length > 0 ? [rule] : rules.filter(({ watch }) => !watch)
+    const used = channels.filter(({ name }) => tellers.some(({ notify }) => notify.includes(name)))
+    const message = { id: digestOf(self, rule.id, atUnixMs), text, rule: rule.name, event: undefined }
+    void this.post(used, { message, atUnixMs, claim: { key: `flood ${rule.id}`, isUnique: false } })
+  }
+
+  /** Speech follows the text, and is not tried again. */
+  private speak(command: Argv, message: Message & { rule: string }, posted: Promise<void>): void {
+    const { audit, deliver } = this.init
+    const change = { who: `rule ${message.rule}`, action: 'message.speak', subject: message.text }
+    const failed = (thrown: unknown): void => audit.record(change, this.failure(message.rule, thrown).code)
+    const max = LIMITS.noticesWaitingMax
+    if (this.unspoken >= max)
+      return failed(
+        new CodedError('limit.exceeded', { what: 'the number of texts to speak', got: max + 1, max }),
+      )
+    this.unspoken += 1
+    this.speaking = Promise.all([this.speaking, posted])
+      .then(() => deliver({ name: 'speak', type: 'command', command }, message))
+      .then(() => audit.record(change), failed)
+      .finally(() => {
+        this.unspoken -= 1
+      })
+  }
+
+  private async act(act: Act, { rule, news }: Verdict, message: Message): Promise<void> {
+    const control = this.init.controlFor(`rule ${rule.name}`)
+    const causes = [...causesOf(news), rule.name]
+    if (act.type === 'run') {
+      const env = { ...variablesOf(message), [CAUSED_BY_VARIABLE]: causes.join(' ') }
+      await control.submit({
+        name: rule.name,
+        argv: act.command,
+        env,
+        on: this.init.self,
+        cwd: undefined,
+        timeoutMs: undefined,
+      })
+      return
+    }
+    const node = act.node ?? news.node
+    if (node === undefined || news.isHearsay === true)
+      throw new CodedError('input.invalid', {
+        ...{ field: `event for ${act.type}`, got: news.type },
+        accepts: 'an event about a machine, from that machine or from an admin',
+      })
+    const field = act.type === 'drain' ? 'maintenance' : 'quarantine'
+    // A new order would replace the reason and the deadline of one that a person has given.
+    const isInForce = (await control.orders()).some(
+      (order) => order.node === node && order.field === field && order.on && order.untilUnixMs === undefined,
+    )
+    if (isInForce) return
+    const reason = orderReasonOf(causes).slice(0, LIMITS.orderReasonCharsMax)
+    await control.order({ node, field, on: true, reason, until: undefined, drainMs: undefined })
+  }
+
+  private failure(rule: string, thrown: unknown): CodedError {
+    const err = toCodedError(thrown)
+    this.tally.add(rule, 'failed')
+    this.init.logger.warn({ rule, why: err.message }, 'a rule could not act')
+    return err
+  }
+}

@@ -1,0 +1,197 @@
+/** Makes one attempt to deliver a message. Its text travels as JSON, on standard input or as one argument, and never through a shell. */
+import { spawn } from 'node:child_process'
+import type { IncomingMessage } from 'node:http'
+import { homedir } from 'node:os'
+import { z } from 'zod'
+import { CodedError, fileTrouble, isSecretVariable, LIMITS, unreachable } from '../../../base/index.ts'
+import { durationText } from '../../../base/values/index.ts'
+import { toJson } from '../../../node/transport/json.ts'
+import { absent } from '../../../node/control/views/fields.ts'
+import { requestOutside } from '../../../node/transport/outbound-http.ts'
+import { newsSchema } from './news.ts'
+import type { Argv, Channel } from './rule.ts'
+
+const TITLE = 'Populi'
+/** With these, a server says that it will never take this message. */
+const FINAL_STATUSES = [400, 413, 422]
+const TOO_SLOW = `it has not finished within ${durationText(LIMITS.noticeSendMsMax)}`
+
+export const messageSchema = z.object({
+  /** The same in each attempt, so that a receiver can drop a repetition. */
+  id: z.string(),
+  text: z.string(),
+  /** Both are absent in a trial message. */
+  rule: absent(z.string()),
+  event: absent(newsSchema),
+})
+export type Message = z.infer<typeof messageSchema>
+
+/** @throws CodedError `notify.failed`; `notify.refused` when another attempt is useless. Neither contains a secret. */
+export async function deliver(channel: Channel, message: Message, stopping: AbortSignal): Promise<void> {
+  if (stopping.aborted) throw new CodedError('node.stopping')
+  const late = new AbortController()
+  const timer = setTimeout(() => late.abort(), LIMITS.noticeSendMsMax)
+  try {
+    await send(channel, message, AbortSignal.any([stopping, late.signal]))
+  } catch (thrown) {
+    throw stopping.aborted ? new CodedError('node.stopping') : thrown
+  } finally {
+    clearTimeout(timer)
+  }
+}
+
+function send(channel: Channel, message: Message, signal: AbortSignal): Promise<void> {
+  const { text } = message
+  switch (channel.type) {
+    case 'webhook':
+      // Slack reads `text`, Gotify `message` and Discord `content`, in which a task's name must not ping anybody.
+      return post(
+        channel,
+        { ...message, title: TITLE, message: text, content: text, allowed_mentions: { parse: [] } },
+        signal,
+      )
+    case 'ntfy':
+      return post(channel, { topic: channel.topic, title: TITLE, message: text }, signal)
+    case 'command':
+      return execute(channel, channel.command, message, signal)
+    case 'desktop':
+      // The text is the summary, because desktops read markup in the body.
+      return execute(channel, ['notify-send', `--app-name=${TITLE}`, '--', text], message, signal)
+    default:
+      return unreachable(channel)
+  }
+}
+
+/** What a command learns of the event. */
+export function variablesOf({ text, rule, event }: Message): Readonly<Record<string, string>> {
+  const values = {
+    POPULI_MESSAGE: text,
+    POPULI_RULE: rule,
+    POPULI_EVENT: event?.type,
+    POPULI_EVENT_NODE: event?.node,
+    POPULI_EVENT_TASK: event?.detail['taskId'],
+    POPULI_EVENT_JSON: toJson(event),
+  }
+  return Object.fromEntries(
+    Object.entries(values).map(([name, value = '']) => [name, `${value}`.replaceAll('\0', '')]),
+  )
+}
+
+async function post(to: Extract<Channel, { url: string }>, body: object, signal: AbortSignal): Promise<void> {
+  const { name: channel, url, token } = to
+  const headers = {
+    'content-type': 'application/json',
+    'user-agent': 'populi',
+    ...(token !== undefined && { authorization: `Bearer ${token}` }),
+  }
+  // The first call of `fetch` loads megabytes of code, which would delay the first message.
+  const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+    requestOutside(new URL(url), { method: 'POST', headers, signal }, resolve)
+      .on('error', reject)
+      .end(toJson(body))
+  }).catch((thrown: unknown) => {
+    throw new CodedError('notify.failed', {
+      channel,
+      why: signal.aborted ? TOO_SLOW : networkTrouble(thrown),
+    })
+  })
+  const { statusCode: status = 0 } = answer
+  if (status >= 200 && status < 300) return void answer.destroy()
+  const explanation = withoutSecrets(await beginningOf(answer), to)
+  const why = `its server has answered with HTTP status ${status}${explanation === '' ? '' : `: ${explanation}`}`
+  throw new CodedError(FINAL_STATUSES.includes(status) ? 'notify.refused' : 'notify.failed', { channel, why })
+}
+
+/** Reads beyond what is shown, so that no secret is cut in two. A web page explains nothing. */
+async function beginningOf(answer: IncomingMessage): Promise<string> {
+  let text = ''
+  try {
+    for await (const piece of answer.setEncoding('utf8')) {
+      text += piece
+      if (text.length > 20 * LIMITS.noticeRefusalCharsMax) break
+    }
+  } catch {
+    // The status is reason enough.
+  }
+  return /^\s*</.test(text) ? '' : text
+}
+
+/** A server may repeat any part of the address, and for Discord a part of the path is the secret. */
+function withoutSecrets(text: string, to: Extract<Channel, { url: string }>): string {
+  const { username, password, pathname, searchParams } = new URL(to.url)
+  const login = [username, password].map((part) =>
+    process.getBuiltinModule('node:querystring').unescape(part),
+  )
+  const parts = [...pathname.split('/'), ...searchParams.values()].filter(
+    (part) => !/^(.{0,3}|webhooks?|message)$/.test(part),
+  )
+  const secrets = [
+    to.token,
+    'topic' in to ? to.topic : undefined,
+    username,
+    password,
+    ...login,
+    username && Buffer.from(login.join(':')).toString('base64'),
+    ...parts,
+  ]
+  return secrets
+    .flatMap((secret) => (secret ? [secret, encodeURIComponent(secret)] : []))
+    .sort((one, other) => other.length - one.length)
+    .reduce((rest, secret) => rest.replaceAll(secret, '…'), text)
+    .replace(/[\s\p{Cc}]+/gu, ' ')
+    .trim()
+    .slice(0, LIMITS.noticeRefusalCharsMax)
+    .toWellFormed()
+}
+
+/** Only the code, because the message of the error may contain the address. */
+function networkTrouble(thrown: unknown): string {
+  const code = thrown instanceof Error && 'code' in thrown ? String(thrown.code) : undefined
+  if (code !== undefined && /CERT|LEAF_SIGNATURE/.test(code))
+    return `this machine does not trust the certificate of its server (${code})`
+  return `its server cannot be reached${code === undefined ? '' : ` (${code})`}`
+}
+
+function execute(
+  { name: channel }: Channel,
+  [program, ...args]: Argv,
+  message: Message,
+  signal: AbortSignal,
+): Promise<void> {
+  const inherited = Object.entries(process.env).filter(([name]) => !isSecretVariable(name))
+  const env = { ...Object.fromEntries(inherited), ...variablesOf(message) }
+  return new Promise((resolve, reject) => {
+    const fail = (why: string): void => reject(new CodedError('notify.failed', { channel, why }))
+    // The output is dropped, because programs such as curl repeat their secret arguments in it.
+    const child = spawn(program, args, {
+      env,
+      cwd: homedir(),
+      detached: true,
+      stdio: ['pipe', 'ignore', 'ignore'],
+    })
+    const end = (): void => {
+      fail(TOO_SLOW)
+      killGroup(child.pid)
+    }
+    signal.addEventListener('abort', end, { once: true })
+    child.on('error', (cause) => {
+      signal.removeEventListener('abort', end)
+      fail(`${program} cannot be started, because ${fileTrouble(cause)}`)
+    })
+    child.on('exit', (code, killedBy) => {
+      signal.removeEventListener('abort', end)
+      if (code === 0) resolve()
+      else fail(`${program} has ended with ${killedBy ?? `exit code ${code}`}`)
+    })
+    // A command need not read its input.
+    child.stdin.on('error', () => undefined).end(`${message.text}\n`)
+  })
+}
+
+function killGroup(pid: number | undefined): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, 'SIGKILL')
+  } catch {
+    // The group has ended by itself.
+  }
+}

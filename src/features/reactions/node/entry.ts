@@ -1,0 +1,99 @@
+/** Reads the fields of one rule or channel in `populi.toml`. Its errors name the line. */
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import { acceptedBy, nearest, Refused, shownText, type ValueKind, wordKind } from '../../../base/values/index.ts'
+import type { TomlFile } from '../../../node/config/index.ts'
+import type { Argv } from './rule.ts'
+
+type Table = Readonly<Record<string, unknown>>
+
+const isTable = (value: unknown): value is Table =>
+  typeof value === 'object' && value !== null && !Array.isArray(value)
+
+export const NAME: ValueKind<string> = wordKind('up to 40 letters, digits, dots, - and _', (text) => {
+  if (/^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]{0,39}$/u.test(text)) return text
+  return new Refused(text.includes(' ') ? 'write - instead of a space' : undefined)
+})
+
+export const COMMAND: ValueKind<Argv> = {
+  accepts: 'a line for the shell, or a list such as ["program", "argument"]',
+  isConfidential: true,
+  read(given) {
+    if (typeof given === 'string')
+      return given.trim() === '' ? new Refused() : COMMAND.read(['sh', '-c', given])
+    if (!Array.isArray(given) || given.some((word) => typeof word === 'object')) return new Refused()
+    const [program = '', ...rest] = given.map(String)
+    return program === '' || given.join().includes('\0') ? new Refused() : [program, ...rest]
+  },
+}
+
+export class Entry {
+  private readonly table: Table
+  private readonly placeOf: (key: string | undefined) => string
+
+  private constructor(table: Table, placeOf: Entry['placeOf']) {
+    this.table = table
+    this.placeOf = placeOf
+  }
+
+  /** The tables `[[name]]` of the file, or its one table `[name]`. */
+  static allOf(file: TomlFile, name: string): readonly Entry[] {
+    return [file.values.get(name) ?? []].flat().map((table: unknown, index) => {
+      const entry = new Entry(isTable(table) ? table : {}, (key) => placeOf(file, name, index, key))
+      if (!isTable(table))
+        throw entry.flaw(undefined, `expected a table that begins with the line [[${name}]]`)
+      if (index >= LIMITS.rulesMax)
+        throw entry.flaw(undefined, `the limit is ${LIMITS.rulesMax} of these tables`)
+      return entry
+    })
+  }
+
+  flaw(key: string | undefined, flaw: string): CodedError {
+    return new CodedError('reaction.invalid', { where: this.placeOf(key), flaw })
+  }
+
+  has(key: string): boolean {
+    return Object.hasOwn(this.table, key)
+  }
+
+  allow(keys: readonly string[]): void {
+    const unknown = Object.keys(this.table).find((key) => !keys.includes(key))
+    if (unknown === undefined) return
+    const meant = nearest(unknown, keys)
+    // TOML counts a setting at the end of the file as a part of the last table.
+    const misplaced = isTable(this.table[unknown])
+      ? ' (settings belong above the first line in square brackets)'
+      : ''
+    const advice = meant === undefined ? misplaced : ` (did you mean ${meant}?)`
+    throw this.flaw(unknown, `unknown key ${unknown}: expected one of ${keys.join(', ')}${advice}`)
+  }
+
+  optional<Value>(key: string, kind: ValueKind<Value>): Value | undefined {
+    return this.has(key) ? this.required(key, kind) : undefined
+  }
+
+  required<Value>(key: string, kind: ValueKind<Value>): Value {
+    if (!this.has(key)) throw this.flaw(undefined, `${key} is missing: expected ${kind.accepts}`)
+    const value = kind.read(this.table[key])
+    if (!(value instanceof Refused)) return value
+    const got = kind.isConfidential === true ? '' : ` "${shownText(this.table[key])}"`
+    throw this.flaw(key, `invalid ${key}${got}: expected ${acceptedBy(kind, value)}`)
+  }
+
+  inner(key: string, accepts: string): Entry {
+    const table = this.required(key, { accepts, read: (given) => (isTable(given) ? given : new Refused()) })
+    return new Entry(table, (inner) => this.placeOf(inner ?? key))
+  }
+}
+
+/** The parser does not tell where a value is, so this looks for the header of the table and for the key below it. */
+function placeOf({ path, text }: TomlFile, name: string, index: number, key: string | undefined): string {
+  const lines = text.split('\n')
+  const header = new RegExp(String.raw`^\s*\[+\s*${name}\s*\]`)
+  const headers = lines.flatMap((line, at) => (header.test(line) ? [at] : []))
+  const first = headers[index]
+  if (first === undefined) return `entry ${index + 1} of ${name} in ${path}`
+  const keysIn = (line: string): readonly (string | undefined)[] =>
+    [...line.replace(/"[^"]*"|#.*/g, '').matchAll(/(?<![\w-])([\w-]+)\s*[=.]/g)].map(([, found]) => found)
+  const below = lines.slice(first, headers[index + 1]).findIndex((line) => keysIn(line).includes(key))
+  return `line ${first + Math.max(0, below) + 1} of ${path}`
+}

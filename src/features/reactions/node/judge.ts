@@ -1,0 +1,294 @@
+/**
+ * Decides which rules fire. It takes events and the time, and returns verdicts; it has no clock and does nothing. So the same code
+ * serves the running node and `populi reactions test`.
+ */
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+import { marksSchema, remember } from './memory.ts'
+import {
+  causesOf,
+  endsFaults,
+  FAULTS,
+  identityOf,
+  isLoss,
+  type News,
+  newsSchema,
+  RECOVERIES,
+  RELAYED,
+  SCHEDULE_ENDS,
+  subjectOf,
+  TASK_ENDS,
+} from './news.ts'
+import type { Rule } from './rule.ts'
+
+const MINUTE_MS = 60_000
+/** A machine that was away has found the others again after this time. */
+const SETTLE_MS = MINUTE_MS
+
+/**
+ * `flood`: this firing was one too many, and has muted its rule. `brief`: the fault ended before `lasts`. `member`: the end
+ * of the array is told instead.
+ */
+export const RULE_OUTCOMES = [
+  'fired',
+  'watched',
+  'brief',
+  'laptop',
+  'cooldown',
+  'recursion',
+  'muted',
+  'flood',
+  'member',
+] as const
+
+export interface Verdict {
+  readonly rule: Rule
+  readonly news: News
+  readonly outcome: (typeof RULE_OUTCOMES)[number]
+  readonly atUnixMs: number
+}
+
+export interface Surroundings {
+  readonly self: string
+  isLaptop(node: string): boolean
+  /** No other machine is alive, as this one sees it. */
+  isAlone(): boolean
+}
+
+/** A fault that has not lasted long enough yet, or whose rule is muted. */
+const waitSchema = z.object({
+  rule: z.string(),
+  news: newsSchema,
+  dueUnixMs: z.number(),
+  wasCutOff: z.boolean(),
+  isMuted: z.boolean().optional(),
+})
+type Wait = z.infer<typeof waitSchema>
+
+export const judgeStateSchema = z.object({
+  waits: z.array(z.tuple([z.string(), waitSchema])),
+  cooldowns: marksSchema,
+  told: marksSchema,
+  seen: marksSchema,
+  mutedUntilUnixMs: z.number(),
+  floods: marksSchema.optional(),
+})
+type JudgeState = z.infer<typeof judgeStateSchema>
+
+export class Judge {
+  private mutedUntilUnixMs: number
+  private rules: readonly Rule[] = []
+  private readonly around: Surroundings
+  private readonly waits: Map<string, Wait>
+  /** When each rule has last fired, by type and subject. */
+  private readonly cooldowns: Map<string, number>
+  /** Faults for which a rule has fired, and that have not ended. */
+  private readonly told: Map<string, number>
+  /** Relayed events, which can come twice: both its worker and its submitter may tell of the end of a task. */
+  private readonly seen: Map<string, number>
+  /** Until when each rule is muted that has fired too often. */
+  private readonly floods: Map<string, number>
+  /** The firings of each rule in the last minute. */
+  private readonly firings = new Map<string, readonly number[]>()
+  private settledUnixMs = 0
+
+  constructor(around: Surroundings, saved?: JudgeState) {
+    this.around = around
+    this.waits = new Map(saved?.waits)
+    this.cooldowns = new Map(saved?.cooldowns)
+    this.told = new Map(saved?.told)
+    this.seen = new Map(saved?.seen)
+    this.floods = new Map(saved?.floods)
+    this.mutedUntilUnixMs = saved?.mutedUntilUnixMs ?? 0
+  }
+
+  get state(): JudgeState {
+    const { waits, cooldowns, told, seen, mutedUntilUnixMs } = this
+    return {
+      waits: [...waits],
+      cooldowns: [...cooldowns],
+      told: [...told],
+      seen: [...seen],
+      floods: [...this.floods],
+      mutedUntilUnixMs,
+    }
+  }
+
+  /** When `tick` has something to do. */
+  get dueUnixMs(): number | undefined {
+    if (this.waits.size === 0) return undefined
+    return Math.min(...[...this.waits.values()].map(({ dueUnixMs }) => dueUnixMs))
+  }
+
+  mutedUntil(now: number): number | undefined {
+    return this.mutedUntilUnixMs > now ? this.mutedUntilUnixMs : undefined
+  }
+
+  /** `undefined` unless the rule is muted because it has fired too often. */
+  floodedUntil({ id }: Rule, now: number): number | undefined {
+    const until = this.floods.get(id) ?? 0
+    return until > now ? until : undefined
+  }
+
+  /** Mutes all rules, in place of any earlier muting. */
+  mute(untilUnixMs: number): void {
+    this.mutedUntilUnixMs = untilUnixMs
+    this.firings.clear()
+    this.floods.clear()
+    for (const wait of this.waits.values()) if (wait.isMuted === true) wait.dueUnixMs = untilUnixMs
+  }
+
+  use(rules: readonly Rule[]): void {
+    this.rules = rules
+    for (const [key, { rule }] of this.waits) if (!rules.some(({ id }) => id === rule)) this.waits.delete(key)
+  }
+
+  hear(news: News, now: number): readonly Verdict[] {
+    if (news.type === 'node:slept' || news.type === 'node:started') this.cameBack(news, now)
+    return this.rules.flatMap((rule) => {
+      const brief = this.endWaits(rule, news, now)
+      const outcome = this.consider(rule, news, now)
+      return outcome === undefined ? brief : [...brief, { rule, news, outcome, atUnixMs: now }]
+    })
+  }
+
+  tick(now: number): readonly Verdict[] {
+    const due = [...this.waits].filter(([, { dueUnixMs }]) => dueUnixMs <= now)
+    const verdicts: Verdict[] = []
+    for (const rule of this.rules)
+      for (const [key, wait] of due) {
+        if (wait.rule !== rule.id || this.holds(wait, now)) continue
+        this.waits.delete(key)
+        verdicts.push({ rule, news: wait.news, outcome: this.fire(rule, wait.news, now), atUnixMs: now })
+      }
+    return verdicts
+  }
+
+  /** A laptop that sees no other machine has probably left the house. It judges losses when it has been back for a while. */
+  private holds(wait: Wait, now: number): boolean {
+    const { around } = this
+    const isCutOff = isLoss(wait.news.type) && around.isLaptop(around.self) && around.isAlone()
+    if (!isCutOff && !wait.wasCutOff) return false
+    wait.wasCutOff = isCutOff
+    wait.dueUnixMs = now + SETTLE_MS
+    return true
+  }
+
+  /** This node has seen nothing for a while, so it cannot know yet whether faults have lasted. */
+  private cameBack({ type }: News, now: number): void {
+    if (type === 'node:slept') this.settledUnixMs = now + SETTLE_MS
+    for (const [key, wait] of this.waits) {
+      // After a start, only members tell that their fault has ended.
+      if (type === 'node:started' && !wait.news.type.startsWith('member:')) this.waits.delete(key)
+      wait.dueUnixMs = Math.max(wait.dueUnixMs, now + SETTLE_MS)
+    }
+  }
+
+  private endWaits(rule: Rule, news: News, now: number): readonly Verdict[] {
+    return faultsEndedBy(rule, news).flatMap((key) => {
+      const wait = this.waits.get(key)
+      this.waits.delete(key)
+      return wait === undefined ? [] : [{ rule, news: wait.news, outcome: 'brief', atUnixMs: now }]
+    })
+  }
+
+  /** @returns `undefined` when the rule does not match, or waits. */
+  private consider(rule: Rule, news: News, now: number): Verdict['outcome'] | undefined {
+    const faults = faultsEndedBy(rule, news)
+    const wasTold = faults.filter((key) => this.told.delete(key)).length > 0
+    if (!rule.on.some((type) => type === news.type)) return undefined
+    if (RECOVERIES.includes(news.type)) {
+      if (faults.length > 0) return wasTold ? this.fire(rule, news, now) : undefined
+      // A node finds everything anew after its own start or sleep.
+      if (news.detail['was'] === 'unseen' || now < this.settledUnixMs) return undefined
+    }
+    if (!matches(rule, news) || this.isRepeated(rule, news, now)) return undefined
+    if (rule.nodes.length === 0 && this.isNap(news)) return 'laptop'
+    if (isToldByItsArray(rule, news)) return 'member'
+    const dueUnixMs = this.dueOf(rule, news, now)
+    if (dueUnixMs <= now) return this.fire(rule, news, now)
+    const key = keyOf(rule, news.type, news)
+    if (!this.waits.has(key)) remember(this.waits, key, { rule: rule.id, news, dueUnixMs, wasCutOff: false })
+    return undefined
+  }
+
+  private isRepeated(rule: Rule, news: News, now: number): boolean {
+    if (!RELAYED.includes(news.type)) return false
+    const key = `${rule.id} ${identityOf(news).key}`
+    const isKnown = this.seen.has(key)
+    remember(this.seen, key, now)
+    return isKnown
+  }
+
+  private isNap({ type, node }: News): boolean {
+    const comesOrGoes = /^(member|link):/.test(type) && (isLoss(type) || RECOVERIES.includes(type))
+    return comesOrGoes && node !== undefined && this.around.isLaptop(node)
+  }
+
+  private dueOf({ lastsMs }: Rule, { type }: News, now: number): number {
+    if (!Object.hasOwn(FAULTS, type)) return now
+    const mayBeAway = now < this.settledUnixMs || this.around.isLaptop(this.around.self)
+    return now + Math.max(lastsMs, isLoss(type) && mayBeAway ? SETTLE_MS : 0)
+  }
+
+  private fire(rule: Rule, news: News, now: number): Verdict['outcome'] {
+    const causes = causesOf(news)
+    if (causes.includes(rule.name) || causes.length >= LIMITS.ruleChainMax) return 'recursion'
+    const key = keyOf(rule, news.type, news)
+    const last = this.cooldowns.get(key)
+    // The clock may have been set back.
+    if (last !== undefined && Math.abs(now - last) < rule.cooldownMs) return 'cooldown'
+    const outcome = rule.watch ? 'watched' : this.admit(rule, now)
+    if (outcome === 'muted' || outcome === 'flood') {
+      const dueUnixMs = Math.max(this.mutedUntilUnixMs, this.floods.get(rule.id) ?? 0)
+      if (Object.hasOwn(FAULTS, news.type))
+        remember(this.waits, key, { rule: rule.id, news, dueUnixMs, wasCutOff: false, isMuted: true })
+      return outcome
+    }
+    if (rule.cooldownMs > 0) remember(this.cooldowns, key, now)
+    if (Object.hasOwn(FAULTS, news.type)) remember(this.told, key, now)
+    return outcome
+  }
+
+  private admit(rule: Rule, now: number): 'fired' | 'muted' | 'flood' {
+    if ((this.mutedUntil(now) ?? this.floodedUntil(rule, now)) !== undefined) return 'muted'
+    const firings = [...(this.firings.get(rule.id) ?? []).filter((at) => Math.abs(now - at) < MINUTE_MS), now]
+    remember(this.firings, rule.id, firings)
+    if (firings.length <= LIMITS.ruleFiringsPerMinuteMax) return 'fired'
+    remember(this.floods, rule.id, now + LIMITS.ruleFloodMuteMs)
+    return 'flood'
+  }
+}
+
+/** A rule that acts, or that asks for machines, reasons or single members, needs each member. */
+function isToldByItsArray({ acts, nodes, reasons, tasks }: Rule, { type, detail }: News): boolean {
+  if (detail['arrayIndex'] === undefined || !TASK_ENDS.includes(type) || type === 'task:fallback')
+    return false
+  const arrayName = String(detail['name']).replace(/\[\d+\]$/, '')
+  return acts.length + nodes.length + reasons.length === 0 && allows(tasks, arrayName)
+}
+
+const keyOf = ({ id }: Rule, type: string, news: News): string => `${id} ${type} ${subjectOf(news)}`
+
+const faultsEndedBy = (rule: Rule, news: News): readonly string[] =>
+  endsFaults(news.type)
+    ? rule.on.filter((type) => FAULTS[type]?.includes(news.type)).map((type) => keyOf(rule, type, news))
+    : []
+
+function matches(
+  { nodes, tasks, reasons, ranLongerThanMs }: Rule,
+  { type, node, reason, detail }: News,
+): boolean {
+  if (!allows(nodes, node) || !allows(reasons, reason)) return false
+  if (SCHEDULE_ENDS.includes(type)) return allows(tasks, detail['schedule']?.toString())
+  if (!TASK_ENDS.includes(type)) return true
+  return allows(tasks, detail['name']?.toString()) && Number(detail['ranMs'] ?? 0) >= ranLongerThanMs
+}
+
+/** Capital and small letters are the same, and a `*` at the end stands for any rest. */
+export function allows(patterns: readonly string[], value: string | undefined): boolean {
+  const fits = (pattern: string, text: string): boolean =>
+    pattern.endsWith('*') ? text.startsWith(pattern.slice(0, -1)) : text === pattern
+  if (patterns.length === 0) return true
+  return value !== undefined && patterns.some((pattern) => fits(pattern.toLowerCase(), value.toLowerCase()))
+}

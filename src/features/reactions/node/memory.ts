@@ -1,0 +1,32 @@
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+
+export const marksSchema = z.array(z.tuple([z.string(), z.number()]))
+
+/** Sets `key` as the newest entry, and forgets the oldest one at the limit. */
+export function remember<Value>(map: Map<string, Value>, key: string, value: Value): void {
+  map.delete(key)
+  map.set(key, value)
+  const [oldest] = map.keys()
+  if (map.size > LIMITS.ruleMemoryMax && oldest !== undefined) map.delete(oldest)
+}
+
+/** Outcomes of rules or channels, by their names. */
+export class Tally<Outcome extends string> {
+  private readonly counts = new Map<string, number>()
+  private readonly outcomes: readonly Outcome[]
+
+  constructor(outcomes: readonly Outcome[]) {
+    this.outcomes = outcomes
+  }
+
+  add(name: string, outcome: Outcome): void {
+    const key = `${outcome} ${name}`
+    remember(this.counts, key, (this.counts.get(key) ?? 0) + 1)
+  }
+
+  /** With zeros, because Prometheus cannot see the first increase of a series that it did not know. */
+  of(name: string): Readonly<Record<string, number>> {
+    return Object.fromEntries(this.outcomes.map((one) => [one, this.counts.get(`${one} ${name}`) ?? 0]))
+  }
+}

@@ -1,0 +1,149 @@
+/** Messages that wait for their channels. Each channel delivers in order and tries again by itself, so a broken one delays no other. */
+import { z } from 'zod'
+import { type Clock, type CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
+import { durationText } from '../../../base/values/index.ts'
+import { absent } from '../../../node/control/views/fields.ts'
+import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import { type Claim, claimSchema } from './claims.ts'
+import { type Message, messageSchema } from './deliver.ts'
+import type { Channel } from './rule.ts'
+
+const PAUSE_MS_MIN = 1000
+const PAUSE_MS_MAX = 60_000
+/** An older message says how old it is. */
+const FRESH_MS = 60_000
+
+/** `elsewhere`: another machine sends it. `failed` counts attempts. */
+export const LETTER_OUTCOMES = ['sent', 'elsewhere', 'failed', 'dropped'] as const
+type LetterOutcome = (typeof LETTER_OUTCOMES)[number]
+
+export const letterSchema = z.object({
+  channel: z.string(),
+  message: messageSchema,
+  atUnixMs: z.number(),
+  /** Absent when this machine sends the message, whatever the others do. */
+  claim: absent(claimSchema),
+})
+export type Letter = z.infer<typeof letterSchema>
+
+interface OutboxInit {
+  readonly clock: Pick<Clock, 'wall'>
+  readonly scheduler: Scheduler
+  readonly deliver: (channel: Channel, message: Message) => Promise<void>
+  readonly wins: (claim: Claim) => Promise<boolean>
+  readonly onOutcome: (letter: Letter, outcome: LetterOutcome, error?: CodedError) => void
+}
+
+interface Lane {
+  pauseMs: number
+  stopPause?: StopTimer | undefined
+  sending?: Promise<void> | undefined
+  trouble?: CodedError | undefined
+}
+
+export class Outbox {
+  letters: readonly Letter[]
+  private readonly init: OutboxInit
+  private readonly lanes = new Map<string, Lane>()
+  private channels: readonly Channel[] = []
+  private isStopped = false
+
+  constructor(init: OutboxInit, saved: readonly Letter[] = []) {
+    this.init = init
+    this.letters = saved
+  }
+
+  /** Why the last attempt has failed, for each channel where it has. */
+  get troubles(): readonly CodedError[] {
+    return [...this.lanes.values()].flatMap(({ trouble }) => trouble ?? [])
+  }
+
+  waitingFor(name: string): readonly Letter[] {
+    return this.letters.filter(({ channel }) => channel === name)
+  }
+
+  /** Tries all waiting messages at once, because their channels may have been corrected. */
+  use(channels: readonly Channel[]): void {
+    this.channels = channels
+    for (const [name, lane] of this.lanes) {
+      lane.stopPause?.()
+      if (lane.sending === undefined) this.lanes.delete(name)
+    }
+    for (const name of new Set(this.letters.map(({ channel }) => channel))) void this.send(name)
+  }
+
+  /** Resolves when the message has left, or its channel has failed once. */
+  post(letter: Letter): Promise<void> {
+    this.letters = [...this.letters, letter]
+    if (this.letters.length > LIMITS.noticesWaitingMax) {
+      const queued = ({ channel }: Letter): number => this.waitingFor(channel).length
+      this.remove(
+        this.letters.reduce((one, other) => (queued(other) > queued(one) ? other : one)),
+        'dropped',
+      )
+    }
+    return this.send(letter.channel)
+  }
+
+  /** Begins no further attempt. */
+  stop(): void {
+    this.isStopped = true
+    for (const { stopPause } of this.lanes.values()) stopPause?.()
+  }
+
+  /** Resolves when each channel has delivered its messages, or has failed. */
+  async idle(): Promise<void> {
+    await Promise.all([...this.lanes.values()].map(({ sending }) => sending))
+  }
+
+  private send(name: string): Promise<void> {
+    const lane = this.lanes.get(name) ?? { pauseMs: 0 }
+    this.lanes.set(name, lane)
+    lane.stopPause?.()
+    lane.sending ??= Promise.resolve().then(() => this.drain(name, lane))
+    return lane.sending
+  }
+
+  private async drain(name: string, lane: Lane): Promise<void> {
+    for (
+      let [next] = this.waitingFor(name);
+      next !== undefined && !this.isStopped;
+      [next] = this.waitingFor(name)
+    ) {
+      if ((await this.attempt(next, lane)) || this.isStopped) continue
+      lane.pauseMs = Math.min(Math.max(2 * lane.pauseMs, PAUSE_MS_MIN), PAUSE_MS_MAX)
+      lane.stopPause = this.init.scheduler.after(lane.pauseMs, () => void this.send(name))
+      break
+    }
+    lane.sending = undefined
+  }
+
+  /** @returns whether the letter has left the outbox. */
+  private async attempt(letter: Letter, lane: Lane): Promise<boolean> {
+    const { clock, deliver, wins, onOutcome } = this.init
+    const { message, claim } = letter
+    const channel = this.channels.find(({ name }) => name === letter.channel)
+    const ageMs = clock.wall() - letter.atUnixMs
+    if (channel === undefined || ageMs > LIMITS.noticeAgeMsMax) return this.remove(letter, 'dropped')
+    if (claim !== undefined && !(await wins(claim))) return this.remove(letter, 'elsewhere')
+    if (this.isStopped) return false
+    letter.claim = undefined
+    const age = ageMs < FRESH_MS ? '' : ` That was ${durationText(ageMs)} ago.`
+    try {
+      await deliver(channel, { ...message, text: message.text + age })
+      lane.trouble = undefined
+      lane.pauseMs = 0
+      return this.remove(letter, 'sent')
+    } catch (thrown) {
+      lane.trouble = toCodedError(thrown)
+      onOutcome(letter, 'failed', lane.trouble)
+      return lane.trouble.code === 'notify.refused' && this.remove(letter, 'dropped')
+    }
+  }
+
+  private remove(letter: Letter, outcome: LetterOutcome): true {
+    this.letters = this.letters.filter((other) => other !== letter)
+    this.init.onOutcome(letter, outcome)
+    return true
+  }
+}

@@ -1,0 +1,248 @@
+/** Connects the rules of a running node with its events, its timers and its disk. Without rules it only relays events to machines that have some. */
+
+import {
+  type Clock,
+  type CodedError,
+  LIMITS,
+  type Logger,
+  type NodeId,
+  type PeerId,
+  type UnixMs,
+} from '../../../base/index.ts'
+import type { MemberView, NodeRecord } from '../../../membership/index.ts'
+import type { MetaStore } from '../../../store/index.ts'
+import type { Audit } from '../../../node/audit/audit.ts'
+import type { CoreClient } from '../../../node/control/core-calls.ts'
+import type { EventLog } from '../../../node/events/event-log.ts'
+import type { RosterBook } from '../../../node/members/roster-book.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import { EndingScheduler } from '../../../node/transport/ending-scheduler.ts'
+import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import { Claims } from './claims.ts'
+import { Deeds } from './deeds.ts'
+import { deliver, type Message } from './deliver.ts'
+import { Judge, type Verdict } from './judge.ts'
+import { Tally } from './memory.ts'
+import { FAULTS, type News } from './news.ts'
+import { LETTER_OUTCOMES, type Letter, Outbox } from './outbox.ts'
+import { Relay, wishesOf } from './relay.ts'
+import { type Channel, NO_RULES, type RuleSet } from './rule.ts'
+import { SavedState } from './saved-state.ts'
+
+/** Timers do not follow the wall clock, so a long wait is made of short ones. */
+const TIMER_MS_MAX = 60_000
+/** A node that stops gives its messages this time to leave. The rest leaves after the next start. */
+const LAST_WORDS_MS = 2000
+
+export interface ReactionsInit {
+  readonly identity: { readonly peerId: PeerId; readonly nodeId: NodeId }
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  readonly meta: MetaStore
+  readonly events: Pick<EventLog, 'listen' | 'query'>
+  readonly audit: Pick<Audit, 'record'>
+  readonly rpc: Pick<Rpc, 'handle' | 'request'>
+  readonly book: Pick<RosterBook, 'isAdmin' | 'nodeIdOf' | 'roleOf'>
+  readonly isLaptop: boolean
+  readonly members: () => readonly MemberView[]
+  readonly refreshRecord: () => void
+  /** Records `node:slept` now, if the machine has just woken up. */
+  readonly noticeSleep: () => void
+  readonly isUnfetched: (taskId: string) => boolean
+  readonly controlFor: (who: string) => CoreClient
+}
+
+export class Reactions {
+  set: RuleSet = NO_RULES
+  readonly outbox: Outbox
+  readonly deeds: Deeds
+  readonly letterTally = new Tally(LETTER_OUTCOMES)
+  private readonly init: ReactionsInit
+  private readonly scheduler: EndingScheduler
+  private readonly judge: Judge
+  private readonly claims: Claims
+  private readonly state: SavedState
+  private readonly sinceUnixMs: UnixMs
+  private readonly stopping = new AbortController()
+  private isRunning = false
+  private wishes = wishesOf([])
+  private stopTimer: StopTimer | undefined
+
+  constructor(init: ReactionsInit) {
+    this.init = init
+    this.sinceUnixMs = init.clock.wall()
+    this.scheduler = new EndingScheduler(init.scheduler)
+    const parts = { ...init, scheduler: this.scheduler, self: init.identity.nodeId, deliver: this.deliver }
+    this.state = new SavedState({
+      ...parts,
+      current: () => ({
+        judge: this.judge.state,
+        letters: this.outbox.letters,
+        grants: [...this.claims.grants],
+      }),
+    })
+    const saved = this.state.load()
+    this.judge = new Judge(
+      { self: parts.self, isLaptop: this.isLaptop, isAlone: () => this.alive().length === 0 },
+      saved?.judge,
+    )
+    this.claims = new Claims(
+      {
+        ...parts,
+        self: init.identity.peerId,
+        // A node that has just started does not know the records of the others yet.
+        rivals: (except) =>
+          this.trusted().flatMap(({ peer, nodeId, record }) =>
+            nodeId !== except && (record === undefined || record.rules) ? [peer] : [],
+          ),
+        mayAnswer: (rival) =>
+          init
+            .members()
+            .some(({ peer, status }) => peer === rival && (status === 'alive' || status === 'suspect')),
+        onChanged: () => this.state.saveLater(),
+      },
+      saved?.grants,
+    )
+    const { wins } = this.claims
+    this.outbox = new Outbox({ ...parts, wins, onOutcome: this.noteLetter }, saved?.letters)
+    this.deeds = new Deeds({ ...parts, wins, post: (letter) => this.outbox.post(letter) })
+    const relay = new Relay({
+      ...parts,
+      hearers: this.hearers,
+      isRunning: () => this.isRunning,
+      ownWishes: () => this.wishes,
+      hear: this.hear,
+    })
+    init.events.listen((event) => {
+      relay.pass(event)
+      this.hear(event)
+    })
+  }
+
+  get mutedUntil(): number | undefined {
+    return this.judge.mutedUntil(this.init.clock.wall())
+  }
+
+  /** The rules that are muted because they have fired too often. */
+  get flooded(): readonly { readonly name: string; readonly untilUnixMs: number }[] {
+    return this.set.rules.flatMap((rule) => {
+      const untilUnixMs = this.judge.floodedUntil(rule, this.init.clock.wall())
+      return untilUnixMs === undefined ? [] : { name: rule.name, untilUnixMs }
+    })
+  }
+
+  /** What the other machines have to know. */
+  get recordFields(): Pick<NodeRecord, 'laptop' | 'rules'> {
+    return {
+      ...(this.init.isLaptop && { laptop: true }),
+      ...(this.set.rules.length > 0 && {
+        rules: { hear: this.wishes, muted: this.mutedUntil !== undefined },
+      }),
+    }
+  }
+
+  use(set: RuleSet): void {
+    this.set = set
+    this.wishes = wishesOf(set.rules)
+    this.judge.use(set.rules)
+    if (this.isRunning) this.outbox.use(set.channels)
+  }
+
+  /** Call this when the node can act. The rules catch up on what has happened during its start. */
+  start(): void {
+    this.isRunning = true
+    // Messages stay on disk while a mistake in the file keeps the rules from being read.
+    if (this.set === NO_RULES) return
+    const during = { kinds: [], node: undefined, sinceUnixMs: this.sinceUnixMs, limit: LIMITS.eventsKept }
+    this.outbox.use(this.set.channels)
+    if (this.set.rules.length > 0) for (const event of this.init.events.query(during)) this.hear(event)
+    this.setTimer()
+  }
+
+  /** @param forMs 0 ends the muting. */
+  mute(forMs: number): Promise<void> {
+    this.judge.mute(forMs === 0 ? 0 : this.init.clock.wall() + forMs)
+    this.init.refreshRecord()
+    this.setTimer()
+    return this.state.save()
+  }
+
+  async stop(): Promise<void> {
+    this.isRunning = false
+    const patience = new Promise<void>((resolve) => this.scheduler.after(LAST_WORDS_MS, resolve))
+    await Promise.race([this.outbox.idle(), patience])
+    this.outbox.stop()
+    this.stopping.abort()
+    this.scheduler.end()
+    await this.state.close()
+  }
+
+  readonly deliver = (channel: Channel, message: Message): Promise<void> =>
+    deliver(channel, message, this.stopping.signal)
+
+  readonly isLaptop = (node: string): boolean =>
+    node === this.init.identity.nodeId
+      ? this.init.isLaptop
+      : this.init.members().some(({ nodeId, record }) => nodeId === node && record?.laptop === true)
+
+  /** The other machines that have rules. */
+  readonly hearers = (): readonly MemberView[] => this.trusted().filter(({ record }) => record?.rules)
+
+  /** A rented worker learns no names of other tasks, and cannot keep a message from being sent. */
+  private trusted(): readonly MemberView[] {
+    return this.init.members().filter(({ self, peer }) => !self && this.init.book.roleOf(peer) !== 'worker')
+  }
+
+  private alive(): readonly MemberView[] {
+    return this.init.members().filter(({ self, status }) => !self && status === 'alive')
+  }
+
+  private readonly hear = (news: News): void => {
+    if (this.set.rules.length === 0 || !this.isRunning) return
+    const { type } = news
+    this.init.noticeSleep()
+    if (type === 'node:slept' || type === 'node:started' || (type === 'link:up' && this.alive().length === 0))
+      this.claims.cameBack()
+    const verdicts = this.judge.hear(news, this.init.clock.wall())
+    if (verdicts.length > 0 || Object.hasOwn(FAULTS, type)) this.carryOut(verdicts)
+  }
+
+  private carryOut(verdicts: readonly Verdict[]): void {
+    for (const verdict of verdicts) this.deeds.carryOut(verdict, this.set)
+    if (verdicts.some(({ outcome }) => outcome === 'fired' || outcome === 'flood')) void this.state.save()
+    else if (verdicts.length > 0 || this.judge.dueUnixMs !== undefined) this.state.saveLater()
+    this.setTimer()
+  }
+
+  private setTimer(): void {
+    const { clock, noticeSleep } = this.init
+    const { dueUnixMs } = this.judge
+    this.stopTimer?.()
+    if (dueUnixMs === undefined) return
+    this.stopTimer = this.scheduler.after(
+      Math.min(Math.max(1, dueUnixMs - clock.wall()), TIMER_MS_MAX),
+      () => {
+        noticeSleep()
+        this.carryOut(this.judge.tick(clock.wall()))
+      },
+    )
+  }
+
+  private readonly noteLetter = (
+    { channel, message }: Letter,
+    outcome: (typeof LETTER_OUTCOMES)[number],
+    err?: CodedError,
+  ): void => {
+    const { audit, logger } = this.init
+    this.letterTally.add(channel, outcome)
+    if (outcome === 'failed') return logger.warn({ why: err?.message }, 'a message was not delivered')
+    void this.state.save()
+    const change = {
+      who: `rule ${message.rule}`,
+      action: 'message.send',
+      subject: `${channel}: ${message.text}`,
+    }
+    if (outcome !== 'elsewhere') audit.record(change, outcome === 'sent' ? undefined : 'notify.failed')
+  }
+}

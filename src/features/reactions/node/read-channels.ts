@@ -1,0 +1,78 @@
+/** Reads the tables `[[notify]]`. No error repeats an address, a topic or a token. */
+import { homedir } from 'node:os'
+import { dirname, resolve } from 'node:path'
+import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { choiceKind, Refused, textKind, type ValueKind } from '../../../base/values/index.ts'
+import type { TomlFile } from '../../../node/config/index.ts'
+import { readTextFile } from '../../../node/text-files/index.ts'
+import { COMMAND, Entry, NAME } from './entry.ts'
+import type { Channel } from './rule.ts'
+
+const KEYS = {
+  ntfy: ['url', 'urlFile', 'topic', 'topicFile', 'tokenFile'],
+  webhook: ['url', 'urlFile', 'tokenFile'],
+  command: ['command'],
+  desktop: [],
+} as const satisfies Record<Channel['type'], readonly string[]>
+
+const secretKind = (accepts: string, isValid: (text: string) => boolean): ValueKind<string> => ({
+  accepts,
+  isConfidential: true,
+  read: (given) => (typeof given === 'string' && isValid(given.trim()) ? given.trim() : new Refused()),
+})
+
+const ADDRESS = secretKind(
+  'an address that begins with https:// or http://',
+  (text) => /^https?:\/\/\S+$/i.test(text) && URL.canParse(text),
+)
+const TOPIC = secretKind('a topic of up to 64 letters, digits, - and _', (text) => /^[\w-]{1,64}$/.test(text))
+const TOKEN = secretKind('one token, without spaces and quotes', (text) => /^[!#-&(-~]+$/.test(text))
+
+/** @throws CodedError `reaction.invalid` */
+export function readChannels(file: TomlFile): readonly Channel[] {
+  const channels: Channel[] = []
+  for (const entry of Entry.allOf(file, 'notify')) {
+    const channel = channelOf(entry, dirname(file.path))
+    if (channels.some(({ name }) => name.toLowerCase() === channel.name.toLowerCase()))
+      throw entry.flaw('name', `two channels have the name ${channel.name}`)
+    channels.push(channel)
+  }
+  return channels
+}
+
+function channelOf(entry: Entry, folder: string): Channel {
+  const type = entry.required('type', choiceKind(Object.keys(KEYS) as Channel['type'][]))
+  entry.allow(['name', 'type', ...KEYS[type]])
+  const name = entry.optional('name', NAME) ?? type
+  if (type === 'desktop') return { name, type }
+  if (type === 'command') return { name, type, command: entry.required('command', COMMAND) }
+  const url = new URL(fromFile(entry, 'url', ADDRESS, folder) ?? entry.required('url', ADDRESS))
+  const token = fromFile(entry, 'token', TOKEN, folder)
+  if (type === 'webhook') return { name, type, url: url.href, token }
+  const named = fromFile(entry, 'topic', TOPIC, folder) ?? entry.optional('topic', TOPIC)
+  if (named !== undefined) return { name, type, url: url.href, token, topic: named }
+  // The apps of ntfy show the address with the topic at its end.
+  const [, server = '', topic] = /^(.*\/)([\w-]{1,64})\/?$/.exec(url.pathname) ?? []
+  url.pathname = server
+  return { name, type, url: url.href, token, topic: topic ?? entry.required('topic', TOPIC) }
+}
+
+/** The value of `key` from the file that `keyFile` names. */
+function fromFile(entry: Entry, key: string, kind: ValueKind<string>, folder: string): string | undefined {
+  const fileKey = `${key}File`
+  const named = entry.optional(fileKey, textKind('the path of a file'))
+  if (named === undefined) return undefined
+  if (entry.has(key)) throw entry.flaw(fileKey, `expected either ${key} or ${fileKey}, but both are there`)
+  const path = resolve(folder, named.replace(/^~(?=\/)/, homedir))
+  let value: string | Refused
+  try {
+    value = kind.read(readTextFile(path, LIMITS.writtenFileBytesMax))
+  } catch (cause) {
+    throw entry.flaw(
+      fileKey,
+      cause instanceof CodedError ? cause.message : `cannot read ${path}: ${fileTrouble(cause)}`,
+    )
+  }
+  if (value instanceof Refused) throw entry.flaw(fileKey, `${path} must contain only ${kind.accepts}`)
+  return value
+}

@@ -1,0 +1,133 @@
+/** Reads the tables `[[reaction]]`. It refuses a rule that could never do what it says. */
+import { EVENT_TYPES, type EventType, LIMITS, REASONS, type Role } from '../../../base/index.ts'
+import {
+  choiceKind,
+  durationKind,
+  listKind,
+  mapKind,
+  nearest,
+  Refused,
+  switchKind,
+  textKind,
+  type ValueKind,
+  wholeKind,
+} from '../../../base/values/index.ts'
+import type { TomlFile } from '../../../node/config/index.ts'
+import { COMMAND, Entry, NAME } from './entry.ts'
+import { allows } from './judge.ts'
+import { FAULTS, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
+import { readChannels } from './read-channels.ts'
+import { type Act, type Channel, digestOf, type Rule, type RuleSet } from './rule.ts'
+
+const KEYS = [
+  'name',
+  'on',
+  'node',
+  'task',
+  'reason',
+  'ranLongerThan',
+  'lasts',
+  'cooldown',
+  'priority',
+  'watch',
+  'do',
+]
+const ACTIONS = ['notify', 'speak', 'run', 'drain', 'quarantine']
+const SOME_ACTION = 'a table such as { notify = "phone" }'
+const PRIORITY_MAX = 1000
+
+/** Keys that apply to some events only. */
+const NEEDS = { task: [...TASK_ENDS, ...SCHEDULE_ENDS], ranLongerThan: TASK_ENDS, lasts: Object.keys(FAULTS) }
+
+/** Rules write into the audit log, so they do not read it. They end before the node has stopped. */
+const TYPES = (Object.keys(EVENT_TYPES) as EventType[]).filter(
+  (type) => !type.startsWith('control:') && type !== 'node:stopped',
+)
+
+const some = <Item>(item: ValueKind<Item>, accepts: string): ValueKind<readonly Item[]> =>
+  mapKind(listKind(item, { accepts, max: TYPES.length }), (items) =>
+    items.length === 0 ? new Refused('the list is empty') : [...new Set(items)],
+  )
+
+const EVENTS = some(
+  choiceKind(TYPES),
+  'types from docs/reference/events.md, such as "task:failed" or "member:dead"',
+)
+const WORDS = some(textKind('a name', LIMITS.eventTextCharsMax), 'a name, or a list of names')
+const SPAN = durationKind({ minMs: 0, maxMs: LIMITS.ruleSpanMsMax })
+const TARGET = textKind('true for the machine that the event is about, or the name of a machine')
+
+/** @param role of this machine. @throws CodedError `reaction.invalid` */
+export function readRules(file: TomlFile, role: Role): RuleSet {
+  const channels = readChannels(file)
+  const rules: Rule[] = []
+  for (const entry of Entry.allOf(file, 'reaction')) {
+    entry.allow(KEYS)
+    const name = entry.optional('name', NAME) ?? `rule-${rules.length + 1}`
+    const content = { ...conditionsOf(entry), ...actionsOf(entry.inner('do', SOME_ACTION), channels, role) }
+    const id = digestOf(content)
+    if (rules.some((rule) => rule.name === name)) throw entry.flaw('name', `two rules have the name ${name}`)
+    const twin = rules.find((rule) => rule.id === id)
+    if (twin !== undefined) throw entry.flaw(undefined, `this rule repeats the rule ${twin.name}`)
+    rules.push({ id, name, ...content })
+  }
+  return { channels, rules: rules.sort((one, other) => other.priority - one.priority) }
+}
+
+type Actions = Pick<Rule, 'notify' | 'speak' | 'acts'>
+
+function conditionsOf(entry: Entry): Omit<Rule, 'id' | 'name' | keyof Actions> {
+  const on = entry.required('on', EVENTS)
+  for (const [key, types] of Object.entries(NEEDS))
+    if (entry.has(key) && !on.some((type) => types.includes(type)))
+      throw entry.flaw(key, `${key} applies only to the events ${types.join(', ')}`)
+  return {
+    on,
+    nodes: entry.optional('node', WORDS) ?? [],
+    tasks: entry.optional('task', WORDS) ?? [],
+    reasons: entry.optional('reason', WORDS) ?? [],
+    ranLongerThanMs: entry.optional('ranLongerThan', SPAN) ?? 0,
+    lastsMs: entry.optional('lasts', SPAN) ?? 0,
+    cooldownMs: entry.optional('cooldown', SPAN) ?? 0,
+    priority: entry.optional('priority', wholeKind(0, PRIORITY_MAX)) ?? 0,
+    watch: entry.optional('watch', switchKind) ?? false,
+  }
+}
+
+function actionsOf(entry: Entry, channels: readonly Channel[], role: Role): Actions {
+  entry.allow(ACTIONS)
+  const names = channels.map(({ name }) => name)
+  const accepts = `the name of a [[notify]] table, and the file has ${names.join(', ') || 'none'}`
+  const notify = entry.optional('notify', some(choiceKind(names), accepts)) ?? []
+  const speak = entry.optional('speak', COMMAND)
+  const command = entry.optional('run', COMMAND)
+  const acts = [...ordersOf(entry), ...(command === undefined ? [] : [{ type: 'run', command } as const])]
+  if (notify.length + acts.length === 0 && speak === undefined)
+    throw entry.flaw(undefined, `the rule does nothing: expected ${SOME_ACTION}`)
+  const barred = acts.find(({ type }) => (type === 'run' ? role === 'worker' : role !== 'admin'))
+  if (barred !== undefined)
+    throw entry.flaw(barred.type, `this machine has the role ${role}, so its rules cannot use ${barred.type}`)
+  return { notify, speak, acts }
+}
+
+const ordersOf = (entry: Entry): readonly Act[] =>
+  (['quarantine', 'drain'] as const).flatMap((type) => {
+    const target = entry.optional(type, TARGET) ?? 'false'
+    return target === 'false' ? [] : [{ type, node: target === 'true' ? undefined : target }]
+  })
+
+const RUN_RESULTS = ['completed', 'failed', 'cancelled', 'missed']
+
+/** A rule with a mistyped reason would never fire. This is no error, because a newer machine may know more reasons. */
+export function unknownReasons({ name, on: types, reasons }: Rule): readonly string[] {
+  const ofTasks = types.some((type) => TASK_ENDS.includes(type) || type === 'gpu:withheld')
+  const ofRuns = types.some((type) => SCHEDULE_ENDS.includes(type))
+  if (types.some((type) => !RELAYED.includes(type))) return []
+  const known = [...(ofTasks ? Object.keys(REASONS) : []), ...(ofRuns ? RUN_RESULTS : [])]
+  return reasons
+    .filter((reason) => known.length > 0 && !known.some((one) => allows([reason], one)))
+    .map((reason) => {
+      const meant = ofTasks ? nearest(reason, known) : RUN_RESULTS.join(' or ')
+      return `the rule ${name} names the reason ${reason}, which its events never have${meant === undefined ? '' : `; write ${meant}`}`
+    })
+}

@@ -1,0 +1,181 @@
+/**
+ * Passes events that only this machine records to the machines whose rules want them. Their records say what they want, so a mesh
+ * without rules sends nothing.
+ */
+
+import { z } from 'zod'
+import {
+  type Clock,
+  CodedError,
+  LIMITS,
+  type Logger,
+  type NodeId,
+  type PeerId,
+  type Reason,
+  unixMs,
+} from '../../../base/index.ts'
+import type { MemberView, NodeRecord } from '../../../membership/index.ts'
+import type { RosterBook } from '../../../node/members/roster-book.ts'
+import { EMPTY, json, peerRequest } from '../../../node/peers/request.ts'
+import type { Rpc } from '../../../node/peers/rpc.ts'
+import { ALL } from '../../../node/roles/role-table.ts'
+import type { Scheduler } from '../../../node/transport/ports.ts'
+import { FAULTS, type News, newsSchema, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
+import type { Rule } from './rule.ts'
+
+/** A submitter that is there has taken a result after this time. It tells of the end itself, because only it knows the task's name. */
+const SUBMITTER_MS = 400
+const AGAIN_MS = 5000
+/** The details that leave a machine. The others may quote a command, or name a program of the machine's owner. */
+const PUBLIC_DETAILS = [
+  'taskId',
+  'leaseId',
+  'name',
+  'ranMs',
+  'exitCode',
+  'causedBy',
+  'uuid',
+  'silentSubmitter',
+  'arrayIndex',
+  'members',
+  'incomplete',
+]
+/** Why a schedule was missed is said in the words of placement, which quote nothing. */
+const SCHEDULE_DETAILS = [
+  'schedule',
+  'run',
+  'state',
+  'exitCode',
+  'ranMs',
+  'worker',
+  'cause',
+  'times',
+  'dueUnixMs',
+  'why',
+]
+
+/** Ends of an execution that also end its task, with the reason that the submitter will give. */
+const FINAL_CAUSES = new Map<string | undefined, Reason | undefined>([
+  ['exited', undefined],
+  ['timeout', 'timed_out'],
+  ['spawn-failed', 'cannot_start'],
+])
+
+const toldSchema = z.object({ news: newsSchema, ageMs: z.int().min(0).max(LIMITS.eventRelayMsMax) })
+
+const RELAY_EVENT = peerRequest('reactions.event', { roles: ALL, input: json(toldSchema), output: EMPTY })
+
+type Wishes = NonNullable<NodeRecord['rules']>['hear']
+
+interface RelayInit {
+  readonly self: NodeId
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  readonly rpc: Pick<Rpc, 'handle' | 'request'>
+  readonly book: Pick<RosterBook, 'isAdmin' | 'nodeIdOf'>
+  /** The other machines that have rules. */
+  readonly hearers: () => readonly MemberView[]
+  readonly ownWishes: () => Wishes
+  /** Whether the result of a task still waits here for its submitter. */
+  readonly isUnfetched: (taskId: string) => boolean
+  readonly isRunning: () => boolean
+  readonly hear: (news: News) => void
+}
+
+/** The relayed events that `rules` need, each with the time that a task must have run. */
+export function wishesOf(rules: readonly Rule[]): Wishes {
+  const wishes = RELAYED.flatMap((type) => {
+    const times = rules
+      .filter(({ on }) => on.some((one) => one === type || FAULTS[one]?.includes(type)))
+      .map(({ ranLongerThanMs }) => (TASK_ENDS.includes(type) ? ranLongerThanMs : 0))
+    return times.length === 0 ? [] : [[type, Math.min(...times)] as const]
+  })
+  return Object.fromEntries(wishes)
+}
+
+const isWished = (wishes: Wishes | undefined, { type, detail }: News): boolean =>
+  Number(detail['ranMs'] ?? 0) >= (wishes?.[type] ?? Number.POSITIVE_INFINITY)
+
+/** The event as messages and other machines get it. */
+export function publicPart({ sequence, atUnixMs, type, node, reason, detail }: News): News {
+  const cut = <Value>(value: Value): Value =>
+    typeof value === 'string' ? (value.slice(0, LIMITS.eventTextCharsMax).toWellFormed() as Value) : value
+  const kept = Object.entries(detail).flatMap(([name, value]) =>
+    (SCHEDULE_ENDS.includes(type) ? SCHEDULE_DETAILS : PUBLIC_DETAILS).includes(name)
+      ? [[name, cut(value)] as const]
+      : [],
+  )
+  return { sequence, atUnixMs, type, node: cut(node), reason: cut(reason), detail: Object.fromEntries(kept) }
+}
+
+export class Relay {
+  private readonly init: RelayInit
+  /** Events for each machine, in order, so that the end of a fault cannot overtake its beginning. */
+  private readonly queues = new Map<PeerId, { readonly news: News; readonly at: number }[]>()
+
+  constructor(init: RelayInit) {
+    this.init = init
+    init.rpc.handle(RELAY_EVENT, (told, from) => this.receive(from, told))
+  }
+
+  /** Takes each event that this node records. */
+  pass(event: News): void {
+    if (event.type === 'task:ended') this.standIn(event)
+    else if (RELAYED.includes(event.type)) for (const peer of this.wanting(event)) this.enqueue(peer, event)
+  }
+
+  private wanting(news: News): readonly PeerId[] {
+    return this.init
+      .hearers()
+      .flatMap(({ peer, record }) => (isWished(record?.rules?.hear, news) ? [peer] : []))
+  }
+
+  /** The worker tells of the end of a task whose submitter is away, such as a closed laptop. */
+  private standIn(event: News): void {
+    const { self, scheduler, ownWishes, isUnfetched, hear } = this.init
+    if (event.node === self || !FINAL_CAUSES.has(event.reason)) return
+    const type = event.detail['runState'] === 'complete' ? 'task:completed' : 'task:failed'
+    const detail = { ...event.detail, silentSubmitter: event.node ?? '' }
+    const news = { ...event, type, node: self, detail, reason: FINAL_CAUSES.get(event.reason) }
+    if (!isWished(ownWishes(), news) && this.wanting(news).length === 0) return
+    scheduler.after(SUBMITTER_MS, () => {
+      if (!isUnfetched(String(event.detail['taskId']))) return
+      hear(news)
+      this.pass(news)
+    })
+  }
+
+  private enqueue(peer: PeerId, event: News): void {
+    const queue = this.queues.get(peer) ?? []
+    if (queue.length >= LIMITS.noticesWaitingMax)
+      return this.init.logger.debug({ peer }, 'too many events wait for the rules of another machine')
+    this.queues.set(peer, queue)
+    if (queue.push({ news: publicPart(event), at: this.init.clock.now() }) === 1) void this.send(peer)
+  }
+
+  private async send(peer: PeerId): Promise<void> {
+    const { rpc, clock, scheduler } = this.init
+    const queue = this.queues.get(peer) ?? []
+    for (let [next] = queue; next !== undefined; [next] = queue) {
+      const ageMs = Math.round(clock.now() - next.at)
+      try {
+        if (ageMs <= LIMITS.eventRelayMsMax)
+          await rpc.request(peer, RELAY_EVENT, { news: next.news, ageMs }, AGAIN_MS)
+      } catch {
+        return void scheduler.after(AGAIN_MS, () => void this.send(peer))
+      }
+      queue.shift()
+    }
+    this.queues.delete(peer)
+  }
+
+  private receive(from: PeerId, { news, ageMs }: z.infer<typeof toldSchema>): void {
+    const { book, clock, hear, isRunning } = this.init
+    if (!isRunning()) throw new CodedError('node.stopping')
+    if (!RELAYED.includes(news.type))
+      throw new CodedError('wire.malformed', { what: 'event', reason: 'its type is not relayed' })
+    const isHearsay = !book.isAdmin(from) && news.node !== book.nodeIdOf(from)
+    hear({ ...publicPart(news), atUnixMs: unixMs(clock.wall() - ageMs), isHearsay })
+  }
+}

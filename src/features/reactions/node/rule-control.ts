@@ -1,0 +1,218 @@
+/** What the owner can ask of the rules: `populi reload` and `populi reactions`. */
+
+import { isDeepStrictEqual } from 'node:util'
+import { z } from 'zod'
+import { CodedError, LIMITS, present, type Role, toCodedError, unixMs } from '../../../base/index.ts'
+import { choiceKind, durationText, valueFrom } from '../../../base/values/index.ts'
+import {
+  mutingChange,
+  type ReactionsRequest,
+  type ReactionsView,
+  type ReplayRequest,
+  type ReplayView,
+} from '../spec.ts'
+import { RULE_TABLES, readConfigFile, SETTINGS, type TomlFile, type WholeConfig } from '../../../node/config/index.ts'
+import { EMPTY, peerRequest } from '../../../node/peers/request.ts'
+import { ADMIN } from '../../../node/roles/role-table.ts'
+import { allows } from './judge.ts'
+import type { Reactions, ReactionsInit } from './reactions.ts'
+import { readChannels } from './read-channels.ts'
+import { readRules, unknownReasons } from './read-rules.ts'
+import { replay } from './replay.ts'
+import { digestOf } from './rule.ts'
+import { ruleInWords, textOf } from './wording.ts'
+
+const ANSWER_MS_MAX = 3000
+const MUTE = peerRequest('reactions.mute', {
+  roles: ADMIN,
+  input: z.object({ forMs: z.int().min(0).max(LIMITS.ruleSpanMsMax) }),
+  output: EMPTY,
+  audit: ({ forMs }) => mutingChange(forMs),
+})
+
+interface RuleControlInit extends ReactionsInit {
+  readonly dataDir: string
+  readonly role: Role
+  readonly config: Pick<WholeConfig, 'remote' | 'paths'>
+  /** Loads the configuration as at the start. */
+  readonly readConfig: () => Pick<WholeConfig, 'remote' | 'paths'>
+}
+
+export class RuleControl {
+  readonly reactions: Reactions
+  private readonly init: RuleControlInit
+  private readonly atStart: TomlFile
+  /** Why the node has started without its rules. */
+  private flaw: CodedError | undefined
+
+  constructor(init: RuleControlInit, reactions: Reactions) {
+    this.init = init
+    this.reactions = reactions
+    this.atStart = readConfigFile(init.dataDir)
+    this.load()
+    init.rpc.handle(MUTE, ({ forMs }) => reactions.mute(forMs))
+  }
+
+  /** A mistake in a rule does not keep the node from starting. */
+  private load(): void {
+    try {
+      this.reactions.use(readRules(this.atStart, this.init.role))
+    } catch (thrown) {
+      this.flaw = toCodedError(thrown)
+      this.init.logger.error({ err: this.flaw }, 'the node runs without its rules')
+    }
+  }
+
+  /** @throws CodedError `reaction.invalid`, `config.*`, `notify.*`, `input.invalid` */
+  async ask(request: ReactionsRequest): Promise<ReactionsView> {
+    if (request.does === 'mute') return this.view(await this.mute(request.forMs))
+    if (request.does === 'send') await this.send(request.channel, request.text)
+    const notes = request.does === 'reload' ? this.reload() : []
+    return this.view([
+      ...notes,
+      ...this.warnings(),
+      ...this.unknownMachines(),
+      ...this.reactions.set.rules.flatMap(unknownReasons),
+    ])
+  }
+
+  replay({ sinceUnixMs }: ReplayRequest): ReplayView {
+    const { events, clock, role, identity, members } = this.init
+    const { rules } = readRules(this.read().file, role)
+    const past = events.query({
+      kinds: [],
+      node: undefined,
+      sinceUnixMs: unixMs(Math.max(0, sinceUnixMs)),
+      limit: Number.MAX_SAFE_INTEGER,
+    })
+    const others = members().flatMap(({ self, status, nodeId }) =>
+      self || status === 'unseen' ? [] : [nodeId],
+    )
+    const verdicts = replay(
+      rules,
+      past,
+      { self: identity.nodeId, isLaptop: this.reactions.isLaptop, others },
+      clock.wall(),
+    )
+    const matches = verdicts.map(({ rule, news, outcome, atUnixMs }) => ({
+      atUnixMs,
+      rule: rule.name,
+      outcome,
+      text: textOf(news),
+    }))
+    return { rules: rules.length, events: past.length, matches }
+  }
+
+  /** Why the owner may hear nothing. `populi status` and the overview show these sentences. */
+  warnings(): readonly string[] {
+    const { identity, clock } = this.init
+    const { mutedUntil, outbox, set, hearers } = this.reactions
+    const muted = hearers().flatMap(({ nodeId, status, record }) =>
+      status === 'alive' && record?.rules?.muted ? [`${nodeId} are muted`] : [],
+    )
+    if (mutedUntil !== undefined && set.rules.length > 0)
+      muted.unshift(`${identity.nodeId} are muted for another ${durationText(mutedUntil - clock.wall())}`)
+    return [
+      ...(this.flaw === undefined
+        ? []
+        : [`no rule is in force, because of ${this.flaw.message}; ${this.flaw.hint}`]),
+      ...muted.map((which) => `the rules of ${which}; to end this, run \`populi reactions unmute\``),
+      ...this.reactions.flooded.map(
+        ({ name, untilUnixMs }) =>
+          `the rule ${name} has fired too often, and is muted for another ${durationText(untilUnixMs - clock.wall())}; to end this, run \`populi reactions unmute\``,
+      ),
+      ...outbox.troubles.map(({ message, hint }) => `${message}; ${hint}`),
+    ]
+  }
+
+  view(warnings: readonly string[] = []): ReactionsView {
+    const { set, deeds, outbox, letterTally, mutedUntil, hearers } = this.reactions
+    return {
+      path: this.atStart.path,
+      rules: set.rules.map((rule) => ({
+        name: rule.name,
+        ...ruleInWords(rule),
+        counts: deeds.tally.of(rule.name),
+      })),
+      channels: set.channels.map(({ name, type }) => ({
+        name,
+        type,
+        waiting: outbox.waitingFor(name).length,
+        counts: letterTally.of(name),
+      })),
+      others: hearers().map(({ nodeId }) => nodeId),
+      paths: Object.keys(this.init.config.paths),
+      mutedUntilUnixMs: mutedUntil,
+      warnings,
+    }
+  }
+
+  /** The whole file is checked, so that a mistake in a setting shows now and not at the next start. */
+  private read(): { readonly file: TomlFile; readonly settings: RuleControlInit['config'] } {
+    try {
+      return { file: readConfigFile(this.init.dataDir), settings: this.init.readConfig() }
+    } catch (thrown) {
+      const { code, message } = toCodedError(thrown)
+      if (code !== 'config.invalid') throw thrown
+      throw CodedError.fromShape({ code, message, hint: new CodedError('reaction.invalid').hint })
+    }
+  }
+
+  /** @returns notes about changed settings, which a running node does not take up. */
+  private reload(): readonly string[] {
+    const { role, config, refreshRecord } = this.init
+    const { file, settings } = this.read()
+    this.reactions.use(readRules(file, role))
+    this.flaw = undefined
+    config.paths = settings.paths
+    refreshRecord()
+    const before = this.atStart.values
+    const lend = settings.remote.lends === config.remote.lends ? [SETTINGS.lend.key] : []
+    const inForce = [...RULE_TABLES, SETTINGS.paths.key, ...lend]
+    return [...new Set([...before.keys(), ...file.values.keys()])]
+      .filter((key) => !inForce.includes(key) && !isDeepStrictEqual(before.get(key), file.values.get(key)))
+      .map(
+        (key) =>
+          `${key} has changed since the node started; if you edited it by hand, it counts from the next ${key.startsWith('models.') ? '`populi models on` or `populi models share on`' : 'start'}`,
+      )
+  }
+
+  /** Another machine with the same rule would tell instead of this one, so all are muted. @returns notes about those that were not reached. */
+  private async mute(forMs: number): Promise<readonly string[]> {
+    await this.reactions.mute(forMs)
+    const asked = this.reactions.hearers().map(({ peer, nodeId }) =>
+      this.init.rpc.request(peer, MUTE, { forMs }, ANSWER_MS_MAX).then(
+        () => [],
+        (thrown: unknown) => [
+          `the rules of ${nodeId} stay as they were (${toCodedError(thrown).code}); run this command there`,
+        ],
+      ),
+    )
+    return (await Promise.all(asked)).flat()
+  }
+
+  private async send(typed: string, given: string | undefined): Promise<void> {
+    const { identity, clock } = this.init
+    const { file } = this.read()
+    const channels = readChannels(file)
+    const names = channels.map(({ name }) => name)
+    const accepts = `the name of a [[notify]] table, and ${file.path} has ${names.join(', ') || 'none'}`
+    const name = valueFrom({ ...choiceKind(names), accepts }, 'channel', typed)
+    const text = given ?? `This is a trial message from ${identity.nodeId}.`
+    const message = { id: digestOf(identity.nodeId, clock.wall()), text, rule: undefined, event: undefined }
+    await this.reactions.deliver(present(channels[names.indexOf(name)], 'the chosen channel'), message)
+  }
+
+  /** Such a name is no error, because the machine may join later. */
+  private unknownMachines(): readonly string[] {
+    const members = this.init.members()
+    return this.reactions.set.rules.flatMap(({ name, nodes, acts }) =>
+      [...nodes, ...acts.flatMap((act) => (act.type === 'run' ? [] : (act.node ?? [])))]
+        .filter((node) => !members.some(({ nodeId }) => allows([node], nodeId)))
+        .map(
+          (node) =>
+            `the rule ${name} names ${node}, but the mesh has no such machine; \`populi nodes\` lists them`,
+        ),
+    )
+  }
+}

@@ -1,0 +1,57 @@
+/** Rules and channels, after they were read from `populi.toml`. */
+import { createHash } from 'node:crypto'
+import type { EventType } from '../../../base/index.ts'
+
+export type Argv = readonly [string, ...string[]]
+
+/** Addresses, topics and tokens are secrets. */
+export type Channel = { readonly name: string } & (
+  | { readonly type: 'webhook'; readonly url: string; readonly token: string | undefined }
+  | {
+      readonly type: 'ntfy'
+      readonly url: string
+      readonly token: string | undefined
+      readonly topic: string
+    }
+  | { readonly type: 'command'; readonly command: Argv }
+  | { readonly type: 'desktop' }
+)
+
+export type Act =
+  | { readonly type: 'run'; readonly command: Argv }
+  /** Without `node`, the order is for the machine that the event is about. */
+  | { readonly type: 'drain' | 'quarantine'; readonly node: string | undefined }
+
+export interface Rule {
+  /** A digest of the rule without its name. Cooldowns are kept under it, so that they survive a new order of the rules. */
+  readonly id: string
+  readonly name: string
+  readonly on: readonly EventType[]
+  /** Each of these three lists allows everything when it is empty. */
+  readonly nodes: readonly string[]
+  readonly tasks: readonly string[]
+  readonly reasons: readonly string[]
+  readonly ranLongerThanMs: number
+  readonly lastsMs: number
+  readonly cooldownMs: number
+  readonly priority: number
+  /** The rule only records what it would do. */
+  readonly watch: boolean
+  /** Names of channels. */
+  readonly notify: readonly string[]
+  readonly speak: Argv | undefined
+  readonly acts: readonly Act[]
+}
+
+export interface RuleSet {
+  /** The highest priority comes first. */
+  readonly rules: readonly Rule[]
+  readonly channels: readonly Channel[]
+}
+
+export const NO_RULES: RuleSet = { rules: [], channels: [] }
+
+export const DIGEST_CHARS = 16
+
+export const digestOf = (...values: readonly unknown[]): string =>
+  createHash('sha256').update(JSON.stringify(values)).digest('base64url').slice(0, DIGEST_CHARS)

@@ -1,0 +1,75 @@
+/** What the rules remember over a restart: waiting messages, cooldowns, lasting faults, muting and claims. It is one value of the store. */
+import { z } from 'zod'
+import { type Logger, toCodedError } from '../../../base/index.ts'
+import type { MetaStore } from '../../../store/index.ts'
+import { fromJson, toJson } from '../../../node/transport/json.ts'
+import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import { grantsSchema } from './claims.ts'
+import { judgeStateSchema } from './judge.ts'
+import { letterSchema } from './outbox.ts'
+
+const KEY = 'reactions'
+/** Changes that can come with every task are written together after this time. */
+const LATER_MS = 2000
+
+const stateSchema = z.object({
+  judge: judgeStateSchema,
+  letters: z.array(letterSchema).readonly(),
+  grants: grantsSchema,
+})
+type State = z.infer<typeof stateSchema>
+
+interface SavedStateInit {
+  readonly meta: MetaStore
+  readonly logger: Logger
+  readonly scheduler: Scheduler
+  readonly current: () => State
+}
+
+export class SavedState {
+  private readonly init: SavedStateInit
+  private written: Promise<void> = Promise.resolve()
+  private isQueued = false
+  private isClosed = false
+  private stopTimer: StopTimer | undefined
+
+  constructor(init: SavedStateInit) {
+    this.init = init
+  }
+
+  load(): State | undefined {
+    const bytes = this.init.meta.get(KEY)
+    try {
+      return bytes && fromJson(stateSchema, Buffer.from(bytes).toString(), 'state of the rules')
+    } catch (thrown) {
+      this.init.logger.warn({ err: toCodedError(thrown) }, 'waiting messages and cooldowns cannot be read')
+      return undefined
+    }
+  }
+
+  /** Resolves when the state is on disk. Never rejects, because messages can leave without the disk. */
+  save(): Promise<void> {
+    if (this.isQueued || this.isClosed) return this.written
+    const { meta, current, logger } = this.init
+    this.stopTimer?.()
+    this.stopTimer = undefined
+    this.isQueued = true
+    this.written = this.written
+      .then(() => {
+        this.isQueued = false
+        return meta.put(KEY, new TextEncoder().encode(toJson(current())))
+      })
+      .catch((thrown: unknown) => logger.warn({ err: toCodedError(thrown) }, 'messages are not kept on disk'))
+    return this.written
+  }
+
+  saveLater(): void {
+    this.stopTimer ??= this.init.scheduler.after(LATER_MS, () => void this.save())
+  }
+
+  close(): Promise<void> {
+    if (this.stopTimer !== undefined) void this.save()
+    this.isClosed = true
+    return this.written
+  }
+}

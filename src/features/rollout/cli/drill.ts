@@ -1,0 +1,94 @@
+/** `populi rollout drill`: forms a mesh of two temporary nodes, runs the trials, and keeps the result for the gates. */
+import { randomBytes } from 'node:crypto'
+import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { CodedError, fileTrouble } from '../../../base/index.ts'
+import { DRILL_FILE, type DrillView, toJson } from '../../../node/control/index.ts'
+import type { Cli } from '../../../cli/command.ts'
+import { exitCodeOfSignal } from '../../../cli/exit-code.ts'
+import { drillText } from '../../../cli/render/switches.ts'
+import { DrillNode, type Pair, until } from './drill-node.ts'
+import { SWITCH_TRIALS } from './switch-trials.ts'
+import { cancels, defaults, lostWorker, secrets } from './task-trials.ts'
+
+const EXIT_FAILED = 1
+const INVITE_MS = 600_000
+/** A short lease brings the task of the killed worker home soon. The fullest log is searched for secrets. */
+const FLAGS = ['--lease-ttl-ms=6000', '--log-level=debug']
+
+export async function drill(cli: Cli): Promise<void> {
+  if (!cli.json)
+    await cli.say('Two temporary nodes run on loopback for up to a minute. Your mesh is not touched.\n')
+  const view = await onTwoNodes(cli)
+  if (view === undefined) return
+  const passed = view.trials.every((trial) => trial.passed)
+  if (!passed) cli.exitCode = EXIT_FAILED
+  const isKept = await keep(cli, view)
+  await cli.answer({ passed, isKept, ...view }, () => drillText(view, cli.look.paint))
+  if (!isKept && !cli.json)
+    await cli.say(`The result was not kept, because ${cli.dataDir} is no data directory of yours.\n`)
+}
+
+/** @returns `undefined` after Ctrl-C. */
+async function onTwoNodes(cli: Cli): Promise<DrillView | undefined> {
+  const folder = await mkdtemp(join(tmpdir(), 'populi-drill-')).catch(notWritten(tmpdir()))
+  const secret = randomBytes(16).toString('hex')
+  const node = (name: string): DrillNode => new DrillNode(name, join(folder, name), secret)
+  const pair = { submitter: node('submitter'), worker: node('worker') }
+  const stop = new AbortController()
+  const interrupted = Promise.withResolvers<undefined>()
+  const release = cli.io.onInterrupt((signal) => {
+    cli.exitCode = exitCodeOfSignal(signal)
+    interrupted.resolve(undefined)
+    stop.abort()
+  })
+  try {
+    return await Promise.race([
+      interrupted.promise,
+      form(cli, pair, stop.signal).then(() => tried(cli, pair)),
+    ])
+  } finally {
+    await Promise.all([pair.submitter.kill(), pair.worker.kill()])
+    // The guardians may still be writing their last lines.
+    await rm(folder, { recursive: true, force: true, maxRetries: 10 })
+    release()
+  }
+}
+
+async function form({ deps }: Cli, { submitter, worker }: Pair, signal: AbortSignal): Promise<void> {
+  await deps.init({ dataDir: submitter.dataDir, nodeId: submitter.nodeId })
+  await submitter.start(FLAGS, signal)
+  const { invite } = await submitter.client.invite({ ttlMs: INVITE_MS })
+  await deps.join({ dataDir: worker.dataDir, nodeId: worker.nodeId, invite })
+  await worker.start([...FLAGS, '--lending=last'], signal)
+  await until('its two nodes have met', async () => {
+    const { node, reason } = await submitter.client.plan(worker.command('true'))
+    return node !== undefined || reason === 'worker_refuses_remote'
+  })
+}
+
+async function tried({ deps, io }: Cli, pair: Pair): Promise<DrillView> {
+  const trials = [await defaults(pair)]
+  await pair.worker.client.lend({ on: true })
+  await pair.submitter.untilCanUse(pair.worker)
+  for (const ofSwitch of Object.values(SWITCH_TRIALS)) trials.push(await ofSwitch(pair))
+  const { trial, cancelsMs } = await cancels(pair)
+  trials.push(trial, await secrets(pair), await lostWorker(pair))
+  return { version: deps.version, atUnixMs: io.now(), trials, cancelsMs }
+}
+
+/** Root must leave no file in the folder of another account. @returns whether there is a folder for the result. */
+async function keep({ dataDir, io }: Cli, view: DrillView): Promise<boolean> {
+  const folder = await stat(dataDir).catch(() => undefined)
+  if (folder === undefined || folder.uid !== (io.account ?? folder.uid)) return false
+  const path = join(dataDir, DRILL_FILE)
+  await writeFile(path, toJson(view), { mode: 0o600 }).catch(notWritten(path))
+  return true
+}
+
+const notWritten =
+  (path: string) =>
+  (cause: unknown): never => {
+    throw new CodedError('store.write_failed', { path, reason: fileTrouble(cause) }, { cause })
+  }

@@ -1,0 +1,107 @@
+import {
+  type Canary,
+  type GateView,
+  type RolloutView,
+  type StageView,
+  TASK_CHANNELS,
+  type Verdict,
+} from '../spec.ts'
+import type { Colour, Paint } from '../../../cli/render/paint.ts'
+import { lines } from '../../../cli/render/switches.ts'
+import { type Column, renderTable } from '../../../cli/render/table.ts'
+import { listed } from '../../../cli/render/text.ts'
+import { moment } from '../../../cli/render/time.ts'
+
+/** `--json` has all sessions. */
+const SESSIONS_SHOWN = 8
+
+const VERDICTS: Readonly<Record<Verdict, { word: string; colour: Colour; sentence: string }>> = {
+  go: { word: 'go', colour: 'green', sentence: 'GO: every gate says go.' },
+  not_yet: {
+    word: 'not yet',
+    colour: 'yellow',
+    sentence: 'NOT YET: nothing speaks against it, but evidence is missing.',
+  },
+  no_go: { word: 'no-go', colour: 'red', sentence: 'NO-GO: the evidence speaks against it.' },
+}
+
+const GATE_COLUMNS: readonly Column<GateView>[] = [
+  { title: 'GATE', cell: ({ gate, takesBack }) => (takesBack ? `${gate} †` : gate) },
+  {
+    title: 'VERDICT',
+    cell: ({ verdict }) => VERDICTS[verdict].word,
+    colour: ({ verdict }) => VERDICTS[verdict].colour,
+  },
+  { title: 'LIMIT', cell: ({ limit }) => limit },
+  { title: 'EVIDENCE', cell: ({ evidence }) => evidence },
+]
+
+export function checkText(view: RolloutView, paint: Paint): string {
+  const table = `${renderTable(GATE_COLUMNS, view.gates, { paint, width: undefined })}\n${lines(VERDICTS[view.verdict].sentence)}`
+  if (!view.gates.some(({ feature }) => feature === 'remote')) return table
+  const notes = lines(
+    '† During a rollout, a no-go at this gate switches remote work off on this machine.',
+    'You may go back here with `populi rollout back`, and an admin on all machines with --everywhere.',
+  )
+  return table + stageText(view) + notes
+}
+
+export function stageText({ canary, sessions, offBecause }: RolloutView): string {
+  const off =
+    offBecause.length > 0 &&
+    `Remote work is off, because ${listed(offBecause)}. To turn it on: populi switch remote on`
+  if (canary === undefined)
+    return lines('No rollout is under way, so no stage keeps tasks from other machines.', off)
+  const inside = sessions.filter(({ isIn }) => isIn).map(({ name }) => sessionName(name))
+  const outside = sessions
+    .filter(({ isIn }) => !isIn)
+    .map(({ name, fromShare }) => `${sessionName(name)} (in from ${fromShare} %)`)
+  return lines(
+    `In this stage, other machines get the tasks of ${canaryText(canary)}.`,
+    inside.length > 0 && `Recent sessions that are in: ${some(inside)}.`,
+    outside.length > 0 && `Recent sessions that stay on this machine: ${some(outside)}.`,
+    off,
+  )
+}
+
+const sessionName = (name: string): string => (name === '' ? 'tasks without a session' : `"${name}"`)
+
+function some(names: readonly string[]): string {
+  const more = names.length - SESSIONS_SHOWN
+  return listed(more > 0 ? [...names.slice(0, SESSIONS_SHOWN), `${more} more`] : names)
+}
+
+function canaryText({ sessions, share, channels }: Canary): string {
+  const parts = [...(share > 0 ? [`${share} % of the sessions`] : []), ...sessions.map(sessionName)]
+  const which = share === 100 ? 'all sessions' : some(parts) || 'no session'
+  return channels.length < TASK_CHANNELS.length ? `${which}, through the channel ${listed(channels)}` : which
+}
+
+const failedText = ({ ended, failed }: StageView['home']): string | undefined =>
+  ended === 0 ? undefined : `${failed} of ${ended} (${((100 * failed) / ended).toFixed(1)} %)`
+
+const STAGE_COLUMNS: readonly Column<StageView>[] = [
+  { title: 'SINCE', cell: ({ sinceUnixMs }) => moment(sinceUnixMs) },
+  { title: 'FAILED REMOTELY', cell: ({ remote }) => failedText(remote) },
+  { title: 'FAILED AT HOME', cell: ({ home }) => failedText(home) },
+  {
+    title: 'CANCEL P95',
+    cell: ({ cancelP95Ms }) => (cancelP95Ms === undefined ? undefined : `${cancelP95Ms} ms`),
+  },
+  {
+    title: 'STAGE',
+    cell: ({ canary, anyway, violations }) =>
+      [
+        canary ? canaryText(canary) : 'the week before',
+        anyway ? `begun without a go: ${anyway}` : [],
+        violations,
+      ]
+        .flat()
+        .join('; '),
+  },
+]
+
+export const compareText = (stages: readonly StageView[], paint: Paint): string =>
+  stages.length === 0
+    ? 'There are no stages to compare. `populi rollout start` begins a rollout.\n'
+    : renderTable(STAGE_COLUMNS, stages, { paint, width: undefined })

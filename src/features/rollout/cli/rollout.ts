@@ -1,0 +1,179 @@
+import type { Command } from 'commander'
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import { textKind } from '../../../base/values/index.ts'
+import {
+  type CanaryWish,
+  GATED_FEATURES,
+  type RolloutRequest,
+  TASK_CHANNELS,
+} from '../spec.ts'
+import { addCommand, addParentCommand, type Cli } from '../../../cli/command.ts'
+import { sessionOption } from '../../../cli/demand-options.ts'
+import { choiceOption, numberOption, optionOf, repeated } from '../../../cli/options.ts'
+import { checkText, compareText, stageText } from './render.ts'
+import { type Reach, reachOptions, turn } from '../../../cli/commands/switch.ts'
+
+interface StepOptions {
+  readonly session?: CanaryWish['sessions']
+  readonly share?: number
+  readonly channel?: CanaryWish['channels']
+  readonly anyway?: string
+}
+
+export function addRollout(cli: Cli, program: Command): void {
+  const rollout = addParentCommand(
+    program,
+    'rollout',
+    'machines',
+    'introduce remote work step by step, and take it back',
+  )
+  for (const add of [addDrill, addCheck, addStart, addNext, addCompare, addBack, addEnd]) add(cli, rollout)
+}
+
+function addDrill(cli: Cli, rollout: Command): void {
+  addCommand(
+    cli,
+    rollout,
+    'drill',
+    {
+      summary: 'prove that the kill switches of this version work',
+      description:
+        'The drill starts two nodes on loopback, and does not touch your mesh. For each switch it must count traffic while the switch is on, and none at either end while it is off. It also cancels tasks, kills a worker, and searches the logs for planted secrets. The exit code is 1 if a trial fails.',
+      examples: ['populi rollout drill'],
+    },
+    async () => (await import('./drill.ts')).drill(cli),
+  )
+}
+
+function addCheck(cli: Cli, rollout: Command): void {
+  addCommand(
+    cli,
+    rollout,
+    'check',
+    {
+      summary: 'show go, not yet or no-go for each gate, with its evidence',
+      values: { feature: GATED_FEATURES },
+      description:
+        'The evidence comes from the tasks and events of this machine, and from the last drill. The exit code is 0 for go, 5 for not yet and 4 for no-go.',
+      examples: ['populi rollout check', 'populi rollout check reactions --json'],
+    },
+    async (_, [named]) => {
+      const feature = named === undefined ? undefined : choiceOption('feature', GATED_FEATURES)(named)
+      const view = await cli.client.rollout({ does: 'check', feature })
+      if (view.verdict !== 'go') cli.exitCode = new CodedError(`rollout.${view.verdict}`).exitCode
+      await cli.answer(view, () => checkText(view, cli.look.paint))
+    },
+  ).argument('[feature]', `${GATED_FEATURES.join(', ')} (default: remote, and the others that are in use)`)
+}
+
+function addStart(cli: Cli, rollout: Command): void {
+  const command = addCommand<StepOptions>(
+    cli,
+    rollout,
+    'start',
+    {
+      summary: 'let only some tasks of this machine use the other machines',
+      description:
+        'All other tasks run here, or fail if they need another machine. During a rollout, the command begins a new stage with these options alone, and counts its evidence from zero.',
+      examples: ['populi rollout start --session nightly', 'populi rollout start --share 10 --channel cli'],
+    },
+    (options) => step(cli, { does: 'start', wish: wishOf(options) }),
+  )
+  stepOptions(command)
+}
+
+function addNext(cli: Cli, rollout: Command): void {
+  const command = addCommand<StepOptions>(
+    cli,
+    rollout,
+    'next',
+    {
+      summary: 'go on to a wider stage, if every gate of remote work says go',
+      description:
+        'Without options, the stages are 10 %, 50 % and all of the sessions, then all channels, and then the rollout ends. Sessions and channels that are in stay in.',
+      examples: [
+        'populi rollout next',
+        'populi rollout next --share 25 --anyway "few tasks in the holidays"',
+      ],
+    },
+    (options) => step(cli, { does: 'next', wish: wishOf(options), anyway: options.anyway }),
+  )
+  const reason = textKind(
+    `a reason of 1 to ${LIMITS.orderReasonCharsMax} characters`,
+    LIMITS.orderReasonCharsMax,
+  )
+  stepOptions(command).option(
+    '--anyway <reason>',
+    'go on without a go, and record why',
+    optionOf('--anyway', reason),
+  )
+}
+
+function addCompare(cli: Cli, rollout: Command): void {
+  const text = {
+    summary: 'show the figures of each stage, and of the week before',
+    examples: ['populi rollout compare'],
+  }
+  const command = addCommand(cli, rollout, 'compare', text, async () => {
+    const { stages } = await cli.client.rollout({ does: 'check' })
+    await cli.answer(stages, () => compareText(stages, cli.look.paint))
+  })
+  ofRemote(command)
+}
+
+function addBack(cli: Cli, rollout: Command): void {
+  const command = addCommand<Reach>(
+    cli,
+    rollout,
+    'back',
+    {
+      summary: 'switch remote work off at once',
+      description:
+        'With --everywhere, all connected machines follow at once, even without a leader, and the others when they are back.',
+      examples: ['populi rollout back', 'populi rollout back --everywhere --now'],
+    },
+    ({ everywhere, now }) => turn(cli, { name: 'remote', on: false, everywhere, now }),
+  )
+  reachOptions(ofRemote(command))
+}
+
+function addEnd(cli: Cli, rollout: Command): void {
+  const text = {
+    summary: 'end the rollout, so that no stage limits the tasks any more',
+    examples: ['populi rollout end'],
+  }
+  ofRemote(addCommand(cli, rollout, 'end', text, () => step(cli, { does: 'end' })))
+}
+
+const step = async (cli: Cli, request: RolloutRequest): Promise<void> =>
+  cli.answer(await cli.client.rollout(request), stageText)
+
+const wishOf = ({ session = [], share, channel = [] }: StepOptions): CanaryWish => ({
+  sessions: session,
+  share,
+  channels: channel,
+})
+
+/** People who have typed `check remote` name the feature in the other commands, too. */
+const ofRemote = (command: Command): Command =>
+  command.argument(
+    '[feature]',
+    'remote, the only feature with stages',
+    choiceOption('feature with stages', ['remote']),
+  )
+
+const stepOptions = (command: Command): Command =>
+  ofRemote(command)
+    .option(
+      '--session <name>',
+      'a session of `populi run --session`; can be repeated',
+      repeated(sessionOption),
+    )
+    .option('--share <percent>', 'this share of all sessions', (text) =>
+      numberOption('--share', 100)(text.replace(/\s*%$/, '')),
+    )
+    .option(
+      '--channel <name>',
+      'cli for commands, program for a program that embeds the node',
+      repeated(choiceOption('--channel', TASK_CHANNELS)),
+    )

@@ -1,0 +1,136 @@
+/**
+ * The trials of the five switches. Each does the same thing with the switch on and off. Every meter must count something the first time,
+ * because a broken meter would otherwise pass, and nothing the second time.
+ */
+import { randomUUID } from 'node:crypto'
+import { connect } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { SwitchName, TrialView } from '../../../node/control/index.ts'
+import { type DrillNode, type Pair, until } from './drill-node.ts'
+
+/** Nodes probe each other every second, and dial a lost neighbour sooner. */
+const LISTEN_MS = 2500
+/** Messages that were on their way have arrived after this time. */
+const SETTLE_MS = 500
+
+/** What each meter has counted, by its name. */
+type Counts = Readonly<Record<string, number>>
+
+export const countsText = (counts: Counts): string =>
+  Object.entries(counts)
+    .map(([meter, count]) => `${meter}: ${count}`)
+    .join(', ')
+
+export const isNothing = (counts: Counts): boolean => Object.values(counts).every((count) => count === 0)
+
+function judged(name: SwitchName, on: Counts, off: Counts): TrialView {
+  const passed = Object.values(on).every((count) => count > 0) && isNothing(off)
+  return { name, passed, whileOn: countsText(on), seen: countsText(off) }
+}
+
+async function whileOff(node: DrillNode, name: SwitchName, count: () => Promise<Counts>): Promise<Counts> {
+  await node.turn(name, false)
+  const counts = await count()
+  await node.turn(name, true)
+  return counts
+}
+
+const trial = async (node: DrillNode, name: SwitchName, count: () => Promise<Counts>): Promise<TrialView> =>
+  judged(name, await count(), await whileOff(node, name, count))
+
+/** Counts at both ends what goes from one node to the other during `action`. */
+async function traffic(
+  [from, to]: readonly [DrillNode, DrillNode],
+  protocol: string | undefined,
+  action: () => Promise<Counts>,
+): Promise<Counts> {
+  const read = (): Promise<[number, number]> =>
+    Promise.all([from.bytes('sent', protocol), to.bytes('received', protocol)])
+  const before = await read()
+  const counts = await action()
+  const after = await read()
+  return { ...counts, 'bytes sent': after[0] - before[0], arrived: after[1] - before[1] }
+}
+
+/** Tries to run one task on the worker. */
+export function taskTraffic({ submitter, worker }: Pair): Promise<Counts> {
+  return traffic([submitter, worker], 'task', async () => {
+    const { state } = await submitter.finish(worker.command('true'))
+    // The result is acknowledged after the end of the task, and belongs to this count.
+    await until('all messages of a task have arrived', async () => {
+      const sent = await submitter.bytes('sent', 'task')
+      await sleep(SETTLE_MS)
+      return (
+        sent === (await submitter.bytes('sent', 'task')) && sent === (await worker.bytes('received', 'task'))
+      )
+    })
+    return { tasks: Number(state === 'completed') }
+  })
+}
+
+/** The switch must hold at either end alone. */
+async function remote(pair: Pair): Promise<TrialView> {
+  const { submitter, worker } = pair
+  const on = await taskTraffic(pair)
+  const off = await whileOff(submitter, 'remote', () => taskTraffic(pair))
+  // The submitter may not have heard of the worker's switch yet, so an offer may be sent. It must not run.
+  const { tasks = 0 } = await whileOff(worker, 'remote', () => taskTraffic(pair))
+  await submitter.untilCanUse(worker)
+  return judged('remote', on, { ...off, tasks: tasks + (off['tasks'] ?? 0) })
+}
+
+/** The worker is lent unwillingly, which only scoring takes into account. */
+const scoring = ({ submitter, worker }: Pair): Promise<TrialView> =>
+  trial(submitter, 'scoring', async () => {
+    await submitter.untilCanUse(worker)
+    const { nodes } = await submitter.client.plan(worker.command('true'))
+    const { link = 0, fit = 0, owner = 0 } = nodes.find(({ node }) => node === worker.nodeId)?.score ?? {}
+    return { 'points besides the load': link + fit + owner }
+  })
+
+/** Acts as an older client that joins, sends a heartbeat and reads these paths. */
+async function visit(node: DrillNode, paths: readonly string[]): Promise<Counts> {
+  const record = { id: randomUUID(), capabilities: {}, version: 'drill', last_seen_unix_ms: Date.now() }
+  const answers = [
+    await node.http('/v1/populi/join', record),
+    await node.http('/v1/populi/heartbeat', record),
+    ...(await Promise.all(paths.map((path) => node.http(path)))),
+  ]
+  const joined = (await node.client.nodes()).filter(({ nodeId }) => nodeId === record.id)
+  return { 'requests served': answers.filter(({ ok }) => ok).length, 'clients joined': joined.length }
+}
+
+const clients = ({ submitter }: Pair): Promise<TrialView> =>
+  trial(submitter, 'clients', () => visit(submitter, ['/v1/populi/nodes', '/v1/populi/exec/leases']))
+
+const join = ({ submitter }: Pair): Promise<TrialView> => trial(submitter, 'join', () => visit(submitter, []))
+
+async function mesh({ submitter, worker }: Pair): Promise<TrialView> {
+  const [address = ''] = (await worker.client.status()).peerAddresses
+  const port = Number(/\/tcp\/(\d+)/.exec(address)?.[1])
+  const result = await trial(worker, 'mesh', async () => {
+    await sleep(SETTLE_MS)
+    return traffic([worker, submitter], undefined, async () => {
+      // The overview makes the worker ask the other node, if it can.
+      await Promise.all([worker.client.overview(), sleep(LISTEN_MS)])
+      return { 'open ports': Number(await isOpen(port)) }
+    })
+  })
+  await submitter.untilCanUse(worker)
+  return result
+}
+
+function isOpen(port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(port, '127.0.0.1', () => {
+      socket.destroy()
+      resolve(true)
+    })
+    socket.on('error', () => resolve(false))
+  })
+}
+
+export const SWITCH_TRIALS = { remote, scoring, clients, join, mesh } as const satisfies Record<
+  SwitchName,
+  (pair: Pair) => Promise<TrialView>
+>

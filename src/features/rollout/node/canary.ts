@@ -1,0 +1,58 @@
+/** Decides which tasks belong to a stage of a rollout, and which stage comes next. */
+import { createHash } from 'node:crypto'
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import type { TaskRecord } from '../../../task/index.ts'
+import { type Canary, type CanaryWish, TASK_CHANNELS } from '../spec.ts'
+
+const ALL = 100
+const USUAL_SHARES = [10, 50, ALL]
+
+/** The smallest share that contains a session. It is the same on every machine, and a larger share never drops a session. */
+export const fromShare = (session: string): number =>
+  (createHash('sha256').update(`remote/${session}`).digest().readUInt32BE() % ALL) + 1
+
+export const hasSession = ({ sessions, share }: Canary, session: string): boolean =>
+  sessions.includes(session) || share >= fromShare(session)
+
+export const hasTask = (
+  canary: Canary,
+  { demand, channel = 'cli' }: Pick<TaskRecord, 'demand' | 'channel'>,
+): boolean => canary.channels.includes(channel) && hasSession(canary, demand.session ?? '')
+
+const isEmpty = ({ sessions, share, channels }: CanaryWish): boolean =>
+  sessions.length + channels.length === 0 && share === undefined
+
+/** A channel alone means all its sessions. @throws CodedError `rollout.no_canary` */
+export function firstCanary(wish: CanaryWish): Canary {
+  if (isEmpty(wish)) throw new CodedError('rollout.no_canary')
+  const channels = wish.channels.length === 0 ? TASK_CHANNELS : []
+  return widened({ sessions: [], share: wish.sessions.length === 0 ? ALL : 0, channels }, wish)
+}
+
+/** @returns `undefined` after the stage that has all tasks. @throws CodedError `input.invalid` */
+export function nextCanary(canary: Canary, wish: CanaryWish): Canary | undefined {
+  if (wish.share !== undefined && wish.share < canary.share) {
+    const accepts = `at least the present ${canary.share}; \`populi rollout start\` begins again with less`
+    throw new CodedError('input.invalid', { field: '--share', got: wish.share, accepts })
+  }
+  if (!isEmpty(wish)) return widened(canary, wish)
+  const share = USUAL_SHARES.find((usual) => usual > canary.share)
+  if (share !== undefined) return { ...canary, share }
+  return canary.channels.length < TASK_CHANNELS.length ? { ...canary, channels: TASK_CHANNELS } : undefined
+}
+
+function widened(canary: Canary, wish: CanaryWish): Canary {
+  const sessions = [...new Set([...canary.sessions, ...wish.sessions])]
+  const max = LIMITS.canarySessionsMax
+  if (sessions.length > max)
+    throw new CodedError('limit.exceeded', {
+      what: 'the number of named sessions',
+      got: sessions.length,
+      max,
+    })
+  return {
+    sessions,
+    share: wish.share ?? canary.share,
+    channels: [...new Set([...canary.channels, ...wish.channels])],
+  }
+}

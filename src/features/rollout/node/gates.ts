@@ -1,0 +1,262 @@
+/** The gates of `populi rollout check`. Each is a pure function of the evidence, and missing evidence is never a go. */
+import { type NodeId, workTypeOf } from '../../../base/index.ts'
+import { fitsMatrix, type Surface } from '../../../placement/index.ts'
+import { type TaskRecord, traceIdOf } from '../../../task/index.ts'
+import type { NodeEvent } from '../../../node/control/views/event-view.ts'
+import {
+  type GatedFeature,
+  type GateView,
+  isReaction,
+  type Verdict,
+  wrongIds,
+} from '../spec.ts'
+import type { DrillView, TrialView } from '../../../node/control/views/switch-view.ts'
+import { cancelsOf, type Figures, offersToOthers, p95, type Tally } from './figures.ts'
+
+export const WEEK_MS = 7 * 24 * 3_600_000
+/** Fewer cases say too little about a share of 5 %. */
+const CASES_MIN = 20
+const CANCEL_MS_MAX = 500
+const FAILED_POINTS_MAX = 5
+const WRONG_PERCENT_MAX = 3
+const RETURNS_MIN = 100
+const RETURN_MS_MAX = 10_000
+const LATE_PERCENT_MAX = 1
+
+/** What the other parts of the node say at this moment. */
+export interface Surroundings {
+  readonly version: string
+  readonly drill: DrillView | undefined
+  readonly gatesOpen: boolean
+  /** Ways on which others could get a secret. */
+  readonly exposures: readonly string[]
+  /** Listeners that are not open, and so cannot be judged. */
+  readonly unopened: readonly string[]
+  /** Why traces do not reach their collector. */
+  readonly traceTroubles: readonly string[]
+  readonly tasksWithArtifacts: number
+  /** Names of the rules that have no channel for text. */
+  readonly rulesWithoutText: readonly string[]
+}
+
+export interface Evidence extends Surroundings {
+  readonly self: NodeId
+  readonly nowUnixMs: number
+  /** The figures of the present stage, or without a rollout those of the last week. */
+  readonly figures: Figures
+  /** Tasks at home in all stages, because hardly any stay at home in the last ones. */
+  readonly home: Tally
+  /** The ended tasks and the events of the last four weeks, as far as they are kept. */
+  readonly ended: readonly TaskRecord[]
+  readonly events: readonly NodeEvent[]
+  readonly runningElsewhere: readonly { readonly record: TaskRecord; readonly surface: Surface }[]
+}
+
+/** `undefined`: the feature is not in use. */
+type Finding = readonly [Verdict, evidence: string] | undefined
+
+const NO_REMOTE_TASK: Finding = ['not_yet', 'no task has ended on another machine']
+const NEEDS_DRILL = 'run `populi rollout drill`'
+
+const within = (isWithin: boolean, evidence: string): Finding => [isWithin ? 'go' : 'no_go', evidence]
+const tooFew = (count: number, min: number, what: string): Finding => [
+  'not_yet',
+  `${count} of ${min} ${what} so far`,
+]
+const percent = ({ ended, failed }: Tally): number => (100 * failed) / ended
+
+const freshDrill = ({ drill, version, nowUnixMs }: Evidence): DrillView | undefined =>
+  drill?.version === version && Math.abs(nowUnixMs - drill.atUnixMs) <= WEEK_MS ? drill : undefined
+
+const hasPassed = (evidence: Evidence, trial: TrialView['name']): boolean =>
+  freshDrill(evidence)?.trials.some(({ name, passed }) => name === trial && passed) === true
+
+function drill(evidence: Evidence): Finding {
+  const trials = freshDrill(evidence)?.trials ?? []
+  if (trials.length === 0) return ['not_yet', NEEDS_DRILL]
+  const failed = trials.filter(({ passed }) => !passed).map(({ name }) => name)
+  return failed.length > 0
+    ? ['no_go', `it has failed at: ${failed.join(', ')}`]
+    : ['go', `${trials.length} trials have passed`]
+}
+
+/** Placement applies the matrix when a task starts, but a connection can change under a running task. */
+function matrix({ runningElsewhere, gatesOpen, figures }: Evidence): Finding {
+  for (const { record, surface } of runningElsewhere) {
+    const workType = workTypeOf(record.demand)
+    if (!fitsMatrix(workType, surface, { gatesOpen, isNamed: record.on !== undefined }))
+      return ['no_go', `task ${record.taskId} (${workType}) runs on ${record.attempt?.nodeId} (${surface})`]
+  }
+  if (runningElsewhere.length + figures.remote.ended === 0) return NO_REMOTE_TASK
+  return ['go', `no running task is on a forbidden path (remote tasks now: ${runningElsewhere.length})`]
+}
+
+function ports({ exposures, unopened }: Evidence): Finding {
+  if (exposures.length > 0) return ['no_go', exposures.join('; ')]
+  return unopened.length > 0
+    ? ['not_yet', unopened.join('; ')]
+    : ['go', 'keys are private, and no token is taken in the clear']
+}
+
+function owner(evidence: Evidence): Finding {
+  const { owner: violation, remote } = evidence.figures
+  if (violation !== undefined) return ['no_go', violation]
+  if (!hasPassed(evidence, 'lost worker')) return ['not_yet', NEEDS_DRILL]
+  return remote.ended === 0
+    ? NO_REMOTE_TASK
+    : ['go', `${remote.ended} of ${remote.ended} remote tasks, and the drill`]
+}
+
+function cancelTimes(own: readonly number[], drilled: readonly number[] = []): Finding {
+  const all = [...own, ...drilled.slice(0, Math.max(0, CASES_MIN - own.length))]
+  if (all.length < CASES_MIN) return tooFew(all.length, CASES_MIN, 'cancels')
+  const ms = p95(all) ?? 0
+  const ofDrill = all.length > own.length ? `, ${all.length - own.length} of them by the drill` : ''
+  return within(ms <= CANCEL_MS_MAX, `${ms} ms over ${all.length} cancels${ofDrill}`)
+}
+
+const cancel = (evidence: Evidence): Finding =>
+  cancelTimes(evidence.figures.cancelsMs, freshDrill(evidence)?.cancelsMs)
+
+function failures({ figures: { remote }, home }: Evidence): Finding {
+  if (remote.ended < CASES_MIN) return tooFew(remote.ended, CASES_MIN, 'remote tasks')
+  const seen = `${remote.failed} of ${remote.ended} remote tasks, ${home.failed} of ${home.ended} at home`
+  // So few failures are within the limit, whatever happens at home.
+  if (percent(remote) <= FAILED_POINTS_MAX) return ['go', seen]
+  if (home.ended < CASES_MIN) return ['not_yet', `${seen}; ${CASES_MIN} at home are needed to compare`]
+  return within(percent(remote) - percent(home) <= FAILED_POINTS_MAX, seen)
+}
+
+function traces({ traceTroubles, ended, events, self }: Evidence): Finding {
+  if (traceTroubles.length > 0) return ['no_go', traceTroubles.join('; ')]
+  const ofTasks = events.filter(({ kind }) => kind === 'task')
+  const keptSince = ofTasks[0]?.atUnixMs ?? Number.POSITIVE_INFINITY
+  const tasks = ended
+    .filter((record) =>
+      offersToOthers(record, self).some((offer, at) => at === 0 && offer.atUnixMs >= keptSince),
+    )
+    .slice(-CASES_MIN)
+  if (tasks.length === 0) return ['not_yet', 'the events of no remote task are kept']
+  const lost = tasks.find((record) => !isTraceable(record, ofTasks, self))
+  if (lost !== undefined) return ['no_go', `the events of task ${lost.taskId} are incomplete`]
+  return ['go', `${tasks.length} of ${tasks.length} have a trace id, and events with lease and result`]
+}
+
+function isTraceable(record: TaskRecord, events: readonly NodeEvent[], self: NodeId): boolean {
+  const own = events.filter(({ detail }) => detail['taskId'] === record.taskId)
+  return (
+    traceIdOf(record.traceparent) !== undefined &&
+    offersToOthers(record, self).every(({ leaseId }) =>
+      own.some(({ detail }) => detail['leaseId'] === leaseId),
+    ) &&
+    own.some(({ type }) => type === `task:${record.state}`)
+  )
+}
+
+function secrets(evidence: Evidence): Finding {
+  if (evidence.figures.secrets !== undefined) return ['no_go', evidence.figures.secrets]
+  return hasPassed(evidence, 'secrets')
+    ? ['go', 'none in the events, and none in the drill']
+    : ['not_yet', NEEDS_DRILL]
+}
+
+function interrupts({ ended }: Evidence): Finding {
+  const cancelsMs = ended.filter(({ replacedBy }) => replacedBy !== undefined).flatMap(cancelsOf)
+  return cancelsMs.length === 0 ? undefined : cancelTimes(cancelsMs)
+}
+
+/** Too many bad cases are a no-go even before the count is complete, because more cases up to it could not help. */
+function shareOfBad(
+  tally: Tally,
+  min: number,
+  percentMax: number,
+  [what, bad]: readonly [string, string],
+): Finding {
+  if (tally.ended === 0) return undefined
+  const isWithin = percent({ ...tally, ended: Math.max(tally.ended, min) }) <= percentMax
+  if (isWithin && tally.ended < min) return tooFew(tally.ended, min, what)
+  return within(isWithin, `${tally.failed} of ${tally.ended} ${what} were ${bad}`)
+}
+
+function reactions({ events }: Evidence): Finding {
+  const [all, wrong] = [events.filter(isReaction), wrongIds(events)]
+  const failed = all.filter(({ sequence }) => wrong.has(sequence)).length
+  return shareOfBad({ ended: all.length, failed }, CASES_MIN, WRONG_PERCENT_MAX, [
+    'reactions',
+    'marked as wrong',
+  ])
+}
+
+function companions({ events }: Evidence): Finding {
+  const all = events.filter(({ type }) => type === 'node:companion_back')
+  const failed = all.filter(({ detail }) => Number(detail['tookMs']) > RETURN_MS_MAX).length
+  return shareOfBad({ ended: all.length, failed }, RETURNS_MIN, LATE_PERCENT_MAX, ['returns', 'late'])
+}
+
+function artifacts({ events, tasksWithArtifacts: count }: Evidence): Finding {
+  const lost = events.findLast(({ type }) => type === 'task:artifacts_lost')
+  if (lost !== undefined)
+    return ['no_go', `task ${lost.detail['taskId']} has lost artifacts (${lost.reason})`]
+  return count === 0 ? undefined : ['go', `0 of ${count} tasks with artifacts have lost any`]
+}
+
+function speech({ events, rulesWithoutText }: Evidence): Finding {
+  const entries = (action: string): readonly NodeEvent[] =>
+    events.filter(({ detail }) => detail['action'] === action)
+  const failedBy = (action: string): readonly string[] =>
+    entries(action).flatMap(({ type, detail }) => (type === 'control:failed' ? [String(detail['who'])] : []))
+  const [count, silent] = [entries('message.speak').length, failedBy('message.speak')]
+  if (count === 0) return undefined
+  const withoutText = new Set([
+    ...rulesWithoutText.map((name) => `rule ${name}`),
+    ...failedBy('message.send'),
+  ])
+  const unheard = silent.find((who) => withoutText.has(who))
+  if (unheard !== undefined)
+    return ['no_go', `${unheard} could not speak, and has no working \`notify\` for the text`]
+  return ['go', `${count - silent.length} spoken, ${silent.length} left to a channel for text`]
+}
+
+interface Gate extends Pick<GateView, 'feature' | 'limit'> {
+  readonly judge: (evidence: Evidence) => Finding
+  readonly takesBack?: true
+}
+
+const CANCEL_LIMIT = `p95 at most ${CANCEL_MS_MAX} ms`
+
+const GATES: Readonly<Record<string, Gate>> = {
+  drill: { feature: 'remote', judge: drill, limit: 'this version, last 7 days' },
+  matrix: { feature: 'remote', judge: matrix, limit: 'work fits its path' },
+  ports: { feature: 'remote', judge: ports, limit: 'no secret within reach' },
+  owner: { feature: 'remote', judge: owner, limit: 'one owner, one result', takesBack: true },
+  cancel: { feature: 'remote', judge: cancel, limit: CANCEL_LIMIT },
+  failures: { feature: 'remote', judge: failures, limit: `as at home + ${FAILED_POINTS_MAX} points` },
+  traces: { feature: 'remote', judge: traces, limit: `the newest ${CASES_MIN} remote tasks` },
+  secrets: { feature: 'remote', judge: secrets, limit: 'none in telemetry', takesBack: true },
+  queues: { feature: 'queues', judge: interrupts, limit: CANCEL_LIMIT },
+  reactions: { feature: 'reactions', judge: reactions, limit: `at most ${WRONG_PERCENT_MAX} % wrong` },
+  companions: {
+    feature: 'companions',
+    judge: companions,
+    limit: `${100 - LATE_PERCENT_MAX} % back in ${RETURN_MS_MAX / 1000} s`,
+  },
+  artifacts: { feature: 'artifacts', judge: artifacts, limit: 'none lost' },
+  speech: { feature: 'speech', judge: speech, limit: 'falls back to text' },
+}
+
+/** @param asked absent: all features that are in use. */
+export function judgeGates(
+  evidence: Evidence,
+  asked: GatedFeature | undefined,
+): { verdict: Verdict; gates: readonly GateView[] } {
+  const gates = Object.entries(GATES).flatMap(([gate, { feature, limit, judge, takesBack = false }]) => {
+    if (feature !== (asked ?? feature)) return []
+    const finding: Finding =
+      judge(evidence) ?? (asked && ['not_yet', 'it was not used in the last four weeks'])
+    return finding === undefined
+      ? []
+      : [{ gate, feature, verdict: finding[0], limit, evidence: finding[1], takesBack }]
+  })
+  const worst = (['no_go', 'not_yet'] as const).find((one) => gates.some(({ verdict }) => verdict === one))
+  return { verdict: worst ?? 'go', gates }
+}

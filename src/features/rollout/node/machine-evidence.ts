@@ -1,0 +1,33 @@
+/** The evidence for the gates that lies in files and listeners of this machine. */
+import { statSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { commandLine } from '../../../base/index.ts'
+import { isLoopback } from '../../../base/values/index.ts'
+import type { OwnInterface } from '../../../net/interfaces/index.ts'
+import { fromJson } from '../../../node/transport/json.ts'
+import { DRILL_FILE, type DrillView, drillSchema } from '../../../node/control/views/switch-view.ts'
+
+/** A result that cannot be read counts as none. */
+export const readDrill = (dataDir: string): Promise<DrillView | undefined> =>
+  readFile(join(dataDir, DRILL_FILE), 'utf8')
+    .then((text) => fromJson(drillSchema, text, 'result of the drill'))
+    .catch(() => undefined)
+
+/** A group is no finding, because service managers pass secrets in files that their group may read. */
+export const exposedFiles = (paths: readonly string[]): readonly string[] =>
+  paths
+    .filter((path) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o004) !== 0)
+    .map((path) => `a secret is readable for all: ${commandLine(['chmod', '600', path])}`)
+
+/** @param urls at which the node takes tokens. */
+export function exposedUrls(urls: readonly string[], interfaces: readonly OwnInterface[]): readonly string[] {
+  const encrypted = interfaces.flatMap(({ kind, addresses }) => (kind === 'overlay' ? addresses : []))
+  return urls
+    .filter((url) => {
+      const { protocol, hostname } = new URL(url)
+      const host = hostname.replace(/^\[|\]$/g, '')
+      return protocol === 'http:' && !isLoopback(host) && !encrypted.includes(host)
+    })
+    .map((url) => `${url} takes tokens in the clear: use TLS or an overlay network`)
+}

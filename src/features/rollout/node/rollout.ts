@@ -1,0 +1,212 @@
+/** Carries out `populi rollout`: it gathers the evidence for the gates, takes the steps, and goes back by itself after a violation. */
+import {
+  type Clock,
+  CodedError,
+  type NodeId,
+  present,
+  taskId,
+  toCodedError,
+  unixMs,
+} from '../../../base/index.ts'
+import type { TaskRecord } from '../../../task/index.ts'
+import type { Audit } from '../../../node/audit/audit.ts'
+import type { NodeEvent } from '../../../node/control/views/event-view.ts'
+import {
+  type Canary,
+  type CanaryWish,
+  type GatedFeature,
+  isReaction,
+  type RolloutRequest,
+  type RolloutView,
+  type StageView,
+} from '../spec.ts'
+import type { EventLog } from '../../../node/events/event-log.ts'
+import type { PlacementQueue } from '../../../node/submitter/placement-queue.ts'
+import type { Submitter } from '../../../node/submitter/submitter.ts'
+import { firstCanary, fromShare, hasSession, hasTask, nextCanary } from './canary.ts'
+import { type Figures, figuresOfEvent, figuresOfTask, joined, NO_FIGURES, p95, sum } from './figures.ts'
+import { type Evidence, judgeGates, type Surroundings, WEEK_MS } from './gates.ts'
+import { type Stage, Stages, type StagesInit } from './stages.ts'
+import type { SwitchControl } from '../../../node/policy/switch-control.ts'
+import type { Switches } from '../../../node/policy/switches.ts'
+
+const TASK_ENDS: ReadonlySet<string> = new Set(['task:completed', 'task:failed', 'task:cancelled'])
+/** Rules fire and phones return so rarely that one week would say too little. */
+const EVIDENCE_MS = 4 * WEEK_MS
+
+interface RolloutInit extends StagesInit {
+  readonly self: NodeId
+  readonly clock: Clock
+  readonly events: Pick<EventLog, 'listen' | 'query' | 'record'>
+  readonly audit: Pick<Audit, 'attempt'>
+  readonly switches: Switches
+  readonly switchControl: Pick<SwitchControl, 'turn'>
+  readonly node: { readonly submitter: Submitter; readonly queue: PlacementQueue }
+  /** No event may contain one of them. */
+  readonly secrets: readonly string[]
+  readonly surroundings: () => Promise<Surroundings>
+}
+
+export class Rollout {
+  private readonly init: RolloutInit
+  private readonly stages: Stages
+
+  constructor(init: RolloutInit) {
+    this.init = init
+    this.stages = new Stages(init)
+    init.node.queue.isOutsideCanary = (task) =>
+      this.stages.canary !== undefined && !hasTask(this.stages.canary, task)
+    init.events.listen((event) => {
+      if (this.stages.canary !== undefined) this.observe(event)
+    })
+  }
+
+  get isUnderWay(): boolean {
+    return this.stages.canary !== undefined
+  }
+
+  /** @throws CodedError `rollout.*`, `input.invalid` */
+  async ask(request: RolloutRequest): Promise<RolloutView> {
+    const around = await this.init.surroundings()
+    switch (request.does) {
+      case 'check':
+        return this.view(around, request.feature)
+      case 'wrong':
+        // The entry of this call in the audit log is the mark.
+        if (!this.eventsOf(EVIDENCE_MS).some((event) => event.sequence === request.id && isReaction(event)))
+          throw new CodedError('rollout.no_such_reaction', { id: request.id })
+        break
+      case 'start':
+        await this.enter(firstCanary(request.wish))
+        break
+      case 'next':
+        await this.next(around, request.wish, request.anyway)
+        break
+      case 'end':
+        if (this.stages.canary !== undefined) await this.enter(undefined)
+    }
+    return this.view(around, 'remote')
+  }
+
+  stop(): Promise<void> {
+    return this.stages.close()
+  }
+
+  private next(around: Surroundings, wish: CanaryWish, anyway: string | undefined): Promise<void> {
+    const { canary } = this.stages
+    if (canary === undefined) throw new CodedError('rollout.not_started')
+    const wider = nextCanary(canary, wish)
+    const { verdict, gates } = judgeGates(this.evidence(around), 'remote')
+    if (verdict === 'go' || anyway !== undefined)
+      return this.enter(wider, verdict === 'go' ? undefined : anyway)
+    const names = gates.filter((one) => one.verdict === verdict).map(({ gate }) => gate)
+    throw new CodedError(verdict === 'no_go' ? 'rollout.no_go' : 'rollout.not_yet', {
+      gates: names.join(', '),
+    })
+  }
+
+  private enter(canary: Canary | undefined, anyway?: string): Promise<void> {
+    const { clock, node } = this.init
+    const stage = canary && { canary, anyway, sinceUnixMs: clock.wall(), figures: NO_FIGURES }
+    const saved = this.stages.enter(stage, this.soFar())
+    node.queue.policyChanged()
+    return saved
+  }
+
+  private observe(event: NodeEvent): void {
+    const { node, self, secrets } = this.init
+    const ofEvent = figuresOfEvent(event, secrets)
+    if (ofEvent !== undefined) this.count(ofEvent)
+    if (TASK_ENDS.has(event.type))
+      this.count(figuresOfTask(node.submitter.find(taskId(String(event.detail['taskId']))).task.record, self))
+  }
+
+  private count(figures: Figures): void {
+    this.stages.add(figures)
+    const why = figures.owner ?? figures.secrets
+    // The part of the node that has recorded the event is in the middle of a step.
+    if (why !== undefined) this.init.scheduler.after(0, () => this.takeBack(why))
+  }
+
+  private takeBack(why: string): void {
+    const { switches, switchControl, audit, events, self, logger } = this.init
+    void this.stages.flush()
+    if (!switches.isOn('remote')) return
+    const turn = (): Promise<void> =>
+      switchControl.turn({ name: 'remote', on: false }, `the rollout was taken back: ${why}`)
+    audit
+      .attempt({ who: 'rollout', action: 'switch.off', subject: 'remote' }, turn)
+      .catch((thrown: unknown) => logger.error({ err: toCodedError(thrown) }, 'a switch is not kept on disk'))
+    events.record({ kind: 'node', type: 'node:rolled_back', node: self, detail: { why } })
+    logger.warn({ why }, 'remote work was switched off')
+  }
+
+  /** The stages of the rollout. Without one, the last week stands in for them. */
+  private soFar(): readonly Stage[] {
+    const { clock, self, secrets } = this.init
+    if (this.stages.canary !== undefined) return this.stages.all
+    const figures = [
+      ...this.endedOf(WEEK_MS).map((record) => figuresOfTask(record, self)),
+      ...this.eventsOf(WEEK_MS).flatMap((event) => figuresOfEvent(event, secrets) ?? []),
+    ]
+    return [{ sinceUnixMs: clock.wall() - WEEK_MS, figures: figures.reduce(joined, NO_FIGURES) }]
+  }
+
+  /** The end of a task becomes an event when it is on disk, so a task counts only from then on. */
+  private endedOf(lastMs: number): readonly TaskRecord[] {
+    const { submitter } = this.init.node
+    const since = this.init.clock.wall() - lastMs
+    return submitter
+      .records()
+      .filter(({ taskId: id, endedUnixMs = 0 }) => endedUnixMs >= since && submitter.find(id).isSettled)
+  }
+
+  private eventsOf(lastMs: number): readonly NodeEvent[] {
+    const sinceUnixMs = unixMs(Math.max(0, this.init.clock.wall() - lastMs))
+    return this.init.events.query({ kinds: [], node: undefined, sinceUnixMs, limit: Number.MAX_SAFE_INTEGER })
+  }
+
+  private evidence(around: Surroundings): Evidence {
+    const { self, clock, node } = this.init
+    const all = this.soFar().map(({ figures }) => figures)
+    const others = node.queue.members().filter((member) => !member.self && member.connected)
+    const runningElsewhere = node.submitter.unfinished().flatMap(({ task: { record } }) => {
+      const surface = others.find(({ peer }) => peer === record.attempt?.peer)?.surface
+      return record.state === 'running' && surface !== undefined ? [{ record, surface }] : []
+    })
+    return {
+      ...around,
+      ...{ self, nowUnixMs: clock.wall(), runningElsewhere },
+      figures: present(all.at(-1), 'the present stage'),
+      home: all.map(({ home }) => home).reduce(sum),
+      ended: this.endedOf(EVIDENCE_MS),
+      events: this.eventsOf(EVIDENCE_MS),
+    }
+  }
+
+  private view(around: Surroundings, feature: GatedFeature | undefined): RolloutView {
+    const { node, switches } = this.init
+    const { canary, all } = this.stages
+    const sessions = [...new Set(node.submitter.records().map(({ demand }) => demand.session ?? ''))]
+      .map((name) => ({
+        name,
+        isIn: canary === undefined || hasSession(canary, name),
+        fromShare: fromShare(name),
+      }))
+      .sort((one, other) => one.fromShare - other.fromShare)
+    const offBecause = switches.view.switches.find(({ name }) => name === 'remote')?.because ?? []
+    return {
+      ...judgeGates(this.evidence(around), feature),
+      canary,
+      sessions,
+      stages: all.map(stageView),
+      offBecause,
+    }
+  }
+}
+
+function stageView({ canary, sinceUnixMs, anyway, figures }: Stage): StageView {
+  const { remote, home, cancelsMs, owner, secrets } = figures
+  const violations = [owner ?? [], secrets ?? []].flat()
+  return { canary, sinceUnixMs, anyway, remote, home, cancelP95Ms: p95(cancelsMs), violations }
+}

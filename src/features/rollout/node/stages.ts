@@ -1,0 +1,100 @@
+/** The stages of the newest rollout with their figures. They are one value of the store. */
+import { z } from 'zod'
+import { type Clock, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import type { MetaStore } from '../../../store/index.ts'
+import { fromJson, toJson } from '../../../node/transport/json.ts'
+import { list, number, optional, text } from '../../../node/control/views/fields.ts'
+import { type Canary, canarySchema } from '../spec.ts'
+import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import { type Figures, figuresSchema, joined, NO_FIGURES } from './figures.ts'
+
+const KEY = 'rollout'
+/** Figures change with every task, and are written together after this time. */
+const LATER_MS = 2000
+
+const stageSchema = z.object({
+  canary: optional(canarySchema),
+  sinceUnixMs: number,
+  anyway: optional(text),
+  figures: figuresSchema,
+})
+export type Stage = z.infer<typeof stageSchema>
+
+/** The first of `past` is the week before the rollout. */
+const stateSchema = z.object({ past: list(stageSchema), present: optional(stageSchema) })
+
+export interface StagesInit {
+  readonly meta: MetaStore
+  readonly clock: Pick<Clock, 'wall'>
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+}
+
+export class Stages {
+  private readonly init: StagesInit
+  private state: z.infer<typeof stateSchema>
+  private stopTimer: StopTimer | undefined
+  private isClosed = false
+
+  constructor(init: StagesInit) {
+    this.init = init
+    this.state = this.load()
+  }
+
+  /** The safe side is a stage without any task. It shows as a problem until the owner ends it or starts again. */
+  private load(): z.infer<typeof stateSchema> {
+    const saved = this.init.meta.get(KEY)
+    try {
+      return saved ? fromJson(stateSchema, Buffer.from(saved).toString(), 'saved rollout') : { past: [] }
+    } catch (thrown) {
+      this.init.logger.warn(
+        { err: toCodedError(thrown) },
+        'the saved rollout cannot be read, so no task goes to another machine',
+      )
+      const canary = { sessions: [], share: 0, channels: [] }
+      return { past: [], present: { canary, sinceUnixMs: this.init.clock.wall(), figures: NO_FIGURES } }
+    }
+  }
+
+  /** `undefined` while no rollout is under way. */
+  get canary(): Canary | undefined {
+    return this.state.present?.canary
+  }
+
+  get all(): readonly Stage[] {
+    const { past, present } = this.state
+    return present === undefined ? past : [...past, present]
+  }
+
+  /** @param present `undefined` ends the rollout. @throws CodedError `store.write_failed` */
+  enter(present: Stage | undefined, past = this.all): Promise<void> {
+    this.state = { past: past.length < LIMITS.rolloutStagesMax ? past : past.toSpliced(1, 1), present }
+    return this.save()
+  }
+
+  add(figures: Figures): void {
+    const { past, present } = this.state
+    if (present === undefined || this.isClosed) return
+    this.state = { past, present: { ...present, figures: joined(present.figures, figures) } }
+    this.stopTimer ??= this.init.scheduler.after(LATER_MS, () => void this.flush())
+  }
+
+  /** Never rejects, because no task may fail for its figures. */
+  async flush(): Promise<void> {
+    if (this.stopTimer === undefined) return
+    await this.save().catch((thrown: unknown) =>
+      this.init.logger.warn({ err: toCodedError(thrown) }, 'the figures of the rollout are not kept on disk'),
+    )
+  }
+
+  close(): Promise<void> {
+    this.isClosed = true
+    return this.flush()
+  }
+
+  private save(): Promise<void> {
+    this.stopTimer?.()
+    this.stopTimer = undefined
+    return this.init.meta.put(KEY, new TextEncoder().encode(toJson(this.state)))
+  }
+}

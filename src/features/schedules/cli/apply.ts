@@ -1,0 +1,63 @@
+/** The commands that read `mesh.toml`. They load its parsers only when they are called, so that other commands start fast. */
+import type { Command } from 'commander'
+import { CodedError } from '../../../base/index.ts'
+import { addCommand, type Cli } from '../../../cli/command.ts'
+import type { CommandText } from '../../../cli/help/command-text.ts'
+import { type ApplyOptions, appliedText, apply } from './mesh-file/apply.ts'
+import { DEV_PROFILE, type MeshOptions } from '../../../cli/profiles.ts'
+
+const FILE = ['[file]', 'the file that describes the mesh (default: mesh.toml)'] as const
+
+const SAMPLE = `The keys of a schedule are the options of \`populi schedule add\`:
+  zone = "Europe/Berlin"
+
+  [schedules.photos]
+  cron = "30 2 * * *"
+  path = "photos"
+  command = "restic backup @photos"
+`
+
+export function addApply(cli: Cli, program: Command): void {
+  const text: CommandText = {
+    group: 'automation',
+    summary: 'compare the schedules with mesh.toml; --yes changes them',
+    description: 'The whole file is checked before anything changes. A second call changes nothing.',
+    examples: ['populi apply', 'populi apply mesh.toml --prune --yes'],
+  }
+  addCommand<ApplyOptions>(cli, program, 'apply', text, async (options, [file]) => {
+    if (cli.profile === DEV_PROFILE) {
+      const accepts = 'another one, because `populi dev` applies the file to the mesh for development'
+      throw new CodedError('input.invalid', { field: 'profile', got: DEV_PROFILE, accepts })
+    }
+    const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
+    const { schedules, pruneRefusal } = readMeshFile(cli.io, file)
+    if (options.prune === true && pruneRefusal !== undefined) throw pruneRefusal
+    await cli.answer(await apply(cli, schedules, options), appliedText)
+  })
+    .argument(...FILE)
+    .option('-y, --yes', 'make the changes')
+    .option('--prune', 'also remove the schedules that the file does not have')
+    .addHelpText('after', SAMPLE)
+}
+
+export function addDev(cli: Cli, program: Command): void {
+  const text: CommandText = {
+    group: 'automation',
+    summary: 'try mesh.toml in an offline mesh, with its schedules paused',
+    description:
+      'The node runs in the background. Its data are in .populi/dev beside the file, which git ignores. Other commands reach it with `--profile dev`. Repeat the command after a change of the file.',
+    examples: ['populi dev', 'populi --profile dev schedule run -f photos', 'populi --profile dev down'],
+    hasOwnMesh: true,
+  }
+  addCommand<MeshOptions>(cli, program, 'dev', text, async ({ dataDir, profile = DEV_PROFILE }, [file]) => {
+    if (dataDir !== undefined || profile !== DEV_PROFILE)
+      throw new CodedError('input.invalid', {
+        field: dataDir === undefined ? '--profile' : '--data-dir',
+        got: dataDir ?? profile,
+        accepts: 'none, because `populi dev` keeps its data beside the file',
+      })
+    const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
+    const { dev } = await import('./mesh-file/dev.ts')
+    await dev(cli, readMeshFile(cli.io, file))
+  }).argument(...FILE)
+}

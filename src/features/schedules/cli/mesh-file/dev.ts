@@ -1,0 +1,109 @@
+/** `populi dev`: the schedules of a file in a mesh of one machine, whose data are beside the file. */
+import { lstatSync, mkdirSync } from 'node:fs'
+import { dirname, join, resolve } from 'node:path'
+import { CodedError, fileTrouble, hasLimits, toCodedError } from '../../../../base/index.ts'
+import { type ConfigFlags, replaceFile, SETTINGS, settingsToKeep } from '../../../../node/config/index.ts'
+import type { Cli } from '../../../../cli/command.ts'
+import { logOf } from '../../../../cli/detached-node.ts'
+import { DEV_PROFILE, devDataDirectory } from '../../../../cli/profiles.ts'
+import { printable } from '../../../../cli/render/text.ts'
+import { apply } from './apply.ts'
+import type { MeshFile, WantedSchedule } from './read-mesh-file.ts'
+
+const PRIVATE = 0o700
+const OF_OTHERS = 0o077
+
+/** The node talks to no other one, and leaves the usual ports to the machine's real node. */
+const OFFLINE: ConfigFlags = { meshEnabled: false, peerPort: 0, facadePort: 0, facadeLegacy: false }
+
+export async function dev(cli: Cli, file: MeshFile): Promise<void> {
+  const dataDir = devDataDirectory(file.folder)
+  cli.dataDir = dataDir
+  const paths = prepareFolder(cli, file)
+  cli.profile = DEV_PROFILE
+  await startOrReload(cli, { ...OFFLINE, paths, commandsCwd: file.folder })
+  const schedules: WantedSchedule[] = []
+  for (const one of file.schedules) schedules.push(await forThisMachine(cli, one))
+  const applied = await apply(cli, schedules, { yes: true, prune: true })
+  const trial = schedules.slice(0, 1).map(({ name }) => `  populi --profile dev schedule run -f ${name}\n`)
+  await cli.answer(
+    { ...applied, dataDir },
+    () =>
+      `The mesh for development runs in the background, offline and with its schedules paused.\nIn ${printable(file.folder)}, use it and stop it with:\n${trial.join('')}  populi --profile dev down\n`,
+  )
+}
+
+/** @returns the paths of the node. A name that `[dev.paths]` lacks gets an empty folder. */
+function prepareFolder(
+  { dataDir, io }: Cli,
+  { folder, schedules, devPaths }: MeshFile,
+): Record<string, string> {
+  const around = dirname(dataDir)
+  const paths = new Map(
+    Array.from(devPaths, ([name, path]) => [name, /^~(\/|$)/.test(path) ? path : resolve(folder, path)]),
+  )
+  try {
+    // Git makes links and folders that others can read. A populi.toml from a repository could run commands.
+    const [outer, inner] = [around, dataDir].map((path) => lstatSync(path, { throwIfNoEntry: false }))
+    if (outer?.isDirectory() === false) throw new CodedError('dev.foreign_folder', { path: around })
+    if (inner !== undefined && ((inner.mode & OF_OTHERS) !== 0 || inner.uid !== (io.account ?? inner.uid)))
+      throw new CodedError('dev.foreign_folder', { path: dataDir })
+    mkdirSync(dataDir, { recursive: true, mode: PRIVATE })
+    // This comes before the first key, and no line of the project's own .gitignore can undo it.
+    replaceFile({ path: join(around, '.gitignore'), mode: 0o644 }, Buffer.from('*\n'))
+    for (const name of schedules.flatMap(({ settings }) => settings.demand?.resources?.paths ?? [])) {
+      if (paths.has(name)) continue
+      const empty = join(dataDir, 'paths', name)
+      mkdirSync(empty, { recursive: true })
+      paths.set(name, empty)
+    }
+  } catch (cause) {
+    if (cause instanceof CodedError) throw cause
+    throw new CodedError('store.write_failed', { path: dataDir, reason: fileTrouble(cause) }, { cause })
+  }
+  return Object.fromEntries(paths)
+}
+
+async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
+  const { dataDir, deps, io } = cli
+  settingsToKeep(dataDir, settings)()
+  if (await succeeds(cli.client.reactions({ does: 'reload' }), 'node.not_running')) return
+  await succeeds(deps.init({ dataDir, nodeId: DEV_PROFILE }), 'store.exists')
+  // Variables for the real node would win over the settings of this one.
+  const kept = Object.entries(io.env).filter(
+    ([name]) => !/^(POPULI|VOX)_/.test(name) || SETTINGS.nvmlLibrary.env.includes(name),
+  )
+  // Commands inherit the data directory, so a script that calls populi stays in this mesh.
+  const env = { ...Object.fromEntries(kept), POPULI_DATA_DIR: dataDir }
+  await deps.startDetached(['up', '--json', '--data-dir', dataDir], logOf(dataDir), cli.untilEnd, env)
+}
+
+/** This machine stands for all others. A schedule that was resumed by hand makes up for nothing after a restart. */
+async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedSchedule> {
+  const { name } = wanted
+  const asked = wanted.settings.demand?.resources ?? {}
+  const { labels: _labels, max_memory_mib: _memory, max_cores: _cores, ...resources } = asked
+  if (hasLimits(asked))
+    await cli.say(`populi: only a service can enforce limits, so ${name} runs here without them\n`)
+  const settings = { ...wanted.settings, on: undefined, lateMs: 0, demand: { resources } }
+  // Other errors come again from `apply`, with their line.
+  const fits = await succeeds(
+    cli.client.schedules({ does: 'plan', name, settings }),
+    'schedule.no_machine',
+  ).catch(() => true)
+  if (fits) return { ...wanted, settings, paused: true }
+  await cli.say(`populi: this machine cannot meet the demands of ${name}, so it runs here without them\n`)
+  const demand = { resources: { ...(resources.paths && { paths: resources.paths }) } }
+  return { ...wanted, settings: { ...settings, demand }, paused: true }
+}
+
+/** @throws every error but the expected one. */
+async function succeeds(call: Promise<unknown>, expected: CodedError['code']): Promise<boolean> {
+  try {
+    await call
+    return true
+  } catch (thrown) {
+    if (toCodedError(thrown).code === expected) return false
+    throw thrown
+  }
+}

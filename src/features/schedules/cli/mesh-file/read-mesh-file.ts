@@ -1,0 +1,126 @@
+/** Reads `mesh.toml` (docs/guides/mesh-file.md). The result depends neither on the machine that reads the file nor on its folder. */
+import { dirname } from 'node:path'
+import { Command } from 'commander'
+import { type CodedError, LIMITS } from '../../../../base/index.ts'
+import { pathNameKind, Refused, switchKind, textKind } from '../../../../base/values/index.ts'
+import type { GivenSchedule } from '../../spec.ts'
+import { CRON, SCHEDULE_NAME, ZONE } from '../../node/index.ts'
+import { firstAbsolutePath } from '../absolute-paths.ts'
+import { absolutePath, type CliIo } from '../../../../cli/io.ts'
+import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
+import { startsInNamedPath } from '../../../../cli/work-options.ts'
+import { Section } from './section.ts'
+import { shellLine } from './shell-line.ts'
+
+export interface WantedSchedule {
+  readonly name: string
+  readonly settings: GivenSchedule
+  /** `undefined`: a pause by hand stays. */
+  readonly paused: boolean | undefined
+  readonly section: Section
+}
+
+export interface MeshFile {
+  readonly folder: string
+  readonly schedules: readonly WantedSchedule[]
+  /** The error for `--prune` with a file that does not mention schedules, such as an empty one that a failed script has left. */
+  readonly pruneRefusal: CodedError | undefined
+  /** By their names, and as they are written. */
+  readonly devPaths: ReadonlyMap<string, string>
+}
+
+const OPTIONS = addScheduleOptions(new Command()).options
+const KEYS = ['command', ...OPTIONS.map((option) => option.name()), 'paused']
+const HEADER = '[schedules.NAME]'
+
+/** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
+export function readMeshFile(io: CliIo, file = 'mesh.toml'): MeshFile {
+  const path = absolutePath(io, file)
+  const top = Section.ofFile(path)
+  if ('paths' in top.table)
+    throw top.flaw(
+      '[paths] belongs in the populi.toml of each machine; `populi dev` uses [dev.paths]',
+      'paths',
+    )
+  const zone = top.allow(['zone', 'schedules', 'dev']).optional('zone', ZONE)
+  const all = top.inner('schedules', HEADER)
+  const seen = new Set<string>()
+  const schedules = Object.keys(all.table).map((key): WantedSchedule => {
+    const name = SCHEDULE_NAME.read(key)
+    if (name instanceof Refused)
+      throw all.flaw(`invalid name "${key}": expected ${SCHEDULE_NAME.accepts}`, key)
+    if (seen.has(name.toLowerCase())) throw all.flaw(`there is another schedule named ${name}`, key)
+    if (seen.add(name.toLowerCase()).size > LIMITS.schedulesMax)
+      throw all.flaw(`a mesh can have at most ${LIMITS.schedulesMax} schedules`, key)
+    const section = all.inner(key, HEADER).allow(KEYS)
+    return {
+      name,
+      settings: settingsIn(io, section, zone),
+      paused: section.optional('paused', switchKind),
+      section,
+    }
+  })
+  const pruneRefusal =
+    'schedules' in top.table
+      ? undefined
+      : top.flaw(
+          'the file has no schedules, so --prune would remove all; if you want that, write the line [schedules]',
+        )
+  return { folder: dirname(path), schedules, pruneRefusal, devPaths: devPathsIn(top) }
+}
+
+function settingsIn(io: CliIo, section: Section, zoneOfFile: string | undefined): GivenSchedule {
+  const { table, values } = section
+  const cron = section.required('cron', CRON)
+  const zone = section.optional('zone', ZONE) ?? zoneOfFile
+  if (zone === undefined)
+    throw section.flaw(
+      'zone is missing: expected a line such as zone = "Europe/Berlin", here or at the top of the file',
+    )
+  const given = OPTIONS.flatMap((option) => {
+    const key = option.name()
+    const value = key in table && values.value(option, key, table[key])
+    // A switch that is off is the same as an option that is not typed.
+    return value === false ? [] : [[option.attributeName(), value]]
+  })
+  const options: ScheduleOptions = { ...Object.fromEntries(given), cron, zone }
+  const { cwd, path = [] } = options
+  if (cwd !== undefined && !cwd.startsWith('/') && !startsInNamedPath(options))
+    throw section.flaw(
+      `invalid cwd "${cwd}": expected @NAME or @NAME/folder, beside a line path = "NAME"`,
+      'cwd',
+    )
+  const settings = scheduleOf(io, options, commandIn(section, path))
+  // `on` is no exception here, because `populi dev` ignores it.
+  const found = options.absolutePaths === true ? undefined : firstAbsolutePath(settings)
+  if (found === undefined) return settings
+  throw section.flaw(
+    `${found.what} is an absolute path, which other machines may not have: write @NAME and path = "NAME", or allow it with absolute-paths = true`,
+    ...found.keys,
+  )
+}
+
+function commandIn(section: Section, paths: readonly string[]): readonly string[] {
+  const { command = [] } = section.table
+  const words = section.values.texts('command', command)
+  for (const word of [command].flat()) section.values.checkPoint('command', word)
+  const [first = ''] = words
+  if (first.trim() === '')
+    throw section.flaw(
+      'command is missing: expected a line for the shell, or a list such as ["program", "argument"]',
+      'command',
+    )
+  return Array.isArray(command) ? words : ['sh', '-c', shellLine(first, paths)]
+}
+
+function devPathsIn(top: Section): MeshFile['devPaths'] {
+  const section = top.inner('dev', '[dev.paths]').allow(['paths']).inner('paths', '[dev.paths]')
+  return new Map(
+    Object.keys(section.table).map((key) => {
+      const name = pathNameKind.read(key)
+      if (name instanceof Refused)
+        throw section.flaw(`invalid name "${key}": expected ${pathNameKind.accepts}`, key)
+      return [name, section.required(key, textKind('a path from the folder of this file, such as "samples"'))]
+    }),
+  )
+}

@@ -1,0 +1,77 @@
+/** One table of `mesh.toml`. Its errors name the line. */
+import { CodedError, fileTrouble, LIMITS } from '../../../../base/index.ts'
+import { nearest, type ValueKind, valueFrom } from '../../../../base/values/index.ts'
+import { lineOfKey, parseToml, readTextFile } from '../../../../node/text-files/index.ts'
+import { OptionValues } from '../../../../cli/project/option-values.ts'
+
+type Table = Readonly<Record<string, unknown>>
+
+export class Section {
+  readonly table: Table
+  readonly values: OptionValues = new OptionValues((key, got, accepts) =>
+    this.flaw(`invalid ${key} "${got}": expected ${accepts}`, ...key.split('.')),
+  )
+  private readonly file: { readonly path: string; readonly text: string }
+  private readonly keys: readonly string[]
+
+  private constructor(file: Section['file'], keys: readonly string[], table: Table) {
+    this.file = file
+    this.keys = keys
+    this.table = table
+  }
+
+  /** @throws CodedError `apply.*`, `input.not_text`, `limit.exceeded` */
+  static ofFile(path: string): Section {
+    // A shell would take the carriage returns of Windows as a part of the last word.
+    const text = textOf(path).replaceAll('\r\n', '\n')
+    // The line is not repeated, because it may have the value of a variable.
+    const table = parseToml(text, ({ line, why, expected }) => {
+      const flaw = `expected ${expected ?? 'TOML with straight quotes around texts, such as cron = "@daily"'} (${why})`
+      return new CodedError('apply.invalid', { where: `${path}:${line}`, flaw })
+    })
+    return new Section({ path, text }, [], table)
+  }
+
+  /** Such as `/home/ada/fleet/mesh.toml:12`. */
+  where(...keys: readonly string[]): string {
+    return `${this.file.path}:${lineOfKey(this.file.text, [...this.keys, ...keys]) ?? 1}`
+  }
+
+  flaw(flaw: string, ...keys: readonly string[]): CodedError {
+    return new CodedError('apply.invalid', { where: this.where(...keys), flaw })
+  }
+
+  allow(known: readonly string[]): this {
+    const unknown = Object.keys(this.table).find((key) => !known.includes(key))
+    if (unknown === undefined) return this
+    const meant = nearest(unknown, known)
+    const advice = meant === undefined ? `expected one of ${known.join(', ')}` : `did you mean ${meant}?`
+    throw this.flaw(`unknown key ${unknown}: ${advice}`, unknown)
+  }
+
+  optional<Value>(key: string, kind: ValueKind<Value>): Value | undefined {
+    return Object.hasOwn(this.table, key) ? this.required(key, kind) : undefined
+  }
+
+  required<Value>(key: string, kind: ValueKind<Value>): Value {
+    if (!Object.hasOwn(this.table, key)) throw this.flaw(`${key} is missing: expected ${kind.accepts}`)
+    return this.values.accepted(key, () => valueFrom(kind, key, this.table[key]))
+  }
+
+  /** A table that is absent is empty. @param header how such a table begins, for the error. */
+  inner(key: string, header: string): Section {
+    const table = this.table[key] ?? {}
+    if (typeof table !== 'object' || Array.isArray(table) || table instanceof Date)
+      throw this.flaw(`invalid ${key}: expected a table that begins with the line ${header}`, key)
+    return new Section(this.file, [...this.keys, key], { ...table })
+  }
+}
+
+function textOf(path: string): string {
+  try {
+    return readTextFile(path, LIMITS.writtenFileBytesMax)
+  } catch (cause) {
+    if (cause instanceof CodedError) throw cause
+    throw new CodedError('apply.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+  }
+}

@@ -1,0 +1,146 @@
+/** Describes schedules and their runs for people. All times are in the zone of their schedule. */
+
+import { commandLine, LIMITS } from '../../../base/index.ts'
+import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../spec.ts'
+import { limitsText, needsText } from '../../../cli/render/demand.ts'
+import type { Colour } from '../../../cli/render/paint.ts'
+import { type Column, renderFields, renderTable } from '../../../cli/render/table.ts'
+import { stateColour } from '../../../cli/render/task.ts'
+import { listed, printable } from '../../../cli/render/text.ts'
+import { duration } from '../../../cli/render/time.ts'
+
+type Look = Parameters<typeof renderTable>[2]
+
+/** Such as `Mon 2026-12-21 02:30`, with seconds unless they are zero. */
+function timeText({ settings }: ScheduleView, unixMs: number): string {
+  const [date, timeZone] = [new Date(unixMs), settings?.zone ?? 'UTC']
+  const weekday = date.toLocaleString('en', { timeZone, weekday: 'short' })
+  // Swedish dates are those of ISO 8601.
+  return `${weekday} ${date.toLocaleString('sv', { timeZone }).replace(/:00$/, '')}`
+}
+
+const whenText = ({ settings }: ScheduleVersionView): string | undefined =>
+  settings && `${settings.cron} ${settings.zone}`
+
+const commandText = ({ settings }: ScheduleVersionView): string | undefined =>
+  settings && commandLine(settings.argv)
+
+function nextText(schedule: ScheduleView): string {
+  const { paused, nextUnixMs, dueSinceUnixMs } = schedule
+  if (paused) return 'paused'
+  if (dueSinceUnixMs !== undefined) return `due since ${timeText(schedule, dueSinceUnixMs)}`
+  return nextUnixMs === undefined ? 'never' : timeText(schedule, nextUnixMs)
+}
+
+const dueText = (schedule: ScheduleView, { dueUnixMs, beganUnixMs }: ScheduleRunView): string =>
+  dueUnixMs === undefined ? `${timeText(schedule, beganUnixMs)} by hand` : timeText(schedule, dueUnixMs)
+
+/** Such as `completed after 4 min` or `failed after 2 s: exit code 3`. */
+export function resultText({
+  state,
+  times = 1,
+  tookMs,
+  attempts,
+  error,
+  signal,
+  exitCode,
+}: ScheduleRunView): string {
+  const often =
+    times === 1 ? '' : ` ${times}${times >= LIMITS.scheduleMissedCountedMax ? ' or more' : ''} times`
+  const took =
+    tookMs === undefined
+      ? ''
+      : ` after ${duration(tookMs < 1000 ? tookMs : Math.round(tookMs / 1000) * 1000)}`
+  const again = attempts > 1 ? ` in attempt ${attempts}` : ''
+  const exit = signal === undefined ? `exit code ${exitCode}` : `ended by ${signal}`
+  const why = error ?? (state === 'failed' ? exit : undefined)
+  return printable(`${state}${often}${took}${again}${why === undefined ? '' : `: ${why}`}`)
+}
+
+const colourOf = ({ state }: ScheduleRunView): Colour =>
+  state === 'missed' || state === 'waiting' ? 'yellow' : stateColour(state)
+
+export const unheardText = (name: string, node: string): string =>
+  printable(
+    `${node} is out of reach and has not heard of this change; if it is on, it runs ${name} as before`,
+  )
+
+/** The answer to a change. */
+export function outlookText(schedule: ScheduleView): string {
+  const { name, version, paused, nextUnixMs, machines, settings } = schedule
+  const subject = version === 1 ? name : `${name} (version ${version})`
+  if (paused) return `${subject} is paused until \`populi schedule resume ${name}\`.\n`
+  if (nextUnixMs === undefined || machines.length === 0) return `${subject} has no next run.\n`
+  const where = `${machines.length === 1 ? '' : 'one of '}${listed(machines)}`
+  const later = (schedule.comingUnixMs ?? []).slice(1).map((time) => timeText(schedule, time))
+  const then = later.length === 0 ? '' : `Then on ${listed(later)}.\n`
+  return `${subject} runs next on ${timeText(schedule, nextUnixMs)} (${settings?.zone}), on ${where}.\n${then}`
+}
+
+const COLUMNS: readonly Column<ScheduleView>[] = [
+  { title: 'NAME', cell: ({ name }) => name },
+  { title: 'WHEN', cell: whenText },
+  { title: 'NEXT', cell: nextText },
+  { title: 'LAST', cell: (one) => one.runs[0] && dueText(one, one.runs[0]) },
+  { title: 'NODE', cell: ({ runs }) => runs[0]?.node },
+  {
+    title: 'RESULT',
+    cell: ({ runs }) => runs[0] && resultText(runs[0]),
+    colour: ({ runs }) => runs[0] && colourOf(runs[0]),
+  },
+]
+
+export const renderSchedules = (schedules: readonly ScheduleView[], look: Look): string =>
+  schedules.length === 0
+    ? 'No schedules. `populi schedule add --help` shows how to add one.\n'
+    : renderTable(COLUMNS, schedules, look)
+
+export function renderSchedule(schedule: ScheduleView, look: Look): string {
+  const { name, settings, version, author, atUnixMs, machines, runs, olderVersions } = schedule
+  const { lateMs, timeoutMs, variables = [], cwd, demand = {} } = settings ?? {}
+  const fields = [
+    ['schedule', name],
+    ['command', commandText(schedule)],
+    ['when', whenText(schedule)],
+    ['next', nextText(schedule)],
+    [
+      'late',
+      lateMs ? `a missed time is made up for within ${duration(lateMs)}` : 'missed times are not made up for',
+    ],
+    [
+      'machines',
+      machines.join(', ') ||
+        (settings?.on === undefined ? 'none' : `only ${settings.on}, which cannot run it`),
+    ],
+    ['needs', needsText(demand)],
+    ['limits', limitsText(demand)],
+    ['folder', cwd],
+    ['variables', variables.join(', ') || undefined],
+    ['retries', settings?.retries],
+    ['timeout', timeoutMs && duration(timeoutMs)],
+    ['version', `${version}, written on ${author} on ${timeText(schedule, atUnixMs)}`],
+  ] as const
+  const runColumns: readonly Column<ScheduleRunView>[] = [
+    { title: 'RUN', align: 'right', cell: ({ run }) => run },
+    { title: 'DUE', cell: (run) => dueText(schedule, run) },
+    { title: 'VERSION', align: 'right', cell: (run) => run.version },
+    { title: 'NODE', cell: ({ node }) => node },
+    { title: 'RESULT', cell: resultText, colour: colourOf },
+  ]
+  const versionColumns: readonly Column<ScheduleVersionView>[] = [
+    { title: 'VERSION', align: 'right', cell: (one) => one.version },
+    { title: 'WRITTEN', cell: (one) => `${timeText(schedule, one.atUnixMs)} on ${one.author}` },
+    { title: 'WHEN', cell: whenText },
+    { title: 'COMMAND', cell: commandText },
+  ]
+  // No other command shows the end of a long reason, so the tables are not cut.
+  const whole = { ...look, width: undefined }
+  return [
+    renderFields(
+      fields.filter(([, value]) => value !== undefined),
+      look,
+    ),
+    ...(runs.length === 0 ? [] : [renderTable(runColumns, runs, whole)]),
+    ...(olderVersions.length === 0 ? [] : [renderTable(versionColumns, olderVersions, whole)]),
+  ].join('\n')
+}

@@ -1,0 +1,265 @@
+import type { Command } from 'commander'
+import { CodedError, present } from '../../../base/index.ts'
+import type {
+  GivenSchedule,
+  ScheduleLogRequest,
+  ScheduleRequest,
+  SchedulesView,
+  ScheduleView,
+} from '../spec.ts'
+import type { LogRequest } from '../../../node/control/index.ts'
+import { firstAbsolutePath } from './absolute-paths.ts'
+import { addCommand, addParentCommand, type Cli } from '../../../cli/command.ts'
+import { EXIT_FAILED, exitCodeOf } from '../../../cli/exit-code.ts'
+import type { CommandText, Values } from '../../../cli/help/command-text.ts'
+import { envOption, numberOption, tailOption } from '../../../cli/options.ts'
+import { sayUnreplaced } from '../../../cli/path-notes.ts'
+import { outlookText, renderSchedule, renderSchedules, resultText, unheardText } from './render.ts'
+import { printable } from '../../../cli/render/text.ts'
+import { ago, moment } from '../../../cli/render/time.ts'
+import { addScheduleOptions, type ScheduleOptions, scheduleOf } from './schedule-options.ts'
+import { inShell, needsShell } from '../../../cli/shell-command.ts'
+import { canAsk, isAgreed } from '../../../cli/commands/expel.ts'
+import { printLog } from '../../../cli/commands/logs.ts'
+
+const NUMBER_MAX = 2 ** 32
+
+export function addSchedule(cli: Cli, program: Command): void {
+  const group = addParentCommand(
+    program,
+    'schedule',
+    'automation',
+    'run a command at given times, once in the whole mesh',
+  )
+  addAdd(cli, group)
+  addList(cli, group, 'list')
+  addRuns(cli, group)
+  addChanges(cli, group)
+  addList(cli, program, 'schedules')
+}
+
+function addAdd(cli: Cli, group: Command): void {
+  const command = addCommand<ScheduleOptions & { replace?: boolean }>(
+    cli,
+    group,
+    'add',
+    {
+      summary: 'add a schedule, or with --replace its next version',
+      usualOptions: [
+        '--cron',
+        '--zone',
+        '--on',
+        '--gpus',
+        '--min-vram',
+        '--env',
+        '--timeout',
+        '--retries',
+        '--replace',
+      ],
+      description:
+        'Each due time begins one run, on a machine that lends itself or on this one. Runs of one schedule never overlap. This machine need not be on, as long as most voters are. The command must be installed where it runs; no folder goes along. Every admin machine stores the command and its variables.',
+      examples: [
+        "populi schedule add photos --cron '30 2 * * *' --on attic -- restic backup /srv/photos",
+        "populi schedule add report --cron '0 8 * * mon-fri' --zone Europe/Berlin --late 2h -- sh -c 'report | mail me'",
+      ],
+    },
+    async (options, [name = '', ...words]) => {
+      const settings = scheduleOf(cli.io, options, words)
+      refuseWhatWouldFail(settings, options)
+      const replaces = options.replace === true
+      await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
+      await sayUnreplaced(cli, settings)
+    },
+  )
+    .argument('<name>', 'name of the schedule')
+    .argument('<command...>', 'program and its arguments; put -- before them')
+    .option('--replace', 'replace the schedule of this name; its last versions are kept')
+  addScheduleOptions(command)
+}
+
+/** These mistakes would otherwise show only at the first due time. */
+function refuseWhatWouldFail(settings: GivenSchedule, { on, absolutePaths = false }: ScheduleOptions): void {
+  if (needsShell(settings.argv))
+    throw new CodedError('schedule.needs_shell', { command: inShell(settings.argv) })
+  const found = on !== undefined || absolutePaths ? undefined : firstAbsolutePath(settings)
+  if (found !== undefined) throw new CodedError('schedule.absolute_path', { what: found.what })
+}
+
+function addList(cli: Cli, parent: Command, name: string): void {
+  const text: CommandText = {
+    ...(parent.parent === null && { group: 'automation' }),
+    summary: 'list the schedules of the mesh with their next and last runs',
+    examples: [`populi ${name === 'list' ? 'schedule list' : name}`],
+  }
+  addCommand(cli, parent, name, text, async () => {
+    const view = await cli.client.schedules({ does: 'list' })
+    await cli.answer(view, ({ schedules }) => renderSchedules(schedules, cli.look))
+    await sayObstacles(cli, view)
+  })
+}
+
+const scheduleNames: Values = async (client) =>
+  (await client.schedules({ does: 'list' })).schedules.map(({ name }) => name)
+
+/** Adds a command whose only argument is the name of a schedule. */
+function addNamed<Options>(
+  cli: Cli,
+  group: Command,
+  [verb, summary, example = '']: readonly [string, string, string?],
+  action: (name: string, options: Options) => Promise<unknown>,
+): Command {
+  const examples = [`populi schedule ${verb} photos ${example}`.trim()]
+  return addCommand<Options>(
+    cli,
+    group,
+    verb,
+    { summary, examples, values: { name: scheduleNames } },
+    async (options, [name = '']) => {
+      await action(name, options)
+    },
+  ).argument('<name>', 'name of the schedule, from `populi schedules`')
+}
+
+function addRuns(cli: Cli, group: Command): void {
+  addNamed(cli, group, ['show', 'show a schedule with its last runs and versions'], (name) =>
+    ask(cli, { does: 'show', name }, (one) => renderSchedule(one, cli.look)),
+  )
+  addNamed<{ follow?: boolean; tail?: LogRequest['tail']; run?: number }>(
+    cli,
+    group,
+    ['logs', 'print the output of the newest run, from the machine that has it', '--tail 20'],
+    (name, { follow = false, tail, run }) => printRun(cli, { name, follow, tail, run }),
+  )
+    .option(
+      '--run <number>',
+      'an earlier run, from `populi schedule show`',
+      numberOption('--run', NUMBER_MAX, 1),
+    )
+    .option('-f, --follow', 'follow the output until the run has ended')
+    .option(
+      '--tail <amount>',
+      'print only the end of the output: 100 means lines, 64KiB means bytes',
+      tailOption,
+    )
+  addNamed<{ follow?: boolean; env?: Record<string, string> }>(
+    cli,
+    group,
+    ['run', 'begin a run now, also while the schedule is paused', '-f --env DAY=2026-12-01'],
+    async (name, { follow = false, env = {} }) => {
+      const begun = await ask(cli, { does: 'run', name, env }, (one) =>
+        follow
+          ? ''
+          : `${newestRun(one)} has begun. \`populi schedule logs -f ${one.name}\` shows its output.\n`,
+      )
+      if (follow) await followRun(cli, begun)
+    },
+  )
+    .option('--env <name=value>', 'set an environment variable for this run; can be repeated', envOption)
+    .option(
+      '-f, --follow',
+      'print the output and return the exit code of the command; Ctrl-C does not end the run',
+    )
+  addNamed(cli, group, ['cancel', 'end the unfinished run; later ones take place as usual'], (name) =>
+    ask(cli, { does: 'cancel', name }, (one) => `${newestRun(one)} was told to end.\n`),
+  )
+}
+
+function addChanges(cli: Cli, group: Command): void {
+  addNamed(cli, group, ['pause', 'begin no runs until the schedule is resumed'], (name) =>
+    ask(cli, { does: 'pause', name }, outlookText),
+  )
+  addNamed(cli, group, ['resume', 'end a pause; its due times are not made up for'], (name) =>
+    ask(cli, { does: 'resume', name }, outlookText),
+  )
+  addNamed<{ to?: number }>(
+    cli,
+    group,
+    ['rollback', 'make the version before the present one the next version'],
+    (name, { to: version }) => ask(cli, { does: 'rollback', name, version }, outlookText),
+  ).option(
+    '--to <version>',
+    'an older version, from `populi schedule show`',
+    numberOption('--to', NUMBER_MAX, 1),
+  )
+  addNamed<{ yes?: boolean }>(
+    cli,
+    group,
+    ['adopt', 'become the author, so that the schedule outlasts its former one'],
+    (name, { yes = false }) => adopt(cli, name, yes),
+  ).option('--yes', 'do not ask before adopting from a machine that has left or was expelled')
+  addNamed(
+    cli,
+    group,
+    ['remove', 'delete a schedule with its versions and its list of runs'],
+    async (name) => {
+      const { unheardBy } = await cli.client.schedules({ does: 'remove', name })
+      await cli.answer({ name, removed: true, unheardBy }, () => `${printable(name)} was removed.\n`)
+      await sayUnheard(cli, name, unheardBy)
+    },
+  )
+}
+
+/** A thief may have written the schedule of an expelled machine, so a person reads it first. */
+async function adopt(cli: Cli, name: string, yes: boolean): Promise<void> {
+  const [schedule] = (await cli.client.schedules({ does: 'show', name })).schedules
+  const seen = schedule?.isOrphaned === true ? schedule.version : undefined
+  if (schedule?.isOrphaned === true) {
+    const text = renderSchedule({ ...schedule, runs: [], olderVersions: [] }, cli.look)
+    if (!cli.json) await cli.say(text)
+    if (!yes && !canAsk(cli))
+      throw new CodedError('schedule.unread', { name: schedule.name, author: schedule.author })
+    const question = `${printable(schedule.author)} has left the mesh. Run this command in the name of this machine?`
+    if (!yes && !(await isAgreed(cli, '', question, name))) return
+  }
+  await ask(cli, { does: 'adopt', name, seen }, outlookText)
+}
+
+const newestRun = ({ name, runs }: ScheduleView): string => `Run ${runs[0]?.run} of ${name}`
+
+async function ask(
+  cli: Cli,
+  request: ScheduleRequest,
+  render: (schedule: ScheduleView) => string,
+): Promise<ScheduleView> {
+  const view = await cli.client.schedules(request)
+  const schedule = present(view.schedules[0], 'the schedule in the answer')
+  const { noLeaderSinceUnixMs, unheardBy } = view
+  await cli.answer({ ...schedule, noLeaderSinceUnixMs, unheardBy }, render)
+  await sayUnheard(cli, schedule.name, unheardBy)
+  await sayObstacles(cli, view)
+  return schedule
+}
+
+async function sayUnheard(cli: Cli, name: string, node: string | undefined): Promise<void> {
+  if (node !== undefined && !cli.json) await cli.say(`populi: ${unheardText(name, node)}\n`)
+}
+
+async function sayObstacles(
+  cli: Cli,
+  { schedules, noLeaderSinceUnixMs: since }: SchedulesView,
+): Promise<void> {
+  if (cli.json) return
+  if (since !== undefined)
+    return cli.say(
+      `populi: this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. Without a majority of the voters, only schedules with --on run, and their runs are listed later; \`populi status\` names the voters.\n`,
+    )
+  for (const { name, obstacle, warning } of schedules) {
+    if (obstacle !== undefined) await cli.say(`populi: ${printable(`${name} cannot run now: ${obstacle}`)}\n`)
+    if (warning !== undefined) await cli.say(`populi: warning: ${printable(`${name}: ${warning}`)}\n`)
+  }
+}
+
+const printRun = (cli: Cli, request: ScheduleLogRequest): Promise<void> =>
+  cli.client.scheduleLogs(request, (event) => printLog(cli, 'this run', event), cli.untilEnd)
+
+async function followRun(cli: Cli, { name, runs }: ScheduleView): Promise<void> {
+  const run = runs.find(({ dueUnixMs }) => dueUnixMs === undefined)?.run
+  await printRun(cli, { name, run, follow: true, tail: undefined })
+  const { schedules } = await cli.client.schedules({ does: 'show', name })
+  const ended = schedules[0]?.runs.find((one) => one.run === run)
+  if (ended === undefined) throw new CodedError('schedule.lacks', { name, what: `run ${run} any more` })
+  const { state, node = 'no machine' } = ended
+  cli.exitCode = state === 'missed' || state === 'waiting' ? EXIT_FAILED : exitCodeOf({ ...ended, state })
+  if (cli.json) await cli.answer(ended, () => '')
+  else await cli.say(`populi: run ${run} of ${name} on ${node} ${resultText(ended)}\n`)
+}

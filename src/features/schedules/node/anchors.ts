@@ -1,0 +1,118 @@
+/**
+ * The leader's part of schedules that name their machine (ADR 0071). The *anchor* in the log says which machine may be
+ * running a schedule by itself. It is set before that machine gets its copy, and changes only when the machine has confirmed
+ * that it has dropped the copy, or is expelled.
+ */
+
+import { lastDueRunOf, type Schedule, type ScheduleStep } from '../../../authority/index.ts'
+import { CodedError, LIMITS, type PeerId, type TaskId, unixMs } from '../../../base/index.ts'
+import { namedMachineOf } from './obstacles.ts'
+import { KEEP_SCHEDULES, type OwnRuns, type OwnSync, SYNC_SCHEDULE } from './own-schedules.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import { readingOf } from './schedule-text.ts'
+
+const ANSWER_MS = 2000
+
+export class Anchors {
+  private readonly context: ScheduleContext
+  /** What the machine of each schedule has confirmed to this leader. */
+  private readonly confirmed = new Map<string, string>()
+  /** The names of the schedules that each machine was told to keep. */
+  private readonly told = new Map<PeerId, string>()
+
+  constructor(context: ScheduleContext) {
+    this.context = context
+  }
+
+  /** A new leader knows nothing of what the machines have. */
+  forget(): void {
+    this.confirmed.clear()
+    this.told.clear()
+  }
+
+  /** A removed schedule has no row, so each machine gets the list of those that remain. */
+  tick(): void {
+    const { node, book } = this.context
+    const { machine } = node.authority
+    if (!machine.features().includes('own_schedules')) return
+    for (const name of this.confirmed.keys()) if (!machine.schedule(name)?.anchor) this.confirmed.delete(name)
+    const anchored = Map.groupBy(machine.schedules(), ({ anchor }) => anchor)
+    for (const { peer } of book.list()) {
+      const names = (anchored.get(peer) ?? []).map(({ name }) => name)
+      const list = names.join('\n')
+      if (this.told.get(peer) === list || !this.isThere(peer)) continue
+      this.told.set(peer, list)
+      const body = { index: machine.appliedIndex, names }
+      node.rpc.request(peer, KEEP_SCHEDULES, body, ANSWER_MS).catch(() => this.told.delete(peer))
+    }
+  }
+
+  /** @returns a step, `wait` while the leader may neither begin nor miss a due time, or `undefined` when it may. */
+  async step(row: Schedule, isDue: boolean): Promise<ScheduleStep | 'wait' | undefined> {
+    const { node, book } = this.context
+    const { name, anchor, isPaused, versions } = row
+    const wanted = namedMachineOf(this.context, row)
+    if (anchor === undefined) {
+      if (wanted === undefined) return undefined
+      node.authority.enableIfKnown('own_schedules')
+      const isEnabled = node.authority.machine.features().includes('own_schedules')
+      return isEnabled ? { type: 'schedule.anchor', name, peer: wanted } : undefined
+    }
+    if (!book.isAdmitted(anchor)) return { type: 'schedule.anchor', name }
+    const isLeaving = anchor !== wanted
+    const state = `${versions[0].number} ${versions[0].atUnixMs} ${isPaused} ${isLeaving}`
+    const isThere = this.isThere(anchor)
+    if (isThere && this.confirmed.get(name) === state && !isDue && !isLeaving) return undefined
+    this.confirmed.delete(name)
+    const own = isThere ? await this.sync(row, anchor, !isPaused && !isLeaving) : undefined
+    if (own === undefined) return isLeaving ? 'wait' : undefined
+    const report = this.reportOf(row, anchor, own)
+    if (row.open === undefined && (report !== undefined || own.isBusy)) return report ?? 'wait'
+    if (report === undefined) this.confirmed.set(name, state)
+    return isLeaving && row.open === undefined ? { type: 'schedule.anchor', name } : undefined
+  }
+
+  private async sync(row: Schedule, peer: PeerId, runs: boolean): Promise<OwnRuns | undefined> {
+    const { node } = this.context
+    const [{ number: version, text }] = row.versions
+    // The machine may not have heard of the open run.
+    const open = row.open?.version === version ? row.open.dueUnixMs : undefined
+    const doneUntilUnixMs = open === row.doneUntilUnixMs ? unixMs(open - 1) : row.doneUntilUnixMs
+    const question: OwnSync = {
+      ...{ index: node.authority.machine.appliedIndex, name: row.name },
+      ...(runs && { copy: { version, text, doneUntilUnixMs } }),
+    }
+    try {
+      return await node.rpc.request(peer, SYNC_SCHEDULE, question, ANSWER_MS)
+    } catch (thrown) {
+      if (thrown instanceof CodedError) return undefined
+      throw thrown
+    }
+  }
+
+  /** The next step that brings the oldest unlisted run into the log. */
+  private reportOf(row: Schedule, peer: PeerId, { runs }: OwnRuns): ScheduleStep | undefined {
+    const { name, versions, doneUntilUnixMs: done } = row
+    const from = Math.max(lastDueRunOf(row), versions.at(-1)?.atUnixMs ?? 0)
+    const until = this.context.clock.wall() + LIMITS.scheduleClocksApartMsMax
+    const unlisted = runs.filter(({ dueUnixMs }) => from < dueUnixMs && dueUnixMs <= until)
+    const [oldest] = unlisted
+    if (oldest === undefined) return undefined
+    const { taskId, ...run } = oldest
+    const reading = readingOf(versions[0].text)
+    // A full list may lack older runs, so the due times before it are not called missed.
+    const mayHaveGap = unlisted.length < LIMITS.scheduleRunsKeptMax && !row.isPaused
+    if (mayHaveGap && !(reading instanceof CodedError)) {
+      const dueUnixMs = reading.timetable.newest(done, run.dueUnixMs - 1)
+      const why = `neither a leader nor ${nameOf(this.context, peer)} could begin it`
+      const times = dueUnixMs && reading.timetable.count(done, dueUnixMs)
+      if (dueUnixMs && times)
+        return { type: 'schedule.miss', name, version: versions[0].number, dueUnixMs, times, why }
+    }
+    return { type: 'schedule.report', name, ...run, place: { peer, taskId: taskId as TaskId } }
+  }
+
+  private isThere(peer: PeerId): boolean {
+    return peer === this.context.self || this.context.node.membership.isThere(peer)
+  }
+}

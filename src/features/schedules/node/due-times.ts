@@ -1,0 +1,80 @@
+/** Decides what becomes of the due times of a schedule that has no open run. Only the newest one can begin a run. */
+import { createHash } from 'node:crypto'
+import type { ClientCommand, RunPlace, Schedule, ScheduleStep } from '../../../authority/index.ts'
+import { CodedError, LIMITS, type TaskId, taskId, type UnixMs } from '../../../base/index.ts'
+import type { Reading, Settings } from './schedule-text.ts'
+
+/** A run within this time counts as punctual, so that an election never makes a schedule miss one. */
+export const PUNCTUAL_MS = 60_000
+/** A run that is made up for waits for the end of the one before, but not for longer than this. */
+const STAGGER_MS = 60_000
+
+export const lastChanceOf = (dueUnixMs: UnixMs, { lateMs }: Settings): number =>
+  dueUnixMs + Math.max(lateMs, PUNCTUAL_MS)
+
+/** The leader and the anchor of a schedule give the run of a due time the same task, so it runs once whichever of them begins it. */
+export function taskOfDueTime(schedule: string, dueUnixMs: number): TaskId {
+  const hash = createHash('sha256').update(`${schedule}\n${dueUnixMs}`).digest()
+  return taskId(String(hash.readUIntBE(0, 6) + 1))
+}
+
+export const shortWhy = (text: string): string => text.slice(0, LIMITS.scheduleWhyCharsMax).toWellFormed()
+
+/** Whether a run keeps those of other schedules waiting that are late, too. */
+export const holdsOthersUp = (
+  { dueUnixMs, beganUnixMs }: { dueUnixMs?: UnixMs | undefined; beganUnixMs: UnixMs },
+  now: UnixMs,
+): boolean =>
+  dueUnixMs !== undefined && beganUnixMs - dueUnixMs > PUNCTUAL_MS && now - beganUnixMs < STAGGER_MS
+
+/** Keeps pending due times across a new version of a schedule, or reports them as missed. */
+export function dueAcrossVersions(
+  row: Schedule,
+  before: Reading | CodedError,
+  next: Pick<Settings, 'cron' | 'zone'>,
+  now: number,
+): Pick<Extract<ClientCommand, { type: 'schedule.put' }>, 'keepsDue' | 'missed'> {
+  if (row.isPaused || before instanceof CodedError) return {}
+  const { settings, timetable } = before
+  if (settings.cron === next.cron && settings.zone === next.zone) return { keepsDue: true }
+  const dueUnixMs = timetable.newest(row.doneUntilUnixMs, now)
+  return dueUnixMs === undefined
+    ? {}
+    : { missed: { dueUnixMs, times: timetable.count(row.doneUntilUnixMs, now) } }
+}
+
+interface Situation {
+  readonly now: UnixMs
+  /** What has kept the schedule from running, if this leader has seen it. */
+  readonly obstacle: string | undefined
+  /** Whether a run of another schedule is being made up for. */
+  readonly isHeldUp: () => boolean
+  readonly findPlace: () => RunPlace | undefined
+}
+
+export function stepWhenDue(
+  row: Schedule,
+  { settings, timetable }: Reading,
+  situation: Situation,
+): ScheduleStep | undefined {
+  const { now, obstacle = 'the mesh had no leader that could begin it' } = situation
+  const { name, doneUntilUnixMs: done, takenOverUnixMs = 0 } = row
+  const version = row.versions[0].number
+  const miss = (dueUnixMs: UnixMs, why: string): ScheduleStep => {
+    const times = timetable.count(done, dueUnixMs)
+    return { type: 'schedule.miss', name, version, dueUnixMs, times, why: shortWhy(why) }
+  }
+  const dueUnixMs = timetable.newest(done, now)
+  if (dueUnixMs === undefined) return undefined
+  if (dueUnixMs <= takenOverUnixMs)
+    return miss(dueUnixMs, 'it was due before a takeover, so the former leader may have run it')
+  const leftMs = lastChanceOf(dueUnixMs, settings) - now
+  if (leftMs < 0) return miss(dueUnixMs, obstacle)
+  const older = timetable.newest(done, dueUnixMs - 1)
+  if (older !== undefined) return miss(older, obstacle)
+  if (now - dueUnixMs > PUNCTUAL_MS && leftMs > STAGGER_MS && situation.isHeldUp()) return undefined
+  const place = situation.findPlace()
+  if (place === undefined) return undefined
+  const task = place.peer === row.anchor ? taskOfDueTime(name, dueUnixMs) : place.taskId
+  return { type: 'schedule.begin', name, version, dueUnixMs, place: { ...place, taskId: task } }
+}

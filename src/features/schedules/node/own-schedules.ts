@@ -1,0 +1,220 @@
+/**
+ * The schedules that name this machine, and that it runs by itself while no leader begins their runs (ADR 0071). The leader
+ * gives it a copy of each, and asks for the runs when it is back. They are tasks in this node's journal.
+ */
+
+import { z } from 'zod'
+import { runResultSchema, type Schedule, scheduleTextSchema, withReport } from '../../../authority/index.ts'
+import { CodedError, encode, LIMITS, taskId, type UnixMs, unixMs } from '../../../base/index.ts'
+import { savedItems } from '../../../store/index.ts'
+import { EMPTY, peerRequest } from '../../../node/peers/request.ts'
+import { ADMIN } from '../../../node/roles/role-table.ts'
+import type { StopTimer } from '../../../node/transport/ports.ts'
+import { lastChanceOf, taskOfDueTime } from './due-times.ts'
+import { placeFor } from './obstacles.ts'
+import { answerOf, type RunHost } from './run-host.ts'
+import type { ScheduleContext } from './schedule-context.ts'
+import { readingOf } from './schedule-text.ts'
+
+const TICK_MS = 500
+/** A leader that is there begins a run within this time, or says why it does not. */
+const LEADER_SILENT_MS = 5000
+/** After a start, a leader gets this long to say that a schedule was paused or removed meanwhile. */
+const AFTER_START_MS = 10_000
+const COPIES_KEY = 'own-schedules'
+const RAN_KEY = 'own-schedules-ran'
+
+const name = z.string().max(LIMITS.taskNameCharsMax)
+const time = z.int().min(0).transform(unixMs)
+const copySchema = z.object({ version: z.int().positive(), text: scheduleTextSchema, doneUntilUnixMs: time })
+type Copy = z.output<typeof copySchema>
+
+/** `index`: how far the leader has applied the log. Without `copy`, this machine stops running the schedule by itself. */
+const syncSchema = z.object({ index: z.int(), name, copy: copySchema.optional() })
+export type OwnSync = z.output<typeof syncSchema>
+
+const keepSchema = z.object({ index: z.int(), names: z.array(name).max(LIMITS.schedulesMax) })
+
+const runSchema = z.object({
+  version: z.int().positive(),
+  dueUnixMs: time,
+  beganUnixMs: time,
+  taskId: z.string().max(LIMITS.idBytesMax),
+  result: runResultSchema.optional(),
+})
+/** `runs`: the runs of due times that this machine remembers, the oldest first. */
+const ownRunsSchema = z.object({
+  isBusy: z.boolean(),
+  runs: z.array(runSchema).max(LIMITS.scheduleRunsKeptMax),
+})
+export type OwnRuns = z.output<typeof ownRunsSchema>
+
+export const SYNC_SCHEDULE = peerRequest('schedules.own', {
+  roles: ADMIN,
+  input: syncSchema,
+  output: ownRunsSchema,
+})
+/** The machine drops its copies of all other schedules. */
+export const KEEP_SCHEDULES = peerRequest('schedules.keep', {
+  roles: ADMIN,
+  input: keepSchema,
+  output: EMPTY,
+})
+
+export class OwnSchedules {
+  private readonly context: ScheduleContext
+  private readonly host: Pick<RunHost, 'submit' | 'runsFor' | 'isBusy'>
+  private readonly copies: Map<string, Copy>
+  /** The newest due time of each schedule that has begun a run here. */
+  private readonly ranUntil: Map<string, UnixMs>
+  private readonly heardAt = new Map<string, number>()
+  private index = 0
+  private startedAt: number | undefined
+  private stopTicks: StopTimer | undefined
+
+  constructor(context: ScheduleContext, host: OwnSchedules['host']) {
+    const { node, meta, logger } = context
+    this.context = context
+    this.host = host
+    this.copies = new Map(savedItems(meta, COPIES_KEY, z.tuple([name, copySchema]), 'schedule', logger))
+    this.ranUntil = new Map(savedItems(meta, RAN_KEY, z.tuple([name, time]), 'due time', logger))
+    node.rpc.handle(SYNC_SCHEDULE, (asked) => this.sync(asked))
+    node.rpc.handle(KEEP_SCHEDULES, async ({ index, names }) => {
+      this.refuseStale(index, '')
+      for (const gone of [...this.copies.keys()].filter((one) => !names.includes(one))) await this.keep(gone)
+    })
+  }
+
+  /** The journal is loaded. */
+  start(): void {
+    this.startedAt = this.context.scheduler.now()
+    this.keepTime()
+  }
+
+  stop(): void {
+    this.startedAt = undefined
+    this.keepTime()
+  }
+
+  has(schedule: string): boolean {
+    return this.copies.has(schedule)
+  }
+
+  /** Whether this due time or a later one has begun a run here. */
+  hasRun(schedule: string, dueUnixMs: number): boolean {
+    return dueUnixMs <= this.lastRunOf(schedule)
+  }
+
+  /** The journal forgets old tasks, so the due time is saved apart from it. */
+  ran(schedule: string, dueUnixMs: UnixMs): void {
+    this.ranUntil.set(schedule, dueUnixMs)
+    for (const known of this.ranUntil.keys()) if (!this.has(known)) this.ranUntil.delete(known)
+    const { meta, logger } = this.context
+    meta
+      .put(RAN_KEY, encode([...this.ranUntil]))
+      .catch((err: unknown) => logger.warn({ err, schedule }, 'the last due time could not be saved'))
+  }
+
+  /** A time far ahead comes from a wrong clock that was corrected since. It must not silence the schedule. */
+  private lastRunOf(schedule: string): number {
+    const last = this.ranUntil.get(schedule) ?? 0
+    return last > this.context.clock.wall() + LIMITS.scheduleClocksApartMsMax ? 0 : last
+  }
+
+  private async sync({ index, name: schedule, copy }: OwnSync): Promise<OwnRuns> {
+    const { scheduler, config } = this.context
+    this.refuseStale(index, schedule)
+    this.heardAt.set(schedule, scheduler.now())
+    await this.keep(schedule, config.bindsTasks ? copy : undefined)
+    return { isBusy: this.host.isBusy(schedule), runs: this.runsOf(schedule) }
+  }
+
+  /** The row as it will be when a leader has heard of this machine's runs. */
+  withOwnRuns(row: Schedule): Schedule {
+    const { self: peer } = this.context
+    if (row.anchor !== peer) return row
+    return this.runsOf(row.name).reduce((known, { taskId: id, ...run }) => {
+      const { open, ...closed } = known
+      const { result } = run
+      if (open?.place?.taskId === id && result !== undefined)
+        return { ...closed, ended: [{ ...open, result }, ...known.ended] }
+      return withReport(known, { ...run, place: { peer, taskId: taskId(id) } }) ?? known
+    }, row)
+  }
+
+  private runsOf(schedule: string): OwnRuns['runs'] {
+    const { submitter } = this.context.node
+    const runs = submitter.records().flatMap((record): OwnRuns['runs'] => {
+      const due = record.schedule?.name === schedule ? record.schedule.due : undefined
+      if (due === undefined) return []
+      const { version, atUnixMs: dueUnixMs } = due
+      const run = { version, dueUnixMs, beganUnixMs: record.createdUnixMs, taskId: record.taskId }
+      if (submitter.get(record.taskId)?.isSettled !== true) return record.starts > 0 ? [run] : []
+      const answer = answerOf(record)
+      return [
+        { ...run, result: answer.type === 'ended' ? answer.result : { state: 'failed', why: answer.why } },
+      ]
+    })
+    return runs.sort((one, other) => one.dueUnixMs - other.dueUnixMs).slice(-LIMITS.scheduleRunsKeptMax)
+  }
+
+  /** A leader that was replaced must not bring an older version back. @throws CodedError `schedule.changed` */
+  private refuseStale(index: number, schedule: string): void {
+    if (this.startedAt === undefined || index < this.index)
+      throw new CodedError('schedule.changed', { name: schedule })
+    this.index = index
+  }
+
+  private async keep(schedule: string, copy?: Copy): Promise<void> {
+    const before = this.copies.get(schedule)
+    if (copy === undefined) {
+      this.copies.delete(schedule)
+      this.heardAt.delete(schedule)
+    } else if (before !== undefined || this.copies.size < LIMITS.schedulesMax) this.copies.set(schedule, copy)
+    this.keepTime()
+    // Due times that have run are saved by `ran`, so a punctual schedule does not write its text each time.
+    const isSaved =
+      before?.text.json === copy?.text.json &&
+      before?.version === copy?.version &&
+      (copy?.doneUntilUnixMs ?? 0) <= Math.max(before?.doneUntilUnixMs ?? 0, this.lastRunOf(schedule))
+    if (!isSaved) await this.context.meta.put(COPIES_KEY, encode([...this.copies]))
+  }
+
+  private keepTime(): void {
+    if (this.copies.size > 0 && this.startedAt !== undefined) {
+      this.stopTicks ??= this.context.scheduler.every(TICK_MS, () => this.tick())
+      return
+    }
+    this.stopTicks?.()
+    this.stopTicks = undefined
+  }
+
+  private tick(): void {
+    const { scheduler, node } = this.context
+    const now = scheduler.now()
+    if (now - (this.startedAt ?? now) < AFTER_START_MS) return
+    const silentMs = node.binder.isMajorityAway ? 0 : LEADER_SILENT_MS
+    for (const [schedule, copy] of this.copies)
+      if (now - (this.heardAt.get(schedule) ?? 0) >= silentMs) this.beginIfDue(schedule, copy, silentMs)
+  }
+
+  private beginIfDue(schedule: string, { version, text, doneUntilUnixMs }: Copy, silentMs: number): void {
+    const { clock, self, node, logger } = this.context
+    const reading = readingOf(text)
+    if (reading instanceof CodedError) return
+    const { settings, timetable } = reading
+    const now = clock.wall()
+    const dueUnixMs = timetable.newest(Math.max(doneUntilUnixMs, this.lastRunOf(schedule)), now - silentMs)
+    if (dueUnixMs === undefined || now > lastChanceOf(dueUnixMs, settings)) return
+    const id = taskOfDueTime(schedule, dueUnixMs)
+    if (node.submitter.get(id) !== undefined) return this.ran(schedule, dueUnixMs)
+    if (this.host.isBusy(schedule) || !this.host.runsFor(text.author) || settings.on === undefined) return
+    if (placeFor(this.context, { name: schedule, settings, author: text.author })?.peer !== self) return
+    try {
+      this.host.submit({ name: schedule, taskId: id, dueUnixMs, text, version }, true)
+    } catch (thrown) {
+      if (!(thrown instanceof CodedError)) throw thrown
+      logger.debug({ schedule, err: thrown }, 'a run could not begin, and is tried again')
+    }
+  }
+}

@@ -1,0 +1,178 @@
+/**
+ * The machine that has a run submits it to itself, as a detached task. So the run needs no other machine but a majority of the
+ * voters, or none at all if the schedule names this machine, and its result and output are on this disk. The leader asks about a run until it has ended, and its first question starts it.
+ */
+
+import { z } from 'zod'
+import { runResultSchema, scheduleTextSchema } from '../../../authority/index.ts'
+import { CodedError, LIMITS, type PeerId, taskId, type UnixMs, unixMs } from '../../../base/index.ts'
+import type { TaskRecord } from '../../../task/index.ts'
+import { peerRequest } from '../../../node/peers/request.ts'
+import { ADMIN } from '../../../node/roles/role-table.ts'
+import { batchFields } from '../../../node/submitter/new-task.ts'
+import type { Submission } from '../../../node/submitter/submission.ts'
+import { workOf } from '../../../node/submitter/task-work.ts'
+import { lastChanceOf, shortWhy, taskOfDueTime } from './due-times.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import { isGenuine, settingsOf } from './schedule-text.ts'
+
+/** The latest time that a `Date` can have. */
+const DATE_MS_MAX = 8.64e15
+
+const questionSchema = z.object({
+  name: z.string().max(LIMITS.taskNameCharsMax),
+  taskId: z.string(),
+  dueUnixMs: z.int().min(0).max(DATE_MS_MAX),
+  text: scheduleTextSchema,
+  cancels: z.boolean(),
+  /** The version of the schedule. Leaders before 0.3 do not send it. */
+  version: z.int().positive().optional(),
+  /** `--late` does not apply to such a run. Leaders before 0.3 do not tell. */
+  isByHand: z.boolean().optional(),
+})
+export type RunQuestion = z.output<typeof questionSchema>
+
+const runAnswerSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('unfinished') }),
+  z.object({ type: z.literal('ended'), result: runResultSchema }),
+  /** The task has ended for a reason that concerns this machine, so another one may finish the run. */
+  z.object({ type: z.literal('given-up'), why: z.string().max(LIMITS.scheduleWhyCharsMax) }),
+])
+export type RunAnswer = z.output<typeof runAnswerSchema>
+
+/** From the leader to the machine that hosts a run. The first request starts it. */
+export const HOST_RUN = peerRequest('schedules.run', {
+  roles: ADMIN,
+  input: questionSchema,
+  output: runAnswerSchema,
+})
+
+/** See `OwnSchedules`. */
+interface Own {
+  has(schedule: string): boolean
+  hasRun(schedule: string, dueUnixMs: number): boolean
+  ran(schedule: string, dueUnixMs: UnixMs): void
+}
+
+export class RunHost {
+  private readonly context: ScheduleContext
+  private readonly own: () => Own
+
+  constructor(context: ScheduleContext, own: () => Own) {
+    this.own = own
+    this.context = context
+    context.node.rpc.handle(HOST_RUN, (question) => this.answer(question))
+    // An expulsion counts without a leader.
+    context.book.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
+  }
+
+  /** Remote work was switched off, also for tasks that run. */
+  endRunsOfOthers(): void {
+    this.cancelRunsOf((author) => author !== this.context.self)
+  }
+
+  private cancelRunsOf(isMeant: (author: PeerId) => boolean): void {
+    for (const submission of this.context.node.submitter.unfinished()) {
+      const { schedule } = submission.task.record
+      if (schedule !== undefined && isMeant(schedule.author)) submission.cancel()
+    }
+  }
+
+  /** Promise P7. It is checked before every attempt, also after a restart. */
+  runsFor(author: PeerId): boolean {
+    const { self, config, book } = this.context
+    return author === self || (config.remote.lends && book.isAdmitted(author))
+  }
+
+  /** Whether a run of the schedule has not ended here. */
+  isBusy(name: string): boolean {
+    return this.context.node.submitter.unfinished().some(({ task }) => task.record.schedule?.name === name)
+  }
+
+  /** A bound run needs no lease, so only this machine keeps another run from beginning beside it. */
+  private hasBoundRun(name: string): boolean {
+    const unfinished = this.context.node.submitter.unfinished()
+    return unfinished.some(
+      ({ task: { record } }) => record.schedule?.name === name && record.mayBind === true,
+    )
+  }
+
+  private async answer(question: RunQuestion): Promise<RunAnswer> {
+    const { name, cancels, dueUnixMs } = question
+    const known = this.context.node.submitter.get(taskId(question.taskId))
+    if (known === undefined && cancels) return { type: 'ended', result: { state: 'cancelled' } }
+    if (known === undefined && isOfDueTime(question) && this.own().hasRun(name, dueUnixMs))
+      return { type: 'ended', result: { state: 'missed', why: 'its machine has run a later due time' } }
+    const isBusy = this.own().has(name) ? this.isBusy(name) : this.hasBoundRun(name)
+    if (known === undefined && isBusy) return { type: 'unfinished' }
+    const submission = known ?? this.submit(question, false)
+    if (submission.task.record.schedule?.name !== name) throw new CodedError('schedule.changed', { name })
+    if (cancels) submission.cancel()
+    if (!submission.isEnded) return { type: 'unfinished' }
+    await submission.ended
+    return answerOf(submission.task.record)
+  }
+
+  /** @param isOwn no leader has begun the run. @throws CodedError */
+  submit(question: Omit<RunQuestion, 'cancels'>, isOwn: boolean): Submission {
+    const { name, text, dueUnixMs, taskId: id, version = 1 } = question
+    const { node, self, keys } = this.context
+    const on = nameOf(this.context, self)
+    // Without the signature, another admin could pass its own command off as one of this machine.
+    if (!this.runsFor(text.author) || !isGenuine(keys, name, text))
+      throw new CodedError('schedule.not_lent', { node: on })
+    const settings = settingsOf(text)
+    const due = new Date(dueUnixMs).toISOString().replace(/\.\d+/, '')
+    // No other machine gets a run of such a schedule before this one has reported its own.
+    const mayBind = this.own().has(name) && settings.on !== undefined
+    const atUnixMs = unixMs(dueUnixMs)
+    const submission = node.submitter.submitWork({
+      work: workOf({ ...settings, env: { ...settings.env, POPULI_SCHEDULE: name, POPULI_DUE_TIME: due } }),
+      // A run waits at the leader, where every machine can get it.
+      demand: { ...settings.demand, noWait: true },
+      ...{ name, on, attached: false, fallback: 'local', traceparent: undefined, deadlineUnixMs: undefined },
+      names: { taskId: taskId(id) },
+      ...batchFields(settings),
+      mayBind,
+      schedule: {
+        name,
+        author: text.author,
+        ...((isOwn || question.isByHand === false) && {
+          lastChanceUnixMs: unixMs(lastChanceOf(atUnixMs, settings)),
+        }),
+        ...(isOfDueTime(question) && { due: { version, atUnixMs, isOwn } }),
+      },
+    })
+    if (isOfDueTime(question)) void submission.accepted.then(() => this.own().ran(name, atUnixMs))
+    return submission
+  }
+}
+
+const isOfDueTime = ({ name, dueUnixMs, taskId: id }: Omit<RunQuestion, 'cancels'>): boolean =>
+  id === taskOfDueTime(name, dueUnixMs)
+
+export function answerOf({
+  state,
+  outcome,
+  reason,
+  error,
+  runs,
+  endedUnixMs,
+}: TaskRecord): Exclude<RunAnswer, { type: 'unfinished' }> {
+  if (outcome === undefined && state !== 'cancelled')
+    return { type: 'given-up', why: shortWhy(error ?? state) }
+  const { exitCode, signal, errorCode } = outcome ?? {}
+  const start = runs.findLast((run) => run.state === 'start')
+  const tookMs = start && endedUnixMs && Math.max(0, Math.round(endedUnixMs - start.atUnixMs))
+  const facts = {
+    state,
+    exitCode,
+    signal,
+    errorCode,
+    tookMs,
+    why: error && shortWhy(error),
+    reason: outcome?.cause === 'exited' && !outcome.outOfMemory ? undefined : reason,
+  }
+  const given = Object.entries(facts).filter(([, value]) => value !== undefined)
+  return { type: 'ended', result: runResultSchema.parse(Object.fromEntries(given)) }
+}

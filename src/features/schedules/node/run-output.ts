@@ -1,0 +1,149 @@
+/** Reads the output of a run from the machine that has it, piece by piece. That machine keeps nothing for a reader. */
+
+import { z } from 'zod'
+import type { EndedRun, OpenRun, RunPlace, Schedule } from '../../../authority/index.ts'
+import { bytesSchema, CodedError, type TaskId, taskId } from '../../../base/index.ts'
+import type { ScheduleLogRequest } from '../spec.ts'
+import {
+  type LogEvent,
+  type LogRequest,
+  logEventSchema,
+  logRequestSchema,
+} from '../../../node/control/views/task-view.ts'
+import { peerRequest } from '../../../node/peers/request.ts'
+import { ADMIN } from '../../../node/roles/role-table.ts'
+import { beginning, readOn } from '../../../node/submitter/task-log-reader.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import type { ScheduleRequests } from './schedule-requests.ts'
+import { runsOf } from './schedule-views.ts'
+
+const ANSWER_MS = 10_000
+const FOLLOW_EVERY_MS = 250
+/** An answer has to fit into one message, even if the command printed single bytes. */
+const PIECES_MAX = 4096
+
+const questionSchema = z.object({ taskId: z.string(), tail: logRequestSchema.shape.tail })
+
+const outputSchema = z.object({
+  type: z.literal('output'),
+  stream: z.enum(['stdout', 'stderr']),
+  chunk: bytesSchema,
+})
+
+/** `next`: the position after these events. `end`: where the output ends so far. */
+const pieceSchema = z.object({
+  events: z.array(z.union([outputSchema, logEventSchema])),
+  next: z.int(),
+  end: z.int(),
+})
+
+const READ_OUTPUT = peerRequest('schedules.output', {
+  roles: ADMIN,
+  input: questionSchema,
+  output: pieceSchema,
+})
+
+type Report = (event: LogEvent) => Promise<void>
+type Tail = NonNullable<LogRequest['tail']>
+
+export class RunOutput {
+  private readonly context: ScheduleContext
+  private readonly requests: ScheduleRequests
+
+  constructor(context: ScheduleContext, requests: ScheduleRequests) {
+    this.context = context
+    this.requests = requests
+    context.node.rpc.handle(READ_OUTPUT, (question) => this.serve(question))
+  }
+
+  /** Answers the control call `scheduleLogs`. */
+  async read(request: ScheduleLogRequest, report: Report, signal: AbortSignal): Promise<void> {
+    await this.requests.catchUp()
+    const { number } = runOf(this.requests.find(request.name), request.run, request.follow)
+    // A run that moves is another task on its next machine.
+    const positions = new Map<TaskId, Tail>()
+    while (!signal.aborted) {
+      const row = this.requests.find(request.name)
+      const run = runOf(row, number, true)
+      const isLast = !request.follow || 'result' in run
+      const { place } = run
+      if (place !== undefined && hasStarted(run)) {
+        if (!positions.has(place.taskId)) positions.set(place.taskId, request.tail ?? { from: 0 })
+        await this.readSoFar(place, positions, report, signal).catch((thrown: unknown) => {
+          if (!(thrown instanceof CodedError)) throw thrown
+          if (isLast) throw this.explained(thrown, row.name, number, place)
+        })
+      }
+      if (isLast && !signal.aborted) return
+      await new Promise<void>((resolve) => this.context.scheduler.after(FOLLOW_EVERY_MS, resolve))
+    }
+    throw new CodedError('node.stopping')
+  }
+
+  private async readSoFar(
+    { peer, taskId: id }: RunPlace,
+    positions: Map<TaskId, Tail>,
+    report: Report,
+    signal: AbortSignal,
+  ): Promise<void> {
+    for (let until: number | undefined; !signal.aborted; ) {
+      const question = { taskId: id, tail: positions.get(id) ?? null }
+      const { events, next, end } = await this.context.node.rpc.request(
+        peer,
+        READ_OUTPUT,
+        question,
+        ANSWER_MS,
+      )
+      for (const event of events) await report(event)
+      positions.set(id, { from: next })
+      until ??= end
+      if (next >= until || events.length === 0) return
+    }
+  }
+
+  private explained(error: CodedError, name: string, run: number, { peer }: RunPlace): CodedError {
+    const node = nameOf(this.context, peer)
+    if (error.code === 'task.unknown')
+      return new CodedError('schedule.lacks', { name, what: `output of run ${run} on ${node} any more` })
+    const isAway = error.code.startsWith('net.') || error.code === 'operation.timeout'
+    return isAway ? new CodedError('schedule.output_away', { name, run, node }) : error
+  }
+
+  private async serve({
+    taskId: id,
+    tail,
+  }: z.output<typeof questionSchema>): Promise<z.output<typeof pieceSchema>> {
+    const submission = this.context.node.submitter.get(taskId(id))
+    // The output of other tasks is only for this machine's owner.
+    if (submission?.task.record.schedule === undefined) throw new CodedError('task.unknown', { taskId: id })
+    const log = await submission.output.open()
+    const { end } = log
+    const from = await beginning(log, end, tail)
+    const events: LogEvent[] = []
+    let next = from
+    const collect = async (event: LogEvent): Promise<void> => {
+      if (events.length >= PIECES_MAX) return
+      events.push(event)
+      next += event.type === 'output' ? event.chunk.length : event.bytes
+    }
+    if (from < end) await readOn(log, from, end, collect)
+    return { events, next, end }
+  }
+}
+
+/** A bound run may have started without a lease. */
+const hasStarted = (run: OpenRun | EndedRun): boolean =>
+  run.leases > 0 || ('result' in run && run.result.tookMs !== undefined)
+
+/** @param waits whether a run counts that has not started. */
+function runOf(row: Schedule, number: number | undefined, waits: boolean): OpenRun | EndedRun {
+  const runs = runsOf(row).filter(
+    (run) => hasStarted(run) || (waits && (run === row.open || run.number === number)),
+  )
+  const found = runs.find((run) => number === undefined || run.number === number)
+  if (found !== undefined) return found
+  throw new CodedError('schedule.lacks', {
+    name: row.name,
+    what: number === undefined ? 'run yet' : `output of run ${number}`,
+  })
+}

@@ -1,0 +1,143 @@
+/**
+ * The leader's care for one open run: it asks the machine of the run, and decides whether the run ends or moves. Nothing here has to
+ * survive a change of leader, because the next one asks the same machine the same question.
+ */
+
+import {
+  isInDoubt,
+  keyOfPlace,
+  type OpenRun,
+  type RunPlace,
+  type RunResult,
+  type Schedule,
+  type ScheduleStep,
+} from '../../../authority/index.ts'
+import { CodedError, LIMITS, type PeerId, type TaskId } from '../../../base/index.ts'
+import { lastChanceOf, shortWhy } from './due-times.ts'
+import { authorGone, placeFor, prospectsOf } from './obstacles.ts'
+import { HOST_RUN, type RunAnswer, type RunQuestion } from './run-host.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import { readingOf } from './schedule-text.ts'
+
+const ANSWER_MS = 2000
+/** A machine that had a lease may have the result. It gets this long to connect, so that the run is not repeated needlessly. */
+const RESULT_PATIENCE_MS = 5000
+/** A machine that gave the run up gets it again after this time, which doubles with each failure. */
+const AGAIN_MS_MIN = 1000
+const AGAIN_MS_MAX = 300_000
+
+type Heard = RunAnswer | { readonly type: 'silent'; readonly why: string }
+
+export class RunWatch {
+  readonly number: number
+  private readonly context: ScheduleContext
+  private readonly failures = new Map<PeerId, { taskId: TaskId; pauseMs: number; at: number }>()
+  private silentSince: number | undefined
+
+  constructor(context: ScheduleContext, number: number) {
+    this.context = context
+    this.number = number
+  }
+
+  async step(row: Schedule, run: OpenRun): Promise<ScheduleStep | undefined> {
+    const { name } = row
+    const { place, text } = run
+    const { machine } = this.context.node.authority
+    const gone = authorGone(this.context, name, { number: run.version, text })
+    const cancels = run.isCancelled || gone !== undefined
+    if (place !== undefined && machine.leaseOf(keyOfPlace(place)) !== undefined) {
+      this.silentSince = undefined
+      if (cancels) await this.ask(name, run, place, true)
+      return undefined
+    }
+    if (run.leases === 0 && this.isPastLate(run))
+      return ended(name, run, { state: 'missed', why: 'no machine started it in time' })
+    const heard = place && (await this.ask(name, run, place, cancels))
+    if (heard?.type === 'ended') return ended(name, run, heard.result)
+    if (heard?.type === 'unfinished' || this.mayHaveResult(run)) return undefined
+    if (cancels) return ended(name, run, { state: 'cancelled' })
+    if (isInDoubt(row)) return failed(name, run, 'its result was lost in a takeover')
+    if (run.leases >= LIMITS.taskAttemptsMax)
+      return failed(name, run, `it was interrupted ${run.leases} times: ${heard?.why}`)
+    return this.move(name, run)
+  }
+
+  private isPastLate({ dueUnixMs, text }: OpenRun): boolean {
+    const reading = readingOf(text)
+    if (dueUnixMs === undefined || reading instanceof CodedError) return false
+    return this.context.clock.wall() > lastChanceOf(dueUnixMs, reading.settings)
+  }
+
+  private mayHaveResult({ leases }: OpenRun): boolean {
+    if (leases === 0 || this.silentSince === undefined) return false
+    return this.context.scheduler.now() - this.silentSince < RESULT_PATIENCE_MS
+  }
+
+  private move(name: string, run: OpenRun): ScheduleStep | undefined {
+    const reading = readingOf(run.text)
+    if (reading instanceof CodedError) return failed(name, run, reading.message)
+    const wish = { name, settings: reading.settings, author: run.text.author }
+    const place = placeFor(this.context, { ...wish, exclude: this.avoided(run.place) })
+    if (place !== undefined && run.leases > 0 && this.isPastLate(run))
+      return failed(name, run, 'it was interrupted, and --late does not let it begin again')
+    if (place !== undefined) {
+      this.silentSince = undefined
+      return { type: 'schedule.move', name, run: run.number, leases: run.leases, place }
+    }
+    const { machines, obstacle } = prospectsOf(this.context, wish)
+    return machines.length > 0 ? undefined : failed(name, run, `no machine can finish it (${obstacle})`)
+  }
+
+  /** Notes that the run has failed at `place`. A silent machine never gets a second task, because it may have finished the first. */
+  private avoided(place: RunPlace | undefined): readonly PeerId[] {
+    if (place === undefined) return []
+    const now = this.context.scheduler.now()
+    const { peer, taskId } = place
+    const before = this.failures.get(peer)
+    const pauseMs = before === undefined ? AGAIN_MS_MIN : Math.min(2 * before.pauseMs, AGAIN_MS_MAX)
+    if (before?.taskId !== taskId) this.failures.set(peer, { taskId, pauseMs, at: now })
+    const resting = [...this.failures].flatMap(([one, failure]) =>
+      now < failure.at + failure.pauseMs ? [one] : [],
+    )
+    return this.silentSince === undefined ? resting : [peer, ...resting]
+  }
+
+  private async ask(
+    name: string,
+    run: OpenRun,
+    { peer, taskId }: RunPlace,
+    cancels: boolean,
+  ): Promise<Heard> {
+    const { node, scheduler } = this.context
+    const { text, version, dueUnixMs = run.beganUnixMs } = run
+    const question: RunQuestion = {
+      name,
+      taskId,
+      dueUnixMs,
+      text,
+      cancels,
+      version,
+      isByHand: run.dueUnixMs === undefined,
+    }
+    try {
+      const answer = await node.rpc.request(peer, HOST_RUN, question, ANSWER_MS)
+      this.silentSince = undefined
+      return answer
+    } catch (thrown) {
+      if (!(thrown instanceof CodedError)) throw thrown
+      this.silentSince ??= scheduler.now()
+      return { type: 'silent', why: `${nameOf(this.context, peer)} was lost` }
+    }
+  }
+}
+
+const ended = (name: string, { number, leases }: OpenRun, result: RunResult): ScheduleStep => ({
+  type: 'schedule.end',
+  name,
+  run: number,
+  leases,
+  result,
+})
+
+const failed = (name: string, run: OpenRun, why: string): ScheduleStep =>
+  ended(name, run, { state: 'failed', why: shortWhy(why) })

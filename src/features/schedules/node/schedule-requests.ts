@@ -1,0 +1,271 @@
+/** Carries out `populi schedule` and `populi schedules`: changes go to the leader, and answers come from this node's copy of the state. */
+import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../../../authority/index.ts'
+import { CodedError, type UnixMs } from '../../../base/index.ts'
+import { nameAmong, nearest, valueFrom } from '../../../base/values/index.ts'
+import type { GivenSchedule, ScheduleRequest, SchedulesView } from '../spec.ts'
+import { noSuchNode, policyOf } from '../../../node/submitter/placing.ts'
+import { dueAcrossVersions } from './due-times.ts'
+import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
+import type { OwnSchedules } from './own-schedules.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import { SCHEDULE_NAME } from '../schedule-name.ts'
+import { planOf } from './schedule-plan.ts'
+import { readingOf, type Settings, settingsOf, signSettings } from './schedule-text.ts'
+import { scheduleView, withComingTimes } from './schedule-views.ts'
+import { CRON, NEW_CRON, NEW_ZONE, ZONE } from '../timetable.ts'
+
+/** Longer than an election, and short enough for a person who waits. */
+const READ_MS = 2000
+const CHANGE_MS = 4000
+
+type Change = Exclude<ScheduleRequest, { does: 'list' | 'plan' }>
+type Draft = Extract<ScheduleRequest, { does: 'add' | 'plan' }>
+
+export class ScheduleRequests {
+  private readonly context: ScheduleContext
+  private noLeaderSince: UnixMs | undefined
+  /** What the last `catchUp` has found. */
+  private isLeaderless = false
+
+  private readonly own: Pick<OwnSchedules, 'withOwnRuns'>
+
+  constructor(context: ScheduleContext, own: ScheduleRequests['own']) {
+    this.own = own
+    this.context = context
+    this.noLeaderSince = context.clock.wall()
+  }
+
+  /** The leader may have changed. */
+  observe(): void {
+    const { node, clock } = this.context
+    this.noLeaderSince =
+      node.authority.leader === undefined ? (this.noLeaderSince ?? clock.wall()) : undefined
+  }
+
+  /** Answers the control call `schedules`. */
+  async ask(request: ScheduleRequest): Promise<SchedulesView> {
+    const { client, authority } = this.context.node
+    const isCurrent = await this.catchUp()
+    if (request.does === 'list') return this.view([...authority.machine.schedules()], isCurrent)
+    if (request.does === 'cancel' && !isCurrent && this.cancelHere(this.find(request.name)))
+      return this.view([this.find(request.name)], false)
+    if (request.does !== 'show' && !isCurrent) throw new CodedError('authority.no_leader')
+    if (request.does === 'plan') return this.plan(request)
+    const command = this.commandOf(request)
+    if (command === undefined) return this.viewAfter(request, isCurrent)
+    // Due times count from the leader's clock, so one that is ahead would silence the schedule.
+    const wrong = wrongClockOfLeader(this.context)
+    if (wrong !== undefined && (command.type === 'schedule.put' || command.type === 'schedule.pause'))
+      throw wrong
+    const before = this.named(request.name)
+    await client.execute(command.type === 'schedule.put' ? this.withDue(before, command) : command, CHANGE_MS)
+    const unheardBy = before && request.does !== 'run' ? await this.silentAnchorOf(before) : undefined
+    const unheard = unheardBy === undefined ? {} : { unheardBy }
+    if (request.does === 'remove') return { ...this.view([], true), ...unheard }
+    if (!(await this.catchUp())) throw new CodedError('authority.no_leader')
+    return { ...this.viewAfter(request, true), ...unheard }
+  }
+
+  private viewAfter({ does, name }: Change, isCurrent: boolean): SchedulesView {
+    const row = this.find(name)
+    const view = this.view([row], isCurrent)
+    return does === 'add'
+      ? { ...view, schedules: view.schedules.map((one) => withComingTimes(one, row)) }
+      : view
+  }
+
+  /** A run that waits for its machine must not vanish with a new version. */
+  private withDue(
+    row: Schedule | undefined,
+    put: Extract<ClientCommand, { type: 'schedule.put' }>,
+  ): ClientCommand {
+    const { node } = this.context
+    if (row === undefined || !node.features.isKnownToAll('own_schedules')) return put
+    const now = node.wallClocks.nowAt(node.authority.leader)
+    return { ...put, ...dueAcrossVersions(row, readingOf(row.versions[0].text), settingsOf(put.signed), now) }
+  }
+
+  private async silentAnchorOf(row: Schedule): Promise<string | undefined> {
+    const { self, book, node } = this.context
+    const { anchor } = row
+    if (anchor === undefined || anchor === self || !book.isAdmitted(anchor)) return undefined
+    const isThere = absentAnchorOf(this.context, row) === undefined && (await node.binder.answers(anchor))
+    return isThere ? undefined : nameOf(this.context, anchor)
+  }
+
+  /** @returns whether the open run is a task of this machine that needs no leader. */
+  private cancelHere({ open, anchor }: Schedule): boolean {
+    const { self, node } = this.context
+    const submission = open?.place?.peer === self ? node.submitter.get(open.place.taskId) : undefined
+    if (anchor !== self || submission === undefined) return false
+    submission.cancel()
+    return true
+  }
+
+  /** @returns whether this node's copy has everything that was acknowledged before the call. Without a leader it cannot know. */
+  async catchUp(): Promise<boolean> {
+    const { client, authority } = this.context.node
+    try {
+      await authority.applied(await client.readIndex(READ_MS), READ_MS)
+      this.isLeaderless = false
+    } catch (thrown) {
+      if (!(thrown instanceof CodedError && thrown.code === 'authority.no_leader')) throw thrown
+      this.isLeaderless = true
+    }
+    return !this.isLeaderless
+  }
+
+  /** @throws CodedError `schedule.unknown` */
+  find(name: string): Schedule {
+    const row = this.named(name)
+    if (row !== undefined) return this.newest(row)
+    const meant = nearest(name, this.names())
+    throw new CodedError('schedule.unknown', { name, ...(meant === undefined ? {} : { meant }) })
+  }
+
+  /** Without a leader, the log lacks the runs of this machine. */
+  private newest(row: Schedule): Schedule {
+    return this.isLeaderless ? this.own.withOwnRuns(row) : row
+  }
+
+  private named(typed: string): Schedule | undefined {
+    return this.context.node.authority.machine.schedule(nameAmong(typed, this.names()) ?? typed)
+  }
+
+  private names(): readonly string[] {
+    return Array.from(this.context.node.authority.machine.schedules(), ({ name }) => name)
+  }
+
+  private view(rows: readonly Schedule[], isCurrent: boolean): SchedulesView {
+    return {
+      schedules: rows
+        .toSorted((a, b) => (a.name < b.name ? -1 : 1))
+        .map((row) => scheduleView(this.context, this.newest(row))),
+      noLeaderSinceUnixMs: isCurrent ? undefined : (this.noLeaderSince ?? this.context.clock.wall()),
+    }
+  }
+
+  /** All schedules as this node's own copy has them, without a question to the leader. */
+  known(): SchedulesView['schedules'] {
+    return this.view([...this.context.node.authority.machine.schedules()], true).schedules
+  }
+
+  /** `undefined`: there is nothing to change. */
+  private commandOf(request: Change): ClientCommand | undefined {
+    if (request.does === 'add') return this.add(request)
+    const { name, versions } = this.find(request.name)
+    const [present] = versions
+    switch (request.does) {
+      case 'show':
+        return undefined
+      case 'remove':
+        return { type: 'schedule.remove', name }
+      case 'cancel':
+        return { type: 'schedule.cancel', name }
+      case 'pause':
+      case 'resume':
+        return { type: 'schedule.pause', name, on: request.does === 'pause' }
+      case 'run':
+        return {
+          type: 'schedule.run',
+          name,
+          version: present.number,
+          signed: this.adopt(name, present, request.env),
+        }
+      case 'adopt':
+        if (present.text.author === this.context.self) return undefined
+        return {
+          ...{ type: 'schedule.put', name, replaces: present.number },
+          signed: this.adopt(name, present, {}, request.seen === present.number),
+        }
+      case 'rollback': {
+        const wanted = versions.find(({ number }) => number === (request.version ?? present.number - 1))
+        const what = request.version === undefined ? 'earlier version' : `version ${request.version}`
+        if (wanted === undefined) throw new CodedError('schedule.lacks', { name, what })
+        return { type: 'schedule.put', name, replaces: present.number, signed: this.adopt(name, wanted, {}) }
+      }
+    }
+  }
+
+  private checked(request: Draft): { row: Schedule | undefined; name: string; settings: GivenSchedule } {
+    const { settings } = request
+    const row = this.named(request.name)
+    const name = row?.name ?? valueFrom(SCHEDULE_NAME, 'name of a schedule', request.name)
+    const before = row && readingOf(row.versions[0].text)
+    const stored = before instanceof CodedError ? undefined : before?.settings
+    const [cron, zone] = [valueFrom(CRON, '--cron', settings.cron), valueFrom(ZONE, '--zone', settings.zone)]
+    // A script or a mesh.toml that repeats the pattern or zone of a stored schedule keeps its times.
+    const read = {
+      ...settings,
+      cron: cron === stored?.cron ? cron : valueFrom(NEW_CRON, '--cron', cron),
+      zone: zone === stored?.zone ? zone : valueFrom(NEW_ZONE, '--zone', zone),
+      on: settings.on === undefined ? undefined : this.machineNamed(settings.on),
+    }
+    return { row, name, settings: read }
+  }
+
+  private plan(request: Draft): SchedulesView {
+    const { row, name, settings } = this.checked(request)
+    const plan = planOf(this.context, name, settings)
+    // An unchanged schedule may run on a machine that does not lend itself to this one.
+    if (plan.effect !== 'none') this.sign(name, settings)
+    return { ...this.view(row === undefined ? [] : [row], true), plan }
+  }
+
+  private add(request: Extract<Change, { does: 'add' }>): ClientCommand | undefined {
+    const { row, name, settings } = this.checked(request)
+    const signed = this.sign(name, settings)
+    const present = row?.versions[0]
+    // A script that sets a machine up can be run again.
+    if (
+      present?.text.json === signed.json &&
+      (present.text.author === this.context.self || !request.replaces)
+    )
+      return undefined
+    if (present !== undefined && !request.replaces) throw new CodedError('schedule.exists', { name })
+    return {
+      type: 'schedule.put',
+      name,
+      replaces: present?.number ?? 0,
+      signed,
+      ...(request.pauses && { pauses: true }),
+    }
+  }
+
+  private machineNamed(typed: string): string {
+    const known = this.context.book.list().map(({ nodeId }) => nodeId)
+    const found = nameAmong(typed, known)
+    if (found === undefined) throw noSuchNode(typed, known)
+    return found
+  }
+
+  /**
+   * This machine becomes the author, because a variable or an older version can make a command do something else.
+   * @param isSeen a person has read this version and vouches for it.
+   */
+  private adopt(
+    name: string,
+    version: ScheduleVersion,
+    env: Settings['env'],
+    isSeen = false,
+  ): Omit<ScheduleText, 'author'> {
+    const gone = isSeen ? undefined : authorGone(this.context, name, version)
+    if (gone !== undefined) throw gone
+    const settings = settingsOf(version.text)
+    return this.sign(name, { ...settings, env: { ...settings.env, ...env } })
+  }
+
+  /** A command that no machine will ever take is refused now, and not missed at night. */
+  private sign(name: string, given: Omit<Settings, 'policy'>): Omit<ScheduleText, 'author'> {
+    const { config, self, keys } = this.context
+    if (config.witness) throw new CodedError('node.witness')
+    const settings = { ...given, policy: policyOf(config) }
+    const signed = signSettings(keys, name, settings)
+    const { machines, obstacle: why = '' } = prospectsOf(this.context, { name, settings, author: self })
+    if (machines.length > 0) return signed
+    const { on } = settings
+    if (on !== undefined && !this.context.node.queue.members().some(({ nodeId }) => nodeId === on))
+      throw new CodedError('schedule.machine_gone', { name, node: on })
+    throw new CodedError('schedule.no_machine', { name, author: nameOf(this.context, self), why })
+  }
+}

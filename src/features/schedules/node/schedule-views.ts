@@ -1,0 +1,144 @@
+/** A row of the replicated state as people see it. */
+import {
+  type EndedRun,
+  isAtAnchor,
+  keyOfPlace,
+  type OpenRun,
+  type Schedule,
+  type ScheduleVersion,
+} from '../../../authority/index.ts'
+import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
+import { Refused } from '../../../base/values/index.ts'
+import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../spec.ts'
+import { absentAnchorOf, authorGone, namedMachineOf, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
+import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import { type Reading, readingOf, type Settings } from './schedule-text.ts'
+import { asInCrontab, NEW_ZONE } from '../timetable.ts'
+
+export const runsOf = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
+  open === undefined ? ended : [open, ...ended]
+
+export function scheduleView(context: ScheduleContext, row: Schedule): ScheduleView {
+  const [version, ...older] = row.versions
+  return {
+    name: row.name,
+    ...versionView(context, version),
+    paused: row.isPaused,
+    ...(row.anchor && row.anchor === namedMachineOf(context, row) && { runsWithoutLeader: true }),
+    ...(authorGone(context, row.name, version) && { isOrphaned: true }),
+    ...warningOf(readingOf(version.text)),
+    ...outlookOf(context, row),
+    runs: runsOf(row).map((run) => runView(context, run, runsAtAnchor(context, row))),
+    olderVersions: older.map((one) => versionView(context, one)),
+  }
+}
+
+const COMING_TIMES = 5
+
+/** Several times show a mistake in a pattern that one time hides. */
+export function withComingTimes(view: ScheduleView, { versions }: Schedule): ScheduleView {
+  const reading = readingOf(versions[0].text)
+  if (reading instanceof CodedError) return view
+  const comingUnixMs: UnixMs[] = []
+  for (
+    let due = view.nextUnixMs;
+    due !== undefined && comingUnixMs.length < COMING_TIMES;
+    due = timeOf(reading.timetable.next(due))
+  )
+    comingUnixMs.push(due)
+  return { ...view, comingUnixMs }
+}
+
+function warningOf(reading: Reading | CodedError): Pick<ScheduleView, 'warning'> {
+  if (reading instanceof CodedError) return {}
+  const { cron, zone } = reading.settings
+  const both = asInCrontab(cron)
+  if (both !== cron)
+    return {
+      warning: `'${cron}' is due when the day or the weekday fits, but a crontab needs both; for that, write '${both}'`,
+    }
+  if (!(NEW_ZONE.read(zone) instanceof Refused)) return {}
+  const { timeZone } = new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions()
+  return { warning: `the zone ${zone} is read as ${timeZone}; write the name of the zone that you mean` }
+}
+
+type Outlook = Pick<ScheduleView, 'nextUnixMs' | 'dueSinceUnixMs' | 'machines' | 'obstacle'>
+
+function outlookOf(context: ScheduleContext, row: Schedule): Outlook {
+  const [version] = row.versions
+  const never = { nextUnixMs: undefined, dueSinceUnixMs: undefined }
+  const reading = authorGone(context, row.name, version) ?? readingOf(version.text)
+  if (reading instanceof CodedError)
+    return { ...never, machines: [], obstacle: `${reading.message}; ${reading.hint}` }
+  const { settings, timetable } = reading
+  const { machines, obstacle } = prospectsOf(context, {
+    name: row.name,
+    settings,
+    author: version.text.author,
+  })
+  if (row.isPaused) return { ...never, machines, obstacle: undefined }
+  const { wallClocks, authority } = context.node
+  const now = wallClocks.nowAt(authority.leader)
+  const oldest = timetable.next(row.doneUntilUnixMs)
+  // A run may use the GPU that the next one needs.
+  const isRunning = row.open !== undefined && (isLeased(context, row.open) || runsAtAnchor(context, row))
+  return {
+    nextUnixMs: timeOf(oldest > now ? oldest : timetable.next(now)),
+    dueSinceUnixMs: oldest > now ? undefined : timeOf(oldest),
+    machines,
+    obstacle: obstacleAtLeader(context) ?? formerMachine(context, row) ?? (isRunning ? undefined : obstacle),
+  }
+}
+
+const timeOf = (time: number): UnixMs | undefined => (Number.isFinite(time) ? unixMs(time) : undefined)
+
+function formerMachine(context: ScheduleContext, row: Schedule): string | undefined {
+  const former = row.anchor === namedMachineOf(context, row) ? undefined : absentAnchorOf(context, row)
+  return (
+    former && `${former} may still run the former version; this one begins when ${former} is back or expelled`
+  )
+}
+
+function obstacleAtLeader(context: ScheduleContext): string | undefined {
+  const { machine } = context.node.authority
+  if (machine.takeoverWait !== undefined) return 'the leader waits for the leases from before its takeover'
+  const wrong = wrongClockOfLeader(context)
+  return wrong && `${wrong.message}; ${wrong.hint}`
+}
+
+function versionView(
+  context: ScheduleContext,
+  { number, atUnixMs, text }: ScheduleVersion,
+): ScheduleVersionView {
+  const about = { version: number, author: nameOf(context, text.author), atUnixMs }
+  const reading = readingOf(text)
+  return { ...about, settings: reading instanceof CodedError ? undefined : settingsView(reading.settings) }
+}
+
+export function settingsView(settings: Settings): NonNullable<ScheduleView['settings']> {
+  const { env, policy: _policy, demand = {}, ...shown } = settings
+  return { ...shown, demand, variables: Object.keys(env) }
+}
+
+const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>
+  place !== undefined && node.authority.machine.leaseOf(keyOfPlace(place)) !== undefined
+
+/** An order may have ended the command, and then keeps it from beginning again. */
+function runsAtAnchor({ node }: ScheduleContext, row: Schedule): boolean {
+  const anchor = node.queue.members().find(({ peer }) => peer === row.anchor)
+  const isBarred = anchor?.runningTasks === 0 && anchor.barredBy !== undefined
+  return isAtAnchor(row) && !isBarred
+}
+
+function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boolean): ScheduleRunView {
+  const { number, version, dueUnixMs, beganUnixMs, place, leases } = run
+  const ended = 'result' in run ? run : undefined
+  const { state, tookMs, exitCode, signal, reason, errorCode, why } = ended?.result ?? {}
+  return {
+    run: number,
+    state: state ?? (isBound || isLeased(context, run) ? 'running' : 'waiting'),
+    ...{ version, dueUnixMs, times: ended?.times, beganUnixMs, tookMs },
+    ...{ node: place && nameOf(context, place.peer), taskId: place?.taskId, attempts: leases },
+    ...{ exitCode, signal, reason, errorCode, error: why },
+  }
+}

@@ -1,0 +1,347 @@
+/** The node as a library: everything that an embedding program can do with it. `docs/guides/embedding.md` is the guide. */
+import { setTimeout as pause } from 'node:timers/promises'
+import {
+  CodedError,
+  type Demand,
+  demandSchema,
+  LIMITS,
+  type Logger,
+  type NodeId,
+  nodeId,
+  type PeerId,
+  ROLES,
+  type Role,
+  resourcesSchema,
+  type ScopeId,
+  taskId,
+  unixMs,
+} from '../base/index.ts'
+import {
+  choiceKind,
+  datedTimeKind,
+  durationKind,
+  nameAmong,
+  textKind,
+  valueFrom,
+} from '../base/values/index.ts'
+import { checkFunctionName, type FunctionHandler, jsonText, type OutputReader } from '../exec/index.ts'
+import type { OverviewView } from '../features/overview/spec.ts'
+import type { Fallback, Work } from '../task/index.ts'
+import { flagsOf, type NodeSettings } from '../node/config/index.ts'
+import { CORE_CALLS } from '../node/control/core-calls.ts'
+import type { InviteView, NodeView, RunEvent, StatusView } from '../node/control/index.ts'
+import { type EmbeddableNode, startNode } from '../node/start-node.ts'
+import type { NewTask } from '../node/submitter/new-task.ts'
+import { checkRequestedNode, fallbackOf } from '../node/submitter/placing.ts'
+import { workOf } from '../node/submitter/task-work.ts'
+import { type CommandResult, type MeshTask, SubmittedMeshTask } from './mesh-task.ts'
+import { refuseMisspelt } from './misspelt.ts'
+
+export interface NodeOptions {
+  /**
+   * A folder that `initNode`, `joinNode`, `populi init` or `populi join` has made. One process at a time can use it.
+   */
+  readonly dataDir: string
+  /** Settings that are left out come from the environment, `populi.toml` or the default. */
+  readonly settings?: NodeSettings
+  /**
+   * Registered like with `handle`, but before the node takes up work, so that tasks from before a restart find them.
+   */
+  readonly functions?: Readonly<Record<string, FunctionHandler | URL>>
+  /** Replaces the JSON lines on standard error. `silentLogger` logs nothing. */
+  readonly logger?: Logger
+}
+
+/** Options of every task. */
+interface TaskOptions {
+  /** What lists call the task, also on other machines. The default is the name of its program or function. */
+  readonly name?: string
+  /** The name of the node that shall run the task. Without it the mesh chooses. */
+  readonly on?: string
+  /** The hardware that the task needs, and how it waits for a place. */
+  readonly demand?: Demand
+  /**
+   * What happens when the chosen node cannot finish the task: `local` runs it on this node, `none` lets it fail, and
+   * `wait` waits for that node. By default the task acts as with `none` if it has `on` or calls a function that is not
+   * registered here, and as with `local` otherwise. Unless `local` or `none` is given, it may be bound to its node, and
+   * then needs no lease authority.
+   */
+  readonly fallback?: Fallback
+  /**
+   * `true` (default): the task ends with this program. `false`: the task continues without this program, under a lease
+   * of the authority alone, and can be found again by its id.
+   */
+  readonly attached?: boolean
+  /** The task is ended after running for this long. */
+  readonly timeoutMs?: number
+  /** By the wall clock: the task is not started after this time, and is ended when it comes. */
+  readonly deadline?: Date
+  /** The W3C Trace Context of the caller. Without one, a trace begins with the task. */
+  readonly traceparent?: string
+  /**
+   * Receives the output. The next piece follows when the returned promise has settled, so a slow reader stops the task.
+   */
+  readonly onOutput?: OutputReader
+}
+
+export interface FunctionCall extends TaskOptions {
+  readonly function: string
+  /** Any value that JSON can express and an envelope can hold. */
+  readonly input: unknown
+}
+
+export interface CommandCall extends TaskOptions {
+  /** Program and arguments. */
+  readonly command: readonly [string, ...string[]]
+  /** The default is the home folder of the account that runs the worker. */
+  readonly cwd?: string
+  /** Added to the environment of commands on the worker. */
+  readonly env?: Readonly<Record<string, string>>
+}
+
+/** What an invited machine becomes. */
+export interface InvitedMembership {
+  /** The default is `admin`. */
+  readonly role?: Role
+  /** How long the machine belongs to the mesh. By default, until it leaves or is expelled. */
+  readonly forMs?: number
+}
+
+export interface EmbeddedNode {
+  readonly nodeId: NodeId
+  readonly peerId: PeerId
+  readonly scopeId: ScopeId
+  /**
+   * Registers a function under a name, which the other nodes learn within seconds.
+   *
+   * A *URL* names a module whose default export is the handler. It runs in a process of its own, which is ended when a
+   * call does not end in time. A *function* runs in this process. That costs only microseconds, but if the function
+   * continues after its lease has ended, this process is ended. So pass only functions that obey their signal and never
+   * block the event loop for long.
+   *
+   * @throws CodedError `input.invalid`: no name, or registered already; `limit.exceeded`
+   */
+  handle<Input = unknown, Value = unknown>(name: string, handler: FunctionHandler<Input, Value> | URL): void
+  /**
+   * Resolves when the task is on this node's disk. From then on it is certain to get exactly one result.
+   * @throws CodedError `input.invalid`, `task.too_large`, `task.too_many`, `task.no_such_node`, `node.stopping`,
+   * `node.witness`, `role.not_allowed`
+   */
+  submit<Value = unknown>(call: FunctionCall): Promise<MeshTask<Value>>
+  submit(call: CommandCall): Promise<MeshTask<CommandResult>>
+  /**
+   * A task that was submitted at this node, also before a restart. @throws CodedError `task.unknown`, `input.invalid`
+   */
+  task(id: string): MeshTask<unknown>
+  /**
+   * The nodes that can run the function now, as far as this node knows: they are alive, reachable, and have registered
+   * it.
+   */
+  providers(name: string): readonly NodeId[]
+  /**
+   * Resolves with the providers as soon as there are any. Right after its start a node knows no other node yet.
+   * @throws CodedError `operation.timeout`
+   */
+  whenProvided(name: string, timeoutMs: number): Promise<readonly NodeId[]>
+  status(): Promise<StatusView>
+  nodes(): Promise<readonly NodeView[]>
+  /** What the whole mesh does: machines, GPUs, tasks, what waits and why, and what is wrong. Each call asks the other machines. */
+  overview(): Promise<OverviewView>
+  /**
+   * Makes an invite for another machine, whose program passes it to `joinNode`.
+   * @throws CodedError `input.invalid`, `role.not_allowed`, `authority.no_leader`, `authority.feature_off`,
+   * `enrol.no_root_key`
+   */
+  invite(ttlMs: number, membership?: InvitedMembership): Promise<InviteView>
+  /** Resolves after `close`; rejects with the error that made the node stop by itself. */
+  readonly closed: Promise<void>
+  /** Ends the work on this node, returns its leases, and stops. Attached tasks of this node are cancelled. */
+  close(): Promise<void>
+}
+
+/**
+ * Starts a node in this process.
+ * @throws CodedError `store.absent`, `store.in_use`, `store.corrupt`, `net.port_in_use`, `config.*`, …
+ */
+export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
+  refuseMisspelt(options, ['dataDir', 'settings', 'functions', 'logger'], 'the options of createNode')
+  const { dataDir, settings = {}, functions = {}, logger } = options
+  const running = await startNode({ dataDir, flags: flagsOf(settings), program: { functions, logger } })
+  return new RunningEmbeddedNode(running)
+}
+
+/** Records travel within a heartbeat, and a look costs nothing. */
+const PROVIDERS_LOOK_MS = 50
+
+class RunningEmbeddedNode implements EmbeddedNode {
+  readonly nodeId: NodeId
+  readonly peerId: PeerId
+  readonly scopeId: ScopeId
+  readonly closed: Promise<void>
+  private readonly running: EmbeddableNode
+
+  constructor(running: EmbeddableNode) {
+    this.running = running
+    const { nodeId, peerId, scopeId } = running.ready
+    this.nodeId = nodeId
+    this.peerId = peerId
+    this.scopeId = scopeId
+    this.closed = running.stopped
+  }
+
+  handle(name: string, handler: FunctionHandler | URL): void {
+    this.running.functions.register(name, handler)
+  }
+
+  submit<Value>(call: FunctionCall): Promise<MeshTask<Value>>
+  submit(call: CommandCall): Promise<MeshTask<CommandResult>>
+  async submit(asked: FunctionCall | CommandCall): Promise<MeshTask<unknown>> {
+    refuseMisspelt(asked, CALL_OPTIONS, 'the options of a task')
+    const call = asked.on === undefined ? asked : { ...asked, on: this.existing(asked.on) }
+    const { node, stopped } = this.running
+    const { onOutput } = call
+    const reader = async (event: RunEvent): Promise<void> => {
+      if (event.type === 'output') await onOutput?.(event.stream, event.chunk)
+    }
+    const submission = node.submitter.submitWork(this.taskOf(call), onOutput && reader)
+    await submission.accepted
+    return new SubmittedMeshTask(submission, stopped)
+  }
+
+  task(id: string): MeshTask<unknown> {
+    const { node, stopped } = this.running
+    return new SubmittedMeshTask(node.submitter.find(taskId(id)), stopped)
+  }
+
+  providers(name: string): readonly NodeId[] {
+    const { node, functions } = this.running
+    return node.membership
+      .members()
+      .filter(({ self, peer, status, record }) =>
+        self
+          ? functions.has(name)
+          : status === 'alive' && node.canReach(peer) && record?.functions?.includes(name),
+      )
+      .map((member) => member.nodeId)
+  }
+
+  async whenProvided(name: string, timeoutMs: number): Promise<readonly NodeId[]> {
+    const endsAt = performance.now() + timeoutMs
+    for (;;) {
+      const providers = this.providers(name)
+      if (providers.length > 0) return providers
+      if (performance.now() >= endsAt)
+        throw new CodedError('operation.timeout', {
+          what: `finding a node with function ${name}`,
+          ms: timeoutMs,
+        })
+      await pause(PROVIDERS_LOOK_MS)
+    }
+  }
+
+  status(): Promise<StatusView> {
+    return this.running.control.status()
+  }
+
+  nodes(): Promise<readonly NodeView[]> {
+    return this.running.control.nodes()
+  }
+
+  overview(): Promise<OverviewView> {
+    return this.running.control.overview()
+  }
+
+  async invite(ttlMs: number, membership: InvitedMembership = {}): Promise<InviteView> {
+    refuseMisspelt(membership, ['role', 'forMs'], 'the options of an invite')
+    const refusal = this.running.node.rights.refusalHere(CORE_CALLS.invite.roles)
+    if (refusal !== undefined) throw refusal
+    const { role, forMs } = membership
+    return this.running.control.invite({
+      ttlMs,
+      ...(role !== undefined && { role: valueFrom(choiceKind(ROLES), 'role', role) }),
+      ...(forMs !== undefined && { forMs: valueFrom(MEMBERSHIP, 'forMs', forMs) }),
+    })
+  }
+
+  close(): Promise<void> {
+    return this.running.stop()
+  }
+
+  /** The name of the requested node, or the given text when there is no such node. */
+  private existing(on: string): string {
+    const names = this.running.book.list().map((entry) => entry.nodeId)
+    return nameAmong(on, names) ?? on
+  }
+
+  private taskOf(call: FunctionCall | CommandCall): NewTask {
+    const { config, book, functions, node } = this.running
+    const refusal = node.rights.refusalHere(CORE_CALLS.run.roles)
+    if (refusal !== undefined) throw refusal
+    if (config.witness) throw new CodedError('node.witness')
+    checkRequestedNode(
+      call.on,
+      book.list().map((entry) => nodeId(entry.nodeId)),
+    )
+    const demand = checkedDemand(call.demand)
+    const mayRunHere = 'command' in call || functions.has(call.function)
+    return {
+      work: 'command' in call ? commandWork(call) : functionWork(call),
+      name: call.name === undefined ? undefined : valueFrom(NAME, 'name', call.name),
+      on: call.on,
+      channel: 'program',
+      demand,
+      attached: call.attached ?? true,
+      ...fallbackOf({ ...call, demand }, this.nodeId),
+      ...(!mayRunHere && { fallback: call.fallback ?? 'none' }),
+      traceparent: call.traceparent,
+      deadlineUnixMs:
+        call.deadline === undefined ? undefined : unixMs(valueFrom(datedTimeKind, 'deadline', call.deadline)),
+    }
+  }
+}
+
+const CALL_OPTIONS = Object.keys({
+  attached: true,
+  command: true,
+  cwd: true,
+  deadline: true,
+  demand: true,
+  env: true,
+  fallback: true,
+  function: true,
+  input: true,
+  name: true,
+  on: true,
+  onOutput: true,
+  timeoutMs: true,
+  traceparent: true,
+} satisfies Record<keyof FunctionCall | keyof CommandCall, true>)
+
+function checkedDemand(demand: Demand = {}): Demand {
+  refuseMisspelt(demand, Object.keys(demandSchema.shape), 'the demand of a task')
+  refuseMisspelt(demand.resources ?? {}, Object.keys(resourcesSchema.in.shape), 'the resources of a task')
+  const { data, error } = demandSchema.safeParse(demand)
+  if (data !== undefined) return data
+  const { path = [], message: accepts = '' } = error.issues[0] ?? {}
+  const got = path.reduce<unknown>((value, key) => Object(value)[key], demand)
+  throw new CodedError('input.invalid', { field: ['demand', ...path].join('.'), got: String(got), accepts })
+}
+
+function functionWork({ function: name, input, timeoutMs }: FunctionCall): Work {
+  checkFunctionName(name)
+  const timeout = timeoutMs === undefined ? {} : { timeout_ms: valueFrom(TIMEOUT, 'timeoutMs', timeoutMs) }
+  return { function: { name, input_json: jsonText(input, `input of function ${name}`), ...timeout } }
+}
+
+function commandWork({ command: argv, cwd, env = {}, timeoutMs }: CommandCall): Work {
+  return workOf({
+    argv,
+    cwd,
+    env,
+    timeoutMs: timeoutMs === undefined ? undefined : valueFrom(TIMEOUT, 'timeoutMs', timeoutMs),
+  })
+}
+
+const MEMBERSHIP = durationKind({ maxMs: LIMITS.credentialValidityMs, takesMs: true })
+const NAME = textKind(`1 to ${LIMITS.taskNameCharsMax} characters`, LIMITS.taskNameCharsMax)
+const TIMEOUT = durationKind({ maxMs: LIMITS.commandTimeoutMsMax, takesMs: true })

@@ -1,0 +1,125 @@
+import { CodedError, LIMITS, present, type TaskId } from '../base/index.ts'
+import type { OutputPiece, TaskChange, TaskRecord } from '../task/index.ts'
+import type { Submission } from '../node/submitter/submission.ts'
+import { TaskError } from './task-error.ts'
+
+/** A submitted task, for the program that submitted it. */
+export interface MeshTask<Value> {
+  readonly id: TaskId
+  /**
+   * The value that the function returned, or the end of a command that ended by itself, whatever its exit code.
+   * Otherwise rejects with a `TaskError`, and with `node.stopping` when this node closes first. An unhandled rejection
+   * does not end the program.
+   */
+  readonly result: Promise<Value>
+  /**
+   * Cancels the task. Resolves when the task has ended, in whatever way, and nothing of it runs any more. @throws
+   * CodedError `node.stopping`
+   */
+  cancel(): Promise<void>
+  /**
+   * All states of the task from the first on, as they happen. Ends with the task. @throws CodedError `node.stopping`
+   */
+  states(): AsyncIterable<TaskChange>
+  /**
+   * The output of the task, from the first byte that this node still keeps (`LIMITS.outputLogBytesMax`), as it arrives.
+   * Ends with the task. It can be read at any time and more than once, and never slows the task. To let a reader slow
+   * the task, pass `onOutput` to `submit`.
+   * @throws CodedError `node.stopping`
+   */
+  output(): AsyncIterable<OutputPiece>
+}
+
+/** How a command ended. */
+export interface CommandResult {
+  /** `undefined` when a signal ended it. */
+  readonly exitCode: number | undefined
+  readonly signal: string | undefined
+}
+
+/** The type of the value is known only to the author of the function, as with any parsed JSON. */
+export class SubmittedMeshTask implements MeshTask<never> {
+  readonly result: Promise<never>
+  private readonly submission: Submission
+  private readonly nodeGone: Promise<never>
+
+  /** @param nodeStopped settles when the node has stopped. */
+  constructor(submission: Submission, nodeStopped: Promise<void>) {
+    this.submission = submission
+    const gone = (): never => {
+      throw new CodedError('node.stopping')
+    }
+    this.nodeGone = nodeStopped.then(gone, gone)
+    this.nodeGone.catch(() => undefined)
+    this.result = this.unlessGone(submission.done).then(() => valueOfTask(submission.task.record) as never)
+    this.result.catch(() => undefined)
+  }
+
+  get id(): TaskId {
+    return this.submission.task.taskId
+  }
+
+  async cancel(): Promise<void> {
+    if (!this.submission.isEnded) this.submission.cancel()
+    await this.unlessGone(this.submission.ended)
+  }
+
+  async *states(): AsyncIterable<TaskChange> {
+    let told: TaskChange | undefined
+    for (;;) {
+      // Asked for before the look, so that a later change settles it.
+      const news = this.submission.news()
+      const { isSettled } = this.submission
+      const { history } = this.submission.task.record
+      for (const change of history.slice(told === undefined ? 0 : placeAfter(told, history))) {
+        told = change
+        yield change
+      }
+      if (isSettled) return
+      await this.unlessGone(news)
+    }
+  }
+
+  async *output(): AsyncIterable<OutputPiece> {
+    const log = await this.submission.output.open()
+    for (let at = 0; ; ) {
+      const news = this.submission.news()
+      const { isSettled } = this.submission
+      const pieces = await log.read(at, LIMITS.outputReadBytesMax)
+      for (const piece of pieces) {
+        at = piece.offset + piece.chunk.length
+        yield piece
+      }
+      if (pieces.length > 0) continue
+      if (isSettled) return
+      await this.unlessGone(news)
+    }
+  }
+
+  private unlessGone(what: Promise<void>): Promise<void> {
+    return Promise.race([what, this.nodeGone])
+  }
+}
+
+/** A long history keeps its first change and the newest ones. Removed changes lie between them. */
+function placeAfter(told: TaskChange, history: readonly TaskChange[]): number {
+  return Math.max(1, history.lastIndexOf(told) + 1)
+}
+
+/** @throws TaskError */
+function valueOfTask(record: TaskRecord): unknown {
+  return 'command' in record.work ? commandResult(record) : functionValue(record)
+}
+
+/** @throws TaskError */
+function functionValue(record: TaskRecord): unknown {
+  if (record.state !== 'completed') throw new TaskError(record)
+  return JSON.parse(present(record.outcome?.valueJson, 'the value of a function'))
+}
+
+/** @throws TaskError */
+function commandResult(record: TaskRecord): CommandResult {
+  const { outcome } = record
+  if (record.state === 'cancelled' || outcome?.cause !== 'exited') throw new TaskError(record)
+  return { exitCode: outcome.exitCode, signal: outcome.signal }
+}

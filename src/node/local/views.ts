@@ -1,0 +1,233 @@
+import { type LegacyNode, legacyPeer } from '../../authority/index.ts'
+import { CodedError, type NodeId, type PeerId, type Role, type UnixMs, unixMs } from '../../base/index.ts'
+import { momentText } from '../../base/values/index.ts'
+import type { MemberView, Standing } from '../../membership/index.ts'
+import type { RaftStatus } from '../../raft/index.ts'
+import type { AuthorityViewBody } from '../authority/authority-protocol.ts'
+import type { NodeConfig } from '../config/index.ts'
+import type { LeaseView } from '../control/views/lease-view.ts'
+import type { AuthorityView, MemberStatus, NodeView, StatusView } from '../control/views/node-view.ts'
+import type { LinkState } from '../members/link-watch.ts'
+import { nodeOrdersView } from '../members/order-views.ts'
+import type { RosterBook } from '../members/roster-book.ts'
+import type { MeshNode } from '../mesh/mesh-node.ts'
+import type { WallClocks } from '../transport/wall-clocks.ts'
+
+type NameOf = (peer: PeerId) => NodeId | undefined
+
+/** A peer outside the roster is shown by its id. */
+const named = (peer: PeerId, nameOf: NameOf): NodeId => nameOf(peer) ?? (peer as string as NodeId)
+
+/** The authority as a voter knows it from its own state. */
+export function authorityView(
+  status: RaftStatus,
+  appliedIndex: number,
+  advice: string | undefined,
+  nameOf: NameOf,
+): AuthorityView {
+  const { committedConfiguration: configuration, leader, term, commitIndex } = status
+  return {
+    role: partIn(status),
+    leader: leader === undefined ? undefined : named(leader, nameOf),
+    term,
+    commitIndex,
+    appliedIndex,
+    voters: configuration.voters.map((peer) => named(peer, nameOf)),
+    learners: configuration.learners.map((peer) => named(peer, nameOf)),
+    advice,
+  }
+}
+
+function partIn({ role, committedConfiguration: configuration, self }: RaftStatus): AuthorityView['role'] {
+  if (configuration.learners.includes(self) && !configuration.votersOutgoing.includes(self)) return 'learner'
+  return role === 'pre-candidate' ? 'candidate' : role
+}
+
+/** The authority as its leader described it to a node without a vote; `undefined` when no leader answered. */
+export function distantAuthorityView(view: AuthorityViewBody | undefined, nameOf: NameOf): AuthorityView {
+  if (view === undefined) {
+    return {
+      role: 'none',
+      leader: undefined,
+      term: 0,
+      commitIndex: 0,
+      appliedIndex: 0,
+      voters: [],
+      learners: [],
+      advice: undefined,
+    }
+  }
+  const { leader, voters, learners, advice, term, commitIndex, appliedIndex } = view
+  return {
+    role: 'none',
+    leader: named(leader, nameOf),
+    term,
+    commitIndex,
+    appliedIndex,
+    voters: voters.map((peer) => named(peer, nameOf)),
+    learners: learners.map((peer) => named(peer, nameOf)),
+    advice,
+  }
+}
+
+/** The nodes whose clock differs from the one here. */
+export function clocksApart({
+  membership,
+  wallClocks,
+}: Pick<MeshNode, 'membership' | 'wallClocks'>): Pick<StatusView, 'clocksApart'> {
+  const all = membership
+    .members()
+    .map(({ peer, nodeId: node }) => ({ node, aheadMs: wallClocks.aheadMs(peer) }))
+  const apart = all.filter(({ aheadMs }) => aheadMs !== 0)
+  return apart.length === 0 ? {} : { clocksApart: apart }
+}
+
+/** Tells the owner that the time of this machine in the mesh is over. */
+export function endWarnings({ node, book, self, dataDir: path }: EndParts): readonly string[] {
+  const end = book.endOf(self.peerId)
+  if (end === undefined || end > node.authorityNow) return []
+  return [new CodedError('node.ended', { path, end: momentText(end) }).message]
+}
+
+interface EndParts {
+  readonly node: Pick<MeshNode, 'authorityNow'>
+  readonly book: Pick<RosterBook, 'endOf'>
+  readonly self: { readonly peerId: PeerId }
+  readonly dataDir: string
+}
+
+export function leaseViews(view: AuthorityViewBody, nameOf: NameOf): readonly LeaseView[] {
+  return view.leases.map(({ leaseId, scopeKey, holder, ttlMs, grantedUnixMs, renewals, revoked }) => ({
+    leaseId,
+    scopeKey,
+    holder: named(holder, nameOf),
+    ttlMs,
+    grantedUnixMs,
+    renewals,
+    revoked,
+  }))
+}
+
+const lesserRole = (role: Role | undefined): Pick<NodeView, 'role'> =>
+  role === undefined || role === 'admin' ? {} : { role }
+
+export function nodeView(
+  member: MemberView,
+  mesh: {
+    now: number
+    authority: AuthorityView
+    runningHere: number
+    linkOf: (peer: PeerId) => LinkState | undefined
+    losesLong: (peer: PeerId) => boolean
+    standing: (peer: PeerId) => Standing
+    clocks: Pick<WallClocks, 'aheadMs'>
+    diskOf: (peer: PeerId) => NodeView['disk']
+    updateOf: (peer: PeerId) => NodeView['update']
+    book: Pick<RosterBook, 'roleOf' | 'endOf'>
+  },
+): NodeView {
+  const { peer, nodeId, self, status, incarnation, record, lastSeen } = member
+  const { leader, voters, learners } = mesh.authority
+  const isThere = status === 'alive' || status === 'suspect'
+  const clockAheadMs = mesh.clocks.aheadMs(peer)
+  return {
+    nodeId,
+    peerId: peer,
+    self,
+    status,
+    incarnation,
+    lastSeenAgoMs: self ? 0 : lastSeen === undefined ? undefined : Math.max(0, mesh.now - lastSeen),
+    authority: partOf(nodeId, { leader, voters, learners }),
+    ...lesserRole(mesh.book.roleOf(peer)),
+    fleetRole: record?.fleet_role ?? undefined,
+    untilUnixMs: mesh.book.endOf(peer),
+    remoteExecute: record?.remote_execute === true,
+    runningTasks: self ? mesh.runningHere : isThere ? (record?.running_tasks ?? 0) : 0,
+    cores: record?.capabilities.cpu_cores ?? undefined,
+    freeMemoryBytes: (isThere ? record?.memory_free_bytes : undefined) ?? undefined,
+    addresses: record?.addresses ?? [],
+    labels: record?.capabilities.labels ?? [],
+    ...(record?.path_names && { paths: record.path_names }),
+    version: record?.version,
+    disk: mesh.diskOf(peer),
+    update: mesh.updateOf(peer),
+    link: self ? undefined : linkView(member, mesh.linkOf(peer), mesh.losesLong(peer)),
+    orders: nodeOrdersView(mesh.standing(peer), record),
+    gpusWithheld: (record?.gpus_withheld ?? []).map(({ uuid, reason, since_unix_ms: since }) => ({
+      uuid,
+      reason,
+      detail: undefined,
+      sinceUnixMs: unixMs(since),
+    })),
+    ...(clockAheadMs === 0 ? {} : { clockAheadMs }),
+  }
+}
+
+/** The nodes that joined over HTTP and are no machines of the mesh. */
+export function legacyNodeViews(
+  { authority, authorityNow }: Pick<MeshNode, 'authority' | 'authorityNow'>,
+  machines: readonly NodeView[],
+  standing: (peer: PeerId) => Standing,
+): readonly NodeView[] {
+  const names = new Set<string>(machines.map(({ nodeId }) => nodeId))
+  const joined = [...authority.machine.legacy.nodes.values()].filter(({ nodeId }) => !names.has(nodeId))
+  return joined.map((one) => legacyNodeView(one, authorityNow, standing))
+}
+
+/** A node that joined over HTTP, with its own statements, which no probe has checked. */
+function legacyNodeView(
+  { nodeId, since, seenUnixMs, record }: LegacyNode,
+  now: UnixMs,
+  standing: (peer: PeerId) => Standing,
+): NodeView {
+  const { version, listen_addr: address } = record
+  const peerId = legacyPeer(since)
+  return {
+    nodeId: nodeId as NodeId,
+    peerId,
+    self: false,
+    status: 'legacy',
+    incarnation: 0,
+    lastSeenAgoMs: Math.max(0, now - seenUnixMs),
+    authority: 'none',
+    remoteExecute: false,
+    runningTasks: 0,
+    addresses: typeof address === 'string' ? [address] : [],
+    labels: [],
+    version: typeof version === 'string' ? version : undefined,
+    link: undefined,
+    // The node has no record of its own about orders, so there is nothing to confirm.
+    orders: { ...nodeOrdersView(standing(peerId), undefined), isFollowed: true },
+    gpusWithheld: [],
+  }
+}
+
+/** Round trips and faults are also known of neighbours whose connection has closed. */
+function linkView(member: MemberView, link: LinkState | undefined, losesLong: boolean): NodeView['link'] {
+  const { rttMs, rttVariationMs, linkFault: fault } = member
+  if (link === undefined && rttMs === undefined && fault === undefined) return undefined
+  const { path, remoteAddress, downgradedFrom } = link ?? {}
+  const long = losesLong ? { losesLong } : {}
+  return { path, remoteAddress, downgradedFrom, rttMs, rttVariationMs, fault, ...long }
+}
+
+function partOf(
+  node: NodeId,
+  { leader, voters, learners }: Pick<AuthorityView, 'leader' | 'voters' | 'learners'>,
+): NodeView['authority'] {
+  if (node === leader) return 'leader'
+  if (voters.includes(node)) return 'voter'
+  return learners.includes(node) ? 'learner' : 'none'
+}
+
+export function countMembers(members: readonly MemberView[]): Readonly<Record<MemberStatus, number>> {
+  const count = (status: MemberStatus): number => members.filter((member) => member.status === status).length
+  return { alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') }
+}
+
+export function remoteExecuteView({ remote }: NodeConfig): StatusView['remoteExecute'] {
+  const { remoteExecute, leaseGating, lends } = remote
+  if (!remoteExecute) return { enabled: false, reason: 'remote_execute_disabled' }
+  if (!leaseGating) return { enabled: false, reason: 'lease_gating_disabled' }
+  return lends ? { enabled: true, reason: 'enabled' } : { enabled: false, reason: 'worker_refuses_remote' }
+}

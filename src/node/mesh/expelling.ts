@@ -1,0 +1,279 @@
+/** `populi expel` and `populi leave` at the node where they are typed. The orders themselves do the work at every node (ADR 0047). */
+import { expirySpanMs } from '../../authority/index.ts'
+import { type Clock, CodedError, LIMITS, type NodeId, type PeerId, type UnixMs } from '../../base/index.ts'
+import { type Expulsion, judgeExpulsions, knowsFeature, type MemberView } from '../../membership/index.ts'
+import type { TakeoverPlan } from '../authority/takeovers.ts'
+import type { ExpulsionPlanView, ExpulsionRequest, ExpulsionView } from '../control/views/expulsion-view.ts'
+import { credentialOf } from '../data-dir/folder.ts'
+import type { Identity } from '../identity/index.ts'
+import type { RosterBook } from '../members/roster-book.ts'
+import type { MeshNode } from './mesh-node.ts'
+import { noSuchNode } from '../submitter/placing.ts'
+import type { Scheduler } from '../transport/ports.ts'
+
+/** How long the command waits for machines to confirm. */
+const CONFIRM_MS = 2000
+/** How long a machine that leaves waits for another one to take its vote. */
+const REPLACE_MS = 15_000
+const LOOK_MS = 100
+const NEWCOMER_MS = 7 * 24 * 3_600_000
+const NEWCOMERS_MAX = 10
+
+interface ExpellingInit {
+  readonly node: MeshNode
+  readonly book: RosterBook
+  readonly identity: Identity
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly config: { readonly driftRatio: number }
+}
+
+export class Expelling {
+  private readonly init: ExpellingInit
+
+  constructor(init: ExpellingInit) {
+    this.init = init
+  }
+
+  /** @throws CodedError `task.no_such_node` */
+  async plan({ nodes }: ExpulsionRequest): Promise<ExpulsionPlanView> {
+    const subjects = this.find(nodes)
+    const takeover = await this.init.node.takeovers.plan(subjects)
+    return {
+      machines: subjects.map((peer) => this.machine(peer)),
+      newcomers: this.newcomers(subjects),
+      returning: this.returning(subjects),
+      ...this.votesWithout(subjects),
+      takeover: takeover && this.takeoverView(takeover, subjects),
+    }
+  }
+
+  /**
+   * Expels machines, or lets this one leave. Resolves when every connected machine has confirmed it, or after two seconds. If
+   * the machines had the majority of the votes, it also waits for the new leader.
+   * @throws CodedError `task.no_such_node`, `role.not_allowed`, `order.sole_expulsion`, `leave.vote_needed`,
+   *   `limit.exceeded`, or as `Takeovers.carryOut`
+   */
+  async expel(request: ExpulsionRequest): Promise<ExpulsionView> {
+    const { node, identity } = this.init
+    const subjects = this.find(request.nodes)
+    const isLeaving = subjects.includes(identity.peerId)
+    if (isLeaving) await this.prepareToLeave(subjects, request.force === true)
+    const others = this.others(subjects)
+    const effects = this.effectsOf(subjects)
+    const about = { on: true, reason: undefined }
+    // Older versions know no expulsions, but obey this. After it has left, a machine can give no orders.
+    if (isLeaving) await node.orders.give({ ...about, subject: identity.peerId, field: 'retire' })
+    const told = await Promise.all(
+      subjects.map(async (subject) => {
+        const { having } = await node.orders.giveToAll({ ...about, subject, field: 'expel' }, CONFIRM_MS)
+        if (subject !== identity.peerId) await node.orders.give({ ...about, subject, field: 'retire' })
+        return having
+      }),
+    )
+    const takeover = isLeaving ? undefined : await this.takeOver()
+    const hasConfirmed = ({ peer }: MemberView): boolean => told.every((having) => having.includes(peer))
+    const current = others.filter((member) => !isOutdated(member))
+    return {
+      expelled: subjects.map((peer) => this.nameOf(peer)),
+      confirmed: namesOf(current.filter(hasConfirmed)),
+      silent: namesOf(current.filter((member) => !hasConfirmed(member))),
+      outdated: namesOf(others.filter(isOutdated)),
+      ...effects,
+      ...this.reach(subjects, current, hasConfirmed),
+      ...(takeover?.by === undefined ? this.votesWithout(subjects) : { votes: 'enough', missingVoters: [] }),
+      takeover: takeover && this.takeoverView(takeover, subjects),
+    }
+  }
+
+  private async takeOver(): Promise<TakeoverPlan | undefined> {
+    const { takeovers } = this.init.node
+    const plan = await takeovers.plan([])
+    if (plan !== undefined) await takeovers.carryOut(plan)
+    return plan
+  }
+
+  private takeoverView(
+    { by, silent, waitMs, voters }: TakeoverPlan,
+    subjects: readonly PeerId[],
+  ): NonNullable<ExpulsionView['takeover']> {
+    const { node, identity } = this.init
+    const names = (peers: readonly PeerId[]): readonly NodeId[] => peers.map((peer) => this.nameOf(peer))
+    const lost = voters.filter((peer) => subjects.includes(peer) || node.orders.isOut(peer))
+    return {
+      ...{ by: by && this.nameOf(by), isHere: by === identity.peerId, silent: names(silent), waitMs },
+      ...{ voters: names(voters), lostVoters: names(lost) },
+    }
+  }
+
+  /** Includes machines that are expelled already, because the command may have to be repeated. */
+  private find(names: readonly string[]): readonly PeerId[] {
+    const all = this.init.book.everyone()
+    const found = names.map((name) => {
+      const typed = name.toLowerCase()
+      const entry =
+        all.find(({ peer, nodeId }) => nodeId === typed && this.init.book.isAdmitted(peer)) ??
+        all.find(({ peer, nodeId }) => nodeId === typed || peer === name)
+      if (entry !== undefined) return entry.peer
+      throw noSuchNode(
+        name,
+        all.map(({ nodeId }) => nodeId),
+      )
+    })
+    return [...new Set(found)]
+  }
+
+  private machine(peer: PeerId): ExpulsionPlanView['machines'][number] {
+    const { node, book, clock, identity } = this.init
+    const member = node.membership.member(peer)
+    const { lastSeen, record } = member ?? {}
+    return {
+      node: this.nameOf(peer),
+      self: peer === identity.peerId,
+      isOut: node.orders.isOut(peer),
+      isAdmin: book.isAdmin(peer),
+      isVoter: this.voters().includes(peer),
+      lastSeenAgoMs: lastSeen === undefined ? undefined : Math.max(0, clock.now() - lastSeen),
+      lastAddress: node.links.linkOf(peer)?.remoteAddress ?? record?.addresses?.[0],
+    }
+  }
+
+  private newcomers(subjects: readonly PeerId[]): ExpulsionPlanView['newcomers'] {
+    const { book, identity, clock } = this.init
+    const now = clock.wall()
+    return book
+      .list()
+      .filter(({ peer }) => peer !== identity.peerId && !subjects.includes(peer))
+      .map((entry) => ({
+        node: entry.nodeId as NodeId,
+        atUnixMs: (credentialOf(identity, entry).notBeforeUnixMs + LIMITS.credentialClockSkewMs) as UnixMs,
+      }))
+      .filter(({ atUnixMs }) => now - atUnixMs < NEWCOMER_MS)
+      .sort((one, other) => other.atUnixMs - one.atUnixMs)
+      .slice(0, NEWCOMERS_MAX)
+  }
+
+  /** Machines that are out now and would be in again. */
+  private returning(subjects: readonly PeerId[]): readonly NodeId[] {
+    const { node, identity } = this.init
+    const self = identity.peerId
+    const known = node.orders.expulsions()
+    const next = [...known, ...subjects.map((subject) => ({ issuer: self, subject }))]
+    const { out } = judgeExpulsions(next, self)
+    return [...judgeExpulsions(known, self).out]
+      .filter((peer) => !out.has(peer))
+      .map((peer) => this.nameOf(peer))
+  }
+
+  /** The members that should hear of it, whether they are on or not. */
+  private others(subjects: readonly PeerId[]): readonly MemberView[] {
+    const { membership, orders } = this.init.node
+    return membership
+      .members()
+      .filter(({ self, peer }) => !self && !subjects.includes(peer) && !orders.standing(peer).isRetired)
+  }
+
+  /** What ends with the expulsion. It is looked up before, because it ends at once. */
+  private effectsOf(
+    subjects: readonly PeerId[],
+  ): Pick<ExpulsionView, 'tasks' | 'invites' | 'leasesEndInMs' | 'orders' | 'returning'> {
+    const { node, config, identity } = this.init
+    const spans = node.authority.machine
+      .leases()
+      .filter(({ holder }) => subjects.includes(holder))
+      .map(({ ttlMs }) => expirySpanMs(ttlMs, config.driftRatio))
+    const others = subjects.filter((peer) => peer !== identity.peerId)
+    return {
+      tasks: others.reduce((sum, peer) => sum + node.worker.runningFor(peer).length, 0),
+      invites: node.expulsions.openInvites().length,
+      leasesEndInMs: Math.ceil(Math.max(0, ...spans)),
+      orders: node.orders
+        .list()
+        .filter(({ says }) => says.field !== 'expel' && says.on)
+        .filter(({ says }) => subjects.includes(says.issuer) && !subjects.includes(says.subject))
+        .map(({ says }) => ({ node: this.nameOf(says.subject), field: says.field })),
+      returning: this.returning(subjects),
+    }
+  }
+
+  /**
+   * The others do not listen to a machine that was expelled itself, and it need not know that. Then the owner has to repeat
+   * the command on a machine that the others believe.
+   */
+  private reach(
+    subjects: readonly PeerId[],
+    others: readonly MemberView[],
+    hasConfirmed: (member: MemberView) => boolean,
+  ): Pick<ExpulsionView, 'isHeard' | 'repeatOn'> {
+    const { node, book } = this.init
+    const known = node.orders.expulsions()
+    const isOpen = (more: readonly Expulsion[]): boolean => {
+      const { undecided } = judgeExpulsions([...known, ...more])
+      return subjects.some((peer) => undecided.has(peer))
+    }
+    if (others.length === 0 || (others.some(hasConfirmed) && !isOpen([])))
+      return { isHeard: true, repeatOn: undefined }
+    const [judge] = others
+      .filter(({ peer }) => book.isAdmin(peer))
+      .filter(({ peer }) => !isOpen(subjects.map((subject) => ({ issuer: peer, subject }))))
+      .sort((one, other) => (other.lastSeen ?? 0) - (one.lastSeen ?? 0))
+    return { isHeard: false, repeatOn: judge?.nodeId }
+  }
+
+  private async prepareToLeave(subjects: readonly PeerId[], isForced: boolean): Promise<void> {
+    const { node, identity } = this.init
+    const self = identity.peerId
+    if (subjects.length > 1)
+      throw new CodedError('input.invalid', {
+        field: 'nodes',
+        got: subjects.map((peer) => this.nameOf(peer)).join(' '),
+        accepts: 'other machines; `populi leave` takes this one out of the mesh',
+      })
+    const returning = this.returning(subjects)
+    if (returning.length > 0) throw new CodedError('order.sole_expulsion', { nodes: returning.join(' ') })
+    const others = this.others(subjects)
+    if (others.length === 0 || !this.voters().includes(self)) return
+    const { isRetired } = node.orders.standing(self)
+    const hasHeir = others.some(({ status, peer }) => status === 'alive' && this.init.book.isAdmin(peer))
+    if (hasHeir) await this.handVoteOver(self)
+    if (isForced || !this.voters().includes(self) || this.votesWithout(subjects).votes === 'enough') return
+    if (hasHeir && !isRetired)
+      await node.orders.give({ subject: self, field: 'retire', on: false, reason: undefined })
+    throw new CodedError('leave.vote_needed', { node: this.nameOf(self) })
+  }
+
+  private async handVoteOver(self: PeerId): Promise<void> {
+    const { node, scheduler, clock } = this.init
+    const before = this.voters()
+    // The vote of a retired machine is replaced without delay, but that takes a majority in which it still counts.
+    await node.orders.give({ subject: self, field: 'retire', on: true, reason: undefined })
+    const canAdmit = (peer: PeerId): boolean => before.includes(peer) || node.rootKeys.canAdmit(peer)
+    const isReplaced = (): boolean => !this.voters().includes(self) && this.voters().some(canAdmit)
+    const until = clock.now() + REPLACE_MS
+    while (!isReplaced() && clock.now() < until)
+      await new Promise<void>((resolve) => scheduler.after(LOOK_MS, resolve))
+  }
+
+  private voters(): readonly PeerId[] {
+    return this.init.node.core.status.committedConfiguration.voters
+  }
+
+  /** A machine that does not follow the log knows no voters, and asks nobody for them now. */
+  private votesWithout(subjects: readonly PeerId[]): Pick<ExpulsionView, 'votes' | 'missingVoters'> {
+    const { node, identity } = this.init
+    const voters = this.voters()
+    const others = voters.filter((peer) => !subjects.includes(peer) && !node.orders.isOut(peer))
+    const missing = others.filter((peer) => peer !== identity.peerId && !node.membership.isThere(peer))
+    const isEnough = voters.length === 0 || 2 * (others.length - missing.length) > voters.length
+    return { votes: isEnough ? 'enough' : 'stopped', missingVoters: missing.map((peer) => this.nameOf(peer)) }
+  }
+
+  private nameOf(peer: PeerId): NodeId {
+    return this.init.book.nodeIdOf(peer) ?? (peer as string as NodeId)
+  }
+}
+
+const isOutdated = ({ record }: MemberView): boolean =>
+  record !== undefined && !knowsFeature(record, 'expulsions')
+
+const namesOf = (members: readonly MemberView[]): readonly NodeId[] => members.map(({ nodeId }) => nodeId)

@@ -1,0 +1,438 @@
+/**
+ * Composes one node from its drivers. Everything that touches the world comes in through `MeshNodeInit`, so the same
+ * composition runs on libp2p and LevelDB and in a simulation. Constructors start nothing. `start` begins with the
+ * lowest layer, and `stop` ends with it.
+ */
+
+import { type AuthorityEvent, AuthorityStateMachine, expirySpanMs } from '../../authority/index.ts'
+import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../base/index.ts'
+import type { Leftover } from '../../exec/index.ts'
+import { isFrozen, membershipTimings } from '../../membership/index.ts'
+import type { RaftCore } from '../../raft/index.ts'
+import { AuthorityClient } from '../authority/authority-client.ts'
+import { AuthorityDriver } from '../authority/authority-driver.ts'
+import { serveAuthority } from '../authority/authority-service.ts'
+import { AUTOPILOT_TICK_MS, type AutopilotDriver } from '../authority/autopilot-driver.ts'
+import { DiskHistory } from '../authority/disk-history.ts'
+import { FeatureGate } from '../authority/feature-gate.ts'
+import { createRaftCore } from '../authority/raft-core.ts'
+import { RaftDriver } from '../authority/raft-driver.ts'
+import { Takeovers } from '../authority/takeovers.ts'
+import { writeLog } from '../authority/write-log.ts'
+import { spreadNews } from './authority-news.ts'
+import { createAutopilot } from './create-autopilot.ts'
+import { Absences } from '../events/absences.ts'
+import { EventSources } from '../events/event-sources.ts'
+import { followExpulsions } from './expulsion-effects.ts'
+import { type NodeFiles, nodeFiles } from '../../features/files/node/node-files.ts'
+import { guardedInit } from './guarded-init.ts'
+import type { ExpulsionDuties } from '../joining/expulsion-duties.ts'
+import { RootKeySharing } from '../joining/root-key-sharing.ts'
+import { AddressBook } from '../members/address-book.ts'
+import { createOrders } from '../members/create-orders.ts'
+import { LegacySubjects } from '../members/legacy-subjects.ts'
+import { LinkWatch } from '../members/link-watch.ts'
+import { MembershipDriver } from '../members/membership-driver.ts'
+import { ownOrderFields } from '../members/order-views.ts'
+import type { OrdersDriver } from '../members/orders-driver.ts'
+import { RosterExchange } from '../members/roster-exchange.ts'
+import type { MeshNodeInit } from './mesh-node-init.ts'
+import { Rpc } from '../peers/rpc.ts'
+import { StreamRouter } from '../peers/stream-router.ts'
+import type { Rights } from '../roles/rights.ts'
+import { NodeSchedules } from '../../features/schedules/node/node-schedules.ts'
+import { Binder } from '../submitter/binder.ts'
+import { PlacementQueue } from '../submitter/placement-queue.ts'
+import { RollCall } from '../submitter/roll-call.ts'
+import { Submitter } from '../submitter/submitter.ts'
+import { groupOf, LinkWishes } from '../transport/link-wishes.ts'
+import type { ByteStreams, StopTimer } from '../transport/ports.ts'
+import { TaskLink } from '../transport/task-link.ts'
+import { WallClocks } from '../transport/wall-clocks.ts'
+import { WorkerClocks } from '../transport/worker-clocks.ts'
+import { GroupSeats } from '../worker/group-seats.ts'
+import { Worker } from '../worker/worker.ts'
+import { NO_DEVICES, NO_FUNCTIONS, PROOF_MS } from '../worker/worker-context.ts'
+
+const NO_STREAMS: ByteStreams = {
+  onStream: () => undefined,
+  open: (peer) => Promise.reject(new CodedError('net.peer_unreachable', { peer })),
+}
+
+export class MeshNode {
+  readonly rights: Rights
+  readonly core: RaftCore
+  readonly rpc: Rpc
+  readonly streams: StreamRouter
+  readonly authority: AuthorityDriver
+  readonly features: FeatureGate
+  readonly autopilot: AutopilotDriver
+  readonly client: AuthorityClient
+  readonly addresses: AddressBook
+  readonly membership: MembershipDriver
+  readonly links: LinkWatch
+  readonly files: NodeFiles
+  readonly worker: Worker
+  readonly submitter: Submitter
+  readonly queue: PlacementQueue
+  readonly binder: Binder
+  readonly rollCall: RollCall
+  readonly schedules: NodeSchedules
+  readonly rootKeys: RootKeySharing
+  readonly orders: OrdersDriver
+  readonly absences: Absences
+  readonly wallClocks: WallClocks
+  readonly disks: DiskHistory
+  readonly expulsions: ExpulsionDuties
+  readonly takeovers: Takeovers
+  readonly events: EventSources
+  private readonly init: MeshNodeInit
+  private readonly raft: RaftDriver
+  private readonly answer: ReturnType<typeof serveAuthority>
+  private readonly wishes: LinkWishes
+  private readonly link: TaskLink
+  private readonly clocks: WorkerClocks
+  private cancelAutopilot: StopTimer | undefined
+  private stopping = false
+
+  constructor(given: MeshNodeInit) {
+    const { init, rights } = guardedInit(given)
+    const { transport, scheduler, logger, book } = init
+    this.init = init
+    this.rights = rights
+    this.events = new EventSources(init.events, scheduler, (peer) => book.nodeIdOf(peer))
+    this.link = new TaskLink(transport, scheduler, logger.child({ room: 'task' }), rights)
+    this.rpc = new Rpc(transport, scheduler, logger.child({ room: 'rpc' }), rights)
+    this.rpc.nameOf = (peer) => init.book.nodeIdOf(peer) ?? peer
+    this.rpc.audit = (change) => init.audit?.record(change)
+    this.streams = new StreamRouter(init.streams ?? NO_STREAMS, rights)
+    this.clocks = new WorkerClocks({ ...init, rpc: this.rpc })
+    this.wallClocks = new WallClocks({ ...init, rpc: this.rpc })
+    this.absences = new Absences({ ...init, self: init.identity.nodeId })
+    this.core = createRaftCore(init)
+    this.features = new FeatureGate(init, this)
+    this.authority = this.createAuthority()
+    this.raft = this.createRaftDriver()
+    this.client = this.createClient()
+    this.disks = new DiskHistory(init, this.diskParts())
+    this.autopilot = createAutopilot(init, this, () => this.raft)
+    this.takeovers = new Takeovers(init, this, this.events, () => this.raft.kick())
+    this.answer = serveAuthority({
+      rpc: this.rpc,
+      driver: this.authority,
+      autopilot: this.autopilot,
+      core: this.core,
+      logger: logger.child({ room: 'authority' }),
+      readBarrier: () => this.raft.readBarrier(),
+      tellCommit: (peer) => {
+        this.core.tellCommit(peer)
+        this.raft.kick()
+      },
+      rights,
+      isAdmin: (peer) => book.isAdmin(peer),
+      refuseBarred: (from, command) => this.orders.refuseBarred(from, command, this.expulsions),
+      refuseOutdated: (from) => this.features.refuseOutdated(from),
+      checkKey: (from, command) => this.takeovers.keys.check(from, command),
+      onForgotten: (peer) => this.disks.lives.forget(peer),
+    })
+    new RosterExchange({ rpc: this.rpc, transport, book, logger: logger.child({ room: 'roster' }) })
+    this.orders = createOrders(
+      { ...init, rights, clocks: this.wallClocks },
+      this.rpc,
+      new LegacySubjects(this.authority.machine),
+    )
+    this.addresses = new AddressBook({ meta: init.stores.meta, roster: book, logger })
+    this.files = nodeFiles({
+      ...{
+        ...init,
+        rights,
+        rpc: this.rpc,
+        streams: this.streams,
+        orders: this.orders,
+        logger: logger.child({ room: 'files' }),
+      },
+      isTooOld: (peer) => this.features.lacks(peer, 'files'),
+      lacksLiveResults: (peer) => this.features.lacks(peer, 'live_results'),
+    })
+    this.worker = this.createWorker()
+    this.queue = new PlacementQueue(init, this)
+    this.binder = new Binder({ ...init, clocks: this.clocks }, this)
+    this.rollCall = this.createRollCall()
+    this.submitter = this.createSubmitter()
+    this.files.serve(this)
+    this.schedules = new NodeSchedules(init, this)
+    this.links = new LinkWatch({
+      transport,
+      nameOf: (peer) => book.nodeIdOf(peer),
+      events: init.events,
+      logger: logger.child({ room: 'membership' }),
+    })
+    this.membership = this.createMembership()
+    this.wishes = new LinkWishes({
+      transport,
+      scheduler,
+      needs: [
+        () => groupOf(this.core.status),
+        () => this.worker.submitters(),
+        () => this.submitter.workers(),
+      ],
+    })
+    this.expulsions = followExpulsions(init, this)
+    this.rootKeys = new RootKeySharing({ ...init, logger: logger.child({ room: 'identity' }) }, this)
+  }
+
+  /** @param leftovers executions that ran when the node stopped, as the guardian found them. */
+  async start(leftovers: readonly Leftover[] = []): Promise<void> {
+    await this.worker.start(leftovers)
+    await this.submitter.start()
+    this.link.open()
+    this.schedules.own.start()
+    this.disks.start()
+    this.membership.start()
+    this.wishes.start()
+    this.orders.start()
+    this.wallClocks.start()
+    this.absences.start()
+    this.rootKeys.start()
+  }
+
+  /** Ends the work first, while leases can still be returned and results sent. */
+  async stop(patience: Promise<void>): Promise<void> {
+    this.stopping = true
+    this.schedules.observe(false)
+    this.schedules.own.stop()
+    this.disks.stop()
+    this.files.stop()
+    await this.submitter.stop(patience)
+    this.binder.stop()
+    this.queue.stop()
+    await Promise.race([this.worker.stop(), patience])
+    await Promise.race([this.autopilot.handOver(), patience])
+    this.membership.stop()
+    this.wishes.stop()
+    this.orders.stop()
+    this.wallClocks.stop()
+    this.absences.stop()
+    this.rootKeys.stop()
+    this.cancelAutopilot?.()
+    this.client.stop()
+    this.rpc.stop()
+    this.authority.stop()
+    await this.raft.stop()
+    await Promise.all([
+      this.addresses.saved(),
+      this.init.book.saved(),
+      this.orders.saved(),
+      this.disks.lives.saved(),
+    ])
+  }
+
+  /** The wall clock of the leader, which gives the replicated state its times. */
+  get authorityNow(): UnixMs {
+    return this.wallClocks.nowAt(this.authority.leader)
+  }
+
+  /** Connected, or connected to when something is sent. */
+  canReach(peer: PeerId): boolean {
+    return this.init.transport.canReach(peer)
+  }
+
+  /** Role, leader or progress may have changed. */
+  private observeAuthority(): void {
+    this.authority.observe()
+    this.autopilot.observe()
+    this.events.authorityObserved(this.core.status)
+    this.disks.lives.heard()
+    this.rollCall.observe()
+    const steers = this.authority.governs && !this.stopping
+    this.schedules.observe(steers)
+    if (steers === (this.cancelAutopilot !== undefined)) return
+    this.cancelAutopilot?.()
+    this.cancelAutopilot = steers
+      ? this.init.scheduler.every(AUTOPILOT_TICK_MS, () => this.autopilot.tick())
+      : undefined
+  }
+
+  private diskParts(): ConstructorParameters<typeof DiskHistory>[1] {
+    const { core, rpc, raft, client, authority, events, features } = this
+    return { core, rpc, raft, client, authority, events, features, membership: () => this.membership }
+  }
+
+  private createAuthority(): AuthorityDriver {
+    const { clock, scheduler, logger, config, stores, savedState, features } = this.init
+    return new AuthorityDriver({
+      core: this.core,
+      machine: new AuthorityStateMachine(savedState, features),
+      store: stores.state,
+      clock,
+      timeHere: this.wallClocks.here,
+      scheduler,
+      logger: logger.child({ room: 'authority' }),
+      driftRatio: config.driftRatio,
+      onEvent: (event) => this.onAuthorityEvent(event),
+      kick: () => this.raft.kick(),
+      features: this.features,
+      onOutdated: () => void this.raft.pause(),
+    })
+  }
+
+  private onAuthorityEvent(event: AuthorityEvent): void {
+    this.events.authorityEvent(event)
+    const { orders, submitter, worker } = this
+    spreadNews(event, { machine: this.authority.machine, book: this.init.book, orders, submitter, worker })
+    this.schedules.leader.heard(event)
+    // Another node may have room now.
+    if (event.type === 'lease-ended') this.queue.changed()
+  }
+
+  private createRaftDriver(): RaftDriver {
+    const { stores, transport, scheduler, logger, config, fatal } = this.init
+    return new RaftDriver({
+      core: this.core,
+      transport,
+      scheduler,
+      logger: logger.child({ room: 'raft' }),
+      tickMs: config.timings.raftTickMs,
+      untilMet: (peer) => this.disks.untilMet(peer),
+      hasForgotten: (leader) => this.disks.hasForgotten(leader),
+      features: this.features,
+      writeLog: (write) => writeLog(stores, write),
+      committed: () => this.client.committed(),
+      apply: (entries) => this.authority.apply(entries),
+      makeSnapshot: () => this.authority.snapshot(),
+      checkSnapshot: ({ data }) => this.authority.check(data),
+      installSnapshot: ({ index, data }) => this.authority.install(index, data),
+      compact: async (base) => {
+        await this.authority.save()
+        await stores.log.compact(base)
+      },
+      observe: () => this.observeAuthority(),
+      fatal,
+    })
+  }
+
+  private createClient(): AuthorityClient {
+    const { transport, clock, scheduler, random } = this.init
+    return new AuthorityClient({
+      rpc: this.rpc,
+      transport,
+      clock,
+      scheduler,
+      random: random.fork(),
+      knownLeader: () => this.authority.leader,
+      leaderNews: (notLeader, patienceMs) => this.authority.leaderNews(notLeader, patienceMs),
+      answerHere: (request) => this.answer(transport.self, request),
+      mayKnowLeader: (peer) => this.init.book.isAdmin(peer),
+      refuseForOldLeader: (leader, command) => this.features.refuseForOldLeader(leader, command),
+    })
+  }
+
+  private createWorker(): Worker {
+    const { logger, config, stores, identity } = this.init
+    return new Worker({
+      ...this.init,
+      functions: this.init.functions ?? NO_FUNCTIONS,
+      devices: this.init.devices ?? NO_DEVICES,
+      files: this.files.ofWorker,
+      groups: new GroupSeats({ ...this.init, rpc: this.rpc }),
+      authority: this.client,
+      journal: stores.workerJournal,
+      outputs: stores.outputs.worker,
+      link: this.link,
+      logger: logger.child({ room: 'worker' }),
+      events: this.events,
+      sleptMs: this.absences.recentMs,
+      driftRatio: config.driftRatio,
+      stopBudget: { graceMs: config.stopGraceMs, proofMs: PROOF_MS },
+      leaseTtlMs: config.leaseTtlMs,
+      standing: () => this.orders.standing(identity.peerId),
+      ignoresFreeze: (peer) =>
+        isFrozen(this.orders.standing(identity.peerId), config.fleetRole) &&
+        this.features.lacks(peer, 'fleet'),
+      scope: identity.scopeId,
+      remote: config.remote,
+    })
+  }
+
+  private createRollCall(): RollCall {
+    return new RollCall({
+      ...this.init,
+      rpc: this.rpc,
+      meta: this.init.stores.meta,
+      runningFor: (submitter) => this.worker.runningFor(submitter),
+      isTooOld: (peer) => this.features.lacks(peer, 'bound_tasks'),
+      isDiskOlder: () => this.disks.reason === 'older',
+      failed: (thrown) => this.init.fatal(toCodedError(thrown)),
+    })
+  }
+
+  private createSubmitter(): Submitter {
+    const { transport, clock, scheduler, random, logger, config, stores, identity, fatal } = this.init
+    return new Submitter({
+      self: { peer: identity.peerId, nodeId: identity.nodeId },
+      scope: identity.scopeId,
+      transport,
+      clock,
+      clocks: this.clocks,
+      rpc: this.rpc,
+      sleptMs: this.absences.recentMs,
+      scheduler,
+      authority: this.client,
+      journal: stores.submitterJournal,
+      outputs: stores.outputs.submitter,
+      link: this.link,
+      logger: logger.child({ room: 'submitter' }),
+      events: this.events,
+      leaseTtlMs: config.leaseTtlMs,
+      taskIds: this.init.taskIds,
+      random: random.fork(),
+      spanMs: (ttlMs) => expirySpanMs(ttlMs, config.driftRatio),
+      rights: this.rights,
+      place: (record, exclude) => this.queue.place(record, exclude),
+      runsSchedulesOf: (author) => this.schedules.host.runsFor(author),
+      homecomings: this.files.atHome,
+      binder: this.binder,
+      rollCall: this.rollCall,
+      isRemoteOff: () => !config.remote.remoteExecute,
+      takesInput: (peer) => this.features.knows(peer, 'command_input'),
+      fatal,
+    })
+  }
+
+  private createMembership(): MembershipDriver {
+    const { transport, book, clock, scheduler, random, logger, life, keepLife, config } = this.init
+    return new MembershipDriver({
+      transport,
+      book,
+      clock,
+      scheduler,
+      random: random.fork(),
+      logger: logger.child({ room: 'membership' }),
+      life,
+      keepLife,
+      signer: this.init.recordSigner,
+      links: this.links,
+      onChanged: (change) => {
+        this.events.memberChanged(change)
+        this.queue.changed()
+      },
+      fatal: this.init.fatal,
+      ...membershipTimings(config.preset),
+      authorityNow: () => this.authorityNow,
+      ownRecord: () => ({
+        ...this.init.ownRecord(this.worker.running),
+        ...ownOrderFields(this.orders.standing(transport.self)),
+        ...{ rejoining: this.disks.reason, files_room_bytes: this.files.kept.roomBytes },
+        copy_at: this.disks.copyAddress,
+        ...(!config.bindsTasks && { needs_leases: true }),
+      }),
+      onOrders: (from, message) => this.orders.hear(from, message),
+      onRecord: (peer, record) => {
+        this.addresses.learn(peer, record)
+        this.init.traits?.learn(peer, record)
+        this.disks.heardRecord(peer, record)
+        this.queue.changed()
+      },
+    })
+  }
+}

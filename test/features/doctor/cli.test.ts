@@ -1,0 +1,341 @@
+/** `populi doctor` as a table: facts in, findings out. `test/e2e/doctor.test.ts` breaks real networks. */
+
+import { describe, expect, test } from 'vitest'
+import { CodedError, present } from '../../../src/base/index.ts'
+import type { AddressTrialView, DoctorView, ExaminedMember } from '../../../src/features/doctor/spec.ts'
+import type { NodeView } from '../../../src/node/control/index.ts'
+import { ATTIC, DESK, FakeControl, NODES, NOW, STATUS } from '../../node/control/fake-control.ts'
+import { SOUND_EXAMINATION } from '../../node/control/fake-examination.ts'
+import { FakeService } from '../../cli/service/fake-service.ts'
+import { cli } from '../../cli/support.ts'
+
+const DAY_MS = 24 * 3_600_000
+const WORKS: AddressTrialView = {
+  host: '192.168.1.5',
+  port: 9846,
+  outcome: 'works',
+  isNear: true,
+  via: { name: 'wg0', mtu: 1420 },
+}
+const trial = (fields: Partial<AddressTrialView>): AddressTrialView => ({ ...WORKS, ...fields })
+const SILENT = trial({ outcome: 'silent', via: undefined })
+const MEMBER: ExaminedMember = { node: ATTIC, there: [WORKS], back: { trials: [WORKS] }, isTooOld: false }
+
+const attic = (fields: Partial<NodeView>): NodeView => ({
+  ...present(NODES[1], 'attic'),
+  status: 'alive',
+  ...fields,
+})
+
+interface Case {
+  readonly member?: Partial<ExaminedMember>
+  readonly view?: Partial<NodeView>
+  readonly examination?: Partial<DoctorView>
+  readonly here?: Partial<NodeView>
+}
+
+function controlOf({ member, view = {}, examination, here }: Case): FakeControl {
+  const control = new FakeControl()
+  control.currentNodes = [{ ...present(NODES[0], 'desk'), ...here }, attic(view)]
+  control.examination = { ...SOUND_EXAMINATION, members: [{ ...MEMBER, ...member }], ...examination }
+  return control
+}
+
+const service = (): FakeService => new FakeService({ dataDir: '/data' })
+const doctor = (control: FakeControl, ...args: readonly string[]) =>
+  cli(['doctor', ...args, '--data-dir', '/data'], {
+    control,
+    deps: { service: service() },
+    env: { USER: 'ada' },
+  })
+
+test('nothing is wrong: exit code 0, and what was checked', async () => {
+  expect(await doctor(controlOf({}))).toStrictEqual({
+    code: 0,
+    out: 'Nothing is wrong.\nChecked: the connections with attic in both directions, with short and long messages; clocks, versions and votes; orders, GPUs and schedules of the mesh; disk, rules and service of desk.\n',
+    err: '',
+  })
+})
+
+test('an absent machine does not blame the network', async () => {
+  const { code, message, hint } = new CodedError('absence.away', { node: 'desk', until: '17:30' })
+  const { out } = await doctor(
+    controlOf({ member: { there: [SILENT] }, examination: { warnings: [{ code, message, hint }] } }),
+  )
+  expect(out).toMatch(/^desk: This machine stays away.*\nChecked/)
+})
+
+const DETOUR = { through: 'tailscale0', insteadOf: 'eth0', ownHost: WORKS.host }
+const RELAYED = { relayed: [{ host: '100.64.0.2', relay: 'fra' }] }
+const OVERLAY = { path: 'overlay', remoteAddress: '100.64.0.2' } as const
+const link = (fields: object): NodeView['link'] => ({ ...attic({}).link, ...fields }) as NodeView['link']
+
+test.each<[string, Case, string, RegExp]>([
+  [
+    'a firewall of attic',
+    { member: { there: [SILENT], back: { trials: [WORKS], firewall: { kind: 'ufw', chains: [] } } } },
+    'path.blocked',
+    /^attic: Desk cannot connect to attic at 192\.168\.1\.5 port 9846, .*longer way \(overlay\)\. On attic, run `sudo ufw allow 9846\/tcp`/,
+  ],
+  [
+    'the own firewall',
+    {
+      member: { back: { trials: [SILENT] } },
+      examination: { firewall: { kind: 'firewalld', chains: [] } },
+    },
+    'path.blocked',
+    /^desk: Attic cannot .* On desk, run `sudo firewall-cmd --permanent --add-port=9846\/tcp && sudo firewall-cmd --reload`/,
+  ],
+  [
+    'both firewalls',
+    {
+      member: { there: [SILENT], back: { trials: [SILENT] } },
+      examination: { firewall: { kind: 'nft', chains: ['ip filter INPUT', 'inet f i'] } },
+    },
+    'path.apart',
+    /`sudo nft insert rule ip filter INPUT tcp dport 9846 accept && sudo nft insert rule inet f i tcp dport 9846 accept`; then run `populi doctor` on attic/,
+  ],
+  [
+    'long messages are lost in one direction only',
+    { member: { back: { trials: [trial({ outcome: 'long_lost' })] } } },
+    'path.long_lost',
+    /`sudo ip link set wg0 mtu 1280`/,
+  ],
+  [
+    'long messages are lost with the smaller MTU as well',
+    { member: { there: [trial({ outcome: 'long_lost', via: { name: 'wg0', mtu: 1280 } })] } },
+    'path.long_lost',
+    /`sudo ip link set wg0 mtu 1180`/,
+  ],
+  [
+    'Tailscale has taken over the route to the LAN',
+    {
+      member: {
+        there: [trial({ host: '192.168.1.6', detour: DETOUR, isNear: false })],
+        back: { trials: [SILENT] },
+      },
+      examination: {
+        machine: {
+          ...SOUND_EXAMINATION.machine,
+          tailscale: {
+            relayed: [],
+            routers: [
+              { network: '10.0.0.0/8', name: 'office' },
+              { network: '192.168.1.0/24', name: 'nas' },
+            ],
+          },
+        },
+      },
+    },
+    'path.captured',
+    /^desk: The messages of desk for attic at 192\.168\.1\.6 go through tailscale0 and the router nas instead of eth0, .* run `sudo tailscale set --accept-routes=false`/,
+  ],
+  [
+    'another VPN has taken over the route at the other machine',
+    { member: { back: { trials: [trial({ detour: { ...DETOUR, through: 'wg0' } })] } } },
+    'path.captured',
+    /^attic: The messages of attic for desk at 192\.168\.1\.5 go through wg0 instead of eth0.* `ip route get 192\.168\.1\.5`/,
+  ],
+  [
+    'Tailscale uses a relay',
+    {
+      view: { link: link(OVERLAY) },
+      examination: { machine: { ...SOUND_EXAMINATION.machine, tailscale: RELAYED } },
+    },
+    'tailscale.relayed',
+    /relay fra of Tailscale.*`tailscale netcheck`/,
+  ],
+  [
+    'the key of Tailscale expires soon',
+    {
+      examination: {
+        machine: {
+          dataDir: '/data',
+          isDiskFull: false,
+          tailscale: { relayed: [], keyExpiresUnixMs: NOW + 3.5 * DAY_MS },
+        },
+      },
+    },
+    'tailscale.key_expires',
+    /expires in 3 days/,
+  ],
+  [
+    'the key of Tailscale has expired',
+    {
+      examination: {
+        machine: {
+          ...SOUND_EXAMINATION.machine,
+          tailscale: { state: 'NeedsLogin', relayed: [], keyExpiresUnixMs: NOW - DAY_MS },
+        },
+      },
+    },
+    'tailscale.key_expired',
+    /has expired.*`sudo tailscale up`/,
+  ],
+  [
+    'the disk is full',
+    { examination: { machine: { dataDir: '/data', isDiskFull: true } } },
+    'store.full',
+    /^desk: The disk that holds \/data is full/,
+  ],
+  [
+    'polkit refuses the sleep lock',
+    { examination: { machine: { dataDir: '/data', isDiskFull: false, sleepLockDeniedTo: 'kim' } } },
+    'sleep.lock_denied',
+    /inhibit-block-sleep" && subject\.user == "kim".* \| sudo tee \/etc\/polkit-1\/rules\.d\/50-populi-kim\.rules`/,
+  ],
+  [
+    'the GPU driver does not answer',
+    {
+      here: {
+        gpusWithheld: [
+          { uuid: '*', reason: 'gpu_driver_silent', detail: undefined, sinceUnixMs: NOW as never },
+        ],
+      },
+    },
+    'gpu_driver_silent',
+    /^desk: The GPU driver of the node does not answer/,
+  ],
+  [
+    'a warning of `populi status`',
+    { examination: { warnings: [{ code: 'node.doubled', message: 'attic runs twice', hint: 'Stop one' }] } },
+    'node.doubled',
+    /^desk: Attic runs twice\. Stop one\./,
+  ],
+])('%s: one finding, with its remedy', async (_, given, code, words) => {
+  const control = controlOf(given)
+  const { findings } = JSON.parse((await doctor(control, '--json')).out)
+  expect(findings.map((one: { code: string }) => one.code)).toEqual([code])
+  const text = await doctor(control)
+  expect(text.code).toBe(1)
+  expect(text.out).toMatch(words)
+})
+
+describe('no fault is', () => {
+  test.each<[string, Case]>([
+    [
+      'an address that leads nowhere from elsewhere',
+      { member: { there: [WORKS, trial({ outcome: 'silent', isNear: false })] } },
+    ],
+    [
+      'the way home from another network with the same numbers',
+      {
+        member: {
+          there: [trial({ detour: DETOUR })],
+          back: { trials: [trial({ outcome: 'silent', isNear: false })] },
+        },
+      },
+    ],
+    ['a machine that is off', { member: { there: [SILENT], back: undefined }, view: { status: 'dead' } }],
+    [
+      'a node that was stopped in good order',
+      { member: { there: [trial({ outcome: 'refused' })], back: undefined }, view: { status: 'left' } },
+    ],
+    ['a member of version 0.1', { member: { back: undefined, isTooOld: true } }],
+  ])('%s', async (_, given) => {
+    expect(await doctor(controlOf(given))).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/^Nothing is wrong/),
+    })
+  })
+})
+
+test('a node that has just started is given time to find the leader', async () => {
+  const control = controlOf({})
+  const leaderless = { ...STATUS, authority: { ...STATUS.authority, leader: undefined } }
+  control.status = async () => (control.pausedMs < 2000 ? leaderless : STATUS)
+  expect((await doctor(control)).out).toMatch(/^Nothing is wrong/)
+})
+
+test('a machine whose node was killed is not called off as well', async () => {
+  const member = { there: [trial({ outcome: 'refused' })], back: undefined }
+  const { out } = await doctor(controlOf({ member, view: { status: 'dead' } }))
+  expect(out).toMatch(/attic is on, but no node/i)
+  expect(out).not.toMatch(/is off/)
+})
+
+test('a member of version 0.1 is too old to call back, and that is said', async () => {
+  const { out } = await doctor(controlOf({ member: { back: undefined, isTooOld: true } }))
+  expect(out).toMatch(/\npopuli 0\.1\.0 on attic is too old to call back.*: update populi on attic\.\n$/)
+})
+
+test('no leader: the missing voters are named, and once', async () => {
+  const control = controlOf({
+    member: { there: [trial({ outcome: 'refused' })], back: undefined },
+    view: { status: 'dead' },
+  })
+  control.currentStatus = {
+    ...STATUS,
+    authority: { ...STATUS.authority, leader: undefined, voters: [DESK, ATTIC] },
+  }
+  const { findings } = JSON.parse((await doctor(control, '--json')).out)
+  expect(findings).toEqual([
+    expect.objectContaining({
+      code: 'authority.voters_missing',
+      message: expect.stringMatching(/because attic cannot/),
+    }),
+  ])
+})
+
+describe('no node answers here', () => {
+  const broken = (code: 'node.not_running' | 'control.socket_unusable'): FakeControl => {
+    const control = new FakeControl()
+    control.status = () => {
+      throw new CodedError(code, { path: '/data', reason: 'it belongs to another user' })
+    }
+    return control
+  }
+  const codeOf = async (setup: Parameters<typeof cli>[1]): Promise<unknown> => {
+    const { code, out } = await cli(['doctor', '--json', '--data-dir', '/data'], setup)
+    expect(code).toBe(1)
+    return JSON.parse(out).findings.map((one: { code: string }) => one.code)
+  }
+
+  test('because of its service, a taken port, missing rights, or only because nobody has started it', async () => {
+    const control = broken('node.not_running')
+    expect(await codeOf({ control, deps: { service: service() } })).toEqual(['node.not_running'])
+    const failed = new FakeService({ dataDir: '/data', failure: 'the disk is broken' })
+    expect(await codeOf({ control, deps: { service: failed } })).toEqual(['service.not_started'])
+    const taken = new CodedError('net.port_in_use', { address: 'x', flag: 'y' })
+    expect(await codeOf({ control, deps: { obstacleAtRest: async () => taken } })).toEqual([
+      'net.port_in_use',
+    ])
+    expect(await codeOf({ control: broken('control.socket_unusable') })).toEqual(['control.socket_unusable'])
+  })
+})
+
+test('the node does not come back after a reboot', async () => {
+  const run = (own: FakeService) =>
+    cli(['doctor', '--data-dir', '/data'], {
+      control: controlOf({}),
+      deps: { service: own },
+      env: { USER: 'ada' },
+    })
+  expect((await run(new FakeService())).out).toMatch(/`populi service install`/)
+  expect((await run(new FakeService({ dataDir: '/data', startsAtBoot: false }))).out).toMatch(
+    /`sudo loginctl enable-linger ada`/,
+  )
+  const none = new FakeService()
+  none.refusal = new CodedError('service.impossible', { reason: 'x' })
+  expect((await run(none)).code).toBe(0)
+})
+
+describe('a member without a connection, which this node cannot open either', () => {
+  const cutOff = (status: NodeView['status'], outcome: AddressTrialView['outcome']): FakeControl =>
+    controlOf({
+      member: { there: [trial({ outcome, via: undefined })], back: undefined },
+      view: { status, link: link({ path: undefined }) },
+    })
+  const codes = async (control: FakeControl): Promise<readonly string[]> =>
+    JSON.parse((await doctor(control, '--json')).out).findings.map(({ code }: { code: string }) => code)
+
+  test('is behind a firewall while other nodes reach it', async () => {
+    expect(await codes(cutOff('alive', 'silent'))).toEqual(['path.apart'])
+  })
+
+  test.each(['suspect', 'dead'] as const)('has stopped or is off while it is %s', async (status) => {
+    expect(await codes(cutOff(status, 'refused'))).toEqual(['node.stopped'])
+    expect(await codes(cutOff(status, 'silent'))).toEqual([])
+    expect((await doctor(cutOff(status, 'silent'))).out).toMatch(/attic is off/i)
+  })
+})

@@ -1,0 +1,72 @@
+import { spawnSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterSetup } from '../../../../src/features/files/node/setup.ts'
+
+let workspace: string
+let copy: string
+beforeEach(() => {
+  workspace = mkdtempSync(join(tmpdir(), 'populi-setup-'))
+  copy = join(workspace, 'net')
+  mkdirSync(join(copy, 'src'), { recursive: true })
+  writeFileSync(join(copy, 'uv.lock'), '1')
+})
+afterEach(() => rmSync(workspace, { recursive: true, force: true }))
+
+/** Runs a shell command in a subfolder of the copy, as the guardian would. */
+function run(script: string, setup: string, when: readonly string[] = ['uv.lock']) {
+  const argv: [string, ...string[]] = ['sh', '-c', script]
+  const command = { argv, env: { STEPS: '3' }, cwd: join(copy, 'src') }
+  const wrapped = afterSetup(command, copy, { run: setup, when: [...when] })
+  const [program = '', ...args] = wrapped.argv
+  const options = {
+    cwd: command.cwd,
+    env: { ...process.env, ...wrapped.env },
+    encoding: 'utf8',
+    input: 'typed',
+  } as const
+  const { status, stdout, stderr } = spawnSync(program, args, options)
+  return { status, stdout, stderr }
+}
+
+const silent = (stdout: string) => ({ status: 0, stdout, stderr: '' })
+const told = (setup: string, stdout: string) => ({ status: 0, stdout, stderr: `populi: setup: ${setup}\n` })
+
+test('a setup runs once in the copy, and again after a change of its text or of a named file', () => {
+  const setup = 'test -d src'
+  expect(run('echo 1', setup)).toStrictEqual(told(setup, '1\n'))
+  writeFileSync(join(copy, 'other'), '2')
+  expect(run('echo 2', setup)).toStrictEqual(silent('2\n'))
+  writeFileSync(join(copy, 'uv.lock'), '2')
+  expect(run('echo 3', setup)).toStrictEqual(told(setup, '3\n'))
+  expect(run('echo 4', 'true')).toStrictEqual(told('true', '4\n'))
+})
+
+test('input, standard output and variables belong to the command alone', () => {
+  const setup = "cat; echo 'a\\tb'"
+  const script = 'cat; echo " $STEPS"; env | grep POPULI_SETUP'
+  const { status, stdout, stderr } = run(script, setup)
+  expect({ status, stdout }).toStrictEqual({ status: 1, stdout: 'typed 3\n' })
+  expect(stderr).toMatch(`populi: setup: ${setup}\n`)
+})
+
+test('a setup that fails gives its exit code, and runs again the next time', () => {
+  const failed = {
+    status: 3,
+    stdout: '',
+    stderr:
+      'populi: setup: exit 3\npopuli: the setup failed with exit code 3, so the command was not started\n',
+  }
+  expect(run('echo never', 'exit 3')).toStrictEqual(failed)
+  expect(run('echo never', 'exit 3')).toStrictEqual(failed)
+})
+
+test('a setup runs again when something that it had made is gone', () => {
+  const setup = 'mkdir -p build'
+  expect(run('ls ..', setup)).toStrictEqual(told(setup, 'build\nsrc\nuv.lock\n'))
+  expect(run('ls ..', setup)).toStrictEqual(silent('build\nsrc\nuv.lock\n'))
+  rmSync(join(copy, 'build'), { recursive: true })
+  expect(run('ls ..', setup)).toStrictEqual(told(setup, 'build\nsrc\nuv.lock\n'))
+})

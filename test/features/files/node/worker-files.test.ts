@@ -1,0 +1,98 @@
+import { beforeEach, describe, expect, it } from 'vitest'
+import {
+  CodedError,
+  type ErrorCode,
+  type LeaseId,
+  type PeerId,
+  silentLogger,
+} from '../../../../src/base/index.ts'
+import type { FilesClient } from '../../../../src/features/files/process/index.ts'
+import { WorkerFiles } from '../../../../src/features/files/node/worker-files.ts'
+import { Rpc } from '../../../../src/node/peers/rpc.ts'
+import type { OfferRecord, Outcome } from '../../../../src/task/index.ts'
+import { VirtualNetwork, VirtualTransport } from '../../../node/support/virtual-network.ts'
+import { Life, VirtualTime } from '../../../node/support/virtual-time.ts'
+
+const ATTIC = `12D3KooW${'atic'.repeat(11)}` as PeerId
+const RECORD = { taskId: 7, idempotencyKey: 'key', leaseId: 3 as LeaseId, submitter: ATTIC } as OfferRecord
+const MINUTE_MS = 60_000
+
+let time: VirtualTime
+let files: WorkerFiles
+/** What each call of `collect` ends with. The last one is repeated. */
+let errors: (ErrorCode | undefined)[]
+let outcome: Outcome['files'] | CodedError
+let unwanted: AbortController
+
+beforeEach(() => {
+  time = new VirtualTime()
+  const life = new Life(time)
+  const transport = new VirtualTransport(ATTIC, life, new VirtualNetwork(time))
+  const collect: FilesClient['collect'] = async () => {
+    const code = errors.length > 1 ? errors.shift() : errors[0]
+    if (code !== undefined) throw new CodedError(code, { path: 'x', reason: 'x' })
+    return { files: 2, bytes: 10, deleted: ['old'] }
+  }
+  files = new WorkerFiles({
+    ...{
+      transport,
+      scheduler: life,
+      logger: silentLogger,
+      makeRoom: async () => false,
+      onEnded: () => undefined,
+    },
+    rpc: new Rpc(transport, life, silentLogger),
+    client: { collect } as FilesClient,
+  })
+  outcome = undefined
+  unwanted = new AbortController()
+})
+
+async function collectFor(ms: number): Promise<void> {
+  files.collect(RECORD, { cause: 'exited', exitCode: 0 }, unwanted.signal).then(
+    (found) => {
+      outcome = found
+    },
+    (thrown) => {
+      outcome = thrown
+    },
+  )
+  await time.run(ms)
+}
+
+describe('the results of a command that has ended are put aside', () => {
+  const ALL = { files: 2, bytes: 10, deleted: 1 }
+
+  it('although the files process is killed meanwhile', async () => {
+    errors = ['files.process_lost', undefined]
+    await collectFor(MINUTE_MS)
+    expect(outcome).toEqual(ALL)
+  })
+
+  it('when a full disk has room again', async () => {
+    errors = [...Array.from({ length: 20 }, () => 'files.disk_full' as const), undefined]
+    await collectFor(MINUTE_MS)
+    expect(outcome).toEqual(ALL)
+  })
+})
+
+describe('this fails with the reason', () => {
+  it('when a disk stays full', async () => {
+    errors = ['files.disk_full']
+    await collectFor(MINUTE_MS)
+    expect(outcome).toBeUndefined()
+    await time.run(10 * MINUTE_MS)
+    expect(outcome).toMatchObject({ code: 'files.disk_full' })
+  })
+
+  it('at once when the worker stops, or when another try cannot help', async () => {
+    errors = ['files.disk_full']
+    unwanted.abort()
+    await collectFor(10)
+    expect(outcome).toMatchObject({ code: 'files.disk_full' })
+    errors = ['files.unwritable']
+    unwanted = new AbortController()
+    await collectFor(10)
+    expect(outcome).toMatchObject({ code: 'files.unwritable' })
+  })
+})

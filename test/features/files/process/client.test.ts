@@ -1,0 +1,77 @@
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { silentLogger } from '../../../../src/base/index.ts'
+import {
+  type Copied,
+  type CopyRequest,
+  FilesClient,
+  type Filled,
+  type FillRequest,
+  type Held,
+  type Home,
+  type HomeRequest,
+  type LookRequest,
+  type LookSummary,
+  type Progress,
+  type Served,
+  type Source,
+  servedSchema,
+  type Tree,
+} from '../../../../src/features/files/process/index.ts'
+
+/** What a node relies on. The compiler checks it. */
+type Expected = {
+  look(request: LookRequest, signal?: AbortSignal): Promise<LookSummary>
+  serve(tree: Tree): Promise<Served>
+  stopServing(id: string): Promise<void>
+  fill(request: FillRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Filled>
+  collect(execution: string): Promise<Held>
+  bringHome(request: HomeRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Home>
+  copy(request: CopyRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Copied>
+  forget(what: { task: string } | { execution: string }): Promise<void>
+  stop(): void
+}
+
+function client(): Expected {
+  const folder = mkdtempSync(join(tmpdir(), 'populi-files-'))
+  const made = new FilesClient({ folder, logger: silentLogger })
+  onTestFinished(() => {
+    made.stop()
+    rmSync(folder, { recursive: true, force: true })
+  })
+  return made
+}
+
+test('a full disk is named, wherever it is noticed', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'populi-files-'))
+  // Whatever is written to this device fails as on a full disk.
+  mkdirSync(join(folder, 'sent/t'), { recursive: true })
+  symlinkSync('/dev/full', join(folder, 'sent/t/manifest.new'))
+  const files = new FilesClient({ folder, logger: silentLogger })
+  onTestFinished(() => {
+    files.stop()
+    rmSync(folder, { recursive: true, force: true })
+  })
+  await expect(files.look({ task: 't', folder, also: [] })).rejects.toMatchObject({ code: 'files.disk_full' })
+})
+
+test('a call that is running when the process is stopped fails with a code', async () => {
+  const files = client()
+  const looking = files.look({ task: 't', folder: '/', also: [] })
+  files.stop()
+  await expect(looking).rejects.toMatchObject({ code: 'files.process_lost' })
+})
+
+test('a call that was cancelled before it began starts no process', async () => {
+  const looking = client().look({ task: 't', folder: '/', also: [] }, AbortSignal.abort())
+  await expect(looking).rejects.toMatchObject({ code: 'operation.cancelled' })
+})
+
+test('an answer of another node is checked', () => {
+  const source: Source = { id: 'a', port: 1, key: 'k'.repeat(43), hosts: ['127.0.0.1'] }
+  const { hosts: _, ...served } = source
+  expect(servedSchema.safeParse(served).success).toBe(true)
+  expect(servedSchema.safeParse({ ...served, port: 0 }).success).toBe(false)
+})

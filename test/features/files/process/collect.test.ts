@@ -1,0 +1,74 @@
+import {
+  chmodSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, expect, test } from 'vitest'
+import { collectResults } from '../../../../src/features/files/process/collect.ts'
+import { walk } from '../../../../src/features/files/process/walk.ts'
+import type { Stamps } from '../../../../src/features/files/core/index.ts'
+
+let room: string
+let folder: string
+let into: string
+
+beforeEach(() => {
+  room = mkdtempSync(join(tmpdir(), 'populi-collect-'))
+  folder = join(room, 'project')
+  into = join(room, 'held')
+  mkdirSync(folder)
+})
+afterEach(() => rmSync(room, { recursive: true }))
+
+const write = (path: string, text = path): void => {
+  mkdirSync(join(folder, path, '..'), { recursive: true })
+  writeFileSync(join(folder, path), text)
+}
+const placed = (): Map<string, Stamps> =>
+  new Map(walk(folder).flatMap((entry) => (entry.kind === 'file' ? [[entry.path, entry]] : [])))
+const paths = (entries: readonly { path: string }[]): string[] => entries.map(({ path }) => path)
+
+test('new and changed files are moved out of the workspace, and the others stay', () => {
+  for (const path of ['train.py', 'notes.md', 'old.csv']) write(path)
+  const before = placed()
+  write('notes.md', 'changed')
+  write('runs/7/model.pt')
+  mkdirSync(join(folder, 'runs/empty'))
+  rmSync(join(folder, 'old.csv'))
+  const results = collectResults(folder, before, into)
+  expect(paths(results.entries)).toEqual(['notes.md', 'runs', 'runs/7', 'runs/7/model.pt', 'runs/empty'])
+  expect(results.deleted).toEqual(['old.csv'])
+  expect(readFileSync(join(into, 'notes.md'), 'utf8')).toBe('changed')
+  expect(existsSync(join(folder, 'train.py'))).toBe(true)
+  // The node may have been killed before it had the answer.
+  expect(collectResults(folder, before, into)).toEqual(results)
+})
+
+test('what belongs to the machine, and links that lead out, are no results', () => {
+  write('.venv/pyvenv.cfg')
+  write('src/__pycache__/a.pyc')
+  write('runs/8/loss.csv')
+  symlinkSync('/etc', join(folder, 'out'))
+  symlinkSync(join(folder, 'runs/8'), join(folder, 'runs/latest'))
+  const { entries } = collectResults(folder, new Map(), into)
+  expect(paths(entries)).toEqual(['runs', 'runs/8', 'runs/8/loss.csv', 'runs/latest'])
+  expect(entries.at(3)).toMatchObject({ target: '8' })
+})
+
+test('results that a command has locked, or named in another encoding, are collected too', () => {
+  write('closed/model.pt')
+  writeFileSync(Buffer.concat([Buffer.from(`${folder}/caf`), Buffer.from([0xe9])]), '')
+  chmodSync(join(folder, 'closed/model.pt'), 0)
+  chmodSync(join(folder, 'closed'), 0o500)
+  const { entries } = collectResults(folder, new Map(), into)
+  expect(paths(entries)).toEqual(['caf%E9', 'closed', 'closed/model.pt'])
+  expect(lstatSync(join(into, 'closed/model.pt')).mode & 0o777).toBe(0o400)
+})

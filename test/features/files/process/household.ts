@@ -1,0 +1,104 @@
+/** The files processes of a submitter and two workers, in this process, with the calls that their nodes make for a task. */
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import { LIMITS } from '../../../../src/base/index.ts'
+import { FilesWork } from '../../../../src/features/files/process/files-work.ts'
+import type {
+  Filled,
+  Home,
+  OperationName,
+  Request,
+  Result,
+  Source,
+  Tree,
+} from '../../../../src/features/files/process/operations.ts'
+import { temporaryFolder } from './support.ts'
+
+export type Worker = 'attic' | 'nas'
+type Machine = 'desk' | Worker
+type LookOptions = Partial<Request<'look'>>
+
+const RUNNING = { signal: new AbortController().signal, report: () => undefined }
+
+export interface Begun extends Filled {
+  readonly task: string
+  readonly worker: Worker
+}
+
+export class Household {
+  readonly root = temporaryFolder()
+  readonly folder = join(this.root, 'project')
+  private readonly works = new Map<Machine, FilesWork>()
+  private tasks = 0
+
+  constructor() {
+    mkdirSync(this.folder)
+    for (const name of ['desk', 'attic', 'nas'] as const) this.restart(name)
+  }
+
+  restart(name: Machine): void {
+    this.works.set(name, new FilesWork(join(this.root, name)))
+  }
+
+  call<Name extends OperationName>(at: Machine, name: Name, request: Request<Name>): Promise<Result<Name>> {
+    return this.works.get(at)?.execute(name, request, RUNNING) as Promise<Result<Name>>
+  }
+
+  async served<Value>(at: Machine, tree: Tree, use: (from: Source) => Promise<Value>): Promise<Value> {
+    const served = await this.call(at, 'serve', tree)
+    try {
+      return await use({ ...served, hosts: ['127.0.0.1'] })
+    } finally {
+      await this.call(at, 'stopServing', { id: served.id })
+    }
+  }
+
+  async submit(options: LookOptions = {}) {
+    const task = String(++this.tasks)
+    return { task, ...(await this.call('desk', 'look', { task, folder: this.folder, also: [], ...options })) }
+  }
+
+  async begin(worker: Worker, { task }: { task: string }): Promise<Begun> {
+    const request = { workspace: 'desk-project', name: 'project', execution: task }
+    const filled = await this.served('desk', { kind: 'sent', task }, (from) =>
+      this.call(worker, 'fill', { ...request, from }),
+    )
+    return { ...filled, task, worker }
+  }
+
+  end({ worker, task }: Begun) {
+    return this.call(worker, 'collect', { execution: task, keptMs: LIMITS.resultsKeptMs, hasExited: true })
+  }
+
+  /** The worker loses its power, and cleans up after its start. @param running what has begun there since. */
+  async reboot(worker: Worker, running: readonly string[] = []): Promise<void> {
+    this.restart(worker)
+    await this.call(worker, 'cleanUp', { executions: running, workspaces: [], tasks: [], copiesMin: 0 })
+  }
+
+  /** @param isReleased whether the worker hears that its results are home. */
+  async fetch({ worker, task }: Begun, { deletes = false, isReleased = true } = {}): Promise<Home> {
+    const request = {
+      task,
+      execution: task,
+      folder: this.folder,
+      label: `${worker}-${task}`,
+      node: worker,
+      deletes,
+    }
+    const home = await this.served(worker, { kind: 'held', execution: task }, (from) =>
+      this.call('desk', 'bringHome', { ...request, from }),
+    )
+    if (isReleased) await this.call(worker, 'forget', { execution: task, isHome: true })
+    await this.call('desk', 'forget', { task })
+    return home
+  }
+
+  /** As `populi run --files`. */
+  async run(worker: Worker, command: (copy: string) => void, options: LookOptions = {}) {
+    const sent = await this.submit(options)
+    const begun = await this.begin(worker, sent)
+    command(begun.folder)
+    return { sent, begun, held: await this.end(begun), home: await this.fetch(begun) }
+  }
+}

@@ -1,0 +1,95 @@
+import { existsSync, mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+import { afterEach, beforeEach, expect, it } from 'vitest'
+import { LIMITS } from '../../../../src/base/index.ts'
+import { KeptFiles } from '../../../../src/features/files/process/kept-files.ts'
+
+let folder: string
+let kept: KeptFiles
+
+beforeEach(() => {
+  folder = mkdtempSync(join(tmpdir(), 'populi-kept-'))
+  kept = new KeptFiles(folder)
+})
+
+afterEach(() => rmSync(folder, { recursive: true }))
+
+function write(path: string, text = 'x'): void {
+  mkdirSync(dirname(join(folder, path)), { recursive: true })
+  writeFileSync(join(folder, path), text)
+}
+
+function makeOld(path: string, ms: number): void {
+  const at = (Date.now() - ms) / 1000
+  utimesSync(join(folder, path), at, at)
+}
+
+function writeCopy(id: string): void {
+  write(`workspaces/${id}/.populi/name`, 'thesis')
+  write(`workspaces/${id}/thesis/notes.md`)
+}
+
+const exists = (path: string): boolean => existsSync(join(folder, path))
+
+const NOTHING = { executions: [], workspaces: [], tasks: [], copiesMin: 0 }
+
+it('lists copies and results with their sizes', async () => {
+  write('workspaces/desk-1/thesis/a/notes.md', 'x'.repeat(10_000))
+  write('workspaces/desk-1/.populi/name', 'thesis')
+  write('workspaces/desk-1/.populi/execution', '4711-3-key')
+  write('held/4712-4-key/manifest')
+  write('held/4712-4-key/tree/model.pt')
+  const { copies, results, roomBytes } = await kept.list()
+  expect(copies).toMatchObject([{ id: 'desk-1', name: 'thesis', files: 3, isTaken: true }])
+  expect(copies[0]?.bytes).toBeGreaterThanOrEqual(10_000)
+  expect(results).toMatchObject([{ execution: '4712-4-key', files: 1 }])
+  expect(results[0]?.untilUnixMs).toBe((results[0]?.sinceUnixMs ?? 0) + LIMITS.resultsKeptMs)
+  expect(roomBytes).toBeGreaterThanOrEqual(0)
+})
+
+it('a node that never had files keeps nothing', async () => {
+  rmSync(folder, { recursive: true })
+  expect(await kept.list()).toMatchObject({ copies: [], results: [] })
+})
+
+it('keeps results whose date a full disk has left empty', async () => {
+  write('held/1-1-a/manifest')
+  write('held/1-1-a/until', '')
+  await kept.cleanUp(NOTHING)
+  expect(exists('held/1-1-a')).toBe(true)
+})
+
+it('deletes results that nobody has fetched in time, and not the others', async () => {
+  for (const id of ['1-1-a', '2-2-b', '3-3-c']) {
+    write(`held/${id}/manifest`)
+    write(`held/${id}/tree/model.pt`)
+  }
+  makeOld('held/1-1-a/manifest', LIMITS.resultsKeptMs + 1000)
+  kept.keepUntil('2-2-b', Date.now() - 1)
+  expect((await kept.cleanUp(NOTHING)).results.sort()).toEqual(['1-1-a', '2-2-b'])
+  expect(['1-1-a', '2-2-b', '3-3-c'].map((id) => exists(`held/${id}`))).toEqual([false, false, true])
+  expect(exists('deleted')).toBe(false)
+})
+
+it('makes room by the copy that has been unused longest, but not while a command runs in it', async () => {
+  for (const id of ['taken', 'half', 'old', 'new']) writeCopy(id)
+  for (const id of ['taken', 'lost']) write(`workspaces/${id}/.populi/execution`, id)
+  for (const id of ['half', 'old', 'new']) write(`workspaces/${id}/.populi/placed`)
+  makeOld('workspaces/old/.populi', 10_000)
+  for (const id of ['taken', 'half']) makeOld(`workspaces/${id}/.populi`, 20_000)
+  expect(
+    await kept.cleanUp({ ...NOTHING, executions: ['taken'], workspaces: ['half'], copiesMin: 1 }),
+  ).toMatchObject({ copies: 1 })
+  const left = ['taken', 'half', 'old', 'new'].map((id) => exists(`workspaces/${id}`))
+  expect(left).toEqual([true, true, false, true])
+  // The execution of this copy was lost together with its node, and its results are still in it.
+  expect(exists('workspaces/lost')).toBe(true)
+})
+
+it('deletes the descriptions of sent folders whose tasks are over', async () => {
+  for (const id of ['1', '2', '3']) write(`sent/${id}/manifest`)
+  for (const id of ['1', '2']) makeOld(`sent/${id}`, LIMITS.sentFolderUnknownMsMax + 1000)
+  await kept.cleanUp({ ...NOTHING, tasks: ['1'] })
+  expect(['1', '2', '3'].map((id) => exists(`sent/${id}`))).toEqual([true, false, true])
+})

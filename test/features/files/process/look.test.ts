@@ -1,0 +1,191 @@
+import { execFileSync } from 'node:child_process'
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { lookAt } from '../../../../src/features/files/process/look.ts'
+
+let room: string
+let folder: string
+
+beforeEach(() => {
+  room = mkdtempSync(join(tmpdir(), 'populi-look-'))
+  folder = join(room, 'project')
+  mkdirSync(folder)
+})
+afterEach(() => rmSync(room, { recursive: true }))
+
+function write(files: Readonly<Record<string, string>>): void {
+  for (const [path, text] of Object.entries(files)) {
+    mkdirSync(join(folder, path, '..'), { recursive: true })
+    writeFileSync(join(folder, path), text)
+  }
+}
+
+/** The files that go along, without the ignore files themselves. */
+const going = (also: readonly string[] = [], at = folder): string[] =>
+  lookAt(at, also).entries.flatMap(({ kind, path }) =>
+    kind === 'folder' || path.endsWith('ignore') ? [] : [path],
+  )
+
+describe('what belongs to one machine', () => {
+  test('stays here, and --with is refused for a virtual environment', () => {
+    write({
+      '.git/HEAD': '',
+      'env/pyvenv.cfg': '',
+      'env/bin/python': 'binary',
+      'web/node_modules/a/index.js': '',
+      '__pycache__/a.pyc': '',
+      'notes.from-attic-98.md': '',
+      'notes.md': '',
+    })
+    expect(() => lookAt(folder, ['env'])).toThrow('env is made for this machine')
+    const { entries, leftOut } = lookAt(folder, [])
+    expect(entries.map(({ path }) => path)).toEqual(['notes.md', 'web'])
+    expect(leftOut).toContainEqual({ path: 'env', because: 'machine', bytes: 6 })
+  })
+
+  test('is not told by its name alone', () => {
+    write({ 'venv/notes.md': '', 'cache/data.bin': '' })
+    expect(going()).toEqual(['cache/data.bin', 'venv/notes.md'])
+  })
+})
+
+describe('.populiignore has the last word over .gitignore', () => {
+  test('it brings back a folder, a file in an ignored folder, and what a nested file ignores', () => {
+    write({
+      '.gitignore': 'data\nruns/\n*.bin\n',
+      'data/a.csv': '',
+      'runs/7/model.pt': '',
+      'runs/8/model.pt': '',
+      'sub/.gitignore': 'keep',
+      'sub/keep': '',
+      'x.bin': '',
+      '.populiignore': '!data\n!/runs/7/*.pt\n!keep\nnotes.md\n',
+      'notes.md': '',
+    })
+    expect(going()).toEqual(['data/a.csv', 'runs/7/model.pt', 'sub/keep'])
+  })
+})
+
+describe('--with', () => {
+  test('takes an ignored folder along with all that is in it', () => {
+    write({
+      '.gitignore': 'data\n*.csv',
+      'data/.gitignore': '*',
+      'data/a.csv': '',
+      'data/x/b.csv': '',
+      'c.csv': '',
+    })
+    expect(going(['data/'])).toEqual(['data/a.csv', 'data/x/b.csv'])
+  })
+
+  test('takes only what it names out of an ignored folder', () => {
+    write({ '.gitignore': 'data', 'data/a.csv': '', 'data/b.csv': '', 'data/x/c': '' })
+    expect(going(['./data/a.csv'])).toEqual(['data/a.csv'])
+    expect(going(['.'])).toEqual(['data/a.csv', 'data/b.csv', 'data/x/c'])
+  })
+
+  test('takes what a pattern names, as the summary tells it', () => {
+    write({
+      '.gitignore': 'data/*\n*.log',
+      'data/a': '',
+      'data/b': '',
+      'x/c.log': '',
+      'd.log/e': '',
+      'sp ace*': '',
+    })
+    expect(going(['data/*'])).toEqual(['data/a', 'data/b', 'sp ace*'])
+    expect(going(['*.log', 'sp ace*'])).toEqual(['d.log/e', 'sp ace*', 'x/c.log'])
+  })
+
+  test.each(['dta', '../other', '/etc'])('refuses %s, which is not in the folder', (path) => {
+    expect(() => going([path])).toThrow(`${path}, which was named with --with, is not in ${folder}`)
+  })
+})
+
+test('a folder inside of a repository follows the rules of the folders above it', () => {
+  write({
+    '.git/info/exclude': '*.tmp',
+    '.gitignore': '/sub/data\n*.log',
+    '.populiignore': '!a.log',
+    'sub/data/a': '',
+  })
+  write({ 'sub/a.log': '', 'sub/b.log': '', 'sub/c.tmp': '', 'sub/data.txt': '' })
+  expect(going([], join(folder, 'sub'))).toEqual(['a.log', 'data.txt'])
+})
+
+test('a folder that the repository above it ignores goes along all the same', () => {
+  write({
+    '.git/HEAD': '',
+    '.gitignore': '*\n!.profile',
+    'work/a/b': '',
+    'work/.gitignore': 'x',
+    'work/a/x': '',
+  })
+  expect(going([], join(folder, 'work/a'))).toEqual(['b'])
+})
+
+test('a worktree follows the excluded paths of its repository', () => {
+  const git = (...args: string[]) => execFileSync('git', ['-C', folder, ...args])
+  git('init', '--quiet')
+  git(
+    '-c',
+    'user.name=a',
+    '-c',
+    'user.email=a@example',
+    'commit',
+    '--quiet',
+    '--allow-empty',
+    '--message=first',
+  )
+  git('worktree', 'add', '--quiet', join(room, 'tree'))
+  write({ '.git/info/exclude': 'data', '../tree/data': '', '../tree/a': '' })
+  expect(going([], join(room, 'tree'))).toEqual(['a'])
+})
+
+test('what cannot travel is told: links that lead out, sockets, and names that are no text', async () => {
+  write({ 'a/b': '' })
+  symlinkSync('/etc/hostname', join(folder, 'out'))
+  symlinkSync(join(folder, 'a/b'), join(folder, 'a/inside'))
+  writeFileSync(Buffer.concat([Buffer.from(`${folder}/caf`), Buffer.from([0xe9])]), '')
+  writeFileSync(join(folder, 'caf\uFFFD'), '')
+  const server = createServer().listen(join(folder, 'socket'))
+  await new Promise((resolve) => server.once('listening', resolve))
+  const { entries, leftOut } = lookAt(folder, [])
+  server.close()
+  expect(entries).toMatchObject([
+    { path: 'a' },
+    { path: 'a/b' },
+    { path: 'a/inside', kind: 'link', target: 'b' },
+    { path: 'caf\uFFFD' },
+  ])
+  expect(leftOut.map(({ path, because }) => [path, because]).sort()).toEqual([
+    ['caf\uFFFD', 'name'],
+    ['out', 'leads_out'],
+    ['socket', 'special'],
+  ])
+})
+
+test('many names with one reason are told as one, with their size', () => {
+  write({ '.gitignore': '*.log\n', 'sub/.gitignore': '/x*' })
+  for (const name of ['a', 'b', 'c', 'd']) write({ [`${name}.log`]: '12', [`sub/x${name}`]: '345' })
+  expect(lookAt(folder, []).leftOut).toEqual([
+    { path: '*.log', because: 'ignored', by: '.gitignore', bytes: 8 },
+    { path: 'sub/x*', because: 'ignored', by: 'sub/.gitignore', bytes: 12 },
+  ])
+})
+
+test('a folder that is missing or no folder is refused with its path', () => {
+  write({ a: '' })
+  expect(() => lookAt(join(folder, 'b'), [])).toThrow(`${folder}/b cannot go along: there is no such file`)
+  expect(() => lookAt(join(folder, 'a'), [])).toThrow(
+    `${folder}/a cannot go along: a part of the path is not a folder`,
+  )
+})
+
+test('a file that was just written is fresh', () => {
+  write({ a: '' })
+  expect(lookAt(folder, []).entries).toMatchObject([{ path: 'a', isFresh: true }])
+})

@@ -1,0 +1,119 @@
+/** Limits and rare ways of results and snapshots. */
+import { spawnSync } from 'node:child_process'
+import {
+  chownSync,
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { expect, test, vi } from 'vitest'
+import { encode, LIMITS } from '../../../../src/base/index.ts'
+import { sha256 } from '../../../../src/features/files/process/blocks.ts'
+import { diskOf } from '../../../../src/features/files/process/disk-of.ts'
+import { walk } from '../../../../src/features/files/process/walk.ts'
+import { Household } from './household.ts'
+import { temporaryFolder, write } from './support.ts'
+
+vi.mock('../../../../src/features/files/process/disk-of.ts', { spy: true })
+
+const read = (folder: string, path: string): string => readFileSync(join(folder, path), 'utf8')
+
+test('R20: results that would nearly fill the disk wait at their worker', async () => {
+  const mesh = new Household()
+  const begun = await mesh.begin('attic', await mesh.submit())
+  write(begun.folder, { model: Buffer.alloc(1_000_000) })
+  await mesh.end(begun)
+  vi.mocked(diskOf).mockReturnValueOnce({ totalBytes: 100_000_000, freeBytes: 1_060_000 })
+  await expect(mesh.fetch(begun)).rejects.toMatchObject({ code: 'files.no_room_here' })
+  expect(await mesh.fetch(begun)).toMatchObject({ names: ['model'] })
+})
+
+test('R19: an ordinary account deletes a copy with a read-only folder', () => {
+  const root = temporaryFolder()
+  const isRoot = process.getuid?.() === 0
+  if (isRoot) chownSync(root, 65_534, 65_534)
+  const script = `const { removeTree } = await import('${new URL('../../../../src/features/files/process/remove-tree.ts', import.meta.url)}')
+    const fs = await import('node:fs')
+    if (${isRoot}) process.setuid(65534)
+    fs.mkdirSync('copy/.cache/m', { recursive: true }); fs.writeFileSync('copy/.cache/m/f', ''); fs.chmodSync('copy/.cache/m', 0o555)
+    removeTree('copy')`
+  const { stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', script], {
+    cwd: root,
+    encoding: 'utf8',
+  })
+  expect(readdirSync(root), stderr).toEqual([])
+})
+
+test('a file that is too large for the snapshot goes as it is at the upload, and both ends say so', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { small: 'old', large: '' })
+  truncateSync(join(mesh.folder, 'large'), LIMITS.folderSnapshotFileBytesMax + 1)
+  const sent = await mesh.submit()
+  write(mesh.folder, { small: 'newer', large: 'newer' })
+  mesh.restart('desk')
+  const { folder, notes } = await mesh.begin('attic', sent)
+  expect(read(folder, 'small')).toBe('old')
+  // A file system that can clone has the large file in the snapshot too.
+  expect(notes).toEqual(sent.unsaved && ['not in the snapshot of the task, and taken as it is now: large'])
+  expect(read(folder, 'large') === 'newer').toBe(sent.unsaved?.files === 1)
+})
+
+test('snapshots share what has not changed, and go with their tasks', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { data: Buffer.alloc(1_000_000), script: '1' })
+  const packs = join(mesh.root, 'desk/snapshots/packs')
+  const size = (): number =>
+    walk(packs).reduce((sum, entry) => sum + (entry.kind === 'file' ? entry.size : 0), 0)
+  vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 2 * LIMITS.folderFreshMs + 60_000 })
+  try {
+    for (const script of ['2', '3', '4']) {
+      await mesh.submit()
+      write(mesh.folder, { script })
+    }
+    expect(size()).toBe(1_000_003)
+    vi.setSystemTime(Date.now() + LIMITS.reusedRecordsKeptMs)
+    await mesh.call('desk', 'cleanUp', { executions: [], workspaces: [], tasks: [], copiesMin: 0 })
+    expect(size()).toBe(0)
+  } finally {
+    vi.useRealTimers()
+  }
+})
+
+test('results that a .populiignore names stay with the machine that made them, and another one says what it lacks', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.populiignore': 'runs' })
+  await mesh.run('attic', (copy) => write(copy, { 'runs/model': 'first' }))
+  const { sent, begun } = await mesh.run('attic', (copy) => expect(read(copy, 'runs/model')).toBe('first'))
+  expect([sent.leftOut, begun.bytes]).toMatchObject([[{ path: 'runs', madeOn: ['attic'] }], 0])
+  const other = await mesh.run('nas', (copy) => write(copy, { 'runs/model': 'second' }))
+  expect(other.begun.notes).toEqual([
+    expect.stringMatching(/lacks 5 bytes of earlier results.*: runs\/model/),
+  ])
+  expect(other.home.beside).toEqual([{ path: 'runs/model', as: 'runs/model.from-nas-3', because: 'unseen' }])
+})
+
+test('a result in a repository is not written, whatever the worker offers', async () => {
+  const mesh = new Household()
+  const offered = temporaryFolder()
+  write(offered, { '.git/hooks/post-commit': 'evil', 'sub/.GIT/config': 'evil', fine: 'fine' })
+  const request = { task: '1', execution: '1', folder: mesh.folder, label: 'attic-1', deletes: false }
+  const home = await mesh.served('attic', { kind: 'path', path: offered }, (from) =>
+    mesh.call('desk', 'bringHome', { ...request, from }),
+  )
+  expect(home).toMatchObject({ names: ['fine'], refused: ['.git', 'sub/.GIT'] })
+  expect(existsSync(join(mesh.folder, '.git'))).toBe(false)
+})
+
+test('results that version 0.2 has placed go along', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'runs', 'runs/loss': 'old', 'runs/mine': 'mine' })
+  const results = walk(mesh.folder).filter(({ path }) => path === 'runs/loss')
+  mkdirSync(join(mesh.root, 'desk/results'), { recursive: true })
+  const name = sha256(Buffer.from(mesh.folder)).toString('hex').slice(0, 32)
+  writeFileSync(join(mesh.root, 'desk/results', name), encode({ folder: mesh.folder, results }))
+  await mesh.run('attic', (copy) => expect(readdirSync(join(copy, 'runs'))).toEqual(['loss']))
+})

@@ -1,0 +1,13 @@
+import { truncateSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { Workspaces } from '../../../../src/features/files/process/workspaces.ts'
+import { temporaryFolder } from './support.ts'
+
+test('a copy of a folder can be used again after a full disk has left its notes empty', () => {
+  const root = temporaryFolder()
+  const workspaces = new Workspaces(root)
+  const { folder } = workspaces.take('thesis-1', 'thesis', 'first')
+  for (const note of ['name', 'execution']) truncateSync(join(root, 'thesis-1/.populi', note))
+  expect(workspaces.take('thesis-1', 'thesis', 'second').folder).toBe(folder)
+})

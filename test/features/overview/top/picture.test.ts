@@ -1,0 +1,121 @@
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import type { NodeId } from '../../../../src/base/index.ts'
+import { textWidth } from '../../../../src/cli/render/text.ts'
+import { screen, wholePicture } from '../../../../src/features/overview/cli/picture.ts'
+import { hasUnicode, type Look } from '../../../../src/features/overview/cli/spans.ts'
+import { press, type Shown, START } from '../../../../src/features/overview/cli/state.ts'
+import type { OverviewView } from '../../../../src/features/overview/spec.ts'
+import { machine, meshTask, OVERVIEW } from '../../../node/control/fake-overview.ts'
+
+const WHAT: Shown = { view: OVERVIEW, heardAt: 0, now: 0 }
+const look = (columns: number, more: Partial<Look> = {}): Look => ({
+  ...{ columns, isUnicode: true, paint: (_, text) => text },
+  ...more,
+})
+const of = (view: Partial<OverviewView>): Shown => ({ ...WHAT, view: { ...OVERVIEW, ...view } })
+
+test('80 columns: machines, what is wrong, what runs, and what waits with the reason', () => {
+  expect(wholePicture(WHAT, look(80)).join('\n')).toMatchInlineSnapshot(`
+    "Populi on desk  live  3 of 4 machines · 1 of 2 GPUs busy · 2 running · 1 waiting
+     ! attic, RTX 3060: a GPU of the node has slowed itself down because of heat or
+       too little power. Remedy: check its cooling and its power supply;
+       \`populi gpus\` shows the evidence
+     ! laptop, internet instead of lan: the node is connected over a slower path
+       than before. Remedy: check whether a VPN is on, or whether one of the two
+       machines has left the local network
+    MACHINES
+      desk    this machine     RTX 4090  ▁▅▇███  98 %  71 °C  "train llama"
+      attic   lan 0.40 ms      RTX 3060  ██▅▂▁▁   3 %  71 °C  put aside
+      laptop  internet! 48 ms  no GPU                         "tests"
+      nas  last seen 3 h ago
+    RUNNING
+      "train llama" on desk for 2 h 10 min  task 81, lease 4711
+      "tests" on laptop for 12 s  task 83, lease 4712, from laptop
+    WAITING, AND WHY
+      "render scene 7" is next, and has waited for 1 min  task 84
+          on desk: the RTX 4090 must be given back by "train llama"
+          or on attic: the quarantine of the RTX 3060 must end
+    ENDED
+      "render scene 6" has failed on desk with exit code 1, 2 min ago  task 82"
+  `)
+})
+
+test('200 columns show what 80 leave out', () => {
+  const [narrow, wide] = [80, 200].map((columns) => wholePicture(WHAT, look(columns)).join('\n'))
+  expect(wide).toContain('71 °C  0.3 of 24 GiB  "train llama"')
+  expect(narrow).not.toContain('GiB')
+})
+
+test('without Unicode every character is ASCII', () => {
+  const text = wholePicture(of({ tasks: [meshTask('81', 'Übung')] }), look(60, { isUnicode: false })).join('')
+  expect(text).toMatch(/^[\x20-\x7e]*$/)
+  expect(text).toContain('"?bung"')
+})
+
+test.each([
+  [{ LANG: 'de_DE.UTF-8' }, true],
+  [{ LANG: 'C.utf8' }, true],
+  [{ LANG: 'de_DE.UTF-8', LC_ALL: 'C' }, false],
+  [{ LC_ALL: '', LC_CTYPE: 'en_US.UTF-8' }, true],
+  [{}, false],
+])('the locale %j', (env, expected) => expect(hasUnicode({ env })).toBe(expected))
+
+describe('old data looks old', () => {
+  const size = { ...look(80), rows: 20 }
+
+  test('the node does not answer: the picture says so, is dimmed, and its times stand still', () => {
+    const dimmed = {
+      ...size,
+      paint: (colour: string, text: string) => (colour === 'dim' ? `<${text}>` : text),
+    }
+    const live = screen({ ...WHAT, now: 3000 }, START, dimmed)
+    const old = screen({ ...WHAT, now: 65_000, trouble: 'the node is gone' }, START, dimmed)
+    expect(live[0]).toContain('live  3 of 4')
+    expect(old[0]).toContain('not live: 1 min 5 s old')
+    expect(old[1]).toBe('< ! the node is gone>')
+    expect(old.filter((line, at) => at > 0 && line !== '' && !line.startsWith('<'))).toEqual([])
+    expect(old.join()).toContain('"tests" on laptop for 12 s')
+  })
+
+  test('one machine does not answer: its row has the age of the figures', () => {
+    const silent = machine('attic', { figures: { from: 'told', ageMs: 12_000, silence: 'no_answer' } })
+    expect(screen(of({ machines: [silent] }), START, size).join()).toContain('figures are 12 s old')
+    expect(screen(of({ machines: [machine('attic')] }), START, size).join()).not.toContain('figures')
+  })
+})
+
+test('text of other machines cannot move the cursor, change colours or break a line', () => {
+  const evil = 'a\u001b[2J\u0007\r\nb\u202e'
+  const name = evil as NodeId
+  const view = of({
+    machines: [machine('x', { nodeId: name, labels: [evil], version: evil })],
+    tasks: [meshTask('1', evil, { now: evil, submitter: name, node: name })],
+    banners: [{ code: 'x', node: name, subject: evil, fault: evil, remedy: evil }],
+  })
+  const panes = [START, press(press(START, 'down', view.view, 1).state, 'enter', view.view, 1).state]
+  const lines = panes.flatMap((state) => screen(view, state, { ...look(80), rows: 30 }))
+  expect([...lines, ...wholePicture(view, look(80))].join('')).not.toMatch(/[\p{Cc}\u202e]/u)
+})
+
+test('in a window of any size every pane fits, and what is selected is on the screen', () => {
+  const keys = ['down', 'up', 'end', 'home', 'enter', 'escape', '?', '/', 'a', 'c', 'l', 'page-down', 'q']
+  const tasks = Array.from({ length: 30 }, (_, at) => meshTask(`${100 + at}`, `task 日本 ${at}`))
+  const what = of({ tasks })
+  fc.assert(
+    fc.property(
+      fc.array(fc.constantFrom(...keys), { maxLength: 12 }),
+      fc.integer({ min: 1, max: 220 }),
+      fc.integer({ min: 1, max: 50 }),
+      (typed, columns, rows) => {
+        const state = typed.reduce((before, key) => press(before, key, what.view, rows).state, START)
+        const lines = screen(what, state, { ...look(columns), rows })
+        expect(lines).toHaveLength(rows)
+        for (const line of lines) expect(textWidth(line)).toBeLessThanOrEqual(columns)
+        const isListed = state.pane === 'mesh' && state.filter === '' && state.selected !== undefined
+        if (isListed && rows >= 8 && columns >= 4)
+          expect(lines.some((line) => line.startsWith('> '))).toBe(true)
+      },
+    ),
+  )
+})

@@ -1,0 +1,95 @@
+import { expect, test } from 'vitest'
+import { nodeId } from '../../../../src/base/index.ts'
+import type { Key } from '../../../../src/features/overview/cli/keys.ts'
+import { press, START, type TopAction, type TopState } from '../../../../src/features/overview/cli/state.ts'
+import type { OverviewView } from '../../../../src/features/overview/spec.ts'
+import { OVERVIEW as WITH_ENDED } from '../../../node/control/fake-overview.ts'
+
+const OVERVIEW = { ...WITH_ENDED, ended: [] }
+
+function pressed(keys: readonly Key[], view: OverviewView = OVERVIEW, from: TopState = START) {
+  const actions: TopAction[] = []
+  const state = keys.reduce((before, key) => {
+    const { state: after, action } = press(before, key, view, 10)
+    if (action !== undefined) actions.push(action)
+    return after
+  }, from)
+  return { state, actions }
+}
+
+test('arrows go through machines and tasks, and stop at both ends', () => {
+  const at = (...keys: Key[]) => pressed(keys, WITH_ENDED).state.selected
+  expect([at('down'), at('j', 'j'), at('end'), at('end', 'down')]).toEqual([
+    ...['machine desk', 'machine attic', 'task 82', 'task 82'],
+  ])
+  expect([at('home', 'up'), at('end', 'up'), at('page-down'), at('down', 'page-down', 'up')]).toEqual([
+    ...['machine desk', 'task 84', 'task 82', 'task 84'],
+  ])
+})
+
+test('when the selected task has ended, the arrows go on from its place', () => {
+  const { state } = pressed(['end', 'up'])
+  const later = { ...OVERVIEW, tasks: OVERVIEW.tasks.filter(({ taskId }) => taskId !== '83') }
+  expect(pressed(['down'], later, state).state.selected).toBe('task 84')
+  expect(pressed(['up'], later, state).state.selected).toBe('task 81')
+  expect(pressed(['home'], later, state).state.selected).toBe('machine desk')
+})
+
+test('c asks, y stops, and every other key does not', () => {
+  expect(pressed(['end', 'c']).actions).toEqual([])
+  expect(pressed(['end', 'c', 'y']).actions).toMatchObject([{ type: 'stop', task: { taskId: '84' } }])
+  expect(pressed(['end', 'c', 'n', 'y']).actions).toEqual([])
+  expect(pressed(['end', 'c', 'enter']).state.note).toBe('nothing was stopped')
+  const gone = { ...OVERVIEW, tasks: [] }
+  expect(pressed(['y'], gone, pressed(['end', 'c']).state)).toMatchObject({
+    ...{ actions: [], state: { note: 'the task has ended already' } },
+  })
+})
+
+test('a task that has ended can be opened and read, and not be stopped', () => {
+  expect(pressed(['end', 'c'], WITH_ENDED).state.note).toBe('the task has ended already')
+  expect(pressed(['end', 'l'], WITH_ENDED).actions).toEqual([{ type: 'output', taskId: '82' }])
+})
+
+test('d drains a machine and takes that back, and never a task', () => {
+  expect(pressed(['down', 'd']).actions).toEqual([{ type: 'drain', node: 'desk', on: true }])
+  const [desk, ...others] = OVERVIEW.machines
+  const drained = desk && { ...desk, orders: { ...desk.orders, maintenance: true } }
+  const view = { ...OVERVIEW, machines: drained ? [drained, ...others] : [] }
+  expect(pressed(['down', 'd'], view).actions).toEqual([{ type: 'drain', node: 'desk', on: false }])
+  expect(pressed(['end', 'd'])).toMatchObject({
+    actions: [],
+    state: { note: expect.stringContaining('machine') },
+  })
+})
+
+test('l opens the output of own tasks, and says where that of others is', () => {
+  expect(pressed(['end', 'l'])).toMatchObject({
+    ...{ state: { pane: 'output' }, actions: [{ type: 'output', taskId: '84' }] },
+  })
+  const { state, actions } = pressed(['end', 'up', 'l'])
+  expect([state.pane, state.note, actions]).toEqual([
+    ...['mesh', 'its output is on laptop: use `populi logs 83` there', []],
+  ])
+})
+
+test('/ types a filter, in which letters are no commands', () => {
+  const typed = pressed(['/', 'q', 'up', 'backspace', 'L', 'a', 'p']).state
+  expect([typed.filter, typed.isTyping]).toEqual(['Lap', true])
+  expect(pressed(['enter', 'down', 'down'], OVERVIEW, typed).state.selected).toBe('task 83')
+  expect(pressed(['escape'], OVERVIEW, typed).state).toMatchObject({ filter: '', isTyping: false })
+})
+
+test('Escape and q go back, then q leaves; Ctrl-C leaves from everywhere', () => {
+  expect(pressed(['down', 'enter']).state.pane).toBe('details')
+  expect(pressed(['down', 'enter', 'q']).state.pane).toBe('mesh')
+  expect(pressed(['?', 'escape', 'q']).actions).toEqual([{ type: 'leave' }])
+  for (const before of [['/'], ['end', 'c'], ['?'], []] as Key[][])
+    expect(pressed([...before, 'ctrl-c']).actions).toEqual([{ type: 'leave' }])
+})
+
+test('a mesh that lists nothing takes every key', () => {
+  const empty = { ...OVERVIEW, machines: [], tasks: [], node: nodeId('desk') }
+  const keys: Key[] = ['down', 'up', 'end', 'enter', 'l', 'c', 'd', 'page-up', 'x']
+  expect(pressed(keys, empty)).toMatchObject({ actions: [], state: { selected: undefined } })
+})

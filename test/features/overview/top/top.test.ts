@@ -1,0 +1,67 @@
+import { expect, test } from 'vitest'
+import type { HomeTerminal } from '../../../../src/cli/home-terminal.ts'
+import { overviewSchema } from '../../../../src/features/overview/spec.ts'
+import { FakeControl } from '../../../node/control/fake-control.ts'
+import { calling, cli } from '../../../cli/support.ts'
+
+const OPENED = '\u001b[?1049h'
+const CLOSED = '\u001b[?1049l'
+
+function terminal() {
+  const restored: boolean[] = []
+  const home: HomeTerminal = {
+    streams: ['stdin', 'stdout', 'stderr'],
+    size: { columns: 80, rows: 24 },
+    onResized: () => undefined,
+    pass: async () => ({ restore: (isCutOff) => void restored.push(isCutOff) }),
+  }
+  return { restored, live: { terminal: home, columns: 80, isStdinTerminal: true, env: { LANG: 'C.UTF-8' } } }
+}
+
+test('--once prints one picture, and so does a pipe; --json prints the data', async () => {
+  const [once, piped, json] = await Promise.all([
+    cli(['top', '--once'], { ...terminal().live }),
+    cli(['top']),
+    cli(['top', '--json']),
+  ])
+  expect(once.out).toContain('RUNNING')
+  expect(once.out).not.toContain(OPENED)
+  expect(piped.out).toContain('WAITING, AND WHY')
+  expect(overviewSchema.parse(JSON.parse(json.out)).tasks).toHaveLength(3)
+  expect([once.code, piped.code, json.code]).toEqual([0, 0, 0])
+})
+
+test('keys: a task of this node and one of another are stopped, a machine is drained, and the terminal is restored', async () => {
+  const { restored, live } = terminal()
+  const control = new FakeControl()
+  const typed = ['\u001b[F', '\u001b[A', 'cy', '\u001b[A', 'cy', '\u001b[H', 'd', 'q']
+  const { code, out } = await cli(['top'], { ...live, control, stdin: typed })
+  expect(control.cancelled).toEqual(['84'])
+  expect(control.cancelledAt).toEqual([{ taskId: '83', node: 'laptop' }])
+  expect(control.ordered).toMatchObject([{ node: 'desk', field: 'maintenance', on: true }])
+  expect([code, restored]).toEqual([0, [false]])
+  expect(out.indexOf(CLOSED)).toBeGreaterThan(out.indexOf(OPENED))
+})
+
+test('the keyboard is gone, or a signal comes: the terminal is restored', async () => {
+  const gone = terminal()
+  expect((await cli(['top'], { ...gone.live, stdin: [] })).out).toContain(CLOSED)
+  expect(gone.restored).toEqual([false])
+
+  const ended = terminal()
+  async function* silent(): AsyncGenerator<Uint8Array> {
+    call.interrupt('SIGTERM')
+    await new Promise(() => undefined)
+  }
+  const call = calling(['top'], { ...ended.live, stdin: silent() })
+  const { code, out } = await call.ended
+  expect([code, ended.restored, out.includes(CLOSED)]).toEqual([143, [false], true])
+})
+
+test('no node runs: the usual error, and the terminal is left alone', async () => {
+  const { restored, live } = terminal()
+  const control = new FakeControl()
+  control.overview = () => Promise.reject(new Error('broken'))
+  const { code, out } = await cli(['top'], { ...live, control })
+  expect([code, out, restored]).toEqual([1, '', []])
+})
