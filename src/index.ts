@@ -26,9 +26,9 @@ export {
   type InvitedMembership,
   initNode,
   joinNode,
-  type MadeFolder,
   type MeshTask,
   type NodeOptions,
   type NodeSettings,
   TaskError,
-} from './node/index.ts'
+} from './library/index.ts'
+export type { MadeFolder } from './node/index.ts'

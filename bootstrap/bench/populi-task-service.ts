@@ -2,8 +2,9 @@
  * Our side: a program that embeds a node, which is a voter of the mesh, and submits its work to another node. It
  * measures what such a program sees: the time until it is told that the work runs, and until it has the result.
  */
+
 import { setTimeout as sleep } from 'node:timers/promises'
-import { createNode, type EmbeddedNode, type MeshTask } from '../../src/node/index.ts'
+import { createNode, type EmbeddedNode, type MeshTask } from '../../src/library/index.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { isProcess } from './process-usage.ts'
 import type { Finished, TaskService, Work } from './task-service.ts'

@@ -16,7 +16,9 @@ export async function bundlePage(root: string, folder: string): Promise<readonly
     treeshake: { moduleSideEffects: false },
   })
   const { output } = await bundle.write({ file: join(folder, 'page/page.js'), format: 'esm', minify: true })
-  const styles = await Promise.all(STYLES.map((name) => readFile(join(root, 'src/features/dashboard/page', name))))
+  const styles = await Promise.all(
+    STYLES.map((name) => readFile(join(root, 'src/features/dashboard/page', name))),
+  )
   await writeFile(join(folder, 'page/page.css'), styles)
   await copyFile(join(root, 'src/features/dashboard/page/index.html'), join(folder, 'page/index.html'))
   return output[0].moduleIds

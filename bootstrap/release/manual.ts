@@ -1,4 +1,5 @@
 /** Writes the manual pages from the tree of commands: `populi(1)`, and one page for each command with its subcommands. */
+
 import type { Command, Option } from 'commander'
 import {
   buildProgram,
@@ -11,10 +12,11 @@ import {
   withSubcommands,
   wordsOf,
 } from '../../src/cli/index.ts'
+import { FEATURES } from '../../src/features/index.ts'
 
 /** A tree that is only read, so it needs neither a terminal nor a node. */
 export const commandTree = (): Command =>
-  buildProgram(new Cli({} as CliIo, { version: '' } as CliDeps), () => undefined)
+  buildProgram(new Cli({} as CliIo, { version: '' } as CliDeps, FEATURES), () => undefined)
 
 export const ownOptions = (command: Command): readonly Option[] =>
   command.options.filter(({ long }) => !COMMON_OPTIONS.includes(long))

@@ -9,8 +9,9 @@
  *
  * After that everything may fail again. Where the conditions do not hold, the disk is not replaced.
  */
-import type { MemoryDisk } from '../../src/store/index.ts'
+
 import type { Machine } from '../world/machine.ts'
+import type { MemoryDisk } from '../world/memory-disk.ts'
 import type { World } from '../world/world.ts'
 
 const LOOK_MS = 50

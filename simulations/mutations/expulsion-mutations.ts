@@ -76,7 +76,11 @@ export const EXPULSION_MUTATIONS: readonly Mutation[] = [
     name: 'work-for-the-expelled-goes-on',
     why: 'The tasks of an expelled machine run on until they end by themselves.',
     edits: [
-      { file: 'src/node/mesh/expulsion-effects.ts', find: '    worker.submitterExpelled(peer)\n', replace: '' },
+      {
+        file: 'src/node/mesh/expulsion-effects.ts',
+        find: '    worker.submitterExpelled(peer)\n',
+        replace: '',
+      },
     ],
     scenarios,
   },

@@ -20,7 +20,11 @@ export const SCHEDULE_MUTATIONS: readonly Mutation[] = [
         find: 'place.peer === row.anchor',
         replace: 'place.peer === undefined',
       },
-      { file: 'src/features/schedules/node/anchors.ts', find: 'if (oldest === undefined) return', replace: 'return' },
+      {
+        file: 'src/features/schedules/node/anchors.ts',
+        find: 'if (oldest === undefined) return',
+        replace: 'return',
+      },
     ],
     scenarios,
   },

@@ -5,8 +5,10 @@
  * The client is not a machine of this world and never fails. Its clock is real time. It calls the production
  * `LegacyMesh` of a node, as the façade would. A node that dies while it answers sends nothing.
  */
+
 import { type PeerId, present, type Random, toCodedError } from '../../src/base/index.ts'
-import { createLegacyMesh, type MeshNode } from '../../src/node/index.ts'
+import { createLegacyMesh } from '../../src/features/legacy/node/index.ts'
+import type { MeshNode } from '../../src/node/index.ts'
 import type { World } from '../world/world.ts'
 import { LegacyAgent } from './legacy-agent.ts'
 import { LegacyHolder } from './legacy-holder.ts'

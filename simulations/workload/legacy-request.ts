@@ -1,5 +1,6 @@
 /** Shared by the parts of a legacy client: the workload, and the types of a request and its reply. */
-import type { createLegacyMesh, MeshNode } from '../../src/node/index.ts'
+import type { createLegacyMesh } from '../../src/features/legacy/node/index.ts'
+import type { MeshNode } from '../../src/node/index.ts'
 
 export interface LegacyWorkload {
   readonly clients: number

@@ -71,8 +71,8 @@ export class ScheduleClient {
   private insist(request: ScheduleRequest, isDone: () => boolean): void {
     if (isDone()) return
     const { world, random } = this
-    const { running, process } = world.machine(random.integer(0, world.machines.length - 1))
-    process?.take(() => void running?.schedules.requests.ask(request).catch(() => undefined))
+    const { schedules, process } = world.machine(random.integer(0, world.machines.length - 1))
+    process?.take(() => void schedules?.ask(request).catch(() => undefined))
     world.queue.after(AGAIN_MS, () => this.insist(request, isDone))
   }
 }

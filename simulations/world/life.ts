@@ -1,4 +1,5 @@
 /** One process of a node, with its guardian, its view of the network and its observers. */
+
 import {
   type LeaseId,
   type PeerId,
@@ -7,6 +8,7 @@ import {
   type TaskId,
   taskId,
 } from '../../src/base/index.ts'
+import type { create as createSchedules } from '../../src/features/schedules/node/index.ts'
 import type { MeshNode, RosterBook, TaskIds } from '../../src/node/index.ts'
 import type { NodeStores } from '../../src/store/index.ts'
 import type { ObservedFact } from '../observation.ts'
@@ -29,6 +31,7 @@ export interface Life {
   readonly taskTap: TaskTap
   readonly transport: VirtualTransport
   stores: NodeStores | undefined
+  schedules: ReturnType<typeof createSchedules>['service'] | undefined
   node: MeshNode | undefined
   book: RosterBook | undefined
   /** Whether the node accepts requests: from the end of its start until it stops. */
@@ -79,6 +82,7 @@ export function newLife(init: LifeInit): Life {
     taskTap,
     transport,
     stores: undefined,
+    schedules: undefined,
     node: undefined,
     book: undefined,
     isServing: false,

@@ -2,6 +2,7 @@
  * One machine of the world: its clock, its disk, its guardian, and a sequence of processes that each run a whole
  * production `MeshNode`. `boot` contains everything that the simulator knows about how a node is composed.
  */
+
 import { LOG_FEATURES } from '../../src/authority/index.ts'
 import {
   CodedError,
@@ -12,10 +13,16 @@ import {
   silentLogger,
   type TaskId,
 } from '../../src/base/index.ts'
+import { create as createSchedules } from '../../src/features/schedules/node/index.ts'
 import type { NodeConfig } from '../../src/node/config/index.ts'
-import { MeshNode, type PeerEvent, type RosterBook } from '../../src/node/index.ts'
+import {
+  HookSet,
+  MeshNode,
+  type MeshNodeInit,
+  type PeerEvent,
+  type RosterBook,
+} from '../../src/node/index.ts'
 import type { RaftOptions } from '../../src/raft/index.ts'
-import type { MemoryDisk } from '../../src/store/index.ts'
 import type { JournalWrite } from '../../src/task/index.ts'
 import type { ObservedFact } from '../observation.ts'
 import type { Endpoint } from './connection.ts'
@@ -24,6 +31,7 @@ import { ExpulsionTap } from './expulsion-tap.ts'
 import { identityOf, ORDER_KEYS, peerOf } from './foundation.ts'
 import type { HardwareClock } from './hardware-clock.ts'
 import { type Life, newLife, taskIds } from './life.ts'
+import type { MemoryDisk } from './memory-disk.ts'
 import type { Network } from './network.ts'
 import { SavedRoster } from './saved-roster.ts'
 import type { Damage, VirtualDisk } from './virtual-disk.ts'
@@ -127,6 +135,10 @@ export class Machine implements Endpoint {
   }
 
   /** The node, if it is awake, has finished its start and is not stopping. */
+  get schedules(): Life['schedules'] {
+    return this.running && this.current?.schedules
+  }
+
   get running(): MeshNode | undefined {
     const { current } = this
     return current?.isServing && this.isAwake ? current.node : undefined
@@ -309,7 +321,8 @@ export class Machine implements Endpoint {
     tap.began(life.number, savedLog, savedState)
     const stores = { ...tap.stores(opened), ...taskTap.stores(opened) }
     const book = this.roster.open(this.peer, () => network.cameUp(this.peer))
-    const node = new MeshNode({
+    const init: MeshNodeInit = {
+      hooks: new HookSet(),
       identity: identityOf(this.name),
       config,
       stores,
@@ -342,7 +355,11 @@ export class Machine implements Endpoint {
       }),
       keepRootKey: () => Promise.resolve(),
       fatal: (error) => this.gaveUp(life, error),
-    })
+    }
+    const node = new MeshNode(init)
+    const schedules = createSchedules({ ...init, node })
+    node.hooks.add(schedules)
+    life.schedules = schedules.service
     life.stores = stores
     life.node = node
     life.book = book

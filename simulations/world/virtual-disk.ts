@@ -2,9 +2,11 @@
  * The disk of one machine: the store's own `MemoryDisk`, with the duration of synced writes and with faults. This file
  * contains everything that the simulator knows about the fault interface of the store.
  */
+
 import { present, type Random } from '../../src/base/index.ts'
-import { MemoryDisk, type NodeStores, openMemoryStores, rebuildMemoryStores } from '../../src/store/index.ts'
+import { type NodeStores, rebuildOn } from '../../src/store/index.ts'
 import type { EventQueue } from './event-queue.ts'
+import { MemoryDisk, openMemoryStores } from './memory-disk.ts'
 
 export interface DiskQuality {
   /** Duration of a synced write. */
@@ -32,7 +34,7 @@ const OUTPUT_BYTES_KEPT_MAX = 200
 /** Largest number of acknowledged batches that a disk may lose. */
 const LOST_BATCHES_MAX = 3
 
-type Kept = Parameters<typeof rebuildMemoryStores>[1]
+type Kept = Parameters<typeof rebuildOn>[1]
 const NOTHING_KEPT: Kept = { meta: new Map(), submitterJournal: new Map(), workerJournal: new Map() }
 
 export class VirtualDisk {
@@ -159,7 +161,7 @@ export class VirtualDisk {
   async rebuild(): Promise<void> {
     const kept = this.undamaged === undefined ? NOTHING_KEPT : await keptOf(this.undamaged)
     const fresh = new MemoryDisk(this.path)
-    await rebuildMemoryStores(fresh, kept)
+    await rebuildOn(fresh.open(), kept)
     this.replace(fresh)
   }
 

@@ -5,7 +5,7 @@
  * it. The entry `feature.enable` marks that point: a feature is never used before it, and always allowed after it.
  */
 
-import { CodedError, FEATURES } from '../base/index.ts'
+import { CodedError, PROTOCOL_FEATURES } from '../base/index.ts'
 import { decodeProposal } from './command-codec.ts'
 import type { AuthorityCommand } from './commands.ts'
 import { isAboutSchedule } from './schedule-rows.ts'
@@ -18,7 +18,7 @@ export interface LogFeatures {
 }
 
 export const LOG_FEATURES: LogFeatures = {
-  known: new Set(Object.keys(FEATURES)),
+  known: new Set(Object.keys(PROTOCOL_FEATURES)),
   neededBy: (command) => {
     switch (command.type) {
       case 'feature.enable':

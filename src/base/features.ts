@@ -4,7 +4,7 @@
  *
  * Never rename or remove a feature, because a node that does not list it counts as too old.
  */
-export const FEATURES = {
+export const PROTOCOL_FEATURES = {
   command_input: 'The node passes standard input to commands of other nodes.',
   large_commands: 'The node takes tasks whose command is larger than 248 KiB, up to 1 MiB as JSON.',
   forwards: 'The node can forward its ports to other nodes.',
@@ -33,4 +33,4 @@ export const FEATURES = {
   model_routes: 'The node also passes on the own routes of llama-server and vLLM, such as `/infill`.',
 } as const satisfies Record<string, string>
 
-export type Feature = keyof typeof FEATURES
+export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES

@@ -18,7 +18,7 @@ export {
   toCodedError,
 } from './errors.ts'
 export { EVENT_KINDS, EVENT_TYPES, type EventKind, type EventType, type KindOf } from './event-types.ts'
-export { FEATURES, type Feature } from './features.ts'
+export { PROTOCOL_FEATURES, type ProtocolFeature } from './features.ts'
 export { fileTrouble } from './file-trouble.ts'
 export { isForwarded, isLocalHost } from './forwarded.ts'
 export * from './ids.ts'

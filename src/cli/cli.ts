@@ -2,45 +2,29 @@
 
 import { Command, CommanderError } from 'commander'
 import { checkArguments } from './argument-bytes.ts'
-import { addMeshOptions, Cli } from './command.ts'
-import { addAbsence } from '../features/fleet/cli/absence.ts'
+import { addMeshOptions, Cli, type CliFeature } from './command.ts'
 import { addAdmin } from './commands/admin.ts'
-import { addApply, addDev } from '../features/schedules/cli/apply.ts'
-import { addArtifacts } from '../features/artifacts/cli/artifacts.ts'
 import { addAttach } from './commands/attach.ts'
 import { addAudit } from './commands/audit.ts'
-import { addBackup, addRestore } from '../features/backup/cli/backup.ts'
 import { addCancel } from './commands/cancel.ts'
 import { addCompletion } from './commands/completion.ts'
-import { addCp } from '../features/files/cli/cp.ts'
-import { addDashboard } from '../features/dashboard/cli/dashboard.ts'
-import { addDepends } from '../features/fleet/cli/depends.ts'
-import { addDoctor } from '../features/doctor/cli/doctor.ts'
 import { addDown } from './commands/down.ts'
 import { addDrain } from './commands/drain.ts'
 import { addEvents } from './commands/events.ts'
 import { addExec } from './commands/exec.ts'
 import { addExpel } from './commands/expel.ts'
 import { addExplain } from './commands/explain.ts'
-import { addFiles } from '../features/files/cli/files.ts'
-import { addForward } from '../features/forward/cli/forward.ts'
 import { addGpus } from './commands/gpus.ts'
-import { addImportHub } from '../features/legacy/cli/import-hub.ts'
 import { addInit } from './commands/init.ts'
 import { addInvite } from './commands/invite.ts'
 import { addJoin } from './commands/join.ts'
 import { addLeases } from './commands/leases.ts'
-import { addLeave } from '../features/fleet/cli/leave.ts'
 import { addLend } from './commands/lend.ts'
 import { addLogs } from './commands/logs.ts'
-import { addModels } from '../features/models/cli/models.ts'
 import { addNodes } from './commands/nodes.ts'
 import { addProfiles } from './commands/profiles.ts'
-import { addReactions, addReload } from '../features/reactions/cli/reactions.ts'
 import { addRevoke } from './commands/revoke.ts'
-import { addRollout } from '../features/rollout/cli/rollout.ts'
 import { addRun } from './commands/run.ts'
-import { addSchedule } from '../features/schedules/cli/schedule.ts'
 import { addService } from './commands/service.ts'
 import { addShell } from './commands/shell.ts'
 import { addStatus } from './commands/status.ts'
@@ -49,7 +33,6 @@ import { addRetry, addSubmit } from './commands/submit.ts'
 import { addSwitch } from './commands/switch.ts'
 import { addTask } from './commands/task.ts'
 import { addTasks } from './commands/tasks.ts'
-import { addTop } from '../features/overview/cli/top.ts'
 import { addUp } from './commands/up.ts'
 import { addVersion } from './commands/version.ts'
 import { addWait } from './commands/wait.ts'
@@ -79,8 +62,13 @@ To start a mesh, or to join one:
  * @param argv arguments without program and script.
  * @returns the exit code, after everything was written. Never rejects.
  */
-export async function main(argv: readonly string[], io: CliIo, deps: CliDeps): Promise<number> {
-  const cli = new Cli(io, deps)
+export async function main(
+  argv: readonly string[],
+  io: CliIo,
+  deps: CliDeps,
+  features: readonly CliFeature[],
+): Promise<number> {
+  const cli = new Cli(io, deps, features)
   const written: Promise<void>[] = []
   const program = buildProgram(
     cli,
@@ -130,11 +118,11 @@ export function buildProgram(
       // `reportUsage` prints these errors in the same form as all others.
       outputError: () => undefined,
     })
-  for (const add of COMMANDS) add(cli, program)
+  for (const add of [...COMMANDS, ...cli.features.flatMap(({ commands = [] }) => commands)]) add(cli, program)
   return program
 }
 
-/** Within each group, `--help` lists the commands in this order. */
+/** Within each group, `--help` lists the commands in this order, and then those of the features. */
 const COMMANDS = [
   addInit,
   addUp,
@@ -147,47 +135,27 @@ const COMMANDS = [
   addAttach,
   addExec,
   addSubmit,
-  addSchedule,
-  addApply,
-  addDev,
-  addCp,
-  addFiles,
-  addForward,
   addStatus,
-  addTop,
-  addDashboard,
-  addDoctor,
   addNodes,
   addGpus,
-  addModels,
   addLeases,
   addRevoke,
   addTasks,
   addTask,
   addExplain,
   addLogs,
-  addArtifacts,
   addWait,
   addCancel,
   addRetry,
   addDrain,
-  addDepends,
-  addAbsence,
   addAdmin,
   addSwitch,
-  addRollout,
   addExpel,
-  addLeave,
   addEvents,
   addAudit,
-  addReactions,
-  addReload,
   addProfiles,
   addService,
   addStore,
-  addBackup,
-  addRestore,
-  addImportHub,
   addCompletion,
   addVersion,
 ]

@@ -1,8 +1,15 @@
 /** The common parts of all commands: `--json`, `--data-dir`, `--profile`, examples, and how an answer is printed. */
 
 import type { Command } from 'commander'
-import type { NodeControlClient } from '../features/index.ts'
-import { type RunEvent, toJson } from '../node/control/index.ts'
+import type { SettingsOwner } from '../base/values/index.ts'
+import {
+  type Calls,
+  type Client,
+  CORE_CALLS,
+  type CoreClient,
+  type RunEvent,
+  toJson,
+} from '../node/control/index.ts'
 import type { CliDeps } from './deps.ts'
 import { type CommandText, commandTexts, GROUPS } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
@@ -18,6 +25,7 @@ type Printed = Extract<RunEvent, { type: 'output' }>
 export class Cli {
   readonly io: CliIo
   readonly deps: CliDeps
+  readonly features: readonly CliFeature[]
   /** These four are set from the options before the action of the command starts. */
   json = false
   dataDir = ''
@@ -33,13 +41,18 @@ export class Cli {
   /** For calls that follow something until the program ends. It never aborts, because a signal ends the program itself. */
   readonly untilEnd = new AbortController().signal
 
-  constructor(io: CliIo, deps: CliDeps) {
+  constructor(io: CliIo, deps: CliDeps, features: readonly CliFeature[]) {
+    this.features = features
     this.io = io
     this.deps = deps
   }
 
-  get client(): NodeControlClient {
-    return this.deps.connect(this.dataDir)
+  get client(): CoreClient {
+    return this.clientOf(CORE_CALLS)
+  }
+
+  clientOf<Of extends Calls>(calls: Of): Client<Of> {
+    return this.deps.connect(this.dataDir, calls)
   }
 
   /** The option that other commands need to find this node. */
@@ -125,3 +138,16 @@ export const addParentCommand = (
   group: keyof typeof GROUPS,
   summary: string,
 ): Command => program.command(name).summary(summary).description(summary).helpGroup(GROUPS[group])
+
+/** The commands of a feature, and its additions to commands of the core. */
+export interface CliFeature extends SettingsOwner {
+  readonly commands?: readonly ((cli: Cli, program: Command) => void)[]
+  /** `populi explain` with a word that is no task id. @returns whether the feature has answered. */
+  explain?(cli: Cli, name: string): Promise<boolean>
+  /** `populi nodes`: the tasks that run in the mesh. */
+  runningTasks?(cli: Cli): Promise<readonly { readonly node: string | undefined; readonly name: string }[]>
+  /** `populi down`: the things that need this machine to be on. */
+  stopsWith?(cli: Cli, node: string): Promise<readonly { readonly message: string }[]>
+  /** `populi expel`: what ends with these machines, as fields of `--json` and as text. */
+  endsWith?(cli: Cli, nodes: readonly string[]): Promise<{ readonly fields: object; readonly text: string }>
+}

@@ -1,14 +1,17 @@
-import type { CodedError, UnixMs } from '../base/index.ts'
-import type { NodeControlClient } from '../features/index.ts'
-import type { Backup } from '../features/backup/file/index.ts'
+import type { CodedError } from '../base/index.ts'
 import type { ConfigFlags } from '../node/config/index.ts'
-import type { LendView, StatusView, SwitchesView, SwitchRequest } from '../node/control/index.ts'
-import type { AsideFolder, HubContents, PreparedRestore } from '../node/index.ts'
+import type {
+  Calls,
+  Client,
+  LendView,
+  StatusView,
+  SwitchesView,
+  SwitchRequest,
+} from '../node/control/index.ts'
+import type { AsideFolder } from '../node/index.ts'
 import type { RebuildReport, StoreReport } from '../store/index.ts'
 import type { Membership } from './render/role.ts'
 import type { ServiceManager } from './service/service-manager.ts'
-
-export type { HubContents } from '../node/index.ts'
 
 /** The functions of the node that the commands call. Tests replace them. */
 export interface CliDeps {
@@ -29,20 +32,16 @@ export interface CliDeps {
   switchAtRest(dataDir: string, request: SwitchRequest): Promise<SwitchesView>
   /** @throws CodedError `store.absent`, `store.in_use` */
   checkStore(dataDir: string): Promise<StoreReport>
-  /** What keeps the node of this folder from running; `undefined`: nothing does, as far as one can see. */
-  obstacleAtRest(dataDir: string): Promise<Pick<CodedError, 'code' | 'message' | 'hint'> | undefined>
+
   /** @throws CodedError `store.absent`, `store.in_use`, `store.write_failed`, `store.sound`, `store.needs_this_vote` */
   rejoinStore(dataDir: string, options: { force: boolean }): Promise<RebuildReport>
-  /** Reads the files of a former hub. @throws CodedError `input.invalid` */
-  readHub(folder: string, now: UnixMs): Promise<HubContents>
-  /** Looks for the machines of a backup, and changes nothing yet. @throws CodedError `backup.…` */
-  prepareRestore(dataDir: string, backup: Backup): Promise<PreparedRestore>
+
   /** The machine of a stopped node, and the others of its mesh; `undefined` when the folder belongs to no mesh. */
   machineAtRest(dataDir: string): Promise<{ nodeId: string; others: readonly string[] } | undefined>
   /** Moves the data of a stopped node away; `undefined` when there are none. @throws CodedError `store.write_failed`, `store.other_account` */
   setAside(dataDir: string): Promise<AsideFolder | undefined>
   /** A client for the node that uses `dataDir`. It connects at each call, so creating it never fails. */
-  connect(dataDir: string): NodeControlClient
+  connect<Of extends Calls>(dataDir: string, calls: Of): Client<Of>
   /** Whether a process has the store of the data directory open. */
   isInUse(dataDir: string): Promise<boolean>
   /**

@@ -1,5 +1,5 @@
 /** Lets a node finish its tasks before something that ends it, such as a restart. */
-import type { OrderRequest } from '../node/control/index.ts'
+import { CORE_CALLS, type OrderRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 import { untilDrained } from './commands/drain.ts'
 import { exitCodeOfSignal } from './exit-code.ts'
@@ -16,7 +16,7 @@ export async function finishWork<Result>(
   dataDir: string,
   work: () => Promise<Result>,
 ): Promise<Result | undefined> {
-  const client = cli.deps.connect(dataDir)
+  const client = cli.deps.connect(dataDir, CORE_CALLS)
   const self = (await client.nodes()).find((node) => node.self)
   if (self === undefined || self.orders.maintenance) return work()
   const order: OrderRequest = {
@@ -50,7 +50,7 @@ const sayHeld = (cli: Cli, node: string): Promise<void> =>
 /** Commands of `populi run` end with the node on which they were typed, wherever they run. */
 async function untilDetached(cli: Cli, dataDir: string): Promise<undefined> {
   for (let said = 0; ; ) {
-    const tasks = await cli.deps.connect(dataDir).tasks()
+    const tasks = await cli.deps.connect(dataDir, CORE_CALLS).tasks()
     const count = tasks.filter(({ attached, endedUnixMs }) => attached && endedUnixMs === undefined).length
     if (count === 0) return undefined
     if (count !== said)

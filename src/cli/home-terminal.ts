@@ -4,8 +4,6 @@ import { isatty, ReadStream } from 'node:tty'
 import type { WindowSize } from '../node/control/index.ts'
 
 const STREAMS = ['stdin', 'stdout', 'stderr'] as const
-const TCSADRAIN = 1
-const TERMIOS_BYTES = 64
 /** A program that was cut off cannot switch back itself what it had changed. */
 const IN_ORDER = [
   '\x1b[?47l', // the normal screen
@@ -46,7 +44,10 @@ export function homeTerminal(): HomeTerminal {
     onResized: (handler) => void output.on('resize', () => handler(size())),
     pass: async () => {
       const keyboard = isatty(0) ? undefined : openKeyboard()
-      const restore = isatty(0) || keyboard !== undefined ? await makeRaw(keyboard ?? 0) : () => undefined
+      const restore =
+        isatty(0) || keyboard !== undefined
+          ? (await import('../os/native/index.ts')).makeRaw(keyboard ?? 0)
+          : () => undefined
       return {
         ...(keyboard === undefined ? {} : { keys: new ReadStream(keyboard) }),
         restore: (isCutOff) => {
@@ -65,18 +66,4 @@ function openKeyboard(): number | undefined {
   } catch {
     return undefined
   }
-}
-
-/** Raw mode of Node.js still turns a line feed into two characters, which damages the screens of tmux and others. */
-async function makeRaw(descriptor: number): Promise<() => void> {
-  const { default: koffi } = await import('koffi')
-  const library = koffi.load(null)
-  const get = library.func('tcgetattr', 'int', ['int', 'void *'])
-  const set = library.func('tcsetattr', 'int', ['int', 'int', 'void *'])
-  const [before, raw] = [Buffer.alloc(TERMIOS_BYTES), Buffer.alloc(TERMIOS_BYTES)]
-  get(descriptor, before)
-  get(descriptor, raw)
-  library.func('cfmakeraw', 'void', ['void *'])(raw)
-  set(descriptor, TCSADRAIN, raw)
-  return () => set(descriptor, TCSADRAIN, before)
 }

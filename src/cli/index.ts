@@ -2,10 +2,46 @@
  * cli: the program `populi`, with one file for each command. The shell starts `main.ts`. Most commands talk to the running node through its
  * control socket. Only `init`, `join`, `up`, `store` and `import-hub` load code of the node itself.
  */
+
+export { addRetriesOption } from './batch-options.ts'
 export { buildProgram, main } from './cli.ts'
-export { Cli } from './command.ts'
+export { addCommand, addParentCommand, Cli, type CliFeature } from './command.ts'
 export { COMPLETION_SCRIPTS } from './commands/completion.ts'
+export { stopNode } from './commands/down.ts'
+export { canAsk, isAgreed } from './commands/expel.ts'
+export { printLog } from './commands/logs.ts'
+export { userOf } from './commands/service.ts'
+export { type Reach, reachOptions, turn } from './commands/switch.ts'
+export { addHardwareOptions, sessionOption } from './demand-options.ts'
 export type { CliDeps, CliNode } from './deps.ts'
-export { COMMON_OPTIONS, commandTexts, withSubcommands, wordsOf } from './help/command-text.ts'
+export { logOf } from './detached-node.ts'
+export { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from './exit-code.ts'
+export { FilesLine } from './files-line.ts'
+export {
+  COMMON_OPTIONS,
+  type CommandText,
+  commandTexts,
+  type Values,
+  withSubcommands,
+  wordsOf,
+} from './help/command-text.ts'
 export { groupedCommands } from './help/layout.ts'
-export { type CliIo, type Sink, streamSink } from './io.ts'
+export { absolutePath, type CliIo, type Sink, streamSink } from './io.ts'
+export { refuseOlderNode } from './older-node.ts'
+export {
+  attemptOption,
+  choiceOption,
+  durationOption,
+  envOption,
+  numberOption,
+  optionOf,
+  repeated,
+  sinceOption,
+  tailOption,
+} from './options.ts'
+export { sayUnreplaced } from './path-notes.ts'
+export { DEV_PROFILE, devDataDirectory, type MeshOptions } from './profiles.ts'
+export { OptionValues } from './project/option-values.ts'
+export type { ServiceView } from './service/service-manager.ts'
+export { inShell, needsShell } from './shell-command.ts'
+export { requestOf, startsInNamedPath, type WorkOptions } from './work-options.ts'

@@ -1,12 +1,12 @@
 /** The parts of the process that commands may use. They are passed in, so that tests can run commands without a process. */
-import { readFileSync } from 'node:fs'
+
 import { basename, isAbsolute, resolve } from 'node:path'
 import type { Writable } from 'node:stream'
 import { setTimeout } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { CodedError, fileTrouble } from '../base/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
-import { hasBattery } from '../node/battery/index.ts'
+import { hasBattery, ownArgumentBytes } from '../os/index.ts'
 import { exitCodeOfSignal } from './exit-code.ts'
 import { type HomeTerminal, homeTerminal } from './home-terminal.ts'
 import type { PassedInput } from './passed-input.ts'
@@ -79,7 +79,7 @@ export function processIo(): ProcessIo {
       return currentFolder()
     },
     account: process.geteuid?.(),
-    commandLine: () => (process.platform === 'linux' ? readFileSync('/proc/self/cmdline') : undefined),
+    commandLine: () => ownArgumentBytes(),
     // Node.js changes the modes of the input when this is first read, and other programs may share it.
     get stdin() {
       return process.stdin

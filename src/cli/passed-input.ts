@@ -2,8 +2,9 @@
  * Standard input on its way to a command on another machine. The first 16 KiB stay here until the command has read them. A command that has read
  * that much gets the rest as a stream, and then nothing is left here, as with `ssh`.
  */
+
 import { assert, KiB } from '../base/index.ts'
-import type { WaitingInput } from './waiting-input.ts'
+import type { WaitingInput } from '../os/index.ts'
 
 const LOOKED_AT_BYTES_MAX = 16 * KiB
 /** A silent pipe is looked at this often. Waiting for it in a thread would keep this process from ending. */

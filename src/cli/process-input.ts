@@ -1,9 +1,10 @@
 /** Decides what of this process's standard input goes along with a command. */
+
 import { fstatSync, type Stats } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isatty } from 'node:tty'
+import { openWaitingInput } from '../os/index.ts'
 import { LookedAtInput, type PassedInput, streamedInput } from './passed-input.ts'
-import { openWaitingInput } from './waiting-input.ts'
 
 const STDIN = 0
 /** `/dev/null`, which a service manager or a shell gives to programs in the background. */

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
-import { ALL_CALLS } from '../features/index.ts'
+import { FEATURES } from '../features/index.ts'
 import { connect } from '../node/control/index.ts'
 import { main } from './cli.ts'
 import { collectAtRest } from './collect-at-rest.ts'
@@ -25,33 +25,30 @@ const deps: CliDeps = {
   version: (
     JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as { version: string }
   ).version,
-  init: async (options) => (await import('../node/index.ts')).initNode(options),
-  join: async (options) => (await import('../node/index.ts')).joinNode(options),
+  init: async (options) => (await import('../node/index.ts')).initNode(options, FEATURES),
+  join: async (options) => (await import('../node/index.ts')).joinNode(options, FEATURES),
   inviteForWords: async (options) => (await import('../node/index.ts')).inviteForWords(options),
   start: async (options) => {
     const { startNode } = await import('../node/index.ts')
     boundLog(options.dataDir)
-    const node = await supervised(() => startNode(options), process.env)
+    const node = await supervised(() => startNode({ ...options, features: FEATURES }), process.env)
     collectAtRest()
     // Node.js writes the cache when the process ends, and a node may be killed.
     setTimeout(settle, SETTLED_MS).unref()
     return node
   },
-  lendAtRest: async (options) => (await import('../node/index.ts')).lendAtRest(options),
-  switchAtRest: async (...asked) => (await import('../node/index.ts')).switchAtRest(...asked),
+  lendAtRest: async (options) => (await import('../node/index.ts')).lendAtRest(options, FEATURES),
+  switchAtRest: async (...asked) => (await import('../node/index.ts')).switchAtRest(...asked, FEATURES),
   checkStore: async (dataDir) => (await import('../node/index.ts')).checkStore(dataDir),
-  obstacleAtRest: async (dataDir) => (await import('../node/index.ts')).obstacleAtRest(dataDir),
   machineAtRest: async (dataDir) => (await import('../node/index.ts')).machineAtRest(dataDir),
   setAside: async (dataDir) => (await import('../node/index.ts')).setAside(dataDir),
   isInUse: async (dataDir) => (await import('../node/index.ts')).isInUse(dataDir),
   startDetached,
   rejoinStore: async (dataDir, options) => (await import('../node/index.ts')).rejoinStore(dataDir, options),
-  readHub: async (folder, now) => (await import('../node/index.ts')).readHub(folder, now),
-  prepareRestore: async (...asked) => (await import('../node/index.ts')).prepareRestore(...asked),
-  connect: (dataDir) => connect(dataDir, ALL_CALLS),
-  service: serviceOfThisMachine(),
+  connect,
+  service: serviceOfThisMachine(FEATURES),
 }
 
 // All output was written before `main` returned, so the process can end at once, even if a second Ctrl-C left work behind.
 const io = processIo()
-io.end(await main(process.argv.slice(2), io, deps))
+io.end(await main(process.argv.slice(2), io, deps, FEATURES))

@@ -3,7 +3,7 @@
  * change, because old clients depend on them. Comments mark the routes that were added.
  */
 export { fromBase64url, toBase64url } from './bytes-text.ts'
-export { type EnrolAnswer, type EnrolRequest, enrolAnswerSchema, enrolRequestSchema } from './enrol.ts'
+export { type EnrolAnswer, type EnrolRequest, enrolRequestSchema } from './enrol.ts'
 export { type ErrorBody, errorBodySchema } from './error-body.ts'
 export { INVITE_CHECKSUM_BYTES, INVITE_LENGTH_BYTES, invitesIn } from './invite-text.ts'
 export { FLOAT_MAX } from './json-schema.ts'

@@ -2,6 +2,7 @@
  * The control group of one command, below the group that was delegated to the node (`delegation.ts`). The kernel
  * describes the files in Documentation/admin-guide/cgroup-v2.rst.
  */
+
 import {
   closeSync,
   constants,
@@ -15,8 +16,8 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { type ExecutionId, MiB } from '../base/index.ts'
+import { controlGroupOf, GROUPS_FOLDER } from '../os/index.ts'
 import type { CommandLimits, MemoryShortage } from './execution.ts'
-import { controlGroupOf, GROUPS_FOLDER } from './linux-processes.ts'
 
 /** The kernel's usual period, in which a group may use its share of CPU time. */
 const PERIOD_MICROS = 100_000
@@ -53,7 +54,7 @@ export class CommandGroup {
     return `${GROUPS_FOLDER}${controlGroupOf(pid) ?? ''}/`.startsWith(`${this.folder}/`)
   }
 
-  /** The kernel also counts processes that `/proc` hides from this account. */
+  /** The kernel also counts processes that `hidepid` hides from this account. */
   get isEmpty(): boolean {
     return this.counter('cgroup.events', 'populated') === 0
   }

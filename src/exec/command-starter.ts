@@ -1,15 +1,16 @@
 /**
- * Starts processes for the guardian: through the C library (`c-library.ts`), or through Node where the library cannot
+ * Starts processes for the guardian: through the C library (`os/native`), or through Node where the library cannot
  * be called. Node takes three times as long and connects the command by socket pairs, which cannot be opened by name:
  * `echo x > /dev/stderr` fails with ENXIO. Commands that do not open their output by name work the same either way.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process'
 import { closeSync, openSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { constants } from 'node:os'
 import { Readable, type Writable } from 'node:stream'
 import { present } from '../base/index.ts'
-import { CLibrary, type Pipe, type ProcessExit, SystemCallError } from './c-library.ts'
+import { CLibrary, type Pipe, type ProcessExit, SystemCallError } from '../os/native/index.ts'
 import type { OutputStream } from './execution.ts'
 import { PseudoTerminal, type TerminalStart } from './pseudo-terminal.ts'
 
@@ -175,7 +176,7 @@ function startByNode({ path, argv: [name, ...args], env, cwd, fed, terminal }: P
   if (terminal !== undefined)
     throw new SystemCallError(
       'ENOTSUP',
-      'this machine cannot open terminals, because koffi does not support it',
+      'this machine cannot open terminals, because populi cannot call its C library',
     )
   const child = spawn(path, args, {
     argv0: name,

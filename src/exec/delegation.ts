@@ -5,12 +5,13 @@
  *   ├── node          the node and the guardian
  *   └── command-ID    one for each command (`command-group.ts`)
  */
+
 import { execFile } from 'node:child_process'
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { promisify } from 'node:util'
 import { LIMITS, type LimitObstacle, type Logger } from '../base/index.ts'
-import { controlGroupOf, GROUPS_FOLDER } from './linux-processes.ts'
+import { controlGroupOf, GROUPS_FOLDER } from '../os/index.ts'
 
 export interface Delegation {
   /** The folder of the delegated group; `undefined` when there is none. */

@@ -1,5 +1,5 @@
 import { type BootMs, bootMs, type ErrorShape, type ExecutionId } from '../base/index.ts'
-import type { ProcessIdentity } from './linux-processes.ts'
+import type { ProcessIdentity } from '../os/index.ts'
 import type { TerminalStart, WindowSize } from './pseudo-terminal.ts'
 
 /**

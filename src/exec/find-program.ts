@@ -1,6 +1,6 @@
 import { accessSync, constants, statSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
-import { SystemCallError } from './c-library.ts'
+import { SystemCallError } from '../os/native/index.ts'
 
 /** The search path of the C library when `PATH` is not set. */
 const USUAL_PATH = '/bin:/usr/bin'

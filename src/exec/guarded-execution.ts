@@ -13,11 +13,9 @@
  * An interrupt sends INT, and the command counts as running while it saves its work: its deadline applies and can be
  * extended. TERM follows when the command has ended, or after `execInterruptMsMax` (ADR 0073).
  */
+
 import { setTimeout as pause } from 'node:timers/promises'
 import { type BootMs, bootMs, type Clock, LIMITS } from '../base/index.ts'
-import type { ExecutionDeadline, LeftProcess } from './execution.ts'
-import { InputPump } from './input-pump.ts'
-import { interruptGroup } from './interrupt.ts'
 import {
   commandLineOf,
   isAlive,
@@ -25,7 +23,10 @@ import {
   type ProcessIdentity,
   type ProcessInfo,
   sendSignal,
-} from './linux-processes.ts'
+} from '../os/index.ts'
+import type { ExecutionDeadline, LeftProcess } from './execution.ts'
+import { InputPump } from './input-pump.ts'
+import { interruptGroup } from './interrupt.ts'
 import { executionMarker } from './markers.ts'
 import { OutputPump } from './output-pump.ts'
 import type { EndedEvent, GuardianEvent, RunCommand } from './protocol.ts'

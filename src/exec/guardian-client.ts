@@ -9,12 +9,12 @@ import {
   toCodedError,
   unreachable,
 } from '../base/index.ts'
+import { assertSupportedSystem } from '../os/index.ts'
 import type { CommandDefaults } from './command-defaults.ts'
 import type { Execution, ExecutionSpec, FedExecution, OutputReader } from './execution.ts'
 import { GuardianProcess } from './guardian-process.ts'
 import { ExecutionJournal } from './journal.ts'
 import { endLeftovers, type Leftover, type LeftoversInit } from './leftovers.ts'
-import { assertSupportedSystem } from './linux-processes.ts'
 import { ownerOf } from './markers.ts'
 import { NodeGuard } from './node-guard.ts'
 import { type ProcessOwner, processOwner } from './process-owner.ts'

@@ -5,15 +5,16 @@
  *
  * Usage: node guardian-main.ts DIRECTORY NODE_PID [DELEGATED_GROUP], with `POPULI_EXECUTION_OWNER` in the environment.
  */
+
 import { flushCompileCache } from 'node:module'
 import { Socket } from 'node:net'
 import { present, SystemClock } from '../base/index.ts'
-import { CLibrary } from './c-library.ts'
+import { readProcess } from '../os/index.ts'
+import { CLibrary } from '../os/native/index.ts'
 import { openStarter } from './command-starter.ts'
 import { FrameWriter, readFrames } from './frames.ts'
 import { Guardian } from './guardian.ts'
 import { ExecutionJournal } from './journal.ts'
-import { readProcess } from './linux-processes.ts'
 import { commandSchema } from './protocol.ts'
 
 // Not `process.stdout`: its writes block on some systems and kinds of pipe, and then a stopped node would also stop the

@@ -6,10 +6,10 @@ import {
   toCodedError,
   unreachable,
 } from '../base/index.ts'
+import { isAlive, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
 import type { CommandStarter } from './command-starter.ts'
 import { GuardedExecution, LOOK_MS } from './guarded-execution.ts'
 import type { ExecutionJournal } from './journal.ts'
-import { isAlive, type ProcessIdentity, type ProcessInfo, sendSignal } from './linux-processes.ts'
 import type { GuardianCommand, GuardianEvent, RunCommand } from './protocol.ts'
 import type { OrphanOwner } from './quiet.ts'
 import { type SpawnedCommand, spawnCommand } from './spawn-command.ts'

@@ -34,7 +34,5 @@ export {
 } from './functions/index.ts'
 export { GuardianClient } from './guardian-client.ts'
 export type { Leftover } from './leftovers.ts'
-export { type ProcessIdentity, readProcess } from './linux-processes.ts'
-export { ancestryOf, hasSocket, isInSight } from './process-descent.ts'
 export type { ProcessOwner } from './process-owner.ts'
 export type { TerminalStart, WindowSize } from './pseudo-terminal.ts'

@@ -1,5 +1,5 @@
 /** Sends INT to the process group of a command, as Ctrl-C does in a terminal (ADR 0073). */
-import { type ProcessIdentity, type ProcessInfo, readStatus, sendSignal } from './linux-processes.ts'
+import { type ProcessIdentity, type ProcessInfo, readStatus, sendSignal } from '../os/index.ts'
 
 /**
  * These programs forward INT to their child and wait for it; `uv` does so only when its input is not a terminal. The child

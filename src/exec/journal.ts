@@ -7,11 +7,12 @@
  * page cache keeps it, whatever happens to its writer, and the boot id shows that a record is from an earlier boot. If
  * a record is lost to a full disk or damaged, the owner's mark still finds its processes.
  */
+
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { CodedError, decode, type ExecutionId, encode, LIMITS } from '../base/index.ts'
-import { bootId, type ProcessIdentity } from './linux-processes.ts'
+import { bootId, type ProcessIdentity } from '../os/index.ts'
 import { executionIdSchema, pidSchema, startTicksSchema } from './protocol.ts'
 
 const SUFFIX = '.execution'

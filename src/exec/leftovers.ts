@@ -1,7 +1,7 @@
 import type { ExecutionId, Logger } from '../base/index.ts'
+import type { ProcessIdentity } from '../os/index.ts'
 import { CommandGroup } from './command-group.ts'
 import type { ExecutionJournal, StartedExecution } from './journal.ts'
-import type { ProcessIdentity } from './linux-processes.ts'
 import { executionMarker, ownerMarker } from './markers.ts'
 import { endProcesses, ProcessSearch } from './quiet.ts'
 

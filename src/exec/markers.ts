@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { realpathSync } from 'node:fs'
 import { type ExecutionId, isSecretVariable } from '../base/index.ts'
-import { folderIdentity } from './linux-processes.ts'
+import { folderIdentity } from '../os/index.ts'
 
 /**
  * Marks in the environment. A process inherits them, whatever session or group it moves to and whichever process adopts

@@ -1,17 +1,13 @@
-import { readlinkSync } from 'node:fs'
-import { environmentOf, readProcess } from './linux-processes.ts'
+import { environmentOf, isInFirstPidNamespace, readProcess } from '../os/index.ts'
 import { MARK_PREFIX, ownerMarker } from './markers.ts'
 
 /** The node itself, a task that it runs, any other process, or a process that has ended. */
 export type ProcessOwner = 'node' | 'task' | 'foreign' | 'gone'
 
-/** `PROC_PID_INIT_INO` of the Linux kernel: the pid namespace whose pids the GPU driver reports. */
-const FIRST_PID_NAMESPACE = 'pid:[4026531836]'
-
 /** The facts that `processOwner` decides from. Tests supply their own. */
 export interface ProcessFacts {
   /**
-   * `undefined` where `/proc` shows no such process: it has ended, is hidden by `hidepid`, or lives outside this
+   * `undefined` where the kernel shows no such process: it has ended, is hidden by `hidepid`, or lives outside this
    * container.
    */
   readonly read: (pid: number) => { readonly parent: number; readonly alive: boolean } | undefined
@@ -33,7 +29,7 @@ const SYSTEM_FACTS: ProcessFacts = {
   },
   isMarked: (pid, marker) => environmentOf(pid, MARK_PREFIX)?.includes(marker) === true,
   get sharesPids() {
-    return readlinkSync('/proc/self/ns/pid') === FIRST_PID_NAMESPACE
+    return isInFirstPidNamespace()
   },
 }
 

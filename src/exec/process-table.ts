@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from 'node:timers/promises'
-import { environmentOf, listProcesses, type ProcessInfo, readProcess } from './linux-processes.ts'
+import { environmentOf, listProcesses, type ProcessInfo, readProcess } from '../os/index.ts'
 import { EXECUTION_MARK, MARK_PREFIX } from './markers.ts'
 
 /** The processes at one instant. Their marks are read only when needed, and at most once each. */

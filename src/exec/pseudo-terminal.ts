@@ -4,11 +4,12 @@
  * The guardian keeps the command's side open as well, until nothing of the command is left. Otherwise the last output could be lost when the command
  * closes it.
  */
+
 import { closeSync, openSync, writeSync } from 'node:fs'
 import { constants } from 'node:os'
 import { type Readable, Writable } from 'node:stream'
 import { ReadStream } from 'node:tty'
-import type { CLibrary } from './c-library.ts'
+import type { CLibrary } from '../os/native/index.ts'
 
 const O_RDWR = 2
 const O_NOCTTY = 0o400

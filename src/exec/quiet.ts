@@ -27,10 +27,11 @@
  * parent, all before the first search. If it may belong to several executions, none of them kills it while another one
  * is still running, and none of them is quiet while it lives.
  */
+
 import { setTimeout as pause } from 'node:timers/promises'
 import { assert, LIMITS } from '../base/index.ts'
+import { isProtected, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
 import type { CommandGroup } from './command-group.ts'
-import { isProtected, type ProcessIdentity, type ProcessInfo, sendSignal } from './linux-processes.ts'
 import { type ProcessTable, takeProcessTable } from './process-table.ts'
 
 /** Describes the processes that have to end. */

@@ -1,11 +1,11 @@
 import { accessSync, constants } from 'node:fs'
 import { resolve } from 'node:path'
 import { CodedError, present } from '../base/index.ts'
+import { type ProcessIdentity, readProcess } from '../os/index.ts'
 import { CommandGroup } from './command-group.ts'
 import type { CommandStarter, StartedCommand } from './command-starter.ts'
 import type { CommandLimits } from './execution.ts'
 import { findProgram, isFile, isFolder, placeOf } from './find-program.ts'
-import { type ProcessIdentity, readProcess } from './linux-processes.ts'
 import { commandEnvironment } from './markers.ts'
 import type { RunCommand } from './protocol.ts'
 

@@ -1,34 +1,52 @@
-/** features: the parts of the program that the core does not know. */
+/** features: the one list of the parts that plug into the core. Only the entries of the program and of the library import it. */
 
-import { type Client, CORE_CALLS } from '../node/control/index.ts'
-import { ARTIFACT_CALLS } from './artifacts/spec.ts'
-import { BACKUP_CALLS } from './backup/spec.ts'
-import { DASHBOARD_CALLS } from './dashboard/spec.ts'
-import { DOCTOR_CALLS } from './doctor/spec.ts'
-import { FILES_CALLS } from './files/spec.ts'
-import { FLEET_CALLS } from './fleet/spec.ts'
-import { FORWARD_CALLS } from './forward/spec.ts'
-import { LEGACY_CALLS } from './legacy/spec.ts'
-import { MODELS_CALLS } from './models/spec.ts'
-import { OVERVIEW_CALLS } from './overview/spec.ts'
-import { REACTIONS_CALLS } from './reactions/spec.ts'
-import { ROLLOUT_CALLS } from './rollout/spec.ts'
-import { SCHEDULE_CALLS } from './schedules/spec.ts'
+import { CORE_CALLS } from '../node/control/index.ts'
+import { artifactsFeature } from './artifacts/index.ts'
+import { backupFeature } from './backup/index.ts'
+import { dashboardFeature } from './dashboard/index.ts'
+import { doctorFeature } from './doctor/index.ts'
+import type { Feature } from './feature.ts'
+import { filesFeature } from './files/index.ts'
+import { fleetFeature } from './fleet/index.ts'
+import { forwardFeature } from './forward/index.ts'
+import { legacyFeature } from './legacy/index.ts'
+import { metricsFeature } from './metrics/index.ts'
+import { modelsFeature } from './models/index.ts'
+import { otelFeature } from './otel/index.ts'
+import { overviewFeature } from './overview/index.ts'
+import { reactionsFeature } from './reactions/index.ts'
+import { rolloutFeature } from './rollout/index.ts'
+import { schedulesFeature } from './schedules/index.ts'
 
-export const ALL_CALLS = {
-  ...CORE_CALLS,
-  ...FILES_CALLS,
-  ...SCHEDULE_CALLS,
-  ...ARTIFACT_CALLS,
-  ...FORWARD_CALLS,
-  ...LEGACY_CALLS,
-  ...FLEET_CALLS,
-  ...OVERVIEW_CALLS,
-  ...DASHBOARD_CALLS,
-  ...MODELS_CALLS,
-  ...REACTIONS_CALLS,
-  ...BACKUP_CALLS,
-  ...ROLLOUT_CALLS,
-  ...DOCTOR_CALLS,
-}
-export type NodeControlClient = Client<typeof ALL_CALLS>
+/** Features are created, started and asked in this order, and stopped in reverse. */
+export const FEATURES = [
+  filesFeature,
+  artifactsFeature,
+  forwardFeature,
+  legacyFeature,
+  fleetFeature,
+  overviewFeature,
+  dashboardFeature,
+  modelsFeature,
+  otelFeature,
+  reactionsFeature,
+  metricsFeature,
+  backupFeature,
+  rolloutFeature,
+  schedulesFeature,
+  doctorFeature,
+] as const satisfies readonly Feature[]
+
+type Both<Each> = (Each extends unknown ? (one: Each) => void : never) extends (all: infer All) => void
+  ? All
+  : never
+type Merged<Part extends 'calls' | 'settings'> = Both<NonNullable<(typeof FEATURES)[number][Part]>>
+
+export type FeatureSettings = Merged<'settings'>
+
+/** The calls of the core and of all features. */
+export const ALL_CALLS: typeof CORE_CALLS & Merged<'calls'> = Object.assign(
+  {},
+  CORE_CALLS,
+  ...FEATURES.map(({ calls }) => calls),
+)

@@ -40,7 +40,7 @@ interface Where {
   readonly isLegacyOptional?: boolean
 }
 
-interface FacadeParts {
+export interface FacadeParts {
   readonly enrol: EnrolHandler
   /** When absent, machines cannot join with three words. */
   readonly words?: WordsHandler | undefined

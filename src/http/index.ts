@@ -4,12 +4,13 @@
  */
 
 export { auditedEnrol } from './audited-handlers.ts'
-export type { FacadeSecrets } from './authentication.ts'
-export { isProtected } from './authentication.ts'
+export { type Credentials, type FacadeSecrets, isProtected } from './authentication.ts'
 export { blake3Hex } from './blake3.ts'
+export { ByteRoom } from './byte-room.ts'
+export { Connections } from './connections.ts'
 export type { LegacyOptions } from './endpoints.ts'
 export type { EnrolHandler } from './enrol-endpoint.ts'
-export { createFacade, type Facade } from './facade.ts'
+export { createFacade, type Facade, type FacadeParts } from './facade.ts'
 export { rememberedToken } from './jwt.ts'
 export type {
   ExecLease,
@@ -19,7 +20,10 @@ export type {
   QueueStats,
   StoredMessage,
 } from './legacy-mesh.ts'
+export { listenError } from './listen-error.ts'
 export { dedupeKeyOf } from './mail-handlers.ts'
-export type { MetricsHandler } from './metrics-endpoints.ts'
+export type { MetricsHandler, MetricsParts } from './metrics-endpoints.ts'
+export { readBody } from './request-body.ts'
+export { TIME_LIMITS } from './server.ts'
 export type { TlsFiles } from './tls.ts'
 export type { WordsHandler } from './words-endpoints.ts'

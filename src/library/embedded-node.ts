@@ -1,4 +1,5 @@
 /** The node as a library: everything that an embedding program can do with it. `docs/guides/embedding.md` is the guide. */
+
 import { setTimeout as pause } from 'node:timers/promises'
 import {
   CodedError,
@@ -7,7 +8,6 @@ import {
   LIMITS,
   type Logger,
   type NodeId,
-  nodeId,
   type PeerId,
   ROLES,
   type Role,
@@ -25,17 +25,28 @@ import {
   valueFrom,
 } from '../base/values/index.ts'
 import { checkFunctionName, type FunctionHandler, jsonText, type OutputReader } from '../exec/index.ts'
+import { ALL_CALLS, FEATURES } from '../features/index.ts'
 import type { OverviewView } from '../features/overview/spec.ts'
+import {
+  type Client,
+  CORE_CALLS,
+  type InviteView,
+  type NodeView,
+  type RunEvent,
+  type StatusView,
+} from '../node/control/index.ts'
+import {
+  checkRequestedNode,
+  type EmbeddableNode,
+  fallbackOf,
+  type NewTask,
+  startNode,
+  workOf,
+} from '../node/index.ts'
 import type { Fallback, Work } from '../task/index.ts'
-import { flagsOf, type NodeSettings } from '../node/config/index.ts'
-import { CORE_CALLS } from '../node/control/core-calls.ts'
-import type { InviteView, NodeView, RunEvent, StatusView } from '../node/control/index.ts'
-import { type EmbeddableNode, startNode } from '../node/start-node.ts'
-import type { NewTask } from '../node/submitter/new-task.ts'
-import { checkRequestedNode, fallbackOf } from '../node/submitter/placing.ts'
-import { workOf } from '../node/submitter/task-work.ts'
 import { type CommandResult, type MeshTask, SubmittedMeshTask } from './mesh-task.ts'
 import { refuseMisspelt } from './misspelt.ts'
+import { flagsOf, type NodeSettings } from './settings.ts'
 
 export interface NodeOptions {
   /**
@@ -166,7 +177,12 @@ export interface EmbeddedNode {
 export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   refuseMisspelt(options, ['dataDir', 'settings', 'functions', 'logger'], 'the options of createNode')
   const { dataDir, settings = {}, functions = {}, logger } = options
-  const running = await startNode({ dataDir, flags: flagsOf(settings), program: { functions, logger } })
+  const running = await startNode({
+    dataDir,
+    flags: flagsOf(settings),
+    features: FEATURES,
+    program: { functions, logger },
+  })
   return new RunningEmbeddedNode(running)
 }
 
@@ -179,9 +195,11 @@ class RunningEmbeddedNode implements EmbeddedNode {
   readonly scopeId: ScopeId
   readonly closed: Promise<void>
   private readonly running: EmbeddableNode
+  private readonly control: Client<typeof ALL_CALLS>
 
   constructor(running: EmbeddableNode) {
     this.running = running
+    this.control = running.control.as('program', ALL_CALLS)
     const { nodeId, peerId, scopeId } = running.ready
     this.nodeId = nodeId
     this.peerId = peerId
@@ -197,7 +215,10 @@ class RunningEmbeddedNode implements EmbeddedNode {
   submit(call: CommandCall): Promise<MeshTask<CommandResult>>
   async submit(asked: FunctionCall | CommandCall): Promise<MeshTask<unknown>> {
     refuseMisspelt(asked, CALL_OPTIONS, 'the options of a task')
-    const call = asked.on === undefined ? asked : { ...asked, on: this.existing(asked.on) }
+    const call =
+      asked.on === undefined
+        ? asked
+        : { ...asked, on: nameAmong(asked.on, this.running.book.names()) ?? asked.on }
     const { node, stopped } = this.running
     const { onOutput } = call
     const reader = async (event: RunEvent): Promise<void> => {
@@ -240,15 +261,15 @@ class RunningEmbeddedNode implements EmbeddedNode {
   }
 
   status(): Promise<StatusView> {
-    return this.running.control.status()
+    return this.control.status()
   }
 
   nodes(): Promise<readonly NodeView[]> {
-    return this.running.control.nodes()
+    return this.control.nodes()
   }
 
   overview(): Promise<OverviewView> {
-    return this.running.control.overview()
+    return this.control.overview()
   }
 
   async invite(ttlMs: number, membership: InvitedMembership = {}): Promise<InviteView> {
@@ -256,7 +277,7 @@ class RunningEmbeddedNode implements EmbeddedNode {
     const refusal = this.running.node.rights.refusalHere(CORE_CALLS.invite.roles)
     if (refusal !== undefined) throw refusal
     const { role, forMs } = membership
-    return this.running.control.invite({
+    return this.control.invite({
       ttlMs,
       ...(role !== undefined && { role: valueFrom(choiceKind(ROLES), 'role', role) }),
       ...(forMs !== undefined && { forMs: valueFrom(MEMBERSHIP, 'forMs', forMs) }),
@@ -267,21 +288,12 @@ class RunningEmbeddedNode implements EmbeddedNode {
     return this.running.stop()
   }
 
-  /** The name of the requested node, or the given text when there is no such node. */
-  private existing(on: string): string {
-    const names = this.running.book.list().map((entry) => entry.nodeId)
-    return nameAmong(on, names) ?? on
-  }
-
   private taskOf(call: FunctionCall | CommandCall): NewTask {
     const { config, book, functions, node } = this.running
     const refusal = node.rights.refusalHere(CORE_CALLS.run.roles)
     if (refusal !== undefined) throw refusal
     if (config.witness) throw new CodedError('node.witness')
-    checkRequestedNode(
-      call.on,
-      book.list().map((entry) => nodeId(entry.nodeId)),
-    )
+    checkRequestedNode(call.on, book.names())
     const demand = checkedDemand(call.demand)
     const mayRunHere = 'command' in call || functions.has(call.function)
     return {

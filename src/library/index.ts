@@ -8,4 +8,5 @@ export {
   type NodeOptions,
 } from './embedded-node.ts'
 export type { CommandResult, MeshTask } from './mesh-task.ts'
+export { initNode, joinNode, type NodeSettings } from './settings.ts'
 export { TaskError } from './task-error.ts'

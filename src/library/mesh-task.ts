@@ -1,6 +1,6 @@
 import { CodedError, LIMITS, present, type TaskId } from '../base/index.ts'
+import type { Submission } from '../node/index.ts'
 import type { OutputPiece, TaskChange, TaskRecord } from '../task/index.ts'
-import type { Submission } from '../node/submitter/submission.ts'
 import { TaskError } from './task-error.ts'
 
 /** A submitted task, for the program that submitted it. */

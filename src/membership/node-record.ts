@@ -8,7 +8,7 @@
  * allows any text in enum-like fields (`visibility`, `trust_tier`, ...), and so does this schema.
  */
 import { z } from 'zod'
-import { type Feature, isPlainData, LIMITS } from '../base/index.ts'
+import { isPlainData, LIMITS, type ProtocolFeature } from '../base/index.ts'
 
 const text = z.string().nullish()
 const texts = z.array(z.string()).readonly().nullish()
@@ -233,5 +233,5 @@ export const nodeRecordSchema = z
 export type NodeRecord = Readonly<z.output<typeof nodeRecordSchema>>
 
 /** Whether the node that the record describes knows `feature`. A node without a record counts as one that does not. */
-export const knowsFeature = (record: NodeRecord | undefined, feature: Feature): boolean =>
+export const knowsFeature = (record: NodeRecord | undefined, feature: ProtocolFeature): boolean =>
   record?.features?.includes(feature) === true

@@ -1,10 +1,12 @@
 /** Multiaddrs: validates them, and decides which to announce and in which order to dial. */
+
 import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { getNetConfig, isLinkLocal, isLoopback, isNetworkAddress } from '@libp2p/utils'
 import { CODE_P2P, type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { CodedError, LIMITS, type PeerId } from '../base/index.ts'
-import { type InterfaceTable, kindOfInterface } from './interfaces/index.ts'
+import { kindOfInterface } from '../os/index.ts'
+import type { InterfaceTable } from './interfaces/index.ts'
 
 /** @throws CodedError `input.invalid` unless `text` is a TCP multiaddr. */
 export function listenAddress(text: string, field: string): Multiaddr {

@@ -2,11 +2,13 @@
  * Notices that a VPN has taken over the route to the own local network. Tailscale does this when another machine offers
  * that network and this one accepts such routes. Messages to the next room then take the long way, or get lost.
  */
+
 import { createSocket } from 'node:dgram'
 import { once } from 'node:events'
 import { isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { type InterfaceTable, kindOfInterface } from './interfaces/index.ts'
+import { kindOfInterface } from '../os/index.ts'
+import type { InterfaceTable } from './interfaces/index.ts'
 import { sharesNetwork } from './link-path.ts'
 
 export interface Detour {

@@ -3,9 +3,11 @@
  * names of this machine's interfaces. A Tailscale path that goes through a Tailscale relay looks like any other
  * Tailscale path here; only its round trip differs.
  */
+
 import { BlockList, isIP, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
-import { type InterfaceTable, kindOfInterface } from './interfaces/index.ts'
+import { kindOfInterface } from '../os/index.ts'
+import type { InterfaceTable } from './interfaces/index.ts'
 
 /**
  * From best to worst. `loopback`: the same machine. `lan`: the same link or a private network. `overlay`: WireGuard,

@@ -5,9 +5,10 @@
  * The numbers alone do not tell: the networks of most households and cafés have the same ones. On a network with
  * hardware addresses, the other machine must therefore have answered the kernel's question for its hardware address.
  */
-import { readFileSync } from 'node:fs'
+
 import { BlockList, isIPv4 } from 'node:net'
 import type { NetworkInterfaceInfo } from 'node:os'
+import { hardwareNeighbours } from '../os/index.ts'
 import { isOverlayAddress } from './link-path.ts'
 
 type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>
@@ -36,18 +37,4 @@ function contains(cidr: string, host: string): boolean {
   const list = new BlockList()
   list.addSubnet(network, Number(bits), family)
   return list.check(host, family)
-}
-
-/** `ATF_COM` of `linux/if_arp.h`: the neighbour has answered. */
-const ANSWERED = 0x2
-
-/** The IPv4 neighbours in Linux's table. Empty on other systems, which then judge no local network. */
-function hardwareNeighbours(): ReadonlySet<string> {
-  try {
-    const rows = readFileSync('/proc/self/net/arp', 'utf8').trim().split('\n').slice(1)
-    const fields = rows.map((row) => row.split(/\s+/))
-    return new Set(fields.flatMap(([host = '', , flags]) => ((Number(flags) & ANSWERED) !== 0 ? [host] : [])))
-  } catch {
-    return new Set()
-  }
 }

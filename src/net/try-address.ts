@@ -5,11 +5,12 @@
  * version of populi answers `na` to each. So this needs no connection between the two nodes and disturbs none: on a
  * path that swallows long packets, one long message would block the connection that carries everything else.
  */
-import { readFileSync } from 'node:fs'
+
 import { connect, type Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { getNetConfig } from '@libp2p/utils'
 import { LIMITS } from '../base/index.ts'
+import { mtuOf } from '../os/index.ts'
 import { listenAddress } from './addresses.ts'
 
 /**
@@ -118,17 +119,5 @@ function line(text: string): Buffer {
 function interfaceOf({ localAddress }: Socket): AddressTrial['via'] {
   for (const [name, infos = []] of Object.entries(networkInterfaces()))
     if (infos.some(({ address }) => address === localAddress)) return { name, mtu: mtuOf(name) }
-  return undefined
-}
-
-/** `undefined` on systems that do not tell it in a file. In a container, `/sys` can describe the host. */
-function mtuOf(name: string): number | undefined {
-  for (const path of [`/proc/sys/net/ipv6/conf/${name}/mtu`, `/sys/class/net/${name}/mtu`]) {
-    try {
-      return Number(readFileSync(path, 'utf8'))
-    } catch {
-      // The next file may tell it.
-    }
-  }
   return undefined
 }

@@ -5,14 +5,9 @@
 
 import { join } from 'node:path'
 import { type Clock, type CodedError, type Logger, type NodeId, toCodedError } from '../base/index.ts'
-import {
-  commandDefaults,
-  type Delegation,
-  FunctionRegistry,
-  GuardianClient,
-  readProcess,
-} from '../exec/index.ts'
+import { commandDefaults, type Delegation, FunctionRegistry, GuardianClient } from '../exec/index.ts'
 import { DriverClient } from '../gpu/index.ts'
+import { readProcess } from '../os/index.ts'
 import type { MetaStore } from '../store/index.ts'
 import type { NodeConfig } from './config/index.ts'
 import { DeviceWatch } from './devices/device-watch.ts'

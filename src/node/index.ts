@@ -2,37 +2,103 @@
  * node: composes a running node. Drivers carry out the decisions of the pure cores over the adapters. `mesh-node.ts`
  * shows how the parts are connected, `start-node.ts` how a node starts on a real machine.
  */
+
+export { Audit } from './audit/audit.ts'
 export { AuthorityClient } from './authority/authority-client.ts'
-export { type PreparedRestore, prepareRestore, type RestorePlan } from '../features/backup/node/restore.ts'
-export type { ConfigFlags, NodeSettings } from './config/index.ts'
-export { initNode, joinNode, type MadeFolder } from './data-dir/folder.ts'
+export { AuthorityDriver } from './authority/authority-driver.ts'
+export { FeatureGate } from './authority/feature-gate.ts'
+export { isBlockingDenied } from './awake/sleep-locks.ts'
+export {
+  credentialOf,
+  eventsPath,
+  initNode,
+  joinNode,
+  type MadeFolder,
+  storePath,
+} from './data-dir/folder.ts'
+export { checkFolder } from './data-dir/folder-access.ts'
+export { servesOtherAccounts } from './data-dir/own-account.ts'
 export { type AsideFolder, machineAtRest, setAside } from './data-dir/set-aside.ts'
 export { checkStore, isInUse, rejoinStore } from './data-dir/store-care.ts'
-export { obstacleAtRest } from '../features/doctor/node/at-rest.ts'
-export {
-  type CommandCall,
-  type CommandResult,
-  createNode,
-  type EmbeddedNode,
-  type FunctionCall,
-  type InvitedMembership,
-  type MeshTask,
-  type NodeOptions,
-  TaskError,
-} from '../library/index.ts'
-export { Expelling } from './mesh/expelling.ts'
+export { QUIET_FOR_MS } from './devices/foreign-use.ts'
+export { type GpuUser, isLarge, nameOf, usersOf } from './devices/gpu-users.ts'
+export { gpusOfMesh } from './devices/gpu-views.ts'
+export { Gpus } from './devices/gpus.ts'
+export { type Gpu, processesOn } from './devices/inventory.ts'
+export type { ModelUse, OfferedGpu } from './devices/offered-gpus.ts'
+export { EventCounts } from './events/event-counts.ts'
+export { EventLog } from './events/event-log.ts'
+export type { TaskTracer } from './events/event-sources.ts'
+export { Histogram } from './events/histogram.ts'
+export { byOutcome, type Family, type Labels, type Outcomes, type Sample } from './events/metric-family.ts'
+export type { EventSink } from './events/node-events.ts'
+export { CAUSED_BY_VARIABLE, nameOfWork } from './events/task-facts.ts'
+export { type Host, type NodeFeature, type Parts, peerContextOf } from './host.ts'
+export { saveEndedInvites } from './joining/expulsion-duties.ts'
 export { inviteForWords } from './joining/invite-for-words.ts'
-export { type HubContents, readHub } from '../features/legacy/node/hub-files.ts'
-export { createLegacyMesh } from '../features/legacy/node/legacy-mesh.ts'
-export { RosterBook } from './members/roster-book.ts'
+export { Listening } from './listening.ts'
+export { problemOf } from './local/banners.ts'
+export { countMembers } from './local/views.ts'
+export { warningsOf } from './local/warnings.ts'
+export { AddressBook, saveAddresses } from './members/address-book.ts'
+export { keepLife, lifeAfterLoss } from './members/life-store.ts'
+export { MembershipDriver } from './members/membership-driver.ts'
+export type { NewOrder } from './members/new-order.ts'
+export { obstacleOfRefusal } from './members/order-bars.ts'
+export type { OrderKeys } from './members/order-judge.ts'
+export { OrdersDriver } from './members/orders-driver.ts'
+export { loadOrders, saveOrders } from './members/orders-store.ts'
+export { noSuchNode, RosterBook } from './members/roster-book.ts'
+export { LIST_ROSTER } from './members/roster-exchange.ts'
+export { saveRoster } from './members/roster-store.ts'
+export { Expelling } from './mesh/expelling.ts'
+export { HookSet } from './mesh/hooks.ts'
 export { MeshNode } from './mesh/mesh-node.ts'
 export type { MeshNodeInit } from './mesh/mesh-node-init.ts'
+export { followMeshSwitch } from './networking.ts'
+export type { OpenedNode } from './open-node.ts'
 export { Rpc } from './peers/rpc.ts'
+export { WallClocks } from './peers/wall-clocks.ts'
+export {
+  barred,
+  CHECK_MS,
+  type PeerContext,
+  type RuleContext,
+  refusalToServe,
+  refusalToUse,
+  WANTED_MS,
+} from './policy/access-rules.ts'
 export { lendAtRest, switchAtRest } from './policy/at-rest.ts'
-export { type RunningNode, startNode } from './start-node.ts'
-export { fallbackOf } from './submitter/placing.ts'
-export type { TaskIds } from './submitter/task-ids.ts'
-export type { PeerEvent, Scheduler, SendResult, StopTimer, Transport } from './transport/ports.ts'
-export { SystemScheduler } from './transport/ports.ts'
-export { VERSION } from './version.ts'
-export type { Executor } from './worker/worker-context.ts'
+export { SwitchControl } from './policy/switch-control.ts'
+export { Switches } from './policy/switches.ts'
+export { type EmbeddableNode, startNode } from './start-node.ts'
+export { knownReason } from './submitter/candidates.ts'
+export { stateText } from './submitter/explaining.ts'
+export { batchFields, type NewTask } from './submitter/new-task.ts'
+export { PlacementQueue } from './submitter/placement-queue.ts'
+export { checkRequestedNode, fallbackOf, placementTaskOf, policyOf } from './submitter/placing.ts'
+export { Submission } from './submitter/submission.ts'
+export { Submitter } from './submitter/submitter.ts'
+export type { Homecomings } from './submitter/submitter-context.ts'
+export { type TaskIds, unpredictableTaskIds } from './submitter/task-ids.ts'
+export { beginning, readOn, readTaskLog } from './submitter/task-log-reader.ts'
+export { gapText } from './submitter/task-output.ts'
+export { taskView } from './submitter/task-views.ts'
+export { workOf } from './submitter/task-work.ts'
+export { frameHeader, frameSplitter, readUpTo } from './transport/bytes.ts'
+export { EndingScheduler } from './transport/ending-scheduler.ts'
+export { fromJson, toJson } from './transport/json.ts'
+export { requestOutside } from './transport/outbound-http.ts'
+export {
+  type PeerEvent,
+  type Scheduler,
+  type SendResult,
+  type StopTimer,
+  SystemScheduler,
+  sleep,
+  type Transport,
+} from './transport/ports.ts'
+export { PACKAGE_URL, VERSION } from './version.ts'
+export { executionIdOf } from './worker/execution-spec.ts'
+export { Worker } from './worker/worker.ts'
+export type { Executor, TaskFiles } from './worker/worker-context.ts'

@@ -5,7 +5,7 @@ import type { NodeConfig } from './config/index.ts'
 export class Lifecycle {
   readonly stopped: Promise<void>
   readonly patience: () => Promise<void>
-  private readonly undo: (() => Promise<void>)[] = []
+  private readonly undo: (() => void | Promise<void>)[] = []
   private stopping: Promise<void> | undefined
   private settle: (failure: CodedError | undefined) => void = () => undefined
 
@@ -18,7 +18,7 @@ export class Lifecycle {
     this.patience = () => new Promise((resolve) => setTimeout(resolve, config.stopGraceMs + 3000).unref())
   }
 
-  onStop(undo: () => Promise<void>): void {
+  onStop(undo: () => void | Promise<void>): void {
     this.undo.push(undo)
   }
 
@@ -26,9 +26,11 @@ export class Lifecycle {
   async unwind(): Promise<CodedError | undefined> {
     let failure: CodedError | undefined
     for (const undo of this.undo.splice(0).reverse())
-      await undo().catch((thrown: unknown) => {
+      try {
+        await undo()
+      } catch (thrown) {
         failure ??= toCodedError(thrown)
-      })
+      }
     return failure
   }
 

@@ -6,12 +6,11 @@
  * An address that is gone keeps its listener for a while, because a network that reconnects usually gets the same
  * address again, and the connections on it then survive. It is not announced meanwhile (`stillThere`).
  */
+
 import { CodedError, type Logger, toCodedError } from '../base/index.ts'
 import { isLoopback, isWildcard } from '../base/values/index.ts'
 import { type OwnInterface, ownInterfaces } from '../net/interfaces/index.ts'
 import type { NodeConfig } from './config/index.ts'
-import type { OwnAbsence } from '../features/fleet/node/own-absence.ts'
-import type { Switches } from './policy/switches.ts'
 import type { Scheduler, StopTimer } from './transport/ports.ts'
 
 /** Something that can listen on several addresses of this machine. */
@@ -23,12 +22,17 @@ export interface Door {
   readonly isForThisMachineToo?: boolean
 }
 
+/** Whether the owner keeps this machine out of the mesh, with the switch `mesh` or an absence. */
+export interface Isolation {
+  isCut(): boolean
+  warnings(): readonly CodedError[]
+}
+
 interface ListeningInit {
   readonly config: Pick<NodeConfig, 'peerOn' | 'peerHost' | 'facadeHost'>
   readonly scheduler: Scheduler
   readonly logger: Logger
-  readonly switches?: Pick<Switches, 'isOn' | 'warnings'>
-  readonly ownAbsence?: Pick<OwnAbsence, 'isCut' | 'warnings'>
+  readonly isolation?: Isolation
   readonly interfaces?: () => readonly OwnInterface[]
 }
 
@@ -96,8 +100,7 @@ export class Listening {
     const gone = [...new Set(peerOn.length > 0 ? [] : [peerHost, facadeHost])]
       .filter((host) => !isWildcard(host) && !isLoopback(host) && !present.has(host))
       .map((address) => new CodedError('net.address_absent', { address }))
-    const chosen = [this.init.switches, this.init.ownAbsence].flatMap((part) => part?.warnings() ?? [])
-    return [...absent, ...gone, ...this.failures.values(), ...chosen]
+    return [...absent, ...gone, ...this.failures.values(), ...(this.init.isolation?.warnings() ?? [])]
   }
 
   private interfaces(): readonly OwnInterface[] {
@@ -123,8 +126,7 @@ export class Listening {
 
   private async follow({ door, open, ownHosts }: (typeof this.doors)[number]): Promise<void> {
     const agreed = [...ownHosts, ...this.missedLooks.keys()]
-    const isCut = this.init.switches?.isOn('mesh') === false || this.init.ownAbsence?.isCut === true
-    const wanted = new Set(isCut ? withoutMesh(door, agreed) : agreed)
+    const wanted = new Set(this.init.isolation?.isCut() ? withoutMesh(door, agreed) : agreed)
     for (const host of open) {
       if (wanted.has(host)) continue
       open.delete(host)

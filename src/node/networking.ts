@@ -3,8 +3,8 @@
 import type { Facade } from '../http/index.ts'
 import { MeshNetwork } from '../net/index.ts'
 import type { NodeConfig } from './config/index.ts'
-import { GOODBYE_MS } from './mesh/expulsion-effects.ts'
 import type { Door, Listening } from './listening.ts'
+import { GOODBYE_MS } from './mesh/expulsion-effects.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 
@@ -16,15 +16,14 @@ export function createNetwork({
   logger,
   identity,
   book,
-  switches,
-  ownAbsence,
+  isolation,
 }: OpenedNode): MeshNetwork {
   return new MeshNetwork({
     privateKeySeed: identity.key.exportSeed(),
     scopeId: identity.scopeId,
     listen: [],
     announce: config.announce,
-    isAdmitted: (peer) => switches.isOn('mesh') && !ownAbsence.isCut && book.isAdmitted(peer),
+    isAdmitted: (peer) => !isolation.isCut() && book.isAdmitted(peer),
     logger,
     random: random.fork(),
     clock,

@@ -1,6 +1,8 @@
 /** Opens everything that a node has on its disk: identity, stores, events, and the roster of its mesh. */
+
 import { randomBytes } from 'node:crypto'
 import { type Clock, type CodedError, type Logger, type NodeId, Random, SystemClock } from '../base/index.ts'
+import type { SettingsOwner } from '../base/values/index.ts'
 import { type MetaStore, type NodeStores, openStores } from '../store/index.ts'
 import { createLogger } from '../telemetry/index.ts'
 import { Audit } from './audit/audit.ts'
@@ -8,15 +10,15 @@ import { tellIdleVariables, type WholeConfig } from './config/index.ts'
 import { eventsPath, storePath } from './data-dir/folder.ts'
 import { FolderWatch } from './data-dir/folder-watch.ts'
 import { EventLog } from './events/event-log.ts'
-import { OwnAbsence } from '../features/fleet/node/own-absence.ts'
 import { type Identity, loadIdentity } from './identity/index.ts'
 import { rosterFacts } from './joining/roster-facts.ts'
-import { RecentClients } from '../features/legacy/node/recent-clients.ts'
 import type { Lifecycle } from './lifecycle.ts'
+import type { Isolation } from './listening.ts'
 import { nextLife } from './members/life-store.ts'
 import { RosterBook } from './members/roster-book.ts'
 import { loadRoster, saveRoster } from './members/roster-store.ts'
 import { TraitBook } from './members/trait-book.ts'
+import { HookSet } from './mesh/hooks.ts'
 import { Switches } from './policy/switches.ts'
 import { type Scheduler, SystemScheduler } from './transport/ports.ts'
 
@@ -25,7 +27,8 @@ export interface OpenedNode {
   readonly dataDir: string
   readonly config: WholeConfig
   readonly switches: Switches
-  readonly ownAbsence: OwnAbsence
+  readonly hooks: HookSet
+  readonly isolation: Isolation
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly random: Random
@@ -34,7 +37,6 @@ export interface OpenedNode {
   readonly stores: NodeStores
   readonly events: EventLog
   readonly audit: Audit
-  readonly clients: RecentClients
   /** See `nextLife`. */
   readonly life: number
   readonly book: RosterBook
@@ -46,6 +48,7 @@ export interface OpenedNode {
 export async function openNode(
   dataDir: string,
   config: WholeConfig,
+  features: readonly SettingsOwner[],
   lifecycle: Lifecycle,
   givenLogger: Logger | undefined,
 ): Promise<OpenedNode> {
@@ -53,7 +56,7 @@ export async function openNode(
   const identity = await loadIdentity(dataDir, clock.wall())
   const ofNode = { node: identity.nodeId }
   const logger = givenLogger?.child(ofNode) ?? createLogger({ level: config.logLevel, base: ofNode })
-  tellIdleVariables(process.env, logger)
+  tellIdleVariables(process.env, logger, features)
   const stores = await openStores(storePath(dataDir), {
     create: false,
     onTrouble: (error) => logger.warn({ err: error }, 'the output of tasks cannot be kept on disk'),
@@ -83,11 +86,14 @@ export async function openNode(
   const scheduler = new SystemScheduler()
   const stopWatch = watch.start(scheduler, fatal)
   lifecycle.onStop(async () => stopWatch())
+  const switches = new Switches(dataDir, config)
+  const hooks = new HookSet()
   return {
-    dataDir,
-    config,
-    switches: new Switches(dataDir, config),
-    ownAbsence: new OwnAbsence({ meta: stores.meta, clock, scheduler, logger }),
+    ...{ dataDir, config, switches, hooks },
+    isolation: {
+      isCut: () => !switches.isOn('mesh') || hooks.one('absence')?.isCut === true,
+      warnings: () => [...switches.warnings(), ...(hooks.one('absence')?.warnings() ?? [])],
+    },
     clock,
     scheduler,
     random: new Random(randomBytes(4).readUInt32LE()),
@@ -96,7 +102,6 @@ export async function openNode(
     stores,
     events,
     audit: new Audit(events, identity.nodeId),
-    clients: new RecentClients(clock),
     life: await nextLife(stores, clock),
     book,
     traits: new TraitBook(stores.meta, book, logger),

@@ -1,19 +1,19 @@
 /** Connects the sleep locks with the parts of the node that have work. */
+
 import { sizeOfRanges } from '../base/values/index.ts'
+import { isOnBattery } from '../os/index.ts'
 import { isArrayAtWork, type TaskRecord } from '../task/index.ts'
 import { KeepAwake } from './awake/keep-awake.ts'
 import { takeLock } from './awake/sleep-locks.ts'
-import { isOnBattery } from './battery/index.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 
 export function createKeepAwake(
   { config, scheduler, logger, events }: OpenedNode,
   { worker, submitter }: MeshNode,
-  beforeSleep: () => Promise<void>,
 ): KeepAwake {
   const awake = new KeepAwake({
-    ...{ isOn: config.keepsAwake, scheduler, takeLock, isOnBattery, beforeSleep },
+    ...{ isOn: config.keepsAwake, scheduler, takeLock, isOnBattery, beforeSleep: async () => undefined },
     logger: logger.child({ room: 'awake' }),
     runsTasks: () => worker.running > 0,
     hasOpenTasks: () => submitter.unfinishedCount > 0,

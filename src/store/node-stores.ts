@@ -13,7 +13,6 @@ import type { Engine } from './engine.ts'
 import { Journal } from './journal.ts'
 import type { Ledger } from './ledger.ts'
 import { openLevelEngine } from './level-engine.ts'
-import { MemoryDisk } from './memory-disk.ts'
 import { MetaRecords, type MetaStore } from './meta.ts'
 import { type OutputFiles, OutputFolder } from './output-files.ts'
 import { SegmentedLogs } from './output-logs.ts'
@@ -76,7 +75,7 @@ interface Rejoin {
   done(hardState: HardState, base: LogBase): Promise<void>
 }
 
-interface OpenOptions {
+export interface OpenOptions {
   /**
    * Creates the store when there is none: for `init` and `join`. A node that starts passes `false`, so that an emptied
    * folder is an error and not a new beginning. A voter that forgot its vote would vote again.
@@ -119,27 +118,10 @@ export async function openOutputs(
   return { room, outputs: await openLogs(files, room, onTrouble) }
 }
 
-/** Opens the same stores on a disk in memory. @throws as `openStores` */
-export async function openMemoryStores(
-  disk = new MemoryDisk(),
-  options: OpenOptions = { create: true },
-): Promise<NodeStores> {
-  const room = new DiskRoom({ path: disk.path, look: async () => disk.space })
-  const { submitter, worker } = disk.outputs
-  const { stores } = await openOn(disk.open(), options)
-  try {
-    const files = { submitter: submitter.open(), worker: worker.open() }
-    return withOutputs(stores, await openLogs(files, room, options.onTrouble))
-  } catch (thrown) {
-    await stores.close()
-    throw thrown
-  }
-}
-
 type Ends<Value> = { readonly [End in 'submitter' | 'worker']: Value }
 
 /** Reads only the names and sizes of the files. */
-async function openLogs(
+export async function openLogs(
   files: Ends<OutputFiles>,
   room: DiskRoom,
   onTrouble: OpenOptions['onTrouble'],
@@ -150,7 +132,7 @@ async function openLogs(
   return { submitter, worker }
 }
 
-function withOutputs(stores: Opened['stores'], outputs: Ends<SegmentedLogs>): NodeStores {
+export function withOutputs(stores: Opened['stores'], outputs: Ends<SegmentedLogs>): NodeStores {
   const close = async () => {
     await Promise.all([outputs.submitter.close(), outputs.worker.close()])
     await stores.close()

@@ -16,7 +16,6 @@ import { openLevelEngine, requireFree } from './level-engine.ts'
 import { removeStores } from './level-folder.ts'
 import { LevelSnapshot } from './level-snapshot.ts'
 import { markPath, syncFolder } from './mark-file.ts'
-import type { MemoryDisk } from './memory-disk.ts'
 import { openOn, openOutputs } from './node-stores.ts'
 import type { NamedSection } from './section-reader.ts'
 import { checkStores, headOf, readNamed, type StoreReport } from './store-check.ts'
@@ -52,7 +51,7 @@ export async function rebuildForRejoin(path: string): Promise<RebuildReport> {
     const kept = await salvage(path, lost)
     await removeStores(fresh)
     const { room } = await openOutputs(path, {})
-    await begin(await openLevelEngine(fresh, true, room), kept)
+    await rebuildOn(await openLevelEngine(fresh, true, room), kept)
     movedTo = await moveAside(path)
   }
   await moveIfThere(markPath(fresh), markPath(path))
@@ -76,12 +75,11 @@ async function salvage(path: string, lost: string[]): Promise<Kept> {
   }
 }
 
-/** Does the same on an empty disk in memory. */
-export async function rebuildMemoryStores(disk: MemoryDisk, kept: Kept): Promise<void> {
-  await begin(disk.open(), kept)
-}
-
-async function begin(engine: Engine, { meta, submitterJournal, workerJournal }: Kept): Promise<void> {
+/** Fills an empty engine with what was kept. */
+export async function rebuildOn(
+  engine: Engine,
+  { meta, submitterJournal, workerJournal }: Kept,
+): Promise<void> {
   const { stores, writer, note } = await openOn(engine, { create: true })
   try {
     await writer.write(note.set('lost'))

@@ -7,7 +7,6 @@ import { sha512 } from '@noble/hashes/sha2.js'
 import { CodedError, present } from '../base/index.ts'
 
 export const SESSION_BYTES = 16
-export const SHARE_BYTES = 32
 /** A random scalar. Its highest bits are not used. */
 export const SCALAR_BYTES = 32
 

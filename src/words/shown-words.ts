@@ -4,13 +4,13 @@ import { commonKey, shareOf } from './cpace.ts'
 import type { Words } from './word-text.ts'
 
 /** The first message of a new machine. */
-export interface Opening {
+interface Opening {
   readonly session: Uint8Array
   readonly share: Uint8Array
 }
 
 /** Its second one. */
-export interface Confirmation extends Opening {
+interface Confirmation extends Opening {
   readonly proof: Uint8Array
 }
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { LookedAtInput } from '../../src/cli/passed-input.ts'
-import type { WaitingInput } from '../../src/cli/waiting-input.ts'
+import type { WaitingInput } from '../../src/os/linux/waiting-input.ts'
 
 class FakeInput implements WaitingInput {
   text: string
@@ -70,7 +70,7 @@ test('a command that has read 16 KiB gets the rest as a stream', async () => {
 
 /** Looks at its input, takes four bytes, and leaves the rest to the next program. */
 const TAKE_FOUR = `
-  import { openWaitingInput } from '${new URL('../../src/cli/waiting-input.ts', import.meta.url).href}'
+  import { openWaitingInput } from '${new URL('../../src/os/linux/waiting-input.ts', import.meta.url).href}'
   const input = await openWaitingInput(0)
   const seen = input.look(100)
   console.log(String(seen).trim().replaceAll('\\n', ','), input.isAll(seen.length))

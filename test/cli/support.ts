@@ -1,10 +1,11 @@
 import { Writable } from 'node:stream'
 import { logIndex, term } from '../../src/base/index.ts'
+import type { CliFeature } from '../../src/cli/command.ts'
 import type { HomeTerminal } from '../../src/cli/home-terminal.ts'
 import { type CliDeps, type CliIo, type CliNode, main, type Sink, streamSink } from '../../src/cli/index.ts'
 import type { EndingSignal } from '../../src/cli/io.ts'
 import type { PassedInput } from '../../src/cli/passed-input.ts'
-import { ALL_CALLS } from '../../src/features/index.ts'
+import { FEATURES } from '../../src/features/index.ts'
 import type { StoreReport } from '../../src/store/store-check.ts'
 import { FakeControl, INVITE, NOW, STATUS } from '../node/control/fake-control.ts'
 import { controlOf } from '../node/control/harness.ts'
@@ -20,6 +21,7 @@ const NO_TERMINAL: HomeTerminal = {
 export interface Setup {
   readonly control?: FakeControl
   readonly deps?: Partial<CliDeps>
+  readonly features?: readonly CliFeature[]
   readonly env?: Readonly<Record<string, string>>
   readonly cwd?: string
   readonly account?: number
@@ -81,7 +83,11 @@ export function calling(argv: readonly string[], setup: Setup = {}): Calling {
     },
   }
   const deps = { ...fakeDeps(control), ...setup.deps }
-  const ended = main(argv, io, deps).then((code) => ({ code, out: out.text(), err: err.text() }))
+  const ended = main(argv, io, deps, setup.features ?? FEATURES).then((code) => ({
+    code,
+    out: out.text(),
+    err: err.text(),
+  }))
   return {
     ended,
     err: err.text,
@@ -123,15 +129,12 @@ function fakeDeps(control: FakeControl): CliDeps {
     switchAtRest: () => control.switches(),
     lendAtRest: async ({ on = false }) => ({ lends: on, because: [] }),
     checkStore: async () => SOUND,
-    obstacleAtRest: async () => undefined,
     machineAtRest: async () => undefined,
     setAside: async (dataDir) => ({ path: `${dataDir}.old`, putBack: () => true }),
     isInUse: async () => false,
     startDetached: async () => undefined,
     rejoinStore: async () => ({ movedTo: '/data/db.damaged', store: SOUND, lost: [] }),
-    readHub: async () => ({ items: [], leftOut: [] }),
-    prepareRestore: async (...asked) => (await import('../../src/node/index.ts')).prepareRestore(...asked),
-    connect: () => directClient(control),
+    connect: (_, calls) => controlOf(control).as('command line', calls),
     service: new FakeService(),
   }
 }
@@ -155,9 +158,6 @@ export class FakeNode implements CliNode {
     return this.stopped
   }
 }
-
-/** A client that calls the node directly instead of through a socket. */
-const directClient = (control: FakeControl) => controlOf(control).as('command line', ALL_CALLS)
 
 function memory(columns: number | undefined): { readonly sink: Sink; text(): string } {
   const written: Buffer[] = []

@@ -1,7 +1,8 @@
 import { expect, test } from 'vitest'
 import { CodedError } from '../../src/base/index.ts'
+import { FEATURES } from '../../src/features/index.ts'
 import type { ConfigFlags } from '../../src/node/config/index.ts'
-import { SETTINGS } from '../../src/node/config/index.ts'
+import { allSettings } from '../../src/node/config/settings.ts'
 import { STATUS } from '../node/control/fake-control.ts'
 import { calling, cli, FakeNode } from './support.ts'
 
@@ -74,7 +75,7 @@ test('every setting has its flag; a switch may stand alone; --listen sets both h
   const { node, flags, start } = starting()
   node.end.resolve()
   const setup = { deps: { start } }
-  const given = Object.values(SETTINGS).flatMap(({ flag }) => [`--${flag}`, `value of ${flag}`])
+  const given = Object.values(allSettings(FEATURES)).flatMap(({ flag }) => [`--${flag}`, `value of ${flag}`])
   await cli(['up', ...given], setup)
   await cli(
     ['up', '--listen', '::', '--facade-host', '127.0.0.1', '--remote-execute', '--lease-gating', 'false'],
@@ -82,7 +83,9 @@ test('every setting has its flag; a switch may stand alone; --listen sets both h
   )
   await cli(['up'], setup)
   expect(flags).toStrictEqual([
-    Object.fromEntries(Object.entries(SETTINGS).map(([name, { flag }]) => [name, `value of ${flag}`])),
+    Object.fromEntries(
+      Object.entries(allSettings(FEATURES)).map(([name, { flag }]) => [name, `value of ${flag}`]),
+    ),
     { peerHost: '::', facadeHost: '127.0.0.1', remoteExecute: 'true', leaseGating: 'false' },
     {},
   ])

@@ -4,9 +4,9 @@ import { text } from 'node:stream/consumers'
 import koffi from 'koffi'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type CommandStarter, openStarter } from '../../src/exec/command-starter.ts'
-import { listProcesses, sendSignal } from '../../src/exec/linux-processes.ts'
 import type { RunCommand } from '../../src/exec/protocol.ts'
 import { type SpawnedCommand, spawnCommand } from '../../src/exec/spawn-command.ts'
+import { listProcesses, sendSignal } from '../../src/os/linux/processes.ts'
 import { isAlive, run, shell, specOf, startedClient, temporaryDirectory, until } from './world.ts'
 
 describe('a command opens its output by name', () => {

@@ -2,7 +2,7 @@
  * A process that has left its group and session, cleared its environment and lost its parent. The guardian adopts it.
  */
 import { expect, test } from 'vitest'
-import { listProcesses } from '../../src/exec/linux-processes.ts'
+import { listProcesses } from '../../src/os/linux/processes.ts'
 import { living, run, shell, startedClient, uniqueSleep, until } from './world.ts'
 
 /** Leaves a `sleep` that has no connection to the command any more. */

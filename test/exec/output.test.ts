@@ -6,10 +6,10 @@ import { PassThrough } from 'node:stream'
 import { describe, expect, test } from 'vitest'
 import { KiB, LIMITS, MiB, present, silentLogger } from '../../src/base/index.ts'
 import { GuardedExecution } from '../../src/exec/guarded-execution.ts'
-import { readProcess } from '../../src/exec/linux-processes.ts'
 import { OutputPump } from '../../src/exec/output-pump.ts'
 import { creditOf, type RunCommand } from '../../src/exec/protocol.ts'
 import { TrackedExecution } from '../../src/exec/tracked-execution.ts'
+import { readProcess } from '../../src/os/linux/processes.ts'
 import {
   clock,
   program,

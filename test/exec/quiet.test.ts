@@ -2,19 +2,19 @@ import { spawn } from 'node:child_process'
 import { describe, expect, onTestFinished, test } from 'vitest'
 import { present } from '../../src/base/index.ts'
 import {
-  listProcesses,
-  type ProcessIdentity,
-  type ProcessInfo,
-  parseStat,
-  readProcess,
-} from '../../src/exec/linux-processes.ts'
-import {
   endProcesses,
   mayBelongTo,
   type ProcessCriteria,
   ProcessSearch,
   signalsFor,
 } from '../../src/exec/quiet.ts'
+import {
+  listProcesses,
+  type ProcessIdentity,
+  type ProcessInfo,
+  parseStat,
+  readProcess,
+} from '../../src/os/linux/processes.ts'
 import { isAlive, living, shell, uniqueSleep, until } from './world.ts'
 
 /** Starts a process group without a guardian. */

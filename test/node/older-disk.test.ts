@@ -1,7 +1,8 @@
 /** A disk that was replaced by an older copy of itself (ADR 0027). */
+
 import { afterEach, beforeEach, expect, it } from 'vitest'
+import { MemoryDisk } from '../../simulations/world/memory-disk.ts'
 import { present } from '../../src/base/index.ts'
-import { MemoryDisk } from '../../src/store/index.ts'
 import { VirtualMesh } from './support/virtual-mesh.ts'
 
 let mesh: VirtualMesh

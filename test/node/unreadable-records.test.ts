@@ -1,9 +1,11 @@
 /** Records on a sound disk that this version cannot read: the node continues without them and says so in its log. */
+
 import { encode as encode01 } from 'cborg'
 import { expect, it } from 'vitest'
 import { z } from 'zod'
+import { openMemoryStores } from '../../simulations/world/memory-disk.ts'
 import { encode, type LogFields, logIndex, present, silentLogger } from '../../src/base/index.ts'
-import { type NodeStores, openMemoryStores, savedItems } from '../../src/store/index.ts'
+import { type NodeStores, savedItems } from '../../src/store/index.ts'
 import { attemptKey } from '../../src/task/index.ts'
 import { legacyMeshAt, outcome, record } from './support/legacy-mesh.ts'
 import { TaskScene } from './support/task-scene.ts'

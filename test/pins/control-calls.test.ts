@@ -128,18 +128,20 @@ test('each control call has the bytes and the audit entry of the released versio
   }
   const [node, tap] = [await temporaryFolder(), await temporaryFolder()]
   await serverOn(node, controlOf(fake, audit)).start()
-  let [asked, answered] = ['', '']
+  const [asked, answered]: [Buffer[], Buffer[]] = [[], []]
+  const taken = (chunks: Buffer[]): string => Buffer.concat(chunks.splice(0)).toString('latin1')
   await impostor(controlSocketPath(tap), (socket) => {
     const onward = connect(controlSocketPath(node))
-    socket.on('data', (bytes) => (asked += bytes.toString('latin1')))
-    onward.on('data', (bytes) => (answered += bytes.toString('latin1')))
+    socket.on('data', (bytes) => asked.push(bytes as Buffer))
+    onward.on('data', (bytes) => answered.push(bytes as Buffer))
     socket.pipe(onward).pipe(socket)
   })
   for (const ask of askAll(controlClient(tap))) {
-    ;[asked, answered] = ['', '']
+    // The end of an answer may arrive after its call has returned.
+    answered.length = 0
     const at = lines.length
     await ask().catch(() => undefined)
-    lines.splice(at, 0, shortened(asked, 400), `  ${shortened(answered, 60)}`)
+    lines.splice(at, 0, shortened(taken(asked), 400), `  ${shortened(taken(answered), 60)}`)
   }
   await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot('../testdata/pins/control-calls.txt')
 })

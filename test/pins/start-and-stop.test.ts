@@ -3,26 +3,28 @@
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { GuardianClient } from '../../src/exec/index.ts'
-import { FilesClient } from '../../src/features/files/process/index.ts'
-import { MeshNetwork } from '../../src/net/index.ts'
 import { Outbox } from '../../src/features/artifacts/node/outbox.ts'
-import { KeepAwake } from '../../src/node/awake/keep-awake.ts'
 import { Dashboard } from '../../src/features/dashboard/node/dashboard.ts'
-import { DeviceWatch } from '../../src/node/devices/device-watch.ts'
 import { LongMessages } from '../../src/features/doctor/node/long-messages.ts'
-import { EventLog } from '../../src/node/events/event-log.ts'
 import { CopyJobs } from '../../src/features/files/node/copy-jobs.ts'
+import { FilesClient } from '../../src/features/files/process/index.ts'
 import { OwnAbsence } from '../../src/features/fleet/node/own-absence.ts'
 import { Forwards } from '../../src/features/forward/node/forwards.ts'
-import { initNode, startNode } from '../../src/node/index.ts'
+import { FEATURES } from '../../src/features/index.ts'
 import { LegacyWork } from '../../src/features/legacy/node/legacy-work.ts'
-import { Listening } from '../../src/node/listening.ts'
-import { MembershipDriver } from '../../src/node/members/membership-driver.ts'
 import { Models } from '../../src/features/models/node/models.ts'
 import { OtelExport } from '../../src/features/otel/node/otel-export.ts'
 import { Reactions } from '../../src/features/reactions/node/reactions.ts'
 import { Rollout } from '../../src/features/rollout/node/rollout.ts'
 import { OwnSchedules } from '../../src/features/schedules/node/own-schedules.ts'
+import { initNode } from '../../src/library/index.ts'
+import { MeshNetwork } from '../../src/net/index.ts'
+import { KeepAwake } from '../../src/node/awake/keep-awake.ts'
+import { DeviceWatch } from '../../src/node/devices/device-watch.ts'
+import { EventLog } from '../../src/node/events/event-log.ts'
+import { startNode } from '../../src/node/index.ts'
+import { Listening } from '../../src/node/listening.ts'
+import { MembershipDriver } from '../../src/node/members/membership-driver.ts'
 import { Submitter } from '../../src/node/submitter/submitter.ts'
 import { Worker } from '../../src/node/worker/worker.ts'
 import { temporaryFolder } from '../node/control/harness.ts'
@@ -51,7 +53,7 @@ test('the parts of a node start and stop in the order of the released versions',
   // Nothing is sent to the collector, because no task runs.
   const optional = { otelEndpoint: 'http://127.0.0.1:9', facadeWorkCommand: 'true' }
   steps.length = 0
-  const node = await startNode({ dataDir, flags: { ...LOOPBACK_FLAGS, ...optional } })
+  const node = await startNode({ features: FEATURES, dataDir, flags: { ...LOOPBACK_FLAGS, ...optional } })
   steps.push('ready')
   await node.stop()
   await expect(`${steps.join('\n')}\n`).toMatchFileSnapshot('../testdata/pins/start-and-stop.txt')

@@ -3,10 +3,12 @@
  * compacted or taken over by a snapshot, even in the middle of a record, and whichever compacted records a crash brings
  * back.
  */
+
 import { expect, test } from 'vitest'
+import { MemoryDisk, openMemoryStores } from '../../simulations/world/memory-disk.ts'
 import { logIndex, Random, term } from '../../src/base/index.ts'
 import type { Entry, LogBase } from '../../src/raft/index.ts'
-import { MemoryDisk, type NodeStores, openMemoryStores } from '../../src/store/index.ts'
+import type { NodeStores } from '../../src/store/index.ts'
 import { entryKey, writeNumber } from '../../src/store/keyspace.ts'
 import { sealLedger, unsealLedger } from '../../src/store/ledger.ts'
 import { RecordDraft } from '../../src/store/record.ts'

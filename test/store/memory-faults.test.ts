@@ -1,7 +1,9 @@
 /** The faults of the disk in memory, and how the stores handle them. */
+
 import { describe, expect, test } from 'vitest'
+import { MemoryDisk, openMemoryStores } from '../../simulations/world/memory-disk.ts'
 import { CodedError, logIndex, Random, term } from '../../src/base/index.ts'
-import { MemoryDisk, type NodeStores, openMemoryStores } from '../../src/store/index.ts'
+import type { NodeStores } from '../../src/store/index.ts'
 import { bytes, contents, entry, hardState, NO_BASE, step } from './samples.ts'
 
 const EXISTING = { create: false }

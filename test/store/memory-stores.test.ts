@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
+import { MemoryDisk, openMemoryStores } from '../../simulations/world/memory-disk.ts'
 import { LIMITS, logIndex } from '../../src/base/index.ts'
-import { MemoryDisk, openMemoryStores } from '../../src/store/index.ts'
 import { storeContract } from './contract.ts'
 import { bytes, entry, hardState } from './samples.ts'
 

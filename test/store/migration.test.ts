@@ -1,7 +1,8 @@
 /** A store of format 1, which had no high-water mark. */
+
 import { describe, expect, test } from 'vitest'
+import { MemoryDisk, openMemoryStores } from '../../simulations/world/memory-disk.ts'
 import { encode } from '../../src/base/index.ts'
-import { MemoryDisk, openMemoryStores } from '../../src/store/index.ts'
 import { seal } from '../../src/store/record.ts'
 import { mixBits } from '../../src/store/section-reader.ts'
 import { bytes, entry, hardState, NO_BASE } from './samples.ts'

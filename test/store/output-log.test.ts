@@ -1,7 +1,8 @@
 /** Output logs on the disk in memory. Whatever happens between append and read, a read returns what was appended. */
+
 import { expect, test } from 'vitest'
+import { MemoryDisk, openMemoryStores } from '../../simulations/world/memory-disk.ts'
 import { CodedError, LIMITS, present, Random } from '../../src/base/index.ts'
-import { MemoryDisk, openMemoryStores } from '../../src/store/index.ts'
 import type { OutputBounds } from '../../src/store/output-log.ts'
 import { SegmentedLogs } from '../../src/store/output-logs.ts'
 import type { OutputLog, OutputPiece } from '../../src/task/index.ts'

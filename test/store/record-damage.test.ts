@@ -2,9 +2,10 @@
  * Damaged records and lost batches on the disk in memory. These are the faults that the checks, the chain and the
  * ledger have to find.
  */
+
 import { beforeEach, describe, expect, test } from 'vitest'
+import { MemoryDisk, openMemoryStores } from '../../simulations/world/memory-disk.ts'
 import { CodedError, logIndex, Random } from '../../src/base/index.ts'
-import { MemoryDisk, openMemoryStores } from '../../src/store/index.ts'
 import { bytes, contents, entry, hardState, step } from './samples.ts'
 
 type Records = Map<string, Uint8Array>

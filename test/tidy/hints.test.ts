@@ -1,13 +1,15 @@
 /** Every command that a message, a help text or the manual tells a person to type has to exist with its options. */
+
 import type { Command } from 'commander'
 import { expect, it } from 'vitest'
 import { buildProgram } from '../../src/cli/cli.ts'
 import { Cli } from '../../src/cli/command.ts'
-import { SETTINGS } from '../../src/node/config/index.ts'
+import { FEATURES } from '../../src/features/index.ts'
+import { allSettings } from '../../src/node/config/settings.ts'
 import { repositoryFiles } from './repository.ts'
 
-const program = buildProgram(new Cli({} as never, { version: '' } as never), () => undefined)
-const FLAGS_OF_UP = Object.values(SETTINGS).map(({ flag }) => `--${flag}`)
+const program = buildProgram(new Cli({} as never, { version: '' } as never, FEATURES), () => undefined)
+const FLAGS_OF_UP = Object.values(allSettings(FEATURES)).map(({ flag }) => `--${flag}`)
 /** Stands for any word that the program fills in, or that the reader has to. */
 const ANY = '§'
 

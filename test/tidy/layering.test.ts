@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { importsOf, resolve } from './imports.ts'
 import { checkLayering } from './layering.ts'
 import { repositoryFiles, sample } from './repository.ts'
 
@@ -6,6 +7,25 @@ const check = (path: string, text: string) => checkLayering(sample({ [path]: tex
 
 test('imports follow the layers, siblings stay apart, other rooms are entered through their index', () => {
   expect(checkLayering(repositoryFiles())).toEqual([])
+})
+
+test('the command line starts without the code of a node, and without the parser of its settings', () => {
+  const files = new Map(repositoryFiles().map((file) => [file.path, file]))
+  const loaded = new Set(['src/cli/program.ts'])
+  for (const path of loaded)
+    for (const { specifier, names, isOfTypes } of importsOf(files.get(path) ?? { path, text: '' }))
+      if (!isOfTypes && !names.includes('*')) loaded.add(resolve(path, specifier) ?? specifier)
+  const heavy =
+    /^src\/(features\/\w+\/(node|process|http)|node\/(mesh|config|identity)|store|exec|raft)\/|libp2p|koffi/
+  expect([...loaded].filter((path) => heavy.test(path))).toEqual([])
+})
+
+test('only os, gpu and the unit of the service know /proc, /sys and koffi', () => {
+  const isAllowed = /^src\/(os\/|gpu\/|cli\/service\/unit\.ts)/
+  const knowing = repositoryFiles().filter(
+    ({ path, text }) => path.startsWith('src/') && /\/proc\b|\/sys\b|koffi/.test(text),
+  )
+  expect(knowing.map(({ path }) => path).filter((path) => !isAllowed.test(path))).toEqual([])
 })
 
 test('a pure room that takes a module of Node.js without an import is found', () => {
@@ -35,7 +55,7 @@ describe('the rule finds', () => {
     [
       'a folder of node that imports what composes it',
       'src/node/worker/x.ts',
-      '../mesh-node.ts',
+      '../start-node.ts',
       'node/worker may not import node/',
     ],
     [
@@ -65,6 +85,42 @@ describe('the rule finds', () => {
       'src may not import bootstrap',
     ],
     ['bootstrap that imports test', 'bootstrap/x.ts', '../test/x.ts', 'bootstrap may not import test'],
+    [
+      'the core that imports a feature',
+      'src/node/x.ts',
+      '../features/files/spec.ts',
+      'the core may import only the list',
+    ],
+    [
+      'a command of the core that imports the list',
+      'src/cli/x.ts',
+      '../features/index.ts',
+      'the core may import only the list',
+    ],
+    [
+      'the program that imports past the list',
+      'src/cli/program.ts',
+      '../features/files/index.ts',
+      'the core may import only the list',
+    ],
+    [
+      'a feature that imports the list',
+      'src/features/a/x.ts',
+      '../index.ts',
+      'a feature may not import the list',
+    ],
+    [
+      'a feature that reaches into another',
+      'src/features/a/x.ts',
+      '../b/cli/y.ts',
+      'src/features/b/cli/y.ts is not an index.ts',
+    ],
+    [
+      'the pure core of a feature that imports an adapter',
+      'src/features/a/core/x.ts',
+      '../../../os/index.ts',
+      'a pure core may not import os',
+    ],
     ['a room that imports the library entry', 'src/cli/x.ts', '../index.ts', 'nothing in src may import'],
   ])('%s', (_, path, specifier, finding) => {
     for (const text of [
@@ -89,6 +145,11 @@ describe('the rule finds', () => {
       expect(check('src/node/x.ts', `\nimport ${names} from 'node:https'`)).toEqual([
         "src/node/x.ts:2: process.getBuiltinModule('node:https') costs 12 MiB less",
       ])
+  })
+
+  test('a command of a feature that loads its node at once', () => {
+    expect(check('src/features/a/cli/x.ts', "import { a } from '../node/y.ts'")).toHaveLength(1)
+    expect(check('src/features/a/cli/x.ts', "const { a } = await import('../node/y.ts')")).toEqual([])
   })
 
   test('a room that no layer names', () => {

@@ -1,7 +1,7 @@
 /**
- * The direction of imports (docs/ARCHITECTURE.md): base ← cores and contract ← adapters ← node ← cli. Rooms of one layer never
- * import each other, and another room is entered through its `index.ts` only, or through that of a folder in it: a command that
- * only talks to a node must not load what runs one. The folders of `node` have an order of their own.
+ * The direction of imports (docs/ARCHITECTURE.md): base ← cores ← os ← adapters ← node ← cli ← features ← library. Modules of one layer
+ * never import each other, except features. Another module is entered only through its `index.ts`, or that of a folder in it, so that a
+ * command that only talks to a node does not load what runs one. The folders of `node` have an order of their own.
  */
 import { type Import, importsOf, resolve } from './imports.ts'
 import type { Finding, TextFile } from './repository.ts'
@@ -9,51 +9,47 @@ import type { Finding, TextFile } from './repository.ts'
 /** Rooms by layer: a room may import rooms of the layers before its own. */
 const LAYERS = [
   ['base'],
-  ['raft', 'membership', 'authority', 'task', 'placement', 'folder', 'words', 'contract'],
-  ['net', 'mdns', 'store', 'gpu', 'exec', 'files', 'http', 'models', 'telemetry'],
+  ['raft', 'membership', 'authority', 'task', 'placement', 'words', 'contract'],
+  ['os'],
+  ['net', 'mdns', 'store', 'gpu', 'exec', 'http', 'telemetry'],
   ['node'],
   ['cli'],
-  // Runs in the browser, and shares sentences with the command line.
-  ['page'],
+  ['features'],
+  ['library'],
 ] as const satisfies readonly (readonly string[])[]
 
 /** The folders of `node`: each may import those before it. `''` stands for the files that lie loose in `node` and compose it. */
 const NODE_FOLDERS = [
-  'roles',
-  'transport',
-  'text-files',
-  'battery',
-  'awake',
-  'config',
-  'identity',
-  'control',
-  'events',
-  'audit',
-  'otel',
-  'members',
-  'authority',
-  'data-dir',
-  'joining',
-  'backup',
-  'worker',
-  'devices',
-  'submitter',
-  'artifacts',
-  'schedules',
-  'fleet',
-  'forward',
-  'files',
-  'models',
-  'legacy',
-  'metrics',
-  'doctor',
-  'reactions',
-  'overview',
-  'rollout',
-  'page',
-  '',
-  'embedding',
+  ...[
+    'roles',
+    'transport',
+    'peers',
+    'text-files',
+    'awake',
+    'config',
+    'identity',
+    'control',
+    'events',
+    'audit',
+  ],
+  ...[
+    'members',
+    'authority',
+    'data-dir',
+    'joining',
+    'worker',
+    'devices',
+    'submitter',
+    'mesh',
+    'policy',
+    'local',
+    '',
+  ],
 ] as const
+
+const LIST = 'src/features/index.ts'
+/** Besides the library, only the entry of the program knows which features there are. */
+const PROGRAM = 'src/cli/program.ts'
 
 /** Top-level folders of code besides `src`, and what they may import of each other. */
 const OUTSIDE: Readonly<Record<string, readonly string[]>> = {
@@ -74,9 +70,10 @@ const PURE_ROOMS: readonly string[] = [
   'authority',
   'task',
   'placement',
-  'folder',
   'words',
 ]
+const isPure = (path: string): boolean =>
+  PURE_ROOMS.includes(roomOf(path) ?? '') || /^src\/features\/\w+\/core\//.test(path)
 /** Where time enters, and where bytes become values. */
 const IMPURE_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   'src/base/clock.ts': ['node:os'],
@@ -113,7 +110,7 @@ function unknownRoom(file: TextFile): Finding[] {
 
 /** `process.getBuiltinModule` makes a pure room as impure as an import does. */
 function builtinsTaken({ path, text }: TextFile): Finding[] {
-  if (!PURE_ROOMS.includes(roomOf(path) ?? '')) return []
+  if (!isPure(path)) return []
   return [...text.matchAll(/getBuiltinModule\('([^']+)'\)/g)].flatMap(({ 1: name = '', index }) =>
     IMPURE_PACKAGES[path]?.includes(name) === true
       ? []
@@ -131,20 +128,41 @@ function importDefect(from: string, one: Import): string | undefined {
     // Tests may look behind the face of a room.
     return fromTop === 'test' || targetTop !== 'src' ? undefined : faceDefect(target)
   }
-  return fromTop === 'src' ? roomDefect(from, target) : undefined
+  return fromTop === 'src' ? roomDefect(from, target, one) : undefined
 }
 
 function packageDefect(from: string, { specifier, isOfTypes }: Import): string | undefined {
   const isAllowed = PURE_PACKAGES.includes(specifier) || IMPURE_PACKAGES[from]?.includes(specifier) === true
-  if (PURE_ROOMS.includes(roomOf(from) ?? '') && !isAllowed) return `a pure room may not import ${specifier}`
+  if (isPure(from) && !isAllowed) return `a pure room may not import ${specifier}`
   // An import reads all names of the module, and that of `WebSocket` loads Node's client for fetch and web sockets.
   if (/^node:https?2?$/.test(specifier) && !isOfTypes)
     return `process.getBuiltinModule('${specifier}') costs 12 MiB less`
   return undefined
 }
 
-function roomDefect(from: string, target: string): string | undefined {
+const featureOf = (path: string): string | undefined => /^src\/features\/(\w+)\//.exec(path)?.[1]
+
+function featureDefect(from: string, target: string, { names, isOfTypes }: Import): string | undefined {
+  if (roomOf(from) !== 'features') {
+    const mayKnowList = from === PROGRAM || roomOf(from) === 'library'
+    // The library shows the views of features in its types.
+    const isType = roomOf(from) === 'library' && isOfTypes
+    return mayKnowList && (target === LIST || isType)
+      ? undefined
+      : 'the core may import only the list of features'
+  }
+  if (target === LIST) return 'a feature may not import the list of features'
+  const isInNode = (path: string): boolean => /^src\/features\/\w+\/node\//.test(path)
+  if (isInNode(target) && !isInNode(from) && !isOfTypes && !names.includes('*'))
+    return 'only the node of a feature may load its node at once'
+  return featureOf(from) === featureOf(target) ? undefined : faceDefect(target)
+}
+
+function roomDefect(from: string, target: string, one: Import): string | undefined {
   const [fromRoom, targetRoom] = [roomOf(from), roomOf(target)]
+  if (targetRoom === 'features') return featureDefect(from, target, one)
+  if (isPure(from) && fromRoom === 'features' && targetRoom !== 'base')
+    return `a pure core may not import ${targetRoom}`
   if (fromRoom === targetRoom) return fromRoom === 'node' ? nodeDefect(from, target) : undefined
   if (targetRoom === undefined) return 'nothing in src may import the entry of the library'
   if (fromRoom !== undefined && layerOf(targetRoom) >= layerOf(fromRoom))
@@ -157,16 +175,16 @@ function nodeDefect(from: string, target: string): string | undefined {
   const order: readonly string[] = NODE_FOLDERS
   for (const folder of [fromFolder, targetFolder])
     if (!order.includes(folder)) return `folder node/${folder} has no place in the order`
-  // The face of the room shows what embeds a node as well.
-  if (from === 'src/node/index.ts' || order.indexOf(targetFolder) <= order.indexOf(fromFolder))
-    return undefined
+  if (order.indexOf(targetFolder) <= order.indexOf(fromFolder)) return undefined
   return `node/${fromFolder} may not import node/${targetFolder}`
 }
 
 const nodeFolderOf = (path: string): string => /^src\/node\/(?:([^/]+)\/)?/.exec(path)?.[1] ?? ''
 
 function faceDefect(target: string): string | undefined {
-  return /^src\/([^/]+\/){0,2}index\.ts$/.test(target) ? undefined : `${target} is not an index.ts`
+  return /^src\/(features\/)?([^/]+\/){0,2}index\.ts$|^src\/features\/(feature|\w+\/spec)\.ts$/.test(target)
+    ? undefined
+    : `${target} is not an index.ts`
 }
 
 function layerOf(room: string): number {

@@ -1,12 +1,14 @@
 /** `docs/reference/metrics.md`, written from the series that a node makes of a machine with one GPU and one ended task. */
+
 import { nodeId, unixMs } from '../../src/base/index.ts'
-import type { DriverLook } from '../../src/gpu/index.ts'
-import { EventCounts } from '../../src/node/events/event-counts.ts'
 import { dcgmFamilies } from '../../src/features/metrics/node/dcgm-series.ts'
 import { gpuFamilies } from '../../src/features/metrics/node/gpu-series.ts'
 import { meshFamilies, nodeInfo } from '../../src/features/metrics/node/mesh-series.ts'
-import { ruleFamilies } from '../../src/features/metrics/node/rule-series.ts'
-import type { Family } from '../../src/features/metrics/node/text-format.ts'
+import { exportFamily } from '../../src/features/otel/node/index.ts'
+import { ruleFamilies } from '../../src/features/reactions/node/rule-series.ts'
+import type { DriverLook } from '../../src/gpu/index.ts'
+import { EventCounts } from '../../src/node/events/event-counts.ts'
+import type { Family } from '../../src/node/events/metric-family.ts'
 import type { TaskRecord } from '../../src/task/index.ts'
 import { played, ready } from '../node/devices/played-look.ts'
 import { page, table } from './reference-pages.ts'
@@ -21,10 +23,10 @@ function populiFamilies(): readonly Family[] {
     ...meshFamilies({
       members: { alive: 1, suspect: 0, dead: 0, left: 0 },
       ...{ isLeader: true, leases: 0, counts, tasks: [], running: 0, refusedResults: 0 },
-      exported: new Map([['traces', { sent: 1 }]]),
       changes: new Map([['task.cancel', { done: 1, failed: 0 }]]),
       traffic: { rpc: { messagesSent: 0, bytesSent: 0 } },
     }),
+    exportFamily(new Map([['traces', { sent: 1 }]])),
     ...ruleFamilies({
       rules: [{ name: '', when: '', does: '', counts: { fired: 0 } }],
       channels: [{ name: '', type: '', waiting: 0, counts: { sent: 0 } }],

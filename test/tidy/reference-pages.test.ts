@@ -2,7 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test } from 'vitest'
 import { errorEntries, LIMITS } from '../../src/base/index.ts'
-import { SETTINGS } from '../../src/node/config/settings.ts'
+import { FEATURES } from '../../src/features/index.ts'
+import { allSettings } from '../../src/node/config/settings.ts'
 import { WORK_TYPE_MATRIX } from '../../src/placement/index.ts'
 import { allRoles } from '../node/support/declarations.ts'
 import { commandsPage } from './commands-page.ts'
@@ -81,7 +82,7 @@ test('every limit has its reason beside it', () => {
 })
 
 test('every setting has a key, a flag and variables of its own', () => {
-  const settings = Object.values(SETTINGS)
+  const settings = Object.values(allSettings(FEATURES))
   for (const names of [
     settings.map((setting) => setting.key),
     settings.map((setting) => setting.flag),
@@ -120,7 +121,7 @@ describe('a page is another one', () => {
   })
 
   test('when a setting or a reason is missing', () => {
-    expect(configurationPage(Object.values(SETTINGS).slice(1))).not.toBe(configurationPage())
+    expect(configurationPage(Object.values(allSettings(FEATURES)).slice(1))).not.toBe(configurationPage())
     expect(reasonsPage({})).not.toBe(reasonsPage())
   })
 

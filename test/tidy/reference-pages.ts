@@ -5,9 +5,10 @@
 
 import { EVENT_KINDS, EVENT_TYPES } from '../../src/base/event-types.ts'
 import { type ErrorCode, errorEntries, LIMITS, REASONS, type Role, WORK_TYPES } from '../../src/base/index.ts'
-import { SECRETS } from '../../src/node/config/secrets.ts'
 import type { Setting } from '../../src/base/values/setting.ts'
-import { SETTINGS } from '../../src/node/config/settings.ts'
+import { FEATURES } from '../../src/features/index.ts'
+import { SECRETS } from '../../src/node/config/secrets.ts'
+import { allSettings } from '../../src/node/config/settings.ts'
 import { REPLACED_VARIABLES } from '../../src/node/config/variables.ts'
 import { RULES, SURFACES, WORK_TYPE_MATRIX } from '../../src/placement/index.ts'
 import type { allRoles } from '../node/support/declarations.ts'
@@ -151,7 +152,9 @@ export function eventsPage(
   ])
 }
 
-export function configurationPage(settings: readonly Setting<unknown>[] = Object.values(SETTINGS)): string {
+export function configurationPage(
+  settings: readonly Setting<unknown>[] = Object.values(allSettings(FEATURES)),
+): string {
   const sorted = settings.toSorted((a, b) => (a.key < b.key ? -1 : 1))
   const sections = sorted.map((setting) =>
     [

@@ -5,9 +5,10 @@ import { z } from 'zod'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { BEFORE_0_2 } from '../../bootstrap/released/releases.ts'
 import { encode, nodeId, silentLogger, unixMs } from '../../src/base/index.ts'
+import { FEATURES } from '../../src/features/index.ts'
+import { joinNode } from '../../src/library/index.ts'
 import { issueCredential, SigningKey } from '../../src/node/identity/index.ts'
 import { peerIdOfPublicKey } from '../../src/node/identity/signing-key.ts'
-import { joinNode } from '../../src/node/index.ts'
 import { type EmbeddableNode, startNode } from '../../src/node/start-node.ts'
 import { raw } from '../node/support/rpc-pair.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
@@ -80,6 +81,7 @@ describe.each(BEFORE_0_2)('a mesh of version $version gets own keys', (release) 
       await joinNode({ dataDir, invite, nodeId: 'box' })
       const settings = { peerPort: 0, facadePort: 0 }
       member = await startNode({
+        features: FEATURES,
         dataDir,
         flags: settings,
         program: { functions: {}, logger: silentLogger },

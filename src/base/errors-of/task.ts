@@ -100,7 +100,7 @@ export const TASK_ERRORS = {
     'check the program and its working directory on the worker',
   ),
   'exec.unsupported_system': entry(
-    'this node cannot run commands on {system}: populi needs the /proc folder of Linux to prove that a command has ended',
+    'this node cannot run commands on {system}: populi needs the process table of Linux to prove that a command has ended',
     501,
     1,
     'run the command on a Linux node with `--on NODE`; this node can still submit tasks and vote',

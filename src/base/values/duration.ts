@@ -104,3 +104,7 @@ export function durationText(ms: number): string {
   }
   return parts.join(' ')
 }
+
+/** A span of time whose setting ends in `Ms`. */
+export const spanKind = (minMs: number, maxMs: number): ValueKind<number> =>
+  durationKind({ minMs, maxMs, takesMs: true })

@@ -32,3 +32,12 @@ function partsOf(text: string | undefined, separator: RegExp): readonly string[]
   // `"a, b", c` would otherwise become three values with unbalanced quotes.
   return parts.some((part) => /^"[^"]*$/.test(part)) ? new Refused('a value cannot contain a comma') : parts
 }
+
+export const namedLines = (text: string): readonly (readonly [string, string | undefined])[] =>
+  text
+    .split(/\r?\n/)
+    .filter((line) => line.trim() !== '')
+    .map((line) => {
+      const at = line.indexOf('=')
+      return at < 0 ? ['', undefined] : [line.slice(0, at).trim(), line.slice(at + 1)]
+    })

@@ -1,4 +1,4 @@
-import type { ValueKind } from './index.ts'
+import type { ValueKind } from './value.ts'
 
 export interface Setting<Value> {
   /** Path in `populi.toml`: `peer.port` is `port` in the table `[peer]`. */
@@ -12,6 +12,8 @@ export interface Setting<Value> {
   /** For people, when the default is more than a value. */
   readonly defaultText?: string
   readonly doc: string
+  /** Its value in `populi.toml` is a table, whose keys are no settings. */
+  readonly isTable?: true
   /**
    * The older `populi` moved a number from the environment into this range instead of refusing it. The environment, and
    * only the environment, still does.
@@ -22,6 +24,19 @@ export interface Setting<Value> {
    * `undefined` for such a value. This applies to these names only.
    */
   readonly older?: (raw: string) => string | undefined
+}
+
+/** Settings by the names that they have in programs. */
+export type Settings = Readonly<Record<string, Setting<unknown>>>
+export type ValuesOf<Table extends Settings> = {
+  readonly [Name in keyof Table]: Table[Name] extends Setting<infer Value> ? Value : never
+}
+
+/** A part that adds to `populi.toml`. */
+export interface SettingsOwner {
+  readonly settings?: Settings
+  /** Tables of the file that it reads by itself. */
+  readonly tables?: readonly string[]
 }
 
 export const setting = <Value>(definition: Setting<Value>): Setting<Value> => definition

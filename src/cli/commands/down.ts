@@ -2,7 +2,6 @@
 
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
-import type { Need } from '../../features/fleet/spec.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { printable } from '../render/text.ts'
 
@@ -43,20 +42,18 @@ export function addDown(cli: Cli, program: Command): void {
 }
 
 /** What needs this machine to be on. A node that cannot tell is stopped all the same. */
-async function whatStops({ client }: Cli): Promise<{ stops: readonly Need[]; runningHere: number }> {
+async function whatStops(cli: Cli): Promise<{ stops: readonly { message: string }[]; runningHere: number }> {
   try {
-    const [{ nodeId, runningHere }, nodes] = await Promise.all([client.status(), client.nodes()])
-    const { needs } = await client.depends({ node: nodeId })
-    // The only machine of a mesh has the only vote, and no other machine misses it.
-    const stops = needs.filter(({ when, kind }) => when === 'off' && (kind !== 'vote' || nodes.length > 1))
-    return { stops, runningHere }
+    const { nodeId, runningHere } = await cli.client.status()
+    const stops = await Promise.all(cli.features.map((feature) => feature.stopsWith?.(cli, nodeId) ?? []))
+    return { stops: stops.flat(), runningHere }
   } catch (thrown) {
     if (thrown instanceof CodedError) return { stops: [], runningHere: 0 }
     throw thrown
   }
 }
 
-function stopsText(stops: readonly Need[]): string {
+function stopsText(stops: readonly { message: string }[]): string {
   if (stops.length === 0) return ''
   const named = stops.slice(0, STOPS_NAMED_MAX).map(({ message }) => printable(message))
   const more = stops.length > named.length ? `; and ${stops.length - named.length} more` : ''

@@ -28,35 +28,22 @@ export function addExpel(cli: Cli, program: Command): void {
           got: own.node,
           accepts: 'another machine than this one; `populi leave` takes this one out of the mesh',
         })
-      const names = listed(plan.machines.map(({ node }) => node))
-      const schedules = await schedulesBy(
-        cli,
-        plan.machines.map(({ node }) => node),
+      const machines = plan.machines.map(({ node }) => node)
+      const names = listed(machines)
+      const ends = await Promise.all(
+        cli.features.flatMap((feature) => feature.endsWith?.(cli, machines) ?? []),
       )
-      const text = planText(plan, cli.io.now()) + orphansText(schedules)
+      const endsText = ends.map(({ text }) => text).join('')
+      const text = planText(plan, cli.io.now()) + endsText
       if (!yes && !(await isAgreed(cli, text, `Expel ${names} for good?`, names))) return
-      const outcome = { ...(await cli.client.expel({ nodes })), schedules }
-      await cli.answer(outcome, () => outcomeText(outcome, cli.io.now()) + orphansText(schedules))
+      const outcome = await cli.client.expel({ nodes })
+      const answer: object = Object.assign({}, outcome, ...ends.map(({ fields }) => fields))
+      await cli.answer(answer, () => outcomeText(outcome, cli.io.now()) + endsText)
     },
   )
     .argument('<nodes...>', 'as `populi nodes` lists them')
     .option('--yes', 'do not ask')
 }
-
-/** The names of the schedules that were written on these machines. An expulsion must not fail for want of them. */
-async function schedulesBy(cli: Cli, authors: readonly string[]): Promise<readonly string[]> {
-  const view = await cli.client.schedules({ does: 'list' }).catch(() => undefined)
-  return (view?.schedules ?? []).filter(({ author }) => authors.includes(author)).map(({ name }) => name)
-}
-
-const orphansText = (schedules: readonly string[]): string =>
-  lines(
-    schedules.map((name) =>
-      printable(
-        `The schedule ${name} stops with its author. To check it and go on with it: \`populi schedule adopt ${name}\``,
-      ),
-    ),
-  )
 
 export const canAsk = ({ json, io }: Cli): boolean => !json && io.isStdinTerminal && io.stderr.isTerminal
 

@@ -1,8 +1,7 @@
 import type { Command } from 'commander'
-import { CodedError, taskId, toCodedError } from '../../base/index.ts'
+import { taskId } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { renderExplanation } from '../render/explanation.ts'
-import { renderModelChoice } from '../../features/models/cli/render.ts'
 import { printableLines } from '../render/text.ts'
 
 export function addExplain(cli: Cli, program: Command): void {
@@ -18,16 +17,7 @@ export function addExplain(cli: Cli, program: Command): void {
       examples: ['populi explain 4711', 'populi explain qwen3:14b'],
     },
     async (_, [id = '']) => {
-      // Without a model proxy, a word is reported as a wrong id.
-      const models = /^\d*$/.test(id)
-        ? undefined
-        : await cli.client.models({ model: id }).catch((thrown: unknown) => {
-            if (toCodedError(thrown).code !== 'models.unknown') return undefined
-            const { message } = toCodedError(thrown)
-            const accepts = `the id of a task or the name of a model, but ${message}`
-            throw new CodedError('input.invalid', { field: 'task id', got: id, accepts })
-          })
-      if (models !== undefined) return cli.answer(models, (view) => renderModelChoice(view, cli.look))
+      if (!/^\d*$/.test(id)) for (const feature of cli.features) if (await feature.explain?.(cli, id)) return
       await cli.answer(await cli.client.explain(taskId(id)), (view) => {
         const ahead = view.ahead ?? 0
         const queue = ahead === 0 ? '' : ` ${ahead} other ${ahead === 1 ? 'task is' : 'tasks are'} before it.`

@@ -1,7 +1,6 @@
 import type { Command } from 'commander'
 import { REASONS } from '../../base/index.ts'
-import type { GpuView, NodeGpusView } from '../../node/control/index.ts'
-import { toJson } from '../../node/control/index.ts'
+import { CORE_CALLS, type GpuView, type NodeGpusView, toJson } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import type { Colour } from '../render/paint.ts'
 import { type Column, renderTable } from '../render/table.ts'
@@ -37,8 +36,10 @@ export function addGpus(cli: Cli, program: Command): void {
     {
       summary: 'end the quarantine or probation of a GPU of this node',
       values: {
-        uuid: async (client) =>
-          (await client.gpus()).flatMap(({ self, gpus }) => (self ? gpus.map(({ uuid }) => uuid) : [])),
+        uuid: async (clientOf) =>
+          (await clientOf(CORE_CALLS).gpus()).flatMap(({ self, gpus }) =>
+            self ? gpus.map(({ uuid }) => uuid) : [],
+          ),
       },
       description:
         'The recorded errors of the GPU are forgotten. The first characters of its uuid are enough.',

@@ -2,8 +2,7 @@ import type { Command } from 'commander'
 import { MiB, memoryText } from '../../base/index.ts'
 import type { NodeGpusView, NodeView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { isTroubled, linkText, ordersOf } from '../render/node.ts'
-import { shortName } from '../../features/overview/render/overview.ts'
+import { isTroubled, linkText, ordersOf, shortName } from '../render/node.ts'
 import type { Colour } from '../render/paint.ts'
 import { isUsual, roleText } from '../render/role.ts'
 import { type Column, renderTable } from '../render/table.ts'
@@ -37,13 +36,14 @@ interface Row extends NodeView {
   readonly taskNames: readonly string[]
 }
 
-async function rowsOf({ client }: Cli, nodes: readonly NodeView[]): Promise<readonly Row[]> {
-  // The overview asks the other machines, and nodes before version 0.3 do not have it.
-  const [gpus, overview] = await Promise.all([
-    client.gpus().catch(() => []),
-    nodes.some(({ runningTasks }) => runningTasks > 0) ? unlessSlow(client.overview()) : undefined,
+async function rowsOf(cli: Cli, nodes: readonly NodeView[]): Promise<readonly Row[]> {
+  const askAll = () => Promise.all(cli.features.map((feature) => feature.runningTasks?.(cli) ?? []))
+  // The names come from the other machines, and nodes before version 0.3 cannot ask for them.
+  const [gpus, told] = await Promise.all([
+    cli.client.gpus().catch(() => []),
+    nodes.some(({ runningTasks }) => runningTasks > 0) ? unlessSlow(askAll()) : undefined,
   ])
-  const running = overview?.tasks.filter(({ state }) => state === 'running') ?? []
+  const running = told?.flat() ?? []
   return nodes.map((node) => ({
     ...node,
     gpus: gpus.find(({ nodeId }) => nodeId === node.nodeId),

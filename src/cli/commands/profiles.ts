@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import { CORE_CALLS } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import type { CommandText } from '../help/command-text.ts'
 import { profilesOf } from '../profiles.ts'
@@ -26,7 +27,7 @@ export function addProfiles(cli: Cli, program: Command): void {
   addCommand(cli, program, 'profiles', text, async () => {
     const asked = profilesOf(cli.io).map(async ({ profile, dataDir }): Promise<Row> => {
       const status = await cli.deps
-        .connect(dataDir)
+        .connect(dataDir, CORE_CALLS)
         .status()
         .catch(() => undefined)
       return { profile, dataDir, chosen: dataDir === cli.dataDir, running: status !== undefined }

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import { CodedError, type LeaseId } from '../../base/index.ts'
+import { CORE_CALLS } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 
 export function addRevoke(cli: Cli, program: Command): void {
@@ -10,7 +11,9 @@ export function addRevoke(cli: Cli, program: Command): void {
     {
       group: 'machines',
       summary: 'revoke a lease',
-      values: { id: async (client) => (await client.leases()).map(({ leaseId }) => String(leaseId)) },
+      values: {
+        id: async (clientOf) => (await clientOf(CORE_CALLS).leases()).map(({ leaseId }) => String(leaseId)),
+      },
       description:
         'The holder is told to end its work, and the lease cannot be renewed. The task can be leased again as soon as the holder has stopped, or when the lease expires.',
       examples: ['populi revoke 4711'],

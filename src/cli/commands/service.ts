@@ -1,7 +1,8 @@
 /** `populi service` runs the node in the background, from the start of the machine on. */
+
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
-import type { NodeEvent } from '../../node/control/index.ts'
+import { CORE_CALLS, type NodeEvent } from '../../node/control/index.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
 import { finishWork } from '../finish-work.ts'
 import { renderFields } from '../render/table.ts'
@@ -130,7 +131,7 @@ async function lastFailureOf(cli: Cli, view: ServiceView): Promise<LastFailure |
   if (view.state !== 'running') return undefined
   const query = { kinds: ['node'], node: undefined, sinceUnixMs: undefined, limit: 100 } as const
   const events = await cli.deps
-    .connect(view.dataDir)
+    .connect(view.dataDir, CORE_CALLS)
     .events(query)
     .catch(() => [])
   return events.flatMap((event) => failureIn(event) ?? []).at(-1)

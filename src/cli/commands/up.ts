@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander'
 import { commandLine } from '../../base/index.ts'
+import { switchKind } from '../../base/values/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
@@ -11,10 +12,8 @@ import { AT } from './join.ts'
 
 const EXIT_INTERRUPTED = 130
 
-type SettingName = keyof ConfigFlags
-
 interface Flag {
-  readonly name: SettingName
+  readonly name: string
   readonly option: Option
 }
 
@@ -30,7 +29,7 @@ export function addUp(cli: Cli, program: Command): void {
       usualOptions: ['--join', '--new', '--node-id', '--lend', '--on', '--detach', '--no-service'],
       values: { '--join': 'files' },
       loadOptions: async () => {
-        flags = await settingFlags()
+        flags = await settingFlags(cli)
         for (const { option } of flags) command.addOption(option)
       },
       description:
@@ -70,28 +69,25 @@ export function addUp(cli: Cli, program: Command): void {
  * One flag for each setting of the configuration. The table of settings is loaded only when `up` is called, because it imports parsers that
  * would slow the other commands down.
  */
-async function settingFlags(): Promise<readonly Flag[]> {
-  const [{ SETTINGS }, { switchKind }] = await Promise.all([
-    import('../../node/config/index.ts'),
-    import('../../base/values/index.ts'),
-  ])
-  return Object.entries<(typeof SETTINGS)[SettingName]>(SETTINGS).map(([name, setting]) => {
+async function settingFlags({ features }: Cli): Promise<readonly Flag[]> {
+  const { allSettings } = await import('../../node/config/index.ts')
+  return Object.entries(allSettings(features)).map(([name, setting]) => {
     // `--lend` alone means `--lend true`.
     const value = setting.kind === switchKind ? '[true|false]' : '<value>'
-    const usual = 'defaultText' in setting ? setting.defaultText : String(setting.default)
+    const usual = setting.defaultText ?? String(setting.default)
     const option = new Option(`--${setting.flag} ${value}`, `${withoutLinks(setting.doc)} Default: ${usual}.`)
     // A list or a table can be given in one option or spread over several.
     const separator = Array.isArray(setting.default) ? ',' : '\n'
     if (typeof setting.default === 'object')
       option.argParser((text, before) => (before ? `${before}${separator}${text}` : text))
-    return { name: name as SettingName, option }
+    return { name, option }
   })
 }
 
 type UpOptions = SetupOptions & Readonly<Record<string, string | boolean | undefined>>
 
 function flagsOf(options: UpOptions, known: readonly Flag[]): ConfigFlags {
-  const flags: Partial<Record<SettingName, unknown>> = {}
+  const flags: Partial<Record<string, unknown>> = {}
   for (const { name, option } of known) {
     const given = options[option.attributeName()]
     if (given !== undefined) flags[name] = String(given)

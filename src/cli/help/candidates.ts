@@ -1,5 +1,7 @@
 /** Finds what can follow in a command line, from the tree of commands and from the running node. */
+
 import { Argument, type Command, type Option } from 'commander'
+import { CORE_CALLS } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { chosenMesh, profilesOf } from '../profiles.ts'
 import { cutText, printable } from '../render/text.ts'
@@ -8,11 +10,12 @@ import { type Candidate, commandTexts, subcommandsOf, type Values } from './comm
 
 const DESCRIPTION_WIDTH = 65
 
-const machines: Values = async (client) => (await client.nodes()).map((one) => [one.nodeId, one.status])
+const machines: Values = async (clientOf) =>
+  (await clientOf(CORE_CALLS).nodes()).map((one) => [one.nodeId, one.status])
 
 /** The newest first. */
-const tasks: Values = async (client) =>
-  (await client.tasks())
+const tasks: Values = async (clientOf) =>
+  (await clientOf(CORE_CALLS).tasks())
     .map(({ taskId, state, name, argv }): Candidate => [taskId, `${state}: ${name ?? argv.join(' ')}`])
     .reverse()
 
@@ -110,7 +113,9 @@ export async function candidates({ io, deps }: Cli, program: Command, line: stri
   for (const source of sourcesAt(place, typed)) {
     if (source === 'files') return 'files\n'
     const ask = async (): Promise<readonly Candidate[]> =>
-      typeof source === 'function' ? source(deps.connect(chosenMesh(place.given, io).dataDir), io) : source
+      typeof source === 'function'
+        ? source((calls) => deps.connect(chosenMesh(place.given, io).dataDir, calls), io)
+        : source
     for (const candidate of (await unlessSlow(ask())) ?? []) {
       const [value, about] = typeof candidate === 'string' ? [candidate, ''] : candidate
       // Bash inserts a candidate without quotes, so one with special characters would be executed with the line.

@@ -1,7 +1,7 @@
 /** What a command declares about itself. Help, completion, manual pages and hints are all derived from it. */
 
 import type { Command } from 'commander'
-import type { NodeControlClient } from '../../features/index.ts'
+import type { Calls, Client } from '../../node/control/index.ts'
 import type { CliIo } from '../io.ts'
 
 /** The headings of `populi --help`, in its order. The first two groups must fit on a screen of 24 lines. */
@@ -23,7 +23,7 @@ export type Candidate = string | readonly [value: string, description: string]
 export type Values =
   | 'files'
   | readonly Candidate[]
-  | ((client: NodeControlClient, io: CliIo) => Promise<readonly Candidate[]>)
+  | ((clientOf: <Of extends Calls>(calls: Of) => Client<Of>, io: CliIo) => Promise<readonly Candidate[]>)
 
 export interface CommandText {
   /** Every command directly below `populi` has one. */

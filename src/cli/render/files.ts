@@ -2,7 +2,6 @@
 
 import { relative } from 'node:path'
 import { commandLine, LIMITS, MiB, SIZE_UNITS, sizeText } from '../../base/index.ts'
-import type { CopyNotice } from '../../features/files/spec.ts'
 import type { ComeHomeView, FilesMoved, LeftOutView, TaskView } from '../../node/control/index.ts'
 import { printable } from './text.ts'
 import { ago, duration, milliseconds, moment } from './time.ts'
@@ -94,7 +93,13 @@ export function movedText(
 
 /** Such as `1 file (4.1 GB) came from attic in 41 s`. @param here this machine is the receiver, the sender, or neither. */
 export function copiedText(
-  { files, bytes, from, to, unchanged = 0 }: Extract<CopyNotice, { type: 'copied' }>,
+  {
+    files,
+    bytes,
+    from,
+    to,
+    unchanged = 0,
+  }: { files: number; bytes: number; from: string; to: string; unchanged?: number | undefined },
   here: 'receives' | 'sends' | undefined,
   ms: number,
 ): string {

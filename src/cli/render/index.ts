@@ -1,25 +1,13 @@
 /** cli/render: the sentences that the page shares with the command line. They run in a browser, so they use nothing of Node.js. */
+
+export { limitsText, needsText } from './demand.ts'
 export { eventSentence } from './event.ts'
-export { isTroubled, linkText } from './node.ts'
+export { copiedText, homeRemarks, homeText, namedText, staysText } from './files.ts'
+export { isTroubled, linkText, ordersOf, shortName } from './node.ts'
 export { orderText } from './order.ts'
-export {
-  awayText,
-  counted,
-  type Gpu,
-  gib,
-  gpuWork,
-  isThere,
-  machineNotes,
-  machineWork,
-  memoryText,
-  noGpu,
-  OLD_MS,
-  shortName,
-  shown,
-  summaryOf,
-} from '../../features/overview/render/overview.ts'
-export { named, progress, timeSince, waitingReasons } from '../../features/overview/render/overview-tasks.ts'
-export type { Span } from './paint.ts'
-export { sentenceOf, stateColour } from './task.ts'
-export { capital, sentencesOf } from './text.ts'
-export { ago } from './time.ts'
+export { type Colour, type Paint, paintFor, type Span } from './paint.ts'
+export { lines } from './switches.ts'
+export { type Column, renderFields, renderTable } from './table.ts'
+export { type EarlierView, earlierText, reasonText, refuseGroup, sentenceOf, stateColour } from './task.ts'
+export { capital, cutText, listed, printable, sentencesOf, textWidth } from './text.ts'
+export { ago, clocksText } from './time.ts'

@@ -28,3 +28,6 @@ export function linkText(node: NodeView): string | undefined {
 /** `--json` and `populi events` show what the trouble is. */
 export const isTroubled = ({ link }: NodeView): boolean =>
   link?.fault !== undefined || link?.downgradedFrom !== undefined || link?.losesLong === true
+
+/** Without the words that all cards of a maker have. */
+export const shortName = (name: string): string => name.replace(/^(NVIDIA |GeForce |Tesla )+/, '')

@@ -1,10 +1,4 @@
-import type {
-  DrillView,
-  SwitchChange,
-  SwitchesView,
-  SwitchName,
-  TrialView,
-} from '../../node/control/index.ts'
+import type { SwitchChange, SwitchesView, SwitchName } from '../../node/control/index.ts'
 import type { Paint } from './paint.ts'
 import { type Column, renderTable } from './table.ts'
 import { listed, printable } from './text.ts'
@@ -75,31 +69,4 @@ function toldLines({ machines, tookMs }: NonNullable<SwitchesView['told']>, on: 
     return outcome === 'failed' ? [`${node} has not confirmed: ${error}.`] : []
   })
   return obeyed.length === 0 ? others : [done, ...others]
-}
-
-export function drillText({ trials }: DrillView, paint: Paint): string {
-  const result: Column<TrialView> = {
-    title: 'RESULT',
-    cell: ({ passed }) => (passed ? 'passed' : 'FAILED'),
-    colour: ({ passed }) => (passed ? 'green' : 'red'),
-  }
-  const column = (title: string, field: 'name' | 'whileOn' | 'seen'): Column<TrialView> => ({
-    title,
-    cell: (trial) => trial[field],
-  })
-  const look = { paint, width: undefined }
-  const switches = trials.filter(({ whileOn }) => whileOn !== undefined)
-  const others = trials.filter(({ whileOn }) => whileOn === undefined)
-  const failed = trials
-    .filter(({ passed }) => !passed)
-    .map(({ name, whileOn }) => `the ${whileOn === undefined ? 'trial' : 'switch'} \`${name}\``)
-  return [
-    renderTable(
-      [column('SWITCH', 'name'), result, column('WHILE ON', 'whileOn'), column('WHILE OFF', 'seen')],
-      switches,
-      look,
-    ),
-    renderTable([column('TRIAL', 'name'), result, column('SEEN', 'seen')], others, look),
-    failed.length === 0 ? 'The drill has passed.\n' : `The drill has FAILED at ${listed(failed)}.\n`,
-  ].join('\n')
 }

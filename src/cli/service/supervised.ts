@@ -46,6 +46,6 @@ export async function supervised(
 }
 
 async function openSocket(path: string): Promise<Manager> {
-  const { NotifySocket } = await import('./notify-socket.ts')
+  const { NotifySocket } = await import('../../os/native/index.ts')
   return new NotifySocket(path)
 }

@@ -4,12 +4,13 @@ import { execFile } from 'node:child_process'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
+import type { SettingsOwner } from '../../base/values/index.ts'
 import { CORE_CALLS, connect } from '../../node/control/index.ts'
 import { runningProgram } from './program.ts'
 import type { ServiceManager } from './service-manager.ts'
 import { type ServiceHost, SystemdService } from './systemd.ts'
 
-export function serviceOfThisMachine(): ServiceManager {
+export function serviceOfThisMachine(features: readonly SettingsOwner[]): ServiceManager {
   const { env } = process
   const uid = process.getuid?.() ?? 0
   const settings = env['XDG_CONFIG_HOME'] || join(homedir(), '.config')
@@ -22,7 +23,7 @@ export function serviceOfThisMachine(): ServiceManager {
     pause: (ms) => setTimeout(ms),
     connect: (dataDir) => connect(dataDir, CORE_CALLS),
     program: runningProgram,
-    settings: readSettings,
+    settings: (dataDir) => readSettings(dataDir, features),
   })
 }
 
@@ -41,11 +42,14 @@ function call(
 }
 
 /** The service does not get the variables of this shell, so only `populi.toml` counts. */
-const readSettings: ServiceHost['settings'] = async (dataDir) => {
+async function readSettings(
+  dataDir: string,
+  features: readonly SettingsOwner[],
+): ReturnType<ServiceHost['settings']> {
   const [{ loadConfig }, { loadIdentity }] = await Promise.all([
     import('../../node/config/index.ts'),
     import('../../node/identity/index.ts'),
   ])
   await loadIdentity(dataDir, Date.now())
-  return loadConfig({ dataDir, env: {}, flags: {} })
+  return loadConfig({ dataDir, env: {}, flags: {}, features })
 }

@@ -5,10 +5,11 @@
  *
  * Usage: node host-main.ts MODULE_URL NAME, with calls on stdin (`host-protocol.ts`).
  */
+
 import { Socket } from 'node:net'
 import { CodedError, present, toCodedError } from '../../base/index.ts'
+import { hasChildren } from '../../os/index.ts'
 import { frameOf, readFrames } from '../frames.ts'
-import { hasChildren } from '../linux-processes.ts'
 import type { FunctionHandler } from './handler.ts'
 import { type CallMessage, type CallResult, callSchema } from './host-protocol.ts'
 import { invoke } from './invoke.ts'

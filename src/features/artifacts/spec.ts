@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { absent, call, count, list, optional, text, unixMsField } from '../../node/control/index.ts'
 import { GIVES } from '../../node/roles/index.ts'
 
-export const artifactsRequestSchema = z.object({
+const artifactsRequestSchema = z.object({
   /** The absolute path of a file on this machine, which becomes an artifact of the task. */
   add: optional(text.min(1)),
   /** Whether the worker is first asked to send what it still has. */
@@ -23,7 +23,7 @@ const artifactSchema = z.object({
 })
 export type ArtifactView = z.infer<typeof artifactSchema>
 
-export const artifactsSchema = z.object({
+const artifactsSchema = z.object({
   artifacts: list(artifactSchema),
   /** Why a file was not kept, or why newer ones may be missing. */
   trouble: absent(text),
@@ -40,4 +40,3 @@ export const ARTIFACT_CALLS = {
     audit: (id, { add }) => (add === undefined ? add : { action: 'artifact.add', subject: id }),
   }),
 }
-export { readArtifact } from './read-artifact.ts'

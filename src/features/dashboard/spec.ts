@@ -33,7 +33,7 @@ const waySchema = z.object({
 })
 export type PageWay = z.infer<typeof waySchema>
 
-export const pageLinkRequestSchema = waySchema.extend({
+const pageLinkRequestSchema = waySchema.extend({
   /** Absent: all rights. */
   may: optional(rights),
   /** Absent: the port of the last time. */
@@ -43,7 +43,7 @@ export const pageLinkRequestSchema = waySchema.extend({
 })
 export type PageLinkRequest = z.infer<typeof pageLinkRequestSchema>
 
-export const pageLinkSchema = z.object({
+const pageLinkSchema = z.object({
   url: text,
   /** `url` with a code that signs one browser in. */
   link: text,
@@ -61,9 +61,9 @@ export const browserSchema = waySchema.extend({
   usedUnixMs: unixMsField,
 })
 export type BrowserView = z.infer<typeof browserSchema>
-export const browsersSchema = list(browserSchema)
+const browsersSchema = list(browserSchema)
 
-export const browsersRequestSchema = z.object({ signOut: absent(z.union([count, z.literal('all')])) })
+const browsersRequestSchema = z.object({ signOut: absent(z.union([count, z.literal('all')])) })
 export type BrowsersRequest = z.infer<typeof browsersRequestSchema>
 
 /** The calls of the page. Each is a POST to `api/NAME`. */

@@ -80,10 +80,10 @@ const member = z.object({
 export type ExaminedMember = z.infer<typeof member>
 
 /** Without `node`, all members are examined. */
-export const doctorRequestSchema = z.object({ node: optional(text) })
+const doctorRequestSchema = z.object({ node: optional(text) })
 export type DoctorRequest = z.infer<typeof doctorRequestSchema>
 
-export const doctorSchema = z.object({
+const doctorSchema = z.object({
   members: list(member),
   machine: machineSchema,
   firewall: optional(firewall),

@@ -23,12 +23,12 @@ const end = z.object({
   path: text.max(LIMITS.copyPathCharsMax).regex(/^[^\0]*$/, 'must not contain NUL'),
 })
 
-export const copyRequestSchema = z.object({ from: end, to: end })
+const copyRequestSchema = z.object({ from: end, to: end })
 export type CopyRequestView = z.infer<typeof copyRequestSchema>
 
 const moved = { files: count, bytes: count }
 
-export const copyNoticeSchema = z.discriminatedUnion('type', [
+const copyNoticeSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('progress'), ...moved, filesTotal: count, bytesTotal: count }),
   /** The node cannot be reached. The copy goes on when it is back. */
   z.object({ type: z.literal('waiting'), node: nodeIdField }),
@@ -43,7 +43,7 @@ export const copyNoticeSchema = z.discriminatedUnion('type', [
 ])
 export type CopyNotice = z.infer<typeof copyNoticeSchema>
 
-export const keptRequestSchema = z.object({
+const keptRequestSchema = z.object({
   /** Absent: this node. */
   on: absent(text),
   /** Whether copies of folders in which no command runs are deleted. */
@@ -69,7 +69,7 @@ export const keptSchema = z.object({
 export type KeptView = z.infer<typeof keptSchema>
 
 /** What to do with the results of a task that wait at its worker. */
-export const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']), attempt: optional(count) })
+const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']), attempt: optional(count) })
 export type ResultsRequest = z.infer<typeof resultsRequestSchema>
 
 const placeOf = ({ node, path }: CopyRequestView['to']): string => (node ? `${node}:${path}` : path)

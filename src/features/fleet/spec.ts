@@ -15,7 +15,7 @@ import {
 } from '../../node/control/index.ts'
 import { ADMIN, ALL } from '../../node/roles/index.ts'
 
-export const fleetText = text.max(LIMITS.fleetTextCharsMax)
+const fleetText = text.max(LIMITS.fleetTextCharsMax)
 
 export const needSchema = z.object({
   kind: z.enum(['vote', 'schedule', 'task', 'results', 'invite', 'client', 'model', 'rules']),
@@ -29,7 +29,7 @@ export const needSchema = z.object({
 })
 export type Need = z.infer<typeof needSchema>
 
-export const dependsSchema = z.object({
+const dependsSchema = z.object({
   node: nodeIdField,
   needs: list(needSchema),
   /** The number of needs that were left out. */
@@ -39,7 +39,7 @@ export const dependsSchema = z.object({
 })
 export type DependsView = z.infer<typeof dependsSchema>
 
-export const dependsRequestSchema = z.object({ node: text })
+const dependsRequestSchema = z.object({ node: text })
 export type DependsRequest = z.infer<typeof dependsRequestSchema>
 
 export const absenceSpan = z.int().min(LIMITS.absenceMsMin).max(LIMITS.absenceMsMax)
@@ -80,7 +80,7 @@ export const absenceSchema = z.object({
 })
 export type AbsenceView = z.infer<typeof absenceSchema>
 
-export const absenceRequestSchema = z.discriminatedUnion('does', [
+const absenceRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.literal('begin'), node: text, forMs: absenceSpan, anyway: z.boolean() }),
   z.object({ does: z.enum(['show', 'end']), node: text }),
 ])

@@ -15,7 +15,7 @@ import { GIVES } from '../../node/roles/index.ts'
 
 const port = z.int().min(1).max(65_535)
 
-export const forwardRequestSchema = z.object({
+const forwardRequestSchema = z.object({
   /** A node, or the id of a task of this node, which stands for the node that runs it. */
   to: text,
   /** The port of that node. */
@@ -33,7 +33,7 @@ export type ForwardTrouble = (typeof TROUBLES)[number]
 
 const where = { node: absent(nodeIdField), port }
 
-export const forwardNoticeSchema = z.discriminatedUnion('type', [
+const forwardNoticeSchema = z.discriminatedUnion('type', [
   /** The port here is open. Exactly one of `localPort` and `socket` is set. */
   z.object({
     type: z.literal('open'),

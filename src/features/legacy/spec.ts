@@ -53,7 +53,7 @@ export const hubItemSchema = z.discriminatedUnion('kind', [
 ])
 export type HubItem = z.output<typeof hubItemSchema>
 
-export const hubImportSchema = z.object({
+const hubImportSchema = z.object({
   /** Names the hub: an item from the same hub is taken once. */
   source: text.min(1).max(LIMITS.idBytesMax),
   /** Only reports what would happen. */
@@ -63,7 +63,7 @@ export const hubImportSchema = z.object({
 export type HubImportRequest = z.infer<typeof hubImportSchema>
 
 /** `taken`, `known` (it was here already), or the code of the error for which the item was refused. */
-export const hubOutcomesSchema = z.array(text).readonly()
+const hubOutcomesSchema = z.array(text).readonly()
 export type HubOutcome = z.infer<typeof hubOutcomesSchema>[number]
 
 export const LEGACY_CALLS = {

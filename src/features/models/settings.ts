@@ -1,4 +1,5 @@
 /** The part of the settings about models. */
+
 import { isIP } from 'node:net'
 import { LIMITS } from '../../base/index.ts'
 import {
@@ -7,15 +8,17 @@ import {
   isLoopback,
   listKind,
   mapKind,
+  namedLines,
   Refused,
+  setting,
+  spanKind,
   switchKind,
   textKind,
   type ValueKind,
+  type ValuesOf,
   wordKind,
 } from '../../base/values/index.ts'
-import { type Setting, setting } from '../../base/values/setting.ts'
 import { type StartedModel, type StartTable, startedModel, startTableKind } from './started-model.ts'
-import { namedLines, spanKind } from '../../node/config/value-kinds.ts'
 
 /** `8000`, `localhost:8000` and `http://127.0.0.1:8000/v1` all become `127.0.0.1:8000`. */
 const addressKind = wordKind('an address with a port', (text) => {
@@ -123,6 +126,7 @@ export const MODELS_SETTINGS = {
     key: 'models.aliases',
     env: ['POPULI_MODELS_ALIASES'],
     flag: 'models-aliases',
+    isTable: true,
     kind: byModel(
       listOf(textKind('a name', LIMITS.modelNameCharsMax), 'names of models'),
       'a table such as `chat = ["qwen3:14b", "qwen3:4b"]`, or a text with a line `NAME=model,model` for each',
@@ -135,6 +139,7 @@ export const MODELS_SETTINGS = {
     key: 'models.start',
     env: ['POPULI_MODELS_START'],
     flag: 'models-start',
+    isTable: true,
     kind: byModel(
       startTableKind,
       'a table `[models.start.NAME]` for each model, or a text with a line `NAME=JSON` for each',
@@ -147,6 +152,7 @@ export const MODELS_SETTINGS = {
     key: 'models.keyFiles',
     env: ['POPULI_MODELS_KEY_FILES'],
     flag: 'models-key-files',
+    isTable: true,
     kind: byModel(
       textKind('the path of a file', LIMITS.modelNameCharsMax),
       'a table such as `8080 = "~/.config/llama/key"`, or a text with a line `PORT=path` for each',
@@ -165,8 +171,7 @@ export const MODELS_SETTINGS = {
   }),
 } as const
 
-type Name = keyof typeof MODELS_SETTINGS
-type ValueOf<Of extends Name> = (typeof MODELS_SETTINGS)[Of] extends Setting<infer Value> ? Value : never
+type Values = ValuesOf<typeof MODELS_SETTINGS>
 
 export interface ModelsConfig {
   readonly enabled: boolean
@@ -175,35 +180,28 @@ export interface ModelsConfig {
   /** `undefined`: the usual ports. */
   readonly servers: readonly string[] | undefined
   readonly origins: readonly string[]
-  readonly aliases: ValueOf<'modelsAliases'>
+  readonly aliases: Values['modelsAliases']
   readonly start: readonly StartedModel[]
   /** By the address of a found server, or the name of a started one. */
   readonly keyFiles: Readonly<Record<string, string>>
   readonly waitMs: number
 }
 
-/** The keys of the settings whose value is a table. */
-export const MODELS_TABLES = [
-  MODELS_SETTINGS.modelsAliases.key,
-  MODELS_SETTINGS.modelsStart.key,
-  MODELS_SETTINGS.modelsKeyFiles.key,
-]
-
 function serverIdOf(name: string): string {
   const address = serverKind.read(name)
   return address instanceof Refused ? name : address
 }
 
-export const modelsConfig = (read: <Of extends Name>(name: Of) => ValueOf<Of>): ModelsConfig => ({
-  enabled: read('modelsEnabled'),
-  share: read('modelsShare'),
-  listen: read('modelsListen'),
-  servers: read('modelsServers'),
-  origins: read('modelsOrigins'),
-  aliases: read('modelsAliases'),
-  start: Object.entries(read('modelsStart')).map(([name, table]) => startedModel(name, table)),
+export const modelsConfig = (values: Values): ModelsConfig => ({
+  enabled: values.modelsEnabled,
+  share: values.modelsShare,
+  listen: values.modelsListen,
+  servers: values.modelsServers,
+  origins: values.modelsOrigins,
+  aliases: values.modelsAliases,
+  start: Object.entries(values.modelsStart).map(([name, table]) => startedModel(name, table)),
   keyFiles: Object.fromEntries(
-    Object.entries(read('modelsKeyFiles')).map(([name, path]) => [serverIdOf(name), path]),
+    Object.entries(values.modelsKeyFiles).map(([name, path]) => [serverIdOf(name), path]),
   ),
-  waitMs: read('modelsWaitMs'),
+  waitMs: values.modelsWaitMs,
 })

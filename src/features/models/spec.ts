@@ -5,7 +5,7 @@ import { LIMITS } from '../../base/index.ts'
 import { absent, call, count, list, nodeIdField, number, optional, text } from '../../node/control/index.ts'
 import { ALL } from '../../node/roles/index.ts'
 
-export const modelsRequestSchema = z.object({
+const modelsRequestSchema = z.object({
   /** Only the servers for this name, the one that would get a request first. */
   model: optional(text.max(LIMITS.modelNameCharsMax)),
   /** With one of these, the node writes the setting and then follows all settings for models. */
@@ -35,7 +35,7 @@ const modelSchema = z.object({
 })
 export type ModelView = z.infer<typeof modelSchema>
 
-export const modelsSchema = z.object({
+const modelsSchema = z.object({
   enabled: z.boolean(),
   share: z.boolean(),
   urls: list(text),

@@ -1,6 +1,5 @@
 /** The settings for OpenTelemetry. The standard variables `OTEL_…` are read in `node/otel`, because a wrong one must not stop a node. */
-import { Refused, switchKind, textKind, wordKind } from '../../base/values/index.ts'
-import { olderText, setting } from '../../base/values/setting.ts'
+import { olderText, Refused, setting, switchKind, textKind, wordKind } from '../../base/values/index.ts'
 
 export interface OtelConfig {
   readonly endpoint: string | undefined

@@ -8,6 +8,7 @@ import {
   call,
   count,
   gpuSchema,
+  hourSchema,
   leaseIdField,
   list,
   NO_AUDIT,
@@ -22,14 +23,6 @@ import {
   unixMsField,
 } from '../../node/control/index.ts'
 import { ADMIN, ALL } from '../../node/roles/index.ts'
-
-/** Means of whole minutes, the oldest first; the last one is the current minute. Absent: the device slept, or the node was off. */
-const hourSchema = z.object({
-  gpuPercent: list(absent(number)),
-  temperatureC: list(absent(number)),
-  usedMib: list(absent(number)),
-})
-export type GpuHour = z.infer<typeof hourSchema>
 
 const busyGpuSchema = gpuSchema.extend({
   /** Absent where only the record of the machine is known. */

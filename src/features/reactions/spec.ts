@@ -19,7 +19,7 @@ import { ALL } from '../../node/roles/index.ts'
 /** By outcome, since the start of the node. */
 const counts = z.record(text, count).readonly()
 
-export const reactionsSchema = z.object({
+const reactionsSchema = z.object({
   /** The file with the rules. */
   path: text,
   rules: list(z.object({ name: text, when: text, does: text, counts })),
@@ -34,7 +34,7 @@ export const reactionsSchema = z.object({
 })
 export type ReactionsView = z.infer<typeof reactionsSchema>
 
-export const reactionsRequestSchema = z.discriminatedUnion('does', [
+const reactionsRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.enum(['show', 'reload']) }),
   /** 0 ends the muting. */
   z.object({ does: z.literal('mute'), forMs: count.max(LIMITS.ruleSpanMsMax) }),
@@ -43,10 +43,10 @@ export const reactionsRequestSchema = z.discriminatedUnion('does', [
 ])
 export type ReactionsRequest = z.infer<typeof reactionsRequestSchema>
 
-export const replayRequestSchema = z.object({ sinceUnixMs: number })
+const replayRequestSchema = z.object({ sinceUnixMs: number })
 export type ReplayRequest = z.infer<typeof replayRequestSchema>
 
-export const replaySchema = z.object({
+const replaySchema = z.object({
   rules: count,
   events: count,
   matches: list(z.object({ atUnixMs: number, rule: text, outcome: text, text })),
@@ -80,3 +80,6 @@ export const REACTIONS_CALLS = {
     audit: NO_AUDIT,
   }),
 }
+
+/** The tables of `populi.toml` with channels and rules. */
+export const RULE_TABLES = ['notify', 'reaction']

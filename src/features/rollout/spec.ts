@@ -10,6 +10,7 @@ import {
   type NodeEvent,
   number,
   optional,
+  SWITCH_NAMES,
   text,
 } from '../../node/control/index.ts'
 import { ALL } from '../../node/roles/index.ts'
@@ -33,7 +34,7 @@ const wishSchema = canarySchema.extend({ share: optional(canarySchema.shape.shar
 /** The options of a step. Empty lists stand for options that were not given. */
 export type CanaryWish = z.infer<typeof wishSchema>
 
-export const rolloutRequestSchema = z.discriminatedUnion('does', [
+const rolloutRequestSchema = z.discriminatedUnion('does', [
   /** Without a feature: remote work, and the other features that are in use. */
   z.object({ does: z.literal('check'), feature: optional(z.enum(GATED_FEATURES)) }),
   z.object({ does: z.literal('start'), wish: wishSchema }),
@@ -78,7 +79,7 @@ const stageSchema = z.object({
 })
 export type StageView = z.infer<typeof stageSchema>
 
-export const rolloutSchema = z.object({
+const rolloutSchema = z.object({
   verdict,
   gates: list(gateSchema),
   /** Absent while no rollout is under way. */
@@ -120,3 +121,25 @@ export const ROLLOUT_CALLS = {
     },
   }),
 }
+
+/** In the data directory. The command line writes it, because the drill needs no running node. */
+export const DRILL_FILE = 'drill.json'
+
+const trialSchema = z.object({
+  name: z.enum([...SWITCH_NAMES, 'defaults', 'cancel', 'lost worker', 'secrets']),
+  passed: z.boolean(),
+  /** Only for switches. */
+  whileOn: absent(text),
+  /** For a switch, this is what happened while it was off. */
+  seen: text,
+})
+export type TrialView = z.infer<typeof trialSchema>
+
+export const drillSchema = z.object({
+  version: text,
+  atUnixMs: number,
+  trials: list(trialSchema),
+  /** From each cancel until its task was proven quiet. */
+  cancelsMs: list(number),
+})
+export type DrillView = z.infer<typeof drillSchema>

@@ -105,7 +105,7 @@ const planSchema = z.object({
 })
 export type SchedulePlanView = z.infer<typeof planSchema>
 
-export const schedulesSchema = z.object({
+const schedulesSchema = z.object({
   schedules: list(scheduleSchema),
   /** In the answer to `plan`, beside the schedule as it is now. */
   plan: optional(planSchema),
@@ -123,7 +123,7 @@ export type GivenSchedule = z.infer<typeof givenScheduleSchema>
 
 const name = text
 
-export const scheduleRequestSchema = z.discriminatedUnion('does', [
+const scheduleRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.literal('list') }),
   z.object({ does: z.enum(['show', 'remove', 'pause', 'resume', 'cancel']), name }),
   /** `seen`: the version that a person has read. Without it, a version of a machine that has left is not adopted. */
@@ -144,7 +144,7 @@ export const scheduleRequestSchema = z.discriminatedUnion('does', [
 export type ScheduleRequest = z.infer<typeof scheduleRequestSchema>
 
 /** Without `run`: the newest one that has started, or with `follow` also one that waits. */
-export const scheduleLogRequestSchema = logRequestSchema.extend({ name, run: optional(count) })
+const scheduleLogRequestSchema = logRequestSchema.extend({ name, run: optional(count) })
 export type ScheduleLogRequest = z.infer<typeof scheduleLogRequestSchema>
 
 export const SCHEDULE_CALLS = {
@@ -169,3 +169,6 @@ export const SCHEDULE_CALLS = {
     audit: NO_AUDIT,
   }),
 }
+
+/** A run within this time counts as punctual, so that an election never makes a schedule miss one. */
+export const PUNCTUAL_MS = 60_000

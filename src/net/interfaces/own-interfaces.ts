@@ -1,7 +1,7 @@
 /** The network interfaces of this machine, with the addresses at which other machines could reach it. */
-import { readFileSync } from 'node:fs'
+
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os'
-import { type InterfaceKind, kindOfInterface } from './interface-kind.ts'
+import { defaultInterfaces, type InterfaceKind, kindOfInterface } from '../../os/index.ts'
 
 export type InterfaceTable = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>
 
@@ -36,14 +36,4 @@ export function reachableAddresses(table?: InterfaceTable): readonly string[] {
     .filter(({ kind }) => kind !== 'containers')
     .sort((one, other) => Number(one.kind === 'loopback') - Number(other.kind === 'loopback'))
     .flatMap(({ addresses }) => addresses)
-}
-
-/** From Linux's table of IPv4 routes, whose lines begin with the interface and the destination. */
-function defaultInterfaces(): ReadonlySet<string> {
-  try {
-    const routes = readFileSync('/proc/self/net/route', 'utf8').matchAll(/^(\S+)\t0{8}\t.*$/gm)
-    return new Set([...routes].map(([, name = '']) => name))
-  } catch {
-    return new Set()
-  }
 }

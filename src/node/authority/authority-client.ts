@@ -23,7 +23,7 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import type { Scheduler, Transport } from '../transport/ports.ts'
+import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import { type AnswerHere, AuthorityForwarding } from './authority-forwarding.ts'
 import {
   type AuthorityReply,
@@ -238,7 +238,7 @@ export class AuthorityClient {
   private pause(failed: PeerId | undefined): Promise<void> {
     const { random, scheduler, leaderNews } = this.init
     const pauseMs = random.integer(PAUSE_MS_MIN, PAUSE_MS_MAX)
-    const waited = new Promise<void>((resolve) => scheduler.after(pauseMs, resolve))
+    const waited = sleep(scheduler, pauseMs)
     return Promise.race([waited, leaderNews(failed, pauseMs)])
   }
 }

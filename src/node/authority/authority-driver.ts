@@ -20,11 +20,11 @@ import {
   type BootMs,
   type Clock,
   CodedError,
-  type Feature,
   LIMITS,
   type Logger,
   type LogIndex,
   type PeerId,
+  type ProtocolFeature,
   type Term,
   type UnixMs,
   unreachable,
@@ -159,7 +159,7 @@ export class AuthorityDriver {
   }
 
   /** Enables a feature that changes what the mesh does by itself, as soon as every machine knows it. */
-  enableIfKnown(feature: Feature): void {
+  enableIfKnown(feature: ProtocolFeature): void {
     const { machine, features, logger } = this.init
     if (!this.governs || machine.features().includes(feature) || !features.isKnownToAll(feature)) return
     this.enable(feature).catch((thrown: unknown) =>

@@ -25,7 +25,7 @@ import type { VersionFacts } from './introduction-messages.ts'
 interface FeatureGateInit {
   readonly identity: { readonly peerId: PeerId }
   readonly features?: LogFeatures
-  readonly book: Pick<RosterBook, 'nodeIdOf'>
+  readonly book: Pick<RosterBook, 'nameOf'>
 }
 
 /** Parts of the node that are created after the gate. */
@@ -193,16 +193,16 @@ export class FeatureGate {
     const { record, status } = this.mesh.membership.member(peer) ?? {}
     const version = record === undefined ? 'version unknown' : `populi ${record.version}`
     const isThere = status === 'alive' || status === 'suspect'
-    return `${this.nameOf(peer)} (${version}${isThere ? '' : ', off'})`
+    return `${this.book.nameOf(peer)} (${version}${isThere ? '' : ', off'})`
   }
 
   private outdated(peer: PeerId, missing: readonly string[]): CodedError {
     const version = this.recordOf(peer)?.version ?? 'of an unknown version'
-    return new CodedError('node.outdated', { node: this.nameOf(peer), version, features: missing.join(', ') })
-  }
-
-  private nameOf(peer: PeerId): string {
-    return this.book.nodeIdOf(peer) ?? peer
+    return new CodedError('node.outdated', {
+      node: this.book.nameOf(peer),
+      version,
+      features: missing.join(', '),
+    })
   }
 
   private recordOf(peer: PeerId): NodeRecord | undefined {

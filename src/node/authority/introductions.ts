@@ -13,7 +13,7 @@
 import { type Clock, CodedError, type Logger, type PeerId, toCodedError } from '../../base/index.ts'
 import { DiskOutline, isSoleVoter, type Pledge, type RaftCore, type SavedLog } from '../../raft/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import type { Scheduler, Transport } from '../transport/ports.ts'
+import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import {
   INTRODUCE,
   PROCESS_NAME,
@@ -98,10 +98,10 @@ export class Introductions {
 
   /** Resolves when a peer has answered, or when there is none. */
   async firstMeetings(): Promise<void> {
-    await Promise.race([this.metAll.promise, this.pause(FIRST_MEETING_MS)])
+    await Promise.race([this.metAll.promise, sleep(this.init.scheduler, FIRST_MEETING_MS)])
     for (;;) {
       const leftMs = this.succeedsUntil - this.init.clock.now()
-      if (leftMs > 0) await this.pause(leftMs)
+      if (leftMs > 0) await sleep(this.init.scheduler, leftMs)
       else if (this.meetings.size > 0) await Promise.all([...this.meetings.values()].map(({ over }) => over))
       else return
     }
@@ -141,12 +141,8 @@ export class Introductions {
       if (answer.double !== undefined) this.init.onDouble(peer, answer.double)
       if (!answer.isSucceeding) return this.compare(peer, answer)
       this.succeedsUntil = this.init.clock.now() + SUCCESSION_MS
-      await this.pause(SUCCESSION_LOOK_MS)
+      await sleep(this.init.scheduler, SUCCESSION_LOOK_MS)
     }
-  }
-
-  private pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.init.scheduler.after(ms, resolve))
   }
 
   private compare(peer: PeerId, { pledge, othersVoteAt }: Recollection): void {

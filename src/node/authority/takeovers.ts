@@ -19,7 +19,7 @@ import type { EventSources } from '../events/event-sources.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { Rpc } from '../peers/rpc.ts'
-import type { Scheduler, Transport } from '../transport/ports.ts'
+import { type Scheduler, sleep, type Transport } from '../transport/ports.ts'
 import type { AuthorityDriver } from './authority-driver.ts'
 import type { DiskHistory } from './disk-history.ts'
 import { OpenKeys } from './open-keys.ts'
@@ -233,7 +233,7 @@ export class Takeovers {
     const end = clock.now() + LEAD_MS
     while (!isSo()) {
       if (clock.now() >= end) throw new CodedError('operation.timeout', { what: 'the takeover', ms: LEAD_MS })
-      await new Promise<void>((resolve) => scheduler.after(LOOK_MS, resolve))
+      await sleep(scheduler, LOOK_MS)
     }
   }
 }

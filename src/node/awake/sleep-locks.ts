@@ -2,10 +2,11 @@
  * Takes sleep locks through the programs of the system (ADR 0072). Each program holds its lock until its standard input
  * closes. The kernel closes that when the node dies, so no lock outlives the node.
  */
+
 import { execFile, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { LIMITS } from '../../base/index.ts'
-import { hasBattery } from '../battery/index.ts'
+import { hasBattery } from '../../os/index.ts'
 
 /**
  * - `logind` blocks a suspend.

@@ -5,13 +5,18 @@ import {
   choiceKind,
   datedTimeKind,
   listenKind,
+  olderNumber,
+  olderOff,
+  olderText,
+  olderTrimmedNumber,
+  setting,
   sizeKind,
+  spanKind,
   switchKind,
   textKind,
   wholeKind,
 } from '../../base/values/index.ts'
-import { olderNumber, olderOff, olderText, olderTrimmedNumber, setting } from '../../base/values/setting.ts'
-import { ed25519KeysKind, ed25519Kind, httpUrlsKind, portKind, spanKind } from './value-kinds.ts'
+import { ed25519KeysKind, ed25519Kind, httpUrlsKind, portKind } from './value-kinds.ts'
 
 const TLS_VERSIONS = ['1.2', '1.3'] as const
 

@@ -1,6 +1,5 @@
 /** What a machine is for (docs/operating/fleet.md). It has nothing to do with the role in its credential, which says what it may do. */
-import { choiceKind } from '../../base/values/index.ts'
-import { setting } from '../../base/values/setting.ts'
+import { choiceKind, setting } from '../../base/values/index.ts'
 
 /** The defaults that each fleet role gives to other settings. */
 export const FLEET_DEFAULTS = {

@@ -3,21 +3,17 @@ export { changeLend } from './change-lend.ts'
 export { settingsToKeep } from './keep-settings.ts'
 export {
   type ConfigFlags,
+  configAtRest,
   loadConfig,
-  type MetricsConfig,
   type NodeConfig,
-  RULE_TABLES,
   readConfigFile,
+  settingsOf,
   type WholeConfig,
 } from './load-config.ts'
-export type { ModelsConfig } from '../../features/models/settings.ts'
-export type { OtelConfig } from '../../features/otel/spec.ts'
-export { loadModelsToken, loadSecrets, readServerKey, secretFiles } from './secrets.ts'
-export { SETTINGS } from './settings.ts'
-export { PORT_WORD, type StartedModel } from '../../features/models/started-model.ts'
+export { credentialsOf, filled, fromFile, loadSecrets, secretFiles } from './secrets.ts'
+export { allSettings, SETTINGS } from './settings.ts'
 export { PRESETS } from './timings.ts'
 export type { TomlFile } from './toml-file.ts'
-export { flagsOf, type NodeSettings } from './typed-settings.ts'
 export { unknownKey } from './unknown-key.ts'
 export { tellIdleVariables } from './variables.ts'
 export { replaceFile, writeSettings } from './write-settings.ts'

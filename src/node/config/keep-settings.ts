@@ -1,5 +1,6 @@
+import type { SettingsOwner } from '../../base/values/index.ts'
 import { type ConfigFlags, loadConfig } from './load-config.ts'
-import { SETTINGS } from './settings.ts'
+import { allSettings } from './settings.ts'
 import type { TomlValue } from './toml-edit.ts'
 import { writeSettings } from './write-settings.ts'
 
@@ -7,14 +8,15 @@ import { writeSettings } from './write-settings.ts'
  * Checks the settings of a new machine before anything is made.
  * @returns a function that keeps them in `populi.toml`. @throws CodedError `config.*`, as that function does
  */
-export function settingsToKeep(dataDir: string, flags?: ConfigFlags): () => void {
+export function settingsToKeep(
+  dataDir: string,
+  flags: ConfigFlags | undefined,
+  features: readonly SettingsOwner[],
+): () => void {
   if (flags === undefined) return () => undefined
-  loadConfig({ dataDir, env: process.env, flags })
-  const given = Object.entries<(typeof SETTINGS)[keyof typeof SETTINGS]>(SETTINGS).flatMap(
-    ([name, setting]) => {
-      const flag = flags[name as keyof ConfigFlags]
-      return flag === undefined ? [] : [[setting.key, valueInFile(setting.kind.read(flag))] as const]
-    },
+  loadConfig({ dataDir, env: process.env, flags, features })
+  const given = Object.entries(allSettings(features)).flatMap(([name, { key, kind }]) =>
+    flags[name] === undefined ? [] : [[key, valueInFile(kind.read(flags[name]))] as const],
   )
   return () => writeSettings(dataDir, Object.fromEntries(given))
 }

@@ -1,15 +1,14 @@
 /** The configuration of one node, checked as a whole before anything starts. */
+
 import { join } from 'node:path'
 import { CodedError } from '../../base/index.ts'
+import type { Setting, Settings, SettingsOwner, ValuesOf } from '../../base/values/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
 import { FLEET_DEFAULTS, type FleetRole } from './fleet-role.ts'
-import { MODELS_TABLES, type ModelsConfig, modelsConfig } from '../../features/models/settings.ts'
-import type { OtelConfig } from '../../features/otel/spec.ts'
 import { type Layers, readSetting, sourceOf } from './read-setting.ts'
 import { type RemoteUse, readRemoteUse } from './remote-use.ts'
-import type { Setting } from '../../base/values/setting.ts'
-import { type Lending, SETTINGS, STOP_GRACE_PART_MAX, type VoterPolicy } from './settings.ts'
+import { allSettings, type Lending, SETTINGS, STOP_GRACE_PART_MAX, type VoterPolicy } from './settings.ts'
 import { PRESETS, type Preset, type Timings } from './timings.ts'
 import { readTomlFile, type TomlFile } from './toml-file.ts'
 
@@ -69,43 +68,40 @@ export interface NodeConfig {
   readonly logLevel: LogLevel
 }
 
-export interface MetricsConfig {
-  /** Whether the figures of the GPUs have the names of NVIDIA's exporter as well. */
-  readonly dcgm: boolean
-  readonly hostLabel: 'Hostname' | 'hostname'
-}
-
 /** The configuration of a real node, with the parts that a simulation does not need. */
 export interface WholeConfig extends NodeConfig {
-  readonly otel: OtelConfig
   readonly meshEnabled: boolean
   readonly keepsAwake: boolean
   /** `voterPolicy` was given, and is no default. */
   readonly isVoterPolicySet: boolean
-  readonly metrics: MetricsConfig
-  readonly models: ModelsConfig
+  /** `settingsOf` reads it. */
+  readonly ofFeatures: Readonly<Record<string, unknown>>
   readonly facade: FacadeConfig
 }
 
 type SettingName = keyof typeof SETTINGS
 
 /** Flags of the command line as text, or settings of an embedding program as values. */
-export type ConfigFlags = Readonly<Partial<Record<SettingName, unknown>>>
+export type ConfigFlags = Readonly<Partial<Record<SettingName, unknown>> & Record<string, unknown>>
 
 export const CONFIG_FILE = 'populi.toml'
 
-/** Tables of the file that are no settings. `node/reactions` reads them. */
-export const RULE_TABLES = ['notify', 'reaction']
-
 /** @throws CodedError `config.invalid`, `config.unknown_key` */
-export function readConfigFile(dataDir: string): TomlFile {
-  const keys = new Set([...Object.values(SETTINGS).map((setting) => setting.key), ...RULE_TABLES])
-  return readTomlFile(
-    join(dataDir, CONFIG_FILE),
-    keys,
-    new Set([SETTINGS.commandsEnv.key, SETTINGS.paths.key, ...MODELS_TABLES, ...RULE_TABLES]),
-  )
+export function readConfigFile(dataDir: string, features: readonly SettingsOwner[]): TomlFile {
+  const settings = Object.values(allSettings(features))
+  const own = features.flatMap(({ tables = [] }) => tables)
+  const keys = new Set([...settings.map(({ key }) => key), ...own])
+  const tables = new Set([...settings.flatMap(({ key, isTable }) => (isTable ? key : [])), ...own])
+  return readTomlFile(join(dataDir, CONFIG_FILE), keys, tables)
 }
+
+/** The configuration of a data directory for a command that starts no node. */
+export const configAtRest = (dataDir: string, features: readonly SettingsOwner[]): WholeConfig =>
+  loadConfig({ dataDir, env: process.env, flags: {}, features })
+
+/** The values of a feature's settings. */
+export const settingsOf = <Table extends Settings>(config: WholeConfig, _table: Table): ValuesOf<Table> =>
+  config.ofFeatures as ValuesOf<Table>
 
 const DEFAULT_STOP_GRACE_MS = 2000
 
@@ -115,10 +111,11 @@ export function loadConfig(init: {
   readonly dataDir: string
   readonly env: Readonly<Record<string, string | undefined>>
   readonly flags: ConfigFlags
+  readonly features: readonly SettingsOwner[]
   /** `command line` when absent. */
   readonly flagsFrom?: Layers['flagsFrom']
 }): WholeConfig {
-  const { path: filePath, values } = readConfigFile(init.dataDir)
+  const { path: filePath, values } = readConfigFile(init.dataDir, init.features)
   const layers: Layers = {
     flagsFrom: init.flagsFrom ?? 'command line',
     env: init.env,
@@ -126,55 +123,27 @@ export function loadConfig(init: {
     filePath,
   }
   const { flags } = init
-  const leaseTtlMs = readSetting(SETTINGS.leaseTtlMs, flags.leaseTtlMs, layers)
-  const preset = readSetting(SETTINGS.preset, flags.preset, layers)
-  const witness = readSetting(SETTINGS.witness, flags.witness, layers)
-  if (witness) checkWitness(readSetting(SETTINGS.voterPolicy, flags.voterPolicy, layers))
+  const valuesOf = <Table extends Settings>(table: Table, names = Object.keys(table)): ValuesOf<Table> =>
+    Object.fromEntries(
+      names.map((name) => [name, readSetting(table[name] as Setting<unknown>, flags[name], layers)]),
+    ) as ValuesOf<Table>
+  const read = <Name extends SettingName>(...names: Name[]): Pick<ValuesOf<typeof SETTINGS>, Name> =>
+    valuesOf(SETTINGS, names)
+  const { leaseTtlMs, preset, witness, stopGraceMs } = read('leaseTtlMs', 'preset', 'witness', 'stopGraceMs')
+  if (witness) checkWitness(read('voterPolicy').voterPolicy)
+
   return {
+    ...{ leaseTtlMs, preset, witness, timings: PRESETS[preset] },
+    ofFeatures: Object.assign({}, ...init.features.map(({ settings = {} }) => valuesOf(settings))),
     peerOn: interfacesOf(flags, layers),
-    peerHost: readSetting(SETTINGS.peerHost, flags.peerHost, layers),
-    peerPort: readSetting(SETTINGS.peerPort, flags.peerPort, layers),
-    announce: readSetting(SETTINGS.announce, flags.announce, layers),
-    facadeHost: readSetting(SETTINGS.facadeHost, flags.facadeHost, layers),
-    facadePort: readSetting(SETTINGS.facadePort, flags.facadePort, layers),
-    announceUrls: readSetting(SETTINGS.announceUrls, flags.announceUrls, layers),
-    preset,
-    timings: PRESETS[preset],
-    leaseTtlMs,
-    bindsTasks: readSetting(SETTINGS.bindsTasks, flags.bindsTasks, layers),
-    driftRatio: readSetting(SETTINGS.driftRatio, flags.driftRatio, layers),
-    stopGraceMs: fittingGrace(readSetting(SETTINGS.stopGraceMs, flags.stopGraceMs, layers), leaseTtlMs),
+    ...read('peerHost', 'peerPort', 'announce', 'facadeHost', 'facadePort', 'announceUrls'),
+    stopGraceMs: fittingGrace(stopGraceMs, leaseTtlMs),
     ...partInFleet(flags, layers, witness),
-    witness,
-    meshEnabled: readSetting(SETTINGS.meshEnabled, flags.meshEnabled, layers),
-    keepsAwake: readSetting(SETTINGS.keepsAwake, flags.keepsAwake, layers),
     remote: readRemoteUse(flags, layers, witness),
-    labels: readSetting(SETTINGS.labels, flags.labels, layers),
-    provider: readSetting(SETTINGS.provider, flags.provider, layers),
-    gatesOpen: readSetting(SETTINGS.gatesOpen, flags.gatesOpen, layers),
-    hasGroups: readSetting(SETTINGS.hasGroups, flags.hasGroups, layers),
-    isScored: readSetting(SETTINGS.isScored, flags.isScored, layers),
-    nvmlLibrary: readSetting(SETTINGS.nvmlLibrary, flags.nvmlLibrary, layers),
-    gpuLookEveryMs: readSetting(SETTINGS.gpuLookEveryMs, flags.gpuLookEveryMs, layers),
-    gpuDesktopMib: readSetting(SETTINGS.gpuDesktopMib, flags.gpuDesktopMib, layers),
-    gpuIgnorePrograms: readSetting(SETTINGS.gpuIgnorePrograms, flags.gpuIgnorePrograms, layers),
-    gpuYieldAfterMs: readSetting(SETTINGS.gpuYieldAfterMs, flags.gpuYieldAfterMs, layers),
-    gpuQuarantineMs: readSetting(SETTINGS.gpuQuarantineMs, flags.gpuQuarantineMs, layers),
-    deviceClass: readSetting(SETTINGS.deviceClass, flags.deviceClass, layers),
-    advertiseGpu: readSetting(SETTINGS.advertiseGpu, flags.advertiseGpu, layers),
-    advertiseVulkan: readSetting(SETTINGS.advertiseVulkan, flags.advertiseVulkan, layers),
-    advertiseWebgpu: readSetting(SETTINGS.advertiseWebgpu, flags.advertiseWebgpu, layers),
-    advertiseNpu: readSetting(SETTINGS.advertiseNpu, flags.advertiseNpu, layers),
-    paths: readSetting(SETTINGS.paths, flags.paths, layers),
-    commandsEnv: readSetting(SETTINGS.commandsEnv, flags.commandsEnv, layers),
-    commandsCwd: readSetting(SETTINGS.commandsCwd, flags.commandsCwd, layers),
-    logLevel: readSetting(SETTINGS.logLevel, flags.logLevel, layers),
-    otel: otelConfig(flags, layers),
-    metrics: {
-      dcgm: readSetting(SETTINGS.metricsDcgm, flags.metricsDcgm, layers),
-      hostLabel: readSetting(SETTINGS.metricsHostLabel, flags.metricsHostLabel, layers),
-    },
-    models: modelsConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
+    ...read('bindsTasks', 'driftRatio', 'meshEnabled', 'keepsAwake', 'gatesOpen', 'hasGroups', 'isScored'),
+    ...read('nvmlLibrary', 'gpuLookEveryMs', 'gpuDesktopMib', 'gpuIgnorePrograms', 'gpuYieldAfterMs'),
+    ...read('gpuQuarantineMs', 'advertiseGpu', 'advertiseVulkan', 'advertiseWebgpu', 'advertiseNpu'),
+    ...read('labels', 'provider', 'deviceClass', 'paths', 'commandsEnv', 'commandsCwd', 'logLevel'),
     facade: facadeConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
   }
 }
@@ -196,12 +165,6 @@ function partInFleet(
     lending: read(SETTINGS.lending, flags.lending, usual?.lending),
   }
 }
-
-const otelConfig = (flags: ConfigFlags, layers: Layers): OtelConfig => ({
-  endpoint: readSetting(SETTINGS.otelEndpoint, flags.otelEndpoint, layers),
-  headersFile: readSetting(SETTINGS.otelHeadersFile, flags.otelHeadersFile, layers),
-  audit: readSetting(SETTINGS.otelAudit, flags.otelAudit, layers),
-})
 
 /** An address on the command line is meant for this start, so it replaces the interfaces that the file has. */
 function interfacesOf(flags: ConfigFlags, layers: Layers): readonly string[] {

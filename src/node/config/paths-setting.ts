@@ -1,10 +1,16 @@
 /** The table `[paths]`: where this machine has the files and folders that commands know by name. */
+
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
-import { pathNameKind, pathVariable, Refused, type ValueKind } from '../../base/values/index.ts'
-import { setting } from '../../base/values/setting.ts'
-import { namedLines } from './value-kinds.ts'
+import {
+  namedLines,
+  pathNameKind,
+  pathVariable,
+  Refused,
+  setting,
+  type ValueKind,
+} from '../../base/values/index.ts'
 
 type Paths = Readonly<Record<string, string>>
 
@@ -31,6 +37,7 @@ const pathsKind: ValueKind<Paths> = {
 
 export const PATHS_SETTING = setting<Paths>({
   key: 'paths',
+  isTable: true,
   env: ['POPULI_PATHS'],
   flag: 'paths',
   kind: pathsKind,

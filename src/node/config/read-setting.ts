@@ -2,9 +2,9 @@
  * Reads one setting from its layers. A flag wins over the environment, that over `populi.toml`, and that over the
  * default.
  */
+
 import { CodedError } from '../../base/index.ts'
-import { acceptedBy, Refused, shownText } from '../../base/values/index.ts'
-import type { Setting } from '../../base/values/setting.ts'
+import { acceptedBy, Refused, type Setting, shownText } from '../../base/values/index.ts'
 
 export interface Layers {
   /** Where the flags come from: a person on the command line, or the program that embeds the node. Errors name it. */

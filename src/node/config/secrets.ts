@@ -1,12 +1,7 @@
-/**
- * Secrets of the façade. They are not settings: a flag would show them in the list of processes, people who help with a
- * node read its `populi.toml`, and settings may be printed. So each secret comes from an environment variable, or from
- * a file that a variable names, which is how service managers pass secrets.
- */
-import { homedir } from 'node:os'
 import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
-import type { FacadeSecrets } from '../../http/index.ts'
+import type { Credentials, FacadeSecrets } from '../../http/index.ts'
 import { readTextFile } from '../text-files/index.ts'
+import type { FacadeConfig } from './facade-config.ts'
 
 /**
  * The variables of the older `populi` and their purposes. With `_FILE` behind its name, a variable holds the path of a
@@ -62,31 +57,20 @@ export function loadSecrets(env: Readonly<Record<string, string | undefined>>): 
   }
 }
 
-/** The token for addresses for models beyond loopback. @throws CodedError `config.invalid` */
-export const loadModelsToken = (env: Readonly<Record<string, string | undefined>>): string | undefined =>
-  filled(env['POPULI_MODELS_TOKEN']) ?? fromFile('POPULI_MODELS_TOKEN_FILE', env)
-
-/** The API key of a model server, from a file of `models.keyFiles`. `undefined` when the file has none. */
-export function readServerKey(path: string): string | undefined {
-  try {
-    const key = fromFile('models.keyFiles', { 'models.keyFiles': path.replace(/^~(?=\/)/, homedir()) })
-    return /^[ -~]+$/.test(key ?? '') ? key : undefined
-  } catch {
-    return undefined
-  }
-}
-
 /** The files from which the secrets come. */
 export const secretFiles = (env: Readonly<Record<string, string | undefined>>): readonly string[] =>
   Object.keys(SECRETS).flatMap((name) => filled(env[`${name}_FILE`]) ?? [])
 
-function filled(text: string | undefined): string | undefined {
+export function filled(text: string | undefined): string | undefined {
   const trimmed = text?.trim()
   return trimmed === '' ? undefined : trimmed
 }
 
 /** An empty file is a mistake: without the secret the façade could be open. */
-function fromFile(name: string, env: Readonly<Record<string, string | undefined>>): string | undefined {
+export function fromFile(
+  name: string,
+  env: Readonly<Record<string, string | undefined>>,
+): string | undefined {
   const path = filled(env[name])
   if (path === undefined) return undefined
   const refuse = (source: string, cause?: unknown): CodedError =>
@@ -114,3 +98,9 @@ function fromFile(name: string, env: Readonly<Record<string, string | undefined>
   if (QUOTED.test(secret)) throw refuse('the file has quotes around the secret')
   return secret
 }
+
+/** The tokens and keys that the façade accepts. @throws CodedError `config.invalid` for a secret that cannot be read. */
+export const credentialsOf = ({ facade }: { readonly facade: FacadeConfig }): Credentials => ({
+  secrets: loadSecrets(process.env),
+  signatureKeys: new Set(facade.signatureKeys),
+})

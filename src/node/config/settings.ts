@@ -1,5 +1,5 @@
 /**
- * The table of settings: the only place to add one. The configuration (load-config.ts), the flags of `populi up` and
+ * The settings of the core; a feature declares its own. The configuration (load-config.ts), the flags of `populi up` and
  * docs/reference/configuration.md all follow from it, and a test compares the page.
  */
 
@@ -12,35 +12,28 @@ import {
   listKind,
   mapKind,
   nameKind,
+  olderOff,
+  olderTrimmedNumber,
+  type Settings,
+  type SettingsOwner,
+  setting,
   sizeKind,
+  spanKind,
   switchKind,
   textKind,
 } from '../../base/values/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
 import { FLEET_ROLE } from './fleet-role.ts'
-import { MODELS_SETTINGS } from '../../features/models/settings.ts'
-import { OTEL_SETTINGS } from '../../features/otel/spec.ts'
 import { PATHS_SETTING } from './paths-setting.ts'
-import { olderOff, olderTrimmedNumber, setting } from '../../base/values/setting.ts'
 import { PRESETS, type Preset } from './timings.ts'
-import {
-  folderKind,
-  interfacesKind,
-  peerAddressesKind,
-  portKind,
-  spanKind,
-  variablesKind,
-} from './value-kinds.ts'
+import { folderKind, interfacesKind, peerAddressesKind, portKind, variablesKind } from './value-kinds.ts'
 
 const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const satisfies readonly LogLevel[]
 
 /** Whether a node may vote in the lease authority. */
 const VOTER_POLICIES = ['auto', 'always', 'never'] as const
 export type VoterPolicy = (typeof VOTER_POLICIES)[number]
-
-/** How versions of NVIDIA's exporter spell the label with the name of the machine. */
-const HOST_LABELS = ['Hostname', 'hostname'] as const
 
 /** How willing an owner is to lend a node. */
 const LENDING = ['first', 'normal', 'last'] as const
@@ -347,6 +340,7 @@ export const SETTINGS = {
   paths: PATHS_SETTING,
   commandsEnv: setting<Readonly<Record<string, string>>>({
     key: 'commands.env',
+    isTable: true,
     env: ['POPULI_COMMANDS_ENV'],
     flag: 'commands-env',
     kind: variablesKind,
@@ -363,24 +357,7 @@ export const SETTINGS = {
     defaultText: 'the home folder of the account that runs the node',
     doc: 'Folder on this machine in which commands start when their task has no `--cwd`. Version 0.1 used the folder in which the node was started, which is `.` here.',
   }),
-  ...MODELS_SETTINGS,
-  metricsDcgm: setting({
-    key: 'metrics.dcgm',
-    env: ['POPULI_METRICS_DCGM'],
-    flag: 'metrics-dcgm',
-    kind: switchKind,
-    default: true,
-    doc: "Whether `/metrics` also shows the GPUs under the names of NVIDIA's exporter (`DCGM_FI_…`), which existing boards for Grafana read. Turn it off if `dcgm-exporter` runs on this machine, or sums count each GPU twice.",
-  }),
-  metricsHostLabel: setting<(typeof HOST_LABELS)[number]>({
-    key: 'metrics.hostLabel',
-    env: ['POPULI_METRICS_HOST_LABEL'],
-    flag: 'metrics-host-label',
-    kind: choiceKind(HOST_LABELS),
-    default: 'Hostname',
-    doc: 'Label of the figures `DCGM_FI_…` that has the name of the machine. Newer versions of `dcgm-exporter` write it in small letters.',
-  }),
-  ...OTEL_SETTINGS,
+
   logLevel: setting<LogLevel>({
     key: 'log.level',
     env: ['POPULI_LOG_LEVEL'],
@@ -390,3 +367,6 @@ export const SETTINGS = {
     doc: 'Lowest level of messages in the log.',
   }),
 } as const
+
+export const allSettings = (features: readonly SettingsOwner[]): Settings =>
+  Object.assign({}, SETTINGS, ...features.map(({ settings }) => settings))

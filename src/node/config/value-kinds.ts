@@ -1,13 +1,14 @@
 /** Kinds of values that only settings have. `base/values` has those that the command line uses, too. */
+
 import { isIP } from 'node:net'
 import { multiaddr } from '@multiformats/multiaddr'
 import { z } from 'zod'
 import { isSecretVariable, LIMITS } from '../../base/index.ts'
 import {
-  durationKind,
   hostAndPort,
   listKind,
   mapKind,
+  namedLines,
   Refused,
   textKind,
   type ValueKind,
@@ -16,10 +17,6 @@ import {
 } from '../../base/values/index.ts'
 
 export const portKind = wholeKind(0, 65_535, 'a whole number from 0 to 65535, where 0 means any free port')
-
-/** A span of time whose setting ends in `Ms`. */
-export const spanKind = (minMs: number, maxMs: number): ValueKind<number> =>
-  durationKind({ minMs, maxMs, takesMs: true })
 
 /** The text of an option or variable is also split at spaces, because none of these values can contain one. */
 const listOf = (item: ValueKind<string>, max: number, what: string): ValueKind<readonly string[]> =>
@@ -100,15 +97,6 @@ export const variablesKind: ValueKind<Readonly<Record<string, string>>> = {
     return Object.fromEntries(variables)
   },
 }
-
-export const namedLines = (text: string): readonly (readonly [string, string | undefined])[] =>
-  text
-    .split(/\r?\n/)
-    .filter((line) => line.trim() !== '')
-    .map((line) => {
-      const at = line.indexOf('=')
-      return at < 0 ? ['', undefined] : [line.slice(0, at).trim(), line.slice(at + 1)]
-    })
 
 function variableText(name: string, value: unknown): string | Refused {
   // Numbers are natural in the file, as in `OMP_NUM_THREADS = 8`.

@@ -1,7 +1,8 @@
 /** Environment variables that are set but have no effect. The node logs them when it starts. */
+
 import type { Logger } from '../../base/index.ts'
-import { nearest, PATH_VARIABLE_PREFIX } from '../../base/values/index.ts'
-import { SETTINGS } from './settings.ts'
+import { nearest, PATH_VARIABLE_PREFIX, type SettingsOwner } from '../../base/values/index.ts'
+import { allSettings } from './settings.ts'
 
 /** Variables of the older orchestrator, with their replacements. */
 export const REPLACED_VARIABLES: Readonly<Record<string, string>> = {
@@ -50,11 +51,15 @@ const OTHER_VARIABLES: readonly string[] = [
  * Warns of each variable that is set and has no effect: one that was replaced, or one with a name of this program that
  * nothing reads.
  */
-export function tellIdleVariables(env: Readonly<Record<string, string | undefined>>, logger: Logger): void {
+export function tellIdleVariables(
+  env: Readonly<Record<string, string | undefined>>,
+  logger: Logger,
+  features: readonly SettingsOwner[],
+): void {
   const isSet = (name: string): boolean => (env[name] ?? '').trim() !== ''
   for (const [variable, instead] of Object.entries(REPLACED_VARIABLES))
     if (isSet(variable)) logger.warn({ variable, instead }, 'this variable has no effect any more')
-  const settings = Object.values(SETTINGS).flatMap((setting) => setting.env)
+  const settings = Object.values(allSettings(features)).flatMap((setting) => setting.env)
   const known = new Set([...settings, ...OTHER_VARIABLES])
   for (const variable of Object.keys(env)) {
     if (!variable.startsWith('POPULI_') || known.has(variable) || !isSet(variable)) continue

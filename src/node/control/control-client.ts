@@ -7,6 +7,7 @@ import type { IncomingMessage } from 'node:http'
 import { Readable } from 'node:stream'
 import { z } from 'zod'
 import { CodedError, LIMITS, present, type TaskId } from '../../base/index.ts'
+import { readUpTo } from '../transport/bytes.ts'
 import { fromJson, toJson } from '../transport/json.ts'
 import { BYTES, type Call, type Calls, type Client, clientOf, type Report } from './call.ts'
 import { callingTask } from './calling-task.ts'
@@ -112,14 +113,10 @@ class Caller {
   }
 
   private async text(response: IncomingMessage): Promise<string> {
-    const chunks: Uint8Array[] = []
-    let bytes = 0
-    for await (const chunk of readable(response, (cause) => this.failure(cause))) {
-      bytes += chunk.length
-      assertWithin(`the ${ANSWER}`, bytes, LIMITS.controlAnswerBytesMax)
-      chunks.push(chunk)
-    }
-    return Buffer.concat(chunks).toString()
+    const chunks = readable(response, (cause) => this.failure(cause))
+    const body = await readUpTo(chunks, LIMITS.controlAnswerBytesMax)
+    assertWithin(`the ${ANSWER}`, body.length, LIMITS.controlAnswerBytesMax)
+    return body.toString()
   }
 
   private failure(cause: unknown): CodedError {

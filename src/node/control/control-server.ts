@@ -18,6 +18,7 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import type { Rights } from '../roles/rights.ts'
+import { readUpTo } from '../transport/bytes.ts'
 import { firstIssue, toJson } from '../transport/json.ts'
 import { BYTES } from './call.ts'
 import { taskOfCall } from './calling-task.ts'
@@ -168,17 +169,11 @@ async function readJson(request: IncomingMessage): Promise<unknown> {
     max: `${max} bytes`,
   })
   if (Number(request.headers['content-length']) > max) throw tooLong
-  const chunks: Buffer[] = []
-  let bytes = 0
   try {
-    for await (const chunk of request) {
-      bytes += chunk.length
-      // The program's own client sends the length of its request. Another client with too long a request is cut off
-      // without an answer.
-      if (bytes > max) throw tooLong
-      chunks.push(chunk)
-    }
-    return bytes === 0 ? undefined : JSON.parse(Buffer.concat(chunks).toString())
+    // A client that has not sent the length of too long a request is cut off without an answer.
+    const body = await readUpTo(request, max)
+    if (body.length > max) throw tooLong
+    return body.length === 0 ? undefined : JSON.parse(body.toString())
   } catch (cause) {
     if (cause === tooLong) throw tooLong
     const reason = cause instanceof SyntaxError ? 'not JSON' : 'it ended too early'

@@ -1,6 +1,15 @@
 /** The handlers of a node's control calls. Every caller reaches them through here, so that the audit log gets each change with the caller's name. */
 import { assert, CodedError, toCodedError } from '../../base/index.ts'
-import { type AuditEntry, type Call, type Calls, type Client, clientOf, type Handlers, NO_AUDIT, type Report } from './call.ts'
+import {
+  type AuditEntry,
+  type Call,
+  type Calls,
+  type Client,
+  clientOf,
+  type Handlers,
+  NO_AUDIT,
+  type Report,
+} from './call.ts'
 
 type Handler = (...args: unknown[]) => unknown
 export type Change = Omit<AuditEntry, 'doneWith'> & {
@@ -40,14 +49,20 @@ export class Control {
 
   invoke(who: string, call: Call, args: unknown[]): unknown {
     const handler = this.routes.get(call.route)?.handler
-    if (handler === undefined) throw new CodedError('wire.unknown_type', { what: 'control call', got: call.route })
+    if (handler === undefined)
+      throw new CodedError('wire.unknown_type', { what: 'control call', got: call.route })
     const entry = call.audit === NO_AUDIT ? undefined : call.audit(...args)
     if (entry === undefined) return handler(...args)
     if (entry.doneWith === undefined) return this.audit.attempt({ who, ...entry }, () => handler(...args))
     return this.watch({ who, ...entry }, call, handler, args)
   }
 
-  private async watch(entry: AuditEntry & Change, call: Call, handler: Handler, args: unknown[]): Promise<unknown> {
+  private async watch(
+    entry: AuditEntry & Change,
+    call: Call,
+    handler: Handler,
+    args: unknown[],
+  ): Promise<unknown> {
     let isDone = false
     const see = <Seen>(seen: Seen): Seen => {
       const subject = isDone ? undefined : entry.doneWith?.(seen)

@@ -4,12 +4,12 @@
  */
 
 export { toJson } from '../transport/json.ts'
-export { type AuditEntry, aboutThis, type Client, call, NO_AUDIT, streamCall } from './call.ts'
+export { type AuditEntry, aboutThis, type Calls, type Client, call, NO_AUDIT, streamCall } from './call.ts'
+export { Control } from './control.ts'
 export { connect } from './control-client.ts'
-export { controlSocketPath } from './control-socket.ts'
+export { controlSocketPath, someoneListens, systemCode } from './control-socket.ts'
 export { CORE_CALLS, type CoreClient } from './core-calls.ts'
-export { OutputLines } from '../../features/overview/output-lines.ts'
-export type { EventNotice, EventQuery, NodeEvent } from './views/event-view.ts'
+export { type EventNotice, type EventQuery, eventSchema, type NodeEvent } from './views/event-view.ts'
 export type { ExplanationView, NodeVerdictView } from './views/explanation-view.ts'
 export type { ExpulsionPlanView, ExpulsionView } from './views/expulsion-view.ts'
 export {
@@ -20,11 +20,20 @@ export {
   nodeIdField,
   number,
   optional,
+  peerIdField,
+  scopeIdField,
   taskIdField,
   text,
   unixMsField,
 } from './views/fields.ts'
-export { type GpuView, gpuSchema, type NodeGpusView, nodeGpusSchema } from './views/gpu-view.ts'
+export {
+  type GpuHour,
+  type GpuView,
+  gpuSchema,
+  hourSchema,
+  type NodeGpusView,
+  nodeGpusSchema,
+} from './views/gpu-view.ts'
 export type { InviteRequest, InviteView } from './views/invite-view.ts'
 export type { LeaseView, RevokeRequest } from './views/lease-view.ts'
 export type { LendView } from './views/lend-view.ts'
@@ -33,6 +42,7 @@ export {
   authoritySchema,
   type BannerView,
   bannerSchema,
+  type MemberStatus,
   type NodeOrdersView,
   type NodeView,
   nodeSchema,
@@ -40,14 +50,11 @@ export {
 } from './views/node-view.ts'
 export type { OrderRequest, OrderView } from './views/order-view.ts'
 export {
-  DRILL_FILE,
-  type DrillView,
   SWITCH_NAMES,
   type SwitchChange,
   type SwitchesView,
   type SwitchName,
   type SwitchRequest,
-  type TrialView,
 } from './views/switch-view.ts'
 export {
   type ComeHomeView,

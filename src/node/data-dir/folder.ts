@@ -3,6 +3,7 @@
  * the identity file last, because the identity file makes the folder belong to a scope. After a crash in between the
  * command can simply be run again.
  */
+
 import { join, resolve } from 'node:path'
 import { encodeProposal, type RosterEntry } from '../../authority/index.ts'
 import {
@@ -16,9 +17,11 @@ import {
   term,
   type UnixMs,
 } from '../../base/index.ts'
+import type { SettingsOwner } from '../../base/values/index.ts'
 import { bootstrapLog } from '../../raft/index.ts'
 import { type NodeStores, openStores, removeStores } from '../../store/index.ts'
 import { type ConfigFlags, loadConfig, settingsToKeep } from '../config/index.ts'
+import { configAtRest } from '../config/load-config.ts'
 import {
   type Credential,
   endOfCredential,
@@ -58,15 +61,18 @@ export const eventsPath = (dataDir: string): string => join(dataDir, 'events')
  * Founds a scope with this machine as its first node and only voter.
  * @throws CodedError `store.exists`, `store.write_failed`, `store.corrupt`, `input.invalid`.
  */
-export async function initNode(options: {
-  dataDir: string
-  nodeId?: string | undefined
-  /** Settings that are kept in `populi.toml`. */
-  settings?: ConfigFlags
-}): Promise<MadeFolder> {
+export async function initNode(
+  options: {
+    dataDir: string
+    nodeId?: string | undefined
+    /** Settings that are kept in `populi.toml`. */
+    settings?: ConfigFlags
+  },
+  features: readonly SettingsOwner[],
+): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
   checkFolder(dataDir, { command: 'init', isMaking: true })
-  const keepSettings = settingsToKeep(dataDir, options.settings)
+  const keepSettings = settingsToKeep(dataDir, options.settings, features)
   const clock = new SystemClock()
   const identity = await initScope({
     dataDir,
@@ -83,24 +89,31 @@ export async function initNode(options: {
  * Enrols this machine with an invite.
  * @throws CodedError `enrol.*`, `store.exists`, `store.write_failed`, `config.*`.
  */
-export async function joinNode(options: {
-  dataDir: string
-  invite: string
-  nodeId?: string | undefined
-  /** Settings that are kept in `populi.toml`. */
-  settings?: ConfigFlags
-  /** Called once when the mesh cannot answer yet and this machine tries again, with what the mesh said. */
-  onWait?: (reason: CodedError) => void
-}): Promise<MadeFolder> {
+export async function joinNode(
+  options: {
+    dataDir: string
+    invite: string
+    nodeId?: string | undefined
+    /** Settings that are kept in `populi.toml`. */
+    settings?: ConfigFlags
+    /** Called once when the mesh cannot answer yet and this machine tries again, with what the mesh said. */
+    onWait?: (reason: CodedError) => void
+  },
+  features: readonly SettingsOwner[],
+): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
   checkFolder(dataDir, { command: 'join -', isMaking: true })
-  const keepSettings = settingsToKeep(dataDir, withTraits(dataDir, options.invite, options.settings))
+  const keepSettings = settingsToKeep(
+    dataDir,
+    withTraits(dataDir, options.invite, options.settings, features),
+    features,
+  )
   const clock = new SystemClock()
   const identity = await joinScope({
     dataDir,
     inviteText: options.invite,
     nodeId: options.nodeId,
-    addresses: announcedAddresses(dataDir),
+    addresses: configAtRest(dataDir, features).announce,
     clock,
     backOff: systemBackOff(options.onWait),
     prepare: (made) => withFreshStores(dataDir, made, () => Promise.resolve()),
@@ -114,11 +127,12 @@ function withTraits(
   dataDir: string,
   invite: string,
   flags: ConfigFlags | undefined,
+  features: readonly SettingsOwner[],
 ): ConfigFlags | undefined {
   const { traits } = parseInvite(invite)
   if (traits === undefined) return flags
   const { labels, fleetRole } = traits
-  const own = loadConfig({ dataDir, env: process.env, flags: flags ?? {} })
+  const own = loadConfig({ dataDir, env: process.env, flags: flags ?? {}, features })
   return {
     ...(own.labels.length === 0 && labels.length > 0 && { labels }),
     ...(own.fleetRole === undefined && fleetRole !== undefined && { fleetRole }),
@@ -135,14 +149,6 @@ function rosterEntryOf(identity: Identity, peer: RosterPeer): RosterEntry {
   const { peerId, nodeId } = credentialOf(identity, peer)
   const { statement, signature, addresses } = peer
   return { peer: peerId, nodeId, statement, signature, addresses: [...addresses] }
-}
-
-/**
- * The addresses from the configuration. When the node is running, it announces the addresses on which it really
- * listens.
- */
-function announcedAddresses(dataDir: string): readonly string[] {
-  return loadConfig({ dataDir, env: process.env, flags: {} }).announce
 }
 
 async function withFreshStores(

@@ -14,8 +14,6 @@ import { loadIdentity } from '../identity/index.ts'
 import { storePath } from './folder.ts'
 import { checkFolder } from './folder-access.ts'
 
-export type { RebuildReport, StoreReport } from '../../store/index.ts'
-
 /** @throws CodedError `store.absent`, `store.in_use`, `store.corrupt` */
 export async function checkStore(dataDir: string): Promise<StoreReport> {
   const folder = resolve(dataDir)

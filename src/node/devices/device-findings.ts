@@ -5,8 +5,8 @@
  */
 
 import { MiB } from '../../base/index.ts'
-import type { ProcessIdentity } from '../../exec/index.ts'
 import type { Device, DriverLook } from '../../gpu/index.ts'
+import type { ProcessIdentity } from '../../os/index.ts'
 
 export type WithholdReason =
   | 'gpu_not_quiet'

@@ -14,11 +14,11 @@
  */
 
 import { type BootMs, type Clock, LIMITS, type Logger, type NodeId } from '../../base/index.ts'
-import type { ProcessIdentity } from '../../exec/index.ts'
 import type { Device, DevicePower, DriverLook } from '../../gpu/index.ts'
+import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { EventSink } from '../events/node-events.ts'
-import type { Scheduler, StopTimer } from '../transport/ports.ts'
+import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
 import { type Finding, findingsOf, isUnproven, uuidOf } from './device-findings.ts'
 import { isDesktop } from './gpu-users.ts'
 import { EVERY_DEVICE, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
@@ -141,7 +141,7 @@ export class DeviceWatch {
         this.withhold(seen, processes)
         return isQuiet
       }
-      await new Promise<void>((resolve) => this.init.scheduler.after(pauseMs, resolve))
+      await sleep(this.init.scheduler, pauseMs)
     }
   }
 

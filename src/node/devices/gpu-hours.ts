@@ -2,7 +2,7 @@
  * The last hour of each GPU, minute by minute. Each look at the driver adds to the current minute, so nothing here asks a device
  * or needs a timer. A minute without a look stays empty.
  */
-import type { GpuHour } from '../../features/overview/spec.ts'
+import type { GpuHour } from '../control/views/gpu-view.ts'
 import type { Gpu } from './inventory.ts'
 
 const MINUTE_MS = 60_000

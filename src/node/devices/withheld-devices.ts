@@ -2,8 +2,8 @@
 
 import { z } from 'zod'
 import { encode, LIMITS, type Logger, type NodeId, type UnixMs } from '../../base/index.ts'
-import type { ProcessIdentity } from '../../exec/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
+import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import { savedItems } from '../../store/index.ts'
 import type { WithheldGpuView } from '../control/views/node-view.ts'

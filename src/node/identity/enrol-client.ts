@@ -2,9 +2,11 @@
  * The HTTP calls of the new machine. The server is not trusted until its answer was checked: redirects are not followed, the size of the answer is
  * limited, and its texts are cleaned before a terminal shows them.
  */
+
 import { z } from 'zod'
 import { CodedError, type ErrorDetails, LIMITS, SystemClock } from '../../base/index.ts'
 import { type EnrolAnswer, type EnrolRequest, errorBodySchema, ROUTES } from '../../contract/index.ts'
+import { readUpTo } from '../transport/bytes.ts'
 import { laterDetails } from './back-off.ts'
 
 interface Route<Asked extends z.ZodType, Answer extends z.ZodType> {
@@ -48,7 +50,11 @@ export async function postToMesh<Asked extends z.ZodType, Answer extends z.ZodTy
       redirect: 'manual',
       signal: AbortSignal.any([signal, timeout]),
     })
-    const body = parseJson(await readBounded(response, answerBytesMax))
+    const bytes = await readUpTo(response.body ?? [], answerBytesMax)
+    const sizes = { got: `${bytes.length} bytes`, max: `${answerBytesMax} bytes` }
+    if (bytes.length > answerBytesMax)
+      throw new CodedError('limit.exceeded', { what: 'the answer to the request to join', ...sizes })
+    const body = parseJson(bytes.toString())
     const answer = response.ok ? route.answer.safeParse(body) : undefined
     if (answer?.success === true) return answer.data
     const later = laterDetails(response, new SystemClock().wall())
@@ -62,22 +68,6 @@ export async function postToMesh<Asked extends z.ZodType, Answer extends z.ZodTy
     if (timeout.aborted) throw unreachable(url, `no answer within ${attemptMsMax / 1000} s`)
     throw unreachable(url, causeOf(cause))
   }
-}
-
-async function readBounded(response: Response, bytesMax: number): Promise<string> {
-  const chunks: Uint8Array[] = []
-  let length = 0
-  for await (const chunk of response.body ?? []) {
-    length += chunk.length
-    if (length > bytesMax)
-      throw new CodedError('limit.exceeded', {
-        what: 'the answer to the request to join',
-        got: `${length} bytes`,
-        max: `${bytesMax} bytes`,
-      })
-    chunks.push(chunk)
-  }
-  return Buffer.concat(chunks).toString('utf8')
 }
 
 function parseJson(text: string): unknown {

@@ -4,7 +4,7 @@
  * secret itself is not sent.
  */
 import { createHash, createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import { assert, CodedError, encode, FEATURES, type NodeId, type ScopeId } from '../../base/index.ts'
+import { assert, CodedError, encode, type NodeId, PROTOCOL_FEATURES, type ScopeId } from '../../base/index.ts'
 import type { EnrolRequest } from '../../contract/index.ts'
 import type { Invite, InviteRecord } from './invite.ts'
 import { peerIdOfPublicKey, publicKeyOfPeerId, type SigningKey, verifySignature } from './signing-key.ts'
@@ -30,7 +30,7 @@ export function createEnrolRequest(
     ...fields,
     proof: proofOf(invite.derivedKey, transcript),
     keyProof: key.sign('enrol-request', transcript),
-    features: Object.keys(FEATURES),
+    features: Object.keys(PROTOCOL_FEATURES),
   }
 }
 

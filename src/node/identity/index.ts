@@ -3,7 +3,7 @@
  * credentials, invites, and both sides of enrolment. It contacts no peer except the one that it enrols with, and uses
  * no database: `node/` stores what is replicated. States, failures and attacks: docs/decisions/0005-enrolment.md.
  */
-export { type BackOff, systemBackOff, withBackOff } from './back-off.ts'
+export { systemBackOff, withBackOff } from './back-off.ts'
 export {
   type Credential,
   endOfCredential,
@@ -20,7 +20,7 @@ export { type Identity, loadIdentity, refuseIfEnrolled } from './identity-file.t
 export { initScope, type Prepare } from './init-scope.ts'
 export { createInvite, type InviteRecord, parseInvite } from './invite.ts'
 export { joinScope } from './join-scope.ts'
-export { keepRootKey, nodeKeyPath, rootKeyPath } from './key-file.ts'
+export { nodeKeyPath, rootKeyPath } from './key-file.ts'
 export { orderKeysOf } from './order-keys.ts'
 export { createPrivateFile, ensurePrivateFolder, syncFolder } from './private-file.ts'
 export { type RecordSigner, recordSigner } from './record-signer.ts'

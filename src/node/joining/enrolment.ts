@@ -9,9 +9,9 @@ import { decodeRosterEntry, type RosterEntry } from '../../authority/index.ts'
 import {
   type Clock,
   CodedError,
-  type Feature,
   type Logger,
   type PeerId,
+  type ProtocolFeature,
   present,
   type UnixMs,
   unixMs,
@@ -168,7 +168,7 @@ export class Enrolment {
     const inUse = driver.machine.features()
     const unknown = inUse.filter((feature) => !features.includes(feature))
     if (unknown.length > 0) throw new CodedError('enrol.outdated', { features: unknown.join(', ') })
-    const ownKeys: Feature = 'own_keys'
+    const ownKeys: ProtocolFeature = 'own_keys'
     const hasOwnKeys = admits !== undefined || inUse.includes(ownKeys)
     const by = hasOwnKeys ? identity : this.rootKey()
     await releaseNodeId(nodeId, peerId, by, this.init)

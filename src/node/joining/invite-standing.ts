@@ -7,7 +7,7 @@ import type { ExpulsionDuties } from './expulsion-duties.ts'
 interface Known {
   readonly self: PeerId
   readonly machine: AuthorityStateMachine
-  readonly book: Pick<RosterBook, 'nodeIdOf'>
+  readonly book: Pick<RosterBook, 'nameOf'>
   readonly expulsions: Pick<ExpulsionDuties, 'hasEnded'>
 }
 
@@ -24,5 +24,5 @@ export function standingOf(invite: string, { self, machine, book, expulsions }: 
   const peer = machine.invite(inviteId)?.usedBy
   // After an expulsion, a member uses up all invites.
   if (peer === self || expulsions.hasEnded(inviteId)) return { expiresUnixMs: unixMs(0), usedBy: undefined }
-  return { expiresUnixMs, usedBy: peer && (book.nodeIdOf(peer) ?? peer) }
+  return { expiresUnixMs, usedBy: peer && book.nameOf(peer) }
 }

@@ -13,9 +13,9 @@ import type { AuthorityStateMachine } from '../../authority/index.ts'
 import {
   bytesSchema,
   CodedError,
-  type Feature,
   type Logger,
   type PeerId,
+  type ProtocolFeature,
   type UnixMs,
 } from '../../base/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
@@ -76,7 +76,7 @@ export class RootKeySharing {
 
   /** Each machine admits others with its own key, so no machine needs the root key. */
   get isOver(): boolean {
-    const feature: Feature = 'own_keys'
+    const feature: ProtocolFeature = 'own_keys'
     return this.mesh.authority.machine.features().includes(feature)
   }
 

@@ -8,13 +8,9 @@ import { durationText } from '../../base/values/index.ts'
 import type { GpuView } from '../control/views/gpu-view.ts'
 import type { BannerView, NodeView, StatusView } from '../control/views/node-view.ts'
 import type { OrderView } from '../control/views/order-view.ts'
-import type { ScheduleView } from '../../features/schedules/spec.ts'
 
 /** An order reaches a connected node within a second. */
 const CONFIRMED_WITHIN_MS = 10_000
-
-/** A machine that restarts or a leader that changes delays a run by less. */
-const OVERDUE_MS = 10 * 60_000
 
 type MeshMachineView = NodeView & { readonly gpus: readonly GpuView[] }
 
@@ -23,8 +19,6 @@ interface MeshFacts {
   readonly status: Pick<StatusView, 'authority' | 'warnings'>
   readonly machines: readonly MeshMachineView[]
   readonly orders: readonly Pick<OrderView, 'node' | 'givenUnixMs'>[]
-  readonly schedules: readonly ScheduleView[]
-  readonly isRollingOut: boolean
 }
 
 type About = Pick<BannerView, 'node' | 'subject'>
@@ -51,11 +45,6 @@ export function bannersOf(facts: MeshFacts): readonly BannerView[] {
           : [banner('order_unconfirmed', { node: machine.nodeId, subject: undefined })]),
         ...clockBanners(machine),
       ]),
-    ...(facts.isRollingOut ? [ofError(new CodedError('problem.rollout'))] : []),
-    ...facts.schedules.flatMap((schedule) => {
-      const error = troubleOf(schedule, now)
-      return error === undefined ? [] : { ...ofError(error), schedule: schedule.name }
-    }),
   ]
 }
 
@@ -72,9 +61,9 @@ function leaderBanner({ authority }: MeshFacts['status'], machines: readonly Mes
   const { voters } = authority
   const missing = voters.filter((name) => !machines.some((one) => one.nodeId === name && isThere(one)))
   if (missing.length === 0 || 2 * missing.length < voters.length)
-    return ofError(new CodedError('authority.no_leader'))
+    return problemOf(new CodedError('authority.no_leader'))
   const details = { missing: missing.join(' and '), count: voters.length }
-  return ofError(new CodedError('authority.voters_missing', details))
+  return problemOf(new CodedError('authority.voters_missing', details))
 }
 
 /** Each GPU that has a fault. A GPU that its owner uses has none. */
@@ -98,7 +87,7 @@ function orderBanners({ nodeId: node, orders }: MeshMachineView): readonly Banne
       ? (['problem.maintenance'] as const)
       : []),
   ]
-  return codes.map((code) => ({ ...ofError(new CodedError(code, { node })), node }))
+  return codes.map((code) => ({ ...problemOf(new CodedError(code, { node })), node }))
 }
 
 /** A game or a training is the owner at work. A small program is more often a daemon that nobody thinks of. */
@@ -106,31 +95,8 @@ function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly Ba
   return gpus.flatMap(({ name: subject, heldBy = '', isHolderSmall }) => {
     const [, pid, program = 'without a name'] = /^(\d+)(?: (.+))?$/.exec(heldBy) ?? []
     if (isHolderSmall !== true || pid === undefined) return []
-    return { ...ofError(new CodedError('problem.gpu_blocked', { node, pid, program })), node, subject }
+    return { ...problemOf(new CodedError('problem.gpu_blocked', { node, pid, program })), node, subject }
   })
-}
-
-function troubleOf(schedule: ScheduleView, now: number): CodedError | undefined {
-  const { name, author, paused, machines, obstacle, dueSinceUnixMs = now, runs } = schedule
-  if (paused) return undefined
-  if (schedule.isOrphaned === true) return new CodedError('problem.schedule_orphaned', { name, author })
-  const isOverdue = now - dueSinceUnixMs > OVERDUE_MS && runs[0]?.state !== 'running'
-  if (obstacle !== undefined && (machines.length === 0 || isOverdue))
-    return new CodedError('problem.schedule_stuck', { name, why: obstacle })
-  const ended = runs.filter(({ state }) => state === 'completed' || state === 'failed' || state === 'missed')
-  const bad = ended.slice(
-    0,
-    [...ended, { state: 'completed' }].findIndex(({ state }) => state === 'completed'),
-  )
-  const [last] = bad
-  // A run that takes longer than the time between two due times misses some, and a missed time may be made up for.
-  if (last === undefined || (last.state === 'missed' && bad.length === 1 && runs[0] !== last))
-    return undefined
-  const times = bad.reduce((sum, { times: some = 1 }) => sum + some, 0)
-  const why = last.exitCode ? `exit code ${last.exitCode}` : (last.error ?? last.signal ?? last.reason)
-  const result = `has ${last.state === 'missed' ? 'missed' : 'failed in'} its last run${why === undefined ? '' : ` (${why})`}`
-  const before = times === 1 ? '' : `, and none of the last ${times} has completed`
-  return new CodedError('problem.schedule_failing', { name, result: result + before })
 }
 
 const isReason = (code: string | undefined): code is Reason =>
@@ -152,11 +118,11 @@ function clockBanners({ nodeId: node, clockAheadMs = 0 }: MeshMachineView): read
   const seconds = Math.round(Math.abs(clockAheadMs) / 1000)
   if (seconds === 0) return []
   const clocks = `${node} is ${durationText(seconds * 1000)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`
-  return [ofError(new CodedError('clock.apart', { clocks }))]
+  return [problemOf(new CodedError('clock.apart', { clocks }))]
 }
 
 /** The sentence of an error names the machines that it is about. */
-function ofError(error: CodedError): BannerView {
+export function problemOf(error: CodedError): BannerView {
   const { code, message, hint } = error.toShape()
   return { code, node: undefined, subject: undefined, fault: message, remedy: hint }
 }

@@ -1,6 +1,6 @@
-/** The part of `NodeControl` that tells how this node and the mesh stand. */
+/** The control calls that report the state of this node and of the mesh. */
 
-import type { Clock, NodeId, PeerId, ScopeId } from '../../base/index.ts'
+import type { Clock, CodedError, NodeId, PeerId, ScopeId } from '../../base/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { LeaseView } from '../control/views/lease-view.ts'
 import type { AuthorityView, BannerView, NodeView, StatusView } from '../control/views/node-view.ts'
@@ -9,12 +9,10 @@ import type { DeviceWatch } from '../devices/device-watch.ts'
 import { gpusOfMesh } from '../devices/gpu-views.ts'
 import type { Gpus } from '../devices/gpus.ts'
 import { withheldView } from '../devices/withheld-devices.ts'
-import type { LongMessages } from '../../features/doctor/node/long-messages.ts'
 import { orderView } from '../members/order-views.ts'
 import type { RosterBook } from '../members/roster-book.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 import { bannersOf } from './banners.ts'
-import type { Rollout } from '../../features/rollout/node/rollout.ts'
 import {
   authorityView,
   clocksApart,
@@ -26,6 +24,7 @@ import {
   nodeView,
   remoteExecuteView,
 } from './views.ts'
+import { warningsOf } from './warnings.ts'
 
 /** Longer than an election, and short enough for a person who waits. */
 export const VIEW_DEADLINE_MS = 2000
@@ -33,18 +32,16 @@ export const VIEW_DEADLINE_MS = 2000
 export interface LocalStatusInit {
   readonly devices: Pick<DeviceWatch, 'withheld'>
   readonly gpus: Pick<Gpus, 'facts'>
-  readonly rollout: Pick<Rollout, 'isUnderWay'>
   /** When a machine was last seen before this node started. */
   readonly seenBefore: (node: NodeId) => number | undefined
   readonly node: MeshNode
   readonly book: RosterBook
-  readonly longMessages: Pick<LongMessages, 'areLostTo'>
   readonly config: NodeConfig
   readonly clock: Clock
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId; readonly scopeId: ScopeId }
   readonly version: string
   readonly dataDir: string
-  readonly warnings: () => readonly string[]
+  readonly listening: { warnings(): readonly CodedError[] }
   readonly facadeUrls: () => readonly string[]
   readonly peerAddresses: () => readonly string[]
 }
@@ -62,7 +59,11 @@ export class LocalStatus<Init extends LocalStatusInit> {
     const { node, config, clock, self, version, dataDir } = this.init
     const { nodeId, peerId, scopeId } = self
     const authority = await this.authority(deadlineMs)
-    const warnings = [...endWarnings(this.init), ...this.init.warnings()]
+    const warnings = [
+      ...endWarnings(this.init),
+      ...warningsOf(node, this.init.listening).map(({ text }) => text),
+      ...node.hooks.all('warnings').flatMap((more) => more()),
+    ]
     return {
       nodeId,
       peerId,
@@ -96,18 +97,18 @@ export class LocalStatus<Init extends LocalStatusInit> {
   }
 
   private problems(status: Pick<StatusView, 'authority' | 'warnings'>): readonly BannerView[] {
-    const { node, gpus, clock, rollout } = this.init
+    const { node, gpus, clock } = this.init
     const gpusOf = new Map(
       gpusOfMesh(node.membership.members(), gpus.facts).map((one) => [one.nodeId, one.gpus]),
     )
-    return bannersOf({
-      ...{ now: clock.wall(), status, orders: this.orders(), isRollingOut: rollout.isUnderWay },
-      machines: this.nodesUnder(status.authority).map((one) => ({
-        ...one,
-        gpus: gpusOf.get(one.nodeId) ?? [],
-      })),
-      schedules: node.rights.role === 'admin' ? node.schedules.requests.known() : [],
-    })
+    const machines = this.nodesUnder(status.authority).map((one) => ({
+      ...one,
+      gpus: gpusOf.get(one.nodeId) ?? [],
+    }))
+    return [
+      ...bannersOf({ now: clock.wall(), status, orders: this.orders(), machines }),
+      ...node.hooks.all('problems').flatMap((more) => more()),
+    ]
   }
 
   private nodesUnder(authority: AuthorityView): readonly NodeView[] {
@@ -116,7 +117,7 @@ export class LocalStatus<Init extends LocalStatusInit> {
     const linkOf = (peer: PeerId) => node.links.linkOf(peer)
     const diskOf = (peer: PeerId) => node.disks.stateOf(peer)
     const updateOf = (peer: PeerId) => node.features.updateOf(peer)
-    const losesLong = (peer: PeerId) => this.init.longMessages.areLostTo(peer)
+    const losesLong = (peer: PeerId) => node.hooks.all('losesLongMessagesTo').some((loses) => loses(peer))
     const views = { linkOf, losesLong, standing, clocks: node.wallClocks, diskOf, updateOf, book }
     const mesh = { now: clock.now(), authority, runningHere: node.worker.running, ...views }
     const machines = node.membership.members().map((member) => {

@@ -11,7 +11,7 @@ import type { LinkState } from '../members/link-watch.ts'
 import { nodeOrdersView } from '../members/order-views.ts'
 import type { RosterBook } from '../members/roster-book.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
-import type { WallClocks } from '../transport/wall-clocks.ts'
+import type { WallClocks } from '../peers/wall-clocks.ts'
 
 type NameOf = (peer: PeerId) => NodeId | undefined
 

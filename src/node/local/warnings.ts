@@ -1,17 +1,16 @@
 /** What a node warns its owner of, for `populi status` in one text, and for `populi doctor` with a code and a remedy. */
-import type { NodeId, PeerId } from '../../base/index.ts'
-import type { DoctorView } from '../../features/doctor/spec.ts'
-import type { Listening } from '../listening.ts'
+import type { CodedError, NodeId, PeerId } from '../../base/index.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 
-type Warning = DoctorView['warnings'][number] & {
+type Warning = Pick<CodedError, 'message' | 'hint'> & {
+  readonly code: string
   /** Whole sentences that say what to do. */
   readonly text: string
 }
 
 export function warningsOf(
   node: Pick<MeshNode, 'disks' | 'features' | 'orders'>,
-  listening: Pick<Listening, 'warnings'>,
+  listening: { warnings(): readonly CodedError[] },
 ): readonly Warning[] {
   const unheard = listening
     .warnings()

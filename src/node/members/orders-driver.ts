@@ -36,9 +36,9 @@ import {
 } from '../../membership/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Rpc } from '../peers/rpc.ts'
+import type { WallClocks } from '../peers/wall-clocks.ts'
 import type { Guard } from '../roles/rights.ts'
-import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
-import type { WallClocks } from '../transport/wall-clocks.ts'
+import { type Scheduler, type StopTimer, sleep, type Transport } from '../transport/ports.ts'
 import type { LegacySubjects } from './legacy-subjects.ts'
 import { checkTimes, type NewOrder } from './new-order.ts'
 import { refuseBarredHolder } from './order-bars.ts'
@@ -217,7 +217,7 @@ export class OrdersDriver {
   ): Promise<{ order: Order; having: readonly PeerId[] }> {
     const having: PeerId[] = []
     const { order, told } = await this.issue(wanted, (peer) => having.push(peer))
-    await Promise.race([told, new Promise<void>((resolve) => this.init.scheduler.after(patienceMs, resolve))])
+    await Promise.race([told, sleep(this.init.scheduler, patienceMs)])
     return { order, having: [...having] }
   }
 

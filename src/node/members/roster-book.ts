@@ -11,6 +11,7 @@
  * means that the root key was used without the authority, or that the authority's state was lost. Such a peer is
  * refused and named. A retired machine gives its node id up with a later credential for another one (ADR 0029).
  */
+
 import type { RosterEntry } from '../../authority/index.ts'
 import {
   CodedError,
@@ -22,6 +23,7 @@ import {
   type Role,
   type UnixMs,
 } from '../../base/index.ts'
+import { nameAmong, nearest } from '../../base/values/index.ts'
 import type { Expulsion } from '../../membership/index.ts'
 import { outlastsTeller } from './told-machines.ts'
 
@@ -118,6 +120,22 @@ export class RosterBook {
   nodeIdOf(peer: PeerId): NodeId | undefined {
     const entry = this.entries.get(peer)
     return entry === undefined ? undefined : nodeId(entry.nodeId)
+  }
+
+  /** For messages. A stranger is named by its peer id. */
+  nameOf(peer: PeerId): NodeId {
+    return this.nodeIdOf(peer) ?? (peer as string as NodeId)
+  }
+
+  names(): readonly NodeId[] {
+    return this.list().map((entry) => nodeId(entry.nodeId))
+  }
+
+  /** The machine whose name a person has typed. @throws CodedError `task.no_such_node` */
+  find(typed: string): { readonly peer: PeerId; readonly nodeId: NodeId } {
+    const peer = this.peerOf(nameAmong(typed, this.names()) ?? typed)
+    if (peer === undefined) throw noSuchNode(typed, this.names())
+    return { peer, nodeId: this.nameOf(peer) }
   }
 
   peerOf(node: string): PeerId | undefined {
@@ -313,3 +331,8 @@ export class RosterBook {
 
 const isSame = (one: RosterEntry, other: RosterEntry): boolean =>
   one.nodeId === other.nodeId && Buffer.compare(one.statement, other.statement) === 0
+
+export function noSuchNode(node: string, known: readonly string[]): CodedError {
+  const meant = nearest(node, known)
+  return new CodedError('task.no_such_node', { node, ...(meant === undefined ? {} : { meant }) })
+}

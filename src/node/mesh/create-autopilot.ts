@@ -9,9 +9,9 @@ import { kindOf, type VoterWish, voterWish, wishOfRecord } from '../authority/vo
 import type { ExpulsionDuties } from '../joining/expulsion-duties.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
-import type { MeshNodeInit } from './mesh-node-init.ts'
-import type { NodeSchedules } from '../../features/schedules/node/node-schedules.ts'
 import type { Rpc } from '../peers/rpc.ts'
+import type { HookSet } from './hooks.ts'
+import type { MeshNodeInit } from './mesh-node-init.ts'
 
 /** The parts of the node that the autopilot uses. */
 interface Parts {
@@ -22,7 +22,7 @@ interface Parts {
   readonly features: FeatureGate
   readonly orders: OrdersDriver
   readonly expulsions: ExpulsionDuties
-  readonly schedules: NodeSchedules
+  readonly hooks: HookSet
 }
 
 /** @param node some of its parts are made later than the autopilot. */
@@ -58,11 +58,12 @@ export function createAutopilot(
         book.endOf(peer) !== undefined,
       ),
     isBarred: (peer) =>
-      obstacleOf(node.orders.standing(peer)) !== undefined || node.schedules.leader.isUnfit(peer),
+      obstacleOf(node.orders.standing(peer)) !== undefined ||
+      node.hooks.all('isUnfitToLead').some((isUnfit) => isUnfit(peer)),
     mayFollow: (peer) => book.isAdmin(peer) && !node.orders.isOut(peer),
     duties: () => {
       node.expulsions.tick()
-      node.schedules.leader.tick()
+      for (const tick of node.hooks.all('onLeaderTick')) tick()
       node.authority.enableIfKnown('own_keys')
     },
     rpc: node.rpc,

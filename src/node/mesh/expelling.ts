@@ -1,4 +1,5 @@
 /** `populi expel` and `populi leave` at the node where they are typed. The orders themselves do the work at every node (ADR 0047). */
+
 import { expirySpanMs } from '../../authority/index.ts'
 import { type Clock, CodedError, LIMITS, type NodeId, type PeerId, type UnixMs } from '../../base/index.ts'
 import { type Expulsion, judgeExpulsions, knowsFeature, type MemberView } from '../../membership/index.ts'
@@ -6,10 +7,9 @@ import type { TakeoverPlan } from '../authority/takeovers.ts'
 import type { ExpulsionPlanView, ExpulsionRequest, ExpulsionView } from '../control/views/expulsion-view.ts'
 import { credentialOf } from '../data-dir/folder.ts'
 import type { Identity } from '../identity/index.ts'
-import type { RosterBook } from '../members/roster-book.ts'
+import { noSuchNode, type RosterBook } from '../members/roster-book.ts'
+import { type Scheduler, sleep } from '../transport/ports.ts'
 import type { MeshNode } from './mesh-node.ts'
-import { noSuchNode } from '../submitter/placing.ts'
-import type { Scheduler } from '../transport/ports.ts'
 
 /** How long the command waits for machines to confirm. */
 const CONFIRM_MS = 2000
@@ -75,7 +75,7 @@ export class Expelling {
     const hasConfirmed = ({ peer }: MemberView): boolean => told.every((having) => having.includes(peer))
     const current = others.filter((member) => !isOutdated(member))
     return {
-      expelled: subjects.map((peer) => this.nameOf(peer)),
+      expelled: subjects.map((peer) => this.init.book.nameOf(peer)),
       confirmed: namesOf(current.filter(hasConfirmed)),
       silent: namesOf(current.filter((member) => !hasConfirmed(member))),
       outdated: namesOf(others.filter(isOutdated)),
@@ -98,10 +98,16 @@ export class Expelling {
     subjects: readonly PeerId[],
   ): NonNullable<ExpulsionView['takeover']> {
     const { node, identity } = this.init
-    const names = (peers: readonly PeerId[]): readonly NodeId[] => peers.map((peer) => this.nameOf(peer))
+    const names = (peers: readonly PeerId[]): readonly NodeId[] =>
+      peers.map((peer) => this.init.book.nameOf(peer))
     const lost = voters.filter((peer) => subjects.includes(peer) || node.orders.isOut(peer))
     return {
-      ...{ by: by && this.nameOf(by), isHere: by === identity.peerId, silent: names(silent), waitMs },
+      ...{
+        by: by && this.init.book.nameOf(by),
+        isHere: by === identity.peerId,
+        silent: names(silent),
+        waitMs,
+      },
       ...{ voters: names(voters), lostVoters: names(lost) },
     }
   }
@@ -128,7 +134,7 @@ export class Expelling {
     const member = node.membership.member(peer)
     const { lastSeen, record } = member ?? {}
     return {
-      node: this.nameOf(peer),
+      node: this.init.book.nameOf(peer),
       self: peer === identity.peerId,
       isOut: node.orders.isOut(peer),
       isAdmin: book.isAdmin(peer),
@@ -162,7 +168,7 @@ export class Expelling {
     const { out } = judgeExpulsions(next, self)
     return [...judgeExpulsions(known, self).out]
       .filter((peer) => !out.has(peer))
-      .map((peer) => this.nameOf(peer))
+      .map((peer) => this.init.book.nameOf(peer))
   }
 
   /** The members that should hear of it, whether they are on or not. */
@@ -191,7 +197,7 @@ export class Expelling {
         .list()
         .filter(({ says }) => says.field !== 'expel' && says.on)
         .filter(({ says }) => subjects.includes(says.issuer) && !subjects.includes(says.subject))
-        .map(({ says }) => ({ node: this.nameOf(says.subject), field: says.field })),
+        .map(({ says }) => ({ node: this.init.book.nameOf(says.subject), field: says.field })),
       returning: this.returning(subjects),
     }
   }
@@ -226,7 +232,7 @@ export class Expelling {
     if (subjects.length > 1)
       throw new CodedError('input.invalid', {
         field: 'nodes',
-        got: subjects.map((peer) => this.nameOf(peer)).join(' '),
+        got: subjects.map((peer) => this.init.book.nameOf(peer)).join(' '),
         accepts: 'other machines; `populi leave` takes this one out of the mesh',
       })
     const returning = this.returning(subjects)
@@ -239,7 +245,7 @@ export class Expelling {
     if (isForced || !this.voters().includes(self) || this.votesWithout(subjects).votes === 'enough') return
     if (hasHeir && !isRetired)
       await node.orders.give({ subject: self, field: 'retire', on: false, reason: undefined })
-    throw new CodedError('leave.vote_needed', { node: this.nameOf(self) })
+    throw new CodedError('leave.vote_needed', { node: this.init.book.nameOf(self) })
   }
 
   private async handVoteOver(self: PeerId): Promise<void> {
@@ -250,8 +256,7 @@ export class Expelling {
     const canAdmit = (peer: PeerId): boolean => before.includes(peer) || node.rootKeys.canAdmit(peer)
     const isReplaced = (): boolean => !this.voters().includes(self) && this.voters().some(canAdmit)
     const until = clock.now() + REPLACE_MS
-    while (!isReplaced() && clock.now() < until)
-      await new Promise<void>((resolve) => scheduler.after(LOOK_MS, resolve))
+    while (!isReplaced() && clock.now() < until) await sleep(scheduler, LOOK_MS)
   }
 
   private voters(): readonly PeerId[] {
@@ -265,11 +270,10 @@ export class Expelling {
     const others = voters.filter((peer) => !subjects.includes(peer) && !node.orders.isOut(peer))
     const missing = others.filter((peer) => peer !== identity.peerId && !node.membership.isThere(peer))
     const isEnough = voters.length === 0 || 2 * (others.length - missing.length) > voters.length
-    return { votes: isEnough ? 'enough' : 'stopped', missingVoters: missing.map((peer) => this.nameOf(peer)) }
-  }
-
-  private nameOf(peer: PeerId): NodeId {
-    return this.init.book.nodeIdOf(peer) ?? (peer as string as NodeId)
+    return {
+      votes: isEnough ? 'enough' : 'stopped',
+      missingVoters: missing.map((peer) => this.init.book.nameOf(peer)),
+    }
   }
 }
 

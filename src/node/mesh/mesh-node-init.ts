@@ -2,7 +2,6 @@
 
 import type { LogFeatures, SavedState } from '../../authority/index.ts'
 import type { Clock, CodedError, LimitObstacle, Logger, Random } from '../../base/index.ts'
-import type { FilesClient } from '../../features/files/process/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { RaftOptions, SavedLog } from '../../raft/index.ts'
 import type { NodeStores } from '../../store/index.ts'
@@ -15,7 +14,8 @@ import type { RosterBook } from '../members/roster-book.ts'
 import type { TraitBook } from '../members/trait-book.ts'
 import type { TaskIds } from '../submitter/task-ids.ts'
 import type { ByteStreams, Scheduler, Transport } from '../transport/ports.ts'
-import type { ArtifactFolders, Executor, FunctionExecutor, TaskDevices } from '../worker/worker-context.ts'
+import type { Executor, FunctionExecutor, TaskDevices } from '../worker/worker-context.ts'
+import type { HookSet } from './hooks.ts'
 
 export interface MeshNodeInit {
   /** The folder of the node's files, for messages to its owner. Absent in a simulation. */
@@ -37,9 +37,8 @@ export interface MeshNodeInit {
   readonly functions?: FunctionExecutor
   /** Absent for a machine without GPUs. */
   readonly devices?: TaskDevices
-  /** Absent in a simulation, whose tasks have no files. */
-  readonly filesClient?: FilesClient
-  readonly artifacts?: ArtifactFolders
+  /** Features add to it after the node is constructed. */
+  readonly hooks: HookSet
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly random: Random

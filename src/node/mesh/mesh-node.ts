@@ -19,13 +19,8 @@ import { createRaftCore } from '../authority/raft-core.ts'
 import { RaftDriver } from '../authority/raft-driver.ts'
 import { Takeovers } from '../authority/takeovers.ts'
 import { writeLog } from '../authority/write-log.ts'
-import { spreadNews } from './authority-news.ts'
-import { createAutopilot } from './create-autopilot.ts'
 import { Absences } from '../events/absences.ts'
 import { EventSources } from '../events/event-sources.ts'
-import { followExpulsions } from './expulsion-effects.ts'
-import { type NodeFiles, nodeFiles } from '../../features/files/node/node-files.ts'
-import { guardedInit } from './guarded-init.ts'
 import type { ExpulsionDuties } from '../joining/expulsion-duties.ts'
 import { RootKeySharing } from '../joining/root-key-sharing.ts'
 import { AddressBook } from '../members/address-book.ts'
@@ -36,23 +31,28 @@ import { MembershipDriver } from '../members/membership-driver.ts'
 import { ownOrderFields } from '../members/order-views.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import { RosterExchange } from '../members/roster-exchange.ts'
-import type { MeshNodeInit } from './mesh-node-init.ts'
 import { Rpc } from '../peers/rpc.ts'
 import { StreamRouter } from '../peers/stream-router.ts'
-import type { Rights } from '../roles/rights.ts'
-import { NodeSchedules } from '../../features/schedules/node/node-schedules.ts'
+import { WallClocks } from '../peers/wall-clocks.ts'
+import { WorkerClocks } from '../peers/worker-clocks.ts'
+import { Rights } from '../roles/rights.ts'
 import { Binder } from '../submitter/binder.ts'
 import { PlacementQueue } from '../submitter/placement-queue.ts'
 import { RollCall } from '../submitter/roll-call.ts'
 import { Submitter } from '../submitter/submitter.ts'
+import { NO_HOMECOMINGS } from '../submitter/submitter-context.ts'
+import { guardedTransport } from '../transport/guarded-transport.ts'
 import { groupOf, LinkWishes } from '../transport/link-wishes.ts'
 import type { ByteStreams, StopTimer } from '../transport/ports.ts'
 import { TaskLink } from '../transport/task-link.ts'
-import { WallClocks } from '../transport/wall-clocks.ts'
-import { WorkerClocks } from '../transport/worker-clocks.ts'
 import { GroupSeats } from '../worker/group-seats.ts'
 import { Worker } from '../worker/worker.ts'
-import { NO_DEVICES, NO_FUNCTIONS, PROOF_MS } from '../worker/worker-context.ts'
+import { NO_DEVICES, NO_FILES, NO_FUNCTIONS, PROOF_MS } from '../worker/worker-context.ts'
+import { spreadNews } from './authority-news.ts'
+import { createAutopilot } from './create-autopilot.ts'
+import { followExpulsions } from './expulsion-effects.ts'
+import type { HookSet } from './hooks.ts'
+import type { MeshNodeInit } from './mesh-node-init.ts'
 
 const NO_STREAMS: ByteStreams = {
   onStream: () => undefined,
@@ -60,6 +60,7 @@ const NO_STREAMS: ByteStreams = {
 }
 
 export class MeshNode {
+  readonly hooks: HookSet
   readonly rights: Rights
   readonly core: RaftCore
   readonly rpc: Rpc
@@ -71,13 +72,11 @@ export class MeshNode {
   readonly addresses: AddressBook
   readonly membership: MembershipDriver
   readonly links: LinkWatch
-  readonly files: NodeFiles
   readonly worker: Worker
   readonly submitter: Submitter
   readonly queue: PlacementQueue
   readonly binder: Binder
   readonly rollCall: RollCall
-  readonly schedules: NodeSchedules
   readonly rootKeys: RootKeySharing
   readonly orders: OrdersDriver
   readonly absences: Absences
@@ -99,11 +98,12 @@ export class MeshNode {
     const { init, rights } = guardedInit(given)
     const { transport, scheduler, logger, book } = init
     this.init = init
+    this.hooks = init.hooks
     this.rights = rights
     this.events = new EventSources(init.events, scheduler, (peer) => book.nodeIdOf(peer))
     this.link = new TaskLink(transport, scheduler, logger.child({ room: 'task' }), rights)
     this.rpc = new Rpc(transport, scheduler, logger.child({ room: 'rpc' }), rights)
-    this.rpc.nameOf = (peer) => init.book.nodeIdOf(peer) ?? peer
+    this.rpc.nameOf = (peer) => init.book.nameOf(peer)
     this.rpc.audit = (change) => init.audit?.record(change)
     this.streams = new StreamRouter(init.streams ?? NO_STREAMS, rights)
     this.clocks = new WorkerClocks({ ...init, rpc: this.rpc })
@@ -142,25 +142,15 @@ export class MeshNode {
       new LegacySubjects(this.authority.machine),
     )
     this.addresses = new AddressBook({ meta: init.stores.meta, roster: book, logger })
-    this.files = nodeFiles({
-      ...{
-        ...init,
-        rights,
-        rpc: this.rpc,
-        streams: this.streams,
-        orders: this.orders,
-        logger: logger.child({ room: 'files' }),
-      },
-      isTooOld: (peer) => this.features.lacks(peer, 'files'),
-      lacksLiveResults: (peer) => this.features.lacks(peer, 'live_results'),
-    })
+
     this.worker = this.createWorker()
-    this.queue = new PlacementQueue(init, this)
+    const onGpusWanted = (peer: PeerId, uuids: readonly string[]): void => {
+      for (const tell of this.hooks.all('onGpusWanted')) tell(peer, uuids)
+    }
+    this.queue = new PlacementQueue({ ...init, onGpusWanted }, this)
     this.binder = new Binder({ ...init, clocks: this.clocks }, this)
     this.rollCall = this.createRollCall()
     this.submitter = this.createSubmitter()
-    this.files.serve(this)
-    this.schedules = new NodeSchedules(init, this)
     this.links = new LinkWatch({
       transport,
       nameOf: (peer) => book.nodeIdOf(peer),
@@ -186,7 +176,7 @@ export class MeshNode {
     await this.worker.start(leftovers)
     await this.submitter.start()
     this.link.open()
-    this.schedules.own.start()
+    for (const tell of this.hooks.all('onWorkStart')) tell()
     this.disks.start()
     this.membership.start()
     this.wishes.start()
@@ -199,10 +189,8 @@ export class MeshNode {
   /** Ends the work first, while leases can still be returned and results sent. */
   async stop(patience: Promise<void>): Promise<void> {
     this.stopping = true
-    this.schedules.observe(false)
-    this.schedules.own.stop()
+    for (const tell of this.hooks.all('onWorkStop').toReversed()) tell()
     this.disks.stop()
-    this.files.stop()
     await this.submitter.stop(patience)
     this.binder.stop()
     this.queue.stop()
@@ -245,7 +233,7 @@ export class MeshNode {
     this.disks.lives.heard()
     this.rollCall.observe()
     const steers = this.authority.governs && !this.stopping
-    this.schedules.observe(steers)
+    for (const tell of this.hooks.all('onAuthorityChanged')) tell(steers)
     if (steers === (this.cancelAutopilot !== undefined)) return
     this.cancelAutopilot?.()
     this.cancelAutopilot = steers
@@ -280,7 +268,7 @@ export class MeshNode {
     this.events.authorityEvent(event)
     const { orders, submitter, worker } = this
     spreadNews(event, { machine: this.authority.machine, book: this.init.book, orders, submitter, worker })
-    this.schedules.leader.heard(event)
+    for (const tell of this.hooks.all('onAuthorityEvent')) tell(event)
     // Another node may have room now.
     if (event.type === 'lease-ended') this.queue.changed()
   }
@@ -333,7 +321,9 @@ export class MeshNode {
       ...this.init,
       functions: this.init.functions ?? NO_FUNCTIONS,
       devices: this.init.devices ?? NO_DEVICES,
-      files: this.files.ofWorker,
+      executor: { run: (...all) => (this.hooks.one('executor') ?? this.init.executor).run(...all) },
+      files: () => this.hooks.one('taskFiles') ?? NO_FILES,
+      artifacts: () => this.hooks.one('artifacts'),
       groups: new GroupSeats({ ...this.init, rpc: this.rpc }),
       authority: this.client,
       journal: stores.workerJournal,
@@ -389,8 +379,8 @@ export class MeshNode {
       spanMs: (ttlMs) => expirySpanMs(ttlMs, config.driftRatio),
       rights: this.rights,
       place: (record, exclude) => this.queue.place(record, exclude),
-      runsSchedulesOf: (author) => this.schedules.host.runsFor(author),
-      homecomings: this.files.atHome,
+      runsSchedulesOf: (author) => this.hooks.all('runsSchedulesOf').some((runs) => runs(author)),
+      homecomings: () => this.hooks.one('homecomings') ?? NO_HOMECOMINGS,
       binder: this.binder,
       rollCall: this.rollCall,
       isRemoteOff: () => !config.remote.remoteExecute,
@@ -422,7 +412,8 @@ export class MeshNode {
       ownRecord: () => ({
         ...this.init.ownRecord(this.worker.running),
         ...ownOrderFields(this.orders.standing(transport.self)),
-        ...{ rejoining: this.disks.reason, files_room_bytes: this.files.kept.roomBytes },
+        ...Object.assign({}, ...this.hooks.all('recordFields').map((fields) => fields())),
+        rejoining: this.disks.reason,
         copy_at: this.disks.copyAddress,
         ...(!config.bindsTasks && { needs_leases: true }),
       }),
@@ -435,4 +426,16 @@ export class MeshNode {
       },
     })
   }
+}
+
+/** The rights of all machines, as the roster knows them, and the same node over a transport that obeys them. */
+function guardedInit(given: MeshNodeInit): { readonly init: MeshNodeInit; readonly rights: Rights } {
+  const { transport, book, logger } = given
+  const rights = new Rights({
+    self: transport.self,
+    roleOf: (peer) => book.roleOf(peer),
+    nameOf: (peer) => book.nodeIdOf(peer),
+  })
+  const guarded = guardedTransport(transport, rights, logger.child({ room: 'net' }))
+  return { init: { ...given, transport: guarded }, rights }
 }

@@ -6,7 +6,7 @@ import type { Roles } from '../roles/role-table.ts'
 import { fromJson, toJson } from '../transport/json.ts'
 
 /** The encoding of a request or an answer. A plain schema in its place means CBOR. */
-export interface Body<Sent, Received = Sent> {
+interface Body<Sent, Received = Sent> {
   encode(value: Sent): Uint8Array
   /** @throws CodedError `wire.malformed` */
   decode(bytes: Uint8Array, what: string): Received

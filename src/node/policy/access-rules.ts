@@ -33,8 +33,8 @@ export interface RuleContext {
   readonly nameOf: (peer: PeerId) => string
 }
 
-/** The parts of the node that both ends of a forward use. */
-export interface ForwardContext extends RuleContext {
+/** The parts of the node that both ends of a forward, a copy or a model request use. */
+export interface PeerContext extends RuleContext {
   readonly rpc: Rpc
   readonly transport: Transport
   readonly streams: StreamRouter

@@ -2,34 +2,44 @@
  * `populi lend` and `populi switch` while no node runs. The settings come from the file and from the environment of this process, which can
  * differ from that of the node.
  */
+
 import { resolve } from 'node:path'
 import { SystemClock } from '../../base/index.ts'
-import { changeLend, loadConfig, type WholeConfig } from '../config/index.ts'
+import type { SettingsOwner } from '../../base/values/index.ts'
+import { changeLend } from '../config/index.ts'
+import { configAtRest } from '../config/load-config.ts'
 import type { LendView, SwitchesView, SwitchRequest } from '../control/index.ts'
 import { checkFolder } from '../data-dir/folder-access.ts'
 import { loadIdentity } from '../identity/index.ts'
 import { Switches } from './switches.ts'
 
 /** @throws CodedError `store.absent`, `store.no_access`, `config.*`, … */
-export async function lendAtRest(options: { dataDir: string; on: boolean | undefined }): Promise<LendView> {
+export async function lendAtRest(
+  options: { dataDir: string; on: boolean | undefined },
+  features: readonly SettingsOwner[],
+): Promise<LendView> {
   const dataDir = await checked(options.dataDir, 'lend', options.on)
-  const config = configOf(dataDir)
-  new Switches(dataDir, config).useRemote(changeLend(dataDir, options.on, () => configOf(dataDir)))
+  const config = configAtRest(dataDir, features)
+  new Switches(dataDir, config).useRemote(
+    changeLend(dataDir, options.on, () => configAtRest(dataDir, features)),
+  )
   return config.remote
 }
 
 /** @throws CodedError as `lendAtRest`, and `switch.*` */
-export async function switchAtRest(folder: string, { change }: SwitchRequest): Promise<SwitchesView> {
+export async function switchAtRest(
+  folder: string,
+  { change }: SwitchRequest,
+  features: readonly SettingsOwner[],
+): Promise<SwitchesView> {
   const dataDir = await checked(folder, change ? `switch ${change.name}` : 'switch', change?.on)
-  const switches = new Switches(dataDir, configOf(dataDir))
+  const switches = new Switches(dataDir, configAtRest(dataDir, features))
   if (change !== undefined) {
     switches.turn(change.name, change.on)
     switches.save()
   }
   return switches.view
 }
-
-const configOf = (dataDir: string): WholeConfig => loadConfig({ dataDir, env: process.env, flags: {} })
 
 async function checked(folder: string, command: string, on: boolean | undefined): Promise<string> {
   const dataDir = resolve(folder)

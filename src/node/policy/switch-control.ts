@@ -13,7 +13,7 @@ import type { Guard } from '../roles/rights.ts'
 import { SWITCH_ORDER, SwitchOrders, type SwitchOrdersInit } from './switch-orders.ts'
 import type { Switches, SwitchOrder } from './switches.ts'
 
-interface SwitchControlInit extends Omit<SwitchOrdersInit, 'known' | 'obey'> {
+export interface SwitchControlInit extends Omit<SwitchOrdersInit, 'known' | 'obey'> {
   readonly self: NodeId
   readonly switches: Switches
   readonly rights: Guard

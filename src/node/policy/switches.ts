@@ -7,8 +7,8 @@ import { join } from 'node:path'
 import { z } from 'zod'
 import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
 import { replaceFile, SETTINGS, type WholeConfig } from '../config/index.ts'
-import { fromJson } from '../transport/json.ts'
 import { SWITCH_NAMES, type SwitchesView, type SwitchName } from '../control/views/switch-view.ts'
+import { fromJson } from '../transport/json.ts'
 
 /** Switches remote work off on all machines, or takes that back. */
 export const switchOrderSchema = z.object({

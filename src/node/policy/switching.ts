@@ -1,20 +1,20 @@
 /** Connects the kill switches with the parts of the node that obey them. */
+import type { NodeId } from '../../base/index.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
-import type { OpenedNode } from '../open-node.ts'
-import { SwitchControl } from './switch-control.ts'
 import type { Transport } from '../transport/ports.ts'
+import { SwitchControl, type SwitchControlInit } from './switch-control.ts'
 
-type Opened = Pick<OpenedNode, 'switches' | 'book' | 'clock' | 'events' | 'audit'> & {
-  readonly identity: Pick<OpenedNode['identity'], 'nodeId'>
+type Opened = Pick<SwitchControlInit, 'switches' | 'book' | 'clock' | 'events' | 'audit'> & {
+  readonly identity: { readonly nodeId: NodeId }
 }
 
-export function switchingParts(
+export function createSwitchControl(
   opened: Opened,
-  { rpc, rights, features, membership, queue, worker, submitter, schedules }: MeshNode,
+  { rpc, rights, features, membership, queue, worker, submitter, hooks }: MeshNode,
   transport: Transport,
   followMesh: () => Promise<void>,
-): Pick<Opened, 'switches'> & { readonly switchControl: SwitchControl } {
-  const switchControl = new SwitchControl({
+): SwitchControl {
+  return new SwitchControl({
     ...opened,
     ...{ self: opened.identity.nodeId, rpc, rights, transport, followMesh },
     isTooOld: (peer) => features.lacks(peer, 'switch_orders'),
@@ -25,12 +25,11 @@ export function switchingParts(
     },
     endRemoteTasks: () => {
       worker.endTasksOfOthers()
-      schedules.host.endRunsOfOthers()
+      for (const tell of hooks.all('onRemoteWorkEnded')) tell()
       for (const submission of submitter.unfinished()) {
         const { attempt } = submission.task.record
         if (attempt?.mayExecute === true && attempt.peer !== transport.self) submission.cancel()
       }
     },
   })
-  return { switches: opened.switches, switchControl }
 }

@@ -1,2 +1,3 @@
 /** node/roles: which role may send which message, and the check of it. */
-export { ADMIN, ALL, GIVES, RUNS } from './role-table.ts'
+export { type Guard, Rights } from './rights.ts'
+export { ADMIN, ALL, GIVES, ROLE_TABLE, type Roles, RUNS } from './role-table.ts'

@@ -1,4 +1,5 @@
 /** Makes the members that the record of an array asks for, and tells the array of their ends (`task/task-array.ts`). */
+
 import { LIMITS, present, type TaskId, toCodedError } from '../../base/index.ts'
 import {
   type ComeHome,
@@ -9,6 +10,7 @@ import {
   type TaskRecord,
 } from '../../task/index.ts'
 import { nameOfWork } from '../events/task-facts.ts'
+import { sleep } from '../transport/ports.ts'
 import { stateText } from './explaining.ts'
 import type { NewTask } from './new-task.ts'
 import type { Submission } from './submission.ts'
@@ -68,14 +70,14 @@ export class ArrayMembers {
     for (let known = this.tasks.get(taskId); ; ) {
       if (known !== undefined) return known
       try {
-        const git = await homecomings.lookAgain({ ...task.record, taskId })
+        const git = await homecomings().lookAgain({ ...task.record, taskId })
         if (task.record.cancelRequested) return 'the array was cancelled'
         known = this.tasks.submitWork(memberOf(task.record, position, git))
       } catch (thrown) {
         const { code, message } = toCodedError(thrown)
         const canPass = code === 'task.too_many' || code === 'node.stopping'
         if (!canPass || this.context.isStopped()) return message
-        await new Promise<void>((resolve) => scheduler.after(ROOM_AGAIN_MS, resolve))
+        await sleep(scheduler, ROOM_AGAIN_MS)
       }
     }
   }

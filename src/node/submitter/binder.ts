@@ -2,6 +2,7 @@
  * Gives `task/binding.ts` what this node knows of the mesh: when a task is offered, and again every second while a worker
  * has a detached task, because the voters come and go.
  */
+
 import type { PeerId } from '../../base/index.ts'
 import { canPass } from '../../placement/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
@@ -11,9 +12,9 @@ import type { FeatureGate } from '../authority/feature-gate.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import type { WorkerClocks } from '../peers/worker-clocks.ts'
 import type { Rights } from '../roles/rights.ts'
-import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
-import type { WorkerClocks } from '../transport/worker-clocks.ts'
+import { type Scheduler, type StopTimer, sleep, type Transport } from '../transport/ports.ts'
 import type { PlacementQueue } from './placement-queue.ts'
 import type { RollCall } from './roll-call.ts'
 import type { Submission } from './submission.ts'
@@ -120,7 +121,7 @@ export class Binder {
     const until = scheduler.now() + CONFIRM_MS
     await Promise.all(watched.map((submission) => submission.written()))
     while (untold.some(({ task }) => task.isBindingUntold) && scheduler.now() < until)
-      await new Promise<void>((resolve) => scheduler.after(CONFIRM_POLL_MS, resolve))
+      await sleep(scheduler, CONFIRM_POLL_MS)
   }
 
   stop(): void {

@@ -34,7 +34,7 @@ async function failureOf(
   // The later task usually needs the files that the earlier one has made.
   await earlier.home()
   while (earlier.homecoming.isExpected && !later.isEnded)
-    await new Promise<void>((resolve) => homecomings.later(resolve))
+    await new Promise<void>((resolve) => homecomings().later(resolve))
   try {
     if (!later.isEnded) await later.lookAgain()
     return undefined

@@ -11,6 +11,7 @@ import {
   type SeatAnswer,
   type TaskRecord,
 } from '../../task/index.ts'
+import { sleep } from '../transport/ports.ts'
 import { askSeat, LEAD_SEAT } from '../worker/group-seat.ts'
 import type { Tasks } from './array-members.ts'
 import { memberTask } from './group-request.ts'
@@ -88,7 +89,7 @@ class GroupRound {
    */
   private async gather(): Promise<RoundObstacle | undefined> {
     const ranks = membersOf(this.record)
-    for (const { taskId } of ranks) await this.context.homecomings.share(this.record, taskId)
+    for (const { taskId } of ranks) await this.context.homecomings().share(this.record, taskId)
     const missing = ranks.toSorted((one, other) => (one.peer < other.peer ? -1 : 1))
     const heardAt = new Map<GroupMember, number>()
     for (;;) {
@@ -168,7 +169,7 @@ class GroupRound {
   private pause(): Promise<void> {
     const { pauseMs } = this
     this.pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)
-    return new Promise((resolve) => this.context.scheduler.after(pauseMs, resolve))
+    return sleep(this.context.scheduler, pauseMs)
   }
 }
 

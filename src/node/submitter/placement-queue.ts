@@ -41,8 +41,6 @@ import type { LinkWatch } from '../members/link-watch.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { RosterBook } from '../members/roster-book.ts'
-import { CLEAR_GPUS } from '../../features/models/node/messages.ts'
-import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
@@ -73,6 +71,7 @@ interface PlacementQueueInit {
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly functions?: FunctionExecutor
+  readonly onGpusWanted: (peer: PeerId, uuids: readonly string[]) => void
   readonly book: Pick<RosterBook, 'roleOf'>
 }
 
@@ -84,7 +83,6 @@ interface PlacementParts {
   readonly worker: Worker
   readonly orders: OrdersDriver
   readonly features: FeatureGate
-  readonly rpc: Rpc
   canReach(peer: PeerId): boolean
 }
 
@@ -248,10 +246,8 @@ export class PlacementQueue {
     this.goOnWaiting()
   }
 
-  /** A node keeps its models off a GPU only while it is asked again and again, so a lost request does no harm. */
   private goOnWaiting(): void {
-    for (const [peer, uuids] of this.toClear)
-      this.node.rpc.request(peer, CLEAR_GPUS, { uuids }, LOOK_MS).catch(() => undefined)
+    for (const [peer, uuids] of this.toClear) this.init.onGpusWanted(peer, uuids)
     this.lookIn(LOOK_MS)
   }
 

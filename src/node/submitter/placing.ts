@@ -1,6 +1,6 @@
 /** Translates a task's record into the question that placement answers. */
-import { CodedError, type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
-import { nearest } from '../../base/values/index.ts'
+
+import { type NodeId, nodeId, workTypeOf } from '../../base/index.ts'
 import { type Candidate, choose, type PlacementPolicy, type PlacementTask } from '../../placement/index.ts'
 import {
   asksForResources,
@@ -11,6 +11,7 @@ import {
   type TaskRecord,
 } from '../../task/index.ts'
 import type { NodeConfig } from '../config/index.ts'
+import { noSuchNode } from '../members/roster-book.ts'
 import { workBytes } from './task-work.ts'
 
 /** The part of the record that placement needs. */
@@ -80,9 +81,4 @@ export function fallbackOf(
 /** @throws CodedError `task.no_such_node`, `input.invalid`. */
 export function checkRequestedNode(on: string | undefined, known: readonly NodeId[]): void {
   if (on !== undefined && !known.includes(nodeId(on.toLowerCase()))) throw noSuchNode(on, known)
-}
-
-export function noSuchNode(node: string, known: readonly string[]): CodedError {
-  const meant = nearest(node, known)
-  return new CodedError('task.no_such_node', { node, ...(meant === undefined ? {} : { meant }) })
 }

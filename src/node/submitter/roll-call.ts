@@ -32,7 +32,7 @@ interface RollCallInit {
   readonly rpc: Rpc
   readonly transport: Pick<Transport, 'self' | 'connectedPeers' | 'onPeer'>
   readonly scheduler: Scheduler
-  readonly book: Pick<RosterBook, 'list' | 'isAdmitted' | 'nodeIdOf' | 'roleOf'>
+  readonly book: Pick<RosterBook, 'list' | 'isAdmitted' | 'nameOf' | 'roleOf'>
   readonly meta: MetaStore
   /** The tasks of this submitter that the worker of this node runs. */
   readonly runningFor: (submitter: PeerId) => readonly number[]
@@ -105,7 +105,7 @@ export class RollCall {
       (peer) => this.isRestored || this.running.has(peer) || connected.includes(peer),
     )
     if (awaited.length === 0) return undefined
-    const names = awaited.map((peer) => book.nodeIdOf(peer) ?? peer).join(' and ')
+    const names = awaited.map((peer) => book.nameOf(peer)).join(' and ')
     const why = this.isRestored ? ', because the data directory of this node is an older copy' : ''
     return `waiting for ${names} to confirm that no other attempt of the task runs there${why}`
   }

@@ -146,7 +146,7 @@ export class Submission {
 
   /** The folder goes along as it is now. @throws CodedError */
   async lookAgain(): Promise<void> {
-    const git = await this.context.homecomings.lookAgain(this.task.record)
+    const git = await this.context.homecomings().lookAgain(this.task.record)
     if (git !== undefined) this.handle({ type: 'folder-noted', change: { git } })
   }
 
@@ -433,7 +433,7 @@ export class Submission {
     if (record.folder === undefined) sayResult()
     else {
       void this.homecoming.afterEnd().then(sayResult)
-      this.context.homecomings.ended(record)
+      this.context.homecomings().ended(record)
     }
     this.context.ended(this)
     // The end of the output may be missing. The log learns that at the same time, so settling waits for it.

@@ -1,4 +1,11 @@
-import type { Clock, CodedError, Logger, PeerId, TaskId } from '../../base/index.ts'
+import {
+  type Clock,
+  type CodedError,
+  type Logger,
+  type PeerId,
+  present,
+  type TaskId,
+} from '../../base/index.ts'
 import type {
   Binding,
   ComeHome,
@@ -12,10 +19,10 @@ import type {
 } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { EventSources } from '../events/event-sources.ts'
-import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { Rpc } from '../peers/rpc.ts'
+import type { WorkerClocks } from '../peers/worker-clocks.ts'
+import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { TaskLink } from '../transport/task-link.ts'
-import type { WorkerClocks } from '../transport/worker-clocks.ts'
 import type { LeaseReturns } from './lease-returns.ts'
 
 /**
@@ -89,7 +96,7 @@ export interface SubmitterContext {
   /** Whether the node passes standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean
   readonly runsSchedulesOf: (author: PeerId) => boolean
-  readonly homecomings: Homecomings
+  readonly homecomings: () => Homecomings
   readonly binder: Bindings
   /** See `RollCall`. */
   readonly rollCall: {
@@ -112,4 +119,18 @@ export function canSend(
   if (to === transport.self) return true
   const isHeldBack = type === 'remote_task_envelope' && attempt?.started !== true && isRemoteOff()
   return !isHeldBack && transport.canReach(to)
+}
+
+/** For a node without the feature `files`, whose tasks have no folder. */
+export const NO_HOMECOMINGS: Homecomings = {
+  bringHome: async () => present<never>(undefined, 'the feature files'),
+  bringSoFar: async () => undefined,
+  bringCheckpoints: async () => undefined,
+  share: async () => undefined,
+  ended: () => undefined,
+  drop: async () => undefined,
+  release: () => undefined,
+  later: () => undefined,
+  lookAgain: async () => undefined,
+  forget: () => undefined,
 }

@@ -63,7 +63,8 @@ export class TaskHomecoming {
     const isOutdated = home?.state === 'home' || checkpoint?.home !== undefined || state === 'completed'
     if (filesOf(work)?.checkpoint === undefined || !isFinal(state) || !mayHaveAny || isOutdated)
       return this.placingCheckpoints ?? Promise.resolve(undefined)
-    this.placingCheckpoints ??= context.homecomings
+    this.placingCheckpoints ??= context
+      .homecomings()
       .bringCheckpoints(record())
       .then((placed) => {
         const [path = ''] = placed?.names ?? []
@@ -111,7 +112,7 @@ export class TaskHomecoming {
     if (meant === undefined) throw this.absence(attempt)
     const earlier = meant === 'result' ? undefined : meant
     if ((earlier ?? record().folder)?.home?.state === 'home') return
-    await context.homecomings.drop(record(), earlier)
+    await context.homecomings().drop(record(), earlier)
     told(homeWith({ state: 'home' }), earlier?.number)
   }
 
@@ -135,7 +136,7 @@ export class TaskHomecoming {
       if (silent === undefined || folder === undefined) return false
       try {
         if (silent.home === undefined)
-          told(await context.homecomings.bringHome(record(), report, silent), silent.number)
+          told(await context.homecomings().bringHome(record(), report, silent), silent.number)
         return true
       } catch (thrown) {
         const { code } = toCodedError(thrown)
@@ -170,14 +171,15 @@ export class TaskHomecoming {
 
   private soFar(): Promise<ComeHome | undefined> {
     const { context, record, report } = this.init
-    return this.inTurn(() => context.homecomings.bringSoFar(record(), report))
+    return this.inTurn(() => context.homecomings().bringSoFar(record(), report))
   }
 
   private getEarlier(number: number): Promise<void> {
     const { context, record, report, told } = this.init
     return this.inTurn(async () => {
       const earlier = withUnfetchedFiles(record()).find((one) => one.number === number)
-      if (earlier !== undefined) told(await context.homecomings.bringHome(record(), report, earlier), number)
+      if (earlier !== undefined)
+        told(await context.homecomings().bringHome(record(), report, earlier), number)
     })
   }
 
@@ -192,8 +194,8 @@ export class TaskHomecoming {
     const { context } = this.init
     const record = this.init.record()
     const earlier = record.earlier?.find(({ number }) => number === attempt)
-    if (earlier !== undefined) context.homecomings.release(record, earlier)
-    else if (record.folder?.home?.state === 'home') context.homecomings.forget(record)
+    if (earlier !== undefined) context.homecomings().release(record, earlier)
+    else if (record.folder?.home?.state === 'home') context.homecomings().forget(record)
   }
 
   private async bring(isAsked: boolean): Promise<void> {
@@ -209,12 +211,12 @@ export class TaskHomecoming {
     if (isKept && !isAsked) return told(homeWith({ state: 'kept', files: count, bytes }))
     try {
       await this.placingCheckpoints?.catch(() => undefined)
-      told(await this.inTurn(() => context.homecomings.bringHome(record(), report)))
+      told(await this.inTurn(() => context.homecomings().bringHome(record(), report)))
     } catch (thrown) {
       const error = toCodedError(thrown)
       if (context.isStopped()) return
       told(homeWith({ state: 'waiting', files: count, bytes, error: shapeOf(error) }))
-      context.homecomings.later(() => {
+      context.homecomings().later(() => {
         if (this.isExpected && !context.isStopped()) void this.try(isAsked)
       })
     }

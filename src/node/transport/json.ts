@@ -1,5 +1,5 @@
 /** JSON as it crosses the control socket and some requests between peers. */
-import { z } from 'zod'
+import type { z } from 'zod'
 import { CodedError } from '../../base/index.ts'
 
 /** Value to text. JSON has no `undefined`; it crosses as `null`. */

@@ -80,3 +80,6 @@ export class SystemScheduler implements Scheduler {
     return () => clearTimeout(timer)
   }
 }
+
+export const sleep = (scheduler: Pick<Scheduler, 'after'>, ms: number): Promise<void> =>
+  new Promise((resolve) => scheduler.after(ms, resolve))

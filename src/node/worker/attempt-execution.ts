@@ -102,7 +102,7 @@ export class AttemptExecution {
       if (!(thrown instanceof CodedError)) throw thrown
       this.notStarted('spawn-failed', thrown.message)
     }
-    const close = (): void => this.init.context.artifacts?.close(executionIdOf(record))
+    const close = (): void => this.init.context.artifacts?.()?.close(executionIdOf(record))
     void Promise.resolve(this.execution?.ended).then(close)
   }
 
@@ -145,13 +145,13 @@ export class AttemptExecution {
     logger.debug({ function: call?.name, command: commandOf(work)?.argv[0] }, 'execution starts')
     if (call !== undefined)
       return functions.run(functionSpec(record, call, leases?.deadline, devicesFor({})), reader)
-    const inFolder = context.files.inFolder(record, around, present(commandOf(work), 'a command'))
+    const inFolder = context.files().inFolder(record, around, present(commandOf(work), 'a command'))
     const command = withPaths(
       within(around, { ...inFolder, env: { ...this.seat?.variables, ...inFolder.env } }),
       (around ?? record).resources?.paths,
       context.config.paths,
     )
-    const folder = context.artifacts?.open(executionIdOf(record), record.submitter)
+    const folder = context.artifacts?.()?.open(executionIdOf(record), record.submitter)
     const given = { ...devicesFor(command.env), ...(folder !== undefined && { POPULI_ARTIFACTS: folder }) }
     const spec = commandSpec(record, command, leases?.deadline, given, this.init.input)
     this.notes = overruledNotes(commandOf(work)?.env ?? {}, spec.env ?? {})

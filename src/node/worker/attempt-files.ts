@@ -67,7 +67,8 @@ export class AttemptFiles {
   bring(ready: () => void, failed: (error: CodedError, isAboutTheTask: boolean) => void): void {
     const { context, record, report } = this.init
     const { signal } = this.leaving
-    context.files
+    context
+      .files()
       .bring(record, report, signal)
       .then((notes) => {
         this.notes = notes.map((note) => `populi: ${note}\n`).join('')
@@ -84,7 +85,10 @@ export class AttemptFiles {
   leave(): void {
     const { context, record } = this.init
     this.settled.resolve()
-    context.files.leave(record).catch(() => undefined)
+    context
+      .files()
+      .leave(record)
+      .catch(() => undefined)
   }
 
   stop(cause: StopCause | 'stopped'): void {
@@ -109,7 +113,7 @@ export class AttemptFiles {
   private async withFiles(outcome: Outcome): Promise<Outcome> {
     const { context, record } = this.init
     try {
-      const files = await context.files.collect(record, outcome, this.unwanted.signal)
+      const files = await context.files().collect(record, outcome, this.unwanted.signal)
       return files === undefined ? outcome : { ...outcome, files }
     } catch (thrown) {
       const error = toCodedError(thrown)
@@ -128,18 +132,16 @@ export class AttemptFiles {
   async recover(exitCode?: number): Promise<Outcome['files']> {
     const { context, record } = this.init
     try {
-      const files = await context.files.collect(
-        record,
-        { cause: 'worker-restarted', exitCode },
-        AbortSignal.abort(),
-      )
+      const files = await context
+        .files()
+        .collect(record, { cause: 'worker-restarted', exitCode }, AbortSignal.abort())
       if (files !== undefined && files.files > 0) return files
     } catch (thrown) {
       context.logger.warn({ err: toCodedError(thrown) }, 'the files of an interrupted task could not be kept')
     }
     const warn = (thrown: unknown): void =>
       context.logger.warn({ err: toCodedError(thrown) }, 'the copy of a folder could not be given back')
-    await context.files.leave(record).catch(warn)
+    await context.files().leave(record).catch(warn)
     return undefined
   }
 }

@@ -3,6 +3,7 @@
  * when its processes are gone and the driver has released them, or when the time for that is over. This is a wrapper of
  * the executor, so that every caller who waits for the end waits for both, and the lease is renewed until then.
  */
+
 import { type BootMs, bootMs } from '../../base/index.ts'
 import type {
   Execution,
@@ -11,8 +12,8 @@ import type {
   ExecutionSpec,
   Leftover,
   OutputReader,
-  ProcessIdentity,
 } from '../../exec/index.ts'
+import type { ProcessIdentity } from '../../os/index.ts'
 import type { Executor } from './worker-context.ts'
 
 /** See `DeviceWatch`. */

@@ -95,7 +95,7 @@ export interface ArtifactFolders {
   close(execution: ExecutionId): void
 }
 
-/** For a simulation, which has no files. */
+/** For a node without the feature `files`, such as one in a simulation. */
 export const NO_FILES: TaskFiles = {
   bring: async () => [],
   inFolder: (_record, _around, command) => command,
@@ -108,8 +108,8 @@ export interface WorkerContext {
   readonly executor: Executor
   readonly functions: FunctionExecutor
   readonly devices: TaskDevices
-  readonly files: TaskFiles
-  readonly artifacts?: ArtifactFolders
+  readonly files: () => TaskFiles
+  readonly artifacts?: () => ArtifactFolders | undefined
   readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv'>
   readonly groups?: GroupSeats
   readonly authority: AuthorityClient

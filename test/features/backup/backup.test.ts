@@ -1,4 +1,5 @@
 /** `populi backup` and `populi restore` with real files and stores, for a mesh of one stopped machine. */
+
 import { existsSync } from 'node:fs'
 import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -9,7 +10,8 @@ import { featureFormat, inviteFormat } from '../../../src/authority/rows.ts'
 import { encode, unixMs } from '../../../src/base/index.ts'
 import { figuresOf, type MeshCopy } from '../../../src/features/backup/file/contents.ts'
 import { type Backup, readBackup } from '../../../src/features/backup/file/index.ts'
-import { initNode, prepareRestore } from '../../../src/node/index.ts'
+import { prepareRestore } from '../../../src/features/backup/node/restore.ts'
+import { initNode } from '../../../src/library/index.ts'
 import { openStores } from '../../../src/store/index.ts'
 import { cli, type Setup } from '../../cli/support.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'

@@ -1,6 +1,6 @@
 import { expect, test, vi } from 'vitest'
-import { FakeControl } from '../../node/control/fake-control.ts'
 import { cli } from '../../cli/support.ts'
+import { FakeControl } from '../../node/control/fake-control.ts'
 
 const DESKTOP = { env: { DISPLAY: ':0' }, account: 1000 }
 

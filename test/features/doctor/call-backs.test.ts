@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type BootMs, encode, LIMITS, type PeerId, unixMs } from '../../../src/base/index.ts'
-import type { MemberView } from '../../../src/membership/index.ts'
 import { CallBacks } from '../../../src/features/doctor/node/call-backs.ts'
+import type { MemberView } from '../../../src/membership/index.ts'
 
 const BOX = 'box' as PeerId
 const OWN = ['/ip4/192.168.1.5/tcp/9846']

@@ -1,13 +1,14 @@
 /** `populi doctor` as a table: facts in, findings out. `test/e2e/doctor.test.ts` breaks real networks. */
 
-import { describe, expect, test } from 'vitest'
+import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { CodedError, present } from '../../../src/base/index.ts'
+import * as atRest from '../../../src/features/doctor/node/at-rest.ts'
 import type { AddressTrialView, DoctorView, ExaminedMember } from '../../../src/features/doctor/spec.ts'
 import type { NodeView } from '../../../src/node/control/index.ts'
-import { ATTIC, DESK, FakeControl, NODES, NOW, STATUS } from '../../node/control/fake-control.ts'
-import { SOUND_EXAMINATION } from '../../node/control/fake-examination.ts'
 import { FakeService } from '../../cli/service/fake-service.ts'
 import { cli } from '../../cli/support.ts'
+import { ATTIC, DESK, FakeControl, NODES, NOW, STATUS } from '../../node/control/fake-control.ts'
+import { SOUND_EXAMINATION } from '../../node/control/fake-examination.ts'
 
 const DAY_MS = 24 * 3_600_000
 const WORKS: AddressTrialView = {
@@ -293,13 +294,14 @@ describe('no node answers here', () => {
 
   test('because of its service, a taken port, missing rights, or only because nobody has started it', async () => {
     const control = broken('node.not_running')
+    const obstacle = vi.spyOn(atRest, 'obstacleAtRest').mockResolvedValue(undefined)
+    onTestFinished(() => obstacle.mockRestore())
     expect(await codeOf({ control, deps: { service: service() } })).toEqual(['node.not_running'])
     const failed = new FakeService({ dataDir: '/data', failure: 'the disk is broken' })
     expect(await codeOf({ control, deps: { service: failed } })).toEqual(['service.not_started'])
     const taken = new CodedError('net.port_in_use', { address: 'x', flag: 'y' })
-    expect(await codeOf({ control, deps: { obstacleAtRest: async () => taken } })).toEqual([
-      'net.port_in_use',
-    ])
+    obstacle.mockResolvedValue(taken)
+    expect(await codeOf({ control })).toEqual(['net.port_in_use'])
     expect(await codeOf({ control: broken('control.socket_unusable') })).toEqual(['control.socket_unusable'])
   })
 })

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { LIMITS, unixMs } from '../../../src/base/index.ts'
-import type { ModelView } from '../../../src/features/models/spec.ts'
 import { RecentClients } from '../../../src/features/legacy/node/recent-clients.ts'
-import { THREE } from '../schedules/scene.ts'
+import type { ModelView } from '../../../src/features/models/spec.ts'
 import { done } from '../../node/support/expelling.ts'
+import { THREE } from '../schedules/scene.ts'
 import { Fleet } from './scene.ts'
 
 async function needsOf(fleet: Fleet, node: string): Promise<readonly string[]> {

@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest'
 import { LOG_FEATURES } from '../../../src/authority/index.ts'
-import { Scene, THREE } from '../schedules/scene.ts'
 import { done } from '../../node/support/expelling.ts'
 import { TaskScene } from '../../node/support/task-scene.ts'
 import type { VirtualMesh } from '../../node/support/virtual-mesh.ts'
+import { Scene, THREE } from '../schedules/scene.ts'
 
 async function freeze(mesh: VirtualMesh, name: string, on = true): Promise<void> {
   const { node, peer: subject } = mesh.get(name)

@@ -4,9 +4,9 @@ import { expect, it } from 'vitest'
 import { CodedError, unixMs } from '../../../src/base/index.ts'
 import type { Need } from '../../../src/features/fleet/spec.ts'
 import type { StatusView } from '../../../src/node/control/index.ts'
-import { DONE, FakeControl, INVITE, STATUS } from '../../node/control/fake-control.ts'
 import { FakeService } from '../../cli/service/fake-service.ts'
 import { cli } from '../../cli/support.ts'
+import { DONE, FakeControl, INVITE, STATUS } from '../../node/control/fake-control.ts'
 
 function neededFor(kind: Need['kind']): FakeControl {
   const control = new FakeControl()

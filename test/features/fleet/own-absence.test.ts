@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
+import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import { silentLogger as logger, nodeId, unixMs } from '../../../src/base/index.ts'
 import { OwnAbsence } from '../../../src/features/fleet/node/own-absence.ts'
-import { MemoryDisk, openMemoryStores } from '../../../src/store/index.ts'
 import { VirtualTime } from '../../node/support/virtual-time.ts'
 
 /** A machine that has been away for 5 of 60 seconds. */

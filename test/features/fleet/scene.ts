@@ -1,17 +1,17 @@
 /** A virtual mesh on whose machines the commands about the fleet are typed. */
 import { silentLogger as logger, nodeId, present } from '../../../src/base/index.ts'
-import type { ModelView } from '../../../src/features/models/spec.ts'
 import { AbsenceControl } from '../../../src/features/fleet/node/absence-control.ts'
 import { Dependents } from '../../../src/features/fleet/node/dependents.ts'
 import { OwnAbsence } from '../../../src/features/fleet/node/own-absence.ts'
 import { RecentClients } from '../../../src/features/legacy/node/recent-clients.ts'
+import type { ModelView } from '../../../src/features/models/spec.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
 import { cli, type Ended } from '../../cli/support.ts'
 import { FakeControl } from '../../node/control/fake-control.ts'
-import { Scene } from '../schedules/scene.ts'
 import { done } from '../../node/support/expelling.ts'
 import type { Options } from '../../node/support/task-scene.ts'
 import type { VirtualMesh } from '../../node/support/virtual-mesh.ts'
+import { Scene } from '../schedules/scene.ts'
 
 interface Parts {
   readonly control: FakeControl
@@ -52,8 +52,14 @@ export class Fleet {
   }
 
   private compose(name: string): void {
-    const { node, book, peer, time, meta, transport } = this.mesh.get(name)
-    const context = { node, book, clock: time, self: { peer, nodeId: nodeId(name) } }
+    const { node, book, peer, time, meta, transport, schedules } = this.mesh.get(name)
+    const context = {
+      schedules: () => schedules.service,
+      node,
+      book,
+      clock: time,
+      self: { peer, nodeId: nodeId(name) },
+    }
     const clients = new RecentClients(time)
     const dependents = new Dependents({ ...context, clients: clients.list, models: async () => this.models })
     const control = new FakeControl()

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { CodedError, taskId } from '../../../src/base/index.ts'
-import { ATTIC, FakeControl } from '../../node/control/fake-control.ts'
 import { cli } from '../../cli/support.ts'
+import { ATTIC, FakeControl } from '../../node/control/fake-control.ts'
 
 const ENDED = { type: 'task_ended', taskId: taskId('81') } as const
 

@@ -13,14 +13,14 @@ import {
   silentLogger,
   type TaskId,
 } from '../../../src/base/index.ts'
+import { FILES_STREAM } from '../../../src/features/files/node/messages.ts'
+import { Forwards } from '../../../src/features/forward/node/forwards.ts'
 import type { ForwardNotice, ForwardRequest } from '../../../src/features/forward/spec.ts'
 import type { Standing } from '../../../src/membership/index.ts'
 import { peerIdOfSeed } from '../../../src/net/identity.ts'
 import { MeshNetwork } from '../../../src/net/index.ts'
 import { PROTOCOLS } from '../../../src/net/protocols.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
-import { FILES_STREAM } from '../../../src/features/files/node/messages.ts'
-import { Forwards } from '../../../src/features/forward/node/forwards.ts'
 import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { connectStream, StreamRouter } from '../../../src/node/peers/stream-router.ts'
 import { FULL_RIGHTS } from '../../../src/node/roles/rights.ts'

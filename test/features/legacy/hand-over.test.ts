@@ -2,9 +2,13 @@
 import { expect, it } from 'vitest'
 import { bootMs, type ExecutionId } from '../../../src/base/index.ts'
 import type { ExecutionSpec } from '../../../src/exec/index.ts'
-import type { LegacyMesh, NewMessage } from '../../../src/http/index.ts'
 import { HandOver } from '../../../src/features/legacy/node/hand-over.ts'
-import { LegacyExecutor, oldWorkerOf, variablesFor } from '../../../src/features/legacy/node/legacy-executor.ts'
+import {
+  LegacyExecutor,
+  oldWorkerOf,
+  variablesFor,
+} from '../../../src/features/legacy/node/legacy-executor.ts'
+import type { LegacyMesh, NewMessage } from '../../../src/http/index.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 
 const WORKER = { nodeId: 'old', agent: '5' }

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { CodedError, unixMs } from '../../../src/base/index.ts'
-import type { HubItem } from '../../../src/features/legacy/spec.ts'
 import { HubImport } from '../../../src/features/legacy/node/hub-import.ts'
+import type { HubItem } from '../../../src/features/legacy/spec.ts'
 import { legacyMeshAt, outcome } from '../../node/support/legacy-mesh.ts'
 import { TEST_CONFIG, VirtualMesh } from '../../node/support/virtual-mesh.ts'
 

@@ -1,8 +1,9 @@
-import { expect, test } from 'vitest'
+import { beforeEach, expect, test, vi } from 'vitest'
 import { unixMs } from '../../../src/base/index.ts'
-import type { HubContents } from '../../../src/node/index.ts'
-import { FakeControl } from '../../node/control/fake-control.ts'
+import type { HubContents } from '../../../src/features/legacy/node/hub-files.ts'
+import * as hubFiles from '../../../src/features/legacy/node/hub-files.ts'
 import { cli } from '../../cli/support.ts'
+import { FakeControl } from '../../node/control/fake-control.ts'
 
 const lease = (scopeKey: string) =>
   ({ kind: 'lease', scopeKey, holder: 'n1', expiresUnixMs: unixMs(9) }) as const
@@ -11,11 +12,15 @@ const CONTENTS: HubContents = {
   items: [lease('task:7'), ...Array.from({ length: 60 }, (_, at) => token(`t${at}`))],
   leftOut: [{ what: 'nodes', count: 2, why: 'they join by themselves' }],
 }
-const readHub = async () => CONTENTS
+
+beforeEach(() => {
+  const readHub = vi.spyOn(hubFiles, 'readHub').mockResolvedValue(CONTENTS)
+  return () => readHub.mockRestore()
+})
 
 test('import-hub: says what would be taken, and takes nothing', async () => {
   const control = new FakeControl()
-  const { out, code } = await cli(['import-hub', '/hub'], { control, deps: { readHub } })
+  const { out, code } = await cli(['import-hub', '/hub'], { control })
   expect(out).toBe(
     [
       'COUNT  WHAT         OUTCOME',
@@ -36,7 +41,7 @@ test('import-hub: says what would be taken, and takes nothing', async () => {
 test('import-hub --apply: takes it, under the name of the hub; --json for programs', async () => {
   const control = new FakeControl()
   const args = ['import-hub', '/hub', '--apply', '--source', 'attic', '--json']
-  const { out } = await cli(args, { control, deps: { readHub } })
+  const { out } = await cli(args, { control })
   expect(JSON.parse(out)).toMatchObject({
     folder: '/hub',
     source: 'attic',

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import type { DriverLook } from '../../../src/gpu/index.ts'
 import { dcgmFamilies } from '../../../src/features/metrics/node/dcgm-series.ts'
 import { textOf } from '../../../src/features/metrics/node/text-format.ts'
+import type { DriverLook } from '../../../src/gpu/index.ts'
 import { memory, played, ready } from '../../node/devices/played-look.ts'
 import { parseStrictly } from './strict-parser.ts'
 

@@ -1,12 +1,11 @@
 import { describe, expect, it } from 'vitest'
 import { encode } from '../../../src/base/codec.ts'
 import { CodedError, LIMITS, nodeId, type PeerId } from '../../../src/base/index.ts'
-import type { MemberView } from '../../../src/membership/index.ts'
-import { EventCounts } from '../../../src/node/events/event-counts.ts'
 import { MeshMetrics } from '../../../src/features/metrics/node/mesh-metrics.ts'
 import type { MeshFigures } from '../../../src/features/metrics/node/mesh-series.ts'
+import type { MemberView } from '../../../src/membership/index.ts'
+import { EventCounts } from '../../../src/node/events/event-counts.ts'
 import type { TaskChange, TaskRecord } from '../../../src/task/index.ts'
-import { NO_REACTIONS } from '../reactions/support.ts'
 import { parseStrictly } from './strict-parser.ts'
 
 type Handler = (input: never, from: PeerId) => unknown
@@ -29,7 +28,7 @@ class Mesh {
     const refusal = new CodedError('role.not_allowed', { node: name, role: 'worker', needed: 'admin' })
     return new MeshMetrics({
       problems: async () => [],
-      rules: () => NO_REACTIONS,
+      ofFeatures: () => [],
       self: { peerId: name as PeerId, nodeId: nodeId(name) },
       version: '0.3.0',
       config: { dcgm: true, hostLabel: 'Hostname' },

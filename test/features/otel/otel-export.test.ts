@@ -7,8 +7,8 @@ import { silentLogger, unixMs } from '../../../src/base/index.ts'
 import { OtelExport } from '../../../src/features/otel/node/otel-export.ts'
 import { otelOptions } from '../../../src/features/otel/node/otel-options.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
-import { newRecord } from '../../task/support.ts'
 import { VirtualTime } from '../../node/support/virtual-time.ts'
+import { newRecord } from '../../task/support.ts'
 import { Collector } from './collector.ts'
 
 type Environment = Readonly<Record<string, string>>

@@ -3,13 +3,14 @@
 import { afterEach, expect, it, vi } from 'vitest'
 import { LOG_FEATURES, type LogFeatures } from '../../../src/authority/index.ts'
 import { type CodedError, LIMITS, type Role, type TaskId, toCodedError } from '../../../src/base/index.ts'
-import type { OverviewView } from '../../../src/features/overview/spec.ts'
+import { create } from '../../../src/features/overview/node/index.ts'
+import type { OVERVIEW_CALLS, OverviewView } from '../../../src/features/overview/spec.ts'
+import type { Handlers } from '../../../src/node/control/call.ts'
 import type { RunRequest } from '../../../src/node/control/index.ts'
 import { GpuHours } from '../../../src/node/devices/gpu-hours.ts'
+import type { Host } from '../../../src/node/host.ts'
 import { LocalControl } from '../../../src/node/local/local-control.ts'
-import { MeshOverview } from '../../../src/features/overview/node/mesh-overview.ts'
 import type { Device } from '../../../src/placement/index.ts'
-import type { NodeControl } from '../../node/control/fake-control.ts'
 import { raw } from '../../node/support/rpc-pair.ts'
 import { TEST_CONFIG, VirtualMesh } from '../../node/support/virtual-mesh.ts'
 
@@ -22,7 +23,7 @@ const GPU: Device = {
 }
 
 let mesh: VirtualMesh
-let controls: Map<string, NodeControl>
+let controls: Map<string, ReturnType<typeof controlOf>>
 
 afterEach(() => expect(mesh.failures).toEqual([]))
 
@@ -43,19 +44,22 @@ async function start(
 }
 
 /** Only the parts that the overview needs. */
-function controlOf(name: string): NodeControl {
+function controlOf(name: string): Handlers<typeof OVERVIEW_CALLS> {
   const { node, time, peer, book } = mesh.get(name)
   const gpus = { facts: { gpus: [], look: undefined, others: [] }, hours: new GpuHours() }
   const self = { peerId: peer, nodeId: name, scopeId: 'scope' }
-  const own = { node, clock: time, scheduler: time, self, gpus } as unknown as ConstructorParameters<
-    typeof MeshOverview
-  >[0]
-  return new LocalControl({
-    ...{ ...own, overview: new MeshOverview(own), book, config: TEST_CONFIG, version: 'x', dataDir: '/data' },
+  const parts = { node, clock: time, scheduler: time, self, gpus, book, config: TEST_CONFIG }
+  const core = new LocalControl({
+    ...{
+      ...parts,
+      version: 'x',
+      dataDir: '/data',
+      listening: { warnings: () => [] },
+      seenBefore: () => undefined,
+    },
     ...{ facadeUrls: () => [], peerAddresses: () => [], devices: { withheld: () => [] } },
-    ...{ rollout: { isUnderWay: false }, seenBefore: () => undefined },
-    ...{ warnings: () => [], longMessages: { areLostTo: () => false } },
   } as unknown as ConstructorParameters<typeof LocalControl>[0])
+  return create({ ...parts, identity: self, core } as unknown as Host).handlers
 }
 
 async function settled<Value>(

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { OutputLines } from '../../../src/node/control/index.ts'
+import { OutputLines } from '../../../src/features/overview/output-lines.ts'
 
 test('a progress bar that was drawn a thousand times shows its last state', () => {
   const output = new OutputLines()

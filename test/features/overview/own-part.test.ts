@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest'
 import { LIMITS, type PeerId, type TaskId, unixMs } from '../../../src/base/index.ts'
-import { toJson } from '../../../src/node/transport/json.ts'
-import { partSchema } from '../../../src/features/overview/spec.ts'
 import { ownPart } from '../../../src/features/overview/node/own-part.ts'
+import { partSchema } from '../../../src/features/overview/spec.ts'
+import { toJson } from '../../../src/node/transport/json.ts'
 import type { PlacementPlan } from '../../../src/placement/index.ts'
 import { newTaskRecord, type TaskRecord } from '../../../src/task/index.ts'
 

@@ -2,9 +2,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
+import { FEATURES } from '../../../src/features/index.ts'
+import { readRules, unknownReasons } from '../../../src/features/reactions/node/read-rules.ts'
 import { readConfigFile } from '../../../src/node/config/index.ts'
 import { writeSettings } from '../../../src/node/config/write-settings.ts'
-import { readRules, unknownReasons } from '../../../src/features/reactions/node/read-rules.ts'
 import { rulesOf } from './support.ts'
 
 const folder = mkdtempSync(join(tmpdir(), 'populi-rules-'))
@@ -19,7 +20,7 @@ test('the examples of the manual work as Windows saves them, also after `populi 
   writeFileSync(path, `\uFEFF${text.replaceAll('\n', '\r\n')}`)
   writeFileSync(join(folder, 'ntfy-topic'), '\uFEFFabc\r\n', 'utf16le')
   writeSettings(folder, { 'remote.lend': true })
-  expect(readRules(readConfigFile(folder), 'admin')).toMatchObject({
+  expect(readRules(readConfigFile(folder, FEATURES), 'admin')).toMatchObject({
     channels: [{ name: 'phone', topic: 'abc' }],
     rules: [{ ranLongerThanMs: 300_000, notify: ['phone'] }, { lastsMs: 120_000 }],
   })
@@ -55,7 +56,7 @@ test.each([
   'token = "SECRET"',
 ])('the error for %j does not repeat the secret', (lines) => {
   writeFileSync(path, `[[notify]]\ntype = "ntfy"\n${lines}`)
-  expect(() => readRules(readConfigFile(folder), 'admin')).toThrow(/^(?!.*SECRET).*line [34]/s)
+  expect(() => readRules(readConfigFile(folder, FEATURES), 'admin')).toThrow(/^(?!.*SECRET).*line [34]/s)
 })
 
 test.each([

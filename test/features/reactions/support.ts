@@ -3,12 +3,11 @@ import { createServer, type IncomingHttpHeaders } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { json } from 'node:stream/consumers'
 import { nodeId, type Role, unixMs } from '../../../src/base/index.ts'
-import type { ReactionsView } from '../../../src/features/reactions/spec.ts'
-import { RULE_TABLES } from '../../../src/node/config/index.ts'
-import { tomlValues } from '../../../src/node/config/toml-file.ts'
 import type { News } from '../../../src/features/reactions/node/news.ts'
 import { readRules } from '../../../src/features/reactions/node/read-rules.ts'
 import type { RuleSet } from '../../../src/features/reactions/node/rule.ts'
+import { type ReactionsView, RULE_TABLES } from '../../../src/features/reactions/spec.ts'
+import { tomlValues } from '../../../src/node/config/toml-file.ts'
 
 export const NO_REACTIONS: ReactionsView = {
   path: 'populi.toml',

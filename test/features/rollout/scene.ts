@@ -1,17 +1,19 @@
 /** Three virtual machines with switches, a rollout and an event log, connected as in a real node. */
+
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { nodeId, present, silentLogger } from '../../../src/base/index.ts'
 import { Artifacts } from '../../../src/features/artifacts/node/artifacts.ts'
-import { Audit } from '../../../src/node/audit/audit.ts'
-import { loadConfig } from '../../../src/node/config/index.ts'
-import { DRILL_FILE, type SwitchChange, type SwitchesView } from '../../../src/node/control/index.ts'
-import type { GatedFeature } from '../../../src/features/rollout/spec.ts'
-import { EventLog } from '../../../src/node/events/event-log.ts'
+import { FEATURES } from '../../../src/features/index.ts'
 import { exposedFiles, readDrill } from '../../../src/features/rollout/node/machine-evidence.ts'
 import { Rollout } from '../../../src/features/rollout/node/rollout.ts'
+import { DRILL_FILE, type GatedFeature } from '../../../src/features/rollout/spec.ts'
+import { Audit } from '../../../src/node/audit/audit.ts'
+import { loadConfig } from '../../../src/node/config/index.ts'
+import type { SwitchChange, SwitchesView } from '../../../src/node/control/index.ts'
+import { EventLog } from '../../../src/node/events/event-log.ts'
 import { Switches } from '../../../src/node/policy/switches.ts'
-import { switchingParts } from '../../../src/node/policy/switching.ts'
+import { createSwitchControl } from '../../../src/node/policy/switching.ts'
 import type { TaskRecord } from '../../../src/task/index.ts'
 import { temporaryFolder } from '../../node/control/harness.ts'
 import { type Options, TaskScene } from '../../node/support/task-scene.ts'
@@ -24,7 +26,7 @@ type Name = (typeof NAMES)[number]
 const NO_FILE = { found: [], append: async () => undefined, close: async () => undefined }
 
 async function boot(mesh: VirtualMesh, name: Name, dataDir: string) {
-  const config = loadConfig({ dataDir, env: {}, flags: { lend: true } })
+  const config = loadConfig({ features: FEATURES, dataDir, env: {}, flags: { lend: true } })
   const switches = new Switches(dataDir, config)
   const files = { mesh: NO_FILE, work: NO_FILE, pause: async () => undefined }
   const events = new EventLog({ clock: mesh.time, logger: silentLogger, ...files })
@@ -34,7 +36,7 @@ async function boot(mesh: VirtualMesh, name: Name, dataDir: string) {
   const identity = { nodeId: nodeId(name), peerId: peer }
   const audit = new Audit(events, identity.nodeId)
   const opened = { dataDir, config, switches, events, audit, identity, book, clock: time }
-  const switching = switchingParts(opened, node, transport, async () => undefined)
+  const switching = { switchControl: createSwitchControl(opened, node, transport, async () => undefined) }
   const parts = {
     ...opened,
     ...switching,
@@ -44,7 +46,7 @@ async function boot(mesh: VirtualMesh, name: Name, dataDir: string) {
     scheduler: time,
     logger: silentLogger,
   }
-  const artifacts = new Artifacts(parts, () => node)
+  const artifacts = new Artifacts(parts, node)
   const said = {
     version: '0.2.0',
     gatesOpen: false,

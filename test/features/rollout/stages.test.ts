@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import { LIMITS } from '../../../src/base/index.ts'
-import type { Canary } from '../../../src/features/rollout/spec.ts'
 import { firstCanary, fromShare, hasTask, nextCanary } from '../../../src/features/rollout/node/canary.ts'
+import type { Canary } from '../../../src/features/rollout/spec.ts'
 import { switchScene } from './scene.ts'
 
 const USUAL = { sessions: [], channels: [] }

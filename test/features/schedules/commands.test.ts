@@ -166,7 +166,7 @@ it('as many schedules as a mesh can have are due at once, and each runs once', a
   const scene = await Scene.start(TWO)
   const given = { cron: '50 13 * * * *', zone: 'UTC', lateMs: 0, argv: ['sleep', '1000'], env: {} }
   const settings = { ...given, cwd: undefined, on: undefined, timeoutMs: undefined }
-  const { requests } = scene.mesh.get('desk').node.schedules
+  const requests = scene.mesh.get('desk').schedules.service
   for (let at = 0; at < LIMITS.schedulesMax; at++)
     await done(scene.mesh, requests.ask({ does: 'add', name: `s${at}`, settings, replaces: false }))
   expect((await scene.type('desk', 'add more --cron @daily -- x')).err).toContain('200 schedules')

@@ -70,7 +70,7 @@ it('a machine that ends its remote work ends the runs of others, and not its own
   await scene.add('desk', '--on attic -- forever')
   await scene.add('attic', '--on attic -- forever', undefined, 'own')
   await scene.untilStarts(2)
-  scene.mesh.get('attic').node.schedules.host.endRunsOfOthers()
+  scene.mesh.get('attic').schedules.onRemoteWorkEnded?.()
   await scene.untilResults(1)
   expect((await scene.type('desk', 'list')).out).toMatch(/job .*cancelled.*\nown .*running/)
 })

@@ -31,16 +31,16 @@ export class Scene {
   }
 
   async populi(at: string, line: string): Promise<Ended> {
-    const { requests, output } = this.mesh.get(at).node.schedules
+    const { handlers } = this.mesh.get(at).schedules
     const control = new FakeControl()
     const asked = Promise.withResolvers<void>()
     control.schedules = (request) => {
       asked.resolve()
-      return requests.ask(request)
+      return handlers.schedules(request)
     }
     control.scheduleLogs = (...all) => {
       asked.resolve()
-      return output.read(...all)
+      return handlers.scheduleLogs(...all)
     }
     const words = Array.from(line.matchAll(/'([^']*)'|\S+/g), ([word, quoted]) => quoted ?? word)
     const ended = cli(words, { control })

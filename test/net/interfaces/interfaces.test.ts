@@ -5,7 +5,8 @@ import { dirname, join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
 import { afterAll, expect, test } from 'vitest'
 import { stillThere } from '../../../src/net/addresses.ts'
-import { kindOfInterface, reachableAddresses } from '../../../src/net/interfaces/index.ts'
+import { reachableAddresses } from '../../../src/net/interfaces/index.ts'
+import { kindOfInterface } from '../../../src/os/linux/network.ts'
 
 /** As Linux describes interfaces, with one file or folder for each fact. */
 const system = mkdtempSync(join(tmpdir(), 'populi-interfaces-'))

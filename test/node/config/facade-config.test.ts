@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
+import { FEATURES } from '../../../src/features/index.ts'
 import { loadConfig } from '../../../src/node/config/load-config.ts'
 import { loadSecrets, SECRETS } from '../../../src/node/config/secrets.ts'
 
@@ -14,7 +15,8 @@ afterEach(() => {
   rmSync(dataDir, { recursive: true, force: true })
 })
 
-const load = (env: Record<string, string> = {}) => loadConfig({ dataDir, env, flags: {} }).facade
+const load = (env: Record<string, string> = {}) =>
+  loadConfig({ features: FEATURES, dataDir, env, flags: {} }).facade
 const HEX = '0aF1'.repeat(16)
 
 describe('variables of the older populi', () => {
@@ -149,6 +151,8 @@ describe('secrets', () => {
     expect(() => load()).toThrow(expect.objectContaining({ code: 'config.unknown_key' }))
     rmSync(join(dataDir, 'populi.toml'))
     const env = Object.fromEntries(Object.keys(SECRETS).map((name) => [name, 'SECRET']))
-    expect(JSON.stringify(loadConfig({ dataDir, env, flags: {} }))).not.toContain('SECRET')
+    expect(JSON.stringify(loadConfig({ features: FEATURES, dataDir, env, flags: {} }))).not.toContain(
+      'SECRET',
+    )
   })
 })

@@ -1,7 +1,9 @@
 import { expect, test } from 'vitest'
+import { FEATURES } from '../../../src/features/index.ts'
 import { type ConfigFlags, loadConfig } from '../../../src/node/config/index.ts'
 
-const load = (flags: ConfigFlags) => loadConfig({ dataDir: import.meta.dirname, env: {}, flags })
+const load = (flags: ConfigFlags) =>
+  loadConfig({ features: FEATURES, dataDir: import.meta.dirname, env: {}, flags })
 
 test.each([
   [{}, 'auto', 'normal'],

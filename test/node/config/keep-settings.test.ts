@@ -2,6 +2,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { FEATURES } from '../../../src/features/index.ts'
 import { type ConfigFlags, loadConfig, settingsToKeep } from '../../../src/node/config/index.ts'
 
 let dataDir: string
@@ -27,10 +28,10 @@ test('settings of every kind mean the same in the file as on the command line', 
     commandsEnv: 'PATH=/opt/bin:/bin\nNAME=a "b" = c',
     nvmlLibrary: 'C:\\nvml "1".dll',
   }
-  const wanted = loadConfig({ dataDir, env: {}, flags })
+  const wanted = loadConfig({ features: FEATURES, dataDir, env: {}, flags })
   writeFileSync(join(dataDir, 'populi.toml'), '# mine\nlog.level = "warn"\nnode.labels = [\n  "old",\n]\n')
-  settingsToKeep(dataDir, flags)()
-  const kept = loadConfig({ dataDir, env: {}, flags: {} })
+  settingsToKeep(dataDir, flags, FEATURES)()
+  const kept = loadConfig({ features: FEATURES, dataDir, env: {}, flags: {} })
   expect(kept).toEqual({ ...wanted, logLevel: 'warn', remote: { ...wanted.remote, because: [] } })
   expect(readFileSync(join(dataDir, 'populi.toml'), 'utf8')).toMatch(
     /^# mine\nlog\.level = "warn"\nnode\.labels = /,
@@ -38,5 +39,7 @@ test('settings of every kind mean the same in the file as on the command line', 
 })
 
 test('a wrong setting is refused before anything is made', () => {
-  expect(() => settingsToKeep(dataDir, { peerPort: 'x' })).toThrow('invalid peer.port "x" (flag --peer-port)')
+  expect(() => settingsToKeep(dataDir, { peerPort: 'x' }, FEATURES)).toThrow(
+    'invalid peer.port "x" (flag --peer-port)',
+  )
 })

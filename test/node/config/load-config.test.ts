@@ -3,9 +3,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
+import { FEATURES } from '../../../src/features/index.ts'
+import { flagsOf, type NodeSettings } from '../../../src/library/settings.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig } from '../../../src/node/config/load-config.ts'
 import { PRESETS } from '../../../src/node/config/timings.ts'
-import { flagsOf, type NodeSettings } from '../../../src/node/config/typed-settings.ts'
 
 let dataDir: string
 beforeEach(() => {
@@ -23,7 +24,7 @@ interface Given {
 
 function load(given: Given = {}): NodeConfig {
   if (given.toml !== undefined) writeFileSync(join(dataDir, 'populi.toml'), given.toml)
-  return loadConfig({ dataDir, env: given.env ?? {}, flags: given.flags ?? {} })
+  return loadConfig({ features: FEATURES, dataDir, env: given.env ?? {}, flags: given.flags ?? {} })
 }
 
 function refusal(given: Given): CodedError {
@@ -40,7 +41,14 @@ describe('layers', () => {
   test('without flags, environment and file a node listens on loopback only and executes nothing remotely', () => {
     expect(load()).toEqual({
       peerOn: [],
-      models: expect.objectContaining({ enabled: false, share: false, listen: ['127.0.0.1:9849'] }),
+      ofFeatures: expect.objectContaining({
+        modelsEnabled: false,
+        modelsShare: false,
+        modelsListen: ['127.0.0.1:9849'],
+        otelAudit: false,
+        metricsDcgm: true,
+        metricsHostLabel: 'Hostname',
+      }),
       peerHost: '127.0.0.1',
       peerPort: 9846,
       announce: [],
@@ -74,8 +82,6 @@ describe('layers', () => {
       paths: {},
       commandsEnv: {},
       logLevel: 'info',
-      otel: { audit: false },
-      metrics: { dcgm: true, hostLabel: 'Hostname' },
       facade: expect.any(Object),
     })
   })
@@ -289,7 +295,7 @@ describe('errors', () => {
 
 describe('settings of a program', () => {
   const fromProgram = (settings: NodeSettings): NodeConfig =>
-    loadConfig({ dataDir, env: {}, flags: flagsOf(settings), flagsFrom: 'program' })
+    loadConfig({ features: FEATURES, dataDir, env: {}, flags: flagsOf(settings), flagsFrom: 'program' })
 
   test('are values, checked like text, and win like flags', () => {
     writeFileSync(join(dataDir, 'populi.toml'), 'lease.ttlMs = 9000\npeer.port = 1')

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { FEATURES } from '../../../src/features/index.ts'
 import { loadConfig } from '../../../src/node/config/index.ts'
 
 let dataDir: string
@@ -15,7 +16,7 @@ const GATING = 'VOX_ORCHESTRATOR_MESH_REMOTE_LEASE_GATING_ENABLED'
 
 function remote(env: Record<string, string>, toml = '', flags = {}) {
   writeFileSync(join(dataDir, 'populi.toml'), toml)
-  return loadConfig({ dataDir, env, flags }).remote
+  return loadConfig({ features: FEATURES, dataDir, env, flags }).remote
 }
 
 /** The table of ADR 0036. */

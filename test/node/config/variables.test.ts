@@ -1,11 +1,13 @@
 import { expect, test } from 'vitest'
 import { silentLogger } from '../../../src/base/index.ts'
-import { SETTINGS, tellIdleVariables } from '../../../src/node/config/index.ts'
+import { FEATURES } from '../../../src/features/index.ts'
+import { tellIdleVariables } from '../../../src/node/config/index.ts'
+import { allSettings } from '../../../src/node/config/settings.ts'
 import { REPLACED_VARIABLES } from '../../../src/node/config/variables.ts'
 
 function toldOf(env: Readonly<Record<string, string>>): readonly unknown[] {
   const told: unknown[] = []
-  tellIdleVariables(env, { ...silentLogger, warn: (...args: unknown[]) => told.push(args) })
+  tellIdleVariables(env, { ...silentLogger, warn: (...args: unknown[]) => told.push(args) }, FEATURES)
   return told
 }
 
@@ -17,7 +19,7 @@ test('a variable of the older orchestrator that has no effect is told, when it i
 })
 
 test('none of them is the name of a setting', () => {
-  const settings = new Set(Object.values(SETTINGS).flatMap(({ env }) => env))
+  const settings = new Set(Object.values(allSettings(FEATURES)).flatMap(({ env }) => env))
   expect(Object.keys(REPLACED_VARIABLES).filter((name) => settings.has(name))).toEqual([])
 })
 

@@ -13,6 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import { FEATURES } from '../../../src/features/index.ts'
 import { changeLend, loadConfig } from '../../../src/node/config/index.ts'
 import { withSetting } from '../../../src/node/config/toml-edit.ts'
 
@@ -24,7 +25,8 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(dataDir, { recursive: true, force: true }))
 
-const lend = (on: boolean) => changeLend(dataDir, on, () => loadConfig({ dataDir, env: {}, flags: {} }))
+const lend = (on: boolean) =>
+  changeLend(dataDir, on, () => loadConfig({ features: FEATURES, dataDir, env: {}, flags: {} }))
 
 test.each([
   ['an empty file', '', 'remote.lend = true\n'],
@@ -89,7 +91,7 @@ test.each([
   writeFileSync(path, bytes)
   expect(lend(true).lends).toBe(true)
   expect(readFileSync(path).subarray(0, bytes.length)).toEqual(bytes)
-  expect(loadConfig({ dataDir, env: {}, flags: {} }).peerPort).toBe(1)
+  expect(loadConfig({ features: FEATURES, dataDir, env: {}, flags: {} }).peerPort).toBe(1)
   expect(lend(false).lends).toBe(false)
 })
 

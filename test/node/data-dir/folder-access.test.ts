@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join, relative } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
-import { initNode } from '../../../src/node/data-dir/folder.ts'
+import { initNode } from '../../../src/library/index.ts'
 import { type Account, checkFolder } from '../../../src/node/data-dir/folder-access.ts'
 import { FolderWatch } from '../../../src/node/data-dir/folder-watch.ts'
 

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
 import { AuthorityStateMachine } from '../../../src/authority/index.ts'
 import { logIndex, term } from '../../../src/base/index.ts'
-import { initNode, storePath } from '../../../src/node/data-dir/folder.ts'
+import { initNode } from '../../../src/library/index.ts'
+import { storePath } from '../../../src/node/data-dir/folder.ts'
 import { openStores } from '../../../src/store/index.ts'
 
 describe('a data directory', () => {

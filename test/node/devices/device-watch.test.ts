@@ -2,11 +2,11 @@
 
 import { describe, expect, it } from 'vitest'
 import { bootMs, LIMITS, nodeId, silentLogger } from '../../../src/base/index.ts'
-import type { ProcessIdentity } from '../../../src/exec/index.ts'
 import type { Device, DevicePower, DriverLook } from '../../../src/gpu/index.ts'
 import { type DeviceDriver, DeviceWatch } from '../../../src/node/devices/device-watch.ts'
 import { EVERY_DEVICE, withheldFields } from '../../../src/node/devices/withheld-devices.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
+import type { ProcessIdentity } from '../../../src/os/linux/processes.ts'
 import type { MetaStore } from '../../../src/store/index.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 import { played, process, ready as readyLook } from './played-look.ts'

@@ -4,11 +4,11 @@ import type { AuthorityCommand } from '../../../src/authority/commands.ts'
 import { AuthorityStateMachine, encodeProposal, type RosterEntry } from '../../../src/authority/index.ts'
 import {
   CodedError,
-  FEATURES,
   LIMITS,
   logIndex,
   nodeId,
   type PeerId,
+  PROTOCOL_FEATURES,
   silentLogger,
   term,
   unixMs,
@@ -75,7 +75,12 @@ class Mesh {
   }
 
   /** What `populi join` does, and then the start of the new node. */
-  async join(host: Host, text: string, name: string, features = Object.keys(FEATURES)): Promise<Host> {
+  async join(
+    host: Host,
+    text: string,
+    name: string,
+    features = Object.keys(PROTOCOL_FEATURES),
+  ): Promise<Host> {
     const invite = parseInvite(text)
     const key = SigningKey.generate()
     const request = createEnrolRequest(invite, key, { nodeId: nodeId(name), addresses: [] })

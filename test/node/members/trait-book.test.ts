@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest'
+import { openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import { silentLogger } from '../../../src/base/index.ts'
 import type { NodeRecord } from '../../../src/membership/index.ts'
 import { RosterBook } from '../../../src/node/members/roster-book.ts'
 import { TraitBook } from '../../../src/node/members/trait-book.ts'
-import { openMemoryStores } from '../../../src/store/index.ts'
 import { entryOf, peerOf } from '../support/virtual-mesh.ts'
 
 it('role and labels of an expelled machine are known after a restart, and `legacy` is not handed on', async () => {

@@ -5,12 +5,12 @@ import { Duplex } from 'node:stream'
 import { describe, expect, it } from 'vitest'
 import { CodedError, encode, type PeerId, ROLES, type Role, silentLogger } from '../../../src/base/index.ts'
 import { LEGACY_ROUTES, ROUTES, type RouteName } from '../../../src/contract/index.ts'
-import type { FilesClient } from '../../../src/features/files/process/index.ts'
-import { ControlServer } from '../../../src/node/control/control-server.ts'
-import { controlSocketPath } from '../../../src/node/control/index.ts'
 import type { TREE_ROLES, TreeRequest } from '../../../src/features/files/node/messages.ts'
 import { serveFiles } from '../../../src/features/files/node/served-files.ts'
 import type { ServedPaths } from '../../../src/features/files/node/served-paths.ts'
+import type { FilesClient } from '../../../src/features/files/process/index.ts'
+import { ControlServer } from '../../../src/node/control/control-server.ts'
+import { controlSocketPath } from '../../../src/node/control/index.ts'
 import { ANSWERS, HEADER_CHARS, StreamRouter } from '../../../src/node/peers/stream-router.ts'
 import { Rights } from '../../../src/node/roles/rights.ts'
 import { ROLE_TABLE } from '../../../src/node/roles/role-table.ts'
@@ -117,7 +117,9 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
     let accept: (from: PeerId, stream: Duplex) => void = () => undefined
     const streams = {
       open: () => expect.fail(),
-      onStream: (handler: typeof accept) => void (accept = handler),
+      onStream: (handler: typeof accept) => {
+        accept = handler
+      },
     }
     const router = new StreamRouter(streams, rightsOf(role))
     const kinds = (await declarations()).streams

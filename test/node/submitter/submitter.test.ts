@@ -1,6 +1,7 @@
 /** The submitter alone, with a worker and an authority that accept everything. */
 
 import { describe, expect, it } from 'vitest'
+import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import {
   type LeaseId,
   LIMITS,
@@ -15,7 +16,6 @@ import type { RunRequest } from '../../../src/node/control/views/task-view.ts'
 import { EventCounts } from '../../../src/node/events/event-counts.ts'
 import { Submitter } from '../../../src/node/submitter/submitter.ts'
 import { unpredictableTaskIds } from '../../../src/node/submitter/task-ids.ts'
-import { MemoryDisk, openMemoryStores } from '../../../src/store/index.ts'
 import type { Envelope, TaskMessage } from '../../../src/task/index.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 

@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest'
 import { CodedError, LIMITS } from '../../../src/base/index.ts'
+import { NO_HOMECOMINGS } from '../../../src/node/submitter/submitter-context.ts'
 import { TaskHomecoming } from '../../../src/node/submitter/task-homecoming.ts'
 import type { ComeHome, TaskRecord } from '../../../src/task/index.ts'
 
@@ -14,23 +15,16 @@ function ended(tries: (ComeHome | CodedError)[], cause: 'exited' | 'cancelled' =
   const timers: (() => void)[] = []
   const homecoming = new TaskHomecoming({
     context: {
-      homecomings: {
-        lookAgain: async () => undefined,
+      homecomings: () => ({
+        ...NO_HOMECOMINGS,
         bringHome: async () => {
           const next = tries.shift()
           if (next === undefined || next instanceof CodedError)
             throw next ?? new CodedError('files.process_lost')
           return next
         },
-        bringSoFar: async () => undefined,
-        bringCheckpoints: async () => undefined,
-        share: async () => undefined,
-        ended: () => undefined,
-        drop: async () => undefined,
-        release: () => undefined,
-        forget: () => undefined,
         later: (callback) => void timers.push(callback),
-      },
+      }),
       isStopped: () => false,
     },
     record: () => record,

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
+import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import type { CodedError } from '../../../src/base/index.ts'
 import type { LogEvent, LogRequest } from '../../../src/node/control/index.ts'
 import { type PrintingTask, readTaskLog } from '../../../src/node/submitter/task-log-reader.ts'
-import { MemoryDisk, openMemoryStores } from '../../../src/store/index.ts'
 import type { OutputLog } from '../../../src/task/index.ts'
 
 const noSignal = new AbortController().signal

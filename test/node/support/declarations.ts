@@ -3,9 +3,9 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { ALL_CALLS } from '../../../src/features/index.ts'
-import { initNode } from '../../../src/node/data-dir/folder.ts'
 import { TREE_ROLES } from '../../../src/features/files/node/messages.ts'
+import { ALL_CALLS, FEATURES } from '../../../src/features/index.ts'
+import { initNode } from '../../../src/library/index.ts'
 import { ROLE_TABLE, type Roles } from '../../../src/node/roles/role-table.ts'
 import { startNode } from '../../../src/node/start-node.ts'
 
@@ -15,14 +15,17 @@ async function askNode() {
   const folder = await mkdtemp(join(tmpdir(), 'populi-declarations-'))
   const dataDir = join(folder, 'node')
   await initNode({ dataDir, nodeId: 'desk' })
-  const { node, stop } = await startNode({ dataDir, flags: LOOPBACK_FLAGS })
+  const { node, stop } = await startNode({ features: FEATURES, dataDir, flags: LOOPBACK_FLAGS })
   await stop()
   await rm(folder, { recursive: true })
   return { requests: node.rpc.handled, streams: node.streams.handled }
 }
 
 let asked: ReturnType<typeof askNode> | undefined
-export const declarations = () => (asked ??= askNode())
+export function declarations() {
+  asked ??= askNode()
+  return asked
+}
 
 const byName = (rows: readonly { name: string; roles: Roles }[]) =>
   Object.fromEntries(rows.map(({ name, roles }) => [name, roles]))

@@ -1,6 +1,6 @@
 import { type CodedError, toCodedError, unixMs } from '../../../src/base/index.ts'
-import type { LegacyMesh, NewMessage } from '../../../src/http/index.ts'
 import { createLegacyMesh } from '../../../src/features/legacy/node/legacy-mesh.ts'
+import type { LegacyMesh, NewMessage } from '../../../src/http/index.ts'
 import { peerOf, TEST_CONFIG, type VirtualMesh } from './virtual-mesh.ts'
 
 /** The façade's side of one node of a virtual mesh. */

@@ -3,6 +3,7 @@
  * production, without processes and sockets. Time passes only in `run`.
  */
 
+import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import type { AuthorityCommand } from '../../../src/authority/commands.ts'
 import {
   encodeProposal,
@@ -27,15 +28,18 @@ import type {
   Leftover,
   OutputReader,
 } from '../../../src/exec/index.ts'
+import { create as createSchedules } from '../../../src/features/schedules/node/index.ts'
 import type { NodeRecord } from '../../../src/membership/index.ts'
 import type { NodeConfig } from '../../../src/node/config/index.ts'
 import type { EventSink, NewEvent } from '../../../src/node/events/node-events.ts'
 import { type Identity, SigningKey } from '../../../src/node/identity/index.ts'
 import { RosterBook } from '../../../src/node/members/roster-book.ts'
+import { HookSet } from '../../../src/node/mesh/hooks.ts'
 import { MeshNode } from '../../../src/node/mesh/mesh-node.ts'
+import type { MeshNodeInit } from '../../../src/node/mesh/mesh-node-init.ts'
 import { unpredictableTaskIds } from '../../../src/node/submitter/task-ids.ts'
 import { bootstrapLog } from '../../../src/raft/index.ts'
-import { MemoryDisk, type MetaStore, openMemoryStores } from '../../../src/store/index.ts'
+import type { MetaStore } from '../../../src/store/index.ts'
 import { standInKeys } from './order-keys.ts'
 import { VirtualGpus } from './virtual-gpus.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
@@ -157,6 +161,7 @@ export interface VirtualNode {
   /** Gets the events instead of `events`. */
   log?: EventSink | undefined
   node: MeshNode
+  schedules: ReturnType<typeof createSchedules>
   meta: MetaStore
   transport: VirtualTransport
   book: RosterBook
@@ -298,7 +303,8 @@ export class VirtualMesh {
     entry.life += 1
     entry.gpus.reset()
     entry.transport = transport
-    entry.node = new MeshNode({
+    const init: MeshNodeInit = {
+      hooks: new HookSet(),
       identity: this.identityOf(entry),
       config: { ...TEST_CONFIG, ...config },
       stores,
@@ -341,7 +347,10 @@ export class VirtualMesh {
       fatal: (error) => {
         if (!life.isOver) this.failures.push(error)
       },
-    })
+    }
+    entry.node = new MeshNode(init)
+    entry.schedules = createSchedules({ ...init, node: entry.node })
+    entry.node.hooks.add(entry.schedules)
     entry.up = true
     this.net.attach(transport)
     await entry.node.start(leftovers)

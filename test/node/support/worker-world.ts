@@ -3,6 +3,7 @@
  * what the test decides. The messages that reach the submitters show what the worker does.
  */
 
+import { MemoryDisk, openMemoryStores } from '../../../simulations/world/memory-disk.ts'
 import {
   CodedError,
   type ErrorCode,
@@ -25,7 +26,7 @@ import {
   NO_FUNCTIONS,
   type TaskDevices,
 } from '../../../src/node/worker/worker-context.ts'
-import { MemoryDisk, type NodeStores, openMemoryStores } from '../../../src/store/index.ts'
+import type { NodeStores } from '../../../src/store/index.ts'
 import {
   type ClockReading,
   decodeTaskMessage,
@@ -191,7 +192,7 @@ export class WorkerWorld {
       executor: this.executor,
       functions: this.functions,
       devices: this.devices,
-      files: NO_FILES,
+      files: () => NO_FILES,
       authority: this.authority(this.life),
       journal: this.stores.workerJournal,
       outputs: this.stores.outputs.worker,

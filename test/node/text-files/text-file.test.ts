@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import { CodedError, LIMITS, unixMs } from '../../../src/base/index.ts'
-import { loadConfig, loadSecrets } from '../../../src/node/config/index.ts'
+import { FEATURES } from '../../../src/features/index.ts'
 import { readHub } from '../../../src/features/legacy/node/hub-files.ts'
+import { loadConfig, loadSecrets } from '../../../src/node/config/index.ts'
 import { parseToml, readTextFile } from '../../../src/node/text-files/index.ts'
 
 let folder: string
@@ -62,7 +63,7 @@ test('a file that is far too long for something written by hand is another file'
 test('settings, secrets and the stores of a hub are read alike', async () => {
   const bytesOf = (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le')
   writeFileSync(join(folder, 'populi.toml'), bytesOf('node.labels = ["büro"]\r\n'))
-  expect(loadConfig({ dataDir: folder, env: {}, flags: {} }).labels).toEqual(['büro'])
+  expect(loadConfig({ features: FEATURES, dataDir: folder, env: {}, flags: {} }).labels).toEqual(['büro'])
   writeFileSync(path, bytesOf('s3cret\r\n\r\n'))
   expect(loadSecrets({ VOX_MESH_TOKEN_FILE: path }).tokens.mesh).toBe('s3cret')
   writeFileSync(join(folder, 'a2a-store.json'), bytesOf('[]\r\n'))

@@ -22,7 +22,7 @@ function attempt(files: Partial<TaskFiles> = {}) {
     leave: async () => void asked.push('leave'),
     ...files,
   }
-  const context = { files: parts, logger: silentLogger }
+  const context = { files: () => parts, logger: silentLogger }
   const made = attemptFiles(context, RECORD, () => undefined)
   if (made === undefined) throw new RangeError('a task with files')
   const end = (outcome: Outcome) => new Promise<Outcome>((resolve) => made.collect(outcome, resolve))

@@ -15,17 +15,13 @@ import {
   SystemClock,
   silentLogger,
 } from '../../../src/base/index.ts'
-import {
-  type Execution,
-  type ExecutionDeadline,
-  GuardianClient,
-  readProcess,
-} from '../../../src/exec/index.ts'
+import { type Execution, type ExecutionDeadline, GuardianClient } from '../../../src/exec/index.ts'
 import { DriverClient } from '../../../src/gpu/index.ts'
 import { DeviceWatch } from '../../../src/node/devices/device-watch.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
 import { SystemScheduler } from '../../../src/node/transport/ports.ts'
 import { ProvenExecutor } from '../../../src/node/worker/proven-executor.ts'
+import { readProcess } from '../../../src/os/linux/processes.ts'
 import { compiler, DEVICES, FakeDriver } from '../../gpu/fake-nvml/fake-driver.ts'
 
 const LIST = 'nvmlDeviceGetComputeRunningProcesses'

@@ -2,10 +2,10 @@
 
 import { onTestFinished, vi } from 'vitest'
 import { type Role, silentLogger } from '../../../src/base/index.ts'
+import { Dashboard } from '../../../src/features/dashboard/node/dashboard.ts'
 import type { OverviewView } from '../../../src/features/overview/spec.ts'
 import type { OwnInterface } from '../../../src/net/interfaces/index.ts'
 import { Audit } from '../../../src/node/audit/audit.ts'
-import { Dashboard } from '../../../src/features/dashboard/node/dashboard.ts'
 import { Rights } from '../../../src/node/roles/rights.ts'
 import { DESK, FakeControl, STATUS } from '../../node/control/fake-control.ts'
 import { OVERVIEW } from '../../node/control/fake-overview.ts'

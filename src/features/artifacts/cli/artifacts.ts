@@ -1,12 +1,9 @@
 import type { Command } from 'commander'
 import { sizeText, taskId } from '../../../base/index.ts'
-import { type ArtifactView, readArtifact } from '../spec.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { absolutePath } from '../../../cli/io.ts'
-import { type Column, renderTable } from '../../../cli/render/table.ts'
-import { refuseGroup } from '../../../cli/render/task.ts'
-import { printable } from '../../../cli/render/text.ts'
-import { ago } from '../../../cli/render/time.ts'
+import { absolutePath, addCommand, type Cli } from '../../../cli/index.ts'
+import { ago, type Column, printable, refuseGroup, renderTable } from '../../../cli/render/index.ts'
+import { readArtifact } from '../read-artifact.ts'
+import { ARTIFACT_CALLS, type ArtifactView } from '../spec.ts'
 
 export function addArtifacts(cli: Cli, program: Command): void {
   addCommand<{ readonly add?: string }>(
@@ -22,7 +19,9 @@ export function addArtifacts(cli: Cli, program: Command): void {
     },
     async ({ add }, [typed = '', name]) => {
       const id = taskId(typed)
-      const view = await cli.client.artifacts(id, { add: add && absolutePath(cli.io, add), fetches: true })
+      const view = await cli
+        .clientOf(ARTIFACT_CALLS)
+        .artifacts(id, { add: add && absolutePath(cli.io, add), fetches: true })
       if (view.artifacts.length === 0) refuseGroup(await cli.client.task(id))
       if (view.trouble !== undefined && !cli.json) await cli.say(`populi: ${printable(view.trouble)}\n`)
       if (name === undefined) return cli.answer(view, ({ artifacts }) => listText(cli, artifacts))

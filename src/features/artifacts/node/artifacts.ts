@@ -13,17 +13,18 @@ import {
   taskId,
   toCodedError,
 } from '../../../base/index.ts'
-import type { ArtifactsRequest, ArtifactsView } from '../spec.ts'
+import {
+  type EventSink,
+  executionIdOf,
+  type FeatureGate,
+  type OrdersDriver,
+  type Scheduler,
+  type Submitter,
+} from '../../../node/index.ts'
+import { EMPTY, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { GIVES, RUNS } from '../../../node/roles/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import type { FeatureGate } from '../../../node/authority/feature-gate.ts'
-import type { EventSink } from '../../../node/events/node-events.ts'
-import type { OrdersDriver } from '../../../node/members/orders-driver.ts'
-import { EMPTY, peerRequest } from '../../../node/peers/request.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import { GIVES, RUNS } from '../../../node/roles/role-table.ts'
-import type { Submitter } from '../../../node/submitter/submitter.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
-import { executionIdOf } from '../../../node/worker/execution-spec.ts'
+import type { ArtifactsRequest, ArtifactsView } from '../spec.ts'
 import { KeptArtifacts } from './kept-artifacts.ts'
 import { Outbox } from './outbox.ts'
 import { type Piece, pieceSchema, piecesOf } from './piece.ts'
@@ -68,25 +69,19 @@ const taskOf = (execution: string): string => execution.replace(/-.*/, '')
 export class Artifacts {
   readonly outbox: Outbox
   private readonly events: EventSink
-  private readonly node: () => NodeParts
+  private readonly node: NodeParts
   private readonly kept: KeptArtifacts
 
-  /** @param node is made afterwards, because its worker needs the outbox. */
-  constructor(init: ArtifactsInit, node: () => NodeParts) {
+  constructor(init: ArtifactsInit, node: NodeParts) {
     this.events = init.events
     this.node = node
-    const known = (): ReadonlySet<string> =>
-      new Set(
-        node()
-          .submitter.records()
-          .map((task) => task.taskId),
-      )
+    const known = (): ReadonlySet<string> => new Set(node.submitter.records().map((task) => task.taskId))
     this.kept = new KeptArtifacts(join(init.dataDir, 'artifacts'), known)
     this.outbox = new Outbox({
       ...init,
       folder: join(init.dataDir, 'artifacts-out'),
       canReach: (peer) =>
-        peer === init.identity.peerId || (node().canReach(peer) && node().features.knows(peer, 'artifacts')),
+        peer === init.identity.peerId || (node.canReach(peer) && node.features.knows(peer, 'artifacts')),
       send: (to, execution, piece) => this.send(to, execution, piece),
       lost: (submitter, execution) => this.lost(submitter, execution, 'net.peer_unreachable'),
     })
@@ -94,7 +89,7 @@ export class Artifacts {
 
   /** Call this when the submitter has read its journal. Before that, it would tell a worker that its task is unknown. */
   start(): Promise<void> {
-    const { rpc } = this.node()
+    const { rpc } = this.node
     rpc.handle(PUT, (piece, from) => this.receive(from, piece))
     rpc.handle(FETCH, (execution, from) => this.outbox.flush(execution, from))
     return this.outbox.start()
@@ -102,7 +97,7 @@ export class Artifacts {
 
   /** @throws CodedError `task.unknown`, `limit.exceeded`, `input.invalid`, `store.write_failed` */
   async of(id: TaskId, { add, fetches }: ArtifactsRequest): Promise<ArtifactsView> {
-    const { record } = this.node().submitter.find(id).task
+    const { record } = this.node.submitter.find(id).task
     const missing = fetches ? await this.fetch(record) : undefined
     if (add !== undefined) await this.kept.put(id, await piecesToAdd(add))
     const { artifacts, trouble = missing } = await this.kept.list(id)
@@ -117,7 +112,7 @@ export class Artifacts {
   /** @returns why artifacts may be missing. */
   private async fetch({ taskId: id, attempt }: TaskRecord): Promise<string | undefined> {
     if (attempt?.started !== true) return undefined
-    const { rpc, features } = this.node()
+    const { rpc, features } = this.node
     const { peer, nodeId } = attempt
     if (features.lacks(peer, 'artifacts')) return `populi on ${nodeId} needs an update to send artifacts`
     const execution = executionIdOf({ ...attempt, taskId: id })
@@ -126,13 +121,13 @@ export class Artifacts {
   }
 
   private async send(to: PeerId, execution: ExecutionId, piece: Piece): Promise<void> {
-    await this.node().rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)
+    await this.node.rpc.request(to, PUT, { execution, ...piece }, PIECE_MS_MAX)
   }
 
   /** Fencing: only the worker of the newest attempt changes the artifacts of a task. */
   private async receive(from: PeerId, { execution, ...piece }: Piece & { execution: string }): Promise<void> {
     const id = taskId(taskOf(execution))
-    const { attempt } = this.node().submitter.find(id).task.record
+    const { attempt } = this.node.submitter.find(id).task.record
     if (attempt?.peer !== from || executionIdOf({ ...attempt, taskId: id }) !== execution)
       throw new CodedError('task.unknown', { taskId: id })
     await this.kept.put(id, [piece]).catch((thrown: unknown) => {
@@ -142,7 +137,7 @@ export class Artifacts {
   }
 
   private lost(other: PeerId, execution: string, reason: string): void {
-    const node = this.node().orders.nameOf(other)
+    const node = this.node.orders.nameOf(other)
     this.events.record({
       kind: 'task',
       type: 'task:artifacts_lost',

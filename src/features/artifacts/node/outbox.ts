@@ -2,6 +2,7 @@
  * The folders `$POPULI_ARTIFACTS` of the commands that run here. Every two seconds, new and changed files go to the submitter. A folder
  * stays until its command has ended and the submitter has everything, and its name is all that a restarted node needs to go on.
  */
+
 import { mkdirSync, rmdirSync } from 'node:fs'
 import { lstat, opendir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -13,7 +14,7 @@ import {
   type PeerId,
   toCodedError,
 } from '../../../base/index.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { type Piece, piecesOf } from './piece.ts'
 
 interface OutboxInit {

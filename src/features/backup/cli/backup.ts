@@ -1,14 +1,13 @@
 /** `populi backup` and `populi restore`. Their code is loaded when they are called, because it would slow other commands down. */
+
 import type { Command } from 'commander'
 import { commandLine } from '../../../base/index.ts'
+import { durationText as duration, momentText as moment } from '../../../base/values/index.ts'
+import { absolutePath, addCommand, type Cli, isAgreed } from '../../../cli/index.ts'
+import { listed, printable, renderFields } from '../../../cli/render/index.ts'
 import type { BackupSummary } from '../file/index.ts'
-import type { RestorePlan } from '../../../node/index.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { absolutePath } from '../../../cli/io.ts'
-import { renderFields } from '../../../cli/render/table.ts'
-import { listed, printable } from '../../../cli/render/text.ts'
-import { duration, moment } from '../../../cli/render/time.ts'
-import { isAgreed } from '../../../cli/commands/expel.ts'
+import type { RestorePlan } from '../node/restore.ts'
+import { BACKUP_CALLS } from '../spec.ts'
 
 const PASSPHRASE_FILE = [
   '--passphrase-file <file>',
@@ -74,7 +73,8 @@ export function addRestore(cli: Cli, program: Command): void {
       const { summary } = backup
       if (check) return cli.answer(summary, () => `${summaryText(cli, summary)}The backup is complete.\n`)
       if (!cli.json) await cli.say('Looking for the machines of the mesh.\n')
-      const { plan, carryOut } = await cli.deps.prepareRestore(cli.dataDir, backup)
+      const { prepareRestore } = await import('../node/restore.ts')
+      const { plan, carryOut } = await prepareRestore(cli.dataDir, backup)
       const { nodeId, madeUnixMs } = summary
       const text = `This machine will become ${nodeId} as of ${moment(madeUnixMs)}. Later changes of the mesh are lost, and the former disk of ${nodeId} must never be started again.\n${planText(plan, 'will be')}`
       if (!yes && !(await isAgreed(cli, text, 'Restore the mesh here?', 'populi restore'))) return
@@ -125,10 +125,8 @@ function planText(plan: RestorePlan, tense: 'will be' | 'were'): string {
 
 async function meshState(cli: Cli): Promise<Uint8Array> {
   const chunks: Uint8Array[] = []
-  await cli.client.backup(
-    {},
-    async (event) => void (event.type === 'output' && chunks.push(event.chunk)),
-    cli.untilEnd,
-  )
+  await cli
+    .clientOf(BACKUP_CALLS)
+    .backup({}, async (event) => void (event.type === 'output' && chunks.push(event.chunk)), cli.untilEnd)
   return Buffer.concat(chunks)
 }

@@ -1,9 +1,10 @@
 /** The passphrase of a backup. It is never an argument, because every user of the machine can see those. */
+
 import { createReadStream } from 'node:fs'
 import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { absolutePath, type Cli } from '../../../cli/index.ts'
+import { readUpTo } from '../../../node/index.ts'
 import { decodeText } from '../../../node/text-files/index.ts'
-import type { Cli } from '../../../cli/command.ts'
-import { absolutePath } from '../../../cli/io.ts'
 
 const ENDS = ['\r', '\n']
 const ERASES = ['\x7f', '\b']
@@ -40,15 +41,11 @@ export async function passphraseFor(
 /** The file can be a pipe, as in `<(pass show mesh)`. Errors leave its name out, because that may be the passphrase itself. */
 async function firstLine({ io }: Cli, file: string | undefined): Promise<string> {
   if (file === undefined) throw refusal('is missing')
-  let bytes = Buffer.alloc(0)
-  try {
-    for await (const chunk of file === '-' ? io.stdin : createReadStream(absolutePath(io, file))) {
-      bytes = Buffer.concat([bytes, chunk])
-      if (bytes.length > LIMITS.passphraseBytesMax) throw tooLong()
-    }
-  } catch (cause) {
+  const chunks = file === '-' ? io.stdin : createReadStream(absolutePath(io, file))
+  const bytes = await readUpTo(chunks, LIMITS.passphraseBytesMax).catch((cause: unknown) => {
     throw cause instanceof CodedError ? cause : refusal(`cannot be read from its file: ${fileTrouble(cause)}`)
-  }
+  })
+  if (bytes.length > LIMITS.passphraseBytesMax) throw tooLong()
   return decodeText('the file with the passphrase', bytes).split(/[\r\n]/)[0] ?? ''
 }
 

@@ -1,8 +1,9 @@
 /** What a backup contains, and the figures by which a person compares two copies of it. */
+
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
 import { bytesSchema, encode } from '../../../base/index.ts'
-import { nodeIdField, peerIdField, scopeIdField, unixMsField } from '../../../node/control/views/fields.ts'
+import { nodeIdField, peerIdField, scopeIdField, unixMsField } from '../../../node/control/index.ts'
 
 /** A folder belongs to a mesh as soon as it has the last of these files. */
 export const FILES = [

@@ -1,13 +1,16 @@
 /** The part of a backup that the running node gives. */
+
 import { type Clock, encode } from '../../../base/index.ts'
-import type { RaftCore } from '../../../raft/index.ts'
-import type { AuthorityClient } from '../../../node/authority/authority-client.ts'
-import type { AuthorityDriver } from '../../../node/authority/authority-driver.ts'
-import { credentialOf } from '../../../node/data-dir/folder.ts'
 import type { Credential, Identity } from '../../../node/identity/index.ts'
-import type { AddressBook } from '../../../node/members/address-book.ts'
-import type { OrdersDriver } from '../../../node/members/orders-driver.ts'
-import type { RosterBook } from '../../../node/members/roster-book.ts'
+import {
+  type AddressBook,
+  type AuthorityClient,
+  type AuthorityDriver,
+  credentialOf,
+  type OrdersDriver,
+  type RosterBook,
+} from '../../../node/index.ts'
+import type { RaftCore } from '../../../raft/index.ts'
 import type { Machine, MeshCopy } from '../file/contents.ts'
 
 /** Longer than an election. */

@@ -2,6 +2,7 @@
  * Brings the machine of a backup back in an empty data directory. Its log begins like that of a takeover (ADR 0050), so
  * tokens rise, the others follow, and leases that the backup lacks are waited for.
  */
+
 import { existsSync } from 'node:fs'
 import { mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -17,11 +18,6 @@ import {
 } from '../../../base/index.ts'
 import { momentText } from '../../../base/values/index.ts'
 import { encodeStatement, OrderBook, readOrder, type SignedOrder } from '../../../membership/index.ts'
-import { takeoverBase, takeoverIndex } from '../../../raft/index.ts'
-import { type NodeStores, openStores } from '../../../store/index.ts'
-import { eventsPath, storePath } from '../../../node/data-dir/folder.ts'
-import { checkFolder } from '../../../node/data-dir/folder-access.ts'
-import { EventLog } from '../../../node/events/event-log.ts'
 import {
   createPrivateFile,
   ensurePrivateFolder,
@@ -30,11 +26,21 @@ import {
   orderKeysOf,
   syncFolder,
 } from '../../../node/identity/index.ts'
-import { saveEndedInvites } from '../../../node/joining/expulsion-duties.ts'
-import { saveAddresses } from '../../../node/members/address-book.ts'
-import { keepLife, lifeAfterLoss } from '../../../node/members/life-store.ts'
-import { loadOrders, saveOrders } from '../../../node/members/orders-store.ts'
-import { saveRoster } from '../../../node/members/roster-store.ts'
+import {
+  checkFolder,
+  EventLog,
+  eventsPath,
+  keepLife,
+  lifeAfterLoss,
+  loadOrders,
+  saveAddresses,
+  saveEndedInvites,
+  saveOrders,
+  saveRoster,
+  storePath,
+} from '../../../node/index.ts'
+import { takeoverBase, takeoverIndex } from '../../../raft/index.ts'
+import { type NodeStores, openStores } from '../../../store/index.ts'
 import type { Backup } from '../file/backup-file.ts'
 import { FILES, type Figures, figuresOf, type Machine, type MeshCopy } from '../file/contents.ts'
 import { findSurvivors } from './survivors.ts'

@@ -12,9 +12,8 @@ import {
 } from '../../../base/index.ts'
 import { MeshNetwork, PROTOCOLS, whoAnswers } from '../../../net/index.ts'
 import { readCredential, roleOfCredential } from '../../../node/identity/index.ts'
-import { LIST_ROSTER } from '../../../node/members/roster-exchange.ts'
-import { Rpc } from '../../../node/peers/rpc.ts'
-import { SystemScheduler } from '../../../node/transport/ports.ts'
+import { LIST_ROSTER, SystemScheduler } from '../../../node/index.ts'
+import { Rpc } from '../../../node/peers/index.ts'
 import type { Backup } from '../file/backup-file.ts'
 import type { Machine, MeshCopy } from '../file/contents.ts'
 

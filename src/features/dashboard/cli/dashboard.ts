@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander'
 import { LIMITS } from '../../../base/index.ts'
 import {
   choiceKind,
+  durationText as duration,
   eitherKind,
   listKind,
   Refused,
@@ -9,15 +10,15 @@ import {
   wholeKind,
   wordKind,
 } from '../../../base/values/index.ts'
+import { addCommand, type Cli } from '../../../cli/index.ts'
+import { ago, type Column, renderTable } from '../../../cli/render/index.ts'
 import {
   type BrowserView,
+  DASHBOARD_CALLS,
   PAGE_RIGHTS,
   type PageLinkRequest,
   type PageLinkView,
 } from '../spec.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { type Column, renderTable } from '../../../cli/render/table.ts'
-import { ago, duration } from '../../../cli/render/time.ts'
 
 interface Options {
   readonly link?: boolean
@@ -73,7 +74,8 @@ const rightsKind = listKind(choiceKind(PAGE_RIGHTS), {
 })
 
 async function open(cli: Cli, { link, on, via, may, port }: Options): Promise<void> {
-  const { io, client } = cli
+  const { io } = cli
+  const client = cli.clientOf(DASHBOARD_CALLS)
   const isForHere = on === undefined && via === undefined
   const rights = may ?? (isForHere ? undefined : COMPANION_RIGHTS)
   let request: PageLinkRequest = {
@@ -123,7 +125,7 @@ async function list(cli: Cli, { signOut }: Options): Promise<void> {
     { title: 'OVER', cell: ({ on, via }) => on ?? via ?? 'loopback' },
     { title: 'MAY', cell: ({ may }) => may.join() },
   ]
-  await cli.answer(await cli.client.browsers({ signOut: which }), (browsers) =>
+  await cli.answer(await cli.clientOf(DASHBOARD_CALLS).browsers({ signOut: which }), (browsers) =>
     browsers.length === 0 ? 'No browser is signed in.\n' : renderTable(columns, browsers, cli.look),
   )
 }

@@ -1,15 +1,12 @@
 /** Serves the files of the page to any browser, and passes the page's calls to the node, which checks their key. */
+
 import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
-import { ByteRoom } from '../../../http/byte-room.ts'
-import { Connections } from '../../../http/connections.ts'
-import { listenError } from '../../../http/listen-error.ts'
-import { readBody } from '../../../http/request-body.ts'
-import { TIME_LIMITS } from '../../../http/server.ts'
+import { ByteRoom, Connections, listenError, readBody, TIME_LIMITS } from '../../../http/index.ts'
 import { checkName, checkSender, PROTECTING_HEADERS } from './own-page.ts'
 import type { Content } from './page-files.ts'
 

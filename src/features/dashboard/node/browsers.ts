@@ -2,19 +2,14 @@
  * The browsers that may use the page. A link carries a code, which a browser trades once for a key. The node keeps only hashes of both,
  * so a copy of its disk opens no page.
  */
+
 import { hash, randomBytes } from 'node:crypto'
 import { z } from 'zod'
 import { type Clock, CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { count, text } from '../../../node/control/index.ts'
+import { fromJson, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
-import { fromJson, toJson } from '../../../node/transport/json.ts'
-import { count, text } from '../../../node/control/views/fields.ts'
-import {
-  type BrowserView,
-  browserSchema,
-  PAGE_RIGHTS,
-  type PageLinkRequest,
-  type PageWay,
-} from '../spec.ts'
+import { type BrowserView, browserSchema, PAGE_RIGHTS, type PageLinkRequest, type PageWay } from '../spec.ts'
 
 const META_KEY = 'page'
 const USUAL_PORT = 9848

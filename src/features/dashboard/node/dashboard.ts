@@ -7,24 +7,16 @@ import { isIPv6 } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
 import { CodedError, LIMITS } from '../../../base/index.ts'
-import type {
-  BrowsersRequest,
-  BrowserView,
-  PageLinkRequest,
-  PageLinkView,
-} from '../spec.ts'
-import type { PageRequest, PageServer } from '../http/index.ts'
 import { type OwnInterface, ownInterfaces } from '../../../net/interfaces/index.ts'
-import type { Control } from '../../../node/control/control.ts'
-import { accountOf } from '../../../os/linux/sockets.ts'
-import { Listening } from '../../../node/listening.ts'
-import type { OpenedNode } from '../../../node/open-node.ts'
+import type { Control } from '../../../node/control/index.ts'
+import { fromJson, Listening, type OpenedNode, PACKAGE_URL, type StopTimer } from '../../../node/index.ts'
+import type { Guard } from '../../../node/roles/index.ts'
+import { accountOf } from '../../../os/index.ts'
+import type { PageRequest, PageServer } from '../http/index.ts'
+import type { BrowsersRequest, BrowserView, PageLinkRequest, PageLinkView } from '../spec.ts'
 import { Browsers } from './browsers.ts'
 import { answerCall, USED_CALLS } from './page-calls.ts'
 import { browserName } from './visitor.ts'
-import type { Guard } from '../../../node/roles/rights.ts'
-import { fromJson } from '../../../node/transport/json.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
 
 interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger' | 'audit'> {
   readonly stores: Pick<OpenedNode['stores'], 'meta'>
@@ -32,13 +24,13 @@ interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger
   readonly rights: Guard
   readonly events: Pick<OpenedNode['events'], 'record'>
   /** While the switch `mesh` is off, the page is served on loopback only. */
-  readonly switches?: OpenedNode['switches']
+  readonly isolation?: OpenedNode['isolation']
   readonly control: Pick<Control, 'as'>
   readonly interfaces?: () => readonly OwnInterface[]
 }
 
 const LOOPBACK = '127.0.0.1'
-const FILES = new URL('../../../../dist/page/', import.meta.url)
+const FILES = new URL('dist/page/', PACKAGE_URL)
 /** A timer may fire a little before the clock says that a link has ended. */
 const LINK_ENDED_MS = LIMITS.pageCodeMsMax + 1000
 

@@ -5,15 +5,14 @@
 
 import { z } from 'zod'
 import { CodedError, LIMITS, type NodeId, type TaskId, taskId } from '../../../base/index.ts'
-import { ARTIFACT_CALLS, readArtifact } from '../../artifacts/spec.ts'
-import type { BrowserView, PageCalls, PageRight } from '../spec.ts'
+import { type Client, CORE_CALLS, type CoreClient } from '../../../node/control/index.ts'
+import { type EventSink, fromJson } from '../../../node/index.ts'
+import type { Guard } from '../../../node/roles/index.ts'
+import { readArtifact } from '../../artifacts/index.ts'
+import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
+import { OutputLines } from '../../overview/index.ts'
 import { cancelRequestSchema, OVERVIEW_CALLS } from '../../overview/spec.ts'
-import type { Client } from '../../../node/control/call.ts'
-import { CORE_CALLS, type CoreClient } from '../../../node/control/core-calls.ts'
-import { OutputLines } from '../../overview/output-lines.ts'
-import type { EventSink } from '../../../node/events/node-events.ts'
-import type { Guard } from '../../../node/roles/rights.ts'
-import { fromJson } from '../../../node/transport/json.ts'
+import type { BrowserView, PageCalls, PageRight } from '../spec.ts'
 
 export const USED_CALLS = { ...CORE_CALLS, ...OVERVIEW_CALLS, ...ARTIFACT_CALLS }
 type UsedCall = keyof typeof USED_CALLS

@@ -2,7 +2,7 @@
 
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
-import { counted, OLD_MS, shown, summaryOf, timeSince } from '../../../cli/render/index.ts'
+import { counted, OLD_MS, shown, summaryOf, timeSince } from '../../overview/render/index.ts'
 import type { PageCalls } from '../spec.ts'
 import { Banners, Trouble } from './banners.tsx'
 import type { Failure } from './calls.ts'

@@ -1,4 +1,5 @@
 /** What is wrong now, and what helps. */
+
 import type { VNode } from 'preact'
 import { capital, sentencesOf, shortName } from '../../../cli/render/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'

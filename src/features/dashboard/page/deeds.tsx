@@ -2,8 +2,8 @@
 
 import type { VNode } from 'preact'
 import { orderText, sentencesOf } from '../../../cli/render/index.ts'
-import type { PageCalls } from '../spec.ts'
 import type { MeshMachineView, MeshTaskView } from '../../overview/spec.ts'
+import type { PageCalls } from '../spec.ts'
 import { call } from './calls.ts'
 import type { Deed, Scene } from './scene.ts'
 

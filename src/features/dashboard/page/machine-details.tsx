@@ -1,15 +1,8 @@
 /** An opened machine: its facts, the last hour of its GPUs, and what happened to it. */
 
 import type { VNode } from 'preact'
-import {
-  eventSentence,
-  type Gpu,
-  gib,
-  gpuWork,
-  isThere,
-  machineNotes,
-  sentenceOf,
-} from '../../../cli/render/index.ts'
+import { eventSentence, sentenceOf } from '../../../cli/render/index.ts'
+import { type Gpu, gib, gpuWork, isThere, machineNotes } from '../../overview/render/index.ts'
 import type { MeshMachineView } from '../../overview/spec.ts'
 import { Banners } from './banners.tsx'
 import { Chart, degrees, percent } from './chart.tsx'

@@ -1,20 +1,18 @@
 /** The list of machines, with a line for each GPU. */
 
 import type { VNode } from 'preact'
+import { isTroubled, linkText, shortName } from '../../../cli/render/index.ts'
 import {
   awayText,
   type Gpu,
   gpuWork,
   isThere,
-  isTroubled,
-  linkText,
   machineNotes,
   machineWork,
   memoryText,
   noGpu,
   OLD_MS,
-  shortName,
-} from '../../../cli/render/index.ts'
+} from '../../overview/render/index.ts'
 import type { MeshMachineView } from '../../overview/spec.ts'
 import { Chart, degrees, percent } from './chart.tsx'
 import { Drain } from './deeds.tsx'

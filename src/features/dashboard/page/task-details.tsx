@@ -2,9 +2,10 @@
 
 import type { VNode } from 'preact'
 import { commandLine } from '../../../base/index.ts'
-import { ago, named, sentenceOf, waitingReasons } from '../../../cli/render/index.ts'
-import type { PageCalls } from '../spec.ts'
+import { ago, sentenceOf } from '../../../cli/render/index.ts'
+import { named, waitingReasons } from '../../overview/render/index.ts'
 import type { MeshTaskView } from '../../overview/spec.ts'
+import type { PageCalls } from '../spec.ts'
 import { Artifacts } from './artifacts.tsx'
 import { Trouble } from './banners.tsx'
 import { Stop } from './deeds.tsx'

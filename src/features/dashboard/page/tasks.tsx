@@ -1,7 +1,8 @@
 /** A list of tasks. A task that waits says what must change on each machine. */
 
 import type { VNode } from 'preact'
-import { ago, progress, stateColour, waitingReasons } from '../../../cli/render/index.ts'
+import { ago, stateColour } from '../../../cli/render/index.ts'
+import { progress, waitingReasons } from '../../overview/render/index.ts'
 import type { MeshTaskView } from '../../overview/spec.ts'
 import { Stop } from './deeds.tsx'
 import { linkTo } from './live.ts'

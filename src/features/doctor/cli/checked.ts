@@ -1,7 +1,6 @@
 /** What was examined and what was not, so that "nothing is wrong" means something. Pure. */
+import { ago, listed } from '../../../cli/render/index.ts'
 import type { ExaminedMember } from '../spec.ts'
-import { listed } from '../../../cli/render/text.ts'
-import { ago } from '../../../cli/render/time.ts'
 import type { Facts } from './facts.ts'
 import type { Finding } from './finding.ts'
 import { isRunning } from './path-findings.ts'

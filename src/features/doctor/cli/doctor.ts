@@ -2,15 +2,14 @@
 
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
-import type { NodeControlClient } from '../../index.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
+import { addCommand, type Cli, EXIT_FAILED, userOf } from '../../../cli/index.ts'
+import { printable, sentencesOf } from '../../../cli/render/index.ts'
+import type { StatusView } from '../../../node/control/index.ts'
+import { DOCTOR_CALLS } from '../spec.ts'
 import { checkedText, notesOf } from './checked.ts'
 import type { Facts } from './facts.ts'
 import { type Finding, findingOf } from './finding.ts'
 import { findingsOf } from './findings.ts'
-import { EXIT_FAILED } from '../../../cli/exit-code.ts'
-import { printable, sentencesOf } from '../../../cli/render/text.ts'
-import { userOf } from '../../../cli/commands/service.ts'
 
 /** The answer of `populi doctor --json`. */
 const LEADER_POLLS = 10
@@ -45,7 +44,7 @@ export function addDoctor(cli: Cli, program: Command): void {
 }
 
 async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis> {
-  let status: Awaited<ReturnType<NodeControlClient['status']>>
+  let status: StatusView
   try {
     status = await cli.client.status()
   } catch (thrown) {
@@ -74,7 +73,7 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis>
 async function examine(cli: Cli, about: string | undefined, status: Facts['status']): Promise<Facts> {
   const [nodes, examined, service, switched] = await Promise.all([
     cli.client.nodes(),
-    cli.client.doctor({ node: about }),
+    cli.clientOf(DOCTOR_CALLS).doctor({ node: about }),
     serviceOf(cli),
     // A node with version 0.1 has no switches.
     cli.client.switches({}).catch(() => undefined),
@@ -99,7 +98,8 @@ async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
     const details = { reason: service.failure, next, log: service.log }
     return findingOf(here, new CodedError('service.not_started', details))
   }
-  return findingOf(here, (await cli.deps.obstacleAtRest(cli.dataDir)) ?? error)
+  const { obstacleAtRest } = await import('../node/at-rest.ts')
+  return findingOf(here, (await obstacleAtRest(cli.dataDir, cli.features)) ?? error)
 }
 
 /** The service of this account may run a node in another folder, which says nothing about this one. */

@@ -1,6 +1,6 @@
-import type { DoctorView, ExaminedMember } from '../spec.ts'
+import type { ServiceView } from '../../../cli/index.ts'
 import type { NodeView, StatusView } from '../../../node/control/index.ts'
-import type { ServiceView } from '../../../cli/service/service-manager.ts'
+import type { DoctorView, ExaminedMember } from '../spec.ts'
 
 /** Everything from which the findings about a running node and its mesh are made. */
 export interface Facts {

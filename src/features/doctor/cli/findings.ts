@@ -1,9 +1,8 @@
 /** What is wrong with a running node and its mesh, the worst first. Pure. */
 
 import { REASONS } from '../../../base/index.ts'
+import { clocksText, listed } from '../../../cli/render/index.ts'
 import type { MachineView } from '../spec.ts'
-import { listed } from '../../../cli/render/text.ts'
-import { clocksText } from '../../../cli/render/time.ts'
 import type { Facts } from './facts.ts'
 import { type Finding, finding, findingOf } from './finding.ts'
 import { pathFindings } from './path-findings.ts'

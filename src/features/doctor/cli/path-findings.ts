@@ -1,6 +1,6 @@
 /** Judges the paths between this machine and the others, from what both ends have tried. Pure. */
+import { listed } from '../../../cli/render/index.ts'
 import type { AddressTrialView, CallBackView } from '../spec.ts'
-import { listed } from '../../../cli/render/text.ts'
 import { capturedRoute } from './captured-route.ts'
 import type { Facts, Pair } from './facts.ts'
 import { type Finding, finding } from './finding.ts'

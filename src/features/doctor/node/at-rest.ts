@@ -1,26 +1,29 @@
 /** Finds out why the node of a data directory does not run, or what would keep it from starting. */
+
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { resolve } from 'node:path'
 import { CodedError, isErrorCode, SystemClock, silentLogger } from '../../../base/index.ts'
+import type { SettingsOwner } from '../../../base/values/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'
-import { isDiskFull, requireFree } from '../../../store/index.ts'
-import { loadConfig, type WholeConfig } from '../../../node/config/index.ts'
-import { eventsPath, storePath } from '../../../node/data-dir/folder.ts'
-import { checkFolder } from '../../../node/data-dir/folder-access.ts'
-import { EventLog } from '../../../node/events/event-log.ts'
+import { configAtRest, type WholeConfig } from '../../../node/config/index.ts'
 import { loadIdentity } from '../../../node/identity/index.ts'
+import { checkFolder, EventLog, eventsPath, storePath } from '../../../node/index.ts'
+import { isDiskFull, requireFree } from '../../../store/index.ts'
 
 /** An error as the node has reported it, or would report it. */
 type Obstacle = Pick<CodedError, 'code' | 'message' | 'hint'>
 
 /** `undefined` when nothing keeps the node from starting. */
-export async function obstacleAtRest(folder: string): Promise<Obstacle | undefined> {
+export async function obstacleAtRest(
+  folder: string,
+  features: readonly SettingsOwner[],
+): Promise<Obstacle | undefined> {
   const dataDir = resolve(folder)
   try {
     checkFolder(dataDir, { command: 'up' })
     await loadIdentity(dataDir, new SystemClock().wall())
-    const config = loadConfig({ dataDir, env: process.env, flags: {} })
+    const config = configAtRest(dataDir, features)
     await requireFree(storePath(dataDir))
     if (await isDiskFull(dataDir)) return new CodedError('store.full', { path: dataDir })
     return (await portTaken(config)) ?? (await lastFailure(dataDir))

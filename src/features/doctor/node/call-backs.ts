@@ -1,4 +1,8 @@
 import { type BootMs, type Clock, CodedError, LIMITS, type PeerId } from '../../../base/index.ts'
+import type { MemberView } from '../../../membership/index.ts'
+import type { LinkFacts, PeerTrial } from '../../../net/index.ts'
+import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { ADMIN, ALL } from '../../../node/roles/index.ts'
 import {
   type CallBackView,
   callBackSchema,
@@ -6,11 +10,6 @@ import {
   type MachineView,
   machineSchema,
 } from '../spec.ts'
-import type { MemberView } from '../../../membership/index.ts'
-import type { LinkFacts, PeerTrial } from '../../../net/index.ts'
-import { NO_FIELDS, peerRequest } from '../../../node/peers/request.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import { ADMIN, ALL } from '../../../node/roles/role-table.ts'
 
 const CALL_BACK = peerRequest('doctor.call_back', { roles: ALL, input: NO_FIELDS, output: callBackSchema })
 const MACHINE = peerRequest('doctor.machine', { roles: ADMIN, input: NO_FIELDS, output: machineSchema })

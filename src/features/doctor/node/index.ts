@@ -1,47 +1,30 @@
 /** Connects `populi doctor` with the parts of the node that it asks. */
+
 import { EVENT_TYPES, LIMITS, type UnixMs } from '../../../base/index.ts'
-import { nameAmong } from '../../../base/values/index.ts'
-import { isProtected } from '../../../http/index.ts'
-import { longMessagesArrive, type MeshNetwork, tryPeer } from '../../../net/index.ts'
-import { loadSecrets } from '../../../node/config/index.ts'
-import type { DoctorView } from '../spec.ts'
-import { servesOtherAccounts } from '../../../node/data-dir/own-account.ts'
+import { longMessagesArrive, tryPeer } from '../../../net/index.ts'
+import { type EventLog, type Host, type Parts, warningsOf } from '../../../node/index.ts'
+import { modelsFeature } from '../../models/index.ts'
+import type { DOCTOR_CALLS, DoctorView } from '../spec.ts'
 import { CallBacks } from './call-backs.ts'
 import { Examination } from './examination.ts'
 import { findFirewall } from './firewall.ts'
 import { LongMessages } from './long-messages.ts'
 import { ownMachine } from './own-machine.ts'
-import type { EventLog } from '../../../node/events/event-log.ts'
-import type { Lifecycle } from '../../../node/lifecycle.ts'
-import type { Listening } from '../../../node/listening.ts'
-import type { MeshNode } from '../../../node/mesh/mesh-node.ts'
-import type { Models } from '../../models/node/models.ts'
-import type { OpenedNode } from '../../../node/open-node.ts'
-import { noSuchNode } from '../../../node/submitter/placing.ts'
-import { warningsOf } from '../../../node/local/warnings.ts'
 
-interface ExaminingInit extends OpenedNode {
-  readonly node: MeshNode
-  readonly network: MeshNetwork
-  readonly listening: Listening
-  readonly models: Pick<Models, 'version'>
-  readonly lifecycle: Pick<Lifecycle, 'onStop'>
+export function create(host: Host): Parts<typeof DOCTOR_CALLS> {
+  const longMessages = watchLongMessages(host)
+  host.onStop(() => longMessages.stop())
+  const examination = createExamination(host)
+  return {
+    handlers: { doctor: (request) => examination.run(request) },
+    losesLongMessagesTo: (peer) => longMessages.areLostTo(peer),
+  }
 }
 
-/** Starts to watch for lost long messages, until the node stops. */
-export function examiningParts(parts: ExaminingInit): {
-  readonly examination: Examination
-  readonly longMessages: LongMessages
-} {
-  const longMessages = watchLongMessages(parts)
-  parts.lifecycle.onStop(async () => longMessages.stop())
-  return { examination: createExamination(parts), longMessages }
-}
-
-function createExamination(parts: ExaminingInit): Examination {
-  const { dataDir, config, book, identity, clock, events, node, network, listening, models } = parts
+function createExamination(parts: Host): Examination {
+  const { dataDir, config, book, identity, clock, events, node, network, listening, use } = parts
   const since = clock.wall()
-  const worksForOthers = (): boolean => config.remote.lends || models.version !== undefined
+  const worksForOthers = (): boolean => config.remote.lends || use(modelsFeature)?.version !== undefined
   const machine = () => ownMachine(dataDir, config.keepsAwake && worksForOthers())
   const callBacks = new CallBacks({
     rpc: node.rpc,
@@ -62,40 +45,25 @@ function createExamination(parts: ExaminingInit): Examination {
     isTooOld: (peer) => node.features.lacks(peer, 'call_backs'),
     warnings: () => [...warningsOf(node, listening), ...takenNames(events, since)],
     cautions: () => cautionsOf(parts),
-    find: (typed) => {
-      const names = book.list().map(({ nodeId }) => nodeId)
-      const peer = book.peerOf(nameAmong(typed, names) ?? typed)
-      if (peer === undefined) throw noSuchNode(typed, names)
-      return peer
-    },
+    find: (typed) => book.find(typed).peer,
   })
 }
 
-function cautionsOf({ config, book, node, stores }: ExaminingInit): readonly string[] {
+function cautionsOf({ config, book, node, hooks }: Host): readonly string[] {
   const isAdmin = node.rights.role === 'admin'
   const guests = book.list().filter(({ peer }) => book.isAdmitted(peer) && book.roleOf(peer) === 'submitter')
-  const hasToken = isProtected({
-    secrets: loadSecrets(process.env),
-    signatureKeys: new Set(config.facade.signatureKeys),
-  })
+
   return [
     ...(config.remote.lends && guests.length > 0
       ? [
           `tasks of the submitter ${guests.map(({ nodeId }) => nodeId).join(' and ')} run here with the account of this node, so they can read its key${isAdmin ? ' and act as an admin' : ''}; \`populi lend off\` ends that`,
         ]
       : []),
-    ...(config.facade.legacy && isAdmin && servesOtherAccounts(config, stores.meta) && !hasToken
-      ? [
-          'every account of this machine can quarantine machines and revoke leases over HTTP; to allow only your own, set `facade.otherAccounts = false` in populi.toml and restart the node',
-        ]
-      : []),
-    ...(isAdmin ? node.schedules.requests.known() : []).flatMap(({ name, warning }) =>
-      warning === undefined ? [] : `in the schedule ${name}, ${warning}`,
-    ),
+    ...hooks.all('cautions').flatMap((more) => more()),
   ]
 }
 
-function watchLongMessages({ scheduler, events, node, network }: ExaminingInit): LongMessages {
+function watchLongMessages({ scheduler, events, node, network }: Host): LongMessages {
   const { addresses, orders } = node
   return new LongMessages({
     transport: network,

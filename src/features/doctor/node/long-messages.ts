@@ -5,9 +5,9 @@
  *
  * Each new connection is tried once, because a connection that long messages have blocked is soon made again.
  */
+
 import type { NodeId, PeerId } from '../../../base/index.ts'
-import type { EventSink } from '../../../node/events/node-events.ts'
-import type { Scheduler, StopTimer, Transport } from '../../../node/transport/ports.ts'
+import type { EventSink, Scheduler, StopTimer, Transport } from '../../../node/index.ts'
 
 /** A peer that connects again and again is tried this often at most, and so is a path that loses long messages. */
 const PAUSE_MS = 60_000

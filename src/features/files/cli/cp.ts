@@ -1,14 +1,10 @@
 import { posix } from 'node:path'
 import type { Command } from 'commander'
 import { CodedError, toCodedError, unreachable } from '../../../base/index.ts'
-import type { CopyNotice, CopyRequestView } from '../spec.ts'
+import { absolutePath, addCommand, type Cli, type CliIo, FilesLine } from '../../../cli/index.ts'
+import { copiedText, namedText, paintFor, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { FilesLine } from '../../../cli/files-line.ts'
-import { absolutePath, type CliIo } from '../../../cli/io.ts'
-import { copiedText, namedText } from '../../../cli/render/files.ts'
-import { paintFor } from '../../../cli/render/paint.ts'
-import { printable } from '../../../cli/render/text.ts'
+import { type CopyNotice, type CopyRequestView, FILES_CALLS } from '../spec.ts'
 
 type End = CopyRequestView['from']
 
@@ -118,7 +114,7 @@ async function copy(cli: Cli, request: CopyRequestView): Promise<void> {
     }
   }
   try {
-    await cli.client.copy(request, tell, cli.untilEnd)
+    await cli.clientOf(FILES_CALLS).copy(request, tell, cli.untilEnd)
   } finally {
     await line.clear()
   }

@@ -1,14 +1,17 @@
 import type { Command } from 'commander'
 import { CodedError, type TaskId, taskId } from '../../../base/index.ts'
+import { addCommand, attemptOption, type Cli, FilesLine, refuseOlderNode } from '../../../cli/index.ts'
+import {
+  type EarlierView,
+  earlierText,
+  homeRemarks,
+  homeText,
+  printable,
+  staysText,
+} from '../../../cli/render/index.ts'
 import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { FilesLine } from '../../../cli/files-line.ts'
-import { refuseOlderNode } from '../../../cli/older-node.ts'
-import { attemptOption } from '../../../cli/options.ts'
-import { homeRemarks, homeText, staysText } from '../../../cli/render/files.ts'
+import { FILES_CALLS } from '../spec.ts'
 import { keptText } from './kept.ts'
-import { type EarlierView, earlierText } from '../../../cli/render/task.ts'
-import { printable } from '../../../cli/render/text.ts'
 
 const LOOK_EVERY_MS = 250
 /** As of `net.peer_unreachable`. */
@@ -55,7 +58,7 @@ async function showKept(
   if (attempt !== undefined)
     throw refused('--attempt', 'no task', 'the id of a task: `populi files 4711 --attempt 1`')
   if (get === true) throw refused('--get', 'no task', 'the id of a task: `populi files 4711 --get`')
-  const kept = await cli.client.kept({ on, deletes })
+  const kept = await cli.clientOf(FILES_CALLS).kept({ on, deletes })
   await cli.answer(kept, (view) => keptText(view, cli.io.now(), cli.look))
 }
 
@@ -132,13 +135,16 @@ async function resultsOf(
   }: { readonly get: boolean; readonly deletes: boolean; readonly attempt: number | undefined },
 ): Promise<TaskView> {
   const which = attempt === undefined ? {} : { attempt }
-  if (deletes) return cli.client.results(id, { does: 'delete', ...which })
+  if (deletes) return cli.clientOf(FILES_CALLS).results(id, { does: 'delete', ...which })
   if (!get) return cli.client.task(id)
   const line = new FilesLine(cli.io)
   let isOver = false
-  const getting = cli.client.results(id, { does: 'get', ...which }).finally(() => {
-    isOver = true
-  })
+  const getting = cli
+    .clientOf(FILES_CALLS)
+    .results(id, { does: 'get', ...which })
+    .finally(() => {
+      isOver = true
+    })
   getting.catch(() => undefined)
   while (!isOver && cli.io.stderr.isTerminal && !cli.json) {
     const { folder, node } = await cli.client.task(id)

@@ -1,9 +1,9 @@
 /** Describes what a node keeps of the folders and results of tasks. */
 
 import { sizeText } from '../../../base/index.ts'
+import { momentText as moment } from '../../../base/values/index.ts'
+import { ago, type Column, renderTable } from '../../../cli/render/index.ts'
 import type { KeptView } from '../spec.ts'
-import { type Column, renderTable } from '../../../cli/render/table.ts'
-import { ago, moment } from '../../../cli/render/time.ts'
 
 interface Row {
   readonly what: string

@@ -6,9 +6,9 @@
  */
 
 import { type Clock, type Logger, type PeerId, toCodedError } from '../../../base/index.ts'
-import type { FilesClient } from '../process/index.ts'
+import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { type Attempt, filesOf, type SubmitterEvent, type TaskRecord } from '../../../task/index.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import type { FilesClient } from '../process/index.ts'
 import { askForFiles, type FileLinks, releaseFiles } from './file-links.ts'
 import { CHECKPOINTS, type TreeRequest } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'

@@ -4,10 +4,9 @@
 
 import { randomBytes } from 'node:crypto'
 import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/index.ts'
+import { type Scheduler, sleep, WANTED_MS } from '../../../node/index.ts'
+import type { Rpc } from '../../../node/peers/index.ts'
 import type { CopyNotice, CopyRequestView } from '../spec.ts'
-import { WANTED_MS } from '../../../node/policy/access-rules.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
 import { isLostLink } from './file-links.ts'
 import { COPY, type CopyAnswer, END_COPY } from './messages.ts'
 import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
@@ -121,7 +120,7 @@ export class Copies {
       const isOver = heardAt === undefined || scheduler.now() - heardAt > LIMITS.copySilenceMsMax
       if (isOver || !isLostLink(error)) throw error
     }
-    await new Promise<void>((resolve) => void scheduler.after(RETRY_MS, resolve))
+    await sleep(scheduler, RETRY_MS)
     return undefined
   }
 }

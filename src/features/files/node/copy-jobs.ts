@@ -4,9 +4,14 @@
  */
 
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import type { EventSink } from '../../../node/events/node-events.ts'
-import { CHECK_MS, type RuleContext, refusalToServe } from '../../../node/policy/access-rules.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
+import {
+  CHECK_MS,
+  type EventSink,
+  type RuleContext,
+  refusalToServe,
+  type StopTimer,
+  sleep,
+} from '../../../node/index.ts'
 import { IncomingCopy, type IncomingCopyInit } from './incoming-copy.ts'
 import { COPY, type CopyAnswer, type CopyJob, END_COPY } from './messages.ts'
 
@@ -30,7 +35,7 @@ export class CopyJobs {
     init.rpc.handle(COPY, async (request, from) => {
       const job = this.jobs.get(keyOf(from, request.id)) ?? this.begin(from, request)
       job.askedAt = init.scheduler.now()
-      await Promise.race([job.copy.ended, this.patience()])
+      await Promise.race([job.copy.ended, sleep(init.scheduler, PATIENCE_MS)])
       return job.copy.state
     })
     init.rpc.handle(END_COPY, ({ id }, from) => {
@@ -89,10 +94,6 @@ export class CopyJobs {
     job?.stopChecks()
     job?.copy.stop(reason)
     this.jobs.delete(key)
-  }
-
-  private patience(): Promise<void> {
-    return new Promise((resolve) => void this.init.scheduler.after(PATIENCE_MS, resolve))
   }
 }
 

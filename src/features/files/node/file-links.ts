@@ -1,9 +1,9 @@
 /** Where the files process of another node can be reached. */
 
 import { CodedError, type PeerId } from '../../../base/index.ts'
+import type { Transport } from '../../../node/index.ts'
+import type { Rpc } from '../../../node/peers/index.ts'
 import type { Source } from '../process/index.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import type { Transport } from '../../../node/transport/ports.ts'
 import type { FileTunnels } from './file-tunnels.ts'
 import { RELEASE, SERVE, type TreeRequest } from './messages.ts'
 

@@ -6,8 +6,14 @@
 import { once } from 'node:events'
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net'
 import { LIMITS, type PeerId } from '../../../base/index.ts'
-import { firstBytes, ignoreFailures, join, reset } from '../../../node/peers/connect-ends.ts'
-import { ANSWERS, type StreamRouter } from '../../../node/peers/stream-router.ts'
+import {
+  ANSWERS,
+  firstBytes,
+  ignoreFailures,
+  join,
+  reset,
+  type StreamRouter,
+} from '../../../node/peers/index.ts'
 import { FILES_STREAM } from './messages.ts'
 
 export class FileTunnels {

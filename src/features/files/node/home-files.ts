@@ -1,4 +1,5 @@
 /** The folders of this node's tasks: what goes along with them, and what comes home after their end. */
+
 import { isAbsolute, join, relative } from 'node:path'
 import {
   CodedError,
@@ -12,7 +13,8 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import { sizeOfRanges } from '../../../base/values/index.ts'
-import type { FilesClient, GitState, LookSummary, Source } from '../process/index.ts'
+import type { RunRequest } from '../../../node/control/index.ts'
+import type { Homecomings, Scheduler, TaskIds } from '../../../node/index.ts'
 import {
   attemptLabel,
   type ComeHome,
@@ -21,10 +23,7 @@ import {
   filesOf,
   type TaskRecord,
 } from '../../../task/index.ts'
-import type { RunRequest } from '../../../node/control/views/task-view.ts'
-import type { Homecomings } from '../../../node/submitter/submitter-context.ts'
-import type { TaskIds } from '../../../node/submitter/task-ids.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
+import type { FilesClient, GitState, LookSummary, Source } from '../process/index.ts'
 import { askForFiles, dropFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 

@@ -1,8 +1,8 @@
 /** One file or folder that is copied from a node to this machine. It goes on when the connection was lost. */
+
 import { CodedError, LIMITS, type PeerId, peerId, toCodedError } from '../../../base/index.ts'
+import { CHECK_MS, type Scheduler, WANTED_MS } from '../../../node/index.ts'
 import type { Copied, FilesClient, Progress } from '../process/index.ts'
-import { CHECK_MS, WANTED_MS } from '../../../node/policy/access-rules.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
 import { type CopyPaths, isRenewal, requireNameOf } from './copy-paths.ts'
 import { askForPath, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import type { CopyAnswer, CopyJob, PathRequest } from './messages.ts'

@@ -4,12 +4,10 @@
  */
 
 import { type Logger, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
-import type { KeptRequest, KeptView } from '../spec.ts'
+import { type EventSink, refusalToServe, type Scheduler } from '../../../node/index.ts'
+import type { Rpc } from '../../../node/peers/index.ts'
 import type { FilesClient, KeptList } from '../process/index.ts'
-import type { EventSink } from '../../../node/events/node-events.ts'
-import { refusalToServe } from '../../../node/policy/access-rules.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
+import type { KeptRequest, KeptView } from '../spec.ts'
 import { KEPT } from './messages.ts'
 import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
 import { taskOfResults } from './results-id.ts'

@@ -2,11 +2,10 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
-import { keptSchema } from '../spec.ts'
+import { NO_FIELDS, peerErrorSchema, peerRequest, type StreamKind } from '../../../node/peers/index.ts'
+import { ADMIN, ALL, GIVES, type Roles, RUNS } from '../../../node/roles/index.ts'
 import { progressSchema, servedSchema } from '../process/index.ts'
-import { NO_FIELDS, peerErrorSchema, peerRequest } from '../../../node/peers/request.ts'
-import type { StreamKind } from '../../../node/peers/stream-router.ts'
-import { ADMIN, ALL, GIVES, type Roles, RUNS } from '../../../node/roles/role-table.ts'
+import { keptSchema } from '../spec.ts'
 
 const id = z.string().min(1).max(LIMITS.idBytesMax)
 /** As a person has typed it. */

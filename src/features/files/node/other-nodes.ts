@@ -1,7 +1,7 @@
 /** The nodes whose files this one uses. */
+
 import { CodedError, type NodeId, type PeerId } from '../../../base/index.ts'
-import { type RuleContext, refusalToUse } from '../../../node/policy/access-rules.ts'
-import type { Transport } from '../../../node/transport/ports.ts'
+import { type RuleContext, refusalToUse, type Transport } from '../../../node/index.ts'
 
 export interface OtherNodesInit extends RuleContext {
   readonly transport: Transport

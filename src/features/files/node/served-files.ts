@@ -2,11 +2,11 @@
 
 import { join } from 'node:path'
 import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
-import type { FilesClient, Served, Tree } from '../process/index.ts'
+import type { Transport } from '../../../node/index.ts'
+import type { Rpc } from '../../../node/peers/index.ts'
+import type { Guard } from '../../../node/roles/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import type { Guard } from '../../../node/roles/rights.ts'
-import type { Transport } from '../../../node/transport/ports.ts'
+import type { FilesClient, Served, Tree } from '../process/index.ts'
 import { type PathRequest, RELEASE, SERVE, TREE_ROLES, type TreeRequest } from './messages.ts'
 import type { ServedPaths } from './served-paths.ts'
 

@@ -1,15 +1,18 @@
 /** Files and folders of this machine that other nodes copy with `populi cp`, or that its own user copies to them. */
+
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import type { FilesClient } from '../process/index.ts'
-import type { EventSink } from '../../../node/events/node-events.ts'
 import {
   CHECK_MS,
+  type EventSink,
   type RuleContext,
   refusalToServe,
   refusalToUse,
+  type Scheduler,
+  type StopTimer,
+  type Transport,
   WANTED_MS,
-} from '../../../node/policy/access-rules.ts'
-import type { Scheduler, StopTimer, Transport } from '../../../node/transport/ports.ts'
+} from '../../../node/index.ts'
+import type { FilesClient } from '../process/index.ts'
 import type { CopyPaths } from './copy-paths.ts'
 import type { PathRequest, ServeAnswer } from './messages.ts'
 

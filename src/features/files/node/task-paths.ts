@@ -2,10 +2,10 @@
 
 import { posix } from 'node:path'
 import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
-import type { CopyRequestView } from '../spec.ts'
-import type { FilesClient } from '../process/index.ts'
+import type { Rpc } from '../../../node/peers/index.ts'
 import { commandOf, type TaskRecord } from '../../../task/index.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
+import type { FilesClient } from '../process/index.ts'
+import type { CopyRequestView } from '../spec.ts'
 import { LOCATE } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
 import { workspaceOf } from './worker-files.ts'

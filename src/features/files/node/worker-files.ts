@@ -1,4 +1,5 @@
 /** The folders that came along with commands of other nodes, and what the commands have made of them. */
+
 import { writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import {
@@ -10,7 +11,7 @@ import {
   present,
   toCodedError,
 } from '../../../base/index.ts'
-import type { FilesClient, Filled } from '../process/index.ts'
+import { executionIdOf, type Scheduler, type StopTimer, sleep, type TaskFiles } from '../../../node/index.ts'
 import {
   type Command,
   type FilesProgress,
@@ -18,9 +19,7 @@ import {
   type OfferRecord,
   type Outcome,
 } from '../../../task/index.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
-import { executionIdOf } from '../../../node/worker/execution-spec.ts'
-import type { TaskFiles } from '../../../node/worker/worker-context.ts'
+import type { FilesClient, Filled } from '../process/index.ts'
 import { askForFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 import { afterSetup } from './setup.ts'
@@ -107,7 +106,7 @@ export class WorkerFiles implements TaskFiles {
         logger.info({ err: error, task: record.taskId }, 'the files of a task stopped on their way')
       }
       transport.want(record.submitter, RETRY_MS * 2)
-      await this.pause()
+      await sleep(this.init.scheduler, RETRY_MS)
     }
   }
 
@@ -135,15 +134,11 @@ export class WorkerFiles implements TaskFiles {
           if (!mayPass || signal.aborted || scheduler.now() - since > SILENCE_MS_MAX) throw error
           logger.info({ err: error, task: record.taskId }, 'the files of a task are not put aside yet')
         }
-        await this.pause()
+        await sleep(this.init.scheduler, RETRY_MS)
       }
     } finally {
       this.forget(record)
     }
-  }
-
-  private pause(): Promise<void> {
-    return new Promise((resolve) => this.init.scheduler.after(RETRY_MS, resolve))
   }
 
   async leave(record: OfferRecord): Promise<void> {

@@ -1,7 +1,9 @@
 /** Checkpoints of running tasks at their submitter. Each file has one complete version, which a newer one replaces as a whole. */
+
 import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { CodedError } from '../../../base/index.ts'
+import type { OpenFiles } from '../../../os/index.ts'
 import { type Entry, judgeCheckpoints, linkStaysInside, selected } from '../core/index.ts'
 import { copyTree } from './copy.ts'
 import { look, textOf } from './moves.ts'
@@ -10,7 +12,6 @@ import { pathTree } from './path-tree.ts'
 import { removeTree } from './remove-tree.ts'
 import { folderNameOf } from './safe-name.ts'
 import { ServedTree } from './served-tree.ts'
-import type { OpenFiles } from './settled.ts'
 import type { Running, Told } from './transfer.ts'
 import { walk } from './walk.ts'
 

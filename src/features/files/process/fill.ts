@@ -1,4 +1,5 @@
 /** Makes the copy of a folder equal to the tree of its user, apart from what stays on this machine. */
+
 import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { sizeText } from '../../../base/index.ts'
 import {
@@ -14,7 +15,7 @@ import {
   parentOf,
 } from '../core/index.ts'
 import type { MtimeOf } from './file-placer.ts'
-import { look, textOf } from './moves.ts'
+import { look, textOf, writeWhole } from './moves.ts'
 import type { Filled, Source } from './operations.ts'
 import { PlacedTree } from './placed.ts'
 import { applyChanges } from './pull.ts'
@@ -42,8 +43,7 @@ export function keptIn({ note }: Workspace): Kept {
 }
 
 export function writeKept({ note }: Workspace, { keep, kept }: Kept): void {
-  writeFileSync(`${note('kept')}.new`, `${keep.join('\0')}\0\0${[...new Set(kept)].join('\0')}`)
-  renameSync(`${note('kept')}.new`, note('kept'))
+  writeWhole(note('kept'), `${keep.join('\0')}\0\0${[...new Set(kept)].join('\0')}`)
 }
 
 /** @param fetch puts back those of the wanted files that wait among the results of this machine. */

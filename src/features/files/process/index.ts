@@ -5,7 +5,6 @@
  *   FilesClient ── FilesProcess ══ IPC ══ files-main ── FilesWork ══ TLS ══ files-main of another machine
  */
 export { FilesClient } from './files-client.ts'
-export type { Question } from './messages.ts'
 export {
   type Copied,
   type CopyRequest,

@@ -1,9 +1,11 @@
 /** Trees that a node keeps for later: the user's folder as it was sent with a task, and the results of an execution. */
-import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
+
+import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode } from '../../../base/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
+import { writeWhole } from './moves.ts'
 import { staysSchema } from './operations.ts'
 import { removeTree } from './remove-tree.ts'
 import { folderNameOf } from './safe-name.ts'
@@ -56,8 +58,7 @@ export class KeptTrees {
     const { entries: _, hashes, ...rest } = tree
     mkdirSync(this.folderOf(id), { recursive: true })
     const path = join(this.folderOf(id), 'manifest')
-    writeFileSync(`${path}.new`, encode({ ...rest, manifest, hashes: [...hashes] }))
-    renameSync(`${path}.new`, path)
+    writeWhole(path, encode({ ...rest, manifest, hashes: [...hashes] }))
     this.newest = { id, tree: { ...tree, manifest } }
     return this.newest.tree
   }

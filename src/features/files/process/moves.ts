@@ -1,4 +1,5 @@
 /** The steps by which files change their places. Each of them happens as a whole or not at all. */
+
 import {
   linkSync,
   lstatSync,
@@ -10,19 +11,12 @@ import {
   type Stats,
   symlinkSync,
   unlinkSync,
+  writeFileSync,
 } from 'node:fs'
-import { getSystemErrorName } from 'node:util'
-import koffi from 'koffi'
-
-/** As in fcntl.h and stdio.h. */
-const AT_FDCWD = -100
-const [RENAME_NOREPLACE, RENAME_EXCHANGE] = [1, 2]
-const [RENAME_SWAP, RENAME_EXCL] = [2, 4]
+import { bindRename, type RenameWith } from '../../../os/native/index.ts'
 
 /** What a disk says that does not know a call, or knows it for some files only. */
 const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
-
-type RenameWith = (from: string, to: string, how: 'new' | 'exchange') => string | undefined
 
 export interface Moves {
   /**
@@ -93,31 +87,16 @@ export function look(path: string, stat: (path: string) => Stats = lstatSync): S
 export const codeOf = (thrown: unknown): string =>
   thrown instanceof Error && 'code' in thrown ? String(thrown.code) : ''
 
-/** Returns the name of the error, if there is one. */
-function bindRename(): RenameWith {
-  try {
-    const library = koffi.load(null)
-    const call =
-      process.platform === 'darwin'
-        ? library.func('renamex_np', 'int', ['str', 'str', 'uint'])
-        : library.func('renameat2', 'int', ['int', 'str', 'int', 'str', 'uint'])
-    return (from, to, how) => {
-      const status =
-        process.platform === 'darwin'
-          ? call(from, to, how === 'new' ? RENAME_EXCL : RENAME_SWAP)
-          : call(AT_FDCWD, from, AT_FDCWD, to, how === 'new' ? RENAME_NOREPLACE : RENAME_EXCHANGE)
-      return status === 0 ? undefined : getSystemErrorName(-koffi.errno())
-    }
-  } catch {
-    // This system has no such call, or koffi does not support it.
-    return () => 'ENOSYS'
-  }
-}
-
 /** None if the folder does not exist. */
 export const namesIn = (folder: string): string[] => (look(folder) === undefined ? [] : readdirSync(folder))
 
 /** A full disk leaves an empty file, which says nothing. */
 export function textOf(path: string): string | undefined {
   return (look(path) && readFileSync(path, 'utf8')) || undefined
+}
+
+/** A crash of this process leaves the old content or the new one. */
+export function writeWhole(path: string, content: string | Uint8Array): void {
+  writeFileSync(`${path}.new`, content)
+  renameSync(`${path}.new`, path)
 }

@@ -1,14 +1,7 @@
 import { readdirSync, rmdirSync } from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
-import {
-  type Entry,
-  escapedName,
-  isRepositoryName,
-  isSteeringName,
-  nameOf,
-  parentOf,
-} from '../core/index.ts'
+import { type Entry, escapedName, isRepositoryName, isSteeringName, nameOf, parentOf } from '../core/index.ts'
 import { Landing } from './landing.ts'
 import { codeOf, DiskMoves, type Moves } from './moves.ts'
 import type { Home } from './operations.ts'

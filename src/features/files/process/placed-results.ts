@@ -1,10 +1,10 @@
-import { mkdirSync, readFileSync, renameSync, type Stats, writeFileSync } from 'node:fs'
+import { mkdirSync, readFileSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, decode, encode, LIMITS } from '../../../base/index.ts'
 import type { Stamps } from '../core/index.ts'
 import { sha256 } from './blocks.ts'
-import { look } from './moves.ts'
+import { look, writeWhole } from './moves.ts'
 
 /** A file, link or folder that a command has made in a folder of the user. */
 interface PlacedResult {
@@ -93,8 +93,7 @@ export class PlacedResults {
     mkdirSync(this.root, { recursive: true })
     const record = this.recordOf(folder)
     const paths = results.map(([path]) => path).join('\0')
-    writeFileSync(`${record}.new`, encode({ folder, paths, nodes, numbers: new Uint8Array(numbers.buffer) }))
-    renameSync(`${record}.new`, record)
+    writeWhole(record, encode({ folder, paths, nodes, numbers: new Uint8Array(numbers.buffer) }))
   }
 
   private recordOf(folder: string): string {

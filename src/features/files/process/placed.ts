@@ -1,7 +1,8 @@
-import { readFileSync, renameSync, writeFileSync } from 'node:fs'
+import { readFileSync } from 'node:fs'
 import { z } from 'zod'
 import { bytesSchema, decode, encode } from '../../../base/index.ts'
 import { decodeManifest, type Entry, type FileEntry, type PlacedFile, type Stamps } from '../core/index.ts'
+import { writeWhole } from './moves.ts'
 
 const STAMPS = 4
 
@@ -64,8 +65,7 @@ export class PlacedTree {
   write(path: string): void {
     const { hash, manifest, settled } = this
     const local = new Uint8Array(this.local.buffer)
-    writeFileSync(`${path}.new`, encode({ hash, manifest, local, settled }))
-    renameSync(`${path}.new`, path)
+    writeWhole(path, encode({ hash, manifest, local, settled }))
   }
 
   unset(index: number): void {

@@ -1,7 +1,9 @@
 /** Finds checkpoints that are complete: a program may be writing to the newest one at this moment. */
-import { constants, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs'
+
+import { lstatSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../../../base/index.ts'
+import { filesOpenForWriting } from '../../../os/index.ts'
 
 /** A file or folder directly in the folder of the checkpoints. */
 interface Settled {
@@ -64,37 +66,3 @@ const add = (one: Size, other: Size): Size => ({
   bytes: one.bytes + other.bytes,
   newestMs: Math.max(one.newestMs, other.newestMs),
 })
-
-/** Access mode bits of `open`: 0 is reading only. */
-const ACCESS_MODE = 0o3
-
-/** By their paths. */
-export type OpenFiles = ReadonlyMap<string, 'writes' | 'appends'>
-
-/** Linux tells this of the processes of one's own account. Elsewhere the time since the last change has to do. */
-export function filesOpenForWriting(folder: string): OpenFiles {
-  const real = realpathSync(folder)
-  const open = new Map<string, 'writes' | 'appends'>()
-  for (const pid of namesOf('/proc').filter((name) => /^\d+$/.test(name)))
-    for (const fd of namesOf(`/proc/${pid}/fd`))
-      try {
-        const file = readlinkSync(`/proc/${pid}/fd/${fd}`)
-        if (!file.startsWith(`${real}/`)) continue
-        const [, digits = '0'] =
-          /flags:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8')) ?? []
-        const flags = Number.parseInt(digits, 8)
-        if ((flags & ACCESS_MODE) !== 0)
-          open.set(folder + file.slice(real.length), flags & constants.O_APPEND ? 'appends' : 'writes')
-      } catch {
-        // It was closed meanwhile.
-      }
-  return open
-}
-
-function namesOf(path: string): readonly string[] {
-  try {
-    return readdirSync(path)
-  } catch {
-    return []
-  }
-}

@@ -2,9 +2,11 @@
  * The worker's side: the copies in which commands run, and their results. Results are moved out of the copy when the command has ended, so that nothing
  * can change them until their submitter has them. Then they are moved back, for the next command.
  */
+
 import { appendFileSync, existsSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../base/index.ts'
+import { filesOpenForWriting } from '../../../os/index.ts'
 import { type Entry, haveSameStamps, isAtOrBelow, OWN_FOLDER, selected } from '../core/index.ts'
 import { type Before, changesIn, emptyFolders } from './changes.ts'
 import { completeTree } from './checkpoints.ts'
@@ -18,7 +20,6 @@ import type { Filled, FillRequest, Held, Request, Stays } from './operations.ts'
 import { PlacedTree } from './placed.ts'
 import { returnResults } from './returned.ts'
 import { ServedTree } from './served-tree.ts'
-import { filesOpenForWriting } from './settled.ts'
 import type { Running } from './transfer.ts'
 import { sizeOf } from './walk.ts'
 import type { About } from './wire.ts'

@@ -1,12 +1,10 @@
 import { type Command, Option } from 'commander'
 import { CodedError, type ErrorCode, LIMITS } from '../../../base/index.ts'
 import { durationKind } from '../../../base/values/index.ts'
-import type { AbsenceView } from '../spec.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { EXIT_FAILED } from '../../../cli/exit-code.ts'
-import { optionOf } from '../../../cli/options.ts'
+import { addCommand, type Cli, EXIT_FAILED, optionOf } from '../../../cli/index.ts'
+import { printable } from '../../../cli/render/index.ts'
+import { type AbsenceView, FLEET_CALLS } from '../spec.ts'
 import { absenceText, awayText } from './render-absence.ts'
-import { printable } from '../../../cli/render/text.ts'
 
 const LOOK_EVERY_MS = 1000
 /** The exit code of errors that may pass by themselves. */
@@ -61,9 +59,11 @@ async function absence(cli: Cli, node: string, options: AbsenceOptions): Promise
       got: 'without --for',
       accepts: '--for as well, such as --for 1h',
     })
-  const first = await cli.client.absence(
-    forMs === undefined ? { does: end ? 'end' : 'show', node } : { does: 'begin', node, forMs, anyway },
-  )
+  const first = await cli
+    .clientOf(FLEET_CALLS)
+    .absence(
+      forMs === undefined ? { does: end ? 'end' : 'show', node } : { does: 'begin', node, forMs, anyway },
+    )
   const again = `populi absence ${first.node}`
   const begun = `${awayText(first)}.\n\`${again}\` shows the state, and \`${again} --end\` on ${first.node} brings it back early.\n`
   if (forMs !== undefined && !wait) return cli.answer(first, () => begun)
@@ -86,7 +86,7 @@ async function untilVerdict(cli: Cli, first: AbsenceView): Promise<AbsenceView> 
     }
     await cli.io.pause(LOOK_EVERY_MS)
     try {
-      const next = await cli.client.absence({ does: 'show', node })
+      const next = await cli.clientOf(FLEET_CALLS).absence({ does: 'show', node })
       // While the observer is off, another admin may answer with an earlier absence.
       if (next.observer !== observer) throw new CodedError('absence.unknown', { node })
       view = next

@@ -1,10 +1,12 @@
 /** `populi leave --archive`: what only this machine knows, as plain files and without its key. */
+
 import { existsSync } from 'node:fs'
 import { appendFile, cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join, sep } from 'node:path'
 import { CodedError, fileTrouble, type TaskId } from '../../../base/index.ts'
-import { type StatusView, toJson } from '../../../node/control/index.ts'
-import type { Cli } from '../../../cli/command.ts'
+import type { Cli } from '../../../cli/index.ts'
+import { CORE_CALLS, type StatusView, toJson } from '../../../node/control/index.ts'
+import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
 
 const MACHINE = 'machine.json'
 const ALL_EVENTS = { kinds: [], node: undefined, sinceUnixMs: undefined, limit: Number.MAX_SAFE_INTEGER }
@@ -46,7 +48,8 @@ async function claim(path: string, dataDir: string, status: StatusView): Promise
   await writeFile(join(path, MACHINE), `${toJson(status)}\n`)
 }
 
-async function writeTask({ client, untilEnd }: Cli, taskId: TaskId, folder: string): Promise<void> {
+async function writeTask(cli: Cli, taskId: TaskId, folder: string): Promise<void> {
+  const client = cli.clientOf({ ...CORE_CALLS, ...ARTIFACT_CALLS })
   await mkdir(folder, { recursive: true, mode: 0o700 })
   await writeFile(join(folder, 'task.json'), `${toJson(await client.task(taskId))}\n`)
   for (const stream of ['stdout', 'stderr']) await writeFile(join(folder, stream), '')
@@ -56,7 +59,7 @@ async function writeTask({ client, untilEnd }: Cli, taskId: TaskId, folder: stri
     async (event) => {
       if (event.type === 'output') await appendFile(join(folder, event.stream), event.chunk)
     },
-    untilEnd,
+    cli.untilEnd,
   )
   const { artifacts } = await client.artifacts(taskId, { fetches: false })
   for (const { name, path } of artifacts) await cp(path, join(folder, 'artifacts', name))

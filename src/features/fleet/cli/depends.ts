@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { EXIT_FAILED } from '../../../cli/exit-code.ts'
+import { addCommand, type Cli, EXIT_FAILED } from '../../../cli/index.ts'
+import { FLEET_CALLS, type Need } from '../spec.ts'
 import { dependsText } from './render-depends.ts'
 
 export function addDepends(cli: Cli, program: Command): void {
@@ -16,9 +16,18 @@ export function addDepends(cli: Cli, program: Command): void {
       examples: ['populi depends laptop', 'populi depends attic && ssh attic poweroff'],
     },
     async (_, [node = '']) => {
-      const view = await cli.client.depends({ node })
+      const view = await cli.clientOf(FLEET_CALLS).depends({ node })
       await cli.answer(view, dependsText)
       if (view.needs.some(({ when }) => when === 'off')) cli.exitCode = EXIT_FAILED
     },
   ).argument('<node>', 'name of the node, from `populi nodes`')
+}
+
+export async function stopsWith(cli: Cli, node: string): Promise<readonly Need[]> {
+  const [{ needs }, nodes] = await Promise.all([
+    cli.clientOf(FLEET_CALLS).depends({ node }),
+    cli.client.nodes(),
+  ])
+  // The only machine of a mesh has the only vote, and no other machine misses it.
+  return needs.filter(({ when, kind }) => when === 'off' && (kind !== 'vote' || nodes.length > 1))
 }

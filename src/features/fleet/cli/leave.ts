@@ -2,14 +2,12 @@
 
 import type { Command } from 'commander'
 import { CodedError, commandLine } from '../../../base/index.ts'
-import type { DependsView, Need } from '../spec.ts'
+import { absolutePath, addCommand, type Cli, isAgreed, stopNode } from '../../../cli/index.ts'
+import { listed, printable, sentencesOf } from '../../../cli/render/index.ts'
 import type { ExpulsionView, StatusView } from '../../../node/control/index.ts'
+import { FILES_CALLS } from '../../files/spec.ts'
+import { type DependsView, FLEET_CALLS, type Need } from '../spec.ts'
 import { type Archive, writeArchive } from './archive.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { absolutePath } from '../../../cli/io.ts'
-import { listed, printable, sentencesOf } from '../../../cli/render/text.ts'
-import { stopNode } from '../../../cli/commands/down.ts'
-import { isAgreed } from '../../../cli/commands/expel.ts'
 
 interface LeaveOptions {
   readonly yes?: true
@@ -64,7 +62,8 @@ async function leave(cli: Cli, { yes, force, archive: folder }: LeaveOptions): P
 /** @returns what the person should know. @throws CodedError `leave.needed` */
 async function checkNeeds(cli: Cli, status: StatusView, force = false): Promise<string> {
   const { nodeId: node, role = 'admin' } = status
-  const found = role === 'admin' ? await cli.client.depends({ node }) : await ownNeeds(cli, status)
+  const found =
+    role === 'admin' ? await cli.clientOf(FLEET_CALLS).depends({ node }) : await ownNeeds(cli, status)
   const needs = found.needs.filter(({ kind }) => kind !== 'vote')
   const lines = needs.map(sentencesOf)
   if (found.unasked.length > 0) lines.push(`${listed(found.unasked)} could not be asked what needs ${node}.`)
@@ -82,7 +81,7 @@ async function ownNeeds(
   cli: Cli,
   { nodeId, unfinishedTasks, runningHere }: StatusView,
 ): Promise<Pick<DependsView, 'needs' | 'unasked'>> {
-  const { results } = await cli.client.kept({ on: undefined, deletes: false })
+  const { results } = await cli.clientOf(FILES_CALLS).kept({ on: undefined, deletes: false })
   const needs = results.map(
     ({ taskId }): Need => ({
       ...{ kind: 'results', name: taskId, when: 'removed' },

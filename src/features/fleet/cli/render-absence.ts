@@ -1,7 +1,6 @@
+import { durationText as duration, momentText as moment } from '../../../base/values/index.ts'
+import { type Paint, renderFields } from '../../../cli/render/index.ts'
 import type { AbsenceView } from '../spec.ts'
-import type { Paint } from '../../../cli/render/paint.ts'
-import { renderFields } from '../../../cli/render/table.ts'
-import { duration, moment } from '../../../cli/render/time.ts'
 
 type Evidence = NonNullable<AbsenceView['evidence']>
 

@@ -1,5 +1,5 @@
+import { capital, listed, printable } from '../../../cli/render/index.ts'
 import type { DependsView, Need } from '../spec.ts'
-import { capital, listed, printable } from '../../../cli/render/text.ts'
 
 export function dependsText({ node, needs, more, unasked }: DependsView): string {
   const linesOf = (when: Need['when']): readonly string[] =>

@@ -1,13 +1,13 @@
 /** `populi absence` at the node where it is typed (ADR 0065). That may be the machine itself, its observer, or a third one. */
 
 import { CodedError } from '../../../base/index.ts'
-import type { AbsenceRequest, AbsenceView } from '../spec.ts'
+import type { Guard } from '../../../node/roles/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
-import type { Guard } from '../../../node/roles/rights.ts'
+import type { AbsenceRequest, AbsenceView } from '../spec.ts'
 import { OBSERVE, VERDICT } from './absence-questions.ts'
 import { Absentee, type AbsenteeInit } from './absentee.ts'
 import type { Dependents } from './dependents.ts'
-import { ANSWER_MS, askAll, canAsk, type Machine, machineNamed } from './fleet-context.ts'
+import { ANSWER_MS, askAll, canAsk, type Machine } from './fleet-context.ts'
 import { Observer, type ObserverInit } from './observer.ts'
 import type { Stay } from './own-absence.ts'
 
@@ -44,7 +44,7 @@ export class AbsenceControl {
 
   /** Answers the control call `absence`. */
   async ask(request: AbsenceRequest): Promise<AbsenceView> {
-    const machine = machineNamed(this.init, request.node)
+    const machine = this.init.book.find(request.node)
     if (request.does === 'begin') return this.begin(machine, request)
     return request.does === 'end' ? this.end(machine) : this.show(machine)
   }

@@ -1,10 +1,10 @@
 /** The messages of an absence, in their order. */
 
 import { z } from 'zod'
+import { absent, nodeIdField, optional, peerIdField } from '../../../node/control/index.ts'
+import { json, NO_FIELDS, peerRequest } from '../../../node/peers/index.ts'
+import { ADMIN } from '../../../node/roles/index.ts'
 import { absenceSchema, absenceSpan, returnSchema } from '../spec.ts'
-import { absent, nodeIdField, optional, peerIdField } from '../../../node/control/views/fields.ts'
-import { json, NO_FIELDS, peerRequest } from '../../../node/peers/request.ts'
-import { ADMIN } from '../../../node/roles/role-table.ts'
 
 /** From the machine where the command was typed to the observer. */
 export const OBSERVE = peerRequest('absence.observe', {

@@ -1,7 +1,8 @@
 /** The answers of the machine that goes away and comes back. */
+
 import { CodedError, present } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
-import type { Audit } from '../../../node/audit/audit.ts'
+import type { Audit } from '../../../node/index.ts'
 import { LEAVE, WHERE, type Whereabouts } from './absence-questions.ts'
 import { type FleetContext, orNothing } from './fleet-context.ts'
 import { keptWork } from './kept-work.ts'
@@ -52,7 +53,7 @@ export class Absentee {
   /** Only admins keep the log. The others just have to find the leader. */
   private async isUpToDate(): Promise<boolean> {
     const { node, book, self } = this.init
-    if (book.isAdmin(self.peer)) return (await orNothing(node.schedules.requests.catchUp())) === true
+    if (book.isAdmin(self.peer)) return (await orNothing(this.init.schedules().catchUp())) === true
     return (await orNothing(node.client.view(LEADER_MS))) !== undefined
   }
 }

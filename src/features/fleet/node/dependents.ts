@@ -2,11 +2,11 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
+import { count, nodeIdField, peerIdField } from '../../../node/control/index.ts'
+import { json, peerRequest } from '../../../node/peers/index.ts'
+import { ADMIN } from '../../../node/roles/index.ts'
 import { type DependsRequest, type DependsView, type Need, needSchema } from '../spec.ts'
-import { count, nodeIdField, peerIdField } from '../../../node/control/views/fields.ts'
-import { json, peerRequest } from '../../../node/peers/request.ts'
-import { ADMIN } from '../../../node/roles/role-table.ts'
-import { askAll, type Machine, machineNamed, shortened } from './fleet-context.ts'
+import { askAll, type Machine, shortened } from './fleet-context.ts'
 import { ofInvites, ofRules, ofSchedule, ofVote } from './mesh-needs.ts'
 import { type OwnParts, ownNeeds } from './own-needs.ts'
 
@@ -31,10 +31,10 @@ export class Dependents {
   /** Answers the control call `depends`. */
   async of(request: DependsRequest): Promise<DependsView> {
     const { init } = this
-    const subject = machineNamed(init, request.node)
+    const subject = init.book.find(request.node)
     const [told, { schedules }] = await Promise.all([
       this.told(subject),
-      init.node.schedules.requests.ask({ does: 'list' }),
+      init.schedules().ask({ does: 'list' }),
     ])
     const needs = presented([
       ...ofVote(init, subject),

@@ -1,7 +1,7 @@
 /** Counts the due times of schedules during an absence. A row lists only its newest runs, so they are counted as they end. */
+
 import type { EndedRun, Schedule } from '../../../authority/index.ts'
-import type { ScheduleView } from '../../schedules/spec.ts'
-import { PUNCTUAL_MS } from '../../schedules/node/due-times.ts'
+import { PUNCTUAL_MS, type ScheduleView } from '../../schedules/spec.ts'
 import { type Watch, withTrouble } from './verdict.ts'
 
 export const newestRuns = (rows: readonly Schedule[]): Watch['counted'] =>

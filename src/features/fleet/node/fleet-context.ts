@@ -1,16 +1,9 @@
 /** The parts of the node that `populi depends` and `populi absence` use, and how they ask other machines. */
 
-import { type Clock, CodedError, LIMITS, type NodeId, type PeerId, type UnixMs } from '../../../base/index.ts'
-import { nameAmong } from '../../../base/values/index.ts'
-import type { FeatureGate } from '../../../node/authority/feature-gate.ts'
-import type { ExpulsionDuties } from '../../../node/joining/expulsion-duties.ts'
-import type { OrdersDriver } from '../../../node/members/orders-driver.ts'
-import type { RosterBook } from '../../../node/members/roster-book.ts'
-import type { PeerRequest } from '../../../node/peers/request.ts'
-import type { NodeSchedules } from '../../schedules/node/node-schedules.ts'
-import type { ScheduleContext } from '../../schedules/node/schedule-context.ts'
-import { noSuchNode } from '../../../node/submitter/placing.ts'
-import type { Worker } from '../../../node/worker/worker.ts'
+import { type Clock, CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
+import type { MeshNode, RosterBook } from '../../../node/index.ts'
+import type { PeerRequest } from '../../../node/peers/index.ts'
+import type { SchedulesView } from '../../schedules/spec.ts'
 
 export interface Machine {
   readonly peer: PeerId
@@ -21,28 +14,15 @@ export interface FleetContext {
   readonly self: Machine
   readonly book: RosterBook
   readonly clock: Clock
-  readonly node: ScheduleContext['node'] & {
-    readonly features: FeatureGate
-    readonly orders: OrdersDriver
-    readonly schedules: NodeSchedules
-    readonly expulsions: ExpulsionDuties
-    readonly worker: Worker
-    readonly authorityNow: UnixMs
-    canReach(peer: PeerId): boolean
+  readonly node: MeshNode
+  readonly schedules: () => {
+    ask(request: { does: 'list' }): Promise<SchedulesView>
+    catchUp(): Promise<boolean>
   }
 }
 
 /** Enough for a busy machine, and short enough for a person who waits. */
 export const ANSWER_MS = 5000
-
-/** @throws CodedError `task.no_such_node` */
-export function machineNamed({ book }: FleetContext, typed: string): Machine {
-  const known = book.list().map(({ nodeId }) => nodeId)
-  const name = nameAmong(typed, known)
-  const peer = name === undefined ? undefined : book.peerOf(name)
-  if (peer === undefined) throw noSuchNode(typed, known)
-  return { peer, nodeId: name as NodeId }
-}
 
 export const canAsk = ({ node, self }: FleetContext, peer: PeerId): boolean =>
   peer === self.peer || (node.canReach(peer) && !node.features.lacks(peer, 'fleet'))

@@ -1,36 +1,46 @@
 /** Connects `populi depends` and `populi absence` with the parts of a real node. */
-import type { MeshNetwork } from '../../../net/index.ts'
+
+import { present } from '../../../base/index.ts'
+import { followMeshSwitch, type Host, type Parts } from '../../../node/index.ts'
+import { legacyFeature } from '../../legacy/index.ts'
+import { modelsFeature } from '../../models/index.ts'
+import { schedulesFeature } from '../../schedules/index.ts'
+import type { FLEET_CALLS } from '../spec.ts'
 import { AbsenceControl } from './absence-control.ts'
 import { Dependents } from './dependents.ts'
-import type { Listening } from '../../../node/listening.ts'
-import type { MeshNode } from '../../../node/mesh/mesh-node.ts'
-import type { Models } from '../../models/node/models.ts'
-import { followMeshSwitch } from '../../../node/networking.ts'
-import type { OpenedNode } from '../../../node/open-node.ts'
+import { OwnAbsence } from './own-absence.ts'
 
-interface Parts {
-  readonly node: MeshNode
-  readonly models: Models
-  readonly network: MeshNetwork
-  readonly listening: Listening
-}
-
-export interface FleetParts {
-  readonly dependents: Dependents
-  readonly absence: AbsenceControl
-}
-
-export function fleetParts(opened: OpenedNode, { node, models, network, listening }: Parts): FleetParts {
-  const { peerId: peer, nodeId } = opened.identity
-  const context = { ...opened, node, self: { peer, nodeId } }
+export function create(host: Host): Parts<typeof FLEET_CALLS> {
+  const {
+    node,
+    network,
+    listening,
+    identity,
+    stores: { meta },
+  } = host
+  const self = { peer: identity.peerId, nodeId: identity.nodeId }
+  const context = {
+    ...host,
+    meta,
+    self,
+    schedules: () => present(host.use(schedulesFeature), 'the feature schedules'),
+  }
   const dependents = new Dependents({
     ...context,
-    clients: opened.clients.list,
-    models: async () => (models.version === undefined ? [] : (await models.control({})).models),
+    clients: () => host.use(legacyFeature)?.clients.list() ?? [],
+    models: async () => {
+      const models = host.use(modelsFeature)
+      return models?.version === undefined ? [] : (await models.control({})).models
+    },
   })
+  const ownAbsence = new OwnAbsence(context)
   const absence = new AbsenceControl({
-    ...{ ...context, dependents, rights: node.rights, meta: opened.stores.meta },
+    ...{ ...context, ownAbsence, dependents, rights: node.rights },
     followCut: () => followMeshSwitch(network, listening),
   })
-  return { dependents, absence }
+  return {
+    handlers: { depends: (request) => dependents.of(request), absence: (request) => absence.ask(request) },
+    absence: ownAbsence,
+    ready: () => host.onStop(absence.start()),
+  }
 }

@@ -1,9 +1,9 @@
 /** Judges what has become of the tasks of a machine that was away. */
 
 import { LIMITS, type Reason } from '../../../base/index.ts'
-import type { ReturnReport } from '../spec.ts'
+import { stateText } from '../../../node/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
-import { stateText } from '../../../node/submitter/explaining.ts'
+import type { ReturnReport } from '../spec.ts'
 import { shortened } from './fleet-context.ts'
 
 const OUT_OF_REACH: ReadonlySet<Reason | undefined> = new Set<Reason>([

@@ -1,7 +1,7 @@
 /** What every admin knows: the votes, schedules, invites and rules that need a given machine. */
 import { momentText } from '../../../base/values/index.ts'
-import type { Need } from '../spec.ts'
 import type { ScheduleView } from '../../schedules/spec.ts'
+import type { Need } from '../spec.ts'
 import type { FleetContext, Machine } from './fleet-context.ts'
 
 export function ofVote({ node, self, book }: FleetContext, { peer, nodeId }: Machine): readonly Need[] {
@@ -15,7 +15,7 @@ export function ofVote({ node, self, book }: FleetContext, { peer, nodeId }: Mac
       message: `the voters have no majority without ${nodeId}, so tasks that are not bound and schedules without --on stop`,
       hint:
         missing.length > 0
-          ? `start ${missing.map((voter) => book.nodeIdOf(voter) ?? voter).join(' or ')}`
+          ? `start ${missing.map((voter) => book.nameOf(voter)).join(' or ')}`
           : `let three machines vote, or give ${nodeId} the fleet role workstation, so that another admin takes its vote`,
     },
   ]

@@ -68,7 +68,7 @@ export class Observation {
 
   private async close(): Promise<void> {
     const { node } = this.init
-    const { schedules } = await node.schedules.requests.ask({ does: 'list' })
+    const { schedules } = await this.init.schedules().ask({ does: 'list' })
     this.count()
     this.watch = { ...withOpenTimes(this.watch, schedules, node.authorityNow), phase: 'returning' }
   }

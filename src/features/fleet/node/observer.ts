@@ -9,9 +9,9 @@ import {
   type PeerId,
   toCodedError,
 } from '../../../base/index.ts'
-import type { AbsenceView } from '../spec.ts'
+import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { type MetaStore, savedItems } from '../../../store/index.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import type { AbsenceView } from '../spec.ts'
 import { LEAVE, OBSERVE, VERDICT } from './absence-questions.ts'
 import { newestRuns } from './due-count.ts'
 import { ANSWER_MS, type Machine } from './fleet-context.ts'

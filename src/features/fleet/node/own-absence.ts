@@ -6,10 +6,10 @@
 import type { z } from 'zod'
 import { type Clock, CodedError, encode, type Logger } from '../../../base/index.ts'
 import { momentText } from '../../../base/values/index.ts'
-import { absenceSchema } from '../spec.ts'
+import { optional, unixMsField } from '../../../node/control/index.ts'
+import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { type MetaStore, savedItems } from '../../../store/index.ts'
-import { optional, unixMsField } from '../../../node/control/views/fields.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import { absenceSchema } from '../spec.ts'
 
 const KEY = 'own-absence'
 /** Timers stand still while a machine sleeps, so the clocks are read again and again. */

@@ -1,10 +1,11 @@
 /** What only one machine knows: which of its tasks, results, models and HTTP clients need a given machine. */
+
 import { isLoopback } from '../../../base/values/index.ts'
+import { nameOfWork } from '../../../node/index.ts'
 import { canPass } from '../../../placement/index.ts'
 import { hasPlace, isFinal, type TaskRecord } from '../../../task/index.ts'
-import type { Need } from '../spec.ts'
 import type { ModelView } from '../../models/spec.ts'
-import { nameOfWork } from '../../../node/events/task-facts.ts'
+import type { Need } from '../spec.ts'
 import type { FleetContext, Machine } from './fleet-context.ts'
 
 export interface OwnParts extends FleetContext {
@@ -85,7 +86,7 @@ function ofGuests({ node, self, book }: FleetContext): readonly Need[] {
   const { live, ended } = node.worker.book
   return [...live, ...ended].flatMap(({ ended: hasEnded, task: { submitter, record } }): Need | [] => {
     if (submitter === self.peer || !book.isAdmitted(submitter)) return []
-    const owner = book.nodeIdOf(submitter) ?? submitter
+    const owner = book.nameOf(submitter)
     return {
       ...{ kind: hasEnded ? 'results' : 'task', name: String(record.taskId), when: 'off' },
       message: `task ${record.taskId} of ${owner} ${hasEnded ? 'has its result only' : 'runs'} on ${self.nodeId}`,

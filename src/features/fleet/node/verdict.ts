@@ -3,8 +3,8 @@
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
+import { count, list, peerIdField, text } from '../../../node/control/index.ts'
 import { type AbsenceView, absenceSchema, evidenceSchema } from '../spec.ts'
-import { count, list, peerIdField, text } from '../../../node/control/views/fields.ts'
 import { shortened } from './fleet-context.ts'
 
 /** Long enough for a reboot. */

@@ -1,12 +1,10 @@
 import type { Command } from 'commander'
 import { type NodeId, type TaskId, toCodedError, unreachable } from '../../../base/index.ts'
 import { Refused, type ValueKind, valueFrom, wholeKind, wordKind } from '../../../base/values/index.ts'
-import type { ForwardNotice, ForwardRequest } from '../spec.ts'
+import { absolutePath, addCommand, type Cli } from '../../../cli/index.ts'
+import { type Colour, paintFor, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { absolutePath } from '../../../cli/io.ts'
-import { type Colour, paintFor } from '../../../cli/render/paint.ts'
-import { printable } from '../../../cli/render/text.ts'
+import { FORWARD_CALLS, type ForwardNotice, type ForwardRequest } from '../spec.ts'
 
 const PORT_MAX = 65_535
 /** How often a forward looks whether its node is back. */
@@ -79,7 +77,7 @@ async function keepOpen(cli: Cli, asked: ForwardRequest): Promise<void> {
   }
   for (;;) {
     try {
-      await cli.client.forward(request, report, cli.untilEnd)
+      await cli.clientOf(FORWARD_CALLS).forward(request, report, cli.untilEnd)
       if (hasEnded) return
     } catch (thrown) {
       if (!wasOpen || !AWAY.has(toCodedError(thrown).code)) throw thrown

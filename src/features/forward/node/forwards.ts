@@ -1,14 +1,14 @@
 /** All forwards of this node: those that its owner opened, and those of other nodes to ports of this machine. */
 
 import { CodedError, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
-import type { ForwardNotice, ForwardRequest } from '../spec.ts'
+import type { PeerContext } from '../../../node/index.ts'
 import { isFinal, type TaskRecord } from '../../../task/index.ts'
-import type { ForwardContext } from '../../../node/policy/access-rules.ts'
+import type { ForwardNotice, ForwardRequest } from '../spec.ts'
 import { FORWARD_CLOSED } from './messages.ts'
 import { type ForwardTarget, OpenForward } from './open-forward.ts'
 import { ServedForwards, type ServedInit } from './served-forwards.ts'
 
-interface ForwardsInit extends ForwardContext, Omit<ServedInit, 'ownPorts'> {
+interface ForwardsInit extends PeerContext, Omit<ServedInit, 'ownPorts'> {
   readonly peerOf: (node: string) => PeerId | undefined
   readonly noSuchNode: (node: string) => CodedError
   /** @throws CodedError `task.unknown` */

@@ -1,9 +1,10 @@
 /** The near end of a forward: a port on this machine's loopback, or a unix socket that only the account can open. */
+
 import { lstat, rm } from 'node:fs/promises'
 import { createServer, type Server, type Socket } from 'node:net'
 import { CodedError } from '../../../base/index.ts'
-import { someoneListens, systemCode } from '../../../node/control/control-socket.ts'
-import { holderOf, listeningPorts } from '../../../os/linux/sockets.ts'
+import { someoneListens, systemCode } from '../../../node/control/index.ts'
+import { holderOf, listeningPorts } from '../../../os/index.ts'
 
 /** The mode of the socket is 0600. */
 const SOCKET_UMASK = 0o177

@@ -4,9 +4,14 @@
  */
 
 import { z } from 'zod'
-import { NO_FIELDS, peerErrorSchema, peerRequest } from '../../../node/peers/request.ts'
-import { HEADER_CHARS, type StreamKind } from '../../../node/peers/stream-router.ts'
-import { GIVES, RUNS } from '../../../node/roles/role-table.ts'
+import {
+  HEADER_CHARS,
+  NO_FIELDS,
+  peerErrorSchema,
+  peerRequest,
+  type StreamKind,
+} from '../../../node/peers/index.ts'
+import { GIVES, RUNS } from '../../../node/roles/index.ts'
 
 const id = z.string().length(HEADER_CHARS)
 

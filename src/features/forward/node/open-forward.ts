@@ -3,11 +3,17 @@
 import { randomBytes } from 'node:crypto'
 import type { Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
-import { CodedError, LIMITS, type NodeId, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
+import {
+  CodedError,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  type TaskId,
+  toCodedError,
+} from '../../../base/index.ts'
+import { CHECK_MS, type PeerContext, refusalToUse, WANTED_MS } from '../../../node/index.ts'
+import { ANSWERS, firstBytes, HEADER_CHARS, ignoreFailures, join, reset } from '../../../node/peers/index.ts'
 import type { ForwardNotice, ForwardRequest, ForwardTrouble } from '../spec.ts'
-import { firstBytes, ignoreFailures, join, reset } from '../../../node/peers/connect-ends.ts'
-import { ANSWERS, HEADER_CHARS } from '../../../node/peers/stream-router.ts'
-import { CHECK_MS, type ForwardContext, refusalToUse, WANTED_MS } from '../../../node/policy/access-rules.ts'
 import { type LocalListener, listenOnPort, listenOnSocket } from './local-listener.ts'
 import { CLOSE_FORWARD, OPEN_FORWARD } from './messages.ts'
 
@@ -20,7 +26,7 @@ export interface ForwardTarget {
   readonly hasEnded: boolean
 }
 
-interface OpenForwardInit extends ForwardContext {
+interface OpenForwardInit extends PeerContext {
   readonly request: ForwardRequest
   readonly target: () => ForwardTarget
   readonly isTooOld: (peer: PeerId) => boolean

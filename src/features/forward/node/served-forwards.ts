@@ -5,16 +5,14 @@
 
 import type { Duplex } from 'node:stream'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
-import { reset } from '../../../node/peers/connect-ends.ts'
-import { ANSWERS, connectStream, refuseStream } from '../../../node/peers/stream-router.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
-import { CHECK_MS, type ForwardContext, refusalToServe, WANTED_MS } from '../../../node/policy/access-rules.ts'
-import { listeningPorts } from '../../../os/linux/sockets.ts'
+import { CHECK_MS, type PeerContext, refusalToServe, type StopTimer, WANTED_MS } from '../../../node/index.ts'
+import { ANSWERS, connectStream, refuseStream, reset } from '../../../node/peers/index.ts'
+import { listeningPorts } from '../../../os/index.ts'
 import { CLOSE_FORWARD, FORWARD_CLOSED, FORWARD_STREAM, OPEN_FORWARD } from './messages.ts'
 
 const CLOSED_TIMEOUT_MS = 5000
 
-export interface ServedInit extends ForwardContext {
+export interface ServedInit extends PeerContext {
   /** Ports on which this node itself listens. */
   readonly ownPorts: () => ReadonlySet<number>
 

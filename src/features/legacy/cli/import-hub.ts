@@ -1,9 +1,10 @@
 import type { Command } from 'commander'
 import { LIMITS, unixMs } from '../../../base/index.ts'
+import { addCommand, type Cli } from '../../../cli/index.ts'
+import { renderTable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import type { HubContents } from '../../../cli/deps.ts'
-import { renderTable } from '../../../cli/render/table.ts'
+import type { HubContents } from '../node/hub-files.ts'
+import { LEGACY_CALLS } from '../spec.ts'
 
 type Item = HubContents['items'][number]
 
@@ -38,10 +39,13 @@ export function addImportHub(cli: Cli, program: Command): void {
       examples: ['populi import-hub ~/.vox/cache/populi', 'populi import-hub ~/.vox/cache/populi --apply'],
     },
     async ({ apply = false, source }, [folder = '']) => {
-      const { items, leftOut } = await cli.deps.readHub(folder, unixMs(cli.io.now()))
+      const { readHub } = await import('../node/hub-files.ts')
+      const { items, leftOut } = await readHub(folder, unixMs(cli.io.now()))
       const rows: Row[] = []
       for (const together of portions(items)) {
-        const outcomes = await cli.client.importHub({ source, isTrial: !apply, items: together })
+        const outcomes = await cli
+          .clientOf(LEGACY_CALLS)
+          .importHub({ source, isTrial: !apply, items: together })
         for (const [at, { kind }] of together.entries())
           count(rows, NAMES[kind], outcomes[at] ?? 'not answered')
       }

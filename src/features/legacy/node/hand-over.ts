@@ -5,6 +5,7 @@
  * Nobody can prove what an old worker does. So when a task is taken back from it, the end counts as unproven, and its
  * lease has to run out before another attempt begins.
  */
+
 import { type Clock, CodedError, type ErrorShape, LIMITS, toCodedError } from '../../../base/index.ts'
 import { CANCEL_TYPE, ENVELOPE_TYPE, RESULT_TYPE, remoteTaskResult } from '../../../contract/index.ts'
 import type {
@@ -15,7 +16,7 @@ import type {
   OutputReader,
 } from '../../../exec/index.ts'
 import { dedupeKeyOf, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
+import { type Scheduler, sleep } from '../../../node/index.ts'
 import { parsedPayload } from './payload.ts'
 
 const LOOK_MS = 250
@@ -89,7 +90,7 @@ export class HandOver implements Execution {
       if (result !== undefined) return this.take(result, onOutput)
       const isLate = clock.now() >= this.deadline.termAt
       if (this.isUnwanted || isLate || !isThere(nodeId)) break
-      await new Promise<void>((resolve) => scheduler.after(LOOK_MS, resolve))
+      await sleep(scheduler, LOOK_MS)
     }
     // If the worker has not begun, it no longer finds the task. If it has, it may finish it.
     await this.parts.mesh.acknowledge(this.worker.agent, id)

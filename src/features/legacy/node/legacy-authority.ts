@@ -6,6 +6,7 @@
  * covers everything acknowledged so far, and the answer is read when this node has applied that index. Questions within
  * one turn of the event loop share the request to the leader.
  */
+
 import type { AuthorityStateMachine, ClientCommand } from '../../../authority/index.ts'
 import {
   type Clock,
@@ -15,12 +16,15 @@ import {
   toCodedError,
   type UnixMs,
 } from '../../../base/index.ts'
-import type { AuthorityClient } from '../../../node/authority/authority-client.ts'
-import type { AuthorityDriver } from '../../../node/authority/authority-driver.ts'
-import type { MembershipDriver } from '../../../node/members/membership-driver.ts'
-import type { OrdersDriver } from '../../../node/members/orders-driver.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
-import type { WallClocks } from '../../../node/transport/wall-clocks.ts'
+import {
+  type AuthorityClient,
+  type AuthorityDriver,
+  type MembershipDriver,
+  type OrdersDriver,
+  type Scheduler,
+  sleep,
+  type WallClocks,
+} from '../../../node/index.ts'
 
 /**
  * Long enough for an election or two. After that the client is told to try again. Must be below `facadeHandlerMsMax`.
@@ -115,7 +119,7 @@ export class LegacyAuthority {
   }
 
   pause(ms: number): Promise<void> {
-    return new Promise((resolve) => this.init.scheduler.after(ms, resolve))
+    return sleep(this.init.scheduler, ms)
   }
 
   private async confirm(): Promise<void> {

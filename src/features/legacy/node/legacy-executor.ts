@@ -2,10 +2,11 @@
  * Runs commands here, except those that were requested on an old worker, which it hands over (`hand-over.ts`). When the
  * core repeats such a task because the old worker was lost, it runs here, if its user allowed that.
  */
+
 import type { Execution, ExecutionSpec, OutputReader } from '../../../exec/index.ts'
-import type { Fallback } from '../../../task/index.ts'
 import type { WholeConfig } from '../../../node/config/index.ts'
-import type { Executor } from '../../../node/worker/worker-context.ts'
+import type { Executor } from '../../../node/index.ts'
+import type { Fallback } from '../../../task/index.ts'
 import { HandOver, type HandOverParts, type OldWorker } from './hand-over.ts'
 
 /** A variable in the task's environment, because that is the only part of a task that is for the executor alone. */

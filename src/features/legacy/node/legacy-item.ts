@@ -1,13 +1,17 @@
 /** One envelope of an old orchestrator, from the row in the inbox to the result in the sender's inbox. */
+
 import { createHash } from 'node:crypto'
 import { CodedError, LIMITS, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
 import { RESULT_TYPE, type RemoteTaskEnvelope, type RemoteTaskResult } from '../../../contract/index.ts'
 import { dedupeKeyOf, type ExecLease, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
-import type { Submission } from '../../../node/submitter/submission.ts'
-import type { Submitter } from '../../../node/submitter/submitter.ts'
-import { readTaskLog } from '../../../node/submitter/task-log-reader.ts'
-import { gapText } from '../../../node/submitter/task-output.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
+import {
+  gapText,
+  readTaskLog,
+  type Scheduler,
+  type Submission,
+  type Submitter,
+  sleep,
+} from '../../../node/index.ts'
 
 /** Between two tries while the mesh cannot answer. */
 const PAUSE_MS = 500
@@ -236,7 +240,7 @@ export class LegacyItem {
       } catch (thrown) {
         if (!isNotNow(thrown) || this.stopping.aborted) throw thrown
       }
-      await new Promise<void>((resolve) => this.init.scheduler.after(PAUSE_MS, resolve))
+      await sleep(this.init.scheduler, PAUSE_MS)
     }
   }
 

@@ -1,8 +1,9 @@
 /** The mailbox for legacy clients. */
+
 import { type Letter, untilOf } from '../../../authority/index.ts'
 import { CodedError } from '../../../base/index.ts'
 import type { LegacyMesh, NewMessage, QueueStats, StoredMessage } from '../../../http/index.ts'
-import { obstacleOfRefusal } from '../../../node/members/order-bars.ts'
+import { obstacleOfRefusal } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
 import { letterOf, queueStats, storedMessage } from './legacy-letters.ts'
 import { addressOf, claimerNamed } from './legacy-names.ts'

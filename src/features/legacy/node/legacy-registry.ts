@@ -1,8 +1,9 @@
 /** The nodes of the mesh for legacy clients: listing them, joining and leaving over HTTP, and admin orders. */
+
 import type { ClientCommand, LegacyNode } from '../../../authority/index.ts'
 import { CodedError, encode, LIMITS, type PeerId, present, type UnixMs } from '../../../base/index.ts'
 import type { LegacyMesh, LegacyNodeRecord } from '../../../http/index.ts'
-import type { NewOrder } from '../../../node/members/new-order.ts'
+import type { NewOrder } from '../../../node/index.ts'
 import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts'
 import { checkBytes, checkSize } from './legacy-letters.ts'
 import { legacyRecord, machineRecord } from './legacy-records.ts'

@@ -1,21 +1,16 @@
 import { legacyPeer } from '../../../authority/index.ts'
 import type { Clock, Logger } from '../../../base/index.ts'
-import { blake3Hex, type StoredMessage } from '../../../http/index.ts'
+import { blake3Hex, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
 import { obstacleOf } from '../../../membership/index.ts'
 import type { WholeConfig } from '../../../node/config/index.ts'
 import { type Identity, ResultKey } from '../../../node/identity/index.ts'
-import type { RosterBook } from '../../../node/members/roster-book.ts'
-import type { Submitter } from '../../../node/submitter/submitter.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
+import type { RosterBook, Scheduler, Submitter } from '../../../node/index.ts'
 import type { HandOverParts } from './hand-over.ts'
 import type { LegacyNodeParts } from './legacy-authority.ts'
 import { isSilent } from './legacy-executor.ts'
 import { storedMessage } from './legacy-letters.ts'
 import { createLegacyMesh } from './legacy-mesh.ts'
 import { LegacyWork } from './legacy-work.ts'
-
-export type { OldWorker } from './hand-over.ts'
-export { LegacyExecutor, oldWorkerOf, variablesFor } from './legacy-executor.ts'
 
 /** Number of the newest rows of the inbox that are looked at. Older ones follow when these are done. */
 const ROWS_MAX = 256
@@ -73,7 +68,7 @@ export function handOverParts(parts: Omit<LegacyWorkParts, 'identity'>): HandOve
   }
 }
 
-function meshOf(parts: Omit<LegacyWorkParts, 'identity'>): HandOverParts['mesh'] {
+export function meshOf(parts: Omit<LegacyWorkParts, 'identity'>): LegacyMesh {
   const { config, book } = parts
   const { leaseTtlMs, facade } = config
   const nameOf: RosterBook['nodeIdOf'] = (peer) => book.nodeIdOf(peer)

@@ -9,7 +9,7 @@
 import { LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import { CANCEL_TYPE, ENVELOPE_TYPE, remoteTaskCancel, remoteTaskEnvelope } from '../../../contract/index.ts'
 import type { StoredMessage } from '../../../http/index.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
+import type { StopTimer } from '../../../node/index.ts'
 import { LegacyItem, type LegacyItemInit } from './legacy-item.ts'
 import { parsedPayload } from './payload.ts'
 

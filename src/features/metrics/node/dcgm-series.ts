@@ -2,9 +2,10 @@
  * The last look at the driver, under the names and labels of NVIDIA's exporter (`dcgm-exporter`), so that existing
  * boards for Grafana show it. The units are those of the exporter, such as MiB and millijoules.
  */
+
 import { MiB } from '../../../base/index.ts'
 import type { Device, DriverLook } from '../../../gpu/index.ts'
-import type { Family, Labels, Sample } from './text-format.ts'
+import type { Family, Labels, Sample } from '../../../node/index.ts'
 
 type ReadyLook = Extract<DriverLook, { state: 'ready' }>
 type Memory = Device['memory']

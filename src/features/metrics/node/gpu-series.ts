@@ -1,7 +1,7 @@
 /** What the mesh does with the GPUs of this machine. */
+
 import { LIMITS, MiB } from '../../../base/index.ts'
-import type { OfferedGpu } from '../../../node/devices/offered-gpus.ts'
-import type { Family, Labels } from './text-format.ts'
+import type { Family, Labels, OfferedGpu } from '../../../node/index.ts'
 
 const STATES = [
   'free',

@@ -1,42 +1,36 @@
 /** Connects `/metrics` with the parts of the node that have its figures. */
+
+import { present } from '../../../base/index.ts'
+import type { MetricsParts } from '../../../http/index.ts'
 import type { MeshNetwork } from '../../../net/index.ts'
-import type { StatusView } from '../../../node/control/index.ts'
-import type { ExecutionParts } from '../../../node/execution-parts.ts'
-import type { MeshNode } from '../../../node/mesh/mesh-node.ts'
+import { credentialsOf, settingsOf } from '../../../node/config/index.ts'
+import { countMembers, type Host, type MeshNode, type Parts, VERSION } from '../../../node/index.ts'
+import { legacyFeature } from '../../legacy/index.ts'
+import { METRICS_SETTINGS } from '../spec.ts'
 import { MeshMetrics } from './mesh-metrics.ts'
 import type { MeshFigures } from './mesh-series.ts'
-import type { OpenedNode } from '../../../node/open-node.ts'
-import type { OtelExport } from '../../otel/node/otel-export.ts'
-import type { RuleControl } from '../../reactions/node/rule-control.ts'
-import { VERSION } from '../../../node/version.ts'
-import { countMembers } from '../../../node/local/views.ts'
 
-interface Sources {
-  readonly otel: OtelExport | undefined
-  readonly rules: Pick<RuleControl, 'view'>
-  readonly status: () => Promise<StatusView>
-}
-
-export function createMetrics(
-  { identity, config, audit }: OpenedNode,
-  node: MeshNode,
-  network: MeshNetwork,
-  { gpus }: ExecutionParts,
-  { otel, rules, status }: Sources,
-): MeshMetrics {
+export function create(host: Host): Parts {
+  const { identity, config, audit, node, network, gpus, hooks, core } = host
   const { rpc, rights, membership, orders, features } = node
-  return new MeshMetrics({
+  const { metricsDcgm: dcgm, metricsHostLabel: hostLabel } = settingsOf(config, METRICS_SETTINGS)
+  const handler = new MeshMetrics({
     self: identity,
     version: VERSION,
-    config: config.metrics,
+    config: { dcgm, hostLabel },
     ...{ rpc, rights, gpus },
-    rules: () => rules.view(),
-    problems: async () => (await status()).problems ?? [],
+    ofFeatures: () => hooks.all('metrics').flatMap((families) => families()),
+    problems: async () => (await core.status(0)).problems ?? [],
     members: () => membership.members(),
     standing: (peer) => orders.standing(peer),
     isTooOld: (peer) => features.lacks(peer, 'metrics'),
-    figures: () => ({ ...figuresOf(node, network), changes: audit.counts, exported: otel?.counts }),
+    figures: () => ({ ...figuresOf(node, network), changes: audit.counts }),
   })
+  // Tokens that may be used only once are the same as those of legacy clients.
+  const mesh: MetricsParts['mesh'] = {
+    useOnce: (...all) => present(host.use(legacyFeature), 'the feature legacy').mesh.useOnce(...all),
+  }
+  return { handlers: {}, facade: { metrics: { ...credentialsOf(config), mesh, handler } } }
 }
 
 function figuresOf(

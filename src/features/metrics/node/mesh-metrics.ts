@@ -9,19 +9,14 @@ import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/inde
 import { nameAmong } from '../../../base/values/index.ts'
 import type { MetricsHandler } from '../../../http/index.ts'
 import type { MemberView, Standing } from '../../../membership/index.ts'
-import type { MetricsConfig } from '../../../node/config/index.ts'
-import type { BannerView } from '../../../node/control/views/node-view.ts'
-import type { Gpus } from '../../../node/devices/gpus.ts'
-import { NO_FIELDS, peerRequest } from '../../../node/peers/request.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import type { Rights } from '../../../node/roles/rights.ts'
-import { ADMIN } from '../../../node/roles/role-table.ts'
-import { noSuchNode } from '../../../node/submitter/placing.ts'
+import type { BannerView } from '../../../node/control/index.ts'
+import { type Family, type Gpus, noSuchNode } from '../../../node/index.ts'
+import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { ADMIN, type Rights } from '../../../node/roles/index.ts'
 import { dcgmFamilies } from './dcgm-series.ts'
 import { gpuFamilies } from './gpu-series.ts'
 import { type MeshFigures, meshFamilies, nodeInfo } from './mesh-series.ts'
 import { problemFamilies } from './problem-series.ts'
-import { type RuleFigures, ruleFamilies } from './rule-series.ts'
 import { textOf } from './text-format.ts'
 
 const READ_METRICS = peerRequest('metrics.read', {
@@ -33,7 +28,11 @@ const READ_METRICS = peerRequest('metrics.read', {
 interface MeshMetricsInit {
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId }
   readonly version: string
-  readonly config: MetricsConfig
+  readonly config: {
+    /** Whether the GPUs also have series under the names of NVIDIA's exporter. */
+    readonly dcgm: boolean
+    readonly hostLabel: 'Hostname' | 'hostname'
+  }
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly rights: Pick<Rights, 'refusalHere' | 'role'>
   readonly members: () => readonly MemberView[]
@@ -41,7 +40,7 @@ interface MeshMetricsInit {
   /** Whether the node has a version that cannot answer. */
   readonly isTooOld: (peer: PeerId) => boolean
   readonly figures: () => MeshFigures
-  readonly rules: () => RuleFigures
+  readonly ofFeatures: () => readonly Family[]
   readonly problems: () => Promise<readonly BannerView[]>
   readonly gpus: Pick<Gpus, 'facts' | 'tasksOn' | 'lastXids'>
 }
@@ -92,7 +91,7 @@ export class MeshMetrics implements MetricsHandler {
       nodeInfo(info),
       ...meshFamilies(figures()),
       ...problemFamilies(problems),
-      ...ruleFamilies(this.init.rules()),
+      ...this.init.ofFeatures(),
       ...gpuFamilies(offered, (uuid) => gpus.tasksOn(uuid)),
     ]
     const text = textOf(families, { node: self.nodeId })

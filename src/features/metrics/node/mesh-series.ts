@@ -1,11 +1,16 @@
 /** What this node knows of the mesh, and what it has counted since its start. */
-import type { Traffic } from '../../../net/index.ts'
-import type { TaskRecord } from '../../../task/index.ts'
-import type { MemberStatus } from '../../../node/control/views/node-view.ts'
-import type { EventCounts } from '../../../node/events/event-counts.ts'
-import type { Family, Labels, Sample } from './text-format.ts'
 
-type Outcomes = ReadonlyMap<string, Readonly<Record<string, number>>>
+import type { Traffic } from '../../../net/index.ts'
+import type { MemberStatus } from '../../../node/control/index.ts'
+import {
+  byOutcome,
+  type EventCounts,
+  type Family,
+  type Labels,
+  type Outcomes,
+  type Sample,
+} from '../../../node/index.ts'
+import type { TaskRecord } from '../../../task/index.ts'
 
 export interface MeshFigures {
   readonly members: Readonly<Record<MemberStatus, number>>
@@ -20,8 +25,6 @@ export interface MeshFigures {
   readonly refusedResults: number
   /** Entries of the audit log, by action. */
   readonly changes?: Outcomes
-  /** Spans and log records, by signal. */
-  readonly exported?: Outcomes | undefined
   readonly traffic: Readonly<Record<string, Partial<Traffic>>>
 }
 
@@ -38,11 +41,6 @@ const family = (type: Family['type'], name: string, help: string, ...samples: re
 /** One series for each entry. */
 const each = (label: string, values: Readonly<Record<string, number>>): readonly Sample[] =>
   Object.entries(values).map(([name, value]) => ({ labels: { [label]: name }, value }))
-
-const byOutcome = (label: string, all: Outcomes = new Map()): readonly Sample[] =>
-  [...all].flatMap(([name, counts]) =>
-    Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
-  )
 
 export const nodeInfo = (labels: Labels): Family =>
   family(
@@ -73,12 +71,7 @@ export function meshFamilies(figures: MeshFigures): readonly Family[] {
       'Changes in the audit log of this node. `outcome` is `done` or `failed`.',
       ...byOutcome('action', figures.changes),
     ),
-    family(
-      'counter',
-      'otlp_items_total',
-      'Spans and log records for the OpenTelemetry collector. `outcome` is `sent` or `dropped`.',
-      ...byOutcome('signal', figures.exported),
-    ),
+
     family('gauge', 'running', 'Commands that run on this machine, for itself and for others.', {
       value: running,
     }),

@@ -1,6 +1,7 @@
 /** What `populi doctor` and the overview report, for alerts. */
-import type { BannerView } from '../../../node/control/views/node-view.ts'
-import type { Family } from './text-format.ts'
+
+import type { BannerView } from '../../../node/control/index.ts'
+import type { Family } from '../../../node/index.ts'
 
 export function problemFamilies(problems: readonly BannerView[]): readonly Family[] {
   const labelled = problems.map(({ code, node = '', schedule = '' }) => ({ code, machine: node, schedule }))

@@ -3,24 +3,7 @@
  * (https://prometheus.io/docs/instrumenting/exposition_formats). A figure without a value leaves no line, because a
  * line must have a number, and every number would be wrong.
  */
-import { Histogram } from '../../../node/events/histogram.ts'
-
-/** A label whose value is `undefined` is left out. */
-export type Labels = Readonly<Record<string, string | undefined>>
-
-export interface Sample {
-  readonly labels?: Labels
-  readonly value: number | Histogram | undefined
-}
-
-/** All series with one name. Their labels have to differ. */
-export interface Family {
-  readonly name: string
-  readonly type: 'gauge' | 'counter' | 'histogram'
-  /** One sentence for the person who searches for the name. */
-  readonly help: string
-  readonly samples: readonly Sample[]
-}
+import { type Family, Histogram, type Labels } from '../../../node/index.ts'
 
 /** @param common labels of every series. */
 export const textOf = (families: readonly Family[], common: Labels = {}): string =>

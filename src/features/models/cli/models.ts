@@ -1,6 +1,8 @@
 import type { Command } from 'commander'
+import { CodedError, toCodedError } from '../../../base/index.ts'
 import { switchKind, valueFrom } from '../../../base/values/index.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
+import { addCommand, type Cli } from '../../../cli/index.ts'
+import { MODELS_CALLS } from '../spec.ts'
 import { renderModelChoice, renderModels } from './render.ts'
 
 /** The exit code when a switch has no effect. */
@@ -21,7 +23,7 @@ export function addModels(cli: Cli, program: Command): void {
       examples: ['populi models', 'populi models qwen3:14b', 'populi models on', 'populi models share on'],
     },
     async (_, [model]) =>
-      cli.answer(await cli.client.models({ model }), (view) =>
+      cli.answer(await cli.clientOf(MODELS_CALLS).models({ model }), (view) =>
         (model === undefined ? renderModels : renderModelChoice)(view, cli.look),
       ),
   ).argument('[model]', 'name of a model, or MODEL@NODE')
@@ -54,7 +56,7 @@ export function addModels(cli: Cli, program: Command): void {
 }
 
 async function change(cli: Cli, name: 'enabled' | 'share', on: boolean): Promise<void> {
-  const view = await cli.client.models({ [name]: on })
+  const view = await cli.clientOf(MODELS_CALLS).models({ [name]: on })
   const overruled =
     view[name] === on
       ? []
@@ -66,4 +68,19 @@ async function change(cli: Cli, name: 'enabled' | 'share', on: boolean): Promise
   await cli.answer({ ...view, warnings: [...view.warnings, ...overruled] }, (shown) =>
     renderModels(shown, cli.look),
   )
+}
+
+/** Without a model proxy, `populi explain` reports a word as a wrong id. */
+export async function explainModel(cli: Cli, model: string): Promise<boolean> {
+  const view = await cli
+    .clientOf(MODELS_CALLS)
+    .models({ model })
+    .catch((thrown: unknown) => {
+      const { code, message } = toCodedError(thrown)
+      if (code !== 'models.unknown') return undefined
+      const accepts = `the id of a task or the name of a model, but ${message}`
+      throw new CodedError('input.invalid', { field: 'task id', got: model, accepts })
+    })
+  if (view !== undefined) await cli.answer(view, () => renderModelChoice(view, cli.look))
+  return view !== undefined
 }

@@ -1,7 +1,6 @@
 import { sizeText } from '../../../base/index.ts'
+import { type Column, printable, renderTable } from '../../../cli/render/index.ts'
 import type { ModelsView, ModelView } from '../spec.ts'
-import { type Column, renderTable } from '../../../cli/render/table.ts'
-import { printable } from '../../../cli/render/text.ts'
 
 type Look = Parameters<typeof renderTable>[2]
 

@@ -1,13 +1,7 @@
 /** Finds the servers of the mesh for the name of a model, and lets placement put them in order. */
+
 import { LIMITS, REASONS, type Reason } from '../../../base/index.ts'
-import {
-  isFirstPath,
-  type ListedModel,
-  makesVectors,
-  modelKey,
-  type Question,
-  runsModel,
-} from '../http/index.ts'
+import { knownReason, policyOf } from '../../../node/index.ts'
 import {
   type Candidate,
   type ModelCandidate,
@@ -18,9 +12,15 @@ import {
   samenessOf,
   type VariantFacts,
 } from '../../../placement/index.ts'
-import type { ModelsConfig } from '../../../node/config/index.ts'
-import { knownReason } from '../../../node/submitter/candidates.ts'
-import { policyOf } from '../../../node/submitter/placing.ts'
+import {
+  isFirstPath,
+  type ListedModel,
+  makesVectors,
+  modelKey,
+  type Question,
+  runsModel,
+} from '../http/index.ts'
+import type { ModelsConfig } from '../settings.ts'
 import type { ModelsContext } from './context.ts'
 import type { Offer } from './messages.ts'
 import type { OwnModels } from './own-models.ts'

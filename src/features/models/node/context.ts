@@ -1,15 +1,13 @@
 import type { Logger, NodeId, PeerId } from '../../../base/index.ts'
 import type { ProcessOwner } from '../../../exec/index.ts'
-import type { Candidate } from '../../../placement/index.ts'
 import type { NodeConfig } from '../../../node/config/index.ts'
-import type { CoreClient } from '../../../node/control/core-calls.ts'
-import type { Gpus } from '../../../node/devices/gpus.ts'
-import type { ForwardContext } from '../../../node/policy/access-rules.ts'
-import type { Rights } from '../../../node/roles/rights.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
+import type { CoreClient } from '../../../node/control/index.ts'
+import type { Gpus, PeerContext } from '../../../node/index.ts'
+import type { Rights } from '../../../node/roles/index.ts'
+import type { Candidate } from '../../../placement/index.ts'
 
 /** The parts of the node that the drivers for models use. */
-export interface ModelsContext extends Omit<ForwardContext, 'remote'> {
+export interface ModelsContext extends Omit<PeerContext, 'remote'> {
   readonly self: NodeId
   readonly config: NodeConfig
   readonly logger: Logger
@@ -28,6 +26,3 @@ export interface ModelsContext extends Omit<ForwardContext, 'remote'> {
   /** Keeps the machine awake until the request has settled, and settles like it. */
   readonly awakeDuring: (request: Promise<void>) => Promise<void>
 }
-
-export const pause = (scheduler: Scheduler, ms: number): Promise<void> =>
-  new Promise((resolve) => scheduler.after(ms, resolve))

@@ -1,7 +1,10 @@
 /** A port of this machine at which the owner may run a model server, and what was found there at the last poll. */
+
 import { CodedError, toCodedError } from '../../../base/index.ts'
 import { hostAndPort } from '../../../base/values/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
+import type { StopTimer } from '../../../node/index.ts'
+import { clientPortsOf } from '../../../os/index.ts'
 import {
   fileWeights,
   type Inventory,
@@ -11,8 +14,6 @@ import {
   ollamaWeights,
   type ServerModel,
 } from '../http/index.ts'
-import { clientPortsOf } from '../../../os/linux/sockets.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
 import { type Objection, OwnServer } from './own-server.ts'
 import { ServerProcesses } from './server-processes.ts'
 

@@ -2,15 +2,21 @@
  * Shares the GPUs of this machine among its owner, tasks and models, in this order. A server that has to leave gets no
  * new requests, finishes its open ones, and unloads. The driver then shows when the GPU is free.
  */
+
 import { REASONS, type Reason, type Resources } from '../../../base/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
-import type { ServerModel } from '../http/index.ts'
+import {
+  type Gpu,
+  isLarge,
+  type ModelUse,
+  nameOf,
+  processesOn,
+  type StopTimer,
+  sleep,
+} from '../../../node/index.ts'
 import { deviceObjections } from '../../../placement/index.ts'
-import { isLarge, nameOf } from '../../../node/devices/gpu-users.ts'
-import { type Gpu, processesOn } from '../../../node/devices/inventory.ts'
-import type { ModelUse } from '../../../node/devices/offered-gpus.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
-import { type ModelsContext, pause } from './context.ts'
+import type { ServerModel } from '../http/index.ts'
+import type { ModelsContext } from './context.ts'
 import type { Objection, OwnServer } from './own-server.ts'
 import { OwnerUse } from './owner-use.ts'
 
@@ -167,7 +173,7 @@ export class GpuSharing implements ModelUse {
     for (let checks = 0; checks < FREED_CHECKS_MAX && this.unloading.has(server); checks++) {
       await Promise.all([lookAtGpus(), server.hasModel && server.renew()])
       if (!server.hasModel && this.gpusOf(server).length === 0) break
-      await pause(scheduler, FREED_CHECK_MS)
+      await sleep(scheduler, FREED_CHECK_MS)
     }
     this.unloading.delete(server)
   }

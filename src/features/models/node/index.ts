@@ -1,45 +1,51 @@
-/** Connects the drivers for models with the parts of the node that they use. */
+/** Connects the model proxy and the model servers with the parts of the node that they use. */
 
 import { knowsFeature } from '../../../membership/index.ts'
-import type { MeshNetwork } from '../../../net/index.ts'
-import type { KeepAwake } from '../../../node/awake/keep-awake.ts'
-import type { WholeConfig } from '../../../node/config/index.ts'
-import type { CoreClient } from '../../../node/control/core-calls.ts'
-import type { ExecutionParts } from '../../../node/execution-parts.ts'
-import type { MeshNode } from '../../../node/mesh/mesh-node.ts'
+import { settingsOf } from '../../../node/config/index.ts'
+import { type Host, type Parts, peerContextOf } from '../../../node/index.ts'
+import { MODELS_SETTINGS, modelsConfig } from '../settings.ts'
+import type { MODELS_CALLS } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
+import { CLEAR_GPUS } from './messages.ts'
 import { Models } from './models.ts'
-import type { OpenedNode } from '../../../node/open-node.ts'
 
-const DRIVER_PATIENCE_MS = 1000
+const DRIVER_TIMEOUT_MS = 1000
+const CLEAR_TIMEOUT_MS = 1000
 
-export function createModels(
-  opened: OpenedNode & { readonly awake: KeepAwake },
-  node: MeshNode,
-  network: MeshNetwork,
-  { gpus, devices, guardian }: ExecutionParts,
-  readConfig: () => WholeConfig,
-  control: () => Pick<CoreClient, 'run'>,
-): Models {
-  const { rpc, rights, orders, membership, queue } = node
+export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
+  const { dataDir, config, node, gpus, devices, guardian } = host
+  const { rpc, rights, membership, queue } = node
   const context: ModelsContext = {
-    ...opened,
-    ...{ rpc, rights, gpus, transport: network, streams: node.streams },
-    self: opened.identity.nodeId,
-    logger: opened.logger.child({ room: 'models' }),
-    standing: (peer) => orders.standing(peer),
-    nameOf: (peer) => orders.nameOf(peer) ?? peer,
+    ...{ ...peerContextOf(host), config, rights, gpus, self: host.identity.nodeId },
+    logger: host.logger.child({ room: 'models' }),
     ownerOf: (pid) => guardian.ownerOfProcess(pid),
-    lookAtGpus: () => devices.renew(DRIVER_PATIENCE_MS),
+    lookAtGpus: () => devices.renew(DRIVER_TIMEOUT_MS),
     nodes: () => queue.members(),
     versionAt: (peer) => {
       const record = membership.member(peer)?.record
       return knowsFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
     },
     knowsRoutes: (peer) => knowsFeature(membership.member(peer)?.record, 'model_routes'),
-    runTask: (...task) => control().run(...task),
+    runTask: (...task) => host.core.run(...task),
     refreshRecord: () => membership.refreshRecord(),
-    awakeDuring: (request) => opened.awake.during(request),
+    awakeDuring: (request) => host.awake.during(request),
   }
-  return new Models(context, { dataDir: opened.dataDir, readConfig: () => readConfig().models })
+  const models = new Models(context, {
+    dataDir,
+    readConfig: () => modelsConfig(settingsOf(host.readConfig(), MODELS_SETTINGS)),
+  })
+  return {
+    handlers: { models: (request) => models.control(request) },
+    service: models,
+    ready: () => {
+      host.onStop(() => models.stop())
+      return models.follow(modelsConfig(settingsOf(config, MODELS_SETTINGS)))
+    },
+    recordFields: () => ({ models_version: models.version }),
+    warnings: () => models.warnings,
+    urls: () => models.urls,
+    // A node keeps its models off a GPU only while it is asked again and again, so a lost request does no harm.
+    onGpusWanted: (peer, uuids) =>
+      void rpc.request(peer, CLEAR_GPUS, { uuids }, CLEAR_TIMEOUT_MS).catch(() => undefined),
+  }
 }

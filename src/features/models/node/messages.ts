@@ -2,10 +2,9 @@
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
+import { NO_FIELDS, peerRequest, type StreamKind } from '../../../node/peers/index.ts'
+import { GIVES } from '../../../node/roles/index.ts'
 import { CALL_PATHS } from '../http/index.ts'
-import { NO_FIELDS, peerRequest } from '../../../node/peers/request.ts'
-import type { StreamKind } from '../../../node/peers/stream-router.ts'
-import { GIVES } from '../../../node/roles/role-table.ts'
 
 const name = z.string().max(LIMITS.modelNameCharsMax)
 const amount = z.number().nonnegative()

@@ -1,12 +1,13 @@
 import { CodedError } from '../../../base/index.ts'
+import { writeSettings } from '../../../node/config/index.ts'
+import { CORE_CALLS } from '../../../node/control/index.ts'
+import { barred, type StopTimer } from '../../../node/index.ts'
+import { MODELS_SETTINGS, type ModelsConfig } from '../settings.ts'
 import type { ModelsRequest, ModelsView } from '../spec.ts'
-import { loadModelsToken, type ModelsConfig, SETTINGS, writeSettings } from '../../../node/config/index.ts'
-import { CORE_CALLS } from '../../../node/control/core-calls.ts'
-import { barred } from '../../../node/policy/access-rules.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
 import type { ModelsContext } from './context.ts'
 import { CLEAR_GPUS, LIST_MODELS, MODELS_STREAM } from './messages.ts'
 import type { RunningModels } from './running-models.ts'
+import { loadModelsToken } from './secrets.ts'
 
 const OFF: ModelsView = { enabled: false, share: false, urls: [], models: [], waiting: 0, warnings: [] }
 
@@ -77,8 +78,8 @@ export class Models {
   async control({ model, enabled, share }: ModelsRequest): Promise<ModelsView> {
     const refusal = share === true ? this.refusalToShare() : undefined
     if (refusal !== undefined) throw refusal
-    if (enabled !== undefined) await this.write(SETTINGS.modelsEnabled.key, enabled)
-    if (share !== undefined) await this.write(SETTINGS.modelsShare.key, share)
+    if (enabled !== undefined) await this.write(MODELS_SETTINGS.modelsEnabled.key, enabled)
+    if (share !== undefined) await this.write(MODELS_SETTINGS.modelsShare.key, share)
     if (this.running === undefined && model !== undefined) throw new CodedError('models.off')
     return this.running?.view(model) ?? OFF
   }

@@ -1,16 +1,11 @@
 /** The model servers of this machine: what they offer, and the last word on each request to them. */
+
 import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, MiB, type PeerId } from '../../../base/index.ts'
-import {
-  type AnswerSink,
-  type Cancel,
-  type ModelCall,
-  runsModel,
-  type ServerModel,
-} from '../http/index.ts'
-import type { ModelsConfig } from '../../../node/config/index.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
-import { type ModelsContext, pause } from './context.ts'
+import { type StopTimer, sleep } from '../../../node/index.ts'
+import { type AnswerSink, type Cancel, type ModelCall, runsModel, type ServerModel } from '../http/index.ts'
+import type { ModelsConfig } from '../settings.ts'
+import type { ModelsContext } from './context.ts'
 import { FoundServer } from './found-server.ts'
 import { GpuSharing } from './gpu-sharing.ts'
 import type { Offer } from './messages.ts'
@@ -94,7 +89,7 @@ export class OwnModels {
   async look(): Promise<void> {
     await Promise.race([
       Promise.all(this.found.map((server) => server.look())),
-      pause(this.context.scheduler, LOOK_PATIENCE_MS),
+      sleep(this.context.scheduler, LOOK_PATIENCE_MS),
     ])
   }
 

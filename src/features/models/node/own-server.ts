@@ -1,4 +1,5 @@
 /** A model server of this machine. It counts its requests, because ollama does not tell them, and measures loading times. */
+
 import type { PeerId, Reason, Resources, TaskId } from '../../../base/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import {
@@ -9,8 +10,8 @@ import {
   runsModel,
   type ServerModel,
 } from '../http/index.ts'
-import { readServerKey } from '../../../node/config/index.ts'
 import type { ModelsContext } from './context.ts'
+import { readServerKey } from './secrets.ts'
 
 /** Counts for a model until its loading was measured. */
 const USUAL_LOAD_MS = 5000

@@ -2,10 +2,9 @@
  * The owner's programs that models give way to: those with more than `gpu.desktopMib` of a GPU's memory. Tasks give way
  * to every program that computes, but a model would then never answer beside a browser or an open notebook.
  */
+
 import type { DeviceProcess } from '../../../gpu/index.ts'
-import { QUIET_FOR_MS } from '../../../node/devices/foreign-use.ts'
-import { type GpuUser, isLarge, nameOf, usersOf } from '../../../node/devices/gpu-users.ts'
-import type { Gpu } from '../../../node/devices/inventory.ts'
+import { type Gpu, type GpuUser, isLarge, nameOf, QUIET_FOR_MS, usersOf } from '../../../node/index.ts'
 import type { ModelsContext } from './context.ts'
 
 interface Sighting {

@@ -1,10 +1,10 @@
 /** Sends requests to the model servers of other machines. Streams are used again, because a new one costs a round trip. */
 
 import { CodedError, decode, encode, LIMITS, type PeerId } from '../../../base/index.ts'
+import { sleep, WANTED_MS } from '../../../node/index.ts'
 import type { AnswerSink, Cancel } from '../http/index.ts'
-import { WANTED_MS } from '../../../node/policy/access-rules.ts'
 import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
-import { type ModelsContext, pause } from './context.ts'
+import type { ModelsContext } from './context.ts'
 import { errorFrame, headFrame, MODELS_STREAM } from './messages.ts'
 import type { AddressedCall } from './own-models.ts'
 
@@ -47,7 +47,7 @@ export class PeerCalls {
     // In a large mesh, nodes connect only when they have something to send.
     transport.want(peer, WANTED_MS)
     while (!transport.isConnected(peer) && transport.canReach(peer) && !signal.aborted)
-      await pause(scheduler, CONNECT_CHECK_MS)
+      await sleep(scheduler, CONNECT_CHECK_MS)
     const stream = await streams.open(peer, signal).catch(() => undefined)
     if (stream === undefined || stream.destroyed) throw this.lost(peer)
     stream.write(MODELS_STREAM.header)

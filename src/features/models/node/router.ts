@@ -1,5 +1,8 @@
 /** Takes a request from server to server until one of them answers. */
+
 import { CodedError, toCodedError } from '../../../base/index.ts'
+import { sleep } from '../../../node/index.ts'
+import { mayAnswer } from '../../../placement/index.ts'
 import {
   type AnswerSink,
   bodyFor,
@@ -13,9 +16,8 @@ import {
   readQuestion,
   unknownModel,
 } from '../http/index.ts'
-import { mayAnswer } from '../../../placement/index.ts'
 import { type Catalogue, type Place, type Verdict, whyNot } from './catalogue.ts'
-import { type ModelsContext, pause } from './context.ts'
+import type { ModelsContext } from './context.ts'
 import type { OwnModels } from './own-models.ts'
 import { PeerCalls } from './peer-calls.ts'
 
@@ -92,7 +94,7 @@ export class Router implements ModelService {
         (all.length === 0 ? catalogue.loading(nodes).length > 0 : left.some(mayAnswer))
       ) {
         this.waiting += 1
-        await cancel.race(pause(scheduler, RETRY_MS)).finally(() => {
+        await cancel.race(sleep(scheduler, RETRY_MS)).finally(() => {
           this.waiting -= 1
         })
         tries.forgetRefusals()

@@ -1,9 +1,10 @@
 /** Answers the requests of other machines with the model servers of this one. */
+
 import type { Duplex } from 'node:stream'
 import type { z } from 'zod'
 import { CodedError, decode, encode, type PeerId, toCodedError } from '../../../base/index.ts'
+import { barred, WANTED_MS } from '../../../node/index.ts'
 import { type AnswerSink, Cancel, RequestRoom } from '../http/index.ts'
-import { barred, WANTED_MS } from '../../../node/policy/access-rules.ts'
 import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
 import type { ModelsContext } from './context.ts'
 import { callFrame } from './messages.ts'

@@ -1,7 +1,7 @@
 /** Which processes belong to a model server: those that descend from the process that listens at its port. */
-import { ancestryOf, hasSocket, isInSight } from '../../../exec/index.ts'
+
 import type { DeviceProcess } from '../../../gpu/index.ts'
-import { listeningPorts, pidWith } from '../../../os/linux/sockets.ts'
+import { ancestryOf, hasSocket, isInSight, listeningPorts, pathSeenBy, pidWith } from '../../../os/index.ts'
 
 /** The sockets of another account or of a container are hidden. There, descent from a program with this name counts. */
 const PROGRAMS: Readonly<Record<string, RegExp>> = {
@@ -35,10 +35,10 @@ export class ServerProcesses {
     return answer
   }
 
-  /** Where this node finds a file that the server names. Relative paths and containers make it differ. */
+  /** Where this node finds a file that the server names. */
   async pathOf(path: string): Promise<string> {
     const pid = await pidWith(this.inode)
-    return pid === undefined ? path : `/proc/${pid}/${path.startsWith('/') ? 'root' : 'cwd/'}${path}`
+    return pid === undefined ? path : pathSeenBy(pid, path)
   }
 
   private descends({ pid, name = '' }: DeviceProcess, kind: string): boolean {

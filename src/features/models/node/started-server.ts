@@ -2,12 +2,13 @@
  * A server of `[models.start]`. The first request starts it as a task of this node, so it has a lease, its own GPUs and
  * a proven end. It is stopped when it was idle for long, or has to leave its GPU.
  */
+
 import { CodedError, LIMITS, MiB, type Resources, type TaskId, toCodedError } from '../../../base/index.ts'
+import type { RunEvent } from '../../../node/control/index.ts'
+import { type StopTimer, sleep } from '../../../node/index.ts'
 import { type Cancel, freePort, ModelServer, type ServerModel } from '../http/index.ts'
-import { PORT_WORD, type StartedModel } from '../../../node/config/index.ts'
-import type { RunEvent } from '../../../node/control/views/task-view.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
-import { type ModelsContext, pause } from './context.ts'
+import { PORT_WORD, type StartedModel } from '../started-model.ts'
+import type { ModelsContext } from './context.ts'
 import { OwnServer } from './own-server.ts'
 
 const READY_CHECK_MS = 100
@@ -179,7 +180,7 @@ export class StartedServer extends OwnServer {
       if (waitedMs > LIMITS.modelStartMsMax)
         run.end(this.failure(run, `it has not become ready at ${client.address}`))
       if (run.isEnding) return
-      await pause(scheduler, READY_CHECK_MS)
+      await sleep(scheduler, READY_CHECK_MS)
     }
     run.state = 'ready'
     run.ready.resolve(client)

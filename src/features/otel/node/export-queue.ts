@@ -1,6 +1,7 @@
 /** Sends spans or log records in batches, one request at a time. Callers never wait, and an empty queue has no timer. */
+
 import { LIMITS } from '../../../base/index.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import type { Posted } from './otlp-post.ts'
 
 /** Items of this time share a request. It is also the first pause after a failure. */

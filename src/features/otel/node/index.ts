@@ -1,34 +1,49 @@
-/** Connects a node with its OpenTelemetry collector, if it has one. */
-import type { Lifecycle } from '../../../node/lifecycle.ts'
-import type { MeshNode } from '../../../node/mesh/mesh-node.ts'
-import type { OpenedNode } from '../../../node/open-node.ts'
-import type { OtelExport } from './otel-export.ts'
-import { VERSION } from '../../../node/version.ts'
+/** Connects a node with its OpenTelemetry collector. Without one, the exporter is not loaded. */
 
-/** Call this before the node starts, so that the tasks which end when it stops are still sent. @throws CodedError `config.invalid` */
-export async function startTracing(
-  opened: OpenedNode,
-  node: MeshNode,
-  lifecycle: Lifecycle,
-): Promise<OtelExport | undefined> {
+import { settingsOf } from '../../../node/config/index.ts'
+import { byOutcome, type Family, type Host, type Outcomes, type Parts, VERSION } from '../../../node/index.ts'
+import { OTEL_SETTINGS } from '../spec.ts'
+import type { OtelExport } from './otel-export.ts'
+
+/** @throws CodedError `config.invalid` */
+export async function create(host: Host): Promise<Parts<Record<never, never>, Pick<OtelExport, 'warnings'>>> {
   const { env } = process
-  const config = opened.config.otel
-  const logger = opened.logger.child({ room: 'otel' })
+  const {
+    otelEndpoint: endpoint,
+    otelHeadersFile: headersFile,
+    otelAudit: audit,
+  } = settingsOf(host.config, OTEL_SETTINGS)
+  const logger = host.logger.child({ room: 'otel' })
   const hasVariable = ['', 'TRACES_', 'LOGS_'].some((signal) => env[`OTEL_EXPORTER_OTLP_${signal}ENDPOINT`])
-  if (config.endpoint === undefined && !hasVariable) {
-    if (config.audit) logger.warn({}, 'otel.audit has no effect until otel.endpoint names a collector')
-    return undefined
+  if (endpoint === undefined && !hasVariable) {
+    if (audit) logger.warn({}, 'otel.audit has no effect until otel.endpoint names a collector')
+    return { handlers: {} }
   }
   const { OtelExport } = await import('./otel-export.ts')
+  const config = { endpoint, headersFile, audit }
   const otel = new OtelExport({
-    ...opened,
+    ...host,
     config,
     env,
     logger,
-    nodeId: opened.identity.nodeId,
+    nodeId: host.identity.nodeId,
     version: VERSION,
   })
-  node.events.tracer = otel
-  lifecycle.onStop(() => otel.stop())
-  return otel
+  host.node.events.tracer = otel
+  // It stops after the core, so that the tasks which end with the node are still sent.
+  host.onStop(() => otel.stop())
+  return {
+    handlers: {},
+    service: otel,
+    warnings: () => otel.warnings(),
+    metrics: () => [exportFamily(otel.counts)],
+  }
 }
+
+export const exportFamily = (counts: Outcomes): Family => ({
+  name: 'populi_otlp_items_total',
+  type: 'counter',
+  help: 'Spans and log records for the OpenTelemetry collector. `outcome` is `sent` or `dropped`.',
+  samples: byOutcome('signal', counts),
+})
+export { OtelExport } from './otel-export.ts'

@@ -1,11 +1,10 @@
 /** Sends the traces of tasks and the audit log to an OpenTelemetry collector. A node without one does not load this folder. */
+
 import { hostname } from 'node:os'
 import type { Logger } from '../../../base/index.ts'
+import type { EventLog, Scheduler, TaskTracer } from '../../../node/index.ts'
 import { type OfferRecord, type TaskRecord, type TraceContext, traceContextOf } from '../../../task/index.ts'
-import type { OtelConfig } from '../../../node/config/index.ts'
-import type { EventLog } from '../../../node/events/event-log.ts'
-import type { TaskTracer } from '../../../node/events/event-sources.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
+import type { OtelConfig } from '../spec.ts'
 import { ExportQueue } from './export-queue.ts'
 import { otelOptions, type Sampler } from './otel-options.ts'
 import { type Attributes, controlRecordJson, requestJson, type Signal, spanJson } from './otlp-json.ts'

@@ -2,12 +2,13 @@
  * Reads where and how to export from the settings and the standard variables of OpenTelemetry. Those variables are often set for other programs too,
  * so a value that cannot be used gives a warning and never stops the node. Warnings do not show addresses or headers, which can hold secrets.
  */
+
 import { homedir } from 'node:os'
 import { resolve } from 'node:path'
 import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
 import { shownText } from '../../../base/values/index.ts'
-import type { OtelConfig } from '../../../node/config/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
+import type { OtelConfig } from '../spec.ts'
 import type { Destination } from './otlp-post.ts'
 
 type Pairs = Readonly<Record<string, string>>

@@ -1,6 +1,7 @@
 /** Writes spans and log records in the JSON form of OTLP: ids are hexadecimal, enumerations are numbers, and 64-bit integers are texts. */
+
 import { LIMITS } from '../../../base/index.ts'
-import type { NodeEvent } from '../../../node/control/views/event-view.ts'
+import type { NodeEvent } from '../../../node/control/index.ts'
 
 /** Numbers are whole. */
 export type Attributes = Readonly<Record<string, string | number | boolean | undefined>>

@@ -1,9 +1,10 @@
 /** Makes one request of OTLP/HTTP (https://opentelemetry.io/docs/specs/otlp/#otlphttp), and judges the answer. */
+
 import type { IncomingMessage } from 'node:http'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { LIMITS } from '../../../base/index.ts'
-import { requestOutside } from '../../../node/transport/outbound-http.ts'
+import { readUpTo, requestOutside } from '../../../node/index.ts'
 
 export interface Destination {
   readonly url: URL
@@ -28,7 +29,7 @@ export async function post(to: Destination, json: string, stop: AbortSignal): Pr
   const late = AbortSignal.timeout(Math.ceil(to.timeoutMs))
   try {
     const answer = await send(to, json, AbortSignal.any([stop, late]))
-    const text = await beginningOf(answer)
+    const text = String(await readUpTo(answer, LIMITS.otlpAnswerCharsMax))
     const { statusCode = 0, headers } = answer
     if (statusCode >= 200 && statusCode < 300)
       return { type: 'taken', rejected: Number(/"rejected\w+"\s*:\s*"?(\d+)/.exec(text)?.[1] ?? 0) }
@@ -55,15 +56,6 @@ async function send(to: Destination, json: string, signal: AbortSignal): Promise
       .on('error', reject)
       .end(body)
   })
-}
-
-async function beginningOf(answer: IncomingMessage): Promise<string> {
-  let text = ''
-  for await (const piece of answer) {
-    text += piece
-    if (text.length > LIMITS.otlpAnswerCharsMax) break
-  }
-  return text
 }
 
 function troubleOf(cause: unknown): string {

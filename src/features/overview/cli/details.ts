@@ -1,12 +1,11 @@
 /** What `populi top` shows of the machine or task that was opened, and the output of a task. */
 
 import { commandLine } from '../../../base/index.ts'
-import type { MeshMachineView, MeshTaskView } from '../spec.ts'
-import { isTroubled, linkText, ordersOf } from '../../../cli/render/node.ts'
+import { momentText as moment } from '../../../base/values/index.ts'
+import { ago, isTroubled, linkText, ordersOf, reasonText, sentenceOf } from '../../../cli/render/index.ts'
 import { isThere } from '../render/overview.ts'
 import { timeSince } from '../render/overview-tasks.ts'
-import { reasonText, sentenceOf } from '../../../cli/render/task.ts'
-import { ago, moment } from '../../../cli/render/time.ts'
+import type { MeshMachineView, MeshTaskView } from '../spec.ts'
 import { chart, type Line, type Look, wrapped } from './spans.ts'
 import { type Shown, selectionOf, type TopState, timeOf } from './state.ts'
 import { waitingLines } from './task-rows.ts'

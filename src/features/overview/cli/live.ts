@@ -1,11 +1,11 @@
 /** `populi top` while a person looks: asks the node, reads keys, and draws. The terminal is as before when it ends. */
 
 import { CodedError, type TaskId, toCodedError } from '../../../base/index.ts'
-import type { OverviewView } from '../spec.ts'
-import { OutputLines } from '../../../node/control/index.ts'
-import type { Cli } from '../../../cli/command.ts'
-import { exitCodeOfSignal } from '../../../cli/exit-code.ts'
-import { orderText } from '../../../cli/render/order.ts'
+import { type Cli, exitCodeOfSignal } from '../../../cli/index.ts'
+import { orderText } from '../../../cli/render/index.ts'
+import { CORE_CALLS } from '../../../node/control/index.ts'
+import { OutputLines } from '../output-lines.ts'
+import { OVERVIEW_CALLS, type OverviewView } from '../spec.ts'
 import { KeyReader } from './keys.ts'
 import { screen } from './picture.ts'
 import { hasUnicode } from './spans.ts'
@@ -93,7 +93,7 @@ export class LiveTop {
     while (!this.isOver) {
       const from = io.now()
       try {
-        this.view = await this.cli.client.overview()
+        this.view = await this.cli.clientOf(OVERVIEW_CALLS).overview()
         this.heardAt = this.cli.io.now()
         this.trouble = undefined
       } catch (thrown) {
@@ -114,7 +114,7 @@ export class LiveTop {
   }
 
   private does(action: TopAction): void {
-    const { client } = this.cli
+    const client = this.cli.clientOf({ ...CORE_CALLS, ...OVERVIEW_CALLS })
     switch (action.type) {
       case 'leave':
         return this.leave()

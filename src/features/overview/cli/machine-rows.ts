@@ -1,6 +1,5 @@
 /** The machines of the picture: a row for each GPU, and one for a machine without any. */
-import type { MeshMachineView, OverviewView } from '../spec.ts'
-import { isTroubled, linkText } from '../../../cli/render/node.ts'
+import { type Colour, isTroubled, linkText, shortName } from '../../../cli/render/index.ts'
 import {
   awayText,
   type Gpu,
@@ -10,9 +9,8 @@ import {
   machineWork,
   memoryText,
   noGpu,
-  shortName,
 } from '../render/overview.ts'
-import type { Colour } from '../../../cli/render/paint.ts'
+import type { MeshMachineView, OverviewView } from '../spec.ts'
 import { chart, type Line, widthOf } from './spans.ts'
 
 interface Row {

@@ -1,9 +1,9 @@
 /** The picture of `populi top`: a pure function from the overview and what a person has chosen to lines. */
-import type { OverviewView } from '../spec.ts'
+import { durationText as duration } from '../../../base/values/index.ts'
+import { type Colour, shortName } from '../../../cli/render/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
-import { counted, shortName, shown, summaryOf } from '../render/overview.ts'
-import type { Colour } from '../../../cli/render/paint.ts'
-import { duration } from '../../../cli/render/time.ts'
+import { counted, shown, summaryOf } from '../render/overview.ts'
+import type { OverviewView } from '../spec.ts'
 import { detailLines } from './details.ts'
 import { machineRows } from './machine-rows.ts'
 import { drawn, type Line, type Look, wrapped } from './spans.ts'

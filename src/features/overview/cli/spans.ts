@@ -1,7 +1,7 @@
 /** Lines of coloured text that fit into a terminal, also one without colours or Unicode. */
-import type { CliIo } from '../../../cli/io.ts'
-import type { Paint, Span } from '../../../cli/render/paint.ts'
-import { cutText, printable, textWidth } from '../../../cli/render/text.ts'
+
+import type { CliIo } from '../../../cli/index.ts'
+import { cutText, type Paint, printable, type Span, textWidth } from '../../../cli/render/index.ts'
 
 export type Line = readonly Span[]
 

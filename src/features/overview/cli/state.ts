@@ -1,9 +1,9 @@
 /** What a person has chosen in `populi top`, and what each key does. Pure. */
 
 import type { TaskId } from '../../../base/index.ts'
-import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 import type { TaskDetailView } from '../../../node/control/index.ts'
 import { OLD_MS, shown } from '../render/overview.ts'
+import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 import type { Key } from './keys.ts'
 
 /** What is known of the task that is open. */

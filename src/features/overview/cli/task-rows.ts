@@ -1,9 +1,8 @@
 /** The tasks of the picture: those that run, and those that wait with the reason. */
 
-import type { MeshTaskView, OverviewView } from '../spec.ts'
+import { ago, stateColour } from '../../../cli/render/index.ts'
 import { progress, waitingReasons } from '../render/overview-tasks.ts'
-import { stateColour } from '../../../cli/render/task.ts'
-import { ago } from '../../../cli/render/time.ts'
+import type { MeshTaskView, OverviewView } from '../spec.ts'
 import { type Line, wrapped } from './spans.ts'
 
 /** One line, because a person wants to see many of them. */

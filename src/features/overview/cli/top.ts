@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
-import { addCommand, type Cli } from '../../../cli/command.ts'
+import { addCommand, type Cli } from '../../../cli/index.ts'
+import { OVERVIEW_CALLS } from '../spec.ts'
 
 /** Where the output is no terminal. */
 const COLUMNS = 100
@@ -18,7 +19,7 @@ export function addTop(cli: Cli, program: Command): void {
     },
     async ({ once }) => {
       const { io, look, json } = cli
-      const view = await cli.client.overview()
+      const view = await cli.clientOf(OVERVIEW_CALLS).overview()
       const isLive = once !== true && !json && io.stdout.isTerminal && io.env['TERM'] !== 'dumb'
       if (isLive && (io.isStdinTerminal || io.terminal.streams.length > 0)) {
         const { LiveTop } = await import('./live.ts')

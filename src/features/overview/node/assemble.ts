@@ -1,14 +1,9 @@
 /** Puts the overview together from what this node knows and what the other machines have told. */
+
 import type { NodeId, UnixMs } from '../../../base/index.ts'
 import { unixMs } from '../../../base/index.ts'
-import type { NodeGpusView } from '../../../node/control/views/gpu-view.ts'
-import type { NodeView, StatusView } from '../../../node/control/views/node-view.ts'
-import type {
-  MeshMachineView,
-  MeshTaskView,
-  OverviewPart,
-  OverviewView,
-} from '../spec.ts'
+import type { NodeGpusView, NodeView, StatusView } from '../../../node/control/index.ts'
+import type { MeshMachineView, MeshTaskView, OverviewPart, OverviewView } from '../spec.ts'
 
 /** What is known of one machine from itself. */
 export interface Told {

@@ -7,36 +7,31 @@ import { z } from 'zod'
 import {
   type Clock,
   CodedError,
-  type Feature,
   LIMITS,
   type NodeId,
   type PeerId,
+  type ProtocolFeature,
   taskId,
 } from '../../../base/index.ts'
-import {
-  type CancelRequest,
-  type OverviewPart,
-  type OverviewView,
-  partSchema,
-} from '../spec.ts'
 import type { MemberView } from '../../../membership/index.ts'
-import type { FeatureGate } from '../../../node/authority/feature-gate.ts'
-import type { CoreClient } from '../../../node/control/core-calls.ts'
-import { gpusOfMesh } from '../../../node/devices/gpu-views.ts'
-import type { Gpus } from '../../../node/devices/gpus.ts'
-import type { OrdersDriver } from '../../../node/members/orders-driver.ts'
-import { EMPTY, json, peerRequest } from '../../../node/peers/request.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import type { Rights } from '../../../node/roles/rights.ts'
-import { ADMIN, GIVES } from '../../../node/roles/role-table.ts'
-import type { PlacementQueue } from '../../../node/submitter/placement-queue.ts'
-import type { Submitter } from '../../../node/submitter/submitter.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
-import type { Worker } from '../../../node/worker/worker.ts'
+import type { CoreClient } from '../../../node/control/index.ts'
+import {
+  type FeatureGate,
+  type Gpus,
+  gpusOfMesh,
+  type OrdersDriver,
+  type PlacementQueue,
+  type Scheduler,
+  type Submitter,
+  type Worker,
+} from '../../../node/index.ts'
+import { EMPTY, json, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { ADMIN, GIVES, type Rights } from '../../../node/roles/index.ts'
+import { type CancelRequest, type OverviewPart, type OverviewView, partSchema } from '../spec.ts'
 import { assemble, type Told } from './assemble.ts'
 import { ownPart } from './own-part.ts'
 
-const FEATURE: Feature = 'overview'
+const FEATURE: ProtocolFeature = 'overview'
 /** Several people who look share the answers of this time. */
 const FRESH_MS = 1000
 /** A person waits no longer for a machine. Its answer counts for the next look. */

@@ -2,14 +2,13 @@
  * What this machine tells of itself for the overview of the mesh: its GPUs with their last hour, the tasks that were submitted
  * here, and those that it runs for others. Other machines learn the name of a task, and never its arguments, environment or output.
  */
+
 import { LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
+import type { GpuHour, NodeGpusView } from '../../../node/control/index.ts'
+import { nameOfWork, stateText, toJson } from '../../../node/index.ts'
 import { canPass, type PlacementPlan } from '../../../placement/index.ts'
 import { isFinal, type OfferRecord, type TaskRecord } from '../../../task/index.ts'
-import { toJson } from '../../../node/transport/json.ts'
-import type { NodeGpusView } from '../../../node/control/views/gpu-view.ts'
-import type { GpuHour, OverviewPart } from '../spec.ts'
-import { nameOfWork } from '../../../node/events/task-facts.ts'
-import { stateText } from '../../../node/submitter/explaining.ts'
+import type { OverviewPart } from '../spec.ts'
 
 type ToldTask = OverviewPart['tasks'][number]
 

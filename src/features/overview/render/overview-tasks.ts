@@ -1,9 +1,10 @@
 /** Describes the tasks of the overview, in the same words in `populi top` and on the page. */
 
 import { unreachable } from '../../../base/index.ts'
+import { durationText as duration } from '../../../base/values/index.ts'
+import { shortName } from '../../../cli/render/index.ts'
 import type { MeshTaskView, OverviewView } from '../spec.ts'
-import { type Gpu, shortName } from './overview.ts'
-import { duration } from '../../../cli/render/time.ts'
+import type { Gpu } from './overview.ts'
 
 /** In whole seconds, because the picture is renewed no faster. */
 export const timeSince = (atUnixMs: number, nowUnixMs: number): string =>

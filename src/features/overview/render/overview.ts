@@ -1,8 +1,7 @@
 /** Describes the mesh and its machines, in the same words in `populi top` and on the page. */
+import { durationText as duration } from '../../../base/values/index.ts'
+import { ago, ordersOf, type Span } from '../../../cli/render/index.ts'
 import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
-import { ordersOf } from '../../../cli/render/node.ts'
-import type { Span } from '../../../cli/render/paint.ts'
-import { ago, duration } from '../../../cli/render/time.ts'
 
 export type Gpu = MeshMachineView['gpus'][number]
 
@@ -13,9 +12,6 @@ export const counted = (count: number, noun: string): string => `${count} ${noun
 
 export const isThere = ({ self, status }: MeshMachineView): boolean =>
   self || status === 'alive' || status === 'suspect' || status === 'legacy'
-
-/** Without the words that all cards of a maker have. */
-export const shortName = (name: string): string => name.replace(/^(NVIDIA |GeForce |Tesla )+/, '')
 
 /** The machines and tasks that the filter lets pass, in the order in which they are shown. */
 export function shown({ machines, tasks, ended }: OverviewView, filter: string) {

@@ -1,11 +1,10 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../../base/index.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { durationOption, sinceOption } from '../../../cli/options.ts'
+import { durationText as duration } from '../../../base/values/index.ts'
+import { addCommand, type Cli, durationOption, sinceOption } from '../../../cli/index.ts'
+import { printable } from '../../../cli/render/index.ts'
+import { REACTIONS_CALLS } from '../spec.ts'
 import { counted, renderReactions, renderReplay, warningLines } from './render.ts'
-import { printable } from '../../../cli/render/text.ts'
-import { duration } from '../../../cli/render/time.ts'
-import { addWrongReaction } from '../../rollout/cli/wrong-reaction.ts'
 
 const WEEK_MS = 7 * 24 * 3_600_000
 
@@ -22,7 +21,7 @@ export function addReload(cli: Cli, program: Command): void {
       examples: ['populi reload'],
     },
     async () =>
-      cli.answer(await cli.client.reactions({ does: 'reload' }), (view) => {
+      cli.answer(await cli.clientOf(REACTIONS_CALLS).reactions({ does: 'reload' }), (view) => {
         const { rules, channels, paths = [] } = view
         const named = paths.length === 0 ? '' : `${counted(paths.length, 'path')}, `
         return `${named}${counted(rules.length, 'rule')} and ${counted(channels.length, 'channel')} are in force.\n${warningLines(view, cli.look)}`
@@ -43,11 +42,12 @@ export function addReactions(cli: Cli, program: Command): void {
       examples: ['populi reactions'],
     },
     async () =>
-      cli.answer(await cli.client.reactions({ does: 'show' }), (view) => renderReactions(view, cli.look)),
+      cli.answer(await cli.clientOf(REACTIONS_CALLS).reactions({ does: 'show' }), (view) =>
+        renderReactions(view, cli.look),
+      ),
   )
   addTrials(cli, reactions)
   addMuting(cli, reactions)
-  addWrongReaction(cli, reactions)
 }
 
 function addTrials(cli: Cli, reactions: Command): void {
@@ -62,8 +62,9 @@ function addTrials(cli: Cli, reactions: Command): void {
       examples: ['populi reactions test --since 7d'],
     },
     async ({ since = WEEK_MS }) =>
-      cli.answer(await cli.client.replayRules({ sinceUnixMs: cli.io.now() - since }), (view) =>
-        renderReplay(view, cli.look),
+      cli.answer(
+        await cli.clientOf(REACTIONS_CALLS).replayRules({ sinceUnixMs: cli.io.now() - since }),
+        (view) => renderReplay(view, cli.look),
       ),
   ).option(
     '--since <when>',
@@ -81,7 +82,9 @@ function addTrials(cli: Cli, reactions: Command): void {
       examples: ['populi reactions send phone', 'populi reactions send phone "The backup is done."'],
     },
     async (_, [channel = '', ...words]) => {
-      await cli.client.reactions({ does: 'send', channel, text: words.join(' ').trim() || undefined })
+      await cli
+        .clientOf(REACTIONS_CALLS)
+        .reactions({ does: 'send', channel, text: words.join(' ').trim() || undefined })
       await cli.answer(
         { channel, sent: true },
         () => `The channel ${printable(channel)} has taken the message.\n`,
@@ -96,7 +99,7 @@ function addMuting(cli: Cli, reactions: Command): void {
   const mute = async (forMs: number): Promise<void> => {
     const state = forMs === 0 ? 'not muted' : `muted for ${duration(forMs)}`
     await cli.answer(
-      await cli.client.reactions({ does: 'mute', forMs }),
+      await cli.clientOf(REACTIONS_CALLS).reactions({ does: 'mute', forMs }),
       (view) => `The rules are ${state}.\n${warningLines(view, cli.look)}`,
     )
   }

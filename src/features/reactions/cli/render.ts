@@ -1,9 +1,7 @@
 /** Prints rules, channels, and what the rules would have done with past events. */
+import { momentText as moment } from '../../../base/values/index.ts'
+import { type Column, type Paint, printable, renderFields, renderTable } from '../../../cli/render/index.ts'
 import type { ReactionsView, ReplayView } from '../spec.ts'
-import type { Paint } from '../../../cli/render/paint.ts'
-import { type Column, renderFields, renderTable } from '../../../cli/render/table.ts'
-import { printable } from '../../../cli/render/text.ts'
-import { moment } from '../../../cli/render/time.ts'
 
 interface Look {
   readonly paint: Paint

@@ -6,10 +6,9 @@
 
 import { z } from 'zod'
 import type { Clock, PeerId } from '../../../base/index.ts'
-import { peerRequest } from '../../../node/peers/request.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import { GIVES } from '../../../node/roles/role-table.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
+import { type Scheduler, sleep } from '../../../node/index.ts'
+import { peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { GIVES } from '../../../node/roles/index.ts'
 import { remember } from './memory.ts'
 import { DIGEST_CHARS } from './rule.ts'
 
@@ -88,7 +87,7 @@ export class Claims {
       if (answer !== undefined) return answer.isGranted
       const now = scheduler.now()
       if (now >= this.patientUntil && (now >= askUntil || !mayAnswer(peer))) break
-      await new Promise<void>((resolve) => scheduler.after(ASK_AGAIN_MS, resolve))
+      await sleep(scheduler, ASK_AGAIN_MS)
     }
     return true
   }

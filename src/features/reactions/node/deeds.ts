@@ -2,9 +2,8 @@
 
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
-import type { Audit } from '../../../node/audit/audit.ts'
-import type { CoreClient } from '../../../node/control/core-calls.ts'
-import { CAUSED_BY_VARIABLE } from '../../../node/events/task-facts.ts'
+import type { CoreClient } from '../../../node/control/index.ts'
+import { type Audit, CAUSED_BY_VARIABLE } from '../../../node/index.ts'
 import type { Claim } from './claims.ts'
 import { type Message, variablesOf } from './deliver.ts'
 import { RULE_OUTCOMES, type Verdict } from './judge.ts'

@@ -1,13 +1,13 @@
 /** Makes one attempt to deliver a message. Its text travels as JSON, on standard input or as one argument, and never through a shell. */
+
 import { spawn } from 'node:child_process'
 import type { IncomingMessage } from 'node:http'
 import { homedir } from 'node:os'
 import { z } from 'zod'
 import { CodedError, fileTrouble, isSecretVariable, LIMITS, unreachable } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
-import { toJson } from '../../../node/transport/json.ts'
-import { absent } from '../../../node/control/views/fields.ts'
-import { requestOutside } from '../../../node/transport/outbound-http.ts'
+import { absent } from '../../../node/control/index.ts'
+import { requestOutside, toJson } from '../../../node/index.ts'
 import { newsSchema } from './news.ts'
 import type { Argv, Channel } from './rule.ts'
 

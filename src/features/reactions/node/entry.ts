@@ -1,6 +1,13 @@
 /** Reads the fields of one rule or channel in `populi.toml`. Its errors name the line. */
 import { CodedError, LIMITS } from '../../../base/index.ts'
-import { acceptedBy, nearest, Refused, shownText, type ValueKind, wordKind } from '../../../base/values/index.ts'
+import {
+  acceptedBy,
+  nearest,
+  Refused,
+  shownText,
+  type ValueKind,
+  wordKind,
+} from '../../../base/values/index.ts'
 import type { TomlFile } from '../../../node/config/index.ts'
 import type { Argv } from './rule.ts'
 

@@ -1,25 +1,23 @@
 /** Connects the rules of `populi.toml` with the parts of the node that they watch and use. */
 
-import { hasBattery } from '../../../node/battery/index.ts'
-import type { WholeConfig } from '../../../node/config/index.ts'
-import type { Control } from '../../../node/control/control.ts'
-import { CORE_CALLS } from '../../../node/control/core-calls.ts'
-import type { MeshNode } from '../../../node/mesh/mesh-node.ts'
-import type { OpenedNode } from '../../../node/open-node.ts'
+import { CORE_CALLS } from '../../../node/control/index.ts'
+import type { Host, Parts } from '../../../node/index.ts'
+import { hasBattery } from '../../../os/index.ts'
+import type { REACTIONS_CALLS } from '../spec.ts'
 import { Reactions, type ReactionsInit } from './reactions.ts'
 import { RuleControl } from './rule-control.ts'
+import { ruleFamilies } from './rule-series.ts'
 
-export function createRules(
-  opened: OpenedNode,
-  node: MeshNode,
-  readConfig: () => WholeConfig,
-  control: Control,
-): RuleControl {
-  const { deviceClass } = opened.config
+export function create(host: Host): Parts<typeof REACTIONS_CALLS, Reactions> {
+  const {
+    node,
+    control,
+    config: { deviceClass },
+  } = host
   const init: ReactionsInit = {
-    ...opened,
-    logger: opened.logger.child({ room: 'reactions' }),
-    meta: opened.stores.meta,
+    ...host,
+    logger: host.logger.child({ room: 'reactions' }),
+    meta: host.stores.meta,
     rpc: node.rpc,
     isLaptop: deviceClass === undefined ? hasBattery() : deviceClass.toLowerCase() === 'laptop',
     members: () => node.membership.members(),
@@ -28,8 +26,17 @@ export function createRules(
     isUnfetched: (id) => [...node.worker.book.ended].some(({ task }) => String(task.record.taskId) === id),
     controlFor: (who) => control.as(who, CORE_CALLS),
   }
-  return new RuleControl(
-    { ...opened, ...init, role: node.rights.role ?? 'admin', readConfig },
-    new Reactions(init),
-  )
+  const reactions = new Reactions(init)
+  const rules = new RuleControl({ ...host, ...init, role: node.rights.role ?? 'admin' }, reactions)
+  return {
+    handlers: { reactions: (request) => rules.ask(request), replayRules: (request) => rules.replay(request) },
+    service: reactions,
+    ready: () => {
+      reactions.start()
+      host.onStop(() => reactions.stop())
+    },
+    recordFields: () => reactions.recordFields,
+    warnings: () => rules.warnings(),
+    metrics: () => ruleFamilies(rules.view()),
+  }
 }

@@ -1,8 +1,8 @@
 /** What rules know about events: which are faults, what ends a fault, and how two machines recognise the same event. */
+
 import { z } from 'zod'
 import type { EventType } from '../../../base/index.ts'
-import { eventSchema } from '../../../node/control/views/event-view.ts'
-import { optional } from '../../../node/control/views/fields.ts'
+import { eventSchema, optional } from '../../../node/control/index.ts'
 
 /** An event of this machine or of another one, with a time of this machine's clock. */
 export const newsSchema = eventSchema.omit({ kind: true }).extend({

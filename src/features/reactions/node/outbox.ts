@@ -1,9 +1,10 @@
 /** Messages that wait for their channels. Each channel delivers in order and tries again by itself, so a broken one delays no other. */
+
 import { z } from 'zod'
 import { type Clock, type CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
-import { absent } from '../../../node/control/views/fields.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
+import { absent } from '../../../node/control/index.ts'
+import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import { type Claim, claimSchema } from './claims.ts'
 import { type Message, messageSchema } from './deliver.ts'
 import type { Channel } from './rule.ts'

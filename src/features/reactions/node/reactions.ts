@@ -10,14 +10,18 @@ import {
   type UnixMs,
 } from '../../../base/index.ts'
 import type { MemberView, NodeRecord } from '../../../membership/index.ts'
+import type { CoreClient } from '../../../node/control/index.ts'
+import {
+  type Audit,
+  EndingScheduler,
+  type EventLog,
+  type RosterBook,
+  type Scheduler,
+  type StopTimer,
+  sleep,
+} from '../../../node/index.ts'
+import type { Rpc } from '../../../node/peers/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
-import type { Audit } from '../../../node/audit/audit.ts'
-import type { CoreClient } from '../../../node/control/core-calls.ts'
-import type { EventLog } from '../../../node/events/event-log.ts'
-import type { RosterBook } from '../../../node/members/roster-book.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import { EndingScheduler } from '../../../node/transport/ending-scheduler.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
 import { Claims } from './claims.ts'
 import { Deeds } from './deeds.ts'
 import { deliver, type Message } from './deliver.ts'
@@ -170,7 +174,7 @@ export class Reactions {
 
   async stop(): Promise<void> {
     this.isRunning = false
-    const patience = new Promise<void>((resolve) => this.scheduler.after(LAST_WORDS_MS, resolve))
+    const patience = sleep(this.scheduler, LAST_WORDS_MS)
     await Promise.race([this.outbox.idle(), patience])
     this.outbox.stop()
     this.stopping.abort()

@@ -15,11 +15,9 @@ import {
   unixMs,
 } from '../../../base/index.ts'
 import type { MemberView, NodeRecord } from '../../../membership/index.ts'
-import type { RosterBook } from '../../../node/members/roster-book.ts'
-import { EMPTY, json, peerRequest } from '../../../node/peers/request.ts'
-import type { Rpc } from '../../../node/peers/rpc.ts'
-import { ALL } from '../../../node/roles/role-table.ts'
-import type { Scheduler } from '../../../node/transport/ports.ts'
+import type { RosterBook, Scheduler } from '../../../node/index.ts'
+import { EMPTY, json, peerRequest, type Rpc } from '../../../node/peers/index.ts'
+import { ALL } from '../../../node/roles/index.ts'
 import { FAULTS, type News, newsSchema, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
 import type { Rule } from './rule.ts'
 

@@ -3,17 +3,18 @@
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
 import { CodedError, LIMITS, present, type Role, toCodedError, unixMs } from '../../../base/index.ts'
-import { choiceKind, durationText, valueFrom } from '../../../base/values/index.ts'
+import { choiceKind, durationText, type SettingsOwner, valueFrom } from '../../../base/values/index.ts'
+import { readConfigFile, SETTINGS, type TomlFile, type WholeConfig } from '../../../node/config/index.ts'
+import { EMPTY, peerRequest } from '../../../node/peers/index.ts'
+import { ADMIN } from '../../../node/roles/index.ts'
 import {
   mutingChange,
   type ReactionsRequest,
   type ReactionsView,
   type ReplayRequest,
   type ReplayView,
+  RULE_TABLES,
 } from '../spec.ts'
-import { RULE_TABLES, readConfigFile, SETTINGS, type TomlFile, type WholeConfig } from '../../../node/config/index.ts'
-import { EMPTY, peerRequest } from '../../../node/peers/request.ts'
-import { ADMIN } from '../../../node/roles/role-table.ts'
 import { allows } from './judge.ts'
 import type { Reactions, ReactionsInit } from './reactions.ts'
 import { readChannels } from './read-channels.ts'
@@ -32,6 +33,7 @@ const MUTE = peerRequest('reactions.mute', {
 
 interface RuleControlInit extends ReactionsInit {
   readonly dataDir: string
+  readonly features: readonly SettingsOwner[]
   readonly role: Role
   readonly config: Pick<WholeConfig, 'remote' | 'paths'>
   /** Loads the configuration as at the start. */
@@ -48,7 +50,7 @@ export class RuleControl {
   constructor(init: RuleControlInit, reactions: Reactions) {
     this.init = init
     this.reactions = reactions
-    this.atStart = readConfigFile(init.dataDir)
+    this.atStart = readConfigFile(init.dataDir, init.features)
     this.load()
     init.rpc.handle(MUTE, ({ forMs }) => reactions.mute(forMs))
   }
@@ -150,7 +152,7 @@ export class RuleControl {
   /** The whole file is checked, so that a mistake in a setting shows now and not at the next start. */
   private read(): { readonly file: TomlFile; readonly settings: RuleControlInit['config'] } {
     try {
-      return { file: readConfigFile(this.init.dataDir), settings: this.init.readConfig() }
+      return { file: readConfigFile(this.init.dataDir, this.init.features), settings: this.init.readConfig() }
     } catch (thrown) {
       const { code, message } = toCodedError(thrown)
       if (code !== 'config.invalid') throw thrown

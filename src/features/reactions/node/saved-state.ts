@@ -1,9 +1,9 @@
 /** What the rules remember over a restart: waiting messages, cooldowns, lasting faults, muting and claims. It is one value of the store. */
+
 import { z } from 'zod'
 import { type Logger, toCodedError } from '../../../base/index.ts'
+import { fromJson, type Scheduler, type StopTimer, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
-import { fromJson, toJson } from '../../../node/transport/json.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
 import { grantsSchema } from './claims.ts'
 import { judgeStateSchema } from './judge.ts'
 import { letterSchema } from './outbox.ts'

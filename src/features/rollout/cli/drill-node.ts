@@ -5,14 +5,17 @@ import { once } from 'node:events'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { CodedError, type ErrorShape } from '../../../base/index.ts'
-import { ALL_CALLS, type NodeControlClient } from '../../index.ts'
 import {
+  type Client,
+  CORE_CALLS,
+  type CoreClient,
   connect,
   type RunRequest,
   type SwitchName,
   type TaskDetailView,
   type TaskView,
 } from '../../../node/control/index.ts'
+import { OVERVIEW_CALLS } from '../../overview/spec.ts'
 
 /** Only a drill that hangs reaches this time. */
 const PATIENCE_MS = 60_000
@@ -32,7 +35,7 @@ export async function until(what: string, holds: () => Promise<boolean>): Promis
 export class DrillNode {
   readonly nodeId: string
   readonly dataDir: string
-  readonly client: NodeControlClient
+  readonly client: CoreClient & Client<typeof OVERVIEW_CALLS>
   /** The token of its HTTP interface. Tasks get it as a variable, and it must appear in no log. */
   readonly secret: string
   log = ''
@@ -43,7 +46,7 @@ export class DrillNode {
     this.nodeId = nodeId
     this.dataDir = dataDir
     this.secret = secret
-    this.client = connect(dataDir, ALL_CALLS)
+    this.client = connect(dataDir, { ...CORE_CALLS, ...OVERVIEW_CALLS })
   }
 
   async start(flags: readonly string[], signal: AbortSignal): Promise<void> {

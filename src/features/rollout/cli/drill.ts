@@ -1,14 +1,15 @@
 /** `populi rollout drill`: forms a mesh of two temporary nodes, runs the trials, and keeps the result for the gates. */
+
 import { randomBytes } from 'node:crypto'
 import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CodedError, fileTrouble } from '../../../base/index.ts'
-import { DRILL_FILE, type DrillView, toJson } from '../../../node/control/index.ts'
-import type { Cli } from '../../../cli/command.ts'
-import { exitCodeOfSignal } from '../../../cli/exit-code.ts'
-import { drillText } from '../../../cli/render/switches.ts'
+import { type Cli, exitCodeOfSignal } from '../../../cli/index.ts'
+import { toJson } from '../../../node/control/index.ts'
+import { DRILL_FILE, type DrillView } from '../spec.ts'
 import { DrillNode, type Pair, until } from './drill-node.ts'
+import { drillText } from './render.ts'
 import { SWITCH_TRIALS } from './switch-trials.ts'
 import { cancels, defaults, lostWorker, secrets } from './task-trials.ts'
 

@@ -1,16 +1,22 @@
+import { momentText as moment } from '../../../base/values/index.ts'
+import {
+  type Colour,
+  type Column,
+  lines,
+  listed,
+  type Paint,
+  renderTable,
+} from '../../../cli/render/index.ts'
 import {
   type Canary,
+  type DrillView,
   type GateView,
   type RolloutView,
   type StageView,
   TASK_CHANNELS,
+  type TrialView,
   type Verdict,
 } from '../spec.ts'
-import type { Colour, Paint } from '../../../cli/render/paint.ts'
-import { lines } from '../../../cli/render/switches.ts'
-import { type Column, renderTable } from '../../../cli/render/table.ts'
-import { listed } from '../../../cli/render/text.ts'
-import { moment } from '../../../cli/render/time.ts'
 
 /** `--json` has all sessions. */
 const SESSIONS_SHOWN = 8
@@ -105,3 +111,30 @@ export const compareText = (stages: readonly StageView[], paint: Paint): string 
   stages.length === 0
     ? 'There are no stages to compare. `populi rollout start` begins a rollout.\n'
     : renderTable(STAGE_COLUMNS, stages, { paint, width: undefined })
+
+export function drillText({ trials }: DrillView, paint: Paint): string {
+  const result: Column<TrialView> = {
+    title: 'RESULT',
+    cell: ({ passed }) => (passed ? 'passed' : 'FAILED'),
+    colour: ({ passed }) => (passed ? 'green' : 'red'),
+  }
+  const column = (title: string, field: 'name' | 'whileOn' | 'seen'): Column<TrialView> => ({
+    title,
+    cell: (trial) => trial[field],
+  })
+  const look = { paint, width: undefined }
+  const switches = trials.filter(({ whileOn }) => whileOn !== undefined)
+  const others = trials.filter(({ whileOn }) => whileOn === undefined)
+  const failed = trials
+    .filter(({ passed }) => !passed)
+    .map(({ name, whileOn }) => `the ${whileOn === undefined ? 'trial' : 'switch'} \`${name}\``)
+  return [
+    renderTable(
+      [column('SWITCH', 'name'), result, column('WHILE ON', 'whileOn'), column('WHILE OFF', 'seen')],
+      switches,
+      look,
+    ),
+    renderTable([column('TRIAL', 'name'), result, column('SEEN', 'seen')], others, look),
+    failed.length === 0 ? 'The drill has passed.\n' : `The drill has FAILED at ${listed(failed)}.\n`,
+  ].join('\n')
+}

@@ -2,16 +2,26 @@ import type { Command } from 'commander'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { textKind } from '../../../base/values/index.ts'
 import {
+  addCommand,
+  addParentCommand,
+  type Cli,
+  choiceOption,
+  numberOption,
+  optionOf,
+  type Reach,
+  reachOptions,
+  repeated,
+  sessionOption,
+  turn,
+} from '../../../cli/index.ts'
+import {
   type CanaryWish,
   GATED_FEATURES,
+  ROLLOUT_CALLS,
   type RolloutRequest,
   TASK_CHANNELS,
 } from '../spec.ts'
-import { addCommand, addParentCommand, type Cli } from '../../../cli/command.ts'
-import { sessionOption } from '../../../cli/demand-options.ts'
-import { choiceOption, numberOption, optionOf, repeated } from '../../../cli/options.ts'
 import { checkText, compareText, stageText } from './render.ts'
-import { type Reach, reachOptions, turn } from '../../../cli/commands/switch.ts'
 
 interface StepOptions {
   readonly session?: CanaryWish['sessions']
@@ -59,7 +69,7 @@ function addCheck(cli: Cli, rollout: Command): void {
     },
     async (_, [named]) => {
       const feature = named === undefined ? undefined : choiceOption('feature', GATED_FEATURES)(named)
-      const view = await cli.client.rollout({ does: 'check', feature })
+      const view = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check', feature })
       if (view.verdict !== 'go') cli.exitCode = new CodedError(`rollout.${view.verdict}`).exitCode
       await cli.answer(view, () => checkText(view, cli.look.paint))
     },
@@ -115,7 +125,7 @@ function addCompare(cli: Cli, rollout: Command): void {
     examples: ['populi rollout compare'],
   }
   const command = addCommand(cli, rollout, 'compare', text, async () => {
-    const { stages } = await cli.client.rollout({ does: 'check' })
+    const { stages } = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check' })
     await cli.answer(stages, () => compareText(stages, cli.look.paint))
   })
   ofRemote(command)
@@ -146,7 +156,7 @@ function addEnd(cli: Cli, rollout: Command): void {
 }
 
 const step = async (cli: Cli, request: RolloutRequest): Promise<void> =>
-  cli.answer(await cli.client.rollout(request), stageText)
+  cli.answer(await cli.clientOf(ROLLOUT_CALLS).rollout(request), stageText)
 
 const wishOf = ({ session = [], share, channel = [] }: StepOptions): CanaryWish => ({
   sessions: session,

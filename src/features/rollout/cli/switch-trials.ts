@@ -2,10 +2,12 @@
  * The trials of the five switches. Each does the same thing with the switch on and off. Every meter must count something the first time,
  * because a broken meter would otherwise pass, and nothing the second time.
  */
+
 import { randomUUID } from 'node:crypto'
 import { connect } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { SwitchName, TrialView } from '../../../node/control/index.ts'
+import type { SwitchName } from '../../../node/control/index.ts'
+import type { TrialView } from '../spec.ts'
 import { type DrillNode, type Pair, until } from './drill-node.ts'
 
 /** Nodes probe each other every second, and dial a lost neighbour sooner. */

@@ -1,8 +1,10 @@
 /** The trials of the drill that are not about a switch. They provoke what a calm week does not show. */
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS } from '../../../base/index.ts'
-import type { TrialView } from '../../../node/control/index.ts'
+import { failsIfAlive } from '../../../os/index.ts'
+import type { TrialView } from '../spec.ts'
 import { type DrillNode, type Pair, until } from './drill-node.ts'
 import { countsText, isNothing, taskTraffic } from './switch-trials.ts'
 
@@ -64,8 +66,7 @@ async function telemetryOf(node: DrillNode): Promise<readonly string[]> {
 }
 
 /** The first run leaves its process id and waits. The second one fails if that process is still alive. */
-const ONE_OWNER =
-  'if [ -e "$0" ]; then ! grep -qs "^State:.[^Z]" "/proc/$(cat "$0")/status"; else echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 60; fi'
+const ONE_OWNER = `if [ -e "$0" ]; then ${failsIfAlive('$(cat "$0")')}; else echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 60; fi`
 
 /** Kills the worker under a task, which must then run at home and have one result. */
 export async function lostWorker({ submitter, worker }: Pair): Promise<TrialView> {

@@ -1,10 +1,9 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../../base/index.ts'
-import { isReaction, wrongIds } from '../spec.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import { numberOption } from '../../../cli/options.ts'
-import { type Column, renderTable } from '../../../cli/render/table.ts'
-import { moment } from '../../../cli/render/time.ts'
+import { momentText as moment } from '../../../base/values/index.ts'
+import { addCommand, type Cli, numberOption } from '../../../cli/index.ts'
+import { type Column, renderTable } from '../../../cli/render/index.ts'
+import { isReaction, ROLLOUT_CALLS, wrongIds } from '../spec.ts'
 
 const REACTIONS_SHOWN = 50
 
@@ -22,7 +21,9 @@ const COLUMNS: readonly Column<Reaction>[] = [
   { title: 'REACTION', cell: ({ what }) => what },
 ]
 
-export function addWrongReaction(cli: Cli, reactions: Command): void {
+export function addWrongReaction(cli: Cli, program: Command): void {
+  const reactions = program.commands.find((command) => command.name() === 'reactions')
+  if (reactions === undefined) return
   addCommand(
     cli,
     reactions,
@@ -37,7 +38,7 @@ export function addWrongReaction(cli: Cli, reactions: Command): void {
     async (_, [typed]) => {
       if (typed === undefined) return list(cli)
       const id = numberOption('id', Number.MAX_SAFE_INTEGER)(typed)
-      await cli.client.rollout({ does: 'wrong', id })
+      await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'wrong', id })
       await cli.answer({ id, isWrong: true }, () => `Reaction ${id} is marked as wrong.\n`)
     },
   ).argument('[id]', 'as this command lists it')

@@ -1,9 +1,9 @@
 /** What a stage has shown. Ended tasks and events are added one by one, because the journal of a busy node forgets them within a week. */
+
 import { z } from 'zod'
 import { LIMITS, type NodeId } from '../../../base/index.ts'
+import { list, type NodeEvent, number, optional, text } from '../../../node/control/index.ts'
 import { cancelLatencyMs, type TaskChange, type TaskRecord } from '../../../task/index.ts'
-import type { NodeEvent } from '../../../node/control/views/event-view.ts'
-import { list, number, optional, text } from '../../../node/control/views/fields.ts'
 import { tallySchema } from '../spec.ts'
 
 export const figuresSchema = z.object({

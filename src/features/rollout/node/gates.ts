@@ -1,16 +1,18 @@
 /** The gates of `populi rollout check`. Each is a pure function of the evidence, and missing evidence is never a go. */
+
 import { type NodeId, workTypeOf } from '../../../base/index.ts'
+import type { NodeEvent } from '../../../node/control/index.ts'
 import { fitsMatrix, type Surface } from '../../../placement/index.ts'
 import { type TaskRecord, traceIdOf } from '../../../task/index.ts'
-import type { NodeEvent } from '../../../node/control/views/event-view.ts'
 import {
+  type DrillView,
   type GatedFeature,
   type GateView,
   isReaction,
+  type TrialView,
   type Verdict,
   wrongIds,
 } from '../spec.ts'
-import type { DrillView, TrialView } from '../../../node/control/views/switch-view.ts'
 import { cancelsOf, type Figures, offersToOthers, p95, type Tally } from './figures.ts'
 
 export const WEEK_MS = 7 * 24 * 3_600_000

@@ -1,59 +1,38 @@
-/** Connects the switches and the gates of a rollout with the parts of a real node. */
-import type { Facade } from '../../../http/index.ts'
-import type { MeshNetwork } from '../../../net/index.ts'
+/** Connects the gates of a rollout with the parts of a real node. */
+
+import { CodedError } from '../../../base/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'
-import type { Artifacts } from '../../artifacts/node/artifacts.ts'
 import { loadSecrets, secretFiles } from '../../../node/config/index.ts'
 import { nodeKeyPath, rootKeyPath } from '../../../node/identity/index.ts'
-import type { Lifecycle } from '../../../node/lifecycle.ts'
-import type { Listening } from '../../../node/listening.ts'
-import type { MeshNode } from '../../../node/mesh/mesh-node.ts'
-import { followMeshSwitch } from '../../../node/networking.ts'
-import type { OpenedNode } from '../../../node/open-node.ts'
-import type { OtelExport } from '../../otel/node/otel-export.ts'
-import type { RuleControl } from '../../reactions/node/rule-control.ts'
+import { type Host, type Parts, problemOf, VERSION } from '../../../node/index.ts'
+import { artifactsFeature } from '../../artifacts/index.ts'
+import { otelFeature } from '../../otel/index.ts'
+import { reactionsFeature } from '../../reactions/index.ts'
+import type { ROLLOUT_CALLS } from '../spec.ts'
 import type { Surroundings } from './gates.ts'
 import { exposedFiles, exposedUrls, readDrill } from './machine-evidence.ts'
 import { Rollout } from './rollout.ts'
-import { switchingParts } from '../../../node/policy/switching.ts'
-import { VERSION } from '../../../node/version.ts'
 
 /** A shorter token could be an ordinary word of an event. */
 const SECRET_CHARS_MIN = 12
 
-interface Parts {
-  readonly node: MeshNode
-  readonly network: MeshNetwork
-  readonly listening: Listening
-  readonly facade: Facade
-  readonly otel: OtelExport | undefined
-  readonly rules: RuleControl
-  readonly artifacts: Artifacts
-  readonly lifecycle: Lifecycle
-}
-
-export function rolloutParts(
-  opened: OpenedNode,
-  parts: Parts,
-): ReturnType<typeof switchingParts> & { readonly rollout: Rollout } {
-  const { node, network, listening, lifecycle } = parts
-  const switching = switchingParts(opened, node, network, () => followMeshSwitch(network, listening))
+export function create(host: Host): Parts<typeof ROLLOUT_CALLS> {
   const { tokens, jwtSecret, bootstrapToken } = loadSecrets(process.env)
   const secrets = [...Object.values(tokens), jwtSecret, bootstrapToken].flatMap((secret) => secret ?? [])
   const rollout = new Rollout({
-    ...opened,
-    ...switching,
-    ...{ node, self: opened.identity.nodeId, meta: opened.stores.meta },
+    ...{ ...host, self: host.identity.nodeId, meta: host.stores.meta },
     secrets: secrets.filter(({ length }) => length >= SECRET_CHARS_MIN),
-    surroundings: () => surroundingsOf(opened, parts, secrets.length > 0),
+    surroundings: () => surroundingsOf(host, secrets.length > 0),
   })
-  lifecycle.onStop(() => rollout.stop())
-  return { ...switching, rollout }
+  host.onStop(() => rollout.stop())
+  return {
+    handlers: { rollout: (request) => rollout.ask(request) },
+    problems: () => (rollout.isUnderWay ? [problemOf(new CodedError('problem.rollout'))] : []),
+  }
 }
 
 async function surroundingsOf(
-  { dataDir, config, switches }: OpenedNode,
-  { facade, listening, otel, rules, artifacts }: Parts,
+  { dataDir, config, switches, listening, facadeUrls, use }: Host,
   hasTokens: boolean,
 ): Promise<Surroundings> {
   const files = [
@@ -69,12 +48,12 @@ async function surroundingsOf(
     gatesOpen: config.gatesOpen,
     exposures: [
       ...exposedFiles(files.flat()),
-      ...exposedUrls(hasTokens ? facade.urls() : [], ownInterfaces()),
+      ...exposedUrls(hasTokens ? facadeUrls('listening') : [], ownInterfaces()),
     ],
     unopened: unopened.map(({ message }) => message),
-    traceTroubles: otel?.warnings() ?? [],
-    tasksWithArtifacts: await artifacts.countTasks(),
-    rulesWithoutText: rules.reactions.set.rules
+    traceTroubles: use(otelFeature)?.warnings() ?? [],
+    tasksWithArtifacts: (await use(artifactsFeature)?.countTasks()) ?? 0,
+    rulesWithoutText: (use(reactionsFeature)?.set.rules ?? [])
       .filter(({ notify }) => notify.length === 0)
       .map(({ name }) => name),
   }

@@ -1,12 +1,13 @@
 /** The evidence for the gates that lies in files and listeners of this machine. */
+
 import { statSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { commandLine } from '../../../base/index.ts'
 import { isLoopback } from '../../../base/values/index.ts'
 import type { OwnInterface } from '../../../net/interfaces/index.ts'
-import { fromJson } from '../../../node/transport/json.ts'
-import { DRILL_FILE, type DrillView, drillSchema } from '../../../node/control/views/switch-view.ts'
+import { fromJson } from '../../../node/index.ts'
+import { DRILL_FILE, type DrillView, drillSchema } from '../spec.ts'
 
 /** A result that cannot be read counts as none. */
 export const readDrill = (dataDir: string): Promise<DrillView | undefined> =>

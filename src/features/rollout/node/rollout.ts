@@ -1,4 +1,5 @@
 /** Carries out `populi rollout`: it gathers the evidence for the gates, takes the steps, and goes back by itself after a violation. */
+
 import {
   type Clock,
   CodedError,
@@ -8,9 +9,16 @@ import {
   toCodedError,
   unixMs,
 } from '../../../base/index.ts'
+import type { NodeEvent } from '../../../node/control/index.ts'
+import type {
+  Audit,
+  EventLog,
+  PlacementQueue,
+  Submitter,
+  SwitchControl,
+  Switches,
+} from '../../../node/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import type { Audit } from '../../../node/audit/audit.ts'
-import type { NodeEvent } from '../../../node/control/views/event-view.ts'
 import {
   type Canary,
   type CanaryWish,
@@ -20,15 +28,10 @@ import {
   type RolloutView,
   type StageView,
 } from '../spec.ts'
-import type { EventLog } from '../../../node/events/event-log.ts'
-import type { PlacementQueue } from '../../../node/submitter/placement-queue.ts'
-import type { Submitter } from '../../../node/submitter/submitter.ts'
 import { firstCanary, fromShare, hasSession, hasTask, nextCanary } from './canary.ts'
 import { type Figures, figuresOfEvent, figuresOfTask, joined, NO_FIGURES, p95, sum } from './figures.ts'
 import { type Evidence, judgeGates, type Surroundings, WEEK_MS } from './gates.ts'
 import { type Stage, Stages, type StagesInit } from './stages.ts'
-import type { SwitchControl } from '../../../node/policy/switch-control.ts'
-import type { Switches } from '../../../node/policy/switches.ts'
 
 const TASK_ENDS: ReadonlySet<string> = new Set(['task:completed', 'task:failed', 'task:cancelled'])
 /** Rules fire and phones return so rarely that one week would say too little. */

@@ -1,11 +1,11 @@
 /** The stages of the newest rollout with their figures. They are one value of the store. */
+
 import { z } from 'zod'
 import { type Clock, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
+import { list, number, optional, text } from '../../../node/control/index.ts'
+import { fromJson, type Scheduler, type StopTimer, toJson } from '../../../node/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
-import { fromJson, toJson } from '../../../node/transport/json.ts'
-import { list, number, optional, text } from '../../../node/control/views/fields.ts'
 import { type Canary, canarySchema } from '../spec.ts'
-import type { Scheduler, StopTimer } from '../../../node/transport/ports.ts'
 import { type Figures, figuresSchema, joined, NO_FIGURES } from './figures.ts'
 
 const KEY = 'rollout'

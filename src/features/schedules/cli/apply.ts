@@ -1,10 +1,9 @@
 /** The commands that read `mesh.toml`. They load its parsers only when they are called, so that other commands start fast. */
+
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
-import { addCommand, type Cli } from '../../../cli/command.ts'
-import type { CommandText } from '../../../cli/help/command-text.ts'
+import { addCommand, type Cli, type CommandText, DEV_PROFILE, type MeshOptions } from '../../../cli/index.ts'
 import { type ApplyOptions, appliedText, apply } from './mesh-file/apply.ts'
-import { DEV_PROFILE, type MeshOptions } from '../../../cli/profiles.ts'
 
 const FILE = ['[file]', 'the file that describes the mesh (default: mesh.toml)'] as const
 

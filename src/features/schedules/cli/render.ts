@@ -1,13 +1,19 @@
 /** Describes schedules and their runs for people. All times are in the zone of their schedule. */
 
 import { commandLine, LIMITS } from '../../../base/index.ts'
+import { durationText as duration } from '../../../base/values/index.ts'
+import {
+  type Colour,
+  type Column,
+  limitsText,
+  listed,
+  needsText,
+  printable,
+  renderFields,
+  renderTable,
+  stateColour,
+} from '../../../cli/render/index.ts'
 import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../spec.ts'
-import { limitsText, needsText } from '../../../cli/render/demand.ts'
-import type { Colour } from '../../../cli/render/paint.ts'
-import { type Column, renderFields, renderTable } from '../../../cli/render/table.ts'
-import { stateColour } from '../../../cli/render/task.ts'
-import { listed, printable } from '../../../cli/render/text.ts'
-import { duration } from '../../../cli/render/time.ts'
 
 type Look = Parameters<typeof renderTable>[2]
 

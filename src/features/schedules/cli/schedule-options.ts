@@ -3,12 +3,17 @@
 import type { Command } from 'commander'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { durationKind } from '../../../base/values/index.ts'
+import {
+  addHardwareOptions,
+  addRetriesOption,
+  type CliIo,
+  durationOption,
+  envOption,
+  optionOf,
+  requestOf,
+  type WorkOptions,
+} from '../../../cli/index.ts'
 import type { GivenSchedule } from '../spec.ts'
-import { addRetriesOption } from '../../../cli/batch-options.ts'
-import { addHardwareOptions } from '../../../cli/demand-options.ts'
-import type { CliIo } from '../../../cli/io.ts'
-import { durationOption, envOption, optionOf } from '../../../cli/options.ts'
-import { requestOf, type WorkOptions } from '../../../cli/work-options.ts'
 
 /** A nightly run is made up for on the following day. */
 const LATE_MS_DEFAULT = 86_400_000

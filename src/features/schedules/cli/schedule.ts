@@ -1,26 +1,38 @@
 import type { Command } from 'commander'
 import { CodedError, present } from '../../../base/index.ts'
-import type {
-  GivenSchedule,
-  ScheduleLogRequest,
-  ScheduleRequest,
-  SchedulesView,
-  ScheduleView,
-} from '../spec.ts'
+import { momentText as moment } from '../../../base/values/index.ts'
+import {
+  addCommand,
+  addParentCommand,
+  type Cli,
+  type CliFeature,
+  type CommandText,
+  canAsk,
+  EXIT_FAILED,
+  envOption,
+  exitCodeOf,
+  inShell,
+  isAgreed,
+  needsShell,
+  numberOption,
+  printLog,
+  sayUnreplaced,
+  tailOption,
+  type Values,
+} from '../../../cli/index.ts'
+import { ago, printable } from '../../../cli/render/index.ts'
 import type { LogRequest } from '../../../node/control/index.ts'
+import {
+  type GivenSchedule,
+  SCHEDULE_CALLS,
+  type ScheduleLogRequest,
+  type ScheduleRequest,
+  type SchedulesView,
+  type ScheduleView,
+} from '../spec.ts'
 import { firstAbsolutePath } from './absolute-paths.ts'
-import { addCommand, addParentCommand, type Cli } from '../../../cli/command.ts'
-import { EXIT_FAILED, exitCodeOf } from '../../../cli/exit-code.ts'
-import type { CommandText, Values } from '../../../cli/help/command-text.ts'
-import { envOption, numberOption, tailOption } from '../../../cli/options.ts'
-import { sayUnreplaced } from '../../../cli/path-notes.ts'
 import { outlookText, renderSchedule, renderSchedules, resultText, unheardText } from './render.ts'
-import { printable } from '../../../cli/render/text.ts'
-import { ago, moment } from '../../../cli/render/time.ts'
 import { addScheduleOptions, type ScheduleOptions, scheduleOf } from './schedule-options.ts'
-import { inShell, needsShell } from '../../../cli/shell-command.ts'
-import { canAsk, isAgreed } from '../../../cli/commands/expel.ts'
-import { printLog } from '../../../cli/commands/logs.ts'
 
 const NUMBER_MAX = 2 ** 32
 
@@ -92,14 +104,14 @@ function addList(cli: Cli, parent: Command, name: string): void {
     examples: [`populi ${name === 'list' ? 'schedule list' : name}`],
   }
   addCommand(cli, parent, name, text, async () => {
-    const view = await cli.client.schedules({ does: 'list' })
+    const view = await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'list' })
     await cli.answer(view, ({ schedules }) => renderSchedules(schedules, cli.look))
     await sayObstacles(cli, view)
   })
 }
 
-const scheduleNames: Values = async (client) =>
-  (await client.schedules({ does: 'list' })).schedules.map(({ name }) => name)
+const scheduleNames: Values = async (clientOf) =>
+  (await clientOf(SCHEDULE_CALLS).schedules({ does: 'list' })).schedules.map(({ name }) => name)
 
 /** Adds a command whose only argument is the name of a schedule. */
 function addNamed<Options>(
@@ -192,7 +204,7 @@ function addChanges(cli: Cli, group: Command): void {
     group,
     ['remove', 'delete a schedule with its versions and its list of runs'],
     async (name) => {
-      const { unheardBy } = await cli.client.schedules({ does: 'remove', name })
+      const { unheardBy } = await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'remove', name })
       await cli.answer({ name, removed: true, unheardBy }, () => `${printable(name)} was removed.\n`)
       await sayUnheard(cli, name, unheardBy)
     },
@@ -201,7 +213,7 @@ function addChanges(cli: Cli, group: Command): void {
 
 /** A thief may have written the schedule of an expelled machine, so a person reads it first. */
 async function adopt(cli: Cli, name: string, yes: boolean): Promise<void> {
-  const [schedule] = (await cli.client.schedules({ does: 'show', name })).schedules
+  const [schedule] = (await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'show', name })).schedules
   const seen = schedule?.isOrphaned === true ? schedule.version : undefined
   if (schedule?.isOrphaned === true) {
     const text = renderSchedule({ ...schedule, runs: [], olderVersions: [] }, cli.look)
@@ -221,7 +233,7 @@ async function ask(
   request: ScheduleRequest,
   render: (schedule: ScheduleView) => string,
 ): Promise<ScheduleView> {
-  const view = await cli.client.schedules(request)
+  const view = await cli.clientOf(SCHEDULE_CALLS).schedules(request)
   const schedule = present(view.schedules[0], 'the schedule in the answer')
   const { noLeaderSinceUnixMs, unheardBy } = view
   await cli.answer({ ...schedule, noLeaderSinceUnixMs, unheardBy }, render)
@@ -250,16 +262,34 @@ async function sayObstacles(
 }
 
 const printRun = (cli: Cli, request: ScheduleLogRequest): Promise<void> =>
-  cli.client.scheduleLogs(request, (event) => printLog(cli, 'this run', event), cli.untilEnd)
+  cli
+    .clientOf(SCHEDULE_CALLS)
+    .scheduleLogs(request, (event) => printLog(cli, 'this run', event), cli.untilEnd)
 
 async function followRun(cli: Cli, { name, runs }: ScheduleView): Promise<void> {
   const run = runs.find(({ dueUnixMs }) => dueUnixMs === undefined)?.run
   await printRun(cli, { name, run, follow: true, tail: undefined })
-  const { schedules } = await cli.client.schedules({ does: 'show', name })
+  const { schedules } = await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'show', name })
   const ended = schedules[0]?.runs.find((one) => one.run === run)
   if (ended === undefined) throw new CodedError('schedule.lacks', { name, what: `run ${run} any more` })
   const { state, node = 'no machine' } = ended
   cli.exitCode = state === 'missed' || state === 'waiting' ? EXIT_FAILED : exitCodeOf({ ...ended, state })
   if (cli.json) await cli.answer(ended, () => '')
   else await cli.say(`populi: run ${run} of ${name} on ${node} ${resultText(ended)}\n`)
+}
+
+/** The schedules that were written on these machines. An expulsion must not fail when they cannot be listed. */
+export const schedulesBy: NonNullable<CliFeature['endsWith']> = async (cli, authors) => {
+  const view = await cli
+    .clientOf(SCHEDULE_CALLS)
+    .schedules({ does: 'list' })
+    .catch(() => undefined)
+  const schedules = (view?.schedules ?? [])
+    .filter(({ author }) => authors.includes(author))
+    .map(({ name }) => name)
+  const sentence = (name: string): string =>
+    printable(
+      `The schedule ${name} stops with its author. To check it and go on with it: \`populi schedule adopt ${name}\``,
+    )
+  return { fields: { schedules }, text: schedules.map((name) => `${sentence(name)}\n`).join('') }
 }

@@ -8,7 +8,7 @@ import { lastDueRunOf, type Schedule, type ScheduleStep } from '../../../authori
 import { CodedError, LIMITS, type PeerId, type TaskId, unixMs } from '../../../base/index.ts'
 import { namedMachineOf } from './obstacles.ts'
 import { KEEP_SCHEDULES, type OwnRuns, type OwnSync, SYNC_SCHEDULE } from './own-schedules.ts'
-import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf } from './schedule-text.ts'
 
 const ANSWER_MS = 2000
@@ -104,7 +104,7 @@ export class Anchors {
     const mayHaveGap = unlisted.length < LIMITS.scheduleRunsKeptMax && !row.isPaused
     if (mayHaveGap && !(reading instanceof CodedError)) {
       const dueUnixMs = reading.timetable.newest(done, run.dueUnixMs - 1)
-      const why = `neither a leader nor ${nameOf(this.context, peer)} could begin it`
+      const why = `neither a leader nor ${this.context.book.nameOf(peer)} could begin it`
       const times = dueUnixMs && reading.timetable.count(done, dueUnixMs)
       if (dueUnixMs && times)
         return { type: 'schedule.miss', name, version: versions[0].number, dueUnixMs, times, why }

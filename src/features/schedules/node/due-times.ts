@@ -1,11 +1,11 @@
 /** Decides what becomes of the due times of a schedule that has no open run. Only the newest one can begin a run. */
+
 import { createHash } from 'node:crypto'
 import type { ClientCommand, RunPlace, Schedule, ScheduleStep } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type TaskId, taskId, type UnixMs } from '../../../base/index.ts'
+import { PUNCTUAL_MS } from '../spec.ts'
 import type { Reading, Settings } from './schedule-text.ts'
 
-/** A run within this time counts as punctual, so that an election never makes a schedule miss one. */
-export const PUNCTUAL_MS = 60_000
 /** A run that is made up for waits for the end of the one before, but not for longer than this. */
 const STAGGER_MS = 60_000
 

@@ -1,3 +1,76 @@
-/** node/schedules: the readers with which the command line checks `mesh.toml`. They load nothing else of the node. */
-export { SCHEDULE_NAME } from '../schedule-name.ts'
-export { CRON, ZONE } from '../timetable.ts'
+/** Commands that the mesh runs by itself at given times (docs/guides/schedules.md). This file puts the parts together. */
+
+import { type Identity, orderKeysOf } from '../../../node/identity/index.ts'
+import { type OrderKeys, type Parts, type TaskIds, unpredictableTaskIds } from '../../../node/index.ts'
+import type { SCHEDULE_CALLS, ScheduleView } from '../spec.ts'
+import { OwnSchedules } from './own-schedules.ts'
+import { problemsOf } from './problems.ts'
+import { RunHost } from './run-host.ts'
+import { RunOutput } from './run-output.ts'
+import type { ScheduleContext } from './schedule-context.ts'
+import { ScheduleLeader } from './schedule-leader.ts'
+import { ScheduleRequests } from './schedule-requests.ts'
+
+interface SchedulesInit extends Omit<ScheduleContext, 'self' | 'keys' | 'meta' | 'taskIds'> {
+  readonly stores: Pick<ScheduleContext, 'meta'>
+  readonly identity: Identity
+  /** A simulation replaces these two. */
+  readonly taskIds?: TaskIds
+  readonly orderKeys?: OrderKeys
+}
+
+/** It needs so little of a host that simulations run it too. */
+export function create(
+  init: SchedulesInit,
+): Parts<typeof SCHEDULE_CALLS> & { readonly service: ScheduleRequests } {
+  const {
+    identity,
+    book,
+    clock,
+    taskIds = unpredictableTaskIds,
+    orderKeys: keys = orderKeysOf(identity.key, 'schedule'),
+  } = init
+  const logger = init.logger.child({ room: 'schedules' })
+  const context: ScheduleContext = {
+    ...init,
+    self: identity.peerId,
+    meta: init.stores.meta,
+    keys,
+    taskIds,
+    logger,
+  }
+  const leader = new ScheduleLeader(context)
+  const host: RunHost = new RunHost(context, () => own)
+  const own = new OwnSchedules(context, host)
+  const requests = new ScheduleRequests(context, own)
+  const output = new RunOutput(context, requests)
+  const observe = (leads: boolean): void => {
+    leader.lead(leads)
+    requests.observe()
+  }
+  const known = (): readonly ScheduleView[] =>
+    book.roleOf(identity.peerId) === 'admin' ? requests.known() : []
+  return {
+    handlers: {
+      schedules: (request) => requests.ask(request),
+      scheduleLogs: (...all) => output.read(...all),
+    },
+    service: requests,
+    onWorkStart: () => own.start(),
+    onWorkStop: () => {
+      observe(false)
+      own.stop()
+    },
+    onRemoteWorkEnded: () => host.endRunsOfOthers(),
+    onAuthorityChanged: observe,
+    onAuthorityEvent: (event) => leader.heard(event),
+    onLeaderTick: () => leader.tick(),
+    isUnfitToLead: (peer) => leader.isUnfit(peer),
+    runsSchedulesOf: (author) => host.runsFor(author),
+    problems: () => problemsOf(known(), clock.wall()),
+    cautions: () =>
+      known().flatMap(({ name, warning }) =>
+        warning === undefined ? [] : `in the schedule ${name}, ${warning}`,
+      ),
+  }
+}

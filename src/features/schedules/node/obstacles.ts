@@ -1,10 +1,10 @@
 /** Which machine gets a run, and what keeps a run from starting. The leader decides by this, and every admin explains by it. */
+
 import type { RunPlace, Schedule, ScheduleVersion } from '../../../authority/index.ts'
 import { CodedError, isLimitObstacle, LIMITS, type PeerId, REASONS } from '../../../base/index.ts'
+import { placementTaskOf, workOf } from '../../../node/index.ts'
 import { type Candidate, canPass, choose, place } from '../../../placement/index.ts'
-import { placementTaskOf } from '../../../node/submitter/placing.ts'
-import { workOf } from '../../../node/submitter/task-work.ts'
-import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf, type Settings } from './schedule-text.ts'
 
 interface Wish {
@@ -90,7 +90,7 @@ export function namedMachineOf({ book }: ScheduleContext, { versions }: Schedule
 export function absentAnchorOf(context: ScheduleContext, { anchor }: Schedule): string | undefined {
   const { self, node, book } = context
   const isAway = anchor !== undefined && anchor !== self && !node.membership.isThere(anchor)
-  return isAway && book.isAdmitted(anchor) ? nameOf(context, anchor) : undefined
+  return isAway && book.isAdmitted(anchor) ? context.book.nameOf(anchor) : undefined
 }
 
 /** A thief may have written it, so a version ends with the membership of its author. */
@@ -103,7 +103,7 @@ export function authorGone(
   return new CodedError('schedule.author_gone', {
     name,
     version: number,
-    author: nameOf(context, text.author),
+    author: context.book.nameOf(text.author),
   })
 }
 
@@ -120,5 +120,5 @@ export function hasWrongClock({ node }: ScheduleContext, peer: PeerId): boolean 
 export function wrongClockOfLeader(context: ScheduleContext): CodedError | undefined {
   const { leader } = context.node.authority
   if (leader === undefined || !hasWrongClock(context, leader)) return undefined
-  return new CodedError('schedule.wrong_clock', { node: nameOf(context, leader) })
+  return new CodedError('schedule.wrong_clock', { node: context.book.nameOf(leader) })
 }

@@ -6,14 +6,12 @@
 import { z } from 'zod'
 import { runResultSchema, scheduleTextSchema } from '../../../authority/index.ts'
 import { CodedError, LIMITS, type PeerId, taskId, type UnixMs, unixMs } from '../../../base/index.ts'
+import { batchFields, type Submission, workOf } from '../../../node/index.ts'
+import { peerRequest } from '../../../node/peers/index.ts'
+import { ADMIN } from '../../../node/roles/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import { peerRequest } from '../../../node/peers/request.ts'
-import { ADMIN } from '../../../node/roles/role-table.ts'
-import { batchFields } from '../../../node/submitter/new-task.ts'
-import type { Submission } from '../../../node/submitter/submission.ts'
-import { workOf } from '../../../node/submitter/task-work.ts'
 import { lastChanceOf, shortWhy, taskOfDueTime } from './due-times.ts'
-import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import type { ScheduleContext } from './schedule-context.ts'
 import { isGenuine, settingsOf } from './schedule-text.ts'
 
 /** The latest time that a `Date` can have. */
@@ -117,7 +115,7 @@ export class RunHost {
   submit(question: Omit<RunQuestion, 'cancels'>, isOwn: boolean): Submission {
     const { name, text, dueUnixMs, taskId: id, version = 1 } = question
     const { node, self, keys } = this.context
-    const on = nameOf(this.context, self)
+    const on = this.context.book.nameOf(self)
     // Without the signature, another admin could pass its own command off as one of this machine.
     if (!this.runsFor(text.author) || !isGenuine(keys, name, text))
       throw new CodedError('schedule.not_lent', { node: on })

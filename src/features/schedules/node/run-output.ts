@@ -3,17 +3,17 @@
 import { z } from 'zod'
 import type { EndedRun, OpenRun, RunPlace, Schedule } from '../../../authority/index.ts'
 import { bytesSchema, CodedError, type TaskId, taskId } from '../../../base/index.ts'
-import type { ScheduleLogRequest } from '../spec.ts'
 import {
   type LogEvent,
   type LogRequest,
   logEventSchema,
   logRequestSchema,
-} from '../../../node/control/views/task-view.ts'
-import { peerRequest } from '../../../node/peers/request.ts'
-import { ADMIN } from '../../../node/roles/role-table.ts'
-import { beginning, readOn } from '../../../node/submitter/task-log-reader.ts'
-import { nameOf, type ScheduleContext } from './schedule-context.ts'
+} from '../../../node/control/index.ts'
+import { beginning, readOn, sleep } from '../../../node/index.ts'
+import { peerRequest } from '../../../node/peers/index.ts'
+import { ADMIN } from '../../../node/roles/index.ts'
+import type { ScheduleLogRequest } from '../spec.ts'
+import type { ScheduleContext } from './schedule-context.ts'
 import type { ScheduleRequests } from './schedule-requests.ts'
 import { runsOf } from './schedule-views.ts'
 
@@ -75,7 +75,7 @@ export class RunOutput {
         })
       }
       if (isLast && !signal.aborted) return
-      await new Promise<void>((resolve) => this.context.scheduler.after(FOLLOW_EVERY_MS, resolve))
+      await sleep(this.context.scheduler, FOLLOW_EVERY_MS)
     }
     throw new CodedError('node.stopping')
   }
@@ -102,7 +102,7 @@ export class RunOutput {
   }
 
   private explained(error: CodedError, name: string, run: number, { peer }: RunPlace): CodedError {
-    const node = nameOf(this.context, peer)
+    const node = this.context.book.nameOf(peer)
     if (error.code === 'task.unknown')
       return new CodedError('schedule.lacks', { name, what: `output of run ${run} on ${node} any more` })
     const isAway = error.code.startsWith('net.') || error.code === 'operation.timeout'

@@ -16,7 +16,7 @@ import { CodedError, LIMITS, type PeerId, type TaskId } from '../../../base/inde
 import { lastChanceOf, shortWhy } from './due-times.ts'
 import { authorGone, placeFor, prospectsOf } from './obstacles.ts'
 import { HOST_RUN, type RunAnswer, type RunQuestion } from './run-host.ts'
-import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf } from './schedule-text.ts'
 
 const ANSWER_MS = 2000
@@ -126,7 +126,7 @@ export class RunWatch {
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
       this.silentSince ??= scheduler.now()
-      return { type: 'silent', why: `${nameOf(this.context, peer)} was lost` }
+      return { type: 'silent', why: `${this.context.book.nameOf(peer)} was lost` }
     }
   }
 }

@@ -2,6 +2,7 @@
  * The leader's part of schedules: it looks at each one, and proposes its next step. It looks with the tick of the autopilot, which
  * also covers clocks that are set and machines that slept, and sets a timer only for the last second before a due time.
  */
+
 import {
   type AuthorityEvent,
   keyOfPlace,
@@ -10,12 +11,12 @@ import {
   type ScheduleStep,
 } from '../../../authority/index.ts'
 import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../../base/index.ts'
-import type { StopTimer } from '../../../node/transport/ports.ts'
+import type { StopTimer } from '../../../node/index.ts'
 import { Anchors } from './anchors.ts'
 import { holdsOthersUp, stepWhenDue } from './due-times.ts'
 import { authorGone, hasWrongClock, placeFor, prospectsOf } from './obstacles.ts'
 import { RunWatch } from './run-watch.ts'
-import { nameOf, type ScheduleContext } from './schedule-context.ts'
+import type { ScheduleContext } from './schedule-context.ts'
 import { type Reading, readingOf } from './schedule-text.ts'
 
 /** Longer than the time between two ticks. */
@@ -195,7 +196,7 @@ export class ScheduleLeader {
           exitCode,
           ranMs,
           cause,
-          worker: place && nameOf(this.context, place.peer),
+          worker: place && this.context.book.nameOf(place.peer),
         },
       })
     }

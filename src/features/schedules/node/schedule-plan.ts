@@ -1,9 +1,9 @@
 /** Compares wanted settings with those of a schedule. The node does this, because it shows the values of variables to nobody. */
+
 import { isDeepStrictEqual } from 'node:util'
 import { CodedError } from '../../../base/index.ts'
-import { toJson } from '../../../node/transport/json.ts'
+import { policyOf, toJson } from '../../../node/index.ts'
 import type { GivenSchedule, SchedulePlanView } from '../spec.ts'
-import { policyOf } from '../../../node/submitter/placing.ts'
 import { prospectsOf } from './obstacles.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf, settingsOf } from './schedule-text.ts'

@@ -1,18 +1,19 @@
 /** Carries out `populi schedule` and `populi schedules`: changes go to the leader, and answers come from this node's copy of the state. */
+
 import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../../../authority/index.ts'
 import { CodedError, type UnixMs } from '../../../base/index.ts'
 import { nameAmong, nearest, valueFrom } from '../../../base/values/index.ts'
+import { policyOf } from '../../../node/index.ts'
+import { SCHEDULE_NAME } from '../schedule-name.ts'
 import type { GivenSchedule, ScheduleRequest, SchedulesView } from '../spec.ts'
-import { noSuchNode, policyOf } from '../../../node/submitter/placing.ts'
+import { CRON, NEW_CRON, NEW_ZONE, ZONE } from '../timetable.ts'
 import { dueAcrossVersions } from './due-times.ts'
 import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import type { OwnSchedules } from './own-schedules.ts'
-import { nameOf, type ScheduleContext } from './schedule-context.ts'
-import { SCHEDULE_NAME } from '../schedule-name.ts'
+import type { ScheduleContext } from './schedule-context.ts'
 import { planOf } from './schedule-plan.ts'
 import { readingOf, type Settings, settingsOf, signSettings } from './schedule-text.ts'
 import { scheduleView, withComingTimes } from './schedule-views.ts'
-import { CRON, NEW_CRON, NEW_ZONE, ZONE } from '../timetable.ts'
 
 /** Longer than an election, and short enough for a person who waits. */
 const READ_MS = 2000
@@ -90,7 +91,7 @@ export class ScheduleRequests {
     const { anchor } = row
     if (anchor === undefined || anchor === self || !book.isAdmitted(anchor)) return undefined
     const isThere = absentAnchorOf(this.context, row) === undefined && (await node.binder.answers(anchor))
-    return isThere ? undefined : nameOf(this.context, anchor)
+    return isThere ? undefined : this.context.book.nameOf(anchor)
   }
 
   /** @returns whether the open run is a task of this machine that needs no leader. */
@@ -199,7 +200,7 @@ export class ScheduleRequests {
       ...settings,
       cron: cron === stored?.cron ? cron : valueFrom(NEW_CRON, '--cron', cron),
       zone: zone === stored?.zone ? zone : valueFrom(NEW_ZONE, '--zone', zone),
-      on: settings.on === undefined ? undefined : this.machineNamed(settings.on),
+      on: settings.on === undefined ? undefined : this.context.book.find(settings.on).nodeId,
     }
     return { row, name, settings: read }
   }
@@ -232,13 +233,6 @@ export class ScheduleRequests {
     }
   }
 
-  private machineNamed(typed: string): string {
-    const known = this.context.book.list().map(({ nodeId }) => nodeId)
-    const found = nameAmong(typed, known)
-    if (found === undefined) throw noSuchNode(typed, known)
-    return found
-  }
-
   /**
    * This machine becomes the author, because a variable or an older version can make a command do something else.
    * @param isSeen a person has read this version and vouches for it.
@@ -266,6 +260,6 @@ export class ScheduleRequests {
     const { on } = settings
     if (on !== undefined && !this.context.node.queue.members().some(({ nodeId }) => nodeId === on))
       throw new CodedError('schedule.machine_gone', { name, node: on })
-    throw new CodedError('schedule.no_machine', { name, author: nameOf(this.context, self), why })
+    throw new CodedError('schedule.no_machine', { name, author: this.context.book.nameOf(self), why })
   }
 }

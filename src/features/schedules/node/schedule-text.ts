@@ -1,10 +1,10 @@
 /** The settings of a schedule as the signed text that the replicated state keeps. */
+
 import { z } from 'zod'
 import type { ScheduleText } from '../../../authority/index.ts'
 import { CodedError, LIMITS } from '../../../base/index.ts'
-import { fromJson, toJson } from '../../../node/transport/json.ts'
+import { fromJson, type OrderKeys, toJson } from '../../../node/index.ts'
 import { givenScheduleSchema } from '../spec.ts'
-import type { OrderKeys } from '../../../node/members/order-judge.ts'
 import { Timetable } from '../timetable.ts'
 
 const settingsSchema = givenScheduleSchema.extend({

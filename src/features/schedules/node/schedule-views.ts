@@ -1,4 +1,5 @@
 /** A row of the replicated state as people see it. */
+
 import {
   type EndedRun,
   isAtAnchor,
@@ -10,10 +11,10 @@ import {
 import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
 import { Refused } from '../../../base/values/index.ts'
 import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../spec.ts'
-import { absentAnchorOf, authorGone, namedMachineOf, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
-import { nameOf, type ScheduleContext } from './schedule-context.ts'
-import { type Reading, readingOf, type Settings } from './schedule-text.ts'
 import { asInCrontab, NEW_ZONE } from '../timetable.ts'
+import { absentAnchorOf, authorGone, namedMachineOf, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
+import type { ScheduleContext } from './schedule-context.ts'
+import { type Reading, readingOf, type Settings } from './schedule-text.ts'
 
 export const runsOf = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
   open === undefined ? ended : [open, ...ended]
@@ -110,7 +111,7 @@ function versionView(
   context: ScheduleContext,
   { number, atUnixMs, text }: ScheduleVersion,
 ): ScheduleVersionView {
-  const about = { version: number, author: nameOf(context, text.author), atUnixMs }
+  const about = { version: number, author: context.book.nameOf(text.author), atUnixMs }
   const reading = readingOf(text)
   return { ...about, settings: reading instanceof CodedError ? undefined : settingsView(reading.settings) }
 }
@@ -138,7 +139,7 @@ function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boo
     run: number,
     state: state ?? (isBound || isLeased(context, run) ? 'running' : 'waiting'),
     ...{ version, dueUnixMs, times: ended?.times, beganUnixMs, tookMs },
-    ...{ node: place && nameOf(context, place.peer), taskId: place?.taskId, attempts: leases },
+    ...{ node: place && context.book.nameOf(place.peer), taskId: place?.taskId, attempts: leases },
     ...{ exitCode, signal, reason, errorCode, error: why },
   }
 }

@@ -63,3 +63,11 @@ export const gpusSchema = list(nodeGpusSchema)
 
 /** As much of a uuid as tells it from the others, which is what NVIDIA's own tools take. */
 export const releaseRequestSchema = z.object({ uuid: text.min(1) })
+
+/** Means of whole minutes, the oldest first; the last one is the current minute. Absent: the device slept, or the node was off. */
+export const hourSchema = z.object({
+  gpuPercent: list(absent(number)),
+  temperatureC: list(absent(number)),
+  usedMib: list(absent(number)),
+})
+export type GpuHour = z.infer<typeof hourSchema>

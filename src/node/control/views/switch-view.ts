@@ -39,25 +39,3 @@ export const switchesSchema = z.object({
   ),
 })
 export type SwitchesView = z.infer<typeof switchesSchema>
-
-/** In the data directory. The command line writes it, because the drill needs no running node. */
-export const DRILL_FILE = 'drill.json'
-
-const trialSchema = z.object({
-  name: z.enum([...SWITCH_NAMES, 'defaults', 'cancel', 'lost worker', 'secrets']),
-  passed: z.boolean(),
-  /** Only for switches. */
-  whileOn: absent(text),
-  /** For a switch, this is what happened while it was off. */
-  seen: text,
-})
-export type TrialView = z.infer<typeof trialSchema>
-
-export const drillSchema = z.object({
-  version: text,
-  atUnixMs: number,
-  trials: list(trialSchema),
-  /** From each cancel until its task was proven quiet. */
-  cancelsMs: list(number),
-})
-export type DrillView = z.infer<typeof drillSchema>

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest'
-import { ATTIC, DESK, FakeControl } from '../../../node/control/fake-control.ts'
 import { cli } from '../../../cli/support.ts'
+import { ATTIC, DESK, FakeControl } from '../../../node/control/fake-control.ts'
 
 const COPIED = {
   type: 'copied',

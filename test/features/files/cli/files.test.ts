@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest'
 import type { TaskView } from '../../../../src/node/control/index.ts'
-import { ATTIC, DETAIL, DONE, FakeControl } from '../../../node/control/fake-control.ts'
 import { cli } from '../../../cli/support.ts'
+import { ATTIC, DETAIL, DONE, FakeControl } from '../../../node/control/fake-control.ts'
 
 type Home = NonNullable<NonNullable<TaskView['folder']>['home']>
 

@@ -1,5 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { compareFolder, type Entry, type FileEntry, type PlacedFile } from '../../../../src/features/files/core/index.ts'
+import {
+  compareFolder,
+  type Entry,
+  type FileEntry,
+  type PlacedFile,
+} from '../../../../src/features/files/core/index.ts'
 
 const source = { size: 3, mtimeMs: 100, ctimeMs: 200, ino: 7 }
 const local = { size: 3, mtimeMs: 100, ctimeMs: 5000, ino: 9 }

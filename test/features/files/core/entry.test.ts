@@ -1,5 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import { type Entry, type FileEntry, linkStaysInside, type Stamps } from '../../../../src/features/files/core/index.ts'
+import {
+  type Entry,
+  type FileEntry,
+  linkStaysInside,
+  type Stamps,
+} from '../../../../src/features/files/core/index.ts'
 
 describe('a symbolic link stays inside its tree', () => {
   test.each([

@@ -1,14 +1,14 @@
 /** Three nodes that copy files to each other in virtual time. Their disks are lists of paths. */
 
 import { CodedError, type PeerId, present, silentLogger } from '../../../../src/base/index.ts'
-import type { CopyNotice, CopyRequestView } from '../../../../src/features/files/spec.ts'
-import type { Copied, CopyRequest, Progress, Served } from '../../../../src/features/files/process/index.ts'
-import type { Standing } from '../../../../src/membership/index.ts'
-import type { NewEvent } from '../../../../src/node/events/node-events.ts'
 import { Copies } from '../../../../src/features/files/node/copies.ts'
 import { CopyJobs } from '../../../../src/features/files/node/copy-jobs.ts'
 import { RELEASE, SERVE } from '../../../../src/features/files/node/messages.ts'
 import { ServedPaths } from '../../../../src/features/files/node/served-paths.ts'
+import type { Copied, CopyRequest, Progress, Served } from '../../../../src/features/files/process/index.ts'
+import type { CopyNotice, CopyRequestView } from '../../../../src/features/files/spec.ts'
+import type { Standing } from '../../../../src/membership/index.ts'
+import type { NewEvent } from '../../../../src/node/events/node-events.ts'
 import { Rpc } from '../../../../src/node/peers/rpc.ts'
 import { VirtualNetwork, VirtualTransport } from '../../../node/support/virtual-network.ts'
 import { Life, VirtualTime } from '../../../node/support/virtual-time.ts'

@@ -6,8 +6,8 @@ import {
   type PeerId,
   silentLogger,
 } from '../../../../src/base/index.ts'
-import type { FilesClient } from '../../../../src/features/files/process/index.ts'
 import { WorkerFiles } from '../../../../src/features/files/node/worker-files.ts'
+import type { FilesClient } from '../../../../src/features/files/process/index.ts'
 import { Rpc } from '../../../../src/node/peers/rpc.ts'
 import type { OfferRecord, Outcome } from '../../../../src/task/index.ts'
 import { VirtualNetwork, VirtualTransport } from '../../../node/support/virtual-network.ts'

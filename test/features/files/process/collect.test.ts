@@ -12,9 +12,9 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
+import type { Stamps } from '../../../../src/features/files/core/index.ts'
 import { collectResults } from '../../../../src/features/files/process/collect.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
-import type { Stamps } from '../../../../src/features/files/core/index.ts'
 
 let room: string
 let folder: string

@@ -2,8 +2,8 @@ import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { requireDistinctNames } from '../../../../src/features/files/process/disk-names.ts'
 import type { Entry } from '../../../../src/features/files/core/index.ts'
+import { requireDistinctNames } from '../../../../src/features/files/process/disk-names.ts'
 
 test('two names are refused exactly when the disk takes them for one', () => {
   const folder = mkdtempSync(join(tmpdir(), 'populi-names-'))

@@ -1,17 +1,18 @@
 /** One GPU and a server that plays ollama, in virtual time. */
+
 import { spawn } from 'node:child_process'
 import { afterAll, afterEach, beforeEach, expect, it } from 'vitest'
 import { MiB, type PeerId, silentLogger } from '../../../../src/base/index.ts'
-import type { DeviceProcess } from '../../../../src/gpu/index.ts'
 import { Cancel } from '../../../../src/features/models/http/index.ts'
-import type { ModelsConfig } from '../../../../src/node/config/index.ts'
-import { Gpus } from '../../../../src/node/devices/gpus.ts'
 import type { ModelsContext } from '../../../../src/features/models/node/context.ts'
 import { OwnModels } from '../../../../src/features/models/node/own-models.ts'
+import type { ModelsConfig } from '../../../../src/features/models/settings.ts'
+import type { DeviceProcess } from '../../../../src/gpu/index.ts'
+import { Gpus } from '../../../../src/node/devices/gpus.ts'
 import type { OfferRecord } from '../../../../src/task/index.ts'
-import { PlayedServer } from '../http/played-server.ts'
 import { played, ready } from '../../../node/devices/played-look.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'
+import { PlayedServer } from '../http/played-server.ts'
 
 const [DESK, LAPTOP] = ['desk', 'laptop'] as [PeerId, PeerId]
 /** This process listens for the played server, so its child belongs to the server, and its parent does not. */

@@ -1,9 +1,9 @@
 import { PassThrough } from 'node:stream'
 import { expect, it, vi } from 'vitest'
 import { CodedError } from '../../../../src/base/index.ts'
-import type { ModelsConfig } from '../../../../src/node/config/index.ts'
 import type { ModelsContext } from '../../../../src/features/models/node/context.ts'
 import { Models } from '../../../../src/features/models/node/models.ts'
+import type { ModelsConfig } from '../../../../src/features/models/settings.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'
 
 const CONFIG: ModelsConfig = {

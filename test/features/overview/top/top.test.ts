@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import type { HomeTerminal } from '../../../../src/cli/home-terminal.ts'
 import { overviewSchema } from '../../../../src/features/overview/spec.ts'
-import { FakeControl } from '../../../node/control/fake-control.ts'
 import { calling, cli } from '../../../cli/support.ts'
+import { FakeControl } from '../../../node/control/fake-control.ts'
 
 const OPENED = '\u001b[?1049h'
 const CLOSED = '\u001b[?1049l'

@@ -1,6 +1,7 @@
 /** `populi apply`: shows how the mesh differs from a file, and changes it when asked to. */
-import type { Cli } from '../../../../cli/command.ts'
-import { sayUnreplaced } from '../../../../cli/path-notes.ts'
+
+import { type Cli, sayUnreplaced } from '../../../../cli/index.ts'
+import { SCHEDULE_CALLS } from '../../spec.ts'
 import { changesFor, isDue, makeChanges } from './changes.ts'
 import { type Difference, differenceOf, renderDifference } from './difference.ts'
 import type { WantedSchedule } from './read-mesh-file.ts'
@@ -23,7 +24,7 @@ export async function apply(
   wanted: readonly WantedSchedule[],
   { yes = false, prune = false }: ApplyOptions,
 ): Promise<Applied> {
-  const changes = await changesFor(cli.client, wanted, prune)
+  const changes = await changesFor(cli.clientOf(SCHEDULE_CALLS), wanted, prune)
   const schedules = changes.map(differenceOf)
   if (!cli.json)
     await cli.io.stdout.write(schedules.map((one) => renderDifference(one, cli.look.paint)).join(''))

@@ -1,9 +1,9 @@
 /** Finds what differs between the schedules of a mesh and those of a file, and makes them equal. */
 
 import { CodedError, LIMITS, present } from '../../../../base/index.ts'
-import type { NodeControlClient } from '../../../index.ts'
-import type { SchedulePlanView, SchedulesView, ScheduleView } from '../../spec.ts'
-import type { Cli } from '../../../../cli/command.ts'
+import type { Cli } from '../../../../cli/index.ts'
+import type { Client } from '../../../../node/control/index.ts'
+import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
 import { unheardText } from '../render.ts'
 import type { WantedSchedule } from './read-mesh-file.ts'
 
@@ -20,7 +20,7 @@ export type Change =
 
 /** Changes nothing. Removals come first, so that a renamed schedule never runs under both names. */
 export async function changesFor(
-  client: NodeControlClient,
+  client: Client<typeof SCHEDULE_CALLS>,
   schedules: readonly WantedSchedule[],
   prunes: boolean,
 ): Promise<readonly Change[]> {
@@ -34,7 +34,7 @@ export async function changesFor(
   return [...others.map(({ name }): Change => ({ action: prunes ? 'remove' : 'keep', name })), ...inFile]
 }
 
-async function changeFor(client: NodeControlClient, wanted: WantedSchedule): Promise<Change> {
+async function changeFor(client: Client<typeof SCHEDULE_CALLS>, wanted: WantedSchedule): Promise<Change> {
   const { name, settings, paused, section } = wanted
   const view = await client.schedules({ does: 'plan', name, settings }).catch((thrown: unknown) => {
     if (!(thrown instanceof CodedError) || thrown.httpStatus >= 500) throw thrown
@@ -54,7 +54,7 @@ export const isDue = ({ action }: Change): boolean => action !== 'none' && actio
 export async function makeChanges(cli: Cli, changes: readonly Change[]): Promise<void> {
   const due = changes.filter(isDue)
   for (const [made, change] of due.entries()) {
-    const unheardBy = await make(cli.client, change).catch((thrown: unknown) => {
+    const unheardBy = await make(cli.clientOf(SCHEDULE_CALLS), change).catch((thrown: unknown) => {
       if (!(thrown instanceof CodedError)) throw thrown
       const message = `stopped at ${change.name}, after ${made} of ${due.length} changes: ${thrown.message}`
       throw CodedError.fromShape({
@@ -69,7 +69,7 @@ export async function makeChanges(cli: Cli, changes: readonly Change[]): Promise
 }
 
 /** @returns the machine that has not heard of the change. */
-async function make(client: NodeControlClient, change: Change): Promise<string | undefined> {
+async function make(client: Client<typeof SCHEDULE_CALLS>, change: Change): Promise<string | undefined> {
   const { name } = change
   if (!('wanted' in change)) return (await client.schedules({ does: 'remove', name })).unheardBy
   const { settings, paused } = change.wanted

@@ -1,12 +1,13 @@
 /** `populi dev`: the schedules of a file in a mesh of one machine, whose data are beside the file. */
+
 import { lstatSync, mkdirSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { CodedError, fileTrouble, hasLimits, toCodedError } from '../../../../base/index.ts'
+import { type Cli, DEV_PROFILE, devDataDirectory, logOf } from '../../../../cli/index.ts'
+import { printable } from '../../../../cli/render/index.ts'
 import { type ConfigFlags, replaceFile, SETTINGS, settingsToKeep } from '../../../../node/config/index.ts'
-import type { Cli } from '../../../../cli/command.ts'
-import { logOf } from '../../../../cli/detached-node.ts'
-import { DEV_PROFILE, devDataDirectory } from '../../../../cli/profiles.ts'
-import { printable } from '../../../../cli/render/text.ts'
+import { REACTIONS_CALLS } from '../../../reactions/spec.ts'
+import { SCHEDULE_CALLS } from '../../spec.ts'
 import { apply } from './apply.ts'
 import type { MeshFile, WantedSchedule } from './read-mesh-file.ts'
 
@@ -66,8 +67,8 @@ function prepareFolder(
 
 async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
   const { dataDir, deps, io } = cli
-  settingsToKeep(dataDir, settings)()
-  if (await succeeds(cli.client.reactions({ does: 'reload' }), 'node.not_running')) return
+  settingsToKeep(dataDir, settings, cli.features)()
+  if (await succeeds(cli.clientOf(REACTIONS_CALLS).reactions({ does: 'reload' }), 'node.not_running')) return
   await succeeds(deps.init({ dataDir, nodeId: DEV_PROFILE }), 'store.exists')
   // Variables for the real node would win over the settings of this one.
   const kept = Object.entries(io.env).filter(
@@ -88,7 +89,7 @@ async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedS
   const settings = { ...wanted.settings, on: undefined, lateMs: 0, demand: { resources } }
   // Other errors come again from `apply`, with their line.
   const fits = await succeeds(
-    cli.client.schedules({ does: 'plan', name, settings }),
+    cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'plan', name, settings }),
     'schedule.no_machine',
   ).catch(() => true)
   if (fits) return { ...wanted, settings, paused: true }

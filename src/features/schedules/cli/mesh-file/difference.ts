@@ -1,10 +1,9 @@
 /** Describes the changes of `populi apply`, for people and as JSON. */
 
 import { commandLine } from '../../../../base/index.ts'
+import { durationText as duration } from '../../../../base/values/index.ts'
+import { type Colour, type Paint, printable } from '../../../../cli/render/index.ts'
 import type { SchedulePlanView } from '../../spec.ts'
-import type { Colour, Paint } from '../../../../cli/render/paint.ts'
-import { printable } from '../../../../cli/render/text.ts'
-import { duration } from '../../../../cli/render/time.ts'
 import type { Change } from './changes.ts'
 
 interface Field {

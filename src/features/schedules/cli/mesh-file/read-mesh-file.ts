@@ -1,14 +1,15 @@
 /** Reads `mesh.toml` (docs/guides/mesh-file.md). The result depends neither on the machine that reads the file nor on its folder. */
+
 import { dirname } from 'node:path'
 import { Command } from 'commander'
 import { type CodedError, LIMITS } from '../../../../base/index.ts'
 import { pathNameKind, Refused, switchKind, textKind } from '../../../../base/values/index.ts'
+import { absolutePath, type CliIo, startsInNamedPath } from '../../../../cli/index.ts'
+import { SCHEDULE_NAME } from '../../schedule-name.ts'
 import type { GivenSchedule } from '../../spec.ts'
-import { CRON, SCHEDULE_NAME, ZONE } from '../../node/index.ts'
+import { CRON, ZONE } from '../../timetable.ts'
 import { firstAbsolutePath } from '../absolute-paths.ts'
-import { absolutePath, type CliIo } from '../../../../cli/io.ts'
 import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
-import { startsInNamedPath } from '../../../../cli/work-options.ts'
 import { Section } from './section.ts'
 import { shellLine } from './shell-line.ts'
 

@@ -1,8 +1,9 @@
 /** One table of `mesh.toml`. Its errors name the line. */
+
 import { CodedError, fileTrouble, LIMITS } from '../../../../base/index.ts'
 import { nearest, type ValueKind, valueFrom } from '../../../../base/values/index.ts'
+import { OptionValues } from '../../../../cli/index.ts'
 import { lineOfKey, parseToml, readTextFile } from '../../../../node/text-files/index.ts'
-import { OptionValues } from '../../../../cli/project/option-values.ts'
 
 type Table = Readonly<Record<string, unknown>>
 

@@ -1,0 +1,13 @@
+/** Folders that are uploaded with a task, their results and checkpoints, and `populi cp`. */
+
+import { defineFeature } from '../feature.ts'
+import { addCp } from './cli/cp.ts'
+import { addFiles } from './cli/files.ts'
+import { FILES_CALLS } from './spec.ts'
+
+export const filesFeature = defineFeature({
+  name: 'files',
+  calls: FILES_CALLS,
+  load: () => import('./node/index.ts'),
+  commands: [addCp, addFiles],
+})

@@ -1,0 +1,107 @@
+/** Connects both halves of a node's files with the core: those of tasks that it runs, and those of tasks that it has submitted. */
+
+import { join } from 'node:path'
+import { type PeerId, type TaskId, taskId } from '../../../base/index.ts'
+import { nameAmong } from '../../../base/values/index.ts'
+import type { TaskView } from '../../../node/control/index.ts'
+import {
+  EndingScheduler,
+  type Host,
+  noSuchNode,
+  type Parts,
+  peerContextOf,
+  type Submission,
+  taskView,
+  unpredictableTaskIds,
+} from '../../../node/index.ts'
+import { connectStream } from '../../../node/peers/index.ts'
+import type { TaskRecord } from '../../../task/index.ts'
+import { FilesClient } from '../process/files-client.ts'
+import type { FILES_CALLS, ResultsRequest } from '../spec.ts'
+import { CheckpointKeeper, serveCheckpoints } from './checkpoint-keeper.ts'
+import { Copies } from './copies.ts'
+import { CopyJobs } from './copy-jobs.ts'
+import { COPY_PATHS } from './copy-paths.ts'
+import { FileTunnels } from './file-tunnels.ts'
+import { HomeFiles, type Rooms } from './home-files.ts'
+import { KeptByNodes } from './kept-by-nodes.ts'
+import { FILES_STREAM } from './messages.ts'
+import { serveFiles } from './served-files.ts'
+import { ServedPaths } from './served-paths.ts'
+import { taskPaths } from './task-paths.ts'
+import { WorkerFiles } from './worker-files.ts'
+
+export function create(host: Host): Parts<typeof FILES_CALLS> {
+  const { dataDir, book, node } = host
+  const { submitter, membership, features, rights, streams } = node
+  const logger = host.logger.child({ room: 'files' })
+  const client = new FilesClient({ folder: join(dataDir, 'files'), logger })
+  host.onStop(() => client.stop())
+  streams.handle(FILES_STREAM, (_, stream) => connectStream(stream, client.port))
+  const tunnels = new FileTunnels(streams)
+  const scheduler = new EndingScheduler(host.scheduler)
+  const parts = {
+    ...{ ...host, ...peerContextOf(host), rights, logger, client, tunnels, scheduler, disk: COPY_PATHS },
+    isTooOld: (peer: PeerId) => features.lacks(peer, 'files'),
+    lacksLiveResults: (peer: PeerId) => features.lacks(peer, 'live_results'),
+    findTask: (id: TaskId) => submitter.find(id),
+    peerOf: (typed: string) => book.peerOf(nameAmong(typed, book.names()) ?? typed),
+    noSuchNode: (typed: string) => noSuchNode(typed, book.names()),
+  }
+  const rooms: Rooms = {
+    told: (name) => {
+      const peer = book.peerOf(name)
+      return (peer && membership.member(peer)?.record?.files_room_bytes) ?? undefined
+    },
+    ask: async (name) => (await kept.ask({ on: name, deletes: false })).roomBytes,
+  }
+  const keeper = new CheckpointKeeper({ ...parts, unfinished: () => submitter.unfinished() })
+  const home = new HomeFiles({ ...parts, taskIds: unpredictableTaskIds, rooms, catchUp: keeper.catchUp })
+  const paths = new ServedPaths(parts)
+  const jobs = new CopyJobs(parts)
+  const taskFiles: WorkerFiles = new WorkerFiles({
+    ...parts,
+    makeRoom: async () => (await kept.cleanUp(1)).copies > 0,
+    onEnded: () => kept.taskEnded(),
+  })
+  const kept = new KeptByNodes({
+    ...parts,
+    peers: () => book.list().map(({ peer }) => peer),
+    needs: () => taskFiles.needs(),
+    openTasks: () => tasksWithFiles(submitter.records()),
+    unfinishedTasks: () => submitter.unfinished().map(({ task }) => task.taskId),
+  })
+  const copies = new Copies({ ...parts, paths, inTask: taskPaths(parts) })
+  const { checkpointsOf } = taskFiles
+  const isAtWork = (execution: string): boolean => taskFiles.needs().executions.includes(execution)
+  serveFiles({ ...parts, paths, checkpointsOf, catchUp: keeper.catchUp, isAtWork })
+  serveCheckpoints(parts, checkpointsOf)
+  return {
+    handlers: {
+      copy: (...asked) => copies.run(...asked),
+      kept: (request) => kept.ask(request),
+      results: (id, request) => results(submitter.find(taskId(id)), request),
+    },
+    ...{ taskFiles, homecomings: home, folders: home },
+    recordFields: () => ({ files_room_bytes: kept.roomBytes }),
+    onWorkStop: () => {
+      for (const part of [tunnels, keeper, jobs, paths]) part.stop()
+      scheduler.end()
+    },
+  }
+}
+
+async function results(
+  { homecoming, task }: Submission,
+  { does, attempt }: ResultsRequest,
+): Promise<TaskView> {
+  const home = await (does === 'get' ? homecoming.get(attempt) : homecoming.drop(attempt))
+  const view = taskView(task.record)
+  return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
+}
+
+/** Tasks that still need the scan of their folder. */
+const tasksWithFiles = (records: readonly TaskRecord[]): readonly TaskId[] =>
+  records
+    .filter(({ folder }) => folder !== undefined && folder.home?.state !== 'home')
+    .map(({ taskId }) => taskId)

@@ -1,0 +1,15 @@
+/** Finds what depends on a machine, tries the mesh without it, and takes it out. */
+
+import { defineFeature } from '../feature.ts'
+import { addAbsence } from './cli/absence.ts'
+import { addDepends, stopsWith } from './cli/depends.ts'
+import { addLeave } from './cli/leave.ts'
+import { FLEET_CALLS } from './spec.ts'
+
+export const fleetFeature = defineFeature({
+  name: 'fleet',
+  calls: FLEET_CALLS,
+  load: () => import('./node/index.ts'),
+  commands: [addDepends, addAbsence, addLeave],
+  stopsWith,
+})

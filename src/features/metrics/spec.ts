@@ -1,0 +1,23 @@
+import { choiceKind, setting, switchKind } from '../../base/values/index.ts'
+
+/** How versions of NVIDIA's exporter spell the label with the name of the machine. */
+const HOST_LABELS = ['Hostname', 'hostname'] as const
+
+export const METRICS_SETTINGS = {
+  metricsDcgm: setting({
+    key: 'metrics.dcgm',
+    env: ['POPULI_METRICS_DCGM'],
+    flag: 'metrics-dcgm',
+    kind: switchKind,
+    default: true,
+    doc: "Whether `/metrics` also shows the GPUs under the names of NVIDIA's exporter (`DCGM_FI_…`), which existing boards for Grafana read. Turn it off if `dcgm-exporter` runs on this machine, or sums count each GPU twice.",
+  }),
+  metricsHostLabel: setting<(typeof HOST_LABELS)[number]>({
+    key: 'metrics.hostLabel',
+    env: ['POPULI_METRICS_HOST_LABEL'],
+    flag: 'metrics-host-label',
+    kind: choiceKind(HOST_LABELS),
+    default: 'Hostname',
+    doc: 'Label of the figures `DCGM_FI_…` that has the name of the machine. Newer versions of `dcgm-exporter` write it in small letters.',
+  }),
+} as const

@@ -1,0 +1,16 @@
+/** The tasks and GPUs of all machines in one view, and `populi top`. */
+
+import { defineFeature } from '../feature.ts'
+import { addTop } from './cli/top.ts'
+import { OVERVIEW_CALLS } from './spec.ts'
+
+export const overviewFeature = defineFeature({
+  name: 'overview',
+  calls: OVERVIEW_CALLS,
+  load: () => import('./node/index.ts'),
+  commands: [addTop],
+  runningTasks: async (cli) =>
+    (await cli.clientOf(OVERVIEW_CALLS).overview()).tasks.filter(({ state }) => state === 'running'),
+})
+
+export { OutputLines } from './output-lines.ts'

@@ -1,0 +1,37 @@
+/** What the rules of this node and their channels have done. */
+import type { Family, Sample } from '../../../node/index.ts'
+import type { ReactionsView } from '../spec.ts'
+
+type RuleFigures = Pick<ReactionsView, 'rules' | 'channels' | 'mutedUntilUnixMs'>
+
+const outcomes = (label: string, counted: RuleFigures['rules' | 'channels']): readonly Sample[] =>
+  counted.flatMap(({ name, counts }) =>
+    Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
+  )
+
+export const ruleFamilies = ({ rules, channels, mutedUntilUnixMs }: RuleFigures): readonly Family[] => [
+  {
+    name: 'populi_reactions_total',
+    type: 'counter',
+    help: 'Events that matched a rule of this machine. `outcome` is `fired`, or tells why the rule did not act.',
+    samples: outcomes('rule', rules),
+  },
+  {
+    name: 'populi_reactions_muted',
+    type: 'gauge',
+    help: '1 while the rules of this machine are muted.',
+    samples: rules.length === 0 ? [] : [{ value: Number(mutedUntilUnixMs !== undefined) }],
+  },
+  {
+    name: 'populi_notifications_total',
+    type: 'counter',
+    help: 'Messages of rules that were `sent`, sent `elsewhere` or `dropped`, and attempts that `failed`.',
+    samples: outcomes('channel', channels),
+  },
+  {
+    name: 'populi_notifications_waiting',
+    type: 'gauge',
+    help: 'Messages that wait for their channel.',
+    samples: channels.map(({ name: channel, waiting: value }) => ({ labels: { channel }, value })),
+  },
+]

@@ -1,0 +1,14 @@
+/** Commands that the mesh runs at given times, and `mesh.toml`, which declares them. */
+
+import { defineFeature } from '../feature.ts'
+import { addApply, addDev } from './cli/apply.ts'
+import { addSchedule, schedulesBy } from './cli/schedule.ts'
+import { SCHEDULE_CALLS } from './spec.ts'
+
+export const schedulesFeature = defineFeature({
+  name: 'schedules',
+  calls: SCHEDULE_CALLS,
+  load: () => import('./node/index.ts'),
+  commands: [addSchedule, addApply, addDev],
+  endsWith: schedulesBy,
+})

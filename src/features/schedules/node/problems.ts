@@ -1,0 +1,39 @@
+/** The problems of schedules that `status`, `doctor`, `top` and the metrics show. */
+
+import { CodedError } from '../../../base/index.ts'
+import type { BannerView } from '../../../node/control/index.ts'
+import { problemOf } from '../../../node/index.ts'
+import type { ScheduleView } from '../spec.ts'
+
+/** A machine that restarts or a leader that changes delays a run by less. */
+const OVERDUE_MS = 10 * 60_000
+
+function troubleOf(schedule: ScheduleView, now: number): CodedError | undefined {
+  const { name, author, paused, machines, obstacle, dueSinceUnixMs = now, runs } = schedule
+  if (paused) return undefined
+  if (schedule.isOrphaned === true) return new CodedError('problem.schedule_orphaned', { name, author })
+  const isOverdue = now - dueSinceUnixMs > OVERDUE_MS && runs[0]?.state !== 'running'
+  if (obstacle !== undefined && (machines.length === 0 || isOverdue))
+    return new CodedError('problem.schedule_stuck', { name, why: obstacle })
+  const ended = runs.filter(({ state }) => state === 'completed' || state === 'failed' || state === 'missed')
+  const bad = ended.slice(
+    0,
+    [...ended, { state: 'completed' }].findIndex(({ state }) => state === 'completed'),
+  )
+  const [last] = bad
+  // A run that takes longer than the time between two due times misses some, and a missed time may be made up for.
+  if (last === undefined || (last.state === 'missed' && bad.length === 1 && runs[0] !== last))
+    return undefined
+  const times = bad.reduce((sum, { times: some = 1 }) => sum + some, 0)
+  const why = last.exitCode ? `exit code ${last.exitCode}` : (last.error ?? last.signal ?? last.reason)
+  const result = `has ${last.state === 'missed' ? 'missed' : 'failed in'} its last run${why === undefined ? '' : ` (${why})`}`
+  const before = times === 1 ? '' : `, and none of the last ${times} has completed`
+  return new CodedError('problem.schedule_failing', { name, result: result + before })
+}
+
+export function problemsOf(schedules: readonly ScheduleView[], now: number): readonly BannerView[] {
+  return schedules.flatMap((schedule) => {
+    const error = troubleOf(schedule, now)
+    return error === undefined ? [] : { ...problemOf(error), schedule: schedule.name }
+  })
+}

@@ -1,0 +1,54 @@
+/** The functions that make a data directory, and the settings that a program may give, for a node with all features. */
+
+import type { CodedError } from '../base/index.ts'
+import type { Settings, ValuesOf } from '../base/values/index.ts'
+import { FEATURES, type FeatureSettings } from '../features/index.ts'
+import { allSettings, type ConfigFlags, type SETTINGS, unknownKey } from '../node/config/index.ts'
+import type { MadeFolder } from '../node/index.ts'
+import * as core from '../node/index.ts'
+
+const noValuesOf = <Table extends Settings>(): {
+  readonly [Name in keyof Table]?: ValuesOf<Table>[Name] | undefined
+} => ({})
+/** The compiler writes an inferred type out, so the library's types do not include those of the features and their packages. */
+const NO_SETTINGS = noValuesOf<typeof SETTINGS & FeatureSettings>()
+
+/**
+ * The settings of `docs/reference/configuration.md` by their names, as values instead of text. As with
+ * `populi up`, the environment, `populi.toml` or the default fills in the rest.
+ */
+export type NodeSettings = typeof NO_SETTINGS
+
+interface NewFolder {
+  dataDir: string
+  nodeId?: string | undefined
+  /** Settings that are kept in `populi.toml`. */
+  settings?: Readonly<Partial<Record<keyof NodeSettings, unknown>>>
+}
+
+/**
+ * Founds a mesh with this machine as its first node and only voter.
+ * @throws CodedError `store.exists`, `store.write_failed`, `store.corrupt`, `input.invalid`.
+ */
+export const initNode = (options: NewFolder): Promise<MadeFolder> => core.initNode(options, FEATURES)
+
+/**
+ * Joins the mesh of an invite. `onWait` is called once, with the mesh's answer, if this machine has to try again.
+ * @throws CodedError `enrol.*`, `store.exists`, `input.invalid`.
+ */
+export const joinNode = (
+  options: NewFolder & { invite: string; onWait?: (reason: CodedError) => void },
+): Promise<MadeFolder> => core.joinNode(options, FEATURES)
+
+/**
+ * Passes the settings through the same checks as flags that were typed.
+ * @throws CodedError `config.unknown_key`: programs without types can misspell a name.
+ */
+export function flagsOf(settings: NodeSettings): ConfigFlags {
+  const known = Object.keys(allSettings(FEATURES))
+  const unknown = Object.keys(settings).find((name) => !known.includes(name))
+  if (unknown !== undefined) throw unknownKey(unknown, 'the settings of createNode', known)
+  return Object.fromEntries(
+    Object.entries(settings).filter(([, value]) => value !== undefined && value !== null),
+  )
+}

@@ -1,0 +1,165 @@
+/** Connects the core with the adapters of a real machine, and the features with the core. It starts nothing. */
+
+import { CodedError, LIMITS, PROTOCOL_FEATURES } from '../base/index.ts'
+import type { Delegation } from '../exec/index.ts'
+import { auditedEnrol, createFacade, type Facade } from '../http/index.ts'
+import type { NodeRecord } from '../membership/index.ts'
+import { freePort, type MeshNetwork } from '../net/index.ts'
+import { reachableAddresses } from '../net/interfaces/index.ts'
+import type { KeepAwake } from './awake/keep-awake.ts'
+import type { WholeConfig } from './config/load-config.ts'
+import { Control } from './control/control.ts'
+import { CORE_CALLS } from './control/core-calls.ts'
+import { withheldFields } from './devices/withheld-devices.ts'
+import { createEnrolment, createShownInvite } from './enrolling.ts'
+import { seenBefore } from './events/last-seen.ts'
+import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
+import type { Host, NodeFeature } from './host.ts'
+import { keepRootKey } from './identity/key-file.ts'
+import { recordSigner } from './identity/record-signer.ts'
+import type { Lifecycle } from './lifecycle.ts'
+import { Listening } from './listening.ts'
+import { LocalControl } from './local/local-control.ts'
+import { keepLife } from './members/life-store.ts'
+import { Expelling } from './mesh/expelling.ts'
+import { MeshNode } from './mesh/mesh-node.ts'
+import { createNetwork, followMeshSwitch, keepConnected } from './networking.ts'
+import type { OpenedNode } from './open-node.ts'
+import { createSwitchControl } from './policy/switching.ts'
+import { ROLE_TABLE } from './roles/role-table.ts'
+import { createKeepAwake } from './staying-awake.ts'
+import { unpredictableTaskIds } from './submitter/task-ids.ts'
+import { VERSION } from './version.ts'
+
+interface Given {
+  readonly features: readonly NodeFeature[]
+  readonly readConfig: () => WholeConfig
+  readonly lifecycle: Lifecycle
+  readonly delegation: Delegation
+}
+
+export type Composed = Host & {
+  readonly awake: KeepAwake
+  readonly facade: Facade
+  readonly control: Control
+}
+
+export async function compose(
+  opened: OpenedNode,
+  { features, readConfig, lifecycle, delegation }: Given,
+): Promise<Composed> {
+  const { dataDir, config, identity, hooks, events } = opened
+  const network = createNetwork(opened)
+  const execution = createExecutionParts(opened, delegation)
+  const facadeUrls = (which?: 'listening'): readonly string[] => [
+    ...(which ? [] : config.announceUrls),
+    ...facade.urls(),
+  ]
+  const peerAddresses = (): readonly string[] => network.addresses()
+  const node = await createMeshNode(opened, { network, execution, delegation, facadeUrls })
+  // Whatever the settings say, a submitter runs nothing for the others.
+  if (node.rights.role === 'submitter') opened.switches.useRemote({ lends: false })
+  if (node.orders.isOut(identity.peerId)) throw new CodedError('node.left', { path: dataDir })
+  const enrolment = createEnrolment(opened, node, { ownAddresses: peerAddresses, urls: facadeUrls })
+  const words = createShownInvite(opened, node, facadeUrls)
+  lifecycle.onStop(() => words.stop())
+  keepConnected(network, node, opened)
+  const awake = createKeepAwake(opened, node)
+  const listening = new Listening(opened)
+  const switchControl = createSwitchControl(opened, node, network, () => followMeshSwitch(network, listening))
+  const core = new LocalControl({
+    ...{ ...opened, ...execution, node, listening, enrolment, words, switchControl, readConfig },
+    ...{ self: identity, version: VERSION, facadeUrls, peerAddresses, seenBefore: seenBefore(events) },
+    expelling: new Expelling({ ...opened, node }),
+    stop: () => void lifecycle.stop(),
+  })
+  const control = new Control(opened.audit)
+  control.add(CORE_CALLS, core)
+  const services = new Map<NodeFeature, unknown>()
+  const host = {
+    ...{ ...opened, ...execution, node, network, listening, awake, switchControl },
+    ...{ control, core, features, facadeUrls, readConfig },
+    onStop: (step) => lifecycle.onStop(step),
+    use: (feature) => services.get(feature) as never,
+  } satisfies Host
+  const loaded = await Promise.all(features.map(async (feature) => ({ feature, code: await feature.load() })))
+  for (const { feature, code } of loaded) {
+    const { handlers, service, ...own } = await code.create(host)
+    control.add(feature.calls, handlers)
+    services.set(feature, service)
+    hooks.add(own)
+  }
+  const facade = createFacade({
+    ...Object.assign({}, ...hooks.all('facade')),
+    ...{
+      words,
+      rate: config.facade.rate,
+      tls: config.facade.tls,
+      clock: opened.clock,
+      logger: opened.logger,
+    },
+    enrol: auditedEnrol((request, from) => enrolment.enrol(request, from), opened.audit),
+    ownAddresses: reachableAddresses,
+    refusal: (route) =>
+      node.rights.refusalHere(ROLE_TABLE.route[route]) ??
+      hooks.all('facade').flatMap(({ refusal }) => refusal?.(route) ?? [])[0],
+  })
+  return { ...host, facade }
+}
+
+interface Adapters {
+  readonly network: MeshNetwork
+  readonly execution: ExecutionParts
+  readonly delegation: Delegation
+  readonly facadeUrls: () => readonly string[]
+}
+
+async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<MeshNode> {
+  const { dataDir, random, identity, stores } = opened
+  const { network, execution, delegation } = adapters
+  return new MeshNode({
+    ...opened,
+    savedLog: await stores.log.load(),
+    savedState: await stores.state.load(),
+    ...{ transport: network, streams: network.streams, freePort },
+    ...{ executor: execution.executor, functions: execution.functions },
+    ...{ devices: execution.gpus, limitObstacles: delegation.obstacles },
+    random: random.fork(),
+    taskIds: unpredictableTaskIds,
+    keepLife: (life) => keepLife(stores.meta, life),
+    recordSigner: recordSigner(identity.key),
+    ownRecord: (runningTasks) => ownRecord(opened, adapters, runningTasks),
+    keepRootKey: (rootKey) => keepRootKey(dataDir, rootKey),
+  })
+}
+
+function ownRecord(
+  { identity, config, clock, book }: OpenedNode,
+  { network, execution, facadeUrls }: Adapters,
+  runningTasks: number,
+): NodeRecord {
+  const isAdmin = book.isAdmin(identity.peerId)
+  return {
+    id: identity.nodeId,
+    ...execution.machineFields(),
+    version: VERSION,
+    last_seen_unix_ms: clock.wall(),
+    scope_id: identity.scopeId,
+    peer_id: identity.peerId,
+    addresses: network.addresses().slice(0, LIMITS.addressesMax),
+    facade_urls: facadeUrls().slice(0, LIMITS.addressesMax),
+    remote_execute: config.remote.lends,
+    ...(!config.remote.remoteExecute && { remote_off: true }),
+    lending: config.lending === 'normal' ? undefined : config.lending,
+    fleet_role: config.fleetRole,
+    provider: config.provider,
+    functions: execution.functions.names,
+    running_tasks: runningTasks,
+    // Leaders with version 0.1 know no roles.
+    voter_policy: isAdmin ? config.voterPolicy : 'never',
+    ...(config.isVoterPolicySet && { voter_policy_set: true }),
+    witness: isAdmin && config.witness,
+    features: Object.keys(PROTOCOL_FEATURES),
+    ...withheldFields(execution.devices.withheld()),
+  }
+}

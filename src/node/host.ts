@@ -1,0 +1,66 @@
+/** The contract between the core and a feature: what a feature gets, and what it returns. */
+
+import type { SettingsOwner } from '../base/values/index.ts'
+import type { MeshNetwork } from '../net/index.ts'
+import type { KeepAwake } from './awake/keep-awake.ts'
+import type { WholeConfig } from './config/load-config.ts'
+import type { Calls, Handlers } from './control/call.ts'
+import type { Control } from './control/control.ts'
+import type { ExecutionParts } from './execution-parts.ts'
+import type { Listening } from './listening.ts'
+import type { LocalControl } from './local/local-control.ts'
+import type { Hooks } from './mesh/hooks.ts'
+import type { MeshNode } from './mesh/mesh-node.ts'
+import type { OpenedNode } from './open-node.ts'
+import type { PeerContext } from './policy/access-rules.ts'
+import type { SwitchControl } from './policy/switch-control.ts'
+
+export interface Host extends OpenedNode, ExecutionParts {
+  readonly node: MeshNode
+  readonly network: MeshNetwork
+  readonly listening: Listening
+  readonly awake: Pick<KeepAwake, 'during'>
+  readonly switchControl: SwitchControl
+  /** Makes control calls under a name that the audit log records. */
+  readonly control: Pick<Control, 'as'>
+  /** The node's own work, which the audit log leaves out. */
+  readonly core: Pick<LocalControl, 'status' | 'nodes' | 'run' | 'existing'>
+  readonly features: readonly NodeFeature[]
+  /** The addresses on which the façade really listens, and all that the node announces for it. */
+  readonly facadeUrls: (which?: 'listening') => readonly string[]
+  /** Loads the configuration again, as at the start. */
+  readonly readConfig: () => WholeConfig
+  /** Steps run in reverse order. One that `create` adds runs after the core has stopped, and one that a hook adds runs before. */
+  readonly onStop: (step: () => void | Promise<void>) => void
+  /** The service of another feature; `undefined` while `create` runs, and in a node without that feature. */
+  readonly use: <Service>(feature: NodeFeature<Calls, Service>) => Service | undefined
+}
+
+/** The result of a feature's `create`. */
+export type Parts<Of extends Calls = Record<never, never>, Service = unknown> = Hooks & {
+  readonly handlers: Handlers<Of>
+  /** For other features. */
+  readonly service?: Service | undefined
+}
+
+export interface NodeFeature<Of extends Calls = Calls, Service = unknown> extends SettingsOwner {
+  readonly name: string
+  readonly calls: Of
+  /** The command line needs the rest of a feature, and must start without this code. `create` starts nothing. */
+  load(): Promise<{ create(host: Host): Parts<NoInfer<Of>, Service> | Promise<Parts<NoInfer<Of>, Service>> }>
+}
+
+/** The parts that a feature needs to serve other machines under the access rules. */
+export const peerContextOf = ({ node, network, config, clock, scheduler, events }: Host): PeerContext => ({
+  ...{
+    clock,
+    scheduler,
+    events,
+    rpc: node.rpc,
+    streams: node.streams,
+    transport: network,
+    remote: config.remote,
+  },
+  standing: (peer) => node.orders.standing(peer),
+  nameOf: (peer) => node.orders.nameOf(peer) ?? peer,
+})

@@ -1,0 +1,90 @@
+/** The points at which a feature plugs into the core. The core calls each hook of all features in the order of their list. */
+
+import type { AuthorityEvent } from '../../authority/index.ts'
+import { assert, type CodedError, type PeerId } from '../../base/index.ts'
+import type { FacadeParts } from '../../http/index.ts'
+import type { NodeRecord } from '../../membership/index.ts'
+import type { Fallback } from '../../task/index.ts'
+import type { BannerView } from '../control/views/node-view.ts'
+import type { RunEvent, RunRequest } from '../control/views/task-view.ts'
+import type { Family } from '../events/metric-family.ts'
+import type { Homecomings } from '../submitter/submitter-context.ts'
+import type { ArtifactFolders, Executor, TaskFiles } from '../worker/worker-context.ts'
+
+export interface Hooks {
+  /** The core has started and takes work. The façade does not listen yet. */
+  readonly start?: () => void | Promise<void>
+  /** The node listens on its ports. */
+  readonly ready?: () => void | Promise<void>
+  /** Worker and submitter have read their journals. */
+  readonly onWorkStart?: () => void
+  /** The node stops, and is about to end its tasks. Called in reverse order. */
+  readonly onWorkStop?: () => void
+  /** Remote work was switched off, also for tasks that run. */
+  readonly onRemoteWorkEnded?: () => void
+
+  /** Role, leader or progress may have changed. */
+  readonly onAuthorityChanged?: (leads: boolean) => void
+  readonly onAuthorityEvent?: (event: AuthorityEvent) => void
+  /** Called regularly while this node leads. */
+  readonly onLeaderTick?: () => void
+  /** Whether the voter should not become the leader. */
+  readonly isUnfitToLead?: (peer: PeerId) => boolean
+
+  /** Fields of this node's record. */
+  readonly recordFields?: () => Partial<NodeRecord>
+  /** Sentences for `populi status`. */
+  readonly warnings?: () => readonly string[]
+  readonly problems?: () => readonly BannerView[]
+  /** Risks that are no faults, for `populi doctor`. */
+  readonly cautions?: () => readonly string[]
+  readonly metrics?: () => readonly Family[]
+  /** The URLs on which the feature listens. */
+  readonly urls?: () => readonly string[]
+  /** Routes of the HTTP façade. */
+  readonly facade?: Pick<FacadeParts, 'legacy' | 'metrics' | 'isOwnAccount' | 'refusal' | 'onRequest'>
+  /** Called again and again while a waiting task needs these GPUs of a peer. */
+  readonly onGpusWanted?: (peer: PeerId, uuids: readonly string[]) => void
+  readonly losesLongMessagesTo?: (peer: PeerId) => boolean
+  /** Whether this node runs the scheduled tasks that this machine has written. */
+  readonly runsSchedulesOf?: (author: PeerId) => boolean
+
+  // Only one feature can have each of the following.
+  /** Runs commands in place of `host.executor`. */
+  readonly executor?: Executor
+  /** Turns a request for a target that is no machine of the mesh into one that this node can submit. */
+  readonly redirect?: (request: RunRequest, target: string, fallback: Fallback) => RunRequest | undefined
+  readonly folders?: TaskFolders
+  readonly taskFiles?: TaskFiles
+  readonly homecomings?: Homecomings
+  readonly artifacts?: ArtifactFolders
+  /** While `isCut` is set, the node neither listens nor connects. */
+  readonly absence?: { readonly isCut: boolean; warnings(): readonly CodedError[] }
+}
+
+/** Scans the folder of a new task. */
+export interface TaskFolders {
+  look(request: RunRequest): Promise<{ request: RunRequest; sent: TaskFolderSummary | undefined }>
+  /** The same for a command that is not run. */
+  measure(request: RunRequest): Promise<RunRequest>
+}
+type TaskFolderSummary = Omit<Extract<RunEvent, { type: 'folder' }>, 'type'>
+
+export class HookSet {
+  private readonly byName = new Map<string, unknown[]>()
+
+  add(hooks: Hooks): void {
+    for (const [name, hook] of Object.entries(hooks))
+      this.byName.set(name, [...(this.byName.get(name) ?? []), hook])
+  }
+
+  all<Name extends keyof Hooks>(name: Name): readonly NonNullable<Hooks[Name]>[] {
+    return (this.byName.get(name) ?? []) as NonNullable<Hooks[Name]>[]
+  }
+
+  one<Name extends keyof Hooks>(name: Name): Hooks[Name] | undefined {
+    const [first, second] = this.all(name)
+    assert(second === undefined, `two features have the hook ${name}`)
+    return first
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * How far the wall clocks of other machines differ from this one's. Most times travel as spans, but an admin order is
+ * signed with the times of its issuer, and the replicated state has the times of its leader. Such a time is translated
+ * here before it is compared with this machine's clock. A machine whose clock is wrong can be named.
+ *
+ * Each peer is asked for its clock at every new connection and every few minutes. The clock of a peer that was never
+ * asked, or does not answer, counts as right.
+ */
+
+import { type Clock, CodedError, type PeerId, type UnixMs, unixMs } from '../../base/index.ts'
+import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
+import type { Rpc } from './rpc.ts'
+import { READ_CLOCK } from './worker-clocks.ts'
+
+/** A clock that was changed is noticed within this time. */
+const ASK_EVERY_MS = 5 * 60_000
+const TIMEOUT_MS = 10_000
+/** Unsynchronised clocks drift by seconds, and an answer takes time, so a smaller difference counts as none. */
+const APART_MS_MIN = 2000
+
+interface WallClocksInit {
+  readonly rpc: Pick<Rpc, 'request'>
+  readonly transport: Pick<Transport, 'onPeer' | 'connectedPeers' | 'self'>
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+}
+
+export class WallClocks {
+  private readonly init: WallClocksInit
+  /**
+   * The peer's wall clock minus this machine's boot clock, which is never set. There is at most one entry for each
+   * machine of the roster.
+   */
+  private readonly offsets = new Map<PeerId, number>()
+  private cancelAsking: StopTimer | undefined
+
+  constructor(init: WallClocksInit) {
+    this.init = init
+    init.transport.onPeer(({ type, peer }) => {
+      if (type === 'connected') void this.ask(peer)
+    })
+  }
+
+  start(): void {
+    const { scheduler, transport } = this.init
+    this.cancelAsking = scheduler.every(ASK_EVERY_MS, () => {
+      for (const peer of transport.connectedPeers()) void this.ask(peer)
+    })
+  }
+
+  stop(): void {
+    this.cancelAsking?.()
+  }
+
+  /** Negative: the peer's clock is behind. 0: there is no relevant difference, or none is known. */
+  aheadMs(peer: PeerId): number {
+    const { clock } = this.init
+    const offset = this.offsets.get(peer)
+    if (offset === undefined) return 0
+    const aheadMs = Math.round(offset + clock.now() - clock.wall())
+    return Math.abs(aheadMs) < APART_MS_MIN ? 0 : aheadMs
+  }
+
+  /** The time on this machine's clock when the peer's clock shows `time`. */
+  readonly here = (peer: PeerId, time: UnixMs): UnixMs => unixMs(time - this.aheadMs(peer))
+
+  /** The time on the peer's clock now. */
+  nowAt(peer: PeerId | undefined): UnixMs {
+    const wall = this.init.clock.wall()
+    return peer === undefined ? wall : unixMs(wall + this.aheadMs(peer))
+  }
+
+  private async ask(peer: PeerId): Promise<void> {
+    const { rpc, clock } = this.init
+    const sentAt = clock.now()
+    try {
+      const { wallMs } = await rpc.request(peer, READ_CLOCK, undefined, TIMEOUT_MS)
+      if (wallMs !== undefined) this.offsets.set(peer, wallMs - (sentAt + clock.now()) / 2)
+    } catch (thrown) {
+      // The peer is gone again, or runs an older version. It is asked again later.
+      if (!(thrown instanceof CodedError)) throw thrown
+    }
+  }
+}

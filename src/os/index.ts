@@ -1,0 +1,40 @@
+/** os: everything that the program asks of the operating system beyond the API of Node.js. `linux/` reads the kernel's files, and `native/` calls the C library. */
+
+export {
+  defaultInterfaces,
+  hardwareNeighbours,
+  type InterfaceKind,
+  kindOfInterface,
+  mtuOf,
+} from './linux/network.ts'
+export { filesOpenForWriting, type OpenFiles } from './linux/open-files.ts'
+export { canSuspend, hasBattery, isOnBattery } from './linux/power.ts'
+export {
+  ancestryOf,
+  failsIfAlive,
+  hasSocket,
+  isInFirstPidNamespace,
+  isInSight,
+  ownArgumentBytes,
+  pathSeenBy,
+} from './linux/process-descent.ts'
+export {
+  assertSupportedSystem,
+  bootId,
+  commandLineOf,
+  controlGroupOf,
+  environmentOf,
+  folderIdentity,
+  GROUPS_FOLDER,
+  hasChildren,
+  isAlive,
+  isProtected,
+  listProcesses,
+  type ProcessIdentity,
+  type ProcessInfo,
+  readProcess,
+  readStatus,
+  sendSignal,
+} from './linux/processes.ts'
+export { accountOf, clientPortsOf, holderOf, listeningPorts, pidWith } from './linux/sockets.ts'
+export { openWaitingInput, type WaitingInput } from './linux/waiting-input.ts'

@@ -1,0 +1,55 @@
+/** The kernel's facts about network interfaces, routes and neighbours. Other systems have none of these files. */
+
+import { join } from 'node:path'
+import { entriesOf, textOf } from './kernel-files.ts'
+
+/**
+ * `overlay`: WireGuard, Tailscale, ZeroTier or another tunnel. `containers`: a bridge for containers or virtual machines
+ * of this host, which has the same addresses on every host. `other`: neither these nor hardware.
+ */
+export type InterfaceKind = 'hardware' | 'overlay' | 'containers' | 'other'
+
+const SYSTEM = '/sys/class/net'
+
+/** macOS names every tunnel `utun`. ZeroTier's device looks like that of a virtual machine. */
+const OVERLAY_NAME = /^(wg|tailscale|utun|zt)/
+const CONTAINERS_NAME = /^(docker|br-|veth|virbr|cni|podman|lxc|lxd|incusbr|flannel|cali|vnet|vmnet|vboxnet)/
+/** `IFF_TUN` of `linux/if_tun.h`: a device for packets, as VPNs use it. Virtual machines have one for frames. */
+const IFF_TUN = 1
+
+/** Where the kernel says nothing, the name decides. @param system the folder in which Linux describes its interfaces. */
+export function kindOfInterface(name: string, system: string = SYSTEM): InterfaceKind {
+  if (OVERLAY_NAME.test(name)) return 'overlay'
+  const folder = join(system, name)
+  const type = /^DEVTYPE=(.*)$/m.exec(textOf(join(folder, 'uevent')))?.[1]
+  if (type === 'wireguard' || (Number(textOf(join(folder, 'tun_flags'))) & IFF_TUN) !== 0) return 'overlay'
+  if (CONTAINERS_NAME.test(name)) return 'containers'
+  const entries = entriesOf(folder)
+  if (entries.includes('device')) return 'hardware'
+  if (type !== 'bridge') return 'other'
+  // A home server with virtual machines has its network card in a bridge, which then has the address.
+  const ports = entriesOf(join(folder, 'brif'))
+  return ports.some((port) => entriesOf(join(system, port)).includes('device')) ? 'hardware' : 'containers'
+}
+
+/** `undefined` on systems that do not tell it in a file. In a container, `/sys` can describe the host. */
+export function mtuOf(name: string): number | undefined {
+  const text = textOf(`/proc/sys/net/ipv6/conf/${name}/mtu`) || textOf(`${SYSTEM}/${name}/mtu`)
+  return text === '' ? undefined : Number(text)
+}
+
+/** From Linux's table of IPv4 routes, whose lines begin with the interface and the destination. */
+export function defaultInterfaces(): ReadonlySet<string> {
+  const routes = textOf('/proc/self/net/route').matchAll(/^(\S+)\t0{8}\t.*$/gm)
+  return new Set([...routes].map(([, name = '']) => name))
+}
+
+/** `ATF_COM` of `linux/if_arp.h`: the neighbour has answered. */
+const ANSWERED = 0x2
+
+/** The IPv4 neighbours in Linux's table. Empty on other systems, which then judge no local network. */
+export function hardwareNeighbours(): ReadonlySet<string> {
+  const rows = textOf('/proc/self/net/arp').trim().split('\n').slice(1)
+  const fields = rows.map((row) => row.split(/\s+/))
+  return new Set(fields.flatMap(([host = '', , flags]) => ((Number(flags) & ANSWERED) !== 0 ? [host] : [])))
+}

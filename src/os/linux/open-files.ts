@@ -1,0 +1,30 @@
+/** The files that processes have open. */
+
+import { constants, readFileSync, readlinkSync, realpathSync } from 'node:fs'
+import { entriesOf } from './kernel-files.ts'
+
+/** Access mode bits of `open`: 0 is reading only. */
+const ACCESS_MODE = 0o3
+
+/** By their paths. */
+export type OpenFiles = ReadonlyMap<string, 'writes' | 'appends'>
+
+/** Linux tells this of the processes of one's own account. Elsewhere the time since the last change has to do. */
+export function filesOpenForWriting(folder: string): OpenFiles {
+  const real = realpathSync(folder)
+  const open = new Map<string, 'writes' | 'appends'>()
+  for (const pid of entriesOf('/proc').filter((name) => /^\d+$/.test(name)))
+    for (const fd of entriesOf(`/proc/${pid}/fd`))
+      try {
+        const file = readlinkSync(`/proc/${pid}/fd/${fd}`)
+        if (!file.startsWith(`${real}/`)) continue
+        const [, digits = '0'] =
+          /flags:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/fdinfo/${fd}`, 'utf8')) ?? []
+        const flags = Number.parseInt(digits, 8)
+        if ((flags & ACCESS_MODE) !== 0)
+          open.set(folder + file.slice(real.length), flags & constants.O_APPEND ? 'appends' : 'writes')
+      } catch {
+        // It was closed meanwhile.
+      }
+  return open
+}

@@ -1,0 +1,58 @@
+/** Which program a process belongs to, for a process that the GPU driver lists. */
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs'
+import { readProcess, readStatus } from './processes.ts'
+
+interface Ancestor {
+  readonly pid: number
+  /** The kernel keeps 15 characters. */
+  readonly name: string
+}
+
+/** The process and its ancestors, nearest first. The service manager is left out, because everything descends from it. */
+export function ancestryOf(pid: number): readonly Ancestor[] {
+  const found: Ancestor[] = []
+  for (let at = pid; at > 1 && !found.some((one) => one.pid === at); at = readProcess(at)?.parent ?? 0) {
+    const name = readStatus(at)?.name
+    if (name === undefined || name === 'systemd') break
+    found.push({ pid: at, name })
+  }
+  return found
+}
+
+/** False also for a process of another account. */
+export function hasSocket(pid: number, inode: string): boolean {
+  const files = orUndefined(() => readdirSync(`/proc/${pid}/fd`)) ?? []
+  return files.some(
+    (file) => orUndefined(() => readlinkSync(`/proc/${pid}/fd/${file}`)) === `socket:[${inode}]`,
+  )
+}
+
+/** Whether this process can see the sockets of that one: it is of the same account, and not in a container. */
+export function isInSight(pid: number): boolean {
+  return orUndefined(() => readlinkSync(`/proc/${pid}/ns/net`)) === readlinkSync('/proc/self/ns/net')
+}
+
+function orUndefined<Value>(read: () => Value): Value | undefined {
+  try {
+    return read()
+  } catch {
+    return undefined
+  }
+}
+
+/** Where this process finds a file that another one names. Relative paths and containers make it differ. */
+export const pathSeenBy = (pid: number, path: string): string =>
+  `/proc/${pid}/${path.startsWith('/') ? 'root' : 'cwd/'}${path}`
+
+/** `PROC_PID_INIT_INO` of the Linux kernel. */
+const FIRST_PID_NAMESPACE = 'pid:[4026531836]'
+
+/** The GPU driver reports the pids of that namespace. */
+export const isInFirstPidNamespace = (): boolean => readlinkSync('/proc/self/ns/pid') === FIRST_PID_NAMESPACE
+
+/** A shell command that fails if a process is alive. A zombie is not. @param pid text for the shell. */
+export const failsIfAlive = (pid: string): string => `! grep -qs "^State:.[^Z]" "/proc/${pid}/status"`
+
+/** The arguments of this process as the kernel got them, also those that are no UTF-8. */
+export const ownArgumentBytes = (): Buffer | undefined =>
+  process.platform === 'linux' ? readFileSync('/proc/self/cmdline') : undefined

@@ -1,0 +1,213 @@
+/**
+ * Everything that this room asks of the operating system besides starting processes: which processes live, in which
+ * group, since when, and with which environment. The answers come from `/proc`, so this works on Linux only.
+ *
+ * On macOS, `sysctl(KERN_PROC)` and `KERN_PROCARGS2` offer the same facts and could go into a second file beside this
+ * one. Windows has job objects, which make the search needless. Until then `assertSupportedSystem` refuses other
+ * systems: without proof of quiet a lease cannot be given back, and two nodes could execute the same task.
+ *
+ * The calls are synchronous. Reading `/proc` never waits for a disk, and a list of all processes has to be as close to
+ * one instant as possible. It costs about 5 µs per process.
+ */
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { CodedError, LIMITS } from '../../base/index.ts'
+
+/** Pids are reused. Together with its start time, a pid names one process for good. */
+export interface ProcessIdentity {
+  readonly pid: number
+  /** Field 22 of `/proc/PID/stat`: clock ticks from boot to the start of the process. */
+  readonly startTicks: number
+}
+
+export interface ProcessInfo extends ProcessIdentity {
+  readonly parent: number
+  readonly group: number
+  readonly session: number
+  /** False for a zombie, which holds nothing but its pid: no memory, no file, no device. */
+  readonly alive: boolean
+}
+
+/** @throws CodedError `exec.unsupported_system` */
+export function assertSupportedSystem(): void {
+  if (process.platform !== 'linux')
+    throw new CodedError('exec.unsupported_system', { system: process.platform })
+}
+
+/**
+ * Lists every process that existed at one instant after the call, including zombies. One listing is not enough: a
+ * process that forks and ends during the listing would leave a child that is in no list. So the listing is repeated
+ * until it shows no new pid.
+ *
+ * @param since pids of processes that were started a moment ago. Only these and the processes started after one of them
+ *   are listed.
+ *   Linux assigns rising pids and wraps around at the highest, so these are the numbers from there to the last one assigned.
+ *   The caller has to make sure that the pids have not wrapped around completely in between.
+ */
+export function listProcesses(since?: readonly number[]): ProcessInfo[] {
+  const seen = new Map<string, ProcessInfo | undefined>()
+  for (let listing = 0; listing < LISTINGS_MAX; listing++) {
+    let fresh = false
+    const names = readdirSync('/proc')
+    const last = since === undefined ? 0 : lastPid()
+    for (const name of names) {
+      if (seen.has(name) || !isPid(name)) continue
+      if (since?.some((first) => isBetween(first, Number(name), last)) === false) continue
+      fresh = true
+      seen.set(name, readProcess(name))
+    }
+    if (!fresh) break
+  }
+  return [...seen.values()].filter((info) => info !== undefined)
+}
+
+/** The last pid that was assigned: the last field of `/proc/loadavg` (proc(5)). */
+function lastPid(): number {
+  const text = readFileSync('/proc/loadavg', 'latin1')
+  return Number.parseInt(text.slice(text.lastIndexOf(' ')), 10)
+}
+
+/** Whether `pid` lies between `first` and `last`, counting upwards and wrapping around at the highest pid. */
+function isBetween(first: number, pid: number, last: number): boolean {
+  return first <= last ? first <= pid && pid <= last : first <= pid || pid <= last
+}
+
+/** A limit for machines on which processes appear faster than they can be listed. The next search sees the rest. */
+const LISTINGS_MAX = 20
+
+/** `undefined` when there is no such process, not even as a zombie. */
+export function readProcess(pid: number | string): ProcessInfo | undefined {
+  // Node reads text in half the time that it needs for bytes, and this file is read for every process. A name that is
+  // not valid UTF-8 comes out garbled, which is harmless because no caller reads it.
+  const stat = orUndefined(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
+  return stat === undefined ? undefined : parseStat(stat)
+}
+
+/** Whether this process is alive, and its pid was not reused for another. */
+export function isAlive({ pid, startTicks }: ProcessIdentity): boolean {
+  const now = readProcess(pid)
+  return now?.startTicks === startTicks && now.alive
+}
+
+/** The name of the program, and whether it has a handler for INT. `undefined` when the process has ended. */
+export function readStatus(
+  pid: number,
+): { readonly name: string; readonly handlesInterrupt: boolean } | undefined {
+  const status = orUndefined(() => readFileSync(`/proc/${pid}/status`, 'utf8'))
+  if (status === undefined) return undefined
+  const field = (name: string): string => new RegExp(`^${name}:\t(.*)$`, 'm').exec(status)?.[1] ?? ''
+  // The mask is hexadecimal, and its lowest bit stands for signal 1. INT is signal 2.
+  const caught = Number.parseInt(field('SigCgt').slice(-1), 16)
+  return { name: field('Name'), handlesInterrupt: (caught & 0b10) !== 0 }
+}
+
+/** Where systemd mounts the control groups. */
+export const GROUPS_FOLDER = '/sys/fs/cgroup'
+
+/** The control group (version 2) of a process, such as `/system.slice/populi.service`; `undefined` when it has ended. */
+export function controlGroupOf(pid: number): string | undefined {
+  return /^0::(.*)$/m.exec(orUndefined(() => readFileSync(`/proc/${pid}/cgroup`, 'utf8')) ?? '')?.[1]
+}
+
+/** The program and its arguments, for people. Empty when the process has ended. */
+export function commandLineOf(pid: number): string {
+  const words = orUndefined(() => readFileSync(`/proc/${pid}/cmdline`, 'utf8')) ?? ''
+  return words.replaceAll('\0', ' ').trim().slice(0, LIMITS.leftCommandCharsMax).toWellFormed()
+}
+
+/**
+ * Returns the variables that begin with `prefix`, as `NAME=value`, from the environment that the process was started
+ * with or inherited. `undefined`: the process has ended, or this account may not read its environment.
+ */
+export function environmentOf(pid: number, prefix: string): readonly string[] | undefined {
+  const environment = orUndefined(() => readFileSync(`/proc/${pid}/environ`))
+  if (environment === undefined) return undefined
+  // Most processes have none of these variables, so searching the bytes first avoids splitting the text.
+  if (!environment.includes(prefix)) return []
+  return environment
+    .toString()
+    .split('\0')
+    .filter((variable) => variable.startsWith(prefix))
+}
+
+/**
+ * Whether the main thread of this process has children that have not ended or were not waited for yet. Returns true
+ * where the kernel does not tell (it was built without `CONFIG_PROC_CHILDREN`).
+ */
+export function hasChildren(): boolean {
+  const children = orUndefined(() => readFileSync(`/proc/self/task/${process.pid}/children`))
+  return children === undefined || children.length > 0
+}
+
+/** Changes with each boot of the machine. The pid and start time of a process mean nothing in another boot. */
+export function bootId(): string {
+  return readFileSync('/proc/sys/kernel/random/boot_id', 'latin1').trim()
+}
+
+/**
+ * Parses `/proc/PID/stat` (proc(5)). The program name in field 2 may contain spaces and parentheses, so fields are
+ * counted after it.
+ */
+export function parseStat(stat: string): ProcessInfo {
+  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+  const field = (number: number): number => Number(fields[number - 3])
+  const state = fields[0] ?? ''
+  // When the main thread ends before the other threads, the process looks like a zombie although it is alive.
+  const otherThreads = field(20) > 1
+  return {
+    pid: Number.parseInt(stat, 10),
+    parent: field(4),
+    group: field(5),
+    session: field(6),
+    startTicks: field(22),
+    alive: !'ZXx'.includes(state) || otherThreads,
+  }
+}
+
+/**
+ * @param target a pid, or minus the pid of a group's leader.
+ * @returns false when no such process exists, or this user may not signal it.
+ */
+export function sendSignal(
+  target: number,
+  signal: 'SIGHUP' | 'SIGINT' | 'SIGTERM' | 'SIGCONT' | 'SIGKILL',
+): boolean {
+  try {
+    return process.kill(target, signal)
+  } catch {
+    return false
+  }
+}
+
+/** Whether the process runs with the rights of another account, such as root, so that this account may not signal it. */
+export function isProtected(pid: number): boolean {
+  try {
+    return !process.kill(pid, 0)
+  } catch (thrown) {
+    return (thrown as NodeJS.ErrnoException).code === 'EPERM'
+  }
+}
+
+/** Identifies a folder on this machine, also among containers that share the processes but not the files. */
+export function folderIdentity(path: string): string {
+  const { dev, ino } = statSync(path)
+  return `${dev}:${ino}`
+}
+
+function isPid(name: string): boolean {
+  const first = name.charCodeAt(0)
+  return first >= 0x31 && first <= 0x39
+}
+
+/**
+ * Returns `undefined` when the process has ended or belongs to another user. Any other failure (for example, no file
+ * descriptor left) is thrown: treating it as an absent process would give a false proof of quiet.
+ */
+function orUndefined<Text>(read: () => Text): Text | undefined {
+  try {
+    return read()
+  } catch (error) {
+    const code = (error as NodeJS.ErrnoException).code ?? ''
+    if (['ENOENT', 'ESRCH', 'EACCES', 'EPERM'].includes(code)) return undefined
+    throw error
+  }
+}

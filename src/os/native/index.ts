@@ -1,0 +1,6 @@
+/** os/native: calls of the C library. Importing it loads koffi, so the command line does that only when it needs one. */
+
+export { CLibrary, type Pipe, type ProcessExit, SystemCallError } from './c-library.ts'
+export { NotifySocket } from './notify-socket.ts'
+export { makeRaw } from './raw-terminal.ts'
+export { bindRename, type RenameWith } from './rename.ts'

@@ -1,0 +1,18 @@
+import koffi from 'koffi'
+
+const TCSADRAIN = 1
+
+const TERMIOS_BYTES = 64
+
+/** Raw mode of Node.js still turns a line feed into two characters, which damages the screens of tmux and others. */
+export function makeRaw(descriptor: number): () => void {
+  const library = koffi.load(null)
+  const get = library.func('tcgetattr', 'int', ['int', 'void *'])
+  const set = library.func('tcsetattr', 'int', ['int', 'int', 'void *'])
+  const [before, raw] = [Buffer.alloc(TERMIOS_BYTES), Buffer.alloc(TERMIOS_BYTES)]
+  get(descriptor, before)
+  get(descriptor, raw)
+  library.func('cfmakeraw', 'void', ['void *'])(raw)
+  set(descriptor, TCSADRAIN, raw)
+  return () => set(descriptor, TCSADRAIN, before)
+}

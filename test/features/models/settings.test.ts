@@ -1,0 +1,47 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, it } from 'vitest'
+import { FEATURES } from '../../../src/features/index.ts'
+import { MODELS_SETTINGS, modelsConfig } from '../../../src/features/models/settings.ts'
+import { loadConfig } from '../../../src/node/config/index.ts'
+import { settingsOf } from '../../../src/node/config/load-config.ts'
+
+const dataDir = mkdtempSync(join(tmpdir(), 'populi-models-'))
+afterAll(() => rmSync(dataDir, { recursive: true }))
+
+function load(toml: string) {
+  writeFileSync(join(dataDir, 'populi.toml'), `[models]\n${toml}`)
+  return modelsConfig(
+    settingsOf(loadConfig({ features: FEATURES, dataDir, env: {}, flags: {} }), MODELS_SETTINGS),
+  )
+}
+
+it.each([
+  ['', { enabled: false, share: false }],
+  [
+    'servers = [1, "localhost:1", "http://0.0.0.0:2/v1/", "[::1]:3"]',
+    { servers: ['127.0.0.1:1', '127.0.0.1:2', '[::1]:3'] },
+  ],
+  [
+    'start.a = { command = ["x", 99, "--port=$PORT"], min_vram = "2GiB" }',
+    { start: [{ name: 'a', command: ['x', '99', '--port=$PORT'], minVramMib: 2048, idleMs: 600_000 }] },
+  ],
+  ['listen = 4', { listen: ['127.0.0.1:4'] }],
+  ['origins = "HTTP://localhost:3000/"', { origins: ['http://localhost:3000'] }],
+  ['aliases = { "gpt-4.1" = "a", chat = ["b", "c"] }', { aliases: { 'gpt-4.1': ['a'], chat: ['b', 'c'] } }],
+])('reads %j', (toml, config) => {
+  expect(load(toml)).toMatchObject(config)
+})
+
+it.each([
+  ['servers = "192.0.2.1:1"', 'is not on loopback'],
+  ['start.a.command = ["x"]', 'in which $PORT stands for the port'],
+  ['start.a = { command = ["x", "$PORT"], vram = "1GiB" }', 'vram is none of them'],
+  ['start.a = { command = ["x", "$PORT"], idle = "soon" }', 'idle must be'],
+  ['listen = 70000', 'invalid models.listen "70000"'],
+  ['origins = "*"', 'without a path, such as'],
+  ['aliases.gpt-4.1 = "a"', 'write a name with a dot in quotes'],
+])('refuses %j', (toml, says) => {
+  expect(() => load(toml)).toThrow(says)
+})

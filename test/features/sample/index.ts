@@ -1,0 +1,57 @@
+/** A whole feature in one file, as docs/ARCHITECTURE.md describes it: a call, a request between peers, a setting and a command. */
+import { z } from 'zod'
+import { setting, textKind } from '../../../src/base/values/index.ts'
+import { addCommand } from '../../../src/cli/index.ts'
+import { defineFeature } from '../../../src/features/feature.ts'
+import { settingsOf } from '../../../src/node/config/index.ts'
+import { call } from '../../../src/node/control/index.ts'
+import type { Host, Parts } from '../../../src/node/index.ts'
+import { peerRequest } from '../../../src/node/peers/index.ts'
+import { ALL, GIVES } from '../../../src/node/roles/index.ts'
+
+const SETTINGS = {
+  greeting: setting({
+    key: 'greet.word',
+    env: ['POPULI_GREET_WORD'],
+    flag: 'greet-word',
+    kind: textKind('a word'),
+    default: 'hello',
+    doc: 'The word with which this machine answers.',
+  }),
+}
+
+export const GREET_CALLS = {
+  greet: call({
+    route: 'POST /v1/greet',
+    roles: GIVES,
+    input: z.object({ node: z.string() }),
+    output: z.string(),
+    audit: ({ node }) => ({ action: 'greet.send', subject: node }),
+  }),
+}
+
+const GREET = peerRequest('greet.send', { roles: ALL, input: z.string(), output: z.string() })
+
+function create({ node, book, config, identity }: Host): Parts<typeof GREET_CALLS> {
+  node.rpc.handle(GREET, (name) => `${settingsOf(config, SETTINGS).greeting}, ${name}`)
+  return {
+    handlers: {
+      greet: (asked) => node.rpc.request(book.find(asked.node).peer, GREET, identity.nodeId, 60_000),
+    },
+  }
+}
+
+export const greetFeature = defineFeature({
+  name: 'greet',
+  calls: GREET_CALLS,
+  settings: SETTINGS,
+  load: async () => ({ create }),
+  commands: [
+    (cli, program) => {
+      const text = { group: 'inspect', summary: 'greet a machine', examples: ['populi greet attic'] } as const
+      addCommand(cli, program, 'greet', text, async (_, [node = '']) =>
+        cli.answer(await cli.clientOf(GREET_CALLS).greet({ node }), (answer) => `${answer}\n`),
+      ).argument('<node>', 'the machine')
+    },
+  ],
+})

@@ -1,0 +1,93 @@
+import { describe, expect, it } from 'vitest'
+import { nodeId, unixMs } from '../../../src/base/index.ts'
+import type { MeshMachineView } from '../../../src/features/overview/spec.ts'
+import type { StatusView } from '../../../src/node/control/index.ts'
+import { bannersOf } from '../../../src/node/local/banners.ts'
+import { STATUS } from '../control/fake-control.ts'
+import { busyGpu, machine } from '../control/fake-overview.ts'
+
+const NOW = 1_000_000
+
+const codes = (machines: readonly MeshMachineView[], status: Partial<StatusView> = {}, givenUnixMs = 0) =>
+  bannersOf({
+    ...{ now: NOW, status: { ...STATUS, ...status }, machines },
+    orders: [{ node: nodeId('attic'), givenUnixMs: unixMs(givenUnixMs) }],
+  }).map(({ code, node, subject }) => [code, node, subject].filter((part) => part !== undefined).join(' '))
+
+const sound = machine('attic')
+const { orders, link } = sound
+
+describe('each fault has a banner while it lasts', () => {
+  it.each<[string, MeshMachineView, string[]]>([
+    ['nothing is wrong', sound, []],
+    [
+      'a GPU is in quarantine',
+      machine('attic', {
+        gpus: [busyGpu('GPU-1', 'RTX', 8, [0], { state: 'quarantined', reason: 'gpu_slowed_down' })],
+      }),
+      ['gpu_slowed_down attic RTX'],
+    ],
+    [
+      'the owner uses a GPU, which is no fault',
+      machine('attic', {
+        gpus: [busyGpu('GPU-1', 'RTX', 8, [0], { state: 'foreign', reason: 'gpu_foreign_use' })],
+      }),
+      [],
+    ],
+    [
+      'a driver that lists no GPU does not answer',
+      machine('attic', {
+        gpusWithheld: [
+          { uuid: 'all', reason: 'gpu_driver_silent', detail: undefined, sinceUnixMs: unixMs(1) },
+        ],
+      }),
+      ['gpu_driver_silent attic'],
+    ],
+    [
+      'the path is slower than before, and fails one way',
+      machine('attic', {
+        link: link && { ...link, path: 'internet', downgradedFrom: 'lan', fault: 'to_peer' },
+      }),
+      ['link_faulty attic', 'link_downgraded attic internet instead of lan'],
+    ],
+    ['the clock is wrong', machine('attic', { clockAheadMs: -180_000 }), ['clock.apart']],
+    [
+      'an order is not confirmed',
+      machine('attic', { orders: { ...orders, isFollowed: false } }),
+      ['order_unconfirmed attic'],
+    ],
+    [
+      'a machine that is away has no faults',
+      machine('attic', { status: 'dead', clockAheadMs: 9000, orders: { ...orders, isFollowed: false } }),
+      [],
+    ],
+  ])('%s', (_, one, expected) => expect(codes([one])).toEqual(expected))
+})
+
+it('an order that was given just now is on its way', () => {
+  expect(codes([machine('attic', { orders: { ...orders, isFollowed: false } })], {}, NOW - 2000)).toEqual([])
+})
+
+it('a missing leader and the warnings of `populi status` come first, in the same words', () => {
+  const authority = { ...STATUS.authority, leader: undefined, voters: [nodeId('attic')] }
+  const found = bannersOf({
+    ...{ now: NOW, status: { authority, warnings: ['nas has lost its log'] }, orders: [] },
+    machines: [machine('attic', { clockAheadMs: 9000 })],
+  })
+  expect(found.map(({ code }) => code)).toEqual(['authority.no_leader', 'warning', 'clock.apart'])
+  expect(found[0]?.fault).toBe('the lease authority has no leader at the moment')
+  expect(found[1]?.fault).toBe('nas has lost its log')
+  expect(found[2]?.fault).toBe('compared with this machine, attic is 9 s ahead')
+})
+
+it('a leader that is missing because most voters are away names them', () => {
+  const authority = { ...STATUS.authority, leader: undefined, voters: [nodeId('attic'), nodeId('nas')] }
+  const machines = [machine('attic'), machine('nas', { status: 'dead' })]
+  const [found] = bannersOf({
+    now: NOW,
+    status: { authority },
+    machines,
+    orders: [],
+  })
+  expect(found).toMatchObject({ code: 'authority.voters_missing', fault: expect.stringContaining('nas') })
+})
