@@ -9,5 +9,5 @@ export type Feature = NodeFeature & CliFeature
 
 /** Checks that `create` returns a handler for each call, and keeps the types of calls, settings and service. */
 export const defineFeature = <Of extends Calls, Service, Table extends Settings = Record<never, never>>(
-  feature: NodeFeature<Of, Service> & CliFeature & { readonly settings?: Table },
+  feature: Omit<NodeFeature<Of, Service> & CliFeature, 'settings'> & { readonly settings?: Table },
 ): typeof feature => feature
