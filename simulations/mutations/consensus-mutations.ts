@@ -229,7 +229,7 @@ export const CONSENSUS_MUTATIONS: readonly Mutation[] = [
       },
       {
         file: 'src/node/authority/authority-service.ts',
-        find: 'if (!driver.governs) return encodeReply(redirect())\n    await init.readBarrier()',
+        find: 'if (!driver.governs) return redirect()\n    await init.readBarrier()',
         replace: 'await init.readBarrier()',
       },
     ],

@@ -28,14 +28,15 @@ async function deskAndAttic(features: readonly Feature[], toml = '') {
   await writeFile(join(attic, 'populi.toml'), toml)
   await start(attic)
   await expect.poll(async () => (await client.plan({ ...REQUEST, on: 'attic' })).node).toBe('attic')
-  const populi = (...words: string[]) => cli([...words, '--data-dir', desk], { features, deps: { connect } })
+  const populi = (...words: string[]) =>
+    cli(['--data-dir', desk, ...words], { features, cwd: folder, deps: { connect } })
   return { desk, populi }
 }
 
 test('2 machines without any feature: a task runs on the other one, and the calls of features are unknown', async () => {
   const { desk, populi } = await deskAndAttic([])
-  const { code, out } = await populi('run', '--on', 'attic', '--', 'echo', 'from afar')
-  expect({ code, out }).toEqual({ code: 0, out: 'from afar\n' })
+  const ended = await populi('run', '--on', 'attic', '--', 'echo', 'from afar')
+  expect(ended, ended.err).toMatchObject({ code: 0, out: 'from afar\n' })
   expect(await connect(desk, CORE_CALLS).tasks()).toMatchObject([{ node: 'attic', state: 'completed' }])
   await expect(connect(desk, ALL_CALLS).overview()).rejects.toMatchObject({ code: 'wire.unknown_type' })
 })
