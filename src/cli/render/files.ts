@@ -6,6 +6,11 @@ import type { ComeHomeView, FilesMoved, LeftOutView, TaskView } from '../../node
 import { printable } from './text.ts'
 import { ago, duration, milliseconds, moment } from './time.ts'
 
+interface Size {
+  readonly files: number
+  readonly bytes: number
+}
+
 const LEFT_OUT_NAMED_MAX = 5
 const NAMED_MAX = 3
 const MINUTE_MS = 60_000
@@ -22,17 +27,13 @@ export function namedText(paths: readonly string[], total = paths.length): strin
 }
 
 /** Such as `3 files (1.2 GB)`. */
-export const countedText = ({ files, bytes }: { files: number; bytes: number }): string =>
-  `${count(files)} (${sizeText(bytes)})`
+export const countedText = ({ files, bytes }: Size): string => `${count(files)} (${sizeText(bytes)})`
 
 /**
  * What goes along, and what does not. A person must not have to guess why a file is missing there.
  * @param start the subfolder in which the person is, and from which `--with` counts.
  */
-export function alongText(
-  folder: { files: number; bytes: number; leftOut: readonly LeftOutView[] },
-  start = '',
-): string {
+export function alongText(folder: Size & { leftOut: readonly LeftOutView[] }, start = ''): string {
   const { files, bytes, leftOut } = folder
   const along = `${count(files)} (${sizeText(bytes)}) ${files === 1 ? 'goes' : 'go'} along`
   if (leftOut.length === 0) return along
@@ -69,11 +70,7 @@ function leftOutText({ path, bytes, because, by, madeOn }: LeftOutView, start: s
 }
 
 /** For a task that may start later. */
-export function unsavedText({
-  unsaved,
-}: {
-  unsaved?: { files: number; bytes: number } | undefined
-}): string | undefined {
+export function unsavedText({ unsaved }: { unsaved?: Size | undefined }): string | undefined {
   if (unsaved === undefined) return undefined
   const limits = `${LIMITS.folderSnapshotFileBytesMax / MiB} MiB for a file and ${LIMITS.folderSnapshotBytesMax / MiB} MiB for a folder`
   return `the snapshot of the task has no room for ${countedText(unsaved)}, so a change to ${unsaved.files === 1 ? 'it' : 'them'} before the upload reaches the task; it takes ${limits}, while the disk has space`
@@ -99,7 +96,7 @@ export function copiedText(
     from,
     to,
     unchanged = 0,
-  }: { files: number; bytes: number; from: string; to: string; unchanged?: number | undefined },
+  }: Size & { from: string; to: string; unchanged?: number | undefined },
   here: 'receives' | 'sends' | undefined,
   ms: number,
 ): string {
@@ -127,8 +124,7 @@ export function homeText(
   { state, files, bytes, names, atUnixMs }: ComeHomeView,
   now?: number,
 ): string | undefined {
-  if (files === 0) return undefined
-  if (state !== 'home') return undefined
+  if (files === 0 || state !== 'home') return undefined
   const passedMs = now === undefined || atUnixMs === undefined ? 0 : now - atUnixMs
   const when = passedMs < MINUTE_MS ? '' : ` ${ago(passedMs)}`
   return `${count(files)} (${sizeText(bytes)}) came home${when}: ${namedText(names, files)}`
@@ -192,13 +188,13 @@ export function homeRemarks(task: TaskView): readonly string[] {
 
 function resultRemarks({ taskId, node: worker, endedUnixMs }: TaskView, home: ComeHomeView): string[] {
   const node = worker ?? 'the worker'
-  const { state, files, bytes, stayed, error } = home
+  const { state, files, stayed, error } = home
   const remarks: string[] = []
   if (stayed.length > 0)
     remarks.push(
       `the command deleted ${namedText(stayed)}; here ${stayed.length === 1 ? 'it is' : 'they are'} kept, and \`--delete\` would delete ${stayed.length === 1 ? 'it' : 'them'}`,
     )
-  const kept = `${count(files)} (${sizeText(bytes)})`
+  const kept = countedText(home)
   if (state === 'kept' && files > 0)
     remarks.push(
       `${node} keeps ${kept}${endedUnixMs === undefined ? '' : ` until ${day(endedUnixMs + LIMITS.cancelledResultsKeptMs)}`}; \`populi files ${taskId} --get\` brings ${files === 1 ? 'it' : 'them'}`,

@@ -32,7 +32,7 @@ const copyNoticeSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('progress'), ...moved, filesTotal: count, bytesTotal: count }),
   /** The node cannot be reached. The copy goes on when it is back. */
   z.object({ type: z.literal('waiting'), node: nodeIdField }),
-  /** The last notice: what has travelled, and where it lies. */
+  /** The last notice: what has transferred, and where it lies. */
   z.object({
     ...{ type: z.literal('copied'), ...moved, from: nodeIdField, to: nodeIdField, path: text },
     /** Files that the target had already. */

@@ -5,7 +5,7 @@ import { CodedError, fileTrouble, LIMITS, type TaskId, unixMs } from '../../../b
 import type { ArtifactsView, ArtifactView } from '../spec.ts'
 import type { Piece } from './piece.ts'
 
-interface OfTask {
+interface TaskArtifacts {
   readonly files: Map<string, ArtifactView>
   bytes: number
   /** The piece that must come next. */
@@ -24,7 +24,7 @@ export class KeptArtifacts {
   private readonly folder: string
   private readonly knownTasks: () => ReadonlySet<string>
   /** Read at the first use. The task that wrote longest ago comes first. */
-  private tasks: Map<string, OfTask> | undefined
+  private tasks: Map<string, TaskArtifacts> | undefined
   private lastWork: Promise<unknown> = Promise.resolve()
 
   constructor(folder: string, knownTasks: () => ReadonlySet<string>) {
@@ -53,7 +53,7 @@ export class KeptArtifacts {
     return this.inTurn(async (tasks) => {
       const kept = tasks.get(task) ?? { files: new Map(), bytes: 0, next: undefined }
       tasks.delete(task)
-      if (pieces[0]?.offset === 0) await this.makeRoom(tasks)
+      if (pieces[0]?.offset === 0) await this.evict(tasks)
       tasks.set(task, kept)
       const folder = join(this.folder, task)
       await mkdir(folder, { recursive: true, mode: 0o700 })
@@ -62,7 +62,7 @@ export class KeptArtifacts {
   }
 
   /** Deletes the artifacts of forgotten tasks, and the oldest ones until one more task has room. */
-  private async makeRoom(tasks: Map<string, OfTask>): Promise<void> {
+  private async evict(tasks: Map<string, TaskArtifacts>): Promise<void> {
     const known = this.knownTasks()
     let bytes = LIMITS.artifactsOfTaskBytesMax
     for (const [task, kept] of [...tasks].reverse()) {
@@ -73,7 +73,7 @@ export class KeptArtifacts {
     }
   }
 
-  private inTurn<Result>(work: (tasks: Map<string, OfTask>) => Promise<Result>): Promise<Result> {
+  private inTurn<Result>(work: (tasks: Map<string, TaskArtifacts>) => Promise<Result>): Promise<Result> {
     const done = this.lastWork.then(async () => {
       this.tasks ??= await load(this.folder)
       return work(this.tasks)
@@ -86,7 +86,7 @@ export class KeptArtifacts {
   }
 }
 
-async function write(folder: string, kept: OfTask, piece: Piece): Promise<void> {
+async function write(folder: string, kept: TaskArtifacts, piece: Piece): Promise<void> {
   const { name, size, offset, bytes } = piece
   const total = kept.bytes - (kept.files.get(name)?.bytes ?? 0) + size
   const refusal = refusalOf(piece, total, kept.files.size + (kept.files.has(name) ? 0 : 1))
@@ -136,8 +136,8 @@ async function viewOf(folder: string, fileName: string): Promise<ArtifactView> {
   return { name: nameOf(fileName), bytes: size, atUnixMs: unixMs(Math.round(mtimeMs)), path }
 }
 
-async function load(root: string): Promise<Map<string, OfTask>> {
-  const found: { task: string; kept: OfTask; at: number }[] = []
+async function load(root: string): Promise<Map<string, TaskArtifacts>> {
+  const found: { task: string; kept: TaskArtifacts; at: number }[] = []
   for (const task of await readdir(root).catch(() => [])) {
     const names = (await readdir(join(root, task)).catch(() => [])).filter((name) => !name.startsWith('.'))
     const views = await Promise.all(names.map((name) => viewOf(join(root, task), name)))

@@ -38,12 +38,12 @@ interface Box {
   delivery: Promise<boolean> | undefined
 }
 
-const LOOK_MS = 2000
+const POLL_EVERY_MS = 2000
 
 export class Outbox {
   private readonly init: OutboxInit
   private readonly boxes = new Map<string, Box>()
-  private stopLooking: StopTimer | undefined
+  private stopPolling: StopTimer | undefined
   private isStopped = false
 
   constructor(init: OutboxInit) {
@@ -60,7 +60,7 @@ export class Outbox {
 
   stop(): void {
     this.isStopped = true
-    this.stopLooking?.()
+    this.stopPolling?.()
   }
 
   /** @returns the folder for a command. A full disk does not keep the command from starting. */
@@ -99,16 +99,16 @@ export class Outbox {
     const path = join(this.init.folder, `${execution}.${submitter}`)
     const box: Box = { execution, submitter, path, sent: new Map(), isEnded: false, delivery: undefined }
     this.boxes.set(execution, box)
-    this.lookLater()
+    this.schedulePoll()
     return box
   }
 
-  private lookLater(): void {
+  private schedulePoll(): void {
     if (this.isStopped || this.boxes.size === 0) return
-    this.stopLooking ??= this.init.scheduler.after(LOOK_MS, () => {
-      this.stopLooking = undefined
+    this.stopPolling ??= this.init.scheduler.after(POLL_EVERY_MS, () => {
+      this.stopPolling = undefined
       for (const box of this.boxes.values()) void this.deliver(box)
-      this.lookLater()
+      this.schedulePoll()
     })
   }
 

@@ -26,14 +26,12 @@ export async function piecesOf(path: string, name: string): Promise<readonly Pie
       return [{ name, size, offset: 0, bytes: new Uint8Array() }]
     const whole = await file.readFile()
     const step = LIMITS.artifactPieceBytesMax
-    return Array.from({ length: Math.ceil(whole.length / step) }, (_, at) => {
-      return {
-        name,
-        size: whole.length,
-        offset: at * step,
-        bytes: whole.subarray(at * step, (at + 1) * step),
-      }
-    })
+    return Array.from({ length: Math.ceil(whole.length / step) }, (_, at) => ({
+      name,
+      size: whole.length,
+      offset: at * step,
+      bytes: whole.subarray(at * step, (at + 1) * step),
+    }))
   } finally {
     await file.close()
   }

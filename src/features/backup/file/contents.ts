@@ -1,4 +1,4 @@
-/** What a backup contains, and the figures by which a person compares two copies of it. */
+/** What a backup contains, and the fingerprint by which a person compares two copies of it. */
 
 import { createHash } from 'node:crypto'
 import { z } from 'zod'
@@ -47,14 +47,14 @@ export const contentsSchema = z.object({
 })
 export type Contents = z.output<typeof contentsSchema>
 
-export interface Figures {
+export interface Fingerprint {
   /** The number of rows in each table that has any. Admin orders count as the table `order`. */
   readonly rows: Readonly<Record<string, number>>
   /** SHA-256 of all rows. */
   readonly digest: string
 }
 
-export function figuresOf({ records, orders }: Pick<MeshCopy, 'records' | 'orders'>): Figures {
+export function fingerprintOf({ records, orders }: Pick<MeshCopy, 'records' | 'orders'>): Fingerprint {
   const all = [...records, ...orders.map((order, at) => [`order/${at}`, encode(order)] as const)]
   const rows: Record<string, number> = {}
   const hash = createHash('sha256')
@@ -66,7 +66,7 @@ export function figuresOf({ records, orders }: Pick<MeshCopy, 'records' | 'order
   return { rows, digest: hash.digest('hex') }
 }
 
-export interface BackupSummary extends Figures, Pick<MeshCopy, 'scopeId' | 'madeUnixMs'> {
+export interface BackupSummary extends Fingerprint, Pick<MeshCopy, 'scopeId' | 'madeUnixMs'> {
   readonly path: string
   /** The machine on which it was made. */
   readonly nodeId: string
@@ -74,5 +74,5 @@ export interface BackupSummary extends Figures, Pick<MeshCopy, 'scopeId' | 'made
 
 export function summaryOf(path: string, mesh: MeshCopy): BackupSummary {
   const { self, scopeId, madeUnixMs } = mesh
-  return { path, nodeId: self.node, scopeId, madeUnixMs, ...figuresOf(mesh) }
+  return { path, nodeId: self.node, scopeId, madeUnixMs, ...fingerprintOf(mesh) }
 }

@@ -14,7 +14,7 @@ import type { RaftCore } from '../../../raft/index.ts'
 import type { Machine, MeshCopy } from '../file/contents.ts'
 
 /** Longer than an election. */
-const PATIENCE_MS = 10_000
+const READ_TIMEOUT_MS = 10_000
 
 interface CopyInit {
   readonly identity: Identity
@@ -37,7 +37,7 @@ export async function copyOfMesh(
   { core, client, authority, addresses, orders }: Parts,
   ownAddresses: readonly string[],
 ): Promise<Uint8Array> {
-  await authority.applied(await client.readIndex(PATIENCE_MS), PATIENCE_MS)
+  await authority.applied(await client.readIndex(READ_TIMEOUT_MS), READ_TIMEOUT_MS)
   const { machine } = authority
   const { term, configuration } = core.status
   const { peerId, scopeId, rootPublicKey } = identity

@@ -42,7 +42,7 @@ import {
 import { takeoverBase, takeoverIndex } from '../../../raft/index.ts'
 import { type NodeStores, openStores } from '../../../store/index.ts'
 import type { Backup } from '../file/backup-file.ts'
-import { FILES, type Figures, figuresOf, type Machine, type MeshCopy } from '../file/contents.ts'
+import { FILES, type Fingerprint, fingerprintOf, type Machine, type MeshCopy } from '../file/contents.ts'
 import { findSurvivors } from './survivors.ts'
 
 /** What a restore means for the other machines, by their names. */
@@ -61,8 +61,8 @@ export interface RestorePlan {
 
 export interface PreparedRestore {
   readonly plan: RestorePlan
-  /** @returns the figures of what was read back from the disk. @throws CodedError `backup.damaged`, `store.*`, `node.ended` */
-  carryOut(): Promise<Figures>
+  /** @returns the fingerprint of what was read back from the disk. @throws CodedError `backup.damaged`, `store.*`, `node.ended` */
+  carryOut(): Promise<Fingerprint>
 }
 
 const clock = new SystemClock()
@@ -85,12 +85,10 @@ export async function prepareRestore(dataDir: string, backup: Backup): Promise<P
   const { answering, newer } = await findSurvivors(backup)
   const voters = mesh.others.filter(({ isVoter }) => isVoter)
   const plan = {
-    ...{
-      expelled: namesOf(voters),
-      answering: namesOf(answering),
-      newer: namesOf(newer),
-      waitMs: mesh.ttlMs,
-    },
+    expelled: namesOf(voters),
+    answering: namesOf(answering),
+    newer: namesOf(newer),
+    waitMs: mesh.ttlMs,
     silent: namesOf(mesh.others.filter((other) => !other.isVoter && !answering.includes(other))),
     stoppedSchedules: [...machine.schedules()]
       .filter(({ versions }) => voters.some(({ peer }) => peer === versions[0].text.author))
@@ -112,7 +110,11 @@ function refuseUsed(dataDir: string): void {
 }
 
 /** The draft is inside the data directory, because that may be a mount point. */
-async function restore(dataDir: string, backup: Backup, machine: AuthorityStateMachine): Promise<Figures> {
+async function restore(
+  dataDir: string,
+  backup: Backup,
+  machine: AuthorityStateMachine,
+): Promise<Fingerprint> {
   await ensurePrivateFolder(dataDir)
   const draft = await mkdtemp(join(dataDir, 'restoring-'))
   try {
@@ -122,7 +124,7 @@ async function restore(dataDir: string, backup: Backup, machine: AuthorityStateM
       const isKept = name === 'populi.toml' && existsSync(join(dataDir, name))
       if (bytes !== undefined && !isKept) await createPrivateFile(join(draft, name), bytes)
     }
-    const figures = await fillStores(draft, backup, machine)
+    const fingerprint = await fillStores(draft, backup, machine)
     await recordRestore(draft, backup)
     refuseUsed(dataDir)
     const others = (await readdir(draft)).filter((name) => name !== 'identity.cbor')
@@ -130,18 +132,18 @@ async function restore(dataDir: string, backup: Backup, machine: AuthorityStateM
       for (const name of names) await rename(join(draft, name), join(dataDir, name))
       await syncFolder(dataDir)
     }
-    return figures
+    return fingerprint
   } finally {
     await rm(draft, { recursive: true, force: true })
   }
 }
 
-/** The rows are written unchanged and read back first, so that their figures can be compared. */
+/** The rows are written unchanged and read back first, so that their fingerprint can be compared. */
 async function fillStores(
   draft: string,
   { mesh, summary }: Backup,
   machine: AuthorityStateMachine,
-): Promise<Figures> {
+): Promise<Fingerprint> {
   const now = clock.wall()
   const identity = await loadIdentity(draft, now)
   const index = takeoverIndex({ term: term(mesh.term), lastIndex: logIndex(mesh.index) }, now)
@@ -154,8 +156,8 @@ async function fillStores(
   })
   return withStores(draft, false, async ({ state, meta }) => {
     const { records } = await state.load()
-    const figures = figuresOf({ records: [...records], orders: loadOrders(meta, silentLogger) })
-    if (figures.digest !== summary.digest)
+    const fingerprint = fingerprintOf({ records: [...records], orders: loadOrders(meta, silentLogger) })
+    if (fingerprint.digest !== summary.digest)
       throw new CodedError('backup.damaged', {
         path: summary.path,
         why: 'the restored rows have another digest',
@@ -174,7 +176,7 @@ async function fillStores(
         machine.invites().map(({ inviteId }) => inviteId),
       ),
     ])
-    return figures
+    return fingerprint
   })
 }
 

@@ -30,7 +30,7 @@ export async function findSurvivors(backup: Backup): Promise<Survivors> {
   const answering = await withoutAdmins(mesh, [mesh.self, ...mesh.others])
   if (answering.length === 0) return { answering, newer: [] }
   // The key of the backup is used only now, because it would take the connections of a machine that still runs.
-  const { newer, located } = await askWitnesses(backup, answering)
+  const { newer, located } = await askSurvivors(backup, answering)
   await withoutAdmins(mesh, located)
   return { answering, newer }
 }
@@ -49,7 +49,7 @@ async function withoutAdmins(
 }
 
 /** Workers and submitters know the machines that joined since the backup, and where the admins are today. */
-async function askWitnesses(
+async function askSurvivors(
   { mesh, files }: Backup,
   witnesses: readonly Machine[],
 ): Promise<{ readonly newer: readonly Machine[]; readonly located: readonly Machine[] }> {

@@ -13,7 +13,7 @@ import type { TaskDetailView, TaskView } from '../../../node/control/index.ts'
 import { FILES_CALLS } from '../spec.ts'
 import { keptText } from './kept.ts'
 
-const LOOK_EVERY_MS = 250
+const POLL_EVERY_MS = 250
 /** As of `net.peer_unreachable`. */
 const EXIT_NOT_NOW = 5
 
@@ -68,7 +68,7 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   if (get && deletes) throw refused('--delete', '--get', 'one of the two')
   await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
   const begunMs = cli.io.now()
-  const asked = await resultsOf(cli, id, { get, deletes, attempt })
+  const asked = await resultsOf(cli, id, options)
   const detail = await cli.client.task(id)
   const isInterim = get && attempt === undefined && asked.state === 'running'
   const earlier = isInterim ? undefined : earlierMeant(detail, attempt)
@@ -125,15 +125,8 @@ function earlierMeant(task: TaskDetailView, attempt: number | undefined): Earlie
   )
 }
 
-async function resultsOf(
-  cli: Cli,
-  id: TaskId,
-  {
-    get,
-    deletes,
-    attempt,
-  }: { readonly get: boolean; readonly deletes: boolean; readonly attempt: number | undefined },
-): Promise<TaskView> {
+async function resultsOf(cli: Cli, id: TaskId, options: FilesOptions): Promise<TaskView> {
+  const { get, delete: deletes, attempt } = options
   const which = attempt === undefined ? {} : { attempt }
   if (deletes) return cli.clientOf(FILES_CALLS).results(id, { does: 'delete', ...which })
   if (!get) return cli.client.task(id)
@@ -149,7 +142,7 @@ async function resultsOf(
   while (!isOver && cli.io.stderr.isTerminal && !cli.json) {
     const { folder, node } = await cli.client.task(id)
     if (folder?.moved?.way === 'home') await line.show(folder.moved, node)
-    await Promise.race([getting.catch(() => undefined), cli.io.pause(LOOK_EVERY_MS)])
+    await Promise.race([getting.catch(() => undefined), cli.io.pause(POLL_EVERY_MS)])
   }
   await line.clear()
   return getting

@@ -48,7 +48,7 @@ export function chooseDeletions(
 }
 
 /** What else may be kept: a part of the disk, and never the last of it. Copies that can be deleted count as free. */
-export function roomFor({ copies, results, disk }: Kept): number {
+export function spaceAvailable({ copies, results, disk }: Kept): number {
   const taken = copies.filter(({ isTaken }) => isTaken)
   const freeBytes = disk.freeBytes + sizeOf(copies) - sizeOf(taken)
   return Math.max(0, -excessBytes({ copies: taken, results, disk: { ...disk, freeBytes } }))

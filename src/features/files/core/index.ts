@@ -3,7 +3,7 @@
  * no disk: `files` looks at folders and moves the bytes.
  */
 export { judgeCheckpoints } from './checkpoint-files.ts'
-export { chooseDeletions, type KeptCopy, roomFor, usableBytes } from './clean-up.ts'
+export { chooseDeletions, type KeptCopy, spaceAvailable, usableBytes } from './clean-up.ts'
 export {
   compareFolder,
   type FolderChanges,
@@ -12,12 +12,18 @@ export {
   type PlacedFile,
   type WantedFile,
 } from './comparison.ts'
-export { conflictName } from './conflict-name.ts'
 export type { Entry, FileEntry, Stamps } from './entry.ts'
-export { foldersAbove, isAtOrBelow, linkStaysInside, nameOf, parentOf, selected } from './entry.ts'
-export { decidePlacing, type Relation } from './homecoming.ts'
+export {
+  foldersAbove,
+  isAtOrBelow,
+  largestFolder,
+  linkStaysInside,
+  nameOf,
+  parentOf,
+  selected,
+  smallestWithin,
+} from './entry.ts'
 export { IgnoreFile, lineFor } from './ignore-file.ts'
-export { largestFolder } from './largest-folder.ts'
 export {
   CACHE_TAG,
   isDisposable,
@@ -29,12 +35,6 @@ export {
   OWN_FOLDER,
 } from './machine.ts'
 export { decodeManifest, encodeManifest, readColumns } from './manifest.ts'
-export {
-  type DiskNames,
-  escapedName,
-  findCollision,
-  textNameOf,
-} from './names.ts'
+export { conflictName, type DiskNames, escapedName, findCollision, textNameOf } from './names.ts'
+export { decidePlacing, isHarmless, isSteeringName, type Relation } from './placing.ts'
 export { FolderRules, type IgnoreFiles, type LeftOutReason, MACHINE } from './rules.ts'
-export { smallestWithin } from './smallest.ts'
-export { isHarmless, isSteeringName } from './steering.ts'

@@ -47,10 +47,22 @@ export function textNameOf(name: Buffer): string {
 }
 
 /** Puts something before the extension of a name, and cuts the name before it if the whole is too long. */
-export function shortenedName(name: string, added: string, bytesMax: number): string {
+function shortenedName(name: string, added: string, bytesMax: number): string {
   const [, stem = name, extension = ''] = /^(.+?)(\.[^.]{0,16})?$/s.exec(name) ?? []
   const characters = [...stem]
   const bytes = (): number => Buffer.byteLength(characters.join('') + added + extension)
   while (characters.length > 1 && bytes() > bytesMax) characters.pop()
   return characters.join('') + added + extension
 }
+
+/** A node id and the label of its attempt, and a counter if several results need the same name. */
+const ORIGIN = /\.from-[a-z0-9][a-z0-9-]*-n?[0-9]+(~[0-9]+)?(\.[^.]*)?$/
+
+const NAME_BYTES_MAX = 255
+
+/** Files with such names are uploaded only on request. */
+export const isConflictName = (name: string): boolean => name.includes('.from-') && ORIGIN.test(name)
+
+/** `count` is 1 for the first name that is tried. */
+export const conflictName = (name: string, label: string, count: number): string =>
+  shortenedName(name, `.from-${label}${count === 1 ? '' : `~${count}`}`, NAME_BYTES_MAX)

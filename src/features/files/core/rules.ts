@@ -2,10 +2,11 @@
  * Which names of a folder go along with a command. `.populiignore` has the last word over `.gitignore`, and `--with` over both. What belongs to one
  * machine goes only if `--with` spells it out. There is one `FolderRules` for each folder of the walk.
  */
-import { isConflictName } from './conflict-name.ts'
+
 import { toBytes } from './glob.ts'
 import type { IgnoreFile } from './ignore-file.ts'
 import { isMachineName, OWN_FOLDER } from './machine.ts'
+import { isConflictName } from './names.ts'
 
 /** Why a name does not go along. */
 export interface LeftOutReason {

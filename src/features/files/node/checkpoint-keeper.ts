@@ -13,7 +13,7 @@ import { askForFiles, type FileLinks, releaseFiles } from './file-links.ts'
 import { CHECKPOINTS, type TreeRequest } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
 
-const LOOK_EVERY_MS = 5000
+const POLL_EVERY_MS = 5000
 const ANSWER_TIMEOUT_MS = 15_000
 
 interface CheckpointKeeperInit extends FileLinks {
@@ -36,15 +36,15 @@ export class CheckpointKeeper {
   private readonly kept = new Map<string, Map<string, string>>()
   /** One transfer at a time for each task. */
   private readonly busy = new Map<string, Promise<void>>()
-  private readonly stopLooking: StopTimer
+  private readonly stopPolling: StopTimer
 
   constructor(init: CheckpointKeeperInit) {
     this.init = init
-    this.stopLooking = init.scheduler.every(LOOK_EVERY_MS, () => this.look())
+    this.stopPolling = init.scheduler.every(POLL_EVERY_MS, () => this.poll())
   }
 
   stop(): void {
-    this.stopLooking()
+    this.stopPolling()
   }
 
   /** Fetches what the last attempt that has ended had completed, if its worker is there. */
@@ -56,7 +56,7 @@ export class CheckpointKeeper {
     if (isNewest && !this.init.lacksLiveResults(last.peer)) await this.fetch(record, last)
   }
 
-  private look(): void {
+  private poll(): void {
     const running = new Set<string>()
     for (const { task } of this.init.unfinished()) {
       const { record } = task

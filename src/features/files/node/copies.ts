@@ -11,7 +11,7 @@ import { isLostLink } from './file-links.ts'
 import { COPY, type CopyAnswer, END_COPY } from './messages.ts'
 import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
 import type { ServedPaths } from './served-paths.ts'
-import type { End } from './task-paths.ts'
+import type { End, InTask } from './task-paths.ts'
 
 const ID_BYTES = 16
 const TIMEOUT_MS = 10_000
@@ -21,8 +21,7 @@ interface CopiesInit extends OtherNodesInit {
   readonly rpc: Rpc
   readonly scheduler: Scheduler
   readonly paths: Pick<ServedPaths, 'allow'>
-  /** @returns `undefined` when the name is no id of a task. @throws CodedError */
-  readonly inTask: (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined>
+  readonly inTask: InTask
 }
 
 type Report = (notice: CopyNotice) => Promise<void>
@@ -47,10 +46,8 @@ export class Copies {
   /** Answers the control call `copy`. */
   async run(request: CopyRequestView, report: Report, signal: AbortSignal): Promise<void> {
     const { transport, paths, rpc } = this.init
-    const [from, to] = [
-      await this.resolved(request.from, 'source'),
-      await this.resolved(request.to, 'target'),
-    ]
+    const from = await this.resolved(request.from, 'source')
+    const to = await this.resolved(request.to, 'target')
     const [source, target] = [this.nodes.at(from.node), this.nodes.at(to.node)]
     const isOfTask = from !== request.from || to !== request.to
     if (source === transport.self && target === transport.self && !isOfTask)

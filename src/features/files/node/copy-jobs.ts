@@ -3,20 +3,24 @@
  * ended meanwhile starts it anew, and only what is missing travels.
  */
 
-import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
+import { CodedError, LIMITS, type NodeId, type PeerId, peerId, toCodedError } from '../../../base/index.ts'
 import {
   CHECK_MS,
   type EventSink,
   type RuleContext,
   refusalToServe,
+  type Scheduler,
   type StopTimer,
   sleep,
+  WANTED_MS,
 } from '../../../node/index.ts'
-import { IncomingCopy, type IncomingCopyInit } from './incoming-copy.ts'
-import { COPY, type CopyAnswer, type CopyJob, END_COPY } from './messages.ts'
+import type { Copied, FilesClient, Progress } from '../process/index.ts'
+import { type CopyPaths, isRenewal, requireNameOf } from './copy-paths.ts'
+import { askForPath, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
+import { COPY, type CopyAnswer, type CopyJob, END_COPY, type PathRequest } from './messages.ts'
 
 /** An answer waits this long for the end of the copy, so that small files need no second request. */
-const PATIENCE_MS = 250
+const LONG_POLL_MS = 250
 
 type CopyJobsInit = IncomingCopyInit & RuleContext & { readonly events: EventSink }
 
@@ -35,7 +39,7 @@ export class CopyJobs {
     init.rpc.handle(COPY, async (request, from) => {
       const job = this.jobs.get(keyOf(from, request.id)) ?? this.begin(from, request)
       job.askedAt = init.scheduler.now()
-      await Promise.race([job.copy.ended, sleep(init.scheduler, PATIENCE_MS)])
+      await Promise.race([job.copy.ended, sleep(init.scheduler, LONG_POLL_MS)])
       return job.copy.state
     })
     init.rpc.handle(END_COPY, ({ id }, from) => {
@@ -99,3 +103,105 @@ export class CopyJobs {
 
 const cancelled = (): CodedError => new CodedError('operation.cancelled', { what: 'the copy' })
 const keyOf = (peer: PeerId, id: string): string => `${peer} ${id}`
+
+const RETRY_MS = 1000
+
+interface IncomingCopyInit extends FileLinks {
+  readonly client: Pick<FilesClient, 'copy'>
+  readonly scheduler: Scheduler
+  readonly nameOf: (peer: PeerId) => string
+  readonly disk: Pick<CopyPaths, 'placeOfCopy'>
+}
+
+class IncomingCopy {
+  /** Resolves when the copy has ended in any way. */
+  readonly ended: Promise<void>
+  /** How far it is. */
+  state: CopyAnswer
+  private readonly init: IncomingCopyInit
+  private readonly job: CopyJob
+  private readonly source: PeerId
+  private readonly ending = new AbortController()
+  private heardAt: number
+
+  constructor(init: IncomingCopyInit, job: CopyJob) {
+    this.init = init
+    this.job = job
+    this.source = peerId(job.from)
+    this.state = { place: job.place, isWaiting: false }
+    this.heardAt = init.scheduler.now()
+    this.ended = this.run()
+  }
+
+  /** Ends the copy. What has arrived stays. */
+  stop(reason: CodedError): void {
+    this.ending.abort(reason)
+  }
+
+  private async run(): Promise<void> {
+    const { scheduler, transport } = this.init
+    const stopWanting = scheduler.every(CHECK_MS, () => void transport.want(this.source, WANTED_MS))
+    try {
+      for (;;) {
+        const copied = await this.attempt()
+        if (copied === undefined) continue
+        const { files, bytes, ...rest } = copied
+        this.state = { ...this.state, isWaiting: false, copied: { files, bytes }, ...rest }
+        return
+      }
+    } catch (thrown) {
+      const { reason } = this.ending.signal
+      const { code, message, hint } = (reason instanceof CodedError ? reason : toCodedError(thrown)).toShape()
+      this.state = { ...this.state, isWaiting: false, error: { code, message, hint } }
+    } finally {
+      stopWanting()
+      releaseFiles(this.init, this.source, this.tree)
+    }
+  }
+
+  private get tree(): PathRequest {
+    return { kind: 'path', path: this.job.path, copy: this.job.id }
+  }
+
+  /** @returns `undefined` when the connection was lost, and another attempt follows. */
+  private async attempt(): Promise<Copied | undefined> {
+    const { signal } = this.ending
+    const { client, scheduler, transport, nameOf } = this.init
+    try {
+      if (this.source !== transport.self && !transport.canReach(this.source))
+        throw new CodedError('net.peer_unreachable', { peer: nameOf(this.source) })
+      const { from, name = '', isFolder = false } = await askForPath(this.init, this.source, this.tree)
+      const { path, to } = this.job
+      requireNameOf(path, name)
+      const place = this.state.place ?? (await this.place(name, isFolder))
+      this.state = { ...this.state, place }
+      signal.throwIfAborted()
+      const source = `${this.source} ${path.replace(/^~\/|\/+$/g, '')}`
+      const request = { from, to: place, source, mustRenew: isFolder && isRenewal(to, place, name) }
+      return await client.copy(request, (progress) => this.hear(progress), signal)
+    } catch (thrown) {
+      const error = toCodedError(thrown)
+      const isOver = scheduler.now() - this.heardAt > LIMITS.copySilenceMsMax
+      // A copy that cannot even begin needs its user.
+      const hasBegun = this.state.progress !== undefined || this.job.place !== undefined
+      if (signal.aborted || isOver || !hasBegun || !isLostLink(error)) throw error
+    }
+    this.state = { ...this.state, isWaiting: true }
+    await new Promise<void>((resolve) => {
+      scheduler.after(RETRY_MS, resolve)
+      signal.addEventListener('abort', () => resolve(), { once: true })
+    })
+    signal.throwIfAborted()
+    return undefined
+  }
+
+  private place(name: string, isFolder: boolean): Promise<string> {
+    const { disk, nameOf, transport } = this.init
+    return disk.placeOfCopy(this.job.to, { name, isFolder }, nameOf(transport.self))
+  }
+
+  private hear(progress: Progress): void {
+    this.heardAt = this.init.scheduler.now()
+    this.state = { ...this.state, isWaiting: false, progress }
+  }
+}

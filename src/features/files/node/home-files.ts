@@ -23,13 +23,13 @@ import {
   filesOf,
   type TaskRecord,
 } from '../../../task/index.ts'
-import type { FilesClient, GitState, LookSummary, Source } from '../process/index.ts'
+import type { FilesClient, GitState, ScanSummary, Source } from '../process/index.ts'
 import { askForFiles, dropFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 
 /** Ten minutes. */
 const RELEASE_TRIES_MAX = 60
-const HOME_AGAIN_MS = 30_000
+const DOWNLOAD_RETRY_MS = 30_000
 const RELEASE_AGAIN_MS = 10_000
 
 interface HomeFilesInit extends FileLinks {
@@ -37,7 +37,7 @@ interface HomeFilesInit extends FileLinks {
   readonly logger: Logger
   readonly taskIds: TaskIds
   readonly scheduler: Pick<Scheduler, 'after'>
-  readonly rooms: Rooms
+  readonly rooms: FreeSpaces
   readonly lacksLiveResults: (peer: PeerId) => boolean
   /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
@@ -46,7 +46,7 @@ interface HomeFilesInit extends FileLinks {
 }
 
 /** The room for files at other nodes. */
-export interface Rooms {
+export interface FreeSpaces {
   /** According to the record of the node. */
   told(node: string): number | undefined
   /** The node measures it. */
@@ -68,7 +68,7 @@ export class HomeFiles implements Homecomings {
   async look(
     request: RunRequest,
     isDryRun = false,
-  ): Promise<{ request: RunRequest; sent: LookSummary | undefined }> {
+  ): Promise<{ request: RunRequest; sent: ScanSummary | undefined }> {
     const { folder, argv, on } = request
     if (folder === undefined) return { request, sent: undefined }
     const { client, taskIds } = this.init
@@ -151,7 +151,7 @@ export class HomeFiles implements Homecomings {
   }
 
   later(callback: () => void): void {
-    this.init.scheduler.after(HOME_AGAIN_MS, callback)
+    this.init.scheduler.after(DOWNLOAD_RETRY_MS, callback)
   }
 
   async bringHome(
@@ -257,7 +257,7 @@ function startOf([program = '']: readonly string[], { inside = '' }: Folder): st
 }
 
 /** @throws CodedError `files.of_this_machine`, `files.stays_here` when the command needs something that does not go along. */
-function requireStart(needed: string, { inside: start = '', setup }: Folder, { leftOut }: LookSummary): void {
+function requireStart(needed: string, { inside: start = '', setup }: Folder, { leftOut }: ScanSummary): void {
   const stays = leftOut.find(({ path }) => needed === path || needed.startsWith(`${path}/`))
   // A setup can make a virtual environment there, and an earlier command may have filled a cache or a kept path.
   const isMade = stays?.because === 'machine' && (setup !== undefined || stays.by !== undefined)

@@ -23,7 +23,7 @@ import { Copies } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATHS } from './copy-paths.ts'
 import { FileTunnels } from './file-tunnels.ts'
-import { HomeFiles, type Rooms } from './home-files.ts'
+import { type FreeSpaces, HomeFiles } from './home-files.ts'
 import { KeptByNodes } from './kept-by-nodes.ts'
 import { FILES_STREAM } from './messages.ts'
 import { serveFiles } from './served-files.ts'
@@ -48,7 +48,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS> {
     peerOf: (typed: string) => book.peerOf(nameAmong(typed, book.names()) ?? typed),
     noSuchNode: (typed: string) => noSuchNode(typed, book.names()),
   }
-  const rooms: Rooms = {
+  const rooms: FreeSpaces = {
     told: (name) => {
       const peer = book.peerOf(name)
       return (peer && membership.member(peer)?.record?.files_room_bytes) ?? undefined

@@ -11,12 +11,11 @@ import type { KeptRequest, KeptView } from '../spec.ts'
 import { KEPT } from './messages.ts'
 import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
 import { taskOfResults } from './results-id.ts'
-import { toldRoom } from './told-room.ts'
 import { ownerOf, type WorkerFiles } from './worker-files.ts'
 
 /** When the node has settled. */
-const FIRST_LOOK_MS = 60_000
-const LOOK_EVERY_MS = 3_600_000
+const FIRST_POLL_MS = 60_000
+const POLL_EVERY_MS = 3_600_000
 /** A large folder takes a while to be measured. */
 const TIMEOUT_MS = 60_000
 const ALL_COPIES = Number.MAX_SAFE_INTEGER
@@ -49,14 +48,14 @@ export class KeptByNodes {
     this.init = init
     this.nodes = new OtherNodes(init)
     const { rpc, scheduler, transport } = init
-    this.tellRoom(init.client.roomWhenEmpty())
+    this.advertise(init.client.roomWhenEmpty())
     rpc.handle(KEPT, (question, from) => {
       const refusal = from === transport.self ? undefined : refusalToServe(init, 'files', from, false)
       if (refusal !== undefined) throw refusal
       return this.here(question)
     })
-    scheduler.after(FIRST_LOOK_MS, () => void this.look())
-    scheduler.every(LOOK_EVERY_MS, () => void this.look())
+    scheduler.after(FIRST_POLL_MS, () => void this.poll())
+    scheduler.every(POLL_EVERY_MS, () => void this.poll())
   }
 
   /** Answers the control call `kept`. */
@@ -93,23 +92,23 @@ export class KeptByNodes {
     })
   }
 
-  private tellRoom(bytes: number | undefined): void {
-    if (bytes !== undefined) this.roomBytes = toldRoom(bytes, this.roomBytes)
+  private advertise(bytes: number | undefined): void {
+    if (bytes !== undefined) this.roomBytes = advertisedSpace(bytes, this.roomBytes)
   }
 
   private async measure(): Promise<KeptList> {
     const kept = await this.init.client.kept()
     this.mayGrow = kept.results.length > 0 || kept.copies.some(({ isTaken }) => isTaken)
-    this.tellRoom(kept.roomBytes)
+    this.advertise(kept.roomBytes)
     return kept
   }
 
-  private async look(): Promise<void> {
+  private async poll(): Promise<void> {
     try {
       await this.cleanUp(0)
       const room = this.init.client.roomWhenEmpty()
       if (room === undefined) await this.measure()
-      else this.tellRoom(room)
+      else this.advertise(room)
     } catch (thrown) {
       this.failed(thrown)
     }
@@ -141,4 +140,14 @@ export class KeptByNodes {
       roomBytes,
     }
   }
+}
+
+/**
+ * The room for files as a node tells it to the others: rounded down to two digits. Each change travels through the whole mesh, so a value near the last
+ * one stays the last one.
+ */
+export function advertisedSpace(bytes: number, before: number | undefined): number {
+  const step = 10 ** Math.max(0, Math.floor(Math.log10(Math.max(1, bytes))) - 1)
+  const isNear = before !== undefined && bytes >= before - step / 4 && bytes < before + 1.25 * step
+  return isNear ? before : Math.floor(bytes / step) * step
 }

@@ -76,7 +76,7 @@ const copyAnswer = z.object({
   progress: progressSchema.optional(),
   /** The node that has the files cannot be reached now. */
   isWaiting: z.boolean(),
-  /** What has travelled, or why the copy has failed. Absent while it goes on. */
+  /** What has transferred, or why the copy has failed. Absent while it goes on. */
   copied: progressSchema.pick({ files: true, bytes: true }).optional(),
   /** With `copied`: how many files were up to date, and what cannot be copied. */
   unchanged: z.int().min(0).optional(),

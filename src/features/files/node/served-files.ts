@@ -26,17 +26,8 @@ interface ServedFilesInit {
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
 }
 
-export function serveFiles({
-  rpc,
-  transport,
-  rights,
-  client,
-  paths,
-  checkpointsOf,
-  isAtWork,
-  catchUp,
-  findTask,
-}: ServedFilesInit): void {
+export function serveFiles(init: ServedFilesInit): void {
+  const { rpc, transport, rights, client, paths, checkpointsOf, isAtWork, catchUp, findTask } = init
   /** The ids of trees that are served now. */
   const served = new Map<string, string>()
   const refuseRole = (from: PeerId, what: keyof typeof TREE_ROLES): void => {

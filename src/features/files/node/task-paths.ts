@@ -25,13 +25,11 @@ export type End = CopyRequestView['from'] & {
   readonly onCopiedHere?: (place: string) => Promise<void>
 }
 
+/** @returns `undefined` when the name is not a task id. @throws CodedError */
+export type InTask = (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined>
+
 /** Also answers other nodes about the tasks that they run here. */
-export function taskPaths({
-  rpc,
-  client,
-  lacksLiveResults,
-  findTask,
-}: TaskPathsInit): (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined> {
+export function taskPaths({ rpc, client, lacksLiveResults, findTask }: TaskPathsInit): InTask {
   rpc.handle(LOCATE, async ({ workspace, ...asked }, from) => ({
     path: await client.locate({ ...asked, workspace: workspaceOf(from, workspace) }),
   }))

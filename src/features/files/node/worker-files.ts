@@ -98,8 +98,8 @@ export class WorkerFiles implements TaskFiles {
         const error = toCodedError(thrown)
         if (error.code === 'files.no_room' && !signal.aborted && (await this.init.makeRoom())) continue
         if (error.code === 'files.changed' && !signal.aborted && ++changes < CHANGED_TRIES_MAX) continue
-        const patienceMs = patienceWith(error)
-        if (signal.aborted || scheduler.now() - heardAt >= patienceMs) {
+        const timeoutMs = retryTimeoutMs(error)
+        if (signal.aborted || scheduler.now() - heardAt >= timeoutMs) {
           this.forget(record)
           throw error
         }
@@ -130,7 +130,7 @@ export class WorkerFiles implements TaskFiles {
         } catch (thrown) {
           const error = toCodedError(thrown)
           // The work is done, so this has more patience with a full disk than the way out.
-          const mayPass = patienceWith(error) > 0
+          const mayPass = retryTimeoutMs(error) > 0
           if (!mayPass || signal.aborted || scheduler.now() - since > SILENCE_MS_MAX) throw error
           logger.info({ err: error, task: record.taskId }, 'the files of a task are not put aside yet')
         }
@@ -214,7 +214,7 @@ export class WorkerFiles implements TaskFiles {
 }
 
 /** How long an error may last before an attempt fails with it. */
-function patienceWith(error: CodedError): number {
+function retryTimeoutMs(error: CodedError): number {
   if (isLostLink(error)) return SILENCE_MS_MAX
   return error.code === 'files.disk_full' ? FULL_MS_MAX : 0
 }

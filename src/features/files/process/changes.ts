@@ -1,12 +1,16 @@
 /** Finds what a command has made, changed or deleted in its copy. */
 import {
+  chmodSync,
   type Dirent,
   lstatSync,
+  mkdirSync,
   readdirSync,
   readlinkSync,
   realpathSync,
   renameSync,
-  type Stats,
+  rmSync,
+  symlinkSync,
+  unlinkSync,
 } from 'node:fs'
 import { LIMITS } from '../../../base/index.ts'
 import {
@@ -22,11 +26,9 @@ import {
   type Stamps,
   textNameOf,
 } from '../core/index.ts'
-import { travellingTarget } from './link-target.ts'
-import { look } from './moves.ts'
+import { makeWritable, statIfExists, tryRead } from './disk.ts'
 import type { Stays } from './operations.ts'
-import { makeWritable } from './prepare-folder.ts'
-import { fileEntry, folderEntry } from './walk.ts'
+import { fileEntry, folderEntry, portableTarget, walk } from './walk.ts'
 
 /** The copy as it was when the command began. */
 export interface Before {
@@ -58,7 +60,7 @@ interface Scope {
 export function changesIn(folder: string, before: Before, { below, hasEnded = false }: Scope): Changes {
   const scan = new Scan(folder, before, hasEnded)
   if (below === undefined) scan.enter('', 'all')
-  else if (look(`${folder}/${below}`)?.isDirectory() === true) scan.enter(below, 'all')
+  else if (statIfExists(`${folder}/${below}`)?.isDirectory() === true) scan.enter(below, 'all')
   const isMeant = (path: string): boolean =>
     (below === undefined || path.startsWith(`${below}/`)) && !path.split('/').some(isRepositoryName)
   const gone = [...before.placed.keys()].filter((path) => !scan.unchanged.has(path) && isMeant(path))
@@ -112,7 +114,7 @@ class Scan {
   }
 
   private takeFolder(path: string, takes: Takes, given: Stays['because'] | undefined): void {
-    const stats = look(`${this.folder}/${path}`)
+    const stats = statIfExists(`${this.folder}/${path}`)
     if (stats === undefined) return
     const found = this.namesIn(path)
     const because = given ?? (isMachineFolder(found.map(({ name }) => name)) ? 'machine' : undefined)
@@ -127,13 +129,13 @@ class Scan {
 
   private takeLeaf(path: string, takes: Takes): void {
     const location = `${this.folder}/${path}`
-    const [before, now] = [this.placed.get(path), look(location)]
+    const [before, now] = [this.placed.get(path), statIfExists(location)]
     if (now === undefined) return
     if (before !== undefined && haveSameStamps(before, now)) return void this.unchanged.add(path)
     if (before === undefined && takes === 'new' && now.ctimeMs < this.beganMs) return
     if (now.isFile()) return void this.entries.push(fileEntry(now, path, Date.now()))
     if (!now.isSymbolicLink()) return
-    const target = travellingTarget(path, readlinkSync(location), this.roots)
+    const target = portableTarget(path, readlinkSync(location), this.roots)
     if (target === undefined) this.stays.push({ path, because: 'leads_out' })
     else this.entries.push({ kind: 'link', path, target })
   }
@@ -147,34 +149,22 @@ class Scan {
   private isWritten(root: string): boolean {
     const paths = [root]
     for (const path of paths) {
-      const stats = this.statsOf(path)
+      const stats = tryRead(() => lstatSync(`${this.folder}/${path}`))
       if (stats !== undefined && stats.ctimeMs >= this.beganMs && !this.placed.has(path)) return true
-      const room = LIMITS.keptFolderProbesMax - paths.length
-      if (stats?.isDirectory() === true && room > 0 && !isDisposable(nameOf(path)))
+      const probesLeft = LIMITS.keptFolderProbesMax - paths.length
+      if (stats?.isDirectory() === true && probesLeft > 0 && !isDisposable(nameOf(path)))
         paths.push(
           ...this.read(path)
-            .slice(0, room)
+            .slice(0, probesLeft)
             .map(({ name }) => `${path}/${name}`),
         )
     }
     return false
   }
 
-  private statsOf(path: string): Stats | undefined {
-    try {
-      return lstatSync(`${this.folder}/${path}`)
-    } catch {
-      return undefined
-    }
-  }
-
   /** A running command may delete a folder at any moment. */
   private read(path: string): Dirent[] {
-    try {
-      return readdirSync(`${this.folder}/${path}`, { withFileTypes: true })
-    } catch {
-      return []
-    }
+    return tryRead(() => readdirSync(`${this.folder}/${path}`, { withFileTypes: true })) ?? []
   }
 
   /** Sorted by UTF-16 code units. Names that are not valid UTF-8 cannot travel, so these files get others. */
@@ -202,4 +192,38 @@ export function emptyFolders(entries: readonly Entry[]): number {
   return entries.filter(
     ({ kind, path }, at) => kind === 'folder' && parentOf(entries[at + 1]?.path ?? '') !== path,
   ).length
+}
+
+/**
+ * Moves what a command has made or changed in its workspace to another folder on the same disk. After an interruption, it can simply be called again.
+ * @param placed the files and links that were there before the command, with the stamps that they had then.
+ * @returns everything in `into`, and the files of `placed` that the command has deleted.
+ */
+export function collectResults(
+  folder: string,
+  placed: ReadonlyMap<string, Stamps>,
+  into: string,
+  before: Omit<Before, 'placed'> = {},
+): { entries: Entry[]; deleted: string[]; stays: Stays[] } {
+  const { entries: changed, gone, stays } = changesIn(folder, { ...before, placed }, { hasEnded: true })
+  mkdirSync(into, { recursive: true })
+  for (const entry of changed) take(entry, `${folder}/${entry.path}`, `${into}/${entry.path}`)
+  const entries = walk(into)
+  for (const { kind, path } of entries) if (kind !== 'folder') gone.delete(path)
+  for (const { path } of stays) gone.delete(path)
+  return { entries, deleted: [...gone], stays }
+}
+
+function take(entry: Entry, from: string, to: string): void {
+  if (entry.kind === 'folder')
+    return void mkdirSync(to, { recursive: true, mode: entry.isPrivate ? 0o700 : 0o777 })
+  if (entry.kind === 'link') {
+    rmSync(to, { force: true })
+    symlinkSync(entry.target, to)
+    return unlinkSync(from)
+  }
+  const { mode } = lstatSync(from)
+  // It has to be read when it is sent home.
+  if ((mode & 0o400) === 0) chmodSync(from, mode | 0o400)
+  renameSync(from, to)
 }

@@ -1,16 +1,23 @@
 /** Checkpoints of running tasks at their submitter. Each file has one complete version, which a newer one replaces as a whole. */
 
-import { existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import { join } from 'node:path'
-import { CodedError } from '../../../base/index.ts'
-import type { OpenFiles } from '../../../os/index.ts'
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import { filesOpenForWriting, type OpenFiles } from '../../../os/index.ts'
 import { type Entry, judgeCheckpoints, linkStaysInside, selected } from '../core/index.ts'
 import { copyTree } from './copy.ts'
-import { look, textOf } from './moves.ts'
+import { folderNameOf, removeTree, statIfExists, textOf, tryRead } from './disk.ts'
 import type { Request } from './operations.ts'
 import { pathTree } from './path-tree.ts'
-import { removeTree } from './remove-tree.ts'
-import { folderNameOf } from './safe-name.ts'
 import { ServedTree } from './served-tree.ts'
 import type { Running, Told } from './transfer.ts'
 import { walk } from './walk.ts'
@@ -38,7 +45,7 @@ export function completeTree({ folder, entries: all, deleted, below, nowMs, open
   const { complete, writing } = judgeCheckpoints(
     files.map(({ path, mtimeMs }) => ({
       ...{ path, idleMs: nowMs - mtimeMs, open: open.get(`${root}/${path}`) },
-      ageMs: nowMs - (look(`${root}/${path}`)?.birthtimeMs || nowMs),
+      ageMs: nowMs - (statIfExists(`${root}/${path}`)?.birthtimeMs || nowMs),
     })),
   )
   // A link such as `latest` must not come before what it leads to.
@@ -130,3 +137,58 @@ export class Checkpoints {
     return join(this.root, folderNameOf(task))
   }
 }
+
+/** A file or folder directly in the folder of the checkpoints. */
+interface Settled {
+  readonly name: string
+  /** Changes with the content. */
+  readonly stamp: string
+}
+
+/** @returns what nothing has changed for a while, and no process has open for writing. The rest does not hold it up. */
+export function settledIn(folder: string, nowMs: number): readonly Settled[] {
+  // The program may not have created the folder yet.
+  const names = tryRead(() => readdirSync(folder)) ?? []
+  const found = names.slice(0, LIMITS.checkpointsMax).flatMap((name) => {
+    const { count, bytes, newestMs } = sizeOf(join(folder, name))
+    const isSettled = nowMs - newestMs >= LIMITS.checkpointSettledMs
+    return isSettled ? [{ name, stamp: `${count} ${bytes} ${newestMs}` }] : []
+  })
+  if (found.length === 0) return []
+  const written = [...filesOpenForWriting(folder).keys()]
+  return found.filter(({ name }) => {
+    const path = join(folder, name)
+    return !written.some((file) => file === path || file.startsWith(`${path}/`))
+  })
+}
+
+interface Size {
+  readonly count: number
+  readonly bytes: number
+  readonly newestMs: number
+}
+
+function sizeOf(path: string): Size {
+  try {
+    const stats = lstatSync(path)
+    const own = {
+      count: 1,
+      bytes: stats.isFile() ? stats.size : 0,
+      newestMs: Math.max(stats.mtimeMs, stats.ctimeMs),
+    }
+    return stats.isDirectory()
+      ? readdirSync(path)
+          .map((name) => sizeOf(join(path, name)))
+          .reduce(add, own)
+      : own
+  } catch {
+    // It was renamed or deleted a moment ago.
+    return { count: 0, bytes: 0, newestMs: Number.POSITIVE_INFINITY }
+  }
+}
+
+const add = (one: Size, other: Size): Size => ({
+  count: one.count + other.count,
+  bytes: one.bytes + other.bytes,
+  newestMs: Math.max(one.newestMs, other.newestMs),
+})

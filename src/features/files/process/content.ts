@@ -13,8 +13,8 @@ type Part =
 /** The content of all wanted files, which arrives in a row. */
 export class IncomingContent {
   private readonly reader: ByteReader
-  /** Bytes that have travelled. */
-  travelled = 0
+  /** Bytes that have transferred. */
+  transferred = 0
   private kind: number = KIND.data
   /** What is left of the current message. */
   private left = 0
@@ -27,7 +27,7 @@ export class IncomingContent {
   takeWhole(bytes: number): Buffer | undefined {
     if (this.kind !== KIND.data || this.left < bytes || this.reader.available < bytes) return undefined
     this.left -= bytes
-    this.travelled += bytes
+    this.transferred += bytes
     return this.reader.take(bytes)
   }
 
@@ -42,7 +42,7 @@ export class IncomingContent {
     await this.reader.wait(Math.min(length, PART_BYTES))
     const bytes = this.reader.take(Math.min(length, this.reader.available))
     this.left -= bytes.length
-    this.travelled += bytes.length
+    this.transferred += bytes.length
     return { kind: KIND.data, bytes }
   }
 

@@ -1,4 +1,5 @@
 /** `populi cp` at the machine that gets the files. */
+
 import {
   chmodSync,
   lstatSync,
@@ -20,9 +21,9 @@ import {
   isUnchanged,
   type WantedFile,
 } from '../core/index.ts'
-import { sha256 } from './blocks.ts'
+import { hashedName } from './blocks.ts'
+import { statIfExists, textOf, writeError } from './disk.ts'
 import { modeFor } from './file-placer.ts'
-import { look, textOf } from './moves.ts'
 import type { Copied, CopyRequest } from './operations.ts'
 import { PlacedTree } from './placed.ts'
 import { applyChanges } from './pull.ts'
@@ -30,7 +31,6 @@ import { Staging } from './staging.ts'
 import { type Running, type Told, Transfer } from './transfer.ts'
 import { fileEntry, sizeOf, walk } from './walk.ts'
 import { malformed } from './wire.ts'
-import { writeError } from './write-error.ts'
 
 interface CopyOrder extends CopyRequest {
   /** A folder for what lets the next copy skip unchanged files without reading them. */
@@ -75,13 +75,13 @@ export async function copyTree(
 
 /** `scp -r` would put the source into such a folder. Version 0.2 has left no record, so its copies are known by their times. */
 function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonly Entry[]): void {
-  if (look(to)?.isDirectory() !== true || readdirSync(to).length === 0) return
+  if (statIfExists(to)?.isDirectory() !== true || readdirSync(to).length === 0) return
   const isCopied = (entry: Entry): boolean => {
-    const here = entry.kind === 'file' ? look(`${to}/${entry.path}`) : undefined
+    const here = entry.kind === 'file' ? statIfExists(`${to}/${entry.path}`) : undefined
     return entry.kind === 'file' && here?.size === entry.size && Math.abs(here.mtimeMs - entry.mtimeMs) < 1
   }
   const hasOwnName = (): boolean =>
-    look(join(to, basename(to))) !== undefined && !entries.some(({ path }) => path === basename(to))
+    statIfExists(join(to, basename(to))) !== undefined && !entries.some(({ path }) => path === basename(to))
   const earlier = records === undefined ? undefined : textOf(join(records, 'source'))
   if (earlier === undefined ? !hasOwnName() && entries.some(isCopied) : earlier === source) return
   throw new CodedError('files.ambiguous_target', { path: to, parent: dirname(to) })
@@ -101,7 +101,7 @@ class Copy {
     this.to = to
     this.old = old
     this.placed = transfer.told.placed
-    this.isNew = look(to) === undefined
+    this.isNew = statIfExists(to) === undefined
   }
 
   async run(): Promise<{ changed: FileEntry[]; bytes: number }> {
@@ -109,12 +109,7 @@ class Copy {
     const differing = this.differing()
     if (differing.size === 0 && !this.isNew) return { changed: [], bytes: 0 }
     this.hasWritten = true
-    const staging = new Staging(
-      dirname(this.to),
-      `copy-${sha256(Buffer.from(basename(this.to)))
-        .toString('hex')
-        .slice(0, 16)}`,
-    )
+    const staging = new Staging(dirname(this.to), `copy-${hashedName(basename(this.to)).slice(0, 16)}`)
     const { basisBytes, asBasis } = await this.stage(staging, differing)
     const same = new Set(Array.from(asBasis, ({ entry }) => entry.path))
     const entries = this.placed.entries.filter(({ path }) => differing.has(path))
@@ -144,7 +139,7 @@ class Copy {
     const found = new Map<string, Stats | undefined>()
     for (const [index, entry] of placed.entries.entries()) {
       const location = this.at(entry)
-      const here = this.isNew ? undefined : look(location)
+      const here = this.isNew ? undefined : statIfExists(location)
       if (entry.kind === 'folder' && here !== undefined) requireFolder(location, here)
       else if (
         entry.kind === 'link' &&

@@ -15,8 +15,8 @@ import {
 import { KiB } from '../../../base/index.ts'
 import type { FileEntry, WantedFile } from '../core/index.ts'
 import type { IncomingContent } from './content.ts'
+import { writeError } from './disk.ts'
 import { KIND, malformed } from './wire.ts'
-import { writeError } from './write-error.ts'
 
 const { COPYFILE_FICLONE, O_CREAT, O_EXCL, O_NOFOLLOW, O_WRONLY } = constants
 /** Smaller files are written at once. */

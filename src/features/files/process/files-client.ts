@@ -3,14 +3,16 @@
  * does it. It is started with the first call, and ended when it has had nothing to do for a minute. If it fails, its calls fail with
  * `files.process_lost`, trees are served no longer, and the next call starts a new one.
  */
+import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { CodedError, conform, LIMITS, type Logger } from '../../../base/index.ts'
-import { roomFor } from '../core/index.ts'
-import { diskOf } from './disk-of.ts'
-import { FilesProcess } from './files-process.ts'
-import type { Answer } from './messages.ts'
+import { spaceAvailable } from '../core/index.ts'
+import { diskOf } from './disk.ts'
 import {
+  type Answer,
+  answerSchema,
   type CleanedUp,
   type CleanUpRequest,
   type Copied,
@@ -21,13 +23,14 @@ import {
   type Home,
   type HomeRequest,
   type KeptList,
-  type LookRequest,
-  type LookSummary,
   OPERATIONS,
   type OperationName,
   type Progress,
+  type Question,
   type Request,
   type Result,
+  type ScanRequest,
+  type ScanSummary,
   type Served,
   type Tree,
 } from './operations.ts'
@@ -71,7 +74,7 @@ export class FilesClient {
   }
 
   /** Looks at the user's folder, and keeps what it has seen until `forget`. */
-  look(request: LookRequest, signal?: AbortSignal): Promise<LookSummary> {
+  look(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary> {
     return this.call('look', request, { signal })
   }
 
@@ -166,7 +169,7 @@ export class FilesClient {
     const { folder } = this.init
     return existsSync(folder)
       ? undefined
-      : roomFor({ copies: [], results: [], disk: diskOf(dirname(folder)) })
+      : spaceAvailable({ copies: [], results: [], disk: diskOf(dirname(folder)) })
   }
 
   /** @returns `undefined` when nothing was ever kept. That is known without the process. */
@@ -246,5 +249,58 @@ export class FilesClient {
     clearTimeout(this.idle)
     this.idle = setTimeout(() => this.stop(), this.init.idleMs ?? LIMITS.filesIdleMs)
     this.idle.unref()
+  }
+}
+
+/** `.ts` in the repository, `.js` in the package. */
+const PROGRAM = fileURLToPath(new URL(`./files-main${import.meta.url.slice(-3)}`, import.meta.url))
+
+interface FilesProcessInit {
+  readonly folder: string
+  readonly logger: Logger
+  readonly onAnswer: (answer: Answer) => void
+  /** Called once, when the process has ended or cannot be started. */
+  readonly onEnd: () => void
+}
+
+/** One run of the files process. */
+export class FilesProcess {
+  private readonly child: ChildProcess
+  private stderrTail = ''
+  private wasKilled = false
+
+  constructor({ folder, logger, onAnswer, onEnd }: FilesProcessInit) {
+    this.child = spawn(process.execPath, [PROGRAM, folder], {
+      // In a session of its own the process does not get the Ctrl-C that is meant for the node.
+      detached: true,
+      stdio: ['ignore', 'ignore', 'pipe', 'ipc'],
+      serialization: 'json',
+    })
+    this.child.stderr?.setEncoding('utf8').on('data', (text: string) => {
+      this.stderrTail = `${this.stderrTail}${text}`.slice(-LIMITS.filesLastWordsCharsMax)
+    })
+    this.child.on('message', (message) =>
+      onAnswer(conform(answerSchema, message, 'answer of the files process')),
+    )
+    let hasEnded = false
+    const end = (how: string): void => {
+      if (hasEnded) return
+      hasEnded = true
+      if (!this.wasKilled) logger.warn({ how, text: this.stderrTail }, 'the files process failed')
+      onEnd()
+    }
+    this.child.on('error', (error) => end(`cannot be started: ${error.message.slice(0, 200)}`))
+    this.child.on('close', (code, signal) => end(`ended with ${signal ?? `code ${code}`}`))
+  }
+
+  send(question: Question): void {
+    // A failure means that the process has ended, which `close` reports.
+    this.child.send(question, () => undefined)
+  }
+
+  /** A killed process leaves half a transfer behind, which the next one continues. */
+  kill(): void {
+    this.wasKilled = true
+    this.child.kill('SIGKILL')
   }
 }

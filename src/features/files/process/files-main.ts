@@ -8,7 +8,7 @@ import { flushCompileCache } from 'node:module'
 import { resolve } from 'node:path'
 import { CodedError, conform, present, toCodedError } from '../../../base/index.ts'
 import { FilesWork } from './files-work.ts'
-import { type Answer, type Question, questionSchema } from './messages.ts'
+import { type Answer, type Question, questionSchema } from './operations.ts'
 import type { Running } from './transfer.ts'
 
 const work = new FilesWork(resolve(present(process.argv[2], 'the folder')))

@@ -1,21 +1,22 @@
 import { join } from 'node:path'
 import { conform } from '../../../base/index.ts'
-import { sha256 } from './blocks.ts'
-import { Checkpoints } from './checkpoints.ts'
+import { hashedName } from './blocks.ts'
+import { Checkpoints, settledIn } from './checkpoints.ts'
 import { copyTree } from './copy.ts'
-import { Homecomings } from './homecomings.ts'
+import { fullDiskOr } from './disk.ts'
+import { Downloads } from './downloads.ts'
 import { KeptFiles } from './kept-files.ts'
 import {
   type CleanedUp,
   type CleanUpRequest,
   type Copied,
   type CopyRequest,
-  type LookRequest,
-  type LookSummary,
   OPERATIONS,
   type OperationName,
   type Request,
   type Result,
+  type ScanRequest,
+  type ScanSummary,
   type Served,
   type Tree,
 } from './operations.ts'
@@ -24,11 +25,9 @@ import { PlacedTree } from './placed.ts'
 import { PlacedResults } from './placed-results.ts'
 import { SentFolders } from './sent-folders.ts'
 import type { ServedTree, TreeSource } from './served-tree.ts'
-import { settledIn } from './settled.ts'
 import type { Running } from './transfer.ts'
 import { TreeServer } from './tree-server.ts'
 import { WorkerCopies } from './worker-copies.ts'
-import { fullDiskOr } from './write-error.ts'
 
 type Operations = {
   readonly [Name in OperationName]: (
@@ -42,7 +41,7 @@ export class FilesWork {
   private readonly folder: string
   private readonly sent: SentFolders
   private readonly copies: WorkerCopies
-  private readonly homecomings: Homecomings
+  private readonly downloads: Downloads
   private readonly kept: KeptFiles
   private readonly checkpoints: Checkpoints
   private readonly server = new TreeServer()
@@ -58,11 +57,11 @@ export class FilesWork {
     restore: (request, running) => this.copies.restore(request, running),
     collect: (request) => this.copies.collect(request),
     locate: (request) => this.copies.locate(request),
-    bringHome: (request, running) => this.homecomings.bring(request, running),
-    placeCheckpoints: (request) => this.homecomings.placeCheckpoints(request),
+    bringHome: (request, running) => this.downloads.bring(request, running),
+    placeCheckpoints: (request) => this.downloads.placeCheckpoints(request),
     copy: (request, running) => this.copy(request, running),
     noteCopied: (request) =>
-      this.homecomings.noteCopied(
+      this.downloads.noteCopied(
         request,
         PlacedTree.read(join(this.recordsOf(request.to), 'placed'))?.entries ?? [],
       ),
@@ -82,7 +81,7 @@ export class FilesWork {
     this.sent = new SentFolders(folder, results)
     this.copies = new WorkerCopies(folder, this.kept)
     this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
-    this.homecomings = new Homecomings(this.sent, results, this.checkpoints)
+    this.downloads = new Downloads(this.sent, results, this.checkpoints)
   }
 
   async execute(operation: OperationName, request: unknown, running: Running): Promise<unknown> {
@@ -95,7 +94,7 @@ export class FilesWork {
     }
   }
 
-  private async look(request: LookRequest): Promise<LookSummary> {
+  private async look(request: ScanRequest): Promise<ScanSummary> {
     // A worker that was lost has not said that it needs the earlier look no more.
     const earlier = await this.served.get(JSON.stringify({ kind: 'sent', task: request.task }))
     if (earlier !== undefined) await this.stopServing(earlier.id)
@@ -149,7 +148,7 @@ export class FilesWork {
   }
 
   private recordsOf(target: string): string {
-    return join(this.folder, 'copies', sha256(Buffer.from(target)).toString('hex').slice(0, 32))
+    return join(this.folder, 'copies', hashedName(target))
   }
 
   private forget(what: Request<'forget'>): null {

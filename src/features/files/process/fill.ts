@@ -1,6 +1,6 @@
 /** Makes the copy of a folder equal to the tree of its user, apart from what stays on this machine. */
 
-import { readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats, writeFileSync } from 'node:fs'
 import { sizeText } from '../../../base/index.ts'
 import {
   compareFolder,
@@ -13,14 +13,14 @@ import {
   isRepositoryName,
   nameOf,
   parentOf,
+  readColumns,
 } from '../core/index.ts'
+import { inFolder, statIfExists, textOf, writeWhole } from './disk.ts'
 import type { MtimeOf } from './file-placer.ts'
-import { look, textOf, writeWhole } from './moves.ts'
 import type { Filled, Source } from './operations.ts'
 import { PlacedTree } from './placed.ts'
 import { applyChanges } from './pull.ts'
 import { Returned } from './returned.ts'
-import { isAsPlaced } from './same-folder.ts'
 import { type Running, Transfer } from './transfer.ts'
 import { type Omits, sizeOf, walk } from './walk.ts'
 import type { Workspace } from './workspaces.ts'
@@ -194,8 +194,8 @@ class Copy {
     })
   }
 
-  private at(path: string): ReturnType<typeof look> {
-    return look(`${this.workspace.folder}/${path}`)
+  private at(path: string): ReturnType<typeof statIfExists> {
+    return statIfExists(`${this.workspace.folder}/${path}`)
   }
 }
 
@@ -204,7 +204,7 @@ class Copy {
  * built, so it gets the time at which that command ended. Files keep their order in time.
  */
 function mtimesFor({ note }: Workspace, { files }: FolderChanges): MtimeOf | undefined {
-  const endedMs = look(note('ended'))?.mtimeMs
+  const endedMs = statIfExists(note('ended'))?.mtimeMs
   if (endedMs === undefined) return undefined
   const older = files.filter(({ entry, present }) => present !== undefined && entry.mtimeMs <= endedMs)
   const ranks = new Map(
@@ -216,4 +216,44 @@ function mtimesFor({ note }: Workspace, { files }: FolderChanges): MtimeOf | und
     if (!hasChanged) return Math.max(entry.mtimeMs, present?.mtimeMs ?? 0)
     return rank === undefined ? entry.mtimeMs : endedMs + rank * MTIME_STEP_MS
   }
+}
+
+/**
+ * Whether a folder is still as a transfer has left it. This is the usual case for a command that runs again, so the folder is only compared with the record,
+ * and no list of it is made.
+ * @param kept paths that may be there besides, like those that belong to this machine.
+ */
+function isAsPlaced(folder: string, placed: PlacedTree, kept: ReadonlySet<string>): boolean {
+  const { kinds, texts } = readColumns(placed.manifest)
+  let [index, text] = [0, 0]
+
+  const isSame = (path: string, stats: Stats): boolean => {
+    const at = index++
+    text += 1
+    switch (kinds[at]) {
+      case 'file':
+        return stats.isFile() && placed.isUnchanged(at, stats)
+      case 'folder':
+        return stats.isDirectory() && isContentSame(`${path}/`)
+      default:
+        return stats.isSymbolicLink() && readlinkSync(path) === texts[text++]
+    }
+  }
+
+  const isContentSame = (prefix: string): boolean => {
+    for (const name of readdirSync(`./${prefix}`).sort()) {
+      const path = prefix + name
+      const stats = lstatSync(path, { throwIfNoEntry: false })
+      if (stats === undefined) return false
+      if (path === texts[text] ? isSame(path, stats) : isOfMachine(name, path, stats)) continue
+      return false
+    }
+    return true
+  }
+
+  const isOfMachine = (name: string, path: string, stats: Stats): boolean =>
+    !path.startsWith('.git/') &&
+    (isMachineName(name) || kept.has(path) || (stats.isDirectory() && isMachineFolder(readdirSync(path))))
+
+  return inFolder(folder, () => isContentSame('')) && index === kinds.length
 }

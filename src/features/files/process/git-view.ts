@@ -4,8 +4,8 @@ import { realpathSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { LIMITS } from '../../../base/index.ts'
+import { statIfExists } from './disk.ts'
 import { repositoryOf } from './ignore-files.ts'
-import { look } from './moves.ts'
 import { type GitState, gitStateSchema } from './wire.ts'
 
 export interface GitView {
@@ -18,11 +18,11 @@ export interface GitView {
 export async function gitViewOf(
   folder: string,
 ): Promise<{ view: GitView; state: Promise<GitState | undefined> }> {
-  const isRepository = look(folder) !== undefined && repositoryOf(realpathSync(folder)) !== undefined
+  const isRepository = statIfExists(folder) !== undefined && repositoryOf(realpathSync(folder)) !== undefined
   const state = isRepository ? stateOf(folder) : Promise.resolve(undefined)
   const configs = process.env['XDG_CONFIG_HOME'] || join(homedir(), '.config')
   const files = [join(homedir(), '.gitconfig'), join(configs, 'git/config'), '/etc/gitconfig']
-  const mayBeSet = isRepository || files.some((path) => look(path) !== undefined)
+  const mayBeSet = isRepository || files.some((path) => statIfExists(path) !== undefined)
   const [tracked, configured] = await Promise.all([
     isRepository ? git(folder, 'ls-files', '-z', '--recurse-submodules') : undefined,
     mayBeSet ? git(folder, 'config', '--path', '--get', 'core.excludesFile') : undefined,

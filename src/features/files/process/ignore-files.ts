@@ -1,8 +1,10 @@
 /** Finds and reads the files that name what does not go along. */
+
 import { type Dirent, lstatSync, readFileSync, type Stats } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
 import { CodedError, fileTrouble } from '../../../base/index.ts'
 import { IgnoreFile, type IgnoreFiles } from '../core/index.ts'
+import { codeOf } from './disk.ts'
 
 const GLOBAL_FILE = 'the global ignore file of git'
 const NONE: IgnoreFiles = { git: [], populi: [] }
@@ -68,12 +70,7 @@ function textOf(path: string): string | undefined {
   try {
     return readFileSync(path, 'utf8')
   } catch (cause) {
-    if (
-      cause instanceof Error &&
-      'code' in cause &&
-      ['ENOENT', 'EISDIR', 'ENOTDIR'].includes(String(cause.code))
-    )
-      return undefined
+    if (['ENOENT', 'EISDIR', 'ENOTDIR'].includes(codeOf(cause))) return undefined
     throw new CodedError('files.unreadable', { path, reason: fileTrouble(cause) }, { cause })
   }
 }

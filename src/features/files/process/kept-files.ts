@@ -2,16 +2,14 @@
  * What lies in the folder of the files process: copies of folders in which commands run, results that wait for their submitters, and descriptions of
  * folders that were sent along with tasks.
  */
-import { mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+
+import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
 import { LIMITS } from '../../../base/index.ts'
-import { chooseDeletions, roomFor } from '../core/index.ts'
-import { diskOf } from './disk-of.ts'
-import { namesIn, textOf } from './moves.ts'
+import { chooseDeletions, spaceAvailable } from '../core/index.ts'
+import { diskOf, folderNameOf, namesIn, removeTree, removeTreeSlowly, textOf, tryRead } from './disk.ts'
 import type { CleanedUp, CleanUpRequest, KeptList } from './operations.ts'
-import { removeTree, removeTreeSlowly } from './remove-tree.ts'
-import { folderNameOf } from './safe-name.ts'
-import { sizeOnDisk } from './size-on-disk.ts'
 
 /** The notes of `Workspaces`. */
 const [NOTES, HOLDER, NAME] = ['.populi', 'execution', 'name']
@@ -45,7 +43,7 @@ export class KeptFiles {
       results.push({ id, execution: decodeURIComponent(id), sinceUnixMs, untilUnixMs, ...size })
     }
     const disk = diskOf(this.folder)
-    return { copies, results, disk, roomBytes: Math.floor(roomFor({ copies, results, disk })) }
+    return { copies, results, disk, roomBytes: Math.floor(spaceAvailable({ copies, results, disk })) }
   }
 
   /** Deletes what is due, and what must go to make room. */
@@ -104,4 +102,28 @@ export class KeptFiles {
 const changedAt = (path: string): number | undefined => {
   const found = statSync(path, { throwIfNoEntry: false })
   return found && Math.floor(found.mtimeMs)
+}
+
+const BLOCK_BYTES = 512
+/** Transfers go on after each part of this size. */
+const STATS_PER_TURN = 500
+
+/** The files in a folder, and the room that they take. The folder may change meanwhile. */
+async function sizeOnDisk(folder: string): Promise<{ files: number; bytes: number }> {
+  const folders = [folder]
+  const size = { files: 0, bytes: 0 }
+  // A command can leave folders that cannot be entered, and paths that are too long.
+  const readable = (path: string): string[] => tryRead(() => readdirSync(path)) ?? []
+  let examined = 0
+  for (let next = folders.pop(); next !== undefined; next = folders.pop())
+    for (const name of readable(next)) {
+      const path = join(next, name)
+      const found = tryRead(() => lstatSync(path, { throwIfNoEntry: false }))
+      if (found?.isDirectory() === true) folders.push(path)
+      else if (found !== undefined) size.files += 1
+      size.bytes += (found?.blocks ?? 0) * BLOCK_BYTES
+      examined += 1
+      if (examined % STATS_PER_TURN === 0) await setImmediate()
+    }
+  return size
 }

@@ -5,10 +5,8 @@ import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode } from '../../../base/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
-import { writeWhole } from './moves.ts'
+import { folderNameOf, removeTree, tryRead, writeWhole } from './disk.ts'
 import { staysSchema } from './operations.ts'
-import { removeTree } from './remove-tree.ts'
-import { folderNameOf } from './safe-name.ts'
 import type { SentHashes } from './served-tree.ts'
 import { aboutSchema } from './wire.ts'
 
@@ -66,12 +64,8 @@ export class KeptTrees {
   find(id: string): KeptTree | undefined {
     const path = join(this.folderOf(id), 'manifest')
     if (this.newest?.id === id && existsSync(path)) return this.newest.tree
-    let bytes: Buffer
-    try {
-      bytes = readFileSync(path)
-    } catch {
-      return undefined
-    }
+    const bytes = tryRead(() => readFileSync(path))
+    if (bytes === undefined) return undefined
     const { hashes, ...tree } = decode(treeSchema, bytes, 'kept manifest')
     return { ...tree, entries: decodeManifest(tree.manifest), hashes: new Map(hashes) }
   }

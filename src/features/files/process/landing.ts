@@ -1,4 +1,5 @@
 /** Decides where the results of another machine may land in a folder of the user. Their paths are that machine's word. */
+
 import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { LIMITS } from '../../../base/index.ts'
@@ -13,7 +14,7 @@ import {
   nameOf,
   OWN_FOLDER,
 } from '../core/index.ts'
-import { codeOf, look } from './moves.ts'
+import { codeOf, statIfExists, tryRead } from './disk.ts'
 import { relationOf, type SentEntry } from './versions.ts'
 
 interface LandingInit {
@@ -68,7 +69,7 @@ export class Landing {
     const name = nameOf(path)
     if (!isSteeringName(name)) return false
     const location = `${this.root}/${path}`
-    const [own, here] = [look(result), this.at(path)]
+    const [own, here] = [statIfExists(result), this.at(path)]
     if (here !== undefined && relationOf(location, result) === 'same') return false
     const isText = (stats: typeof own): boolean =>
       stats?.isFile() === true && stats.size <= LIMITS.writtenFileBytesMax
@@ -76,9 +77,9 @@ export class Landing {
     return !isHarmless(name, here && readFileSync(location, 'utf8'), readFileSync(result, 'utf8'))
   }
 
-  private at(path: string): ReturnType<typeof look> {
+  private at(path: string): ReturnType<typeof statIfExists> {
     try {
-      return look(`${this.root}/${path}`)
+      return statIfExists(`${this.root}/${path}`)
     } catch (thrown) {
       // Placing it meets the same error, and reports it or chooses another name.
       if (codeOf(thrown) === '') throw thrown
@@ -88,12 +89,7 @@ export class Landing {
 }
 
 const isNodeFolder = (folder: string): boolean =>
-  NODE_FILES.every((name) => look(`${folder}/${name}`) !== undefined)
+  NODE_FILES.every((name) => statIfExists(`${folder}/${name}`) !== undefined)
 
-function folderBehind(link: string): string | undefined {
-  try {
-    return statSync(link).isDirectory() ? realpathSync(link) : undefined
-  } catch {
-    return undefined
-  }
-}
+const folderBehind = (link: string): string | undefined =>
+  tryRead(() => (statSync(link).isDirectory() ? realpathSync(link) : undefined))

@@ -1,11 +1,11 @@
 import { lstatSync, readdirSync } from 'node:fs'
 import { LIMITS } from '../../../base/index.ts'
-import type { LookSummary } from './operations.ts'
+import type { ScanSummary } from './operations.ts'
 
-export type LeftOut = LookSummary['leftOut'][number]
+export type LeftOut = ScanSummary['leftOut'][number]
 
 /** More names that are left out for the same reason are told as one. */
-const TOLD_ONE_BY_ONE_MAX = 3
+const LISTED_SINGLY_MAX = 3
 
 interface Group {
   readonly told: Omit<LeftOut, 'bytes'>
@@ -27,14 +27,14 @@ export class LeftOutTally {
   }
 
   list(folder: string): LeftOut[] {
-    let looksLeft: number = LIMITS.leftOutLooksTotalMax
+    let statsLeft: number = LIMITS.leftOutLooksTotalMax
     return [...this.groups.values()].flatMap(({ told, paths, count }) => {
-      const isTogether = count > TOLD_ONE_BY_ONE_MAX
+      const isTogether = count > LISTED_SINGLY_MAX
       const parts = isTogether ? [paths] : paths.map((path) => [path])
       return parts.map((part) => {
-        const size = new Size(Math.min(looksLeft, LIMITS.leftOutLooksMax))
+        const size = new Size(Math.min(statsLeft, LIMITS.leftOutLooksMax))
         for (const path of part) size.add(`${folder}/${path}`)
-        looksLeft -= size.looks
+        statsLeft -= size.stats
         const isKnown = !size.isCut && part.length === (isTogether ? count : 1)
         return {
           ...told,
@@ -48,22 +48,22 @@ export class LeftOutTally {
 
 class Size {
   bytes = 0
-  looks = 0
+  stats = 0
   isCut = false
-  private readonly looksMax: number
+  private readonly statsMax: number
 
-  constructor(looksMax: number) {
-    this.looksMax = looksMax
+  constructor(statsMax: number) {
+    this.statsMax = statsMax
   }
 
   add(path: string): void {
-    if (this.looks >= this.looksMax) this.isCut = true
+    if (this.stats >= this.statsMax) this.isCut = true
     if (this.isCut) return
-    this.looks++
+    this.stats++
     try {
-      const stats = lstatSync(path)
-      if (stats.isDirectory()) for (const name of readdirSync(path)) this.add(`${path}/${name}`)
-      else this.bytes += stats.size
+      const found = lstatSync(path)
+      if (found.isDirectory()) for (const name of readdirSync(path)) this.add(`${path}/${name}`)
+      else this.bytes += found.size
     } catch {
       // What cannot be read has no known size, and it stays here anyway.
       this.isCut = true

@@ -1,19 +1,8 @@
 /** The steps by which files change their places. Each of them happens as a whole or not at all. */
 
-import {
-  linkSync,
-  lstatSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-  renameSync,
-  type Stats,
-  symlinkSync,
-  unlinkSync,
-  writeFileSync,
-} from 'node:fs'
+import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import { bindRename, type RenameWith } from '../../../os/native/index.ts'
+import { codeOf, statIfExists } from './disk.ts'
 
 /** What a disk says that does not know a call, or knows it for some files only. */
 const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
@@ -51,7 +40,7 @@ export class DiskMoves implements Moves {
     }
     const error = this.renameWith(from, to, 'new')
     if (error === undefined) return 'moved'
-    if (error === 'EEXIST' || look(to) !== undefined) return 'taken'
+    if (error === 'EEXIST' || statIfExists(to) !== undefined) return 'taken'
     renameSync(from, to)
     return 'moved'
   }
@@ -71,32 +60,4 @@ export class DiskMoves implements Moves {
   makeFolder(path: string, mode?: number): void {
     mkdirSync(path, { recursive: true, mode })
   }
-}
-
-/** What has a name, if anything has it. A symbolic link is followed only with `statSync`. */
-export function look(path: string, stat: (path: string) => Stats = lstatSync): Stats | undefined {
-  try {
-    return stat(path)
-  } catch (thrown) {
-    // `ENOTDIR`: a part of the path is a file.
-    if (!['ENOENT', 'ENOTDIR'].includes(codeOf(thrown))) throw thrown
-    return undefined
-  }
-}
-
-export const codeOf = (thrown: unknown): string =>
-  thrown instanceof Error && 'code' in thrown ? String(thrown.code) : ''
-
-/** None if the folder does not exist. */
-export const namesIn = (folder: string): string[] => (look(folder) === undefined ? [] : readdirSync(folder))
-
-/** A full disk leaves an empty file, which says nothing. */
-export function textOf(path: string): string | undefined {
-  return (look(path) && readFileSync(path, 'utf8')) || undefined
-}
-
-/** A crash of this process leaves the old content or the new one. */
-export function writeWhole(path: string, content: string | Uint8Array): void {
-  writeFileSync(`${path}.new`, content)
-  renameSync(`${path}.new`, path)
 }

@@ -3,6 +3,7 @@
  * processes, and parts of them come from other machines.
  */
 import { z } from 'zod'
+import { isErrorCode } from '../../../base/index.ts'
 import { gitStateSchema } from './wire.ts'
 
 /** The tree that a source serves. */
@@ -158,7 +159,7 @@ export const OPERATIONS = {
       execution: z.string(),
       from: sourceSchema,
     }),
-    /** `folder` is absolute, and `bytes` have travelled. */
+    /** `folder` is absolute, and `bytes` have transferred. */
     result: z.strictObject({
       folder: z.string(),
       ...size,
@@ -274,8 +275,8 @@ type Sent<Value> = Value extends readonly (infer Item)[]
     ? { readonly [Key in keyof Value]: Sent<Value[Key]> }
     : Value
 
-export type LookRequest = Request<'look'>
-export type LookSummary = Result<'look'>
+export type ScanRequest = Request<'look'>
+export type ScanSummary = Result<'look'>
 export type FillRequest = Request<'fill'>
 export type Filled = Result<'fill'>
 export type Held = Result<'collect'>
@@ -286,3 +287,29 @@ export type Copied = Result<'copy'>
 export type KeptList = Result<'kept'>
 export type CleanUpRequest = Request<'cleanUp'>
 export type CleanedUp = Result<'cleanUp'>
+
+const call = z.int().min(0)
+
+/** From the node. The request is checked by the schema of its operation. */
+export const questionSchema = z.discriminatedUnion('kind', [
+  z.strictObject({
+    kind: z.literal('call'),
+    call,
+    operation: z.custom<OperationName>((name) => typeof name === 'string' && Object.hasOwn(OPERATIONS, name)),
+    request: z.unknown(),
+  }),
+  z.strictObject({ kind: z.literal('abort'), call }),
+])
+export type Question = z.infer<typeof questionSchema>
+
+/** From the process. */
+export const answerSchema = z.discriminatedUnion('kind', [
+  z.strictObject({ kind: z.literal('progress'), call, progress: progressSchema }),
+  z.strictObject({ kind: z.literal('result'), call, result: z.unknown() }),
+  z.strictObject({
+    kind: z.literal('error'),
+    call,
+    error: z.strictObject({ code: z.string().refine(isErrorCode), message: z.string(), hint: z.string() }),
+  }),
+])
+export type Answer = z.infer<typeof answerSchema>

@@ -2,6 +2,7 @@ import { realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname } from 'node:path'
 import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../core/index.ts'
+import { tryRead } from './disk.ts'
 import { ServedTree } from './served-tree.ts'
 import { fileEntry, folderEntry, isPrivate, walk } from './walk.ts'
 
@@ -38,7 +39,8 @@ function listed(folder: string, around: readonly string[], skip: (path: string) 
   return walk(folder, undefined, skip).flatMap((entry) => {
     if (entry.kind !== 'link' || linkStaysInside(entry.path, entry.target)) return entry
     const location = `${folder}/${entry.path}`
-    const stats = targetOf(location)
+    // The link may dangle, form a loop, or lead to a folder that this account may not enter.
+    const stats = tryRead(() => statSync(location))
     if (stats?.isFile() === true) return fileEntry(stats, entry.path, Date.now())
     const real = stats?.isDirectory() === true ? realpathSync(location) : undefined
     if (stats === undefined || real === undefined || around.some((one) => `${one}/`.startsWith(`${real}/`))) {
@@ -51,13 +53,4 @@ function listed(folder: string, around: readonly string[], skip: (path: string) 
       ...inside.map((one) => ({ ...one, path: `${entry.path}/${one.path}` })),
     ]
   })
-}
-
-/** `undefined` for a link that leads nowhere, in a circle, or to a place that this account may not enter. */
-function targetOf(link: string): Stats | undefined {
-  try {
-    return statSync(link)
-  } catch {
-    return undefined
-  }
 }

@@ -2,14 +2,15 @@ import { readdirSync, rmdirSync } from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
 import { type Entry, escapedName, isRepositoryName, isSteeringName, nameOf, parentOf } from '../core/index.ts'
+import { codeOf } from './disk.ts'
 import { Landing } from './landing.ts'
-import { codeOf, DiskMoves, type Moves } from './moves.ts'
+import { DiskMoves, type Moves } from './moves.ts'
 import type { Home } from './operations.ts'
 import { ResultPlacer } from './result-placer.ts'
 import type { SentEntry } from './versions.ts'
 import { walk } from './walk.ts'
 
-export interface HomeComing {
+export interface PlaceRequest {
   readonly folder: string
   /** A folder on the same disk, with what came back. After an error, the rest is still there. */
   readonly staging: string
@@ -37,13 +38,13 @@ const REFUSED_NAME = ['EINVAL', 'EILSEQ', 'ENAMETOOLONG']
  * twice is placing once.
  * @throws CodedError `files.not_placed`. What could not be placed is still in `staging` then.
  */
-export function placeHome(request: HomeComing, moves: Moves = new DiskMoves()): Home {
+export function placeHome(request: PlaceRequest, moves: Moves = new DiskMoves()): Home {
   return new Placement(request, moves).run()
 }
 
 class Placement {
   private readonly home: Home = { files: 0, bytes: 0, names: [], beside: [], stayed: [] }
-  private readonly request: HomeComing
+  private readonly request: PlaceRequest
   private readonly moves: Moves
   private readonly placer: ResultPlacer
   private readonly landing: Landing
@@ -52,7 +53,7 @@ class Placement {
   private readonly placed: { readonly name: string; readonly bytes: number }[] = []
   private failure: { readonly path: string; readonly cause: unknown } | undefined
 
-  constructor(request: HomeComing, moves: Moves) {
+  constructor(request: PlaceRequest, moves: Moves) {
     this.request = request
     this.moves = moves
     this.landing = new Landing(request)
@@ -126,7 +127,7 @@ class Placement {
   private noteBeside({ kind }: Entry, path: string, as: string): void {
     const { home } = this
     const steers = isSteeringName(nameOf(path))
-    const isUnseen = !this.request.sent.has(path) && this.placer.look(path) !== undefined
+    const isUnseen = !this.request.sent.has(path) && this.placer.stat(path) !== undefined
     const seen = this.request.sent.get(path)
     const isOtherKind = seen !== undefined && (seen.kind === 'folder') !== (kind === 'folder')
     const because = steers ? 'steers' : isUnseen ? 'unseen' : isOtherKind ? 'kind' : undefined
@@ -150,7 +151,7 @@ class Placement {
   private placeFolder(path: string, mode: number): string {
     for (let count = isSteeringName(nameOf(path)) ? 1 : 0; ; count++) {
       const as = count === 0 ? path : this.placer.besideName(path, count)
-      if (this.placer.look(as) === undefined) this.makeFolder(as, mode)
+      if (this.placer.stat(as) === undefined) this.makeFolder(as, mode)
       if (this.landing.enters(as)) return as
     }
   }
@@ -166,13 +167,13 @@ class Placement {
 
   private delete(path: string): void {
     if (!this.request.deletes || isSteeringName(nameOf(path)) || !this.placer.delete(path)) {
-      if (this.placer.look(path)?.isDirectory() === false) this.home.stayed.push(path)
+      if (this.placer.stat(path)?.isDirectory() === false) this.home.stayed.push(path)
     } else this.removeEmpty(posix.dirname(path))
   }
 
   /** The command has put a file in the place of a folder, whose files were deleted before. */
   private removeIfOnlyFolders(path: string): void {
-    if (this.request.sent.get(path)?.kind !== 'folder' || this.placer.look(path)?.isDirectory() !== true)
+    if (this.request.sent.get(path)?.kind !== 'folder' || this.placer.stat(path)?.isDirectory() !== true)
       return
     const inside = walk(this.placer.at(path))
     if (inside.some(({ kind }) => kind !== 'folder')) return
@@ -182,7 +183,7 @@ class Placement {
 
   private removeEmpty(path: string): void {
     const folder = this.placer.at(path)
-    if (path === '.' || this.placer.look(path)?.isDirectory() !== true || readdirSync(folder).length > 0)
+    if (path === '.' || this.placer.stat(path)?.isDirectory() !== true || readdirSync(folder).length > 0)
       return
     rmdirSync(folder)
     this.removeEmpty(posix.dirname(path))

@@ -3,8 +3,8 @@ import { join } from 'node:path'
 import { z } from 'zod'
 import { bytesSchema, decode, encode, LIMITS } from '../../../base/index.ts'
 import type { Stamps } from '../core/index.ts'
-import { sha256 } from './blocks.ts'
-import { look, writeWhole } from './moves.ts'
+import { hashedName } from './blocks.ts'
+import { statIfExists, writeWhole } from './disk.ts'
 
 /** A file, link or folder that a command has made in a folder of the user. */
 interface PlacedResult {
@@ -77,10 +77,10 @@ export class PlacedResults {
   note(folder: string, placed: ReadonlyMap<string, Stamps>, by: Pick<PlacedResult, 'task' | 'node'>): void {
     if (placed.size === 0) return
     const earlier = [...this.of(folder)].filter(
-      ([path, result]) => !placed.has(path) && isStillResult(result, look(join(folder, path))),
+      ([path, result]) => !placed.has(path) && isStillResult(result, statIfExists(join(folder, path))),
     )
     const newer = [...placed].flatMap(([path, origin]) => {
-      const now = look(join(folder, path))
+      const now = statIfExists(join(folder, path))
       return now === undefined
         ? []
         : [[path, { ...by, local: now.isDirectory() ? NO_STAMPS : now, origin }] as const]
@@ -97,7 +97,7 @@ export class PlacedResults {
   }
 
   private recordOf(folder: string): string {
-    return join(this.root, sha256(Buffer.from(folder)).toString('hex').slice(0, 32))
+    return join(this.root, hashedName(folder))
   }
 }
 

@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs'
 import { z } from 'zod'
 import { bytesSchema, decode, encode } from '../../../base/index.ts'
 import { decodeManifest, type Entry, type FileEntry, type PlacedFile, type Stamps } from '../core/index.ts'
-import { writeWhole } from './moves.ts'
+import { tryRead, writeWhole } from './disk.ts'
+import { NO_STAMPS, stampsAt } from './placed-results.ts'
 
 const STAMPS = 4
 
@@ -42,19 +43,13 @@ export class PlacedTree {
 
   /** @returns `undefined` when there is none, or when it cannot be read: then everything is compared by its content. */
   static read(path: string): PlacedTree | undefined {
-    try {
-      const { hash, manifest, local, settled } = decode(
-        recordSchema,
-        readFileSync(path),
-        'record of placed files',
-      )
+    return tryRead(() => {
+      const bytes = readFileSync(path)
+      const { hash, manifest, local, settled } = decode(recordSchema, bytes, 'record of placed files')
       const stamps = new Float64Array(local.slice().buffer)
-      return stamps.length === settled.length * STAMPS
-        ? new PlacedTree(hash, manifest, stamps, settled)
-        : undefined
-    } catch {
-      return undefined
-    }
+      if (stamps.length !== settled.length * STAMPS) return undefined
+      return new PlacedTree(hash, manifest, stamps, settled)
+    })
   }
 
   get entries(): readonly Entry[] {
@@ -69,7 +64,7 @@ export class PlacedTree {
   }
 
   unset(index: number): void {
-    this.set(index, { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 0 }, false)
+    this.set(index, NO_STAMPS, false)
   }
 
   set(index: number, { size, mtimeMs, ctimeMs, ino }: Stamps, isSettled: boolean): void {
@@ -99,11 +94,7 @@ export class PlacedTree {
   }
 
   private localAt(index: number): Stamps {
-    const [size = 0, mtimeMs = 0, ctimeMs = 0, ino = 0] = this.local.subarray(
-      index * STAMPS,
-      (index + 1) * STAMPS,
-    )
-    return { size, mtimeMs, ctimeMs, ino }
+    return stampsAt(this.local, index * STAMPS)
   }
 
   /** The optional files that were not placed. */

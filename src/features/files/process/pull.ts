@@ -1,10 +1,26 @@
 /** Makes a folder equal to a tree that another machine serves. */
-import { lstatSync } from 'node:fs'
-import { compareFolder, type FolderChanges } from '../core/index.ts'
-import { requireDistinctNames } from './disk-names.ts'
+import {
+  closeSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  rmdirSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs'
+import { CodedError } from '../../../base/index.ts'
+import {
+  compareFolder,
+  type DiskNames,
+  type Entry,
+  type FolderChanges,
+  findCollision,
+  isDisposable,
+} from '../core/index.ts'
+import { codeOf, makeWritable, removeTree, writeError } from './disk.ts'
 import type { Source } from './operations.ts'
 import { PlacedTree } from './placed.ts'
-import { prepareFolder } from './prepare-folder.ts'
 import type { Staging } from './staging.ts'
 import { type Received, type Receiving, type Running, type Told, Transfer } from './transfer.ts'
 import { walk } from './walk.ts'
@@ -43,5 +59,72 @@ export async function applyChanges(
     return await transfer.receive(changes.files, target)
   } finally {
     placed.write(record)
+  }
+}
+
+/**
+ * Makes a folder ready for the files of a tree: deletes what is not in it, and makes its folders and links.
+ * @param moveAway makes way when a folder whose name is needed has something of this machine in it.
+ */
+function prepareFolder(
+  folder: string,
+  { remove, folders, links }: FolderChanges,
+  wanted: readonly Entry[],
+  moveAway: (path: string) => void = (path) => removeTree(`${folder}/${path}`),
+): void {
+  const attempt = (path: string, change: (location: string) => void): void => {
+    try {
+      change(`${folder}/${path}`)
+    } catch (cause) {
+      throw writeError(cause, path)
+    }
+  }
+  // A command may have left read-only folders.
+  for (const { kind, path } of remove) if (kind === 'folder') attempt(path, makeWritable)
+  for (const { kind, path } of remove)
+    attempt(path, (location) => {
+      if (kind !== 'folder') unlinkSync(location)
+      else if (!removeFolder(location) && wanted.some((entry) => entry.path === path)) moveAway(path)
+    })
+  for (const { path, isPrivate } of folders)
+    attempt(path, (location) => mkdirSync(location, isPrivate ? 0o700 : 0o777))
+  for (const { path, target } of links) attempt(path, (location) => symlinkSync(target, location))
+}
+
+/** Python would still import a folder that has only its `__pycache__` left. @returns `false` if it has more, and stays. */
+function removeFolder(location: string): boolean {
+  try {
+    rmdirSync(location)
+  } catch (cause) {
+    if (codeOf(cause) !== 'ENOTEMPTY') throw cause
+    if (!readdirSync(location).every(isDisposable)) return false
+    removeTree(location)
+  }
+  return true
+}
+
+/**
+ * Refuses a tree in which two names are one on the disk of a folder, as on most disks of macOS.
+ * @throws CodedError `files.same_name`
+ */
+export function requireDistinctNames(folder: string, entries: readonly Entry[]): void {
+  const collision = findCollision(
+    entries.map(({ path }) => path),
+    namesOf(folder),
+  )
+  if (collision !== undefined)
+    throw new CodedError('files.same_name', { path: collision[0], other: collision[1] })
+}
+
+/** Finds out what a disk tells apart, with a file that it deletes again. */
+function namesOf(folder: string): DiskNames {
+  const name = `.populi-é-${process.pid}`
+  const isApart = (other: string): boolean =>
+    lstatSync(`${folder}/${other}`, { throwIfNoEntry: false }) === undefined
+  closeSync(openSync(`${folder}/${name}`, 'w'))
+  try {
+    return { hasCases: isApart(name.toUpperCase()), hasForms: isApart(name.normalize('NFD')) }
+  } finally {
+    unlinkSync(`${folder}/${name}`)
   }
 }

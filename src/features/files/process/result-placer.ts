@@ -16,8 +16,9 @@ import {
 import { posix } from 'node:path'
 import { LIMITS } from '../../../base/index.ts'
 import { conflictName, decidePlacing } from '../core/index.ts'
+import { statIfExists } from './disk.ts'
 import { modeFor } from './file-placer.ts'
-import { look, type Moves } from './moves.ts'
+import type { Moves } from './moves.ts'
 import { isAsSent, isUntouched, relationOf, type SentEntry } from './versions.ts'
 import { isPrivate } from './walk.ts'
 
@@ -57,16 +58,16 @@ export class ResultPlacer {
   /** Returns the path that the result has got. */
   place(result: string, path: string): string {
     const as = this.finishInterrupted(path)
-    if (look(result) !== undefined) return this.settle(this.bringNear(result, path), path)
+    if (statIfExists(result) !== undefined) return this.settle(this.bringNear(result, path), path)
     // It was placed before an interruption.
     const beside = this.besideName(path, 1)
-    return as ?? (this.look(beside) === undefined ? path : beside)
+    return as ?? (this.stat(beside) === undefined ? path : beside)
   }
 
   /** Deletes a file that is as it was sent. Returns false if it stays. */
   delete(path: string): boolean {
     this.finishInterrupted(path)
-    const here = this.look(path)
+    const here = this.stat(path)
     if (here === undefined || here.isDirectory()) return true
     if (!this.isAsSent(path)) return false
     const aside = this.asideFor(path, 0)
@@ -85,7 +86,7 @@ export class ResultPlacer {
   }
 
   readonly at = (path: string): string => `${this.init.folder}/${path}`
-  readonly look = (path: string): Stats | undefined => look(this.at(path))
+  readonly stat = (path: string): Stats | undefined => statIfExists(this.at(path))
 
   besideName(path: string, count: number): string {
     const { dir, base } = posix.parse(path)
@@ -106,7 +107,7 @@ export class ResultPlacer {
     if (this.mayGo(aside, path)) this.moves.remove(aside)
     else {
       // It is a version of the user, which should not have lost its place.
-      if (this.look(path) !== undefined) this.moves.exchange(aside, this.at(path))
+      if (this.stat(path) !== undefined) this.moves.exchange(aside, this.at(path))
       return this.settle(aside, path)
     }
     return undefined
@@ -114,8 +115,8 @@ export class ResultPlacer {
 
   private settle(result: string, path: string): string {
     for (let attempts = 0; attempts < LIMITS.placeAttemptsMax; attempts++) {
-      const lookedAtMs = Date.now()
-      const here = this.look(path)
+      const statAtMs = Date.now()
+      const here = this.stat(path)
       const placing = decidePlacing(
         here && {
           isAsSent: () => this.isAsSent(path),
@@ -129,7 +130,7 @@ export class ResultPlacer {
         this.moves.remove(result)
         return path
       }
-      if (here ? this.replace(result, path, here, lookedAtMs) : this.name(result, path)) return path
+      if (here ? this.replace(result, path, here, statAtMs) : this.name(result, path)) return path
     }
     return this.placeBeside(result, path)
   }
@@ -156,20 +157,20 @@ export class ResultPlacer {
   }
 
   /** Returns false if the file here was changed in this very moment. Then everything is as before. */
-  private replace(result: string, path: string, here: Stats, lookedAtMs: number): boolean {
+  private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
     const own = lstatSync(result)
     if (here.isFile() && own.isFile()) keepPermissions(result, own.mode, here.mode)
     const aside = this.asideFor(path, own.ino)
     this.moves.makeFolder(posix.dirname(aside))
     this.moves.move(result, aside)
     if (!this.moves.exchange(aside, this.at(path))) {
-      const now = this.look(path)
+      const now = this.stat(path)
       const isSame =
         now !== undefined && now.ctimeMs === here.ctimeMs && now.ino === here.ino && now.size === here.size
       this.moves.move(aside, isSame ? this.at(path) : result)
       return isSame
     }
-    const isUseless = isUntouched(here, lookedAtMs, lstatSync(aside)) || this.mayGo(aside, path)
+    const isUseless = isUntouched(here, statAtMs, lstatSync(aside)) || this.mayGo(aside, path)
     if (isUseless) this.moves.remove(aside)
     else {
       this.moves.exchange(aside, this.at(path))
@@ -181,7 +182,7 @@ export class ResultPlacer {
   /** Whether a version that came out of the folder is as it was sent, or is contained in the one that has its place. */
   private mayGo(aside: string, path: string): boolean {
     if (this.isAsSent(path, aside)) return true
-    const relation = this.look(path) && relationOf(aside, this.at(path))
+    const relation = this.stat(path) && relationOf(aside, this.at(path))
     return (
       relation === 'same' || (relation === 'beginning_of_result' && this.mayHaveGrown(path, lstatSync(aside)))
     )
@@ -217,7 +218,7 @@ export class ResultPlacer {
 
   private shelfOf(folder: string): string {
     if (this.newest?.folder === folder) return this.newest.shelf
-    const isHere = look(this.at(folder), statSync)?.dev === this.device
+    const isHere = statIfExists(this.at(folder), statSync)?.dev === this.device
     const shelf = `${isHere ? this.init.staging : this.at(folder)}/.populi`
     this.newest = { folder, shelf }
     if (!this.shelves.has(shelf)) {
@@ -237,6 +238,6 @@ function keepPermissions(path: string, own: number, here: number): void {
   if ((own & 0o777) !== mode) chmodSync(path, mode)
 }
 
-const namesIn = (folder: string): string[] | undefined => look(folder) && readdirSync(folder)
+const namesIn = (folder: string): string[] | undefined => statIfExists(folder) && readdirSync(folder)
 
 const keyOf = (path: string): string => createHash('sha256').update(path).digest('hex')

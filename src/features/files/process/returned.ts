@@ -2,7 +2,7 @@ import { appendFileSync, lstatSync, mkdirSync, renameSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { z } from 'zod'
 import type { FileEntry, PlacedFile } from '../core/index.ts'
-import { codeOf, look, textOf } from './moves.ts'
+import { codeOf, statIfExists, textOf, tryRead } from './disk.ts'
 import { numbersOf, stampsAt } from './placed-results.ts'
 import type { Workspace } from './workspaces.ts'
 
@@ -14,7 +14,8 @@ export class Returned {
 
   constructor({ note }: Workspace) {
     for (const line of textOf(note('returned'))?.split('\n') ?? []) {
-      const [path, numbers] = parsed(line) ?? []
+      // A full disk may have cut the line off.
+      const [path, numbers] = tryRead(() => lineSchema.parse(JSON.parse(line))) ?? []
       if (path === undefined || numbers === undefined) continue
       const all = Float64Array.from(numbers)
       this.files.set(path, { source: stampsAt(all, 0), local: stampsAt(all, 4), isSettled: true })
@@ -40,7 +41,7 @@ export function returnResults(
   const moved = files.filter((entry) => {
     const to = `${folder}/${entry.path}`
     try {
-      if (look(to) !== undefined) return false
+      if (statIfExists(to) !== undefined) return false
       mkdirSync(dirname(to), { recursive: true })
       renameSync(`${held}/${entry.path}`, to)
       lines.push(JSON.stringify([entry.path, [...numbersOf(entry), ...numbersOf(lstatSync(to))]]))
@@ -58,13 +59,4 @@ export function returnResults(
     if (codeOf(thrown) === '') throw thrown
   }
   return moved
-}
-
-/** `undefined` for a line that a full disk has cut off. */
-function parsed(line: string): z.infer<typeof lineSchema> | undefined {
-  try {
-    return lineSchema.parse(JSON.parse(line))
-  } catch {
-    return undefined
-  }
 }

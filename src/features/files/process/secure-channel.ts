@@ -1,9 +1,9 @@
 /** TLS 1.3 between two files processes. Both know the key of a tree from their nodes, so they need no certificates. */
+import type { Socket } from 'node:net'
 import { connect, type TLSSocket, type TlsOptions } from 'node:tls'
-import { CodedError, KiB, trySideBySide } from '../../../base/index.ts'
+import { CodedError, KiB, LIMITS, trySideBySide } from '../../../base/index.ts'
 import { ByteReader } from './byte-reader.ts'
 import type { Source } from './operations.ts'
-import { endWhenSilent } from './silence.ts'
 
 /** With a key that both sides know, OpenSSL supports only ciphers with SHA-256. */
 export const TLS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const satisfies TlsOptions
@@ -67,4 +67,21 @@ function dialOne(
     reject(new CodedError('net.files_interrupted'))
   })
   return promise
+}
+
+const SILENT_POLLS_MAX = 6
+
+/**
+ * Ends a connection on which no byte moves. The usual timeout of a socket would also end one whose process was busy for that long, such as with a disk that
+ * takes no more, because it does not wait for the bytes that have arrived meanwhile.
+ */
+export function endWhenSilent(socket: Pick<Socket, 'bytesRead' | 'bytesWritten' | 'destroy' | 'once'>): void {
+  let [moved, silentPolls] = [0, 0]
+  const timer = setInterval(() => {
+    const now = socket.bytesRead + socket.bytesWritten
+    silentPolls = now === moved ? silentPolls + 1 : 0
+    moved = now
+    if (silentPolls === SILENT_POLLS_MAX) socket.destroy()
+  }, LIMITS.filesSilentMsMax / SILENT_POLLS_MAX)
+  socket.once('close', () => clearInterval(timer))
 }

@@ -1,15 +1,24 @@
 /** The source's side of a pull. */
+
 import { createHash, randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import { pipe } from 'it-pipe'
-import { CodedError, decode, encode, KiB, LIMITS, toCodedError } from '../../../base/index.ts'
+import { CodedError, decode, encode, KiB, LIMITS, MiB, toCodedError } from '../../../base/index.ts'
 import type { FileEntry } from '../core/index.ts'
 import { blockBytes, sha256, TAG_BYTES, type Tagger, taggerOf } from './blocks.ts'
 import { ByteReader } from './byte-reader.ts'
-import { Outgoing } from './outgoing.ts'
 import type { ServedTree, TreeFiles, TreeSource } from './served-tree.ts'
-import { helloSchema, KIND, malformed, message, wantedSchema } from './wire.ts'
+import {
+  HEADER_BYTES,
+  helloSchema,
+  KIND,
+  type Kind,
+  malformed,
+  message,
+  wantedSchema,
+  writeHeader,
+} from './wire.ts'
 
 /** Larger files are read in pieces, so that zeros are found and other transfers get their turn. */
 const PIECE_BYTES = 256 * KiB
@@ -112,13 +121,13 @@ class Content implements AsyncIterable<Buffer> {
     for (const entry of this.wanted.whole) {
       if (entry.size > PIECE_BYTES) yield* this.large(entry)
       else {
-        if (entry.size > this.outgoing.room) yield this.take()
+        if (entry.size > this.outgoing.freeBytes) yield this.take()
         this.small(entry)
       }
     }
     if (this.wanted.partly.length > 0) yield this.take()
     for (const [entry, blocks] of this.wanted.partly) yield* this.compared(entry, blocks)
-    if (this.outgoing.room === 0) yield this.take()
+    if (this.outgoing.freeBytes === 0) yield this.take()
     this.tree.keepNotes()
     this.outgoing.mark(KIND.end, 0)
     yield this.take()
@@ -138,7 +147,7 @@ class Content implements AsyncIterable<Buffer> {
     const digest = entry.isFresh ? createHash('sha256') : undefined
     for (let position = 0; position < entry.size; position += PIECE_BYTES) {
       const bytes = Math.min(PIECE_BYTES, entry.size - position)
-      if (this.outgoing.room < bytes || this.isSilent) yield this.take()
+      if (this.outgoing.freeBytes < bytes || this.isSilent) yield this.take()
       const piece = this.outgoing.space(bytes)
       file.read(piece, position)
       digest?.update(piece)
@@ -158,7 +167,7 @@ class Content implements AsyncIterable<Buffer> {
       const block = buffer.subarray(0, Math.min(step, entry.size - position))
       file.read(block, position)
       digest?.update(block)
-      if (this.outgoing.room < PIECE_BYTES || this.isSilent) yield this.take()
+      if (this.outgoing.freeBytes < PIECE_BYTES || this.isSilent) yield this.take()
       if (position / step < blocks && (await this.isThere(block))) this.outgoing.mark(KIND.same, block.length)
       else yield* this.pieces(block)
     }
@@ -175,7 +184,7 @@ class Content implements AsyncIterable<Buffer> {
   private *pieces(block: Buffer): Generator<Buffer> {
     for (let at = 0; at < block.length; at += PIECE_BYTES) {
       const piece = block.subarray(at, at + PIECE_BYTES)
-      if (this.outgoing.room < piece.length) yield this.take()
+      if (this.outgoing.freeBytes < piece.length) yield this.take()
       piece.copy(this.outgoing.space(piece.length))
       this.add(piece)
     }
@@ -194,5 +203,68 @@ class Content implements AsyncIterable<Buffer> {
   private take(): Buffer {
     this.toldMs = performance.now()
     return this.outgoing.take()
+  }
+}
+
+const DATA_BYTES = MiB
+/** Messages without data have room here when the data fill a pack. */
+const PACK_BYTES = DATA_BYTES + KiB
+/** One is filled while the other is on its way to the socket. */
+const PACKS = 2
+
+/**
+ * Collects content in packs of 1 MiB. Files are read directly into a pack, so their bytes are copied only once more, when they are enciphered. The packs
+ * are used in turn: one that was taken must have left when the next one is taken.
+ */
+class Outgoing {
+  private readonly packs = Array.from({ length: PACKS }, () => Buffer.allocUnsafe(PACK_BYTES))
+  private turn = 0
+  private end = 0
+  /** Where the header of the open message with data is. */
+  private open: number | undefined
+
+  private get pack(): Buffer {
+    return this.packs[this.turn] as Buffer
+  }
+
+  /** Bytes of data that still fit. */
+  get freeBytes(): number {
+    return DATA_BYTES - this.end
+  }
+
+  /** Where the next data belong. `add` says how many there are. @param bytes at most `freeBytes` */
+  space(bytes: number): Buffer {
+    const from = this.end + (this.open === undefined ? HEADER_BYTES : 0)
+    return this.pack.subarray(from, from + bytes)
+  }
+
+  add(bytes: number): void {
+    if (bytes === 0) return
+    if (this.open === undefined) {
+      this.open = this.end
+      this.end += HEADER_BYTES
+    }
+    this.end += bytes
+  }
+
+  /** Adds a message without data. There must be `freeBytes`. */
+  mark(kind: Kind, length: number): void {
+    this.close()
+    writeHeader(this.pack, this.end, kind, length)
+    this.end += HEADER_BYTES
+  }
+
+  take(): Buffer {
+    this.close()
+    const pack = this.pack.subarray(0, this.end)
+    this.end = 0
+    this.turn = (this.turn + 1) % PACKS
+    return pack
+  }
+
+  private close(): void {
+    if (this.open === undefined) return
+    writeHeader(this.pack, this.open, KIND.data, this.end - this.open - HEADER_BYTES)
+    this.open = undefined
   }
 }

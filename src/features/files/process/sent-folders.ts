@@ -3,13 +3,13 @@ import { join } from 'node:path'
 import { LIMITS } from '../../../base/index.ts'
 import { type Entry, encodeManifest, haveSameStamps } from '../core/index.ts'
 import { sha256 } from './blocks.ts'
+import { statIfExists } from './disk.ts'
 import { EarlierResults } from './earlier-results.ts'
 import { gitViewOf } from './git-view.ts'
 import { type KeptTree, KeptTrees } from './kept-trees.ts'
-import { lookAt } from './look.ts'
-import { look } from './moves.ts'
-import type { LookRequest, LookSummary } from './operations.ts'
+import type { ScanRequest, ScanSummary } from './operations.ts'
 import { type PlacedResults, stampsAt } from './placed-results.ts'
+import { scanFolder } from './scan.ts'
 import { ServedTree, type TreeSource } from './served-tree.ts'
 import { Snapshots } from './snapshots.ts'
 import type { SentEntry } from './versions.ts'
@@ -32,11 +32,11 @@ export class SentFolders {
     this.results = results
   }
 
-  async look(request: LookRequest): Promise<LookSummary> {
+  async look(request: ScanRequest): Promise<ScanSummary> {
     const { task, folder, also, alsoIfThere, keep = [], after = [], start } = request
     const { view, state } = await gitViewOf(folder)
     const results = new EarlierResults(this.results.of(folder), after)
-    const seen = lookAt(folder, also, { alsoIfThere, keep, results, git: view })
+    const seen = scanFolder(folder, also, { alsoIfThere, keep, results, git: view })
     const taken = request.isDryRun ? undefined : this.snapshots.take(task, folder, seen.entries)
     const { entries = seen.entries, manifest, live } = taken ?? {}
     const git = await state
@@ -121,7 +121,7 @@ export class SentFolders {
     const rows = kept.entries.flatMap((entry, at): { entry: Entry; origin: readonly number[] }[] => {
       const same = [{ entry, origin: [...(origins?.subarray(4 * at, 4 * at + 4) ?? [])] }]
       if (entry.kind !== 'file' || paths?.has(entry.path) === false) return same
-      const now = look(`${kept.folder}/${entry.path}`)
+      const now = statIfExists(`${kept.folder}/${entry.path}`)
       if (now !== undefined && haveSameStamps(now, entry)) return same
       newer.push(entry.path)
       kept.hashes.delete(entry.path)

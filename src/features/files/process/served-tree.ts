@@ -2,7 +2,7 @@ import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
 import { CodedError, fileTrouble } from '../../../base/index.ts'
 import { type Entry, encodeManifest, type FileEntry, haveSameStamps } from '../core/index.ts'
 import { sha256 } from './blocks.ts'
-import { codeOf } from './moves.ts'
+import { codeOf } from './disk.ts'
 import type { Packed } from './snapshots.ts'
 import type { About } from './wire.ts'
 

@@ -7,6 +7,7 @@
  *   of/<task>/<pack>        links to the packs that it needs
  *   of/newest-<hash>/…      the same for the newest snapshot of a folder
  */
+
 import { randomBytes } from 'node:crypto'
 import {
   close,
@@ -36,10 +37,8 @@ import {
   smallestWithin,
   usableBytes,
 } from '../core/index.ts'
-import { sha256 } from './blocks.ts'
-import { diskOf } from './disk-of.ts'
-import { codeOf, namesIn } from './moves.ts'
-import { folderNameOf } from './safe-name.ts'
+import { hashedName } from './blocks.ts'
+import { codeOf, diskOf, folderNameOf, namesIn, tryRead } from './disk.ts'
 import { fileEntry } from './walk.ts'
 
 const { COPYFILE_FICLONE_FORCE, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
@@ -65,6 +64,8 @@ export interface Packed {
   readonly offset: number
 }
 
+type PackedFile = Packed & { readonly entry: FileEntry }
+
 interface Snapshot {
   readonly live: readonly string[]
   readonly packed: (path: string) => Packed | undefined
@@ -86,7 +87,7 @@ export class Snapshots {
 
   /** @returns the entries, with those that changed while they were read corrected. On a full disk, there is no snapshot. */
   take(task: string, folder: string, entries: readonly Entry[]): Taken {
-    const newest = NEWEST + sha256(Buffer.from(folder)).toString('hex').slice(0, 32)
+    const newest = NEWEST + hashedName(folder)
     this.remove(task)
     try {
       mkdirSync(this.at('packs'), { recursive: true })
@@ -163,18 +164,12 @@ export class Snapshots {
 
   /** After a loss of power, a pack may be shorter than it was. */
   private read(task: string): Index | undefined {
-    try {
-      const index = decode(
-        indexSchema,
-        readFileSync(join(this.folderOf(task), 'index')),
-        'index of a snapshot',
-      )
-      return index.packs.every(([name, size]) => lstatSync(this.at('packs', name)).size === size)
-        ? index
-        : undefined
-    } catch {
-      return undefined
-    }
+    return tryRead(() => {
+      const bytes = readFileSync(join(this.folderOf(task), 'index'))
+      const index = decode(indexSchema, bytes, 'index of a snapshot')
+      const isIntact = index.packs.every(([name, size]) => lstatSync(this.at('packs', name)).size === size)
+      return isIntact ? index : undefined
+    })
   }
 
   private write(task: string, index: Index): void {
@@ -203,9 +198,9 @@ export class Snapshots {
   }
 }
 
-function placesOf({ manifest, packs, places }: Index): Map<string, Packed & { readonly entry: FileEntry }> {
+function placesOf({ manifest, packs, places }: Index): Map<string, PackedFile> {
   const numbers = new Float64Array(places.slice().buffer)
-  const found = new Map<string, Packed & { readonly entry: FileEntry }>()
+  const found = new Map<string, PackedFile>()
   for (const [at, entry] of decodeManifest(manifest).entries()) {
     const [pack] = packs[(numbers[2 * at] ?? 0) - 1] ?? []
     if (entry.kind === 'file' && pack !== undefined)
@@ -269,7 +264,7 @@ class Packing {
     if (file !== undefined) fdatasync(file, () => close(file, () => undefined))
   }
 
-  private known(entry: FileEntry): (Packed & { readonly entry: FileEntry }) | undefined {
+  private known(entry: FileEntry): PackedFile | undefined {
     const old = this.before.get(entry.path)
     return old !== undefined && !old.entry.isFresh && haveSameStamps(old.entry, entry)
       ? { ...old, entry }
@@ -277,9 +272,9 @@ class Packing {
   }
 
   /** A file that changes meanwhile is taken as it is read. One that cannot be read is left to the transfer, which says so. */
-  private copy(entry: FileEntry): (Packed & { readonly entry: FileEntry }) | undefined {
+  private copy(entry: FileEntry): PackedFile | undefined {
     this.file ??= openSync(join(this.packs, this.name), 'wx', 0o600)
-    const source = openIfThere(`${this.folder}/${entry.path}`)
+    const source = tryRead(() => openSync(`${this.folder}/${entry.path}`, O_RDONLY | O_NOFOLLOW | O_NONBLOCK))
     if (source === undefined) return undefined
     try {
       const offset = this.written + this.buffered
@@ -312,7 +307,7 @@ class Packing {
     this.buffered = 0
   }
 
-  private clone(entry: FileEntry): (Packed & { readonly entry: FileEntry }) | undefined {
+  private clone(entry: FileEntry): PackedFile | undefined {
     if (this.clonesLeft === 0 || entry.isOptional || entry.size <= LIMITS.folderSnapshotFileBytesMax)
       return undefined
     const pack = `${this.name}-${this.clonesLeft--}${CLONE}`
@@ -324,13 +319,5 @@ class Packing {
       this.clonesLeft = 0
       return undefined
     }
-  }
-}
-
-function openIfThere(location: string): number | undefined {
-  try {
-    return openSync(location, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
-  } catch {
-    return undefined
   }
 }

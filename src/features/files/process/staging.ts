@@ -1,9 +1,9 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OWN_FOLDER } from '../core/index.ts'
+import { writeError } from './disk.ts'
 import { type KeptTree, KeptTrees } from './kept-trees.ts'
 import type { Told } from './transfer.ts'
-import { writeError } from './write-error.ts'
 
 /** It hides the folder from git. */
 const IGNORE = '.gitignore'

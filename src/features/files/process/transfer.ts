@@ -2,12 +2,11 @@
 import { lstatSync } from 'node:fs'
 import { CodedError, decode, encode, LIMITS } from '../../../base/index.ts'
 import { usableBytes, type WantedFile } from '../core/index.ts'
-import { type Tagger, taggerOf } from './blocks.ts'
+import { comparableBlocks, sendTags, type Tagger, taggerOf } from './blocks.ts'
 import { failureOf, IncomingContent } from './content.ts'
-import { diskOf } from './disk-of.ts'
+import { diskOf } from './disk.ts'
 import { FilePlacer, type MtimeOf } from './file-placer.ts'
 import type { Progress, Source } from './operations.ts'
-import { comparableBlocks, sendTags } from './own-blocks.ts'
 import { PlacedTree } from './placed.ts'
 import { type Channel, dial } from './secure-channel.ts'
 import { type About, KIND, malformed, message, treeSchema, VERSION } from './wire.ts'
@@ -45,7 +44,7 @@ export interface Receiving {
 }
 
 export interface Received {
-  /** Bytes that have travelled. */
+  /** Bytes that have transferred. */
   readonly bytes: number
   /** Bytes that were found in a `basis`, and the files that were equal to theirs and so were not written. */
   readonly basisBytes: number
@@ -115,7 +114,7 @@ export class Transfer {
     const whole = files.filter((file) => !known.has(file))
     this.progress.filesTotal = files.length
     this.progress.bytesTotal = files.reduce((sum, { entry }) => sum + entry.size, 0)
-    requireRoom(receiving, whole)
+    requireFreeSpace(receiving, whole)
     socket.write(message(KIND.wanted, encodeWanted(whole, partly)))
     const content = new IncomingContent(reader)
     const placer = new FilePlacer({ folder, content, mtimeOf, onBytes: (bytes) => this.count(0, bytes) })
@@ -131,7 +130,7 @@ export class Transfer {
     await Promise.all([placing, sendTags(folder, partly, this.tagOf, socket)])
     await content.end()
     this.report(this.progress)
-    return { bytes: content.travelled, basisBytes: placer.basisBytes, asBasis }
+    return { bytes: content.transferred, basisBytes: placer.basisBytes, asBasis }
   }
 
   private count(files: number, bytes: number): void {
@@ -151,7 +150,7 @@ function isUsable(folder: string, { entry, basis }: WantedFile): boolean {
   return nlink === 1 && (mode & 0o600) === 0o600
 }
 
-function requireRoom({ folder, leavesReserve = false }: Receiving, files: readonly WantedFile[]): void {
+function requireFreeSpace({ folder, leavesReserve = false }: Receiving, files: readonly WantedFile[]): void {
   const freed = ({ present, basis }: WantedFile): number => (basis === undefined ? (present?.size ?? 0) : 0)
   const needed = files.reduce((sum, file) => sum + file.entry.size - freed(file), 0)
   const disk = diskOf(folder)

@@ -1,12 +1,12 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
+import type { AddressInfo } from 'node:net'
 import { createServer, type Server, type TLSSocket } from 'node:tls'
-import { CodedError, LIMITS, present } from '../../../base/index.ts'
+import { CodedError, LIMITS } from '../../../base/index.ts'
 import type { Served } from './operations.ts'
-import { TLS } from './secure-channel.ts'
+import { endWhenSilent, TLS } from './secure-channel.ts'
 import { sendTree } from './send.ts'
 import type { TreeSource } from './served-tree.ts'
-import { endWhenSilent } from './silence.ts'
 import { VERSION } from './wire.ts'
 
 const ID_BYTES = 16
@@ -73,8 +73,7 @@ export class TreeServer {
     this.server = server
     server.listen(0)
     await once(server, 'listening')
-    const address = server.address()
-    return typeof address === 'object' ? present(address, 'an address').port : 0
+    return (server.address() as AddressInfo).port
   }
 
   private connected(socket: TLSSocket): void {

@@ -1,9 +1,9 @@
 /** Compares the version of a file that is here with the one that was sent, and with a result. */
-import { lstatSync, readlinkSync, type Stats } from 'node:fs'
-import { LIMITS } from '../../../base/index.ts'
+import { createHash } from 'node:crypto'
+import { closeSync, lstatSync, openSync, readlinkSync, readSync, type Stats } from 'node:fs'
+import { LIMITS, MiB } from '../../../base/index.ts'
 import type { Entry, Relation } from '../core/index.ts'
-import { relate, sha256Of } from './compare-files.ts'
-import { travellingTarget } from './link-target.ts'
+import { portableTarget } from './walk.ts'
 
 /** The hash, in hexadecimal digits, is known for files that were fresh when they were sent. */
 export type SentEntry = Entry & { readonly sha256?: string }
@@ -17,7 +17,7 @@ export function isAsSent(
 ): boolean {
   const here = lstatSync(location)
   if (sent?.kind === 'link')
-    return here.isSymbolicLink() && travellingTarget(path, readlinkSync(location), roots) === sent.target
+    return here.isSymbolicLink() && portableTarget(path, readlinkSync(location), roots) === sent.target
   if (sent?.kind !== 'file' || !here.isFile() || here.size !== sent.size) return false
   const hasSameStamps =
     here.mtimeMs === sent.mtimeMs && here.ino === sent.ino && (isMoved || here.ctimeMs === sent.ctimeMs)
@@ -34,8 +34,50 @@ export function relationOf(here: string, result: string): Relation {
 }
 
 /** Whether a file has surely not changed between two looks, apart from its name. */
-export const isUntouched = (before: Stats, lookedAtMs: number, now: Stats): boolean =>
-  before.ctimeMs < lookedAtMs - LIMITS.folderFreshMs &&
+export const isUntouched = (before: Stats, statAtMs: number, now: Stats): boolean =>
+  before.ctimeMs < statAtMs - LIMITS.folderFreshMs &&
   before.ino === now.ino &&
   before.size === now.size &&
   before.mtimeMs === now.mtimeMs
+
+const PIECE_BYTES = MiB
+
+function relate(here: string, result: string): Relation {
+  const [left, right] = [piecesOf(here), piecesOf(result)]
+  try {
+    for (;;) {
+      const [a, b] = [left.next().value, right.next().value]
+      const common = Math.min(a?.length ?? 0, b?.length ?? 0)
+      if (a !== undefined && b !== undefined && a.compare(b, 0, common, 0, common) !== 0) return 'other'
+      if (a?.length === b?.length) {
+        if (a === undefined) return 'same'
+      } else return (a?.length ?? 0) < (b?.length ?? 0) ? 'beginning_of_result' : 'continues_result'
+    }
+  } finally {
+    left.return(undefined)
+    right.return(undefined)
+  }
+}
+
+function sha256Of(path: string): string {
+  const hash = createHash('sha256')
+  for (const piece of piecesOf(path)) hash.update(piece)
+  return hash.digest('hex')
+}
+
+/** Each piece but the last one has the full length. It is valid until the next one. */
+function* piecesOf(path: string): Generator<Buffer, undefined> {
+  const descriptor = openSync(path, 'r')
+  try {
+    const buffer = Buffer.allocUnsafe(PIECE_BYTES)
+    for (;;) {
+      let filled = 0
+      for (let read = -1; read !== 0 && filled < buffer.length; filled += read)
+        read = readSync(descriptor, buffer, filled, buffer.length - filled, null)
+      if (filled > 0) yield buffer.subarray(0, filled)
+      if (filled < buffer.length) return undefined
+    }
+  } finally {
+    closeSync(descriptor)
+  }
+}

@@ -1,6 +1,7 @@
 import { constants, lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs'
+import { posix } from 'node:path'
 import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
-import type { Entry, FileEntry } from '../core/index.ts'
+import { type Entry, type FileEntry, linkStaysInside } from '../core/index.ts'
 
 const { S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IXUSR } = constants
 
@@ -86,4 +87,20 @@ export const isPrivate = (mode: number): boolean => (mode & 0o077) === 0
 export function sizeOf(entries: readonly Entry[]): { files: number; bytes: number } {
   const files = entries.filter((entry) => entry.kind === 'file')
   return { files: files.length, bytes: files.reduce((sum, { size }) => sum + size, 0) }
+}
+
+/**
+ * The target that a symbolic link gets on another machine, or undefined if it leads out of the folder. An absolute path into the folder becomes a
+ * relative one, because the folder lies elsewhere there.
+ * @param roots the path of the folder, and the same without symbolic links.
+ */
+export function portableTarget(path: string, target: string, roots: readonly string[]): string | undefined {
+  if (linkStaysInside(path, target)) return target
+  const folder = posix.dirname(path)
+  for (const root of roots) {
+    const inside = posix.relative(root, posix.resolve(root, folder, target))
+    const fromLink = posix.relative(posix.resolve('/', folder), posix.resolve('/', inside)) || '.'
+    if (!inside.startsWith('..') && linkStaysInside(path, fromLink)) return fromLink
+  }
+  return undefined
 }

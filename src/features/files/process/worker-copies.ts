@@ -8,14 +8,13 @@ import { basename, dirname, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { filesOpenForWriting } from '../../../os/index.ts'
 import { type Entry, haveSameStamps, isAtOrBelow, OWN_FOLDER, selected } from '../core/index.ts'
-import { type Before, changesIn, emptyFolders } from './changes.ts'
+import { type Before, changesIn, collectResults, emptyFolders } from './changes.ts'
 import { completeTree } from './checkpoints.ts'
-import { collectResults } from './collect.ts'
 import { copyTree } from './copy.ts'
+import { codeOf, namesIn, statIfExists, textOf } from './disk.ts'
 import { fillCopy, keptIn, writeKept } from './fill.ts'
 import type { KeptFiles } from './kept-files.ts'
 import { type KeptTree, KeptTrees } from './kept-trees.ts'
-import { codeOf, look, namesIn, textOf } from './moves.ts'
 import type { Filled, FillRequest, Held, Request, Stays } from './operations.ts'
 import { PlacedTree } from './placed.ts'
 import { returnResults } from './returned.ts'
@@ -139,7 +138,7 @@ export class WorkerCopies {
     const held = /^\.\.?(\/|$)/.test(path) ? undefined : this.held.find(execution)
     const folders = [held, this.workspaces.lastOf(id, execution)].flatMap((one) => one?.folder ?? [])
     const found = folders.map((folder) => join(folder, path))
-    const location = found.find((one) => look(one) !== undefined) ?? found.at(-1)
+    const location = found.find((one) => statIfExists(one) !== undefined) ?? found.at(-1)
     if (location === undefined) throw new CodedError('files.forgotten', { id: execution })
     return location
   }
@@ -167,7 +166,7 @@ export class WorkerCopies {
     // A command that was killed may have been writing. After a loss of power, only `alive` tells when that was.
     const completeUntilMs = hasExited
       ? Date.now() + LIMITS.checkpointSettledMs
-      : (look(workspace.note('alive'))?.mtimeMs ?? 0)
+      : (statIfExists(workspace.note('alive'))?.mtimeMs ?? 0)
     const named = [...writtenBeside(workspace, before.beganMs), ...stays]
       .slice(0, LIMITS.placedNamesMax)
       .map((one) => ({ ...one, path: one.path.slice(0, LIMITS.fileNameBytesMax) }))
@@ -208,7 +207,7 @@ function stateOf(workspace: Workspace): { before: Before; about: About } {
     ...keptIn(workspace),
     placed: placed?.stamps() ?? new Map(),
     folders: placed?.entries.flatMap(({ kind, path }) => (kind === 'folder' ? [path] : [])) ?? [],
-    beganMs: look(workspace.note('filled'))?.mtimeMs,
+    beganMs: statIfExists(workspace.note('filled'))?.mtimeMs,
   }
   return { before, about: { basis: placed?.hash, unseen: placed?.missing().map(({ path }) => path) } }
 }
@@ -218,14 +217,14 @@ function writtenBeside({ folder }: Workspace, beganMs = 0): Stays[] {
   const own = [basename(folder), OWN_FOLDER, 'setup']
   return namesIn(dirname(folder))
     .filter((name) => !own.includes(name))
-    .filter((name) => (look(join(dirname(folder), name))?.ctimeMs ?? 0) >= beganMs)
+    .filter((name) => (statIfExists(join(dirname(folder), name))?.ctimeMs ?? 0) >= beganMs)
     .map((name) => ({ path: `../${name}`, because: 'outside' }))
 }
 
 /** The setup runs again when one of the paths in its file is missing (`node/files/setup.ts`). It has written that file at its end. */
 function noteWhatSetupMade({ folder }: Workspace, results: readonly Entry[], beganMs = 0): void {
   const file = join(dirname(folder), 'setup')
-  const endedMs = look(file)?.mtimeMs
+  const endedMs = statIfExists(file)?.mtimeMs
   if (endedMs === undefined || endedMs < beganMs) return
   const made = results.filter(
     (entry) => entry.kind === 'file' && entry.mtimeMs <= endedMs && !entry.path.includes('\n'),

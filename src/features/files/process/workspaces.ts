@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync
 import { basename, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { OWN_FOLDER as NOTES } from '../core/index.ts'
-import { folderNameOf, requireName } from './safe-name.ts'
+import { folderNameOf, requireName, tryRead } from './disk.ts'
 
 export interface Workspace {
   /** The name of its place among all workspaces. */
@@ -106,11 +106,7 @@ export class Workspaces {
   }
 
   private places(): string[] {
-    try {
-      return readdirSync(this.root)
-    } catch {
-      return []
-    }
+    return tryRead(() => readdirSync(this.root)) ?? []
   }
 
   private holderOf(place: string): string | undefined {
@@ -118,12 +114,8 @@ export class Workspaces {
   }
 
   private note(place: string, what: 'execution' | 'name' | 'last'): string | undefined {
-    try {
-      // A full disk leaves an empty file.
-      return readFileSync(join(this.root, place, NOTES, what), 'utf8') || undefined
-    } catch {
-      return undefined
-    }
+    // A full disk leaves an empty file.
+    return tryRead(() => readFileSync(join(this.root, place, NOTES, what), 'utf8')) || undefined
   }
 }
 

@@ -36,7 +36,7 @@ it.each([[['', '.']], [['attic:', '.']], [['a', '']], [['a']], [['a/x', 'b/x', '
   },
 )
 
-it('says at the end what has travelled, on standard error', async () => {
+it('says at the end what has transferred, on standard error', async () => {
   const control = new FakeControl()
   control.copyNotices = [{ type: 'waiting', node: ATTIC }, COPIED]
   expect(await cli(['cp', 'attic:a', '.'], { control })).toEqual({

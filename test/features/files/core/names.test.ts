@@ -1,7 +1,11 @@
 import { expect, test } from 'vitest'
-import { conflictName, isConflictName } from '../../../../src/features/files/core/conflict-name.ts'
-import { largestFolder } from '../../../../src/features/files/core/largest-folder.ts'
-import { escapedName, findCollision } from '../../../../src/features/files/core/names.ts'
+import { largestFolder } from '../../../../src/features/files/core/entry.ts'
+import {
+  conflictName,
+  escapedName,
+  findCollision,
+  isConflictName,
+} from '../../../../src/features/files/core/names.ts'
 
 test.each([
   ['notes.md', 1, 'notes.from-attic-98.md'],

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest'
 import { CodedError, type PeerId, silentLogger } from '../../../../src/base/index.ts'
 import { HomeFiles } from '../../../../src/features/files/node/home-files.ts'
-import type { FilesClient, LookSummary } from '../../../../src/features/files/process/index.ts'
+import type { FilesClient, ScanSummary } from '../../../../src/features/files/process/index.ts'
 import type { Rpc } from '../../../../src/node/peers/rpc.ts'
 import { unpredictableTaskIds } from '../../../../src/node/submitter/task-ids.ts'
 import type { TaskRecord } from '../../../../src/task/index.ts'
@@ -14,7 +14,7 @@ const REQUEST = {
   folder: { path: '/home/anna/dir', also: [], deletes: false },
 }
 
-let leftOut: LookSummary['leftOut']
+let leftOut: ScanSummary['leftOut']
 let told: number | undefined
 let answer: () => number
 let asked: string[]

@@ -12,9 +12,9 @@ import {
   type Held,
   type Home,
   type HomeRequest,
-  type LookRequest,
-  type LookSummary,
   type Progress,
+  type ScanRequest,
+  type ScanSummary,
   type Served,
   type Source,
   servedSchema,
@@ -23,7 +23,7 @@ import {
 
 /** What a node relies on. The compiler checks it. */
 type Expected = {
-  look(request: LookRequest, signal?: AbortSignal): Promise<LookSummary>
+  look(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary>
   serve(tree: Tree): Promise<Served>
   stopServing(id: string): Promise<void>
   fill(request: FillRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Filled>

@@ -16,7 +16,7 @@ import { temporaryFolder } from './support.ts'
 
 export type Worker = 'attic' | 'nas'
 type Machine = 'desk' | Worker
-type LookOptions = Partial<Request<'look'>>
+type ScanOptions = Partial<Request<'look'>>
 
 const RUNNING = { signal: new AbortController().signal, report: () => undefined }
 
@@ -53,7 +53,7 @@ export class Household {
     }
   }
 
-  async submit(options: LookOptions = {}) {
+  async submit(options: ScanOptions = {}) {
     const task = String(++this.tasks)
     return { task, ...(await this.call('desk', 'look', { task, folder: this.folder, also: [], ...options })) }
   }
@@ -95,7 +95,7 @@ export class Household {
   }
 
   /** As `populi run --files`. */
-  async run(worker: Worker, command: (copy: string) => void, options: LookOptions = {}) {
+  async run(worker: Worker, command: (copy: string) => void, options: ScanOptions = {}) {
     const sent = await this.submit(options)
     const begun = await this.begin(worker, sent)
     command(begun.folder)

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { lookAt } from '../../../../src/features/files/process/look.ts'
+import { scanFolder } from '../../../../src/features/files/process/scan.ts'
 
 interface Tree {
   readonly files: readonly string[]
@@ -107,7 +107,7 @@ test('a folder goes along without exactly what git ignores', () => {
       writeFileSync(join(folder, '.git/info/exclude'), excluded)
       const paths = write(tree)
       const ignoredPaths = new Set(git(['check-ignore', '-z', '--stdin'], paths.join('\0')).split('\0'))
-      const { entries } = lookAt(folder, [])
+      const { entries } = scanFolder(folder, [])
       expect(entries.map(({ path }) => path).sort()).toEqual(
         paths.filter((path) => !ignoredPaths.has(path)).sort(),
       )

@@ -19,7 +19,7 @@ import { dirname, join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { DiskMoves, type Moves } from '../../../../src/features/files/process/moves.ts'
-import { type HomeComing, placeHome } from '../../../../src/features/files/process/place-home.ts'
+import { type PlaceRequest, placeHome } from '../../../../src/features/files/process/place-home.ts'
 import type { SentEntry } from '../../../../src/features/files/process/versions.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
@@ -66,7 +66,7 @@ function remove(folder: string, path: string): void {
 }
 
 /** Sends a folder, changes it, and fills the staging folder with what came back. */
-function prepare({ sent, here, back, deletes, isHashed }: Versions): HomeComing {
+function prepare({ sent, here, back, deletes, isHashed }: Versions): PlaceRequest {
   const folder = join(room, `${rounds}`, 'project')
   const staging = join(room, `${rounds++}`, 'staging')
   write(folder, sent)
@@ -108,7 +108,7 @@ function before(step: number, act: () => void, disk: Moves = new DiskMoves()): M
 }
 
 const interruption = new Error('the process was killed')
-function placeInterrupted(request: HomeComing, step: number, disk: Moves): void {
+function placeInterrupted(request: PlaceRequest, step: number, disk: Moves): void {
   const kill = () => {
     throw interruption
   }

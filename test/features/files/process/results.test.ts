@@ -13,12 +13,12 @@ import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { encode, LIMITS } from '../../../../src/base/index.ts'
 import { sha256 } from '../../../../src/features/files/process/blocks.ts'
-import { diskOf } from '../../../../src/features/files/process/disk-of.ts'
+import { diskOf } from '../../../../src/features/files/process/disk.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 import { Household } from './household.ts'
 import { temporaryFolder, write } from './support.ts'
 
-vi.mock('../../../../src/features/files/process/disk-of.ts', { spy: true })
+vi.mock('../../../../src/features/files/process/disk.ts', { spy: true })
 
 const read = (folder: string, path: string): string => readFileSync(join(folder, path), 'utf8')
 
@@ -36,7 +36,7 @@ test('R19: an ordinary account deletes a copy with a read-only folder', () => {
   const root = temporaryFolder()
   const isRoot = process.getuid?.() === 0
   if (isRoot) chownSync(root, 65_534, 65_534)
-  const script = `const { removeTree } = await import('${new URL('../../../../src/features/files/process/remove-tree.ts', import.meta.url)}')
+  const script = `const { removeTree } = await import('${new URL('../../../../src/features/files/process/disk.ts', import.meta.url)}')
     const fs = await import('node:fs')
     if (${isRoot}) process.setuid(65534)
     fs.mkdirSync('copy/.cache/m', { recursive: true }); fs.writeFileSync('copy/.cache/m/f', ''); fs.chmodSync('copy/.cache/m', 0o555)

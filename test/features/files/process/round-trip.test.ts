@@ -12,9 +12,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { collectResults } from '../../../../src/features/files/process/collect.ts'
-import { lookAt } from '../../../../src/features/files/process/look.ts'
+import { collectResults } from '../../../../src/features/files/process/changes.ts'
 import { placeHome } from '../../../../src/features/files/process/place-home.ts'
+import { scanFolder } from '../../../../src/features/files/process/scan.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
 let room: string
@@ -75,7 +75,7 @@ test('a folder that nobody changed meanwhile becomes as the command has left its
         ) as [string, string, string, string]
         mkdirSync(folder, { recursive: true })
         follow(folder, first)
-        const { entries } = lookAt(folder, [])
+        const { entries } = scanFolder(folder, [])
         cpSync(folder, workspace, { recursive: true, verbatimSymlinks: true })
         const placed = new Map(
           entries.flatMap(({ kind, path }) =>

@@ -27,3 +27,21 @@ export function decidePlacing(here: HereNow | undefined): Placing {
   if (relation === 'same') return 'drop'
   return relation === 'beginning_of_result' && here.mayHaveGrown ? 'replace' : 'beside'
 }
+
+const POPULI_FILES: ReadonlySet<string> = new Set(['.populiignore', 'populi.project.toml', 'mesh.toml'])
+const GIT_FILES: ReadonlySet<string> = new Set(['.gitignore', '.gitattributes', '.gitmodules'])
+
+export const isSteeringName = (name: string): boolean =>
+  POPULI_FILES.has(name.toLowerCase()) || GIT_FILES.has(name.toLowerCase())
+
+/**
+ * Whether such a result may get its name all the same. Many tools write a `.gitignore`, and lines without `!` only leave more out.
+ * @param here the text of the file that has the name now.
+ */
+export function isHarmless(name: string, here: string | undefined, result: string): boolean {
+  if (!GIT_FILES.has(name)) return false
+  if (name !== '.gitignore') return here === undefined
+  const before = here ?? ''
+  const isAppended = result.startsWith(before) && (before === '' || before.endsWith('\n'))
+  return isAppended && !/^\uFEFF?!/m.test(result.slice(before.length))
+}

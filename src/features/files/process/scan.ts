@@ -18,16 +18,14 @@ import {
   OWN_FOLDER,
   parentOf,
 } from '../core/index.ts'
+import { inFolder, statIfExists } from './disk.ts'
 import { EarlierResults } from './earlier-results.ts'
 import type { GitView } from './git-view.ts'
 import { ignoreFilesAbove, ignoreFilesIn } from './ignore-files.ts'
 import { type LeftOut, LeftOutTally } from './left-out.ts'
-import { travellingTarget } from './link-target.ts'
-import { look } from './moves.ts'
-import { fileEntry, folderEntry, walk } from './walk.ts'
-import { inFolder } from './working-folder.ts'
+import { fileEntry, folderEntry, portableTarget, walk } from './walk.ts'
 
-interface LookOptions {
+interface ScanOptions {
   /** Like `also`, for paths that need not exist. */
   readonly alsoIfThere?: readonly string[] | undefined
   readonly keep?: readonly string[] | undefined
@@ -42,13 +40,13 @@ const CACHE: LeftOutReason = { because: 'machine', by: CACHE_TAG }
  * Lists what goes along with a command, and what does not. The calls block, because promises would take several times as long.
  * @param also what `--with` names: paths in the folder, or patterns like `data/*`.
  */
-export function lookAt(
+export function scanFolder(
   folder: string,
   also: readonly string[],
-  options: LookOptions = {},
+  options: ScanOptions = {},
 ): { entries: Entry[]; leftOut: LeftOut[] } {
   const { alsoIfThere = [], git, results = new EarlierResults(new Map(), []) } = options
-  const walk = new FolderLook(folder, { ...options, results })
+  const walk = new FolderScan(folder, { ...options, results })
   const lines = [
     ...also.map((named) => askedLine(folder, named, true)),
     ...alsoIfThere.map((named) => askedLine(folder, named, false)),
@@ -74,7 +72,7 @@ function askedLine(folder: string, named: string, mustExist: boolean): string {
   const path = posix.relative(folder, posix.resolve(folder, named))
   const isInside = path !== '..' && !path.startsWith('../')
   if (path === '') return '!/*'
-  if (isInside && look(`${folder}/${path}`) !== undefined) return lineFor(path)
+  if (isInside && statIfExists(`${folder}/${path}`) !== undefined) return lineFor(path)
   if (isInside && /[*?[]/.test(named)) return `!${named}`
   if (isInside && !mustExist) return lineFor(path)
   throw new CodedError('files.no_such_path', { path: named, folder })
@@ -86,7 +84,7 @@ interface Within {
   readonly root: string
 }
 
-class FolderLook {
+class FolderScan {
   readonly entries: Entry[] = []
   readonly leftOut = new LeftOutTally()
   private readonly folder: string
@@ -98,7 +96,7 @@ class FolderLook {
   private tracked: ReadonlySet<string> | undefined
   private readonly beganMs = Date.now()
 
-  constructor(folder: string, { keep, git, results }: LookOptions & { readonly results: EarlierResults }) {
+  constructor(folder: string, { keep, git, results }: ScanOptions & { readonly results: EarlierResults }) {
     this.folder = folder
     this.keep = new Set(keep)
     this.git = git
@@ -155,7 +153,7 @@ class FolderLook {
     else
       this.leave(
         path,
-        isFolder && look(`${path}/${CACHE_TAG}`) && !isKept && reason !== MACHINE ? CACHE : reason,
+        isFolder && statIfExists(`${path}/${CACHE_TAG}`) && !isKept && reason !== MACHINE ? CACHE : reason,
       )
   }
 
@@ -174,8 +172,8 @@ class FolderLook {
   private isFollowed(path: string, rules: FolderRules): boolean {
     const name = nameOf(path)
     if (!rules.isSpelledOut(name, false) && !rules.isSpelledOut(name, true)) return false
-    if (travellingTarget(path, readlinkSync(path), this.roots) !== undefined) return false
-    if (look(path, statSync)?.isDirectory() === true) return true
+    if (portableTarget(path, readlinkSync(path), this.roots) !== undefined) return false
+    if (statIfExists(path, statSync)?.isDirectory() === true) return true
     throw notWith(path, 'it is a link that leads out of the folder, and not to a folder')
   }
 
@@ -223,7 +221,7 @@ class FolderLook {
   }
 
   private addLink(path: string): void {
-    const target = travellingTarget(path, readlinkSync(path), this.roots)
+    const target = portableTarget(path, readlinkSync(path), this.roots)
     if (target === undefined) this.leftOut.add(path, { path: siblingsOf(path), because: 'leads_out' })
     else this.add({ kind: 'link', path, target })
   }

@@ -5,8 +5,8 @@ import { join, relative } from 'node:path'
 import { CodedError } from '../../../base/index.ts'
 import { type Entry, isMachineName, type Stamps } from '../core/index.ts'
 import type { Checkpoints } from './checkpoints.ts'
+import { statIfExists } from './disk.ts'
 import type { KeptTree } from './kept-trees.ts'
-import { look } from './moves.ts'
 import type { Home, HomeRequest, Request } from './operations.ts'
 import { placeHome } from './place-home.ts'
 import { isStillResult, NO_STAMPS, type PlacedResults } from './placed-results.ts'
@@ -19,7 +19,7 @@ import { fileEntry, walk } from './walk.ts'
 type Arrived = Pick<KeptTree, 'entries' | 'deleted' | 'about'>
 type Placing = Pick<HomeRequest, 'task' | 'folder' | 'label' | 'node' | 'deletes' | 'isInterim'>
 
-export class Homecomings {
+export class Downloads {
   private readonly sent: SentFolders
   private readonly results: PlacedResults
   private readonly checkpoints: Checkpoints
@@ -60,7 +60,8 @@ export class Homecomings {
   noteCopied({ task, folder, to }: Request<'noteCopied'>, entries: readonly Entry[]): null {
     const root = relative(folder, to)
     const files = entries.filter(({ kind }) => kind === 'file')
-    const paths = look(to)?.isDirectory() === true ? files.map(({ path }) => join(root, path)) : [root]
+    const paths =
+      statIfExists(to)?.isDirectory() === true ? files.map(({ path }) => join(root, path)) : [root]
     this.results.note(folder, new Map(paths.map((path) => [path, NO_STAMPS])), {
       task: -Number(task),
       node: '',
@@ -75,7 +76,7 @@ export class Homecomings {
     const own = -Number(task)
     // What this task has delivered while it ran is an earlier version of its own file.
     for (const [path, result] of results) {
-      const now = result.task === own ? look(join(folder, path)) : undefined
+      const now = result.task === own ? statIfExists(join(folder, path)) : undefined
       if (now?.isFile() === true && isStillResult(result, now))
         sent.set(path, { ...fileEntry(now, path, 0), isFresh: false })
     }
@@ -87,7 +88,7 @@ export class Homecomings {
         ...{ folder, staging: staging.folder, entries, sent, deletes, label, onPlaced },
         // Version 0.2 takes everything in a folder like `.git` for deleted.
         deleted: deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineName)),
-        isResult: (path) => results.get(path)?.local.ino === look(join(folder, path))?.ino,
+        isResult: (path) => results.get(path)?.local.ino === statIfExists(join(folder, path))?.ino,
       })
       staging.remove()
       return home
@@ -99,6 +100,6 @@ export class Homecomings {
 
 /** @throws CodedError `files.folder_gone`, because results in a folder that nobody knows would be as good as lost. */
 function stagingIn(folder: string, id: string): Staging {
-  if (look(folder) === undefined) throw new CodedError('files.folder_gone', { folder })
+  if (statIfExists(folder) === undefined) throw new CodedError('files.folder_gone', { folder })
   return new Staging(folder, id)
 }

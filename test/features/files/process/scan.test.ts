@@ -4,7 +4,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { lookAt } from '../../../../src/features/files/process/look.ts'
+import { scanFolder } from '../../../../src/features/files/process/scan.ts'
 
 let room: string
 let folder: string
@@ -25,7 +25,7 @@ function write(files: Readonly<Record<string, string>>): void {
 
 /** The files that go along, without the ignore files themselves. */
 const going = (also: readonly string[] = [], at = folder): string[] =>
-  lookAt(at, also).entries.flatMap(({ kind, path }) =>
+  scanFolder(at, also).entries.flatMap(({ kind, path }) =>
     kind === 'folder' || path.endsWith('ignore') ? [] : [path],
   )
 
@@ -40,8 +40,8 @@ describe('what belongs to one machine', () => {
       'notes.from-attic-98.md': '',
       'notes.md': '',
     })
-    expect(() => lookAt(folder, ['env'])).toThrow('env is made for this machine')
-    const { entries, leftOut } = lookAt(folder, [])
+    expect(() => scanFolder(folder, ['env'])).toThrow('env is made for this machine')
+    const { entries, leftOut } = scanFolder(folder, [])
     expect(entries.map(({ path }) => path)).toEqual(['notes.md', 'web'])
     expect(leftOut).toContainEqual({ path: 'env', because: 'machine', bytes: 6 })
   })
@@ -153,7 +153,7 @@ test('what cannot travel is told: links that lead out, sockets, and names that a
   writeFileSync(join(folder, 'caf\uFFFD'), '')
   const server = createServer().listen(join(folder, 'socket'))
   await new Promise((resolve) => server.once('listening', resolve))
-  const { entries, leftOut } = lookAt(folder, [])
+  const { entries, leftOut } = scanFolder(folder, [])
   server.close()
   expect(entries).toMatchObject([
     { path: 'a' },
@@ -171,7 +171,7 @@ test('what cannot travel is told: links that lead out, sockets, and names that a
 test('many names with one reason are told as one, with their size', () => {
   write({ '.gitignore': '*.log\n', 'sub/.gitignore': '/x*' })
   for (const name of ['a', 'b', 'c', 'd']) write({ [`${name}.log`]: '12', [`sub/x${name}`]: '345' })
-  expect(lookAt(folder, []).leftOut).toEqual([
+  expect(scanFolder(folder, []).leftOut).toEqual([
     { path: '*.log', because: 'ignored', by: '.gitignore', bytes: 8 },
     { path: 'sub/x*', because: 'ignored', by: 'sub/.gitignore', bytes: 12 },
   ])
@@ -179,13 +179,15 @@ test('many names with one reason are told as one, with their size', () => {
 
 test('a folder that is missing or no folder is refused with its path', () => {
   write({ a: '' })
-  expect(() => lookAt(join(folder, 'b'), [])).toThrow(`${folder}/b cannot go along: there is no such file`)
-  expect(() => lookAt(join(folder, 'a'), [])).toThrow(
+  expect(() => scanFolder(join(folder, 'b'), [])).toThrow(
+    `${folder}/b cannot go along: there is no such file`,
+  )
+  expect(() => scanFolder(join(folder, 'a'), [])).toThrow(
     `${folder}/a cannot go along: a part of the path is not a folder`,
   )
 })
 
 test('a file that was just written is fresh', () => {
   write({ a: '' })
-  expect(lookAt(folder, []).entries).toMatchObject([{ path: 'a', isFresh: true }])
+  expect(scanFolder(folder, []).entries).toMatchObject([{ path: 'a', isFresh: true }])
 })

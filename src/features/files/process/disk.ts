@@ -1,0 +1,125 @@
+/** File system helpers that the whole files process shares. */
+
+import { execFile, spawnSync } from 'node:child_process'
+import {
+  chmodSync,
+  lstatSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  type Stats,
+  statfsSync,
+  writeFileSync,
+} from 'node:fs'
+import { rm } from 'node:fs/promises'
+import { chdir, cwd } from 'node:process'
+import { promisify } from 'node:util'
+import { CodedError, fileTrouble } from '../../../base/index.ts'
+
+/** What has a name, if anything has it. A symbolic link is followed only with `statSync`. */
+export function statIfExists(path: string, stat: (path: string) => Stats = lstatSync): Stats | undefined {
+  try {
+    return stat(path)
+  } catch (thrown) {
+    // `ENOTDIR`: a part of the path is a file.
+    if (!['ENOENT', 'ENOTDIR'].includes(codeOf(thrown))) throw thrown
+    return undefined
+  }
+}
+
+export const codeOf = (thrown: unknown): string =>
+  thrown instanceof Error && 'code' in thrown ? String(thrown.code) : ''
+
+/** None if the folder does not exist. */
+export const namesIn = (folder: string): string[] =>
+  statIfExists(folder) === undefined ? [] : readdirSync(folder)
+
+/** A full disk leaves an empty file, which says nothing. */
+export function textOf(path: string): string | undefined {
+  return (statIfExists(path) && readFileSync(path, 'utf8')) || undefined
+}
+
+/** A crash of this process leaves the old content or the new one. */
+export function writeWhole(path: string, content: string | Uint8Array): void {
+  writeFileSync(`${path}.new`, content)
+  renameSync(`${path}.new`, path)
+}
+
+/** For reads that may fail for any reason, such as in a folder that a running command changes. */
+export function tryRead<Result>(read: () => Result): Result | undefined {
+  try {
+    return read()
+  } catch {
+    return undefined
+  }
+}
+
+export function makeWritable(location: string): void {
+  const { mode } = lstatSync(location)
+  if ((mode & 0o700) !== 0o700) chmodSync(location, mode | 0o700)
+}
+
+/** The size of the disk that holds `folder`, and what an ordinary account can still write to it. */
+export function diskOf(folder: string): { readonly totalBytes: number; readonly freeBytes: number } {
+  const { blocks, bavail, bsize } = statfsSync(folder)
+  return { totalBytes: blocks * bsize, freeBytes: bavail * bsize }
+}
+
+/** Commands leave read-only folders, and paths that are too long for one system call. `chmod` and `rm` handle both. */
+const BY_TOOLS = ['-c', 'chmod -R u+rwx -- "$0"; rm -rf -- "$0"']
+const ALL = { recursive: true, force: true }
+
+export function removeTree(path: string): void {
+  try {
+    rmSync(path, ALL)
+  } catch (thrown) {
+    if (spawnSync('/bin/sh', [...BY_TOOLS, path], { stdio: 'ignore' }).status !== 0) throw thrown
+  }
+}
+
+/** The same while transfers go on. */
+export async function removeTreeSlowly(path: string): Promise<void> {
+  try {
+    await rm(path, ALL)
+  } catch (thrown) {
+    await promisify(execFile)('/bin/sh', [...BY_TOOLS, path]).catch(() => Promise.reject(thrown))
+  }
+}
+
+/**
+ * Runs `work` with a folder as the current one, so that it can use relative paths: a look at a file takes a fifth less time then. `work` must not wait for
+ * anything, because the whole process is in that folder meanwhile.
+ */
+export function inFolder<Result>(folder: string, work: () => Result): Result {
+  const before = cwd()
+  chdir(folder)
+  try {
+    return work()
+  } finally {
+    chdir(before)
+  }
+}
+
+const FULL = ['ENOSPC', 'EDQUOT']
+
+/** Turns a full disk into `files.disk_full`, and leaves every other error as it is. */
+export const fullDiskOr = (cause: unknown, path: string): unknown =>
+  FULL.includes(codeOf(cause)) ? writeError(cause, path) : cause
+
+/** Tells why a file could not be written, in the words of the person who owns it. */
+export function writeError(cause: unknown, path: string): unknown {
+  if (!(cause instanceof Error) || cause instanceof CodedError || !('code' in cause)) return cause
+  if (FULL.includes(codeOf(cause))) return new CodedError('files.disk_full', { path }, { cause })
+  return new CodedError('files.unwritable', { path, reason: fileTrouble(cause) }, { cause })
+}
+
+/** The name of a folder for an id. An id can have any characters, and must not lead anywhere else. */
+export const folderNameOf = (id: string): string => encodeURIComponent(id).replace(/^\./, '%2E')
+
+/** Checks one name from another machine. @throws CodedError `input.invalid` */
+export function requireName(name: string): string {
+  if (name === '' || name === '.' || name === '..' || name === '.populi' || /[/\0]/.test(name))
+    throw new CodedError('input.invalid', { field: 'name of the folder', got: name, accepts: 'one name' })
+  return name
+}
