@@ -1,10 +1,10 @@
-/** One line on the terminal that shows how far files have travelled, and renews itself. */
+/** A progress line for file transfers that updates in place. */
 import type { FilesMoved } from '../node/control/index.ts'
 import type { CliIo } from './io.ts'
 import { movedText } from './render/files.ts'
 import { cutText } from './render/text.ts'
 
-/** What travels within this time needs no line. */
+/** A transfer that ends within this time shows no progress line. */
 const QUIET_MS = 500
 const CLEAR = '\r\x1b[K'
 
@@ -32,7 +32,7 @@ export class FilesLine {
     await stderr.write(`${CLEAR}${cutText(text, (stderr.columns ?? 80) - 1)}`)
   }
 
-  /** Makes room for other text. */
+  /** Clears the line before other text is printed. */
   async clear(): Promise<void> {
     if (!this.isShown) return
     this.isShown = false

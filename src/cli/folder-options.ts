@@ -1,4 +1,4 @@
-/** The options of `run` and `submit` about the folder that goes along with the command. */
+/** The options of `run` and `submit` about the folder that is uploaded with the command. */
 import { relative, sep } from 'node:path'
 import type { Command } from 'commander'
 import { CodedError } from '../base/index.ts'
@@ -14,7 +14,7 @@ export interface FolderOptions {
   readonly delete?: boolean
   readonly checkpoint?: string
   readonly cwd?: string
-  /** The folder with a `populi.project.toml`, which goes along instead of the current one. */
+  /** The folder with a `populi.project.toml`, which is uploaded instead of the current one. */
   readonly projectFolder?: {
     readonly path: string
     readonly setup: Setup | undefined
@@ -30,11 +30,11 @@ export function addCopyOptions(command: Command): Command {
   return command
     .option(
       '--files',
-      'take the current folder along, or the one above it that has a `populi.project.toml`, and bring back what the command makes or changes in it; what belongs to this machine or is ignored by git stays here',
+      'upload the current folder, or the one above it that has a `populi.project.toml`, and download the files that the command creates or changes in it; files that are specific to this machine or ignored by git are not uploaded',
     )
     .option(
       '--with <path>',
-      'take this path of the folder along as well, such as ignored data or `.git`; can be repeated, and includes --files',
+      'upload this path of the folder as well, such as ignored data or `.git`; can be repeated, and includes --files',
       repeated,
     )
     .option(
@@ -48,7 +48,7 @@ export function addFolderOptions(command: Command): Command {
   return addCopyOptions(command)
     .option(
       '--checkpoint <folder>',
-      'the command keeps its checkpoints in this folder: they travel while it runs, and if its machine is lost, the next one begins with them; includes --files',
+      'the command keeps its checkpoints in this folder: they are downloaded while it runs, and if its machine is lost, the next one begins with them; includes --files',
     )
     .option('--delete', 'with --files, also delete here what the command deletes')
 }

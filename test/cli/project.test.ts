@@ -235,8 +235,8 @@ test('from a subfolder, the paths for --with begin there', async () => {
     await report(result())
   }
   const told = async (cwd: string) => (await populi(['run', '--', 'train'], { cwd })).err
-  expect(await told(root)).toContain('`--with data` takes it along')
-  expect(await told(join(root, 'src', 'deep'))).toContain('`--with ../../data` takes it along')
+  expect(await told(root)).toContain('`--with data` uploads it')
+  expect(await told(join(root, 'src', 'deep'))).toContain('`--with ../../data` uploads it')
 })
 
 test('`submit` uses the file too, also when it has options that only `run` has', async () => {

@@ -68,7 +68,7 @@ const SLOW = 'sleep 1; echo done > result'
 it('2 nodes: a folder goes along, and what the command made and changed comes home', async () => {
   const { stdout, stderr, code } = await populi('run', '--files', '--on', 'attic', '--', 'sh', 'train.sh')
   expect(stderr).toContain('left out: ')
-  expect(stderr).toContain('data (6 bytes; .gitignore names it, `--with data` takes it along)')
+  expect(stderr).toContain('data (6 bytes; .gitignore names it, `--with data` uploads it)')
   expect(stderr).toContain('2 files (')
   expect(code).toBe(0)
   expect(stdout.trim().split('\n')).toEqual(['.gitignore', 'notes.md', 'runs', 'train.sh'])
@@ -88,7 +88,7 @@ it('2 nodes: a folder for which the other node has no room is refused before any
   await truncate(join(project, 'data/photos'), 8 * 2 ** 40)
   const { stderr, code } = await populi('run', '--with', 'data', '--on', 'attic', '--', 'cat', 'notes.md')
   expect(stderr).toMatch(
-    /^populi: attic has [\d.]+ .B of room for files, and this folder needs 8\.8 TB\n {2}hint: `populi files --on attic` shows what can go there\n$/,
+    /^populi: attic has [\d.]+ .B of free space for files, and this folder needs 8\.8 TB\n {2}hint: `populi files --on attic` shows what can go there\n$/,
   )
   expect(code).toBe(4)
   const anywhere = await populi('run', '--with', 'data', '--', 'cat', 'notes.md')
@@ -98,7 +98,7 @@ it('2 nodes: a folder for which the other node has no room is refused before any
 
 it('2 nodes: a program that belongs to this machine is refused before anything travels', async () => {
   const { stderr, code } = await populi('run', '--files', '--on', 'attic', '--', '.venv/bin/python', 'x.py')
-  expect(stderr).toContain('.venv is made for this machine and does not go along')
+  expect(stderr).toContain('.venv is specific to this machine and is not copied')
   expect(code).toBe(2)
 })
 

@@ -86,7 +86,7 @@ describe('2 real nodes run the commands of a folder with a populi.project.toml',
     await project('on = "b"')
     const refused = await populi(program)
     expect(refused).toMatchObject({ code: 2, out: '' })
-    expect(refused.err).toMatch('populi: .venv is made for this machine and does not go along\n')
+    expect(refused.err).toMatch('populi: .venv is specific to this machine and is not copied\n')
     await project(`
 on = "b"
 setup = '''

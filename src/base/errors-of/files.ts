@@ -1,6 +1,6 @@
 import { type ErrorEntry, entry } from '../error-entry.ts'
 
-/** The part of the error registry about files that travel with tasks. */
+/** The part of the error registry about the files that tasks upload and download. */
 export const FILES_ERRORS = {
   'files.process_lost': entry(
     'the process that moves files has ended',
@@ -9,20 +9,20 @@ export const FILES_ERRORS = {
     'try again: a transfer continues where it stopped; the log of the node tells why the process ended',
   ),
   'files.of_this_machine': entry(
-    '{path} is made for this machine and does not go along',
+    '{path} is specific to this machine and is not copied',
     400,
     2,
     'let `setup = "uv sync"` in populi.project.toml make one there, and run `uv run train.py`',
   ),
   'files.stays_here': entry(
-    '{path} does not go along, and the command needs it',
+    '{path} is not uploaded, but the command needs it',
     400,
     2,
-    '`--with {quoted}` takes it along',
+    '`--with {quoted}` uploads it',
   ),
-  // After these three, another try can succeed without anybody's help, as after other errors of `net`.
+  // These three are transient like the other errors of `net`, so a retry can succeed.
   'net.files_interrupted': entry(
-    'the connection broke while files were on their way',
+    'the connection broke during a file transfer',
     503,
     5,
     'try again: the transfer continues where it stopped',
@@ -52,7 +52,7 @@ export const FILES_ERRORS = {
     'try again when no program rewrites it',
   ),
   'files.disk_full': entry(
-    'there is no room for {path}: the disk is full',
+    'there is no space for {path}: the disk is full',
     507,
     6,
     'free some space, then try again: the transfer continues where it stopped',
@@ -94,7 +94,7 @@ export const FILES_ERRORS = {
     'name {path}/ with the slash to copy into that folder, or {parent}/ to write over its files',
   ),
   'files.no_room_there': entry(
-    '{node} has {room} of room for files, and this folder needs {needed}',
+    '{node} has {room} of free space for files, and this folder needs {needed}',
     507,
     4,
     '`populi files --on {node}` shows what can go there',
@@ -111,7 +111,12 @@ export const FILES_ERRORS = {
     4,
     'correct its permissions, or name it in `.populiignore` so that it stays here',
   ),
-  'files.no_folder': entry('{path} cannot go along: {reason}', 404, 3, 'change to another folder with `cd`'),
+  'files.no_folder': entry(
+    '{path} cannot be uploaded: {reason}',
+    404,
+    3,
+    'change to another folder with `cd`',
+  ),
   'files.no_such_path': entry(
     '{path}, which was named with --with, is not in {folder}',
     404,

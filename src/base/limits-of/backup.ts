@@ -4,7 +4,7 @@ import { MiB } from '../units.ts'
 export const BACKUP_LIMITS = {
   /** A backup: the replicated state at its limit (`snapshotBytesMax`), with the roster, orders and files of one machine. A larger file is refused. */
   backupBytesMax: 192 * MiB,
-  /** A thief of a backup can guess its passphrase for as long as he likes, so a shorter one is refused for a new backup. */
+  /** A stolen backup can be brute-forced offline, so a shorter passphrase is refused for a new backup. */
   passphraseCharsMin: 12,
   /** A passphrase, or the file that contains it. More is refused, because it is probably the wrong file. */
   passphraseBytesMax: 4096,

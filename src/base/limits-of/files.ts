@@ -1,18 +1,18 @@
 import { MiB } from '../units.ts'
 
-/** The part of the limits about files that travel with tasks. */
+/** The part of the limits about the files that tasks upload and download. */
 export const FILES_LIMITS = {
   /** Calls to the files process at a time: each task of a submitter may have one. Above the limit, new ones are refused with `limit.exceeded`. */
   filesCallsMax: 512,
   /** The files process ends when it has had nothing to do for this long. It takes 60 MiB, and a new one starts within 100 ms. */
   filesIdleMs: 60_000,
-  /** Files and folders in one folder that travels. Above the limit, it is refused with `files.too_many`. */
+  /** Files and folders in one uploaded folder. Above the limit, it is refused with `files.too_many`. */
   folderEntriesMax: 500_000,
-  /** A file that was changed less than this before a look may change again without a trace: some disks keep times in steps of two seconds. It is compared by its content. */
+  /** A file that changed less than this before a scan is compared by content, because some file systems keep times in steps of two seconds. */
   folderFreshMs: 2000,
-  /** Files whose sizes are added up for one folder that does not go along, such as a virtual environment. They take 0.2 s. Above the limit, its size is not told. */
+  /** Files whose sizes are added up for one folder that is not uploaded, such as a virtual environment. They take 0.2 s. Above the limit, its size is not reported. */
   leftOutLooksMax: 40_000,
-  /** The same for everything that does not go along. */
+  /** The same for everything that is not uploaded. */
   leftOutLooksTotalMax: 60_000,
   /** Results that a message about a task names. The others are only counted. */
   placedNamesMax: 20,
@@ -34,17 +34,17 @@ export const FILES_LIMITS = {
   keptFolderProbesMax: 300,
   /** A file above this size is in the snapshot of a task only where the file system can clone it. Otherwise the task gets it as it is at the upload, and says so. */
   folderSnapshotFileBytesMax: 16 * MiB,
-  /** What is copied for the snapshot of one folder, the smallest files first. The others are treated like large files. */
+  /** Bytes that are copied for the snapshot of one folder, the smallest files first. The others are treated like large files. */
   folderSnapshotBytesMax: 256 * MiB,
   /** All snapshots of a node together. Unchanged files are shared between them. Beyond the limit, changed files are treated like large ones. */
   folderSnapshotsBytesMax: 4096 * MiB,
-  /** Files on disk that one snapshot consists of. Above the limit it is written anew, and further large files are not cloned. */
+  /** Files on disk that one snapshot consists of. Above the limit it is written again, and further large files are not cloned. */
   folderSnapshotPacksMax: 64,
   /** The newest snapshot of a folder, and the record of a `populi cp`, speed up the next one for this long. */
   reusedRecordsKeptMs: 14 * 24 * 3_600_000,
   /** Free space that a download leaves on a disk of more than 20 GiB. Results that would take it wait at their worker. */
   downloadReserveBytesMax: 1024 * MiB,
-  /** What a command has saved after Ctrl-C is downloaded at once up to this size. More waits for `populi files --get`. */
+  /** Files that a command has saved after Ctrl-C are downloaded at once up to this size. Larger results wait for `populi files --get`. */
   interruptedResultsBytesMax: 256 * MiB,
   /** Time for each call of git. After it, the folder is uploaded without git's view of it. */
   gitCallMsMax: 30_000,
@@ -54,7 +54,7 @@ export const FILES_LIMITS = {
   placeAttemptsMax: 5,
   /** Copies by `populi cp` that a node makes or offers for others at a time. Above the limit, new ones are refused with `limit.exceeded`. */
   copiesMax: 64,
-  /** A copy that its user has not asked about for this long is ended. What has arrived stays for the next try. */
+  /** A copy that its user has not asked about for this long is ended. The received data is kept for the next try. */
   copyUnaskedMsMax: 30_000,
   /** A copy whose connection was lost is given up after this long without a byte. */
   copySilenceMsMax: 600_000,
@@ -78,16 +78,16 @@ export const FILES_LIMITS = {
   keptFilesDiskReserve: 0.05,
   /** Results wait this long at the worker for their submitter. Then they are deleted. */
   resultsKeptMs: 30 * 24 * 3_600_000,
-  /** The same for results of a cancelled task, which come home only when a user asks for them. */
+  /** The same for results of a cancelled task, which are downloaded only when a user asks for them. */
   cancelledResultsKeptMs: 7 * 24 * 3_600_000,
-  /** The description of a folder whose task is not known is deleted after this time. A folder is looked at before its task begins. */
+  /** The description of a folder whose task is not known is deleted after this time. A folder is scanned before its task begins. */
   sentFolderUnknownMsMax: 24 * 3_600_000,
   /** A checkpoint is complete when nothing has changed it for this long: programs write one in seconds, without a pause. */
   checkpointSettledMs: 10_000,
-  /** Files and folders directly in the folder of the checkpoints. Those above the limit do not travel until others are deleted. */
+  /** Files and folders directly in the folder of the checkpoints. Those above the limit are not transferred until others are deleted. */
   checkpointsMax: 256,
-  /** Results that come home by themselves. Larger ones wait at the worker until a user asks for them: a laptop may have no room for them. */
+  /** Results up to this size are downloaded automatically. Larger ones wait on the worker until a user asks for them, because a laptop may lack the space. */
   homecomingBytesMax: 20 * 1024 * MiB,
-  /** What a failed files process has written to its standard error. Only the end is logged. */
+  /** The standard error of a failed files process. Only the end is logged. */
   filesLastWordsCharsMax: 2000,
 } as const

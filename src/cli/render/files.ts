@@ -1,4 +1,4 @@
-/** Describes folders that travel with commands. */
+/** Describes the uploads and downloads of commands. */
 
 import { relative } from 'node:path'
 import { commandLine, LIMITS, MiB, SIZE_UNITS, sizeText } from '../../base/index.ts'
@@ -30,8 +30,8 @@ export function namedText(paths: readonly string[], total = paths.length): strin
 export const countedText = ({ files, bytes }: Size): string => `${count(files)} (${sizeText(bytes)})`
 
 /**
- * What goes along, and what does not. A person must not have to guess why a file is missing there.
- * @param start the subfolder in which the person is, and from which `--with` counts.
+ * Describes the uploaded and the excluded files, so that nobody has to guess why a file is missing on the worker.
+ * @param start the user's current subfolder, to which `--with` is relative.
  */
 export function alongText(folder: Size & { leftOut: readonly LeftOutView[] }, start = ''): string {
   const { files, bytes, leftOut } = folder
@@ -42,7 +42,7 @@ export function alongText(folder: Size & { leftOut: readonly LeftOutView[] }, st
   return `${along}; left out: ${named.join(', ')}${more > 0 ? ` and ${more} more` : ''}`
 }
 
-/** What belongs to one machine is missed least, and then what is small. */
+/** Users miss large paths most, and machine-specific ones least. */
 function mostMissed(leftOut: readonly LeftOutView[]): readonly LeftOutView[] {
   const weightOf = ({ because, bytes = Number.MAX_VALUE }: LeftOutView): number =>
     because === 'machine' ? -1 / (bytes + 1) : bytes
@@ -53,7 +53,7 @@ function mostMissed(leftOut: readonly LeftOutView[]): readonly LeftOutView[] {
 }
 
 function leftOutText({ path, bytes, because, by, madeOn }: LeftOutView, start: string): string {
-  const takes = `\`--with ${printable(commandLine([relative(`/${start}`, `/${path}`)]))}\` takes it along`
+  const takes = `\`--with ${printable(commandLine([relative(`/${start}`, `/${path}`)]))}\` uploads it`
   const ignored =
     madeOn === undefined
       ? `${by === undefined ? 'second versions of results' : `${printable(by)} names it`}, ${takes}`
@@ -73,7 +73,7 @@ function leftOutText({ path, bytes, because, by, madeOn }: LeftOutView, start: s
 export function unsavedText({ unsaved }: { unsaved?: Size | undefined }): string | undefined {
   if (unsaved === undefined) return undefined
   const limits = `${LIMITS.folderSnapshotFileBytesMax / MiB} MiB for a file and ${LIMITS.folderSnapshotBytesMax / MiB} MiB for a folder`
-  return `the snapshot of the task has no room for ${countedText(unsaved)}, so a change to ${unsaved.files === 1 ? 'it' : 'them'} before the upload reaches the task; it takes ${limits}, while the disk has space`
+  return `the snapshot of the task has no space for ${countedText(unsaved)}, so a change to ${unsaved.files === 1 ? 'it' : 'them'} before the upload reaches the task; it takes ${limits}, while the disk has space`
 }
 
 /** Such as `to attic: 5.7 of 9.4 GB, 31 of 240 files, 112 MB/s, 33 s left`. */
@@ -141,7 +141,7 @@ const STAYS: Readonly<Record<string, string>> = {
   outside: 'it lies outside of the folder, and is deleted with the copy',
 }
 
-/** What the command has written into caches. @param withKept also into the paths of `--keep`, of which its user knows. */
+/** Names the caches that the command has written into. @param withKept also the paths of `--keep`, which the user knows about. */
 export function staysText({ taskId, node, folder }: TaskView, withKept = false): string | undefined {
   const paths = (folder?.stays ?? []).flatMap(({ path, because }) =>
     because === 'machine' || (withKept && because === 'kept') ? [path] : [],

@@ -18,7 +18,7 @@ const artifactSchema = z.object({
   bytes: count,
   /** When its newest version arrived. */
   atUnixMs: unixMsField,
-  /** Where it lies on this machine. */
+  /** Where it is stored on this machine. */
   path: text,
 })
 export type ArtifactView = z.infer<typeof artifactSchema>

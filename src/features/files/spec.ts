@@ -32,7 +32,7 @@ const copyNoticeSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('progress'), ...moved, filesTotal: count, bytesTotal: count }),
   /** The node cannot be reached. The copy goes on when it is back. */
   z.object({ type: z.literal('waiting'), node: nodeIdField }),
-  /** The last notice: what has transferred, and where it lies. */
+  /** The last notice: the amount that was transferred, and the destination. */
   z.object({
     ...{ type: z.literal('copied'), ...moved, from: nodeIdField, to: nodeIdField, path: text },
     /** Files that the target had already. */
@@ -62,13 +62,13 @@ export const keptSchema = z.object({
   ),
   /** Results that wait for the node that submitted the task. */
   results: list(z.object({ taskId: taskIdField, ...size, ageMs: count, leftMs: count })),
-  /** What else may be kept without deleting anything. */
+  /** The free space for more files. */
   roomBytes: count,
   deleted: optional(z.object({ copies: count, bytes: count })),
 })
 export type KeptView = z.infer<typeof keptSchema>
 
-/** What to do with the results of a task that wait at its worker. */
+/** Says whether to download or delete the results that wait on the worker. */
 const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']), attempt: optional(count) })
 export type ResultsRequest = z.infer<typeof resultsRequestSchema>
 

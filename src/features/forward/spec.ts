@@ -42,7 +42,7 @@ const forwardNoticeSchema = z.discriminatedUnion('type', [
     localPort: absent(port),
     socket: absent(text),
   }),
-  /** Told once, until a connection succeeds again. */
+  /** Reported once, until a connection succeeds again. */
   z.object({ type: z.literal('trouble'), ...where, reason: z.enum(TROUBLES) }),
   /** The task has ended, and with it the forward. */
   z.object({ type: z.literal('task_ended'), taskId: taskIdField }),

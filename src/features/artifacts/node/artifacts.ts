@@ -47,7 +47,7 @@ interface NodeParts {
 }
 
 const PIECE_MS_MAX = 30_000
-/** A person waits for this. The files go on travelling afterwards. */
+/** A user waits for this request. The transfer continues after the timeout. */
 const FETCH_MS_MAX = 5000
 
 const PUT = peerRequest('artifacts.put', { roles: RUNS, input: pieceSchema, output: EMPTY })

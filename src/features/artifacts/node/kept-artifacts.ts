@@ -61,7 +61,7 @@ export class KeptArtifacts {
     })
   }
 
-  /** Deletes the artifacts of forgotten tasks, and the oldest ones until one more task has room. */
+  /** Deletes the artifacts of forgotten tasks, and then the oldest ones until there is space for one more task. */
   private async evict(tasks: Map<string, TaskArtifacts>): Promise<void> {
     const known = this.knownTasks()
     let bytes = LIMITS.artifactsOfTaskBytesMax

@@ -50,7 +50,7 @@ export class Outbox {
     this.init = init
   }
 
-  /** Takes up the folders of an earlier run of the node, whose commands have ended with it. */
+  /** Resumes the folders of an earlier run of the node, whose commands have ended with it. */
   async start(): Promise<void> {
     for (const name of await readdir(this.init.folder).catch(() => [])) {
       const [execution, submitter] = name.split('.') as [ExecutionId, PeerId?]
@@ -112,7 +112,7 @@ export class Outbox {
     })
   }
 
-  /** Never rejects. After a failure, the next look tries again. */
+  /** Never rejects. After a failure, the next poll tries again. */
   private deliver(box: Box): Promise<boolean> {
     box.delivery ??= this.deliverNow(box).finally(() => {
       box.delivery = undefined

@@ -1,4 +1,4 @@
-/** An artifact travels in pieces, in order. A new version of it begins at offset 0 again. */
+/** An artifact is sent in pieces, in order. A new version of it begins at offset 0 again. */
 import { constants, open } from 'node:fs/promises'
 import { z } from 'zod'
 import { bytesSchema, LIMITS } from '../../../base/index.ts'
@@ -14,7 +14,7 @@ export const pieceSchema = z.object({
 export type Piece = Omit<z.infer<typeof pieceSchema>, 'execution'>
 
 /**
- * Reads a file at once, because a task may write it again while it travels. A file above the limit is not read, and gives one empty piece
+ * Reads a file at once, because a task may write it again during the transfer. A file above the limit is not read, and gives one empty piece
  * with its size, which the receiver refuses.
  * @throws the error of the system, also for a symbolic link.
  */

@@ -1,4 +1,4 @@
-/** What a backup contains, and the fingerprint by which a person compares two copies of it. */
+/** The contents of a backup, and the fingerprint by which a user compares two copies of it. */
 
 import { createHash } from 'node:crypto'
 import { z } from 'zod'

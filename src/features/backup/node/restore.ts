@@ -45,7 +45,7 @@ import type { Backup } from '../file/backup-file.ts'
 import { FILES, type Fingerprint, fingerprintOf, type Machine, type MeshCopy } from '../file/contents.ts'
 import { findSurvivors } from './survivors.ts'
 
-/** What a restore means for the other machines, by their names. */
+/** The effect of a restore on the other machines, by name. */
 export interface RestorePlan {
   /** The other voters. They could otherwise come back and form a majority of their own. */
   readonly expelled: readonly string[]
@@ -61,7 +61,7 @@ export interface RestorePlan {
 
 export interface PreparedRestore {
   readonly plan: RestorePlan
-  /** @returns the fingerprint of what was read back from the disk. @throws CodedError `backup.damaged`, `store.*`, `node.ended` */
+  /** @returns the fingerprint of the rows read back from disk. @throws CodedError `backup.damaged`, `store.*`, `node.ended` */
   carryOut(): Promise<Fingerprint>
 }
 

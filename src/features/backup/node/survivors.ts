@@ -1,4 +1,4 @@
-/** Looks for what is left of a mesh before its backup is restored. */
+/** Probes for surviving machines of a mesh before its backup is restored. */
 
 import { randomInt } from 'node:crypto'
 import {

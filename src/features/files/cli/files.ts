@@ -14,7 +14,7 @@ import { FILES_CALLS } from '../spec.ts'
 import { keptText } from './kept.ts'
 
 const POLL_EVERY_MS = 250
-/** As of `net.peer_unreachable`. */
+/** The same exit code as `net.peer_unreachable`. */
 const EXIT_NOT_NOW = 5
 
 interface FilesOptions {
@@ -33,7 +33,7 @@ export function addFiles(cli: Cli, program: Command): void {
       group: 'access',
       summary: 'show the folders and results of tasks that a machine keeps',
       description:
-        'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when their room is needed. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get brings them home. For a running task, --get fetches what it has made so far.',
+        'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when it needs the space. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get downloads them. For a running task, --get fetches what it has made so far.',
       examples: ['populi files --on nas', 'populi files 62290318 --get'],
     },
     async (options, [task]) => {
@@ -43,7 +43,7 @@ export function addFiles(cli: Cli, program: Command): void {
   )
     .argument('[task]', 'id of a task that was submitted here')
     .option('--on <node>', 'show what this machine keeps, instead of the own one')
-    .option('--get', 'bring the files of the task home')
+    .option('--get', 'download the files of the task')
     .option('--attempt <n>', 'the files of this earlier attempt, which `populi task` lists', attemptOption)
     .option(
       '--delete',
@@ -86,7 +86,7 @@ async function showResults(cli: Cli, id: TaskId, options: FilesOptions): Promise
   const { state, files = 0, atUnixMs = begunMs } = task.folder?.home ?? {}
   if (get && !cli.json && state === 'home' && files > 0 && atUnixMs < begunMs)
     await cli.say(
-      `populi: that was before this command; ${task.node} keeps results only until they are home\n`,
+      `populi: that was before this command; ${task.node} keeps results only until they are downloaded\n`,
     )
 }
 
@@ -113,7 +113,7 @@ async function sayResults(
   const text =
     isOver || folder.home !== undefined
       ? `it has made no files${isOver ? '' : ' so far'}`
-      : `it is ${state}, and its files come home when it has ended${now}`
+      : `it is ${state}, and its files are downloaded when it has ended${now}`
   await cli.io.stdout.write(`task ${id}: ${text}\n`)
 }
 

@@ -30,7 +30,7 @@ export function keptText(
   const rows: readonly Row[] = [
     ...copies.map(({ name, of, files, bytes, unusedMs, isTaken }) => ({
       ...{ what: `folder ${name}${of === undefined ? '' : ` of ${of}`}`, files, bytes, ageMs: unusedMs },
-      kept: isTaken ? 'in use' : 'until room is needed',
+      kept: isTaken ? 'in use' : 'until space is needed',
     })),
     ...results.map(({ taskId, files, bytes, ageMs, leftMs }) => ({
       ...{ what: `results of task ${taskId}`, files, bytes, ageMs },
@@ -42,5 +42,5 @@ export function keptText(
       ? ''
       : `${node} has deleted ${deleted.copies === 1 ? '1 folder' : `${deleted.copies} folders`} (${sizeText(deleted.bytes)}).\n`
   const table = rows.length === 0 ? `${node} keeps no files of tasks.\n` : renderTable(COLUMNS, rows, look)
-  return `${gone}${table}There is room for ${sizeText(roomBytes)} more.\n`
+  return `${gone}${table}There is space for ${sizeText(roomBytes)} more.\n`
 }

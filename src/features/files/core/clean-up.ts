@@ -1,6 +1,6 @@
 /**
- * Decides what a node deletes of the files that it keeps for tasks. Results are deleted only when they are due. Copies of folders are made again when
- * they are needed, so they go when room is needed, beginning with the one that has been unused longest.
+ * Decides which kept files a node deletes. Results are deleted only when they expire. Copies of folders can be uploaded
+ * again, so they are evicted when space is needed, least recently used first.
  */
 import { LIMITS } from '../../../base/index.ts'
 
@@ -29,7 +29,7 @@ interface Kept {
   readonly disk: Disk
 }
 
-/** @param copiesMin how many copies must go, even if there is enough room. */
+/** @param copiesMin the number of copies to delete even if there is enough free space. */
 export function chooseDeletions(
   { copies, results, disk }: Kept,
   nowUnixMs: number,
@@ -47,14 +47,14 @@ export function chooseDeletions(
   return { copies: chosen, results: due.map(({ id }) => id) }
 }
 
-/** What else may be kept: a part of the disk, and never the last of it. Copies that can be deleted count as free. */
+/** The space left for kept files. They get a share of the disk and never its reserve. Copies that can be evicted count as free. */
 export function spaceAvailable({ copies, results, disk }: Kept): number {
   const taken = copies.filter(({ isTaken }) => isTaken)
   const freeBytes = disk.freeBytes + sizeOf(copies) - sizeOf(taken)
   return Math.max(0, -excessBytes({ copies: taken, results, disk: { ...disk, freeBytes } }))
 }
 
-/** What may be written to a disk of the user. It leaves a reserve, or half of the free space where that is less. */
+/** The number of bytes that may be written to a user's disk. A reserve stays free, or half of the free space if that is less. */
 export function usableBytes({ totalBytes, freeBytes }: Disk): number {
   const reserve = Math.min(totalBytes * LIMITS.keptFilesDiskReserve, LIMITS.downloadReserveBytesMax)
   return Math.max(freeBytes - reserve, freeBytes / 2)

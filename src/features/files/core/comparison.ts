@@ -8,14 +8,14 @@ export interface PlacedFile {
   readonly isSettled: boolean
 }
 
-/** What makes a folder equal to a list of entries. */
+/** The changes that make a folder match a list of entries. */
 export interface FolderChanges {
-  /** Entries whose content, or whose name in the way, must go. What lies in a folder comes before the folder. */
+  /** The entries to delete. The content of a folder comes before the folder. */
   readonly remove: readonly Entry[]
   readonly folders: readonly (Entry & { kind: 'folder' })[]
   readonly links: readonly (Entry & { kind: 'link' })[]
   readonly files: readonly WantedFile[]
-  /** Those that are here as they were placed. */
+  /** The files that have not changed since they were placed. */
   readonly unchanged: readonly { readonly index: number; readonly present: FileEntry }[]
 }
 

@@ -1,4 +1,4 @@
-/** What the system tells about a file without reading it. When all four are the same, the content is too, unless the file is fresh. */
+/** The `stat` fields that identify a version of a file. If all four match, so does the content, unless the file is fresh. */
 export interface Stamps {
   readonly size: number
   readonly mtimeMs: number
@@ -10,7 +10,7 @@ export interface FileEntry extends Stamps {
   readonly kind: 'file'
   readonly path: string
   readonly isExecutable: boolean
-  /** It was modified shortly before the look, so it may change once more without a trace in its stamps. */
+  /** The file was modified just before the scan, so it may change again without any change to its stamps. */
   readonly isFresh: boolean
   /** Only its owner has any permission. */
   readonly isPrivate?: true

@@ -4,7 +4,7 @@ import { type Glob, matchesGlob, parseGlob, toBytes } from './glob.ts'
 interface IgnoreRule {
   /** The line as it was written. */
   readonly text: string
-  /** `!`: what it names goes along after all. */
+  /** The line starts with `!`, so the matching paths are uploaded after all. */
   readonly isNegated: boolean
   readonly isForFolders: boolean
   /** Without a slash, except at the end, a pattern holds for names in all folders below. Otherwise it holds for a path. */

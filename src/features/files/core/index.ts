@@ -1,6 +1,6 @@
 /**
- * folder: which files of a folder travel with a command, and what happens to each file that comes back. It decides from lists of entries, and reads
- * no disk: `files` looks at folders and moves the bytes.
+ * The pure core of the files feature. It decides which files are uploaded with a command and where each result goes. It
+ * works on lists of entries; `../process` scans folders and moves the bytes.
  */
 export { judgeCheckpoints } from './checkpoint-files.ts'
 export { chooseDeletions, type KeptCopy, spaceAvailable, usableBytes } from './clean-up.ts'

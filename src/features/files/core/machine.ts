@@ -1,15 +1,15 @@
 /**
- * What belongs to one machine, and would be wrong or useless on another one. It leaves its machine only on request, in either direction, so this list is
- * short: `.gitignore` names the rest.
+ * Machine-specific files, which would be wrong or useless on another machine. They are copied only on request, in
+ * either direction, so this list is short: `.gitignore` names the rest.
  */
 
-/** Populi's own folder, with files that are on their way. */
+/** Populi's own folder, which holds files in transit. */
 export const OWN_FOLDER = '.populi'
 
 /** Their tools run programs that they name, so no other machine may write into them. */
 const REPOSITORIES: ReadonlySet<string> = new Set(['.git', '.hg', '.jj', '.svn'])
 
-/** Tools make these again by themselves, and nobody looks for them. */
+/** Tools recreate these by themselves, so nobody misses them. */
 const DISPOSABLE: ReadonlySet<string> = new Set([
   '__pycache__',
   '.mypy_cache',

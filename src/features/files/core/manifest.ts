@@ -1,6 +1,6 @@
 /**
- * A list of entries as bytes. Columns keep half a million entries small, and are read and written in a fraction of the time that a look at the disk
- * takes. Equal lists have equal bytes, so one hash tells whether anything has changed.
+ * Encodes a list of entries. The columnar format keeps half a million entries small, and takes far less time than a
+ * scan of the disk. Equal lists have equal bytes, so one hash tells whether anything has changed.
  */
 import { z } from 'zod'
 import { bytesSchema, CodedError, decode, encode, LIMITS } from '../../../base/index.ts'
@@ -67,7 +67,7 @@ interface ManifestColumns {
   readonly numbers: Float64Array
 }
 
-/** Reads a manifest without a look at its paths. */
+/** Reads a manifest without validating its paths. */
 export function readColumns(bytes: Uint8Array): ManifestColumns {
   const { kinds, texts, numbers } = decode(columnsSchema, bytes, 'manifest')
   if (kinds.length > LIMITS.folderEntriesMax) throw malformed(`${kinds.length} entries are too many`)

@@ -1,6 +1,6 @@
-/** Names that another disk takes for one, or does not accept. */
+/** File names that collide, that a file system rejects, or that mark the second version of a result. */
 
-/** What a disk tells apart. Disks of Linux usually tell apart everything, those of macOS nothing. */
+/** The differences between names that a file system distinguishes. Linux usually distinguishes both, and macOS neither. */
 export interface DiskNames {
   readonly hasCases: boolean
   /** An `é` can be one character, or an `e` with an accent behind it. */
@@ -63,6 +63,6 @@ const NAME_BYTES_MAX = 255
 /** Files with such names are uploaded only on request. */
 export const isConflictName = (name: string): boolean => name.includes('.from-') && ORIGIN.test(name)
 
-/** `count` is 1 for the first name that is tried. */
+/** A conflicting result is saved beside the user's file, with its origin in the name: `notes.from-attic-98.md`. `count` starts at 1. */
 export const conflictName = (name: string, label: string, count: number): string =>
   shortenedName(name, `.from-${label}${count === 1 ? '' : `~${count}`}`, NAME_BYTES_MAX)

@@ -1,6 +1,6 @@
-/** What happens to each file that comes home. There are three versions: as it was sent, as it is here now, and as the command left it. */
+/** Decides where each downloaded file goes. A file has three versions: the uploaded one, the current local one, and the result. */
 
-/** How the content here relates to the result. */
+/** How the local content relates to the result. */
 export type Relation =
   | 'same'
   /** The result continues the content here, or the other way round, as with logs. */
@@ -16,7 +16,10 @@ interface HereNow {
   readonly mayHaveGrown: boolean
 }
 
-/** `place`: there is nothing in its way. `replace`: what is here may go. `drop`: the same is here already. `beside`: both stay. */
+/**
+ * `place`: the name is free. `replace`: the local file may be overwritten. `drop`: the local file is identical.
+ * `beside`: both are kept.
+ */
 type Placing = 'place' | 'replace' | 'drop' | 'beside'
 
 /** A file is replaced only by a command that has seen it. */
@@ -35,8 +38,9 @@ export const isSteeringName = (name: string): boolean =>
   POPULI_FILES.has(name.toLowerCase()) || GIT_FILES.has(name.toLowerCase())
 
 /**
- * Whether such a result may get its name all the same. Many tools write a `.gitignore`, and lines without `!` only leave more out.
- * @param here the text of the file that has the name now.
+ * Whether such a result may be placed under its own name anyway. Many tools write a `.gitignore`, and lines without `!`
+ * only exclude more.
+ * @param here the current text of the local file.
  */
 export function isHarmless(name: string, here: string | undefined, result: string): boolean {
   if (!GIT_FILES.has(name)) return false

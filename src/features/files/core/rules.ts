@@ -1,6 +1,7 @@
 /**
- * Which names of a folder go along with a command. `.populiignore` has the last word over `.gitignore`, and `--with` over both. What belongs to one
- * machine goes only if `--with` spells it out. There is one `FolderRules` for each folder of the walk.
+ * Decides which paths of a folder are uploaded with a command. `.populiignore` overrides `.gitignore`, and `--with`
+ * overrides both. A machine-specific path is uploaded only if `--with` spells it out. Each folder of the scan has its
+ * own `FolderRules`.
  */
 
 import { toBytes } from './glob.ts'
@@ -8,7 +9,7 @@ import type { IgnoreFile } from './ignore-file.ts'
 import { isMachineName, OWN_FOLDER } from './machine.ts'
 import { isConflictName } from './names.ts'
 
-/** Why a name does not go along. */
+/** Why a name is not uploaded. */
 export interface LeftOutReason {
   readonly because: 'machine' | 'ignored'
   /** The file that names it, and its line. */
@@ -33,11 +34,11 @@ interface Place {
   readonly path: string
   readonly git: readonly PlacedFile[]
   readonly populi: readonly PlacedFile[]
-  /** What `--with` names. */
+  /** The paths of `--with`. */
   readonly asked: PlacedFile
   /** Set below a path of `--with`. There, `.gitignore` does not count. */
   readonly isAsked: boolean
-  /** Set in a folder that stays here, and is entered only for something below it. */
+  /** Set in an excluded folder that is entered only for a path below it. */
   readonly inherited: LeftOutReason | undefined
 }
 
@@ -54,7 +55,7 @@ export class FolderRules {
 
   /**
    * `levels` has the ignore files of the folder, and before it those of the folders above it, up to the root of its repository. `names` are the names
-   * of the folders on that way. `asked` names what goes along although `.gitignore` names it.
+   * of the folders on that way. `asked` names what is uploaded although `.gitignore` names it.
    */
   static of(levels: readonly IgnoreFiles[], names: readonly string[], asked: IgnoreFile): FolderRules {
     const [first, ...others] = levels
@@ -77,7 +78,7 @@ export class FolderRules {
     return new FolderRules({ ...this.place, git: [], populi: [] })
   }
 
-  /** Returns why a name stays here, or undefined when it goes along. */
+  /** Returns why a name is excluded, or undefined if it is uploaded. */
   reasonAgainst(name: string, isFolder: boolean): LeftOutReason | undefined {
     const special = isMachineName(name) ? MACHINE : isConflictName(name) ? SECOND_VERSION : undefined
     if (special !== undefined)
@@ -99,7 +100,7 @@ export class FolderRules {
     return file.rules.length > 0 && file.spellsOut((this.place.path + toBytes(name)).slice(base), below)
   }
 
-  /** Whether something below a folder that stays here may go along all the same. */
+  /** Whether a path below an excluded folder may be uploaded anyway. */
   leadsToMore(name: string): boolean {
     const path = `${this.place.path}${toBytes(name)}/`
     return [this.place.asked, ...this.place.populi].some(({ file, base }) =>

@@ -1,8 +1,8 @@
 /**
- * Brings checkpoints of running tasks to their submitter, so that the next attempt begins where a lost one was. The
- * submitter asks for them, so after a sleep it fetches what it has missed. Only the worker of the newest attempt is
- * asked: a lost one that still writes cannot replace what its successor has made. Before another attempt begins, the one before
- * it is asked once more, because it may have worked through a night in which this machine slept.
+ * Downloads the checkpoints of running tasks to their submitter, so that the next attempt resumes where a lost one
+ * stopped. The submitter polls for them, so it catches up after a sleep. It polls only the worker of the newest
+ * attempt: a lost worker that still writes cannot overwrite its successor's files. Before a new attempt starts, the
+ * previous worker is polled once more, because it may have kept working while this machine slept.
  */
 
 import { type Clock, type Logger, type PeerId, toCodedError } from '../../../base/index.ts'

@@ -1,6 +1,4 @@
-/**
- * `populi cp`. The node that gets the files does the work, and this one asks it how far it is, also when it is this one itself.
- */
+/** `populi cp`. The receiving node does the work, and this node polls it for progress, even when both are the same node. */
 
 import { randomBytes } from 'node:crypto'
 import { CodedError, LIMITS, type PeerId, toCodedError } from '../../../base/index.ts'
@@ -75,7 +73,7 @@ export class Copies {
     return (await this.init.inTask(end.node, end.path, use)) ?? end
   }
 
-  /** Asks the target again and again. When it was restarted, that starts the copy anew, at the same place. */
+  /** Polls the target. If the target was restarted, the poll starts the copy again at the same place. */
   private async follow(copy: Copy, report: Report, signal: AbortSignal): Promise<void> {
     const { source, target } = copy
     let place: string | undefined

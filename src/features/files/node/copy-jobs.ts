@@ -1,6 +1,6 @@
 /**
- * Copies to this machine, for its own user and for other nodes. A job lives as long as its node asks about it. A node that asks about a job that has
- * ended meanwhile starts it anew, and only what is missing travels.
+ * Copies to this machine, for its own user and for other nodes. A job lives as long as its node polls it. Polling a job
+ * that has ended starts it again, and only the missing data is transferred.
  */
 
 import { CodedError, LIMITS, type NodeId, type PeerId, peerId, toCodedError } from '../../../base/index.ts'
@@ -116,7 +116,6 @@ interface IncomingCopyInit extends FileLinks {
 class IncomingCopy {
   /** Resolves when the copy has ended in any way. */
   readonly ended: Promise<void>
-  /** How far it is. */
   state: CopyAnswer
   private readonly init: IncomingCopyInit
   private readonly job: CopyJob
@@ -133,7 +132,7 @@ class IncomingCopy {
     this.ended = this.run()
   }
 
-  /** Ends the copy. What has arrived stays. */
+  /** Ends the copy and keeps the data received so far. */
   stop(reason: CodedError): void {
     this.ending.abort(reason)
   }

@@ -30,8 +30,8 @@ async function findSource(typed: string, node: string): Promise<Found> {
 }
 
 /**
- * Where a copy lies. As with `cp -r`, a folder that exists gets the copy into it. A folder with the same name as the source is an
- * earlier copy and is renewed, so that a command can be repeated.
+ * Chooses the destination. As with `cp -r`, the source is copied into a folder that exists. A folder with the same name
+ * as the source counts as an earlier copy and is updated, so that a command can be repeated.
  * @throws CodedError `files.no_target`
  */
 async function placeOfCopy(
@@ -76,6 +76,6 @@ const isDirectory = (path: string): Promise<boolean> =>
 const isAbsent = (cause: unknown): boolean =>
   cause instanceof Error && 'code' in cause && (cause.code === 'ENOENT' || cause.code === 'ENOTDIR')
 
-/** Looks at the disk, which may be slow or on another machine. */
+/** These calls access the disk, which may be slow or remote. */
 export const COPY_PATHS = { findSource, placeOfCopy }
 export type CopyPaths = typeof COPY_PATHS

@@ -46,7 +46,7 @@ export async function dropFiles({ rpc }: FileLinks, peer: PeerId, tree: TreeRequ
   await rpc.request(peer, RELEASE, tree, RELEASE_TIMEOUT_MS)
 }
 
-/** Whether another try can succeed without anybody's help. */
+/** Whether the error is transient, so that a retry can succeed. */
 export function isLostLink({ code }: CodedError): boolean {
   return (
     code.startsWith('net.') ||

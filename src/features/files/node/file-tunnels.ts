@@ -1,6 +1,7 @@
 /**
- * The way for files where a firewall lets only the nodes connect: a port on this machine's loopback that leads over the connection of the nodes to the
- * files process of the other one. It is slower, because it passes both nodes, and so it is tried after the direct way.
+ * A fallback for firewalls that let only the nodes connect: a loopback port that tunnels through the connection between
+ * the nodes to the other files process. It passes through both nodes and is slower, so the direct connection is tried
+ * first.
  */
 
 import { once } from 'node:events'

@@ -1,4 +1,4 @@
-/** The folders of this node's tasks: what goes along with them, and what comes home after their end. */
+/** The submitter's side: scans the folders of this node's tasks, and downloads their results. */
 
 import { isAbsolute, join, relative } from 'node:path'
 import {
@@ -45,7 +45,7 @@ interface HomeFilesInit extends FileLinks {
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
 
-/** The room for files at other nodes. */
+/** The free space for files on other nodes. */
 export interface FreeSpaces {
   /** According to the record of the node. */
   told(node: string): number | undefined
@@ -61,7 +61,7 @@ export class HomeFiles implements Homecomings {
   }
 
   /**
-   * Looks at the folder that goes along with a new task, and remembers how it is now.
+   * Scans the folder of a new task, and records its current state.
    * @returns the request with the names of the task. `sent` is missing without a folder.
    * @throws CodedError `files.stays_here`, `files.no_room_there`, …
    */
@@ -122,13 +122,13 @@ export class HomeFiles implements Homecomings {
   }
 
   /**
-   * @returns the size by which placement judges the room of nodes. It is missing when the requested node was asked for its room, because its record may
-   * still tell an older value.
+   * @returns the size that placement compares with the free space of nodes. It is missing when the requested node was
+   * asked directly, because its record may be stale.
    */
   private async sizeFor(node: string | undefined, bytes: number): Promise<number | undefined> {
     const { rooms } = this.init
     if (node === undefined || bytes <= (rooms.told(node) ?? bytes)) return bytes
-    // A node that does not answer has other reasons against it, and they may pass.
+    // Placement has other reasons against a node that does not answer, and they may be temporary.
     const room = await rooms.ask(node).catch(() => bytes)
     if (bytes <= room) return undefined
     throw new CodedError('files.no_room_there', { node, room: sizeText(room), needed: sizeText(bytes) })
@@ -226,7 +226,7 @@ export class HomeFiles implements Homecomings {
       const error = toCodedError(thrown)
       if (triesLeft > 1 && isLostLink(error))
         scheduler.after(RELEASE_AGAIN_MS, () => this.releaseAt(peer, execution, triesLeft - 1))
-      else logger.info({ err: error, peer }, 'results that are home stay at their worker for a while')
+      else logger.info({ err: error, peer }, 'downloaded results stay on their worker for a while')
     })
   }
 }
@@ -256,7 +256,7 @@ function startOf([program = '']: readonly string[], { inside = '' }: Folder): st
   return join(inside, program.includes('/') && !isAbsolute(program) ? program : '')
 }
 
-/** @throws CodedError `files.of_this_machine`, `files.stays_here` when the command needs something that does not go along. */
+/** @throws CodedError `files.of_this_machine`, `files.stays_here` when the command needs something that is not uploaded. */
 function requireStart(needed: string, { inside: start = '', setup }: Folder, { leftOut }: ScanSummary): void {
   const stays = leftOut.find(({ path }) => needed === path || needed.startsWith(`${path}/`))
   // A setup can make a virtual environment there, and an earlier command may have filled a cache or a kept path.

@@ -1,6 +1,6 @@
 /**
- * What nodes keep of the folders and results of tasks: `populi files` shows it, here and at other nodes, and each node deletes its own now and then when
- * it is due.
+ * The copies of folders and the results that nodes keep. `populi files` lists them for any node, and each node
+ * periodically deletes its own expired ones.
  */
 
 import { type Logger, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
@@ -13,13 +13,13 @@ import { OtherNodes, type OtherNodesInit } from './other-nodes.ts'
 import { taskOfResults } from './results-id.ts'
 import { ownerOf, type WorkerFiles } from './worker-files.ts'
 
-/** When the node has settled. */
+/** The first poll waits until the node has settled after its start. */
 const FIRST_POLL_MS = 60_000
 const POLL_EVERY_MS = 3_600_000
 /** A large folder takes a while to be measured. */
 const TIMEOUT_MS = 60_000
 const ALL_COPIES = Number.MAX_SAFE_INTEGER
-/** After the end of a task, when its results are usually home. */
+/** The results of a task have usually been downloaded this long after its end. */
 const MEASURE_AGAIN_MS = 30_000
 
 interface KeptByNodesInit extends OtherNodesInit {
@@ -30,7 +30,7 @@ interface KeptByNodesInit extends OtherNodesInit {
   readonly events: EventSink
   readonly peers: () => readonly PeerId[]
   readonly needs: () => ReturnType<WorkerFiles['needs']>
-  /** Tasks of this node whose files are not home yet. */
+  /** The tasks of this node whose results have not been downloaded yet. */
   readonly openTasks: () => readonly TaskId[]
   readonly unfinishedTasks: () => readonly TaskId[]
 }
@@ -38,9 +38,9 @@ interface KeptByNodesInit extends OtherNodesInit {
 export class KeptByNodes {
   private readonly init: KeptByNodesInit
   private readonly nodes: OtherNodes
-  /** The room of this node for its record; `undefined` until it was measured. */
+  /** The free space that this node advertises in its record; `undefined` until it has been measured. */
   roomBytes: number | undefined
-  /** Running tasks and waiting results took room when it was measured. */
+  /** Running tasks or waiting results occupied space at the last measurement. */
   private mayGrow = false
   private isMeasuringSoon = false
 
@@ -65,7 +65,7 @@ export class KeptByNodes {
     return this.init.rpc.request(peer, KEPT, { deletes }, TIMEOUT_MS)
   }
 
-  /** Deletes what is due, and at least so many copies that no command needs. @returns how many that were, and their size. */
+  /** Deletes expired files, and at least `copiesMin` unused copies. @returns the number and size of the deleted copies. */
   async cleanUp(copiesMin: number): Promise<{ copies: number; bytes: number }> {
     const { client, events, needs, openTasks, unfinishedTasks } = this.init
     const done = await client.cleanUp({
@@ -115,7 +115,7 @@ export class KeptByNodes {
   }
 
   private readonly failed = (thrown: unknown): void =>
-    this.init.logger.warn({ err: toCodedError(thrown) }, 'the kept files of tasks could not be looked at')
+    this.init.logger.warn({ err: toCodedError(thrown) }, 'the kept files of tasks could not be scanned')
 
   private async here({ deletes }: { readonly deletes: boolean }): Promise<KeptView> {
     const deleted = deletes ? await this.cleanUp(ALL_COPIES) : undefined
@@ -143,8 +143,8 @@ export class KeptByNodes {
 }
 
 /**
- * The room for files as a node tells it to the others: rounded down to two digits. Each change travels through the whole mesh, so a value near the last
- * one stays the last one.
+ * Rounds the free space down to two significant digits. Each change is gossiped to the whole mesh, so a value close to
+ * the previous one is not advertised.
  */
 export function advertisedSpace(bytes: number, before: number | undefined): number {
   const step = 10 ** Math.max(0, Math.floor(Math.log10(Math.max(1, bytes))) - 1)

@@ -1,4 +1,4 @@
-/** What two nodes say to each other about files. The files themselves travel between the files processes. */
+/** The requests between nodes about files. The content itself is transferred between their files processes. */
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
@@ -34,9 +34,9 @@ const checkpointsAnswer = z.object({
 })
 
 const treeRequest = z.discriminatedUnion('kind', [
-  /** The folder that goes along with a task of the asked node. */
+  /** The folder that is uploaded with a task of the asked node. */
   z.object({ kind: z.literal('sent'), task: id }),
-  /** What an execution at the asked node has made. */
+  /** The results of an execution on the asked node. */
   z.object({ kind: z.literal('held'), execution: id, isHome: z.boolean().optional() }),
   /** The same while it runs. */
   z.object({ kind: z.literal('made'), execution: id }),
@@ -76,7 +76,7 @@ const copyAnswer = z.object({
   progress: progressSchema.optional(),
   /** The node that has the files cannot be reached now. */
   isWaiting: z.boolean(),
-  /** What has transferred, or why the copy has failed. Absent while it goes on. */
+  /** The amount that was transferred. It is absent while the copy runs, and after a failure. */
   copied: progressSchema.pick({ files: true, bytes: true }).optional(),
   /** With `copied`: how many files were up to date, and what cannot be copied. */
   unchanged: z.int().min(0).optional(),

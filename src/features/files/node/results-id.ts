@@ -3,8 +3,8 @@ import type { TaskId } from '../../../base/index.ts'
 import { type AttemptName, attemptLabel } from '../../../task/index.ts'
 
 /**
- * Names the results of an execution at its worker. The idempotency key is random, and only the submitter and the worker of a task know
- * it. So whoever can name the results may have them, and the worker needs no list of owners.
+ * Names the results of an execution on its worker. The idempotency key is random, and only the submitter and the worker
+ * know it. The name therefore works as a capability, and the worker needs no list of owners.
  */
 export function resultsIdOf(
   { taskId, idempotencyKey }: { readonly taskId: number | string; readonly idempotencyKey: string },

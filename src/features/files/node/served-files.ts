@@ -74,7 +74,7 @@ export function serveFiles(init: ServedFilesInit): void {
     const id = served.get(keyOf(tree))
     served.delete(keyOf(tree))
     if (id !== undefined) await client.stopServing(id)
-    // What went along is needed once more when the results come home.
+    // The record of the uploaded folder is kept, because the download of the results needs it.
     if (tree.kind === 'held') await client.forget({ execution: tree.execution, isHome: tree.isHome })
     return {}
   })

@@ -1,6 +1,7 @@
 /**
- * Prepares the copy of a folder before a command, such as with `uv sync`. A shell runs the setup and then becomes the command, so the guardian, the
- * lease and the output treat both as one. What was prepared last stands in a file beside the copy, with the names that were in the copy then.
+ * Prepares the copy of a folder before a command, for example with `uv sync`. A shell runs the setup and then execs the
+ * command, so the guardian, the lease and the output treat both as one. A file beside the copy records the last setup
+ * and the names that the copy had then.
  */
 import { createHash } from 'node:crypto'
 import { existsSync, lstatSync, readFileSync } from 'node:fs'
@@ -30,7 +31,7 @@ export function afterSetup(
   const hash = createHash('sha256').update(run)
   for (const path of when) hash.update(`\0${path}\0`).update(contentOf(join(folder, path)))
   const state = hash.digest('hex')
-  // What the setup has made may be gone: the copy keeps only what belongs to the machine, and what is sent again.
+  // The output of the setup may be gone, because the copy keeps only machine-specific and uploaded files.
   const [last, ...made] = contentOf(file).toString().trimEnd().split('\n')
   if (last === state && made.every((name) => isThere(join(folder, name)))) return command
   const env = {

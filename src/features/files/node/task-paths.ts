@@ -21,7 +21,7 @@ interface TaskPathsInit {
 }
 
 export type End = CopyRequestView['from'] & {
-  /** Is told where the copy of this source lies on this machine. */
+  /** Called with the place where the copy of this source lies on this machine. */
   readonly onCopiedHere?: (place: string) => Promise<void>
 }
 

@@ -1,4 +1,4 @@
-/** The folders that came along with commands of other nodes, and what the commands have made of them. */
+/** The worker's side: receives the folders of commands, and collects their results. */
 
 import { writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
@@ -24,15 +24,15 @@ import { askForFiles, type FileLinks, isLostLink, releaseFiles } from './file-li
 import { resultsIdOf } from './results-id.ts'
 import { afterSetup } from './setup.ts'
 
-/** After this time without a byte, the lease is given back. What has arrived stays for the next try. */
+/** After this time without a byte, the lease is released. The received data is kept for the next attempt. */
 const SILENCE_MS_MAX = 600_000
-/** A disk is often full for a moment only. Its owner should soon hear of it otherwise. */
+/** A disk is often full only briefly. If it stays full, the user should hear of it soon. */
 const FULL_MS_MAX = 10_000
 const RETRY_MS = 2000
 /** A file that is not in the snapshot of its task can shrink while it is read. The next try gets it as it is then. */
 const CHANGED_TRIES_MAX = 3
 const ALIVE_EVERY_MS = 5000
-/** How often the submitter hears how far its files are. */
+/** The interval of progress reports to the submitter. */
 const REPORT_MS = 250
 
 interface WorkerFilesInit extends FileLinks {
@@ -57,7 +57,7 @@ export class WorkerFiles implements TaskFiles {
     this.init = init
   }
 
-  /** What must stay when old copies are deleted. */
+  /** The executions and workspaces that eviction must spare. */
   needs(): { readonly executions: readonly string[]; readonly workspaces: readonly string[] } {
     return { executions: [...this.taking.keys()], workspaces: [...this.taking.values()] }
   }
@@ -103,7 +103,7 @@ export class WorkerFiles implements TaskFiles {
           this.forget(record)
           throw error
         }
-        logger.info({ err: error, task: record.taskId }, 'the files of a task stopped on their way')
+        logger.info({ err: error, task: record.taskId }, 'the upload of a task was interrupted')
       }
       transport.want(record.submitter, RETRY_MS * 2)
       await sleep(this.init.scheduler, RETRY_MS)
@@ -129,10 +129,10 @@ export class WorkerFiles implements TaskFiles {
           return { ...held, deleted: deleted.length }
         } catch (thrown) {
           const error = toCodedError(thrown)
-          // The work is done, so this has more patience with a full disk than the way out.
+          // The work is done, so a full disk is retried for longer than during the upload.
           const mayPass = retryTimeoutMs(error) > 0
           if (!mayPass || signal.aborted || scheduler.now() - since > SILENCE_MS_MAX) throw error
-          logger.info({ err: error, task: record.taskId }, 'the files of a task are not put aside yet')
+          logger.info({ err: error, task: record.taskId }, 'the results of a task could not be collected yet')
         }
         await sleep(this.init.scheduler, RETRY_MS)
       }
@@ -156,7 +156,7 @@ export class WorkerFiles implements TaskFiles {
 
   readonly checkpointsOf = (execution: string): string | undefined => this.checkpoints.get(execution)?.folder
 
-  /** After a loss of power, the time of the file `alive` tells which checkpoints were complete. */
+  /** After a power failure, the time of the file `alive` tells which checkpoints were complete. */
   private watchCheckpoints(execution: string, copy: string, below: string): void {
     const alive = join(dirname(copy), '.populi', 'alive')
     const stop = this.init.scheduler.every(

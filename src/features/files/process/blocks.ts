@@ -27,7 +27,7 @@ const NONCE = Buffer.alloc(12)
 /**
  * A checksum of a block with AES-GMAC. It takes a quarter of the time of SHA-256, and far less on processors without instructions for that. Two different
  * blocks have the same tag with a probability below 2^-100, because the key is new for each transfer: no content can have been chosen for it. The tags
- * travel enciphered, so all blocks can have the same nonce.
+ * are encrypted in transit, so all blocks can have the same nonce.
  */
 function tagOf(block: Uint8Array, key: Uint8Array): Buffer {
   const cipher = createCipheriv('aes-128-gcm', key, NONCE)

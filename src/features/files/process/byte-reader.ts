@@ -53,7 +53,7 @@ export class ByteReader {
     await this.waiting.promise
   }
 
-  /** Takes bytes that are there. */
+  /** Consumes bytes that are already buffered. */
   take(bytes: number): Buffer {
     this.start += bytes
     return this.buffer.subarray(this.start - bytes, this.start)
@@ -75,7 +75,7 @@ export class ByteReader {
     return payload
   }
 
-  /** What has arrived can still be read. */
+  /** Buffered bytes can still be read afterwards. */
   stop(reason: Error): void {
     this.ended ??= reason
     this.waiting?.reject(this.ended)

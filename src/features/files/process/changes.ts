@@ -35,7 +35,7 @@ export interface Before {
   /** The files and links that were placed in it. */
   readonly placed: ReadonlyMap<string, Stamps>
   readonly folders?: readonly string[]
-  /** What `--keep` names. */
+  /** The paths of `--keep`. */
   readonly keep?: readonly string[] | undefined
   /** Paths that earlier commands have left there. Only what this command changes in them is a result. */
   readonly kept?: readonly string[]
@@ -167,7 +167,7 @@ class Scan {
     return tryRead(() => readdirSync(`${this.folder}/${path}`, { withFileTypes: true })) ?? []
   }
 
-  /** Sorted by UTF-16 code units. Names that are not valid UTF-8 cannot travel, so these files get others. */
+  /** Sorted by UTF-16 code units. Names that are not valid UTF-8 cannot be transferred, so these files get others. */
   private namesIn(path: string): Dirent[] {
     const location = `${this.folder}/${path}/`
     // A command may leave folders behind from which nothing can be moved.
@@ -223,7 +223,7 @@ function take(entry: Entry, from: string, to: string): void {
     return unlinkSync(from)
   }
   const { mode } = lstatSync(from)
-  // It has to be read when it is sent home.
+  // The file must be readable for the download.
   if ((mode & 0o400) === 0) chmodSync(from, mode | 0o400)
   renameSync(from, to)
 }

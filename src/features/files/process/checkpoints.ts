@@ -24,7 +24,7 @@ import { walk } from './walk.ts'
 
 interface Made {
   readonly folder: string
-  /** What an execution has made in the folder `below`, and what it has deleted. */
+  /** The entries that an execution has written; `deleted` lists those that it has deleted. */
   readonly entries: readonly Entry[]
   readonly deleted: readonly string[]
   readonly below: string

@@ -13,10 +13,10 @@ type Part =
 /** The content of all wanted files, which arrives in a row. */
 export class IncomingContent {
   private readonly reader: ByteReader
-  /** Bytes that have transferred. */
+  /** Bytes that were transferred. */
   transferred = 0
   private kind: number = KIND.data
-  /** What is left of the current message. */
+  /** The remaining bytes of the current message. */
   private left = 0
 
   constructor(reader: ByteReader) {

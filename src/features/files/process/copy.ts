@@ -33,7 +33,7 @@ import { fileEntry, sizeOf, walk } from './walk.ts'
 import { malformed } from './wire.ts'
 
 interface CopyOrder extends CopyRequest {
-  /** A folder for what lets the next copy skip unchanged files without reading them. */
+  /** A folder for the record that lets the next copy skip unchanged files without reading them. */
   readonly records?: string
   readonly makesParents?: boolean
 }

@@ -17,7 +17,7 @@ import { chdir, cwd } from 'node:process'
 import { promisify } from 'node:util'
 import { CodedError, fileTrouble } from '../../../base/index.ts'
 
-/** What has a name, if anything has it. A symbolic link is followed only with `statSync`. */
+/** Returns undefined if the path does not exist. A symbolic link is followed only with `statSync`. */
 export function statIfExists(path: string, stat: (path: string) => Stats = lstatSync): Stats | undefined {
   try {
     return stat(path)
@@ -88,8 +88,8 @@ export async function removeTreeSlowly(path: string): Promise<void> {
 }
 
 /**
- * Runs `work` with a folder as the current one, so that it can use relative paths: a look at a file takes a fifth less time then. `work` must not wait for
- * anything, because the whole process is in that folder meanwhile.
+ * Runs `work` in a folder, because `stat` is a fifth faster with relative paths. `work` must be synchronous, because
+ * the working directory belongs to the whole process.
  */
 export function inFolder<Result>(folder: string, work: () => Result): Result {
   const before = cwd()
@@ -107,7 +107,7 @@ const FULL = ['ENOSPC', 'EDQUOT']
 export const fullDiskOr = (cause: unknown, path: string): unknown =>
   FULL.includes(codeOf(cause)) ? writeError(cause, path) : cause
 
-/** Tells why a file could not be written, in the words of the person who owns it. */
+/** Turns a system error of a write into a `CodedError` that the user can act on. */
 export function writeError(cause: unknown, path: string): unknown {
   if (!(cause instanceof Error) || cause instanceof CodedError || !('code' in cause)) return cause
   if (FULL.includes(codeOf(cause))) return new CodedError('files.disk_full', { path }, { cause })

@@ -1,4 +1,4 @@
-/** Puts what commands have made into the folders of the user. */
+/** Downloads the results of commands into the user's folders. */
 import { constants, mkdirSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join, relative } from 'node:path'
@@ -74,7 +74,7 @@ export class Downloads {
     const sent = this.sent.seenBy(task, about)
     const results = this.results.of(folder)
     const own = -Number(task)
-    // What this task has delivered while it ran is an earlier version of its own file.
+    // A file that this task delivered while it ran is an earlier version of its own result.
     for (const [path, result] of results) {
       const now = result.task === own ? statIfExists(join(folder, path)) : undefined
       if (now?.isFile() === true && isStillResult(result, now))

@@ -1,4 +1,7 @@
-/** The results of earlier commands during one look at a folder. They go along although they are ignored, because a command at home would see them. */
+/**
+ * The results of earlier commands, during one scan of a folder. They are uploaded even if they are ignored, because a
+ * local command would see them.
+ */
 import type { Stats } from 'node:fs'
 import { LIMITS } from '../../../base/index.ts'
 import {

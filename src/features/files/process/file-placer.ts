@@ -30,13 +30,13 @@ interface FilePlacerInit {
   readonly folder: string
   readonly content: IncomingContent
   readonly mtimeOf: MtimeOf | undefined
-  /** Is told of all content, also of what did not have to travel. */
+  /** Called for all content, including bytes that did not have to be transferred. */
   readonly onBytes: (bytes: number) => void
 }
 
 /** Writes the wanted files into a folder. Nothing is synced: what a transfer that broke off has written is compared again. */
 export class FilePlacer {
-  /** What was found in the basis of a file. */
+  /** The number of bytes that were reused from the basis of a file. */
   basisBytes = 0
   private readonly init: FilePlacerInit
   private file: number | undefined

@@ -1,7 +1,7 @@
 /**
- * The files of tasks as the node sees them. Looking at folders, hashing and enciphering would keep a node from its heartbeats, so a process of its own
- * does it. It is started with the first call, and ended when it has had nothing to do for a minute. If it fails, its calls fail with
- * `files.process_lost`, trees are served no longer, and the next call starts a new one.
+ * The node's client of the files process. Scanning, hashing and encryption would delay the node's heartbeats, so a
+ * separate process does them. It starts with the first call and exits after an idle minute. If it crashes, its calls
+ * fail with `files.process_lost`, its trees are no longer served, and the next call starts a new one.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { existsSync } from 'node:fs'
@@ -73,7 +73,7 @@ export class FilesClient {
     return this.served.size === 0 ? undefined : this.servedPort
   }
 
-  /** Looks at the user's folder, and keeps what it has seen until `forget`. */
+  /** Scans the user's folder, and keeps the result until `forget`. */
   look(request: ScanRequest, signal?: AbortSignal): Promise<ScanSummary> {
     return this.call('look', request, { signal })
   }
@@ -145,7 +145,7 @@ export class FilesClient {
     await this.call('noteCopied', request)
   }
 
-  /** What a program has finished writing in the folder of its checkpoints. */
+  /** Lists the checkpoints that a program has finished writing. */
   settled(folder: string): Promise<Result<'settled'>> {
     return this.call('settled', { folder })
   }
@@ -164,7 +164,7 @@ export class FilesClient {
     return this.call('kept', {})
   }
 
-  /** What may be kept, as long as nothing is. That is known without the process. */
+  /** The free space for files while the node keeps none. This does not start the process. */
   roomWhenEmpty(): number | undefined {
     const { folder } = this.init
     return existsSync(folder)

@@ -1,6 +1,6 @@
 /**
- * The files process: looks at folders, and sends and receives trees of files. It may use calls that block, because nothing else waits for it. It ends
- * together with its node, when their channel closes.
+ * The files process scans folders, and sends and receives trees of files. It may use blocking calls, because nothing
+ * else waits for it. It exits when the channel to its node closes.
  *
  * Usage: node files-main.ts FOLDER, with `files` of the data directory, and an IPC channel.
  */

@@ -95,7 +95,7 @@ export class FilesWork {
   }
 
   private async look(request: ScanRequest): Promise<ScanSummary> {
-    // A worker that was lost has not said that it needs the earlier look no more.
+    // A lost worker has not released the tree of the earlier scan.
     const earlier = await this.served.get(JSON.stringify({ kind: 'sent', task: request.task }))
     if (earlier !== undefined) await this.stopServing(earlier.id)
     return await this.sent.look(request)

@@ -29,11 +29,11 @@ const NAMED_MAX = 3
 /** `futimes` keeps microseconds. */
 const MTIME_STEP_MS = 0.002
 
-/** What stays in a copy although it was not sent. */
+/** The paths that stay in a copy although they were not uploaded. */
 interface Kept {
-  /** What `--keep` names for the present command. */
+  /** The paths of `--keep` for the current command. */
   readonly keep: readonly string[]
-  /** What earlier commands have left there. */
+  /** The paths that earlier commands have left in the copy. */
   readonly kept: readonly string[]
 }
 
@@ -118,7 +118,7 @@ class Copy {
     const wanted = new Set(placed.entries.map(({ path }) => path))
     const isKept = (path: string): boolean =>
       path !== '' && (this.keep.includes(path) || isKept(parentOf(path)))
-    // What was sent before and is not now must go, such as the `.git` of another commit.
+    // Paths that were uploaded before but not this time must be deleted, such as the `.git` of another commit.
     const earlier = [...(old?.entries ?? []).map(({ path }) => path), ...returned.paths()].filter(
       (path) => !isKept(path),
     )

@@ -1,4 +1,4 @@
-/** Finds and reads the files that name what does not go along. */
+/** Finds and reads the ignore files of a folder. */
 
 import { type Dirent, lstatSync, readFileSync, type Stats } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'

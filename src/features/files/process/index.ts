@@ -1,6 +1,6 @@
 /**
- * files: looks at folders, and moves trees of files between machines. A process of its own does the work, so that a large folder delays no heartbeat.
- * Two such processes talk over TLS with a key that their nodes have exchanged.
+ * Scans folders and transfers trees of files between machines. A separate process does the work, so that a large folder
+ * delays no heartbeat. Two such processes talk over TLS with a key that their nodes have exchanged.
  *
  *   FilesClient ── FilesProcess ══ IPC ══ files-main ── FilesWork ══ TLS ══ files-main of another machine
  */

@@ -1,6 +1,6 @@
 /**
- * What lies in the folder of the files process: copies of folders in which commands run, results that wait for their submitters, and descriptions of
- * folders that were sent along with tasks.
+ * Lists and cleans up the folder of the files process: the copies in which commands run, the results that wait for
+ * their submitters, and the manifests of uploaded folders.
  */
 
 import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -46,7 +46,7 @@ export class KeptFiles {
     return { copies, results, disk, roomBytes: Math.floor(spaceAvailable({ copies, results, disk })) }
   }
 
-  /** Deletes what is due, and what must go to make room. */
+  /** Deletes expired files, and evicts copies if space is short. */
   async cleanUp({ workspaces, tasks, copiesMin }: CleanUpRequest): Promise<CleanedUp> {
     for (const id of namesIn(this.at('copies')))
       if ((changedAt(this.at('copies', id)) ?? 0) < Date.now() - LIMITS.reusedRecordsKeptMs)
@@ -57,7 +57,7 @@ export class KeptFiles {
         if (!sent.has(id) && (changedAt(this.at(kind, id)) ?? 0) < Date.now() - LIMITS.sentFolderUnknownMsMax)
           this.discard(kind, id)
     const kept = await this.list()
-    // Half of a copy that is on its way belongs to nobody after a lost connection.
+    // After a lost connection, a partly uploaded copy has no holder but is still needed.
     const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
     const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
     const chosen = chooseDeletions({ ...kept, copies }, Date.now(), copiesMin)
@@ -105,10 +105,10 @@ const changedAt = (path: string): number | undefined => {
 }
 
 const BLOCK_BYTES = 512
-/** Transfers go on after each part of this size. */
+/** The event loop gets a turn after this many calls, so that transfers continue. */
 const STATS_PER_TURN = 500
 
-/** The files in a folder, and the room that they take. The folder may change meanwhile. */
+/** Counts the files in a folder and their disk usage. The folder may change meanwhile. */
 async function sizeOnDisk(folder: string): Promise<{ files: number; bytes: number }> {
   const folders = [folder]
   const size = { files: 0, bytes: 0 }

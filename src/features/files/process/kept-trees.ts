@@ -16,7 +16,7 @@ const notesSchema = z.object({
   origins: bytesSchema.optional(),
   /** Results that were changed after this time may be incomplete. */
   completeUntilMs: z.number().optional(),
-  /** What the command has made that stays in its copy. */
+  /** The paths that the command has written and that stay in its copy. */
   stays: z.array(staysSchema).optional(),
 })
 type Notes = Readonly<z.infer<typeof notesSchema>>

@@ -1,4 +1,4 @@
-/** Decides where the results of another machine may land in a folder of the user. Their paths are that machine's word. */
+/** Decides where results may be placed in a user's folder. Their paths come from another machine and are not trusted. */
 
 import { readFileSync, realpathSync, statSync } from 'node:fs'
 import { dirname } from 'node:path'

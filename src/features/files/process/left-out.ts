@@ -4,7 +4,7 @@ import type { ScanSummary } from './operations.ts'
 
 export type LeftOut = ScanSummary['leftOut'][number]
 
-/** More names that are left out for the same reason are told as one. */
+/** Above this number, the paths that are excluded for the same reason are reported as one. */
 const LISTED_SINGLY_MAX = 3
 
 interface Group {
@@ -13,7 +13,7 @@ interface Group {
   count: number
 }
 
-/** Gathers what a look leaves out, and adds up its size where that is quick. */
+/** Collects the paths that a scan excludes, and adds up their sizes where that is cheap. */
 export class LeftOutTally {
   private readonly groups = new Map<string, Group>()
 
@@ -65,7 +65,7 @@ class Size {
       if (found.isDirectory()) for (const name of readdirSync(path)) this.add(`${path}/${name}`)
       else this.bytes += found.size
     } catch {
-      // What cannot be read has no known size, and it stays here anyway.
+      // The size of an unreadable path is unknown, and the path is not uploaded anyway.
       this.isCut = true
     }
   }

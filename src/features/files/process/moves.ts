@@ -1,10 +1,10 @@
-/** The steps by which files change their places. Each of them happens as a whole or not at all. */
+/** Atomic file system operations for moving files. */
 
 import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
 import { bindRename, type RenameWith } from '../../../os/native/index.ts'
 import { codeOf, statIfExists } from './disk.ts'
 
-/** What a disk says that does not know a call, or knows it for some files only. */
+/** A file system returns these errors if it supports a call for no files, or only for some. */
 const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
 
 export interface Moves {

@@ -1,6 +1,6 @@
 /**
- * What the files process does for a node. Each operation has the schema of its request and of its result, because both cross a channel between two
- * processes, and parts of them come from other machines.
+ * The operations of the files process, and its IPC messages. Requests and results have schemas, because both cross a
+ * process boundary and parts of them come from other machines.
  */
 import { z } from 'zod'
 import { isErrorCode } from '../../../base/index.ts'
@@ -8,11 +8,11 @@ import { gitStateSchema } from './wire.ts'
 
 /** The tree that a source serves. */
 const treeSchema = z.discriminatedUnion('kind', [
-  /** The user's folder as `look` saw it. */
+  /** The user's folder as it was scanned. */
   z.strictObject({ kind: z.literal('sent'), task: z.string() }),
   /** The results of an execution. */
   z.strictObject({ kind: z.literal('held'), execution: z.string() }),
-  /** What a running execution has made so far. */
+  /** The results of a running execution so far. */
   z.strictObject({ kind: z.literal('made'), execution: z.string() }),
   /** The complete files in the folder `below` that an execution has made, whether it runs or has ended. */
   z.strictObject({ kind: z.literal('complete'), execution: z.string(), below: z.string() }),
@@ -33,7 +33,7 @@ export const servedSchema = z.strictObject({
 })
 export type Served = z.infer<typeof servedSchema>
 
-/** The hosts are tried side by side, and the first one that answers is used. */
+/** The hosts are tried in parallel, and the first one that answers is used. */
 const sourceSchema = servedSchema.extend({
   hosts: z.array(z.string()).min(1),
   /** A port of this machine that leads there as well. It is tried last, because it is slower. */
@@ -119,7 +119,7 @@ const keptSchema = z.strictObject({
     }),
   ),
   disk: z.strictObject({ totalBytes: count, freeBytes: count }),
-  /** What else may be kept. Copies that can be deleted count as free. */
+  /** The free space for more files. Copies that can be evicted count as free. */
   roomBytes: count,
 })
 
@@ -132,7 +132,7 @@ export const OPERATIONS = {
       also: paths,
       alsoIfThere: paths.optional(),
       keep: paths.optional(),
-      /** The first and last ids of the tasks whose results go along whatever their size. */
+      /** The first and last ids of the tasks whose results are uploaded whatever their size. */
       after: z.array(z.tuple([z.number(), z.number()])).optional(),
       /** A path that the command needs. */
       start: z.string().optional(),
@@ -142,7 +142,7 @@ export const OPERATIONS = {
       ...size,
       leftOut: z.array(leftOutSchema),
       git: gitStateSchema.optional(),
-      /** What is not in the snapshot. */
+      /** The files that are not in the snapshot. */
       unsaved: z.strictObject(size).optional(),
       hasStart: z.boolean().optional(),
     }),
@@ -159,7 +159,7 @@ export const OPERATIONS = {
       execution: z.string(),
       from: sourceSchema,
     }),
-    /** `folder` is absolute, and `bytes` have transferred. */
+    /** `folder` is absolute, and `bytes` were transferred. */
     result: z.strictObject({
       folder: z.string(),
       ...size,
@@ -205,7 +205,7 @@ export const OPERATIONS = {
   },
   /** Puts the checkpoints that are kept for a task into the folder `below` of the user's folder. */
   placeCheckpoints: { request: z.strictObject({ ...homeRequest, below: z.string() }), result: homeSchema },
-  /** What `copy` has put at `to` in the folder of a running task are early versions of that task's results. */
+  /** Records that the files which `copy` has put at `to` are early versions of a running task's results. */
   noteCopied: {
     request: z.strictObject({ task: z.string(), folder: z.string(), to: z.string() }),
     result: z.null(),
@@ -245,9 +245,9 @@ export const OPERATIONS = {
     ]),
     result: z.null(),
   },
-  /** What the node keeps. `id` names the folder of each. */
+  /** Lists the kept copies and results. `id` names the folder of each. */
   kept: { request: z.strictObject({}), result: keptSchema },
-  /** Deletes what is due, and what must go to make room. */
+  /** Deletes expired files, and evicts copies if space is short. */
   cleanUp: {
     request: z.strictObject({
       /** Executions that have a copy or are getting one, and the ids of these workspaces. */
@@ -257,7 +257,7 @@ export const OPERATIONS = {
       tasks: paths,
       /** Those of them that may still start. */
       unfinished: paths.optional(),
-      /** How many copies must go, even if there is enough room. */
+      /** The number of copies to delete even if there is enough free space. */
       copiesMin: count,
     }),
     /** Copies, their bytes, and the executions whose results were not fetched in time. */

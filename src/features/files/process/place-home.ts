@@ -12,9 +12,8 @@ import { walk } from './walk.ts'
 
 export interface PlaceRequest {
   readonly folder: string
-  /** A folder on the same disk, with what came back. After an error, the rest is still there. */
+  /** A folder on the same disk that holds the downloaded files. After an error, the rest is still there. */
   readonly staging: string
-  /** All that came back. */
   readonly entries: readonly Entry[]
   /** The versions that the command has seen. */
   readonly sent: ReadonlyMap<string, SentEntry>
@@ -26,17 +25,17 @@ export interface PlaceRequest {
   readonly deletes: boolean
   /** Names the origin in the name of a conflict, such as `attic-98`. */
   readonly label: string
-  /** Is told of each result that has got its own name. */
+  /** Called for each result that has got its own name. */
   readonly onPlaced?: (entry: Entry) => void
 }
 
-/** What a disk says about a name that it does not accept. */
+/** A file system returns these errors for a name that it rejects. */
 const REFUSED_NAME = ['EINVAL', 'EILSEQ', 'ENAMETOOLONG']
 
 /**
- * Puts what came back into the folder of the user, without losing anything that is there. After an interruption, it can simply be called again: placing
- * twice is placing once.
- * @throws CodedError `files.not_placed`. What could not be placed is still in `staging` then.
+ * Moves downloaded results into the user's folder without losing any local file. The call is idempotent, so it can be
+ * repeated after an interruption.
+ * @throws CodedError `files.not_placed`. The files that could not be placed stay in `staging`.
  */
 export function placeHome(request: PlaceRequest, moves: Moves = new DiskMoves()): Home {
   return new Placement(request, moves).run()
@@ -81,7 +80,7 @@ class Placement {
     return sorted.slice(0, LIMITS.placedNamesMax).map(({ name }) => name)
   }
 
-  /** If one file cannot be placed, the others are placed all the same. */
+  /** If one file cannot be placed, the others are placed anyway. */
   private attempt(path: string, work: () => void): void {
     try {
       work()
@@ -91,7 +90,7 @@ class Placement {
     }
   }
 
-  /** The list is the word of another machine. */
+  /** The list comes from another machine and is not trusted. */
   private mayBeDeleted(path: string): boolean {
     return this.request.sent.has(path) && !path.split('/').some(isRepositoryName)
   }

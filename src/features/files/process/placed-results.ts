@@ -41,7 +41,7 @@ const recordSchema = z.union([
 
 /**
  * Remembers the results that were placed in the folders of the user. Many projects name their output folder in `.gitignore`, and the next command has to
- * see it all the same. A result that somebody has changed is a file of the user from then on.
+ * see it anyway. A result that somebody has changed is a file of the user from then on.
  */
 export class PlacedResults {
   private readonly root: string

@@ -16,7 +16,7 @@ const recordSchema = z.strictObject({
   settled: bytesSchema,
 })
 
-/** What a transfer has written into a folder, so that the next one can tell what has changed since, at either end. */
+/** Records the files that a transfer has written, so that the next one can tell what has changed at either end. */
 export class PlacedTree {
   readonly hash: string
   readonly manifest: Uint8Array

@@ -116,7 +116,7 @@ export function requireDistinctNames(folder: string, entries: readonly Entry[]):
     throw new CodedError('files.same_name', { path: collision[0], other: collision[1] })
 }
 
-/** Finds out what a disk tells apart, with a file that it deletes again. */
+/** Probes with a temporary file which names the file system distinguishes. */
 function namesOf(folder: string): DiskNames {
   const name = `.populi-é-${process.pid}`
   const isApart = (other: string): boolean =>

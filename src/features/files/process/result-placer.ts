@@ -35,15 +35,16 @@ interface Init {
 const PART = 'part'
 
 /**
- * Puts single files in their places. A file that takes the place of another one first goes to a *shelf*, a folder on the same disk, where it exchanges its
- * name with the other. What lies on a shelf after an interruption tells by its name what it is: the hash of the path, and the inode of the result.
+ * Places single files. A file that replaces another one first moves to a *shelf*, a folder on the same disk, and is
+ * then atomically exchanged with it. A name on the shelf consists of the hash of the path and the inode of the result,
+ * which allows recovery after an interruption.
  */
 export class ResultPlacer {
   private readonly init: Init
   private readonly moves: Moves
   private readonly roots: readonly string[]
   private readonly device: number
-  /** What an interruption has left on each shelf: the hashes of the paths, with the inodes of the results. */
+  /** The leftovers of an interruption on each shelf: the hashes of the paths, with the inodes of the results. */
   private readonly shelves = new Map<string, Map<string, string>>()
   /** The folder whose shelf was asked for last. */
   private newest: { readonly folder: string; readonly shelf: string } | undefined

@@ -37,8 +37,9 @@ const KEPT: LeftOutReason = { because: 'machine', by: '--keep' }
 const CACHE: LeftOutReason = { because: 'machine', by: CACHE_TAG }
 
 /**
- * Lists what goes along with a command, and what does not. The calls block, because promises would take several times as long.
- * @param also what `--with` names: paths in the folder, or patterns like `data/*`.
+ * Lists the files to upload with a command, and the excluded ones. The calls block, because promises would take several
+ * times as long.
+ * @param also the values of `--with`: paths in the folder, or patterns like `data/*`.
  */
 export function scanFolder(
   folder: string,
@@ -78,7 +79,7 @@ function askedLine(folder: string, named: string, mustExist: boolean): string {
   throw new CodedError('files.no_such_path', { path: named, folder })
 }
 
-/** A folder that stays here, and is entered only for something below it. */
+/** An excluded folder that is entered only for a path below it. */
 interface Within {
   readonly reason: LeftOutReason
   readonly root: string
@@ -116,7 +117,7 @@ class FolderScan {
     const texts = names.some(({ name }) => name.includes('\uFFFD')) ? this.textsIn(prefix) : undefined
     for (const found of names) {
       const path = prefix + found.name
-      // Another name can look the same, so each text counts once.
+      // Two invalid names can decode to the same text, so each text counts once.
       if (texts?.delete(found.name) === false) this.leftOut.add(path, { path: `${prefix}*`, because: 'name' })
       else this.judge(path, found, rules, within)
     }
@@ -157,7 +158,7 @@ class FolderScan {
       )
   }
 
-  /** What git tracks goes along, unless the user has told populi otherwise. */
+  /** Files that git tracks are uploaded, unless `.populiignore` or `--keep` excludes them. */
   private isTracked(path: string, reason: LeftOutReason): boolean {
     const listed = this.git?.tracked
     if (listed === undefined || reason === KEPT || reason.by?.endsWith('.populiignore')) return false

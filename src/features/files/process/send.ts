@@ -207,13 +207,13 @@ class Content implements AsyncIterable<Buffer> {
 }
 
 const DATA_BYTES = MiB
-/** Messages without data have room here when the data fill a pack. */
+/** The extra KiB holds messages without data when the data fill a pack. */
 const PACK_BYTES = DATA_BYTES + KiB
 /** One is filled while the other is on its way to the socket. */
 const PACKS = 2
 
 /**
- * Collects content in packs of 1 MiB. Files are read directly into a pack, so their bytes are copied only once more, when they are enciphered. The packs
+ * Collects content in packs of 1 MiB. Files are read directly into a pack, so their bytes are copied only once more, when they are encrypted. The packs
  * are used in turn: one that was taken must have left when the next one is taken.
  */
 class Outgoing {
@@ -247,7 +247,7 @@ class Outgoing {
     this.end += bytes
   }
 
-  /** Adds a message without data. There must be `freeBytes`. */
+  /** Adds a message without data. The pack must not be full. */
   mark(kind: Kind, length: number): void {
     this.close()
     writeHeader(this.pack, this.end, kind, length)

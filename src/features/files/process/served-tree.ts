@@ -28,7 +28,7 @@ interface ServedTreeInit {
   readonly tolerates?: 'growth' | 'changes'
   /** Finds a file in a snapshot. */
   readonly packed?: ((path: string) => Packed | undefined) | undefined
-  /** What earlier transfers have sent of the same tree. */
+  /** The hashes from earlier transfers of the same tree. */
   readonly hashes?: SentHashes
   /** Called before a receiver learns that it has everything, if there are new hashes. */
   readonly keep?: () => void
@@ -138,7 +138,7 @@ class OpenFile {
     }
   }
 
-  /** Looks whether the file is still as the manifest says. So it was all the time, because each change sets its change time. */
+  /** Checks that the file still matches the manifest. If it does, it did all along, because every write updates `ctime`. */
   check(): void {
     const { tolerates } = this.reading
     if (tolerates === 'changes') return

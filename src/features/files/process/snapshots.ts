@@ -162,7 +162,7 @@ export class Snapshots {
     return Math.min(LIMITS.folderSnapshotsBytesMax - this.sweep(), usableBytes(diskOf(this.root)) / 2)
   }
 
-  /** After a loss of power, a pack may be shorter than it was. */
+  /** After a power failure, a pack may be shorter than it was. */
   private read(task: string): Index | undefined {
     return tryRead(() => {
       const bytes = readFileSync(join(this.folderOf(task), 'index'))

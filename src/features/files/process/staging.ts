@@ -32,7 +32,7 @@ export class Staging {
     }
   }
 
-  /** What has arrived, once it is complete. */
+  /** The downloaded tree, once it is complete. */
   get complete(): KeptTree | undefined {
     return this.trees.find(this.id)
   }

@@ -14,13 +14,13 @@ import { type About, KIND, malformed, message, treeSchema, VERSION } from './wir
 const REPORT_MS = 100
 const MEGABYTE = 1_000_000
 
-/** What an operation gets besides its request. */
+/** The context of a running operation. */
 export interface Running {
   readonly signal: AbortSignal
   readonly report: (progress: Progress) => void
 }
 
-/** What the source has said of its tree. */
+/** The source's description of its tree. */
 export interface Told {
   /** The record that the receiver had, if the tree is still the same. */
   readonly placed: PlacedTree
@@ -44,7 +44,7 @@ export interface Receiving {
 }
 
 export interface Received {
-  /** Bytes that have transferred. */
+  /** Bytes that were transferred. */
   readonly bytes: number
   /** Bytes that were found in a `basis`, and the files that were equal to theirs and so were not written. */
   readonly basisBytes: number
@@ -101,7 +101,7 @@ export class Transfer {
   }
 
   /**
-   * Receives first the files that travel as a whole, and then the others. Can be called once.
+   * Receives first the files that are sent as a whole, and then the others. Can be called once.
    * @throws CodedError that tells why the transfer has failed. The next one uses what has arrived.
    */
   async receive(files: readonly WantedFile[], receiving: Receiving): Promise<Received> {

@@ -33,7 +33,7 @@ export function relationOf(here: string, result: string): Relation {
   return areLinks && readlinkSync(here) === readlinkSync(result) ? 'same' : 'other'
 }
 
-/** Whether a file has surely not changed between two looks, apart from its name. */
+/** Whether a file has certainly not changed between two `stat` calls, apart from its name. */
 export const isUntouched = (before: Stats, statAtMs: number, now: Stats): boolean =>
   before.ctimeMs < statAtMs - LIMITS.folderFreshMs &&
   before.ino === now.ino &&

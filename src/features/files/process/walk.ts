@@ -10,7 +10,7 @@ export type Omits = (path: string, inside?: readonly string[]) => boolean
 /**
  * Lists everything in a folder but sockets, pipes and devices. The calls block, because a promise for each file would cost several times as much.
  * @param omits leaves out a name with all that is in it. It is asked about each name, and again about each folder with the names inside.
- * @param skip is told of sockets, pipes and devices.
+ * @param skip is called for sockets, pipes and devices.
  */
 export function walk(folder: string, omits: Omits = () => false, skip?: (path: string) => void): Entry[] {
   const entries: Entry[] = []
@@ -48,7 +48,7 @@ function namesIn(path: string): string[] {
   }
 }
 
-/** @returns `undefined` for what cannot travel, and for a file that was deleted meanwhile. */
+/** @returns `undefined` for what cannot be transferred, and for a file that was deleted meanwhile. */
 function entryOf(location: string, path: string, beganMs: number): Entry | undefined {
   const stats = lstatSync(location, { throwIfNoEntry: false })
   switch (stats && stats.mode & S_IFMT) {

@@ -10,7 +10,7 @@
  *   16 bytes each, without headers   ──►
  *                                    ◄──  data, zeros, same: the content of all wanted files in a row; then end
  *
- * The content has no names and no sizes, because both sides know them from the manifest. So thousands of small files travel in one message.
+ * The content has no names and no sizes, because both sides know them from the manifest. So thousands of small files fit in one message.
  */
 import { z } from 'zod'
 import { bytesSchema, CodedError, LIMITS } from '../../../base/index.ts'
@@ -24,7 +24,7 @@ export const KIND = {
   wanted: 2,
   tree: 3,
   data: 4,
-  /** So many bytes are zero. They do not travel. */
+  /** So many bytes are zero. They are not transferred. */
   zeros: 5,
   /** So many bytes are the same in the older version. */
   same: 6,
@@ -74,7 +74,7 @@ export const gitStateSchema = z.object({
 })
 export type GitState = z.infer<typeof gitStateSchema>
 
-/** What a source says about a tree besides its entries. */
+/** The metadata of a tree besides its entries. */
 export const aboutSchema = z.object({
   /** A user's folder has the paths that stay on the worker, the commit, and files that are newer than the task. */
   keep: z.array(path).max(LIMITS.keptPathsMax).optional(),

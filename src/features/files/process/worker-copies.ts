@@ -107,7 +107,7 @@ export class WorkerCopies {
     return new ServedTree(this.held.get(execution))
   }
 
-  /** What an execution has made so far. @throws CodedError `files.forgotten` */
+  /** The results of an execution so far. @throws CodedError `files.forgotten` */
   madeTree(execution: string): ServedTree {
     const workspace = this.workspaceOf(execution)
     const { before, about } = stateOf(workspace)
@@ -163,7 +163,7 @@ export class WorkerCopies {
     noteWhatSetupMade(workspace, entries, before.beganMs)
     writeFileSync(workspace.note('ended'), '')
     writeFileSync(join(this.held.folderOf(execution), PLACE), workspace.place)
-    // A command that was killed may have been writing. After a loss of power, only `alive` tells when that was.
+    // A command that was killed may have been writing. After a power failure, only `alive` tells when that was.
     const completeUntilMs = hasExited
       ? Date.now() + LIMITS.checkpointSettledMs
       : (statIfExists(workspace.note('alive'))?.mtimeMs ?? 0)
@@ -181,7 +181,7 @@ export class WorkerCopies {
     })
   }
 
-  /** The next command may come before the word that the results are home. A tree that has a result's own stamps proves that. */
+  /** The next command may arrive before the download is acknowledged. A tree with a result's own stamps proves the download. */
   private returnWanted(id: string, workspace: Workspace, wanted: PlacedTree): void {
     for (const name of namesIn(join(this.root, 'held'))) {
       const place = textOf(join(this.root, 'held', name, PLACE))
@@ -212,7 +212,7 @@ function stateOf(workspace: Workspace): { before: Before; about: About } {
   return { before, about: { basis: placed?.hash, unseen: placed?.missing().map(({ path }) => path) } }
 }
 
-/** What a command has made as `../results`. */
+/** Finds the paths that a command has written beside its folder, such as `../results`. */
 function writtenBeside({ folder }: Workspace, beganMs = 0): Stays[] {
   const own = [basename(folder), OWN_FOLDER, 'setup']
   return namesIn(dirname(folder))
@@ -221,7 +221,7 @@ function writtenBeside({ folder }: Workspace, beganMs = 0): Stays[] {
     .map((name) => ({ path: `../${name}`, because: 'outside' }))
 }
 
-/** The setup runs again when one of the paths in its file is missing (`node/files/setup.ts`). It has written that file at its end. */
+/** The setup runs again when a path in its file is missing (`../node/setup.ts`). The setup writes that file when it ends. */
 function noteWhatSetupMade({ folder }: Workspace, results: readonly Entry[], beganMs = 0): void {
   const file = join(dirname(folder), 'setup')
   const endedMs = statIfExists(file)?.mtimeMs

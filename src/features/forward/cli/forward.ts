@@ -7,7 +7,7 @@ import { toJson } from '../../../node/control/index.ts'
 import { FORWARD_CALLS, type ForwardNotice, type ForwardRequest } from '../spec.ts'
 
 const PORT_MAX = 65_535
-/** How often a forward looks whether its node is back. */
+/** The interval at which a forward polls for its node after a restart. */
 const RETRY_MS = 1000
 /** The node of this machine was stopped, or is being restarted. */
 const AWAY: ReadonlySet<string> = new Set(['node.not_running', 'node.stopping', 'control.interrupted'])

@@ -18,10 +18,10 @@ it('lists what a machine keeps', async () => {
     0,
     [
       'WHAT                        SIZE  FILES  USED     KEPT',
-      'folder thesis of desk     3.1 MB    214  2 h ago  until room is needed',
+      'folder thesis of desk     3.1 MB    214  2 h ago  until space is needed',
       'folder sim             900 bytes      2  now      in use',
       'results of task 81        1.9 GB      4  3 d ago  until fetched, or until 2026-11-22',
-      'There is room for 6.0 GB more.',
+      'There is space for 6.0 GB more.',
       '',
     ].join('\n'),
   ])

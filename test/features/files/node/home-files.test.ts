@@ -80,8 +80,8 @@ it('gives placement the size of the folder', async () => {
 it('names what a command needs and what stays here, as a shell reads it', async () => {
   leftOut = [{ path: 'my tools', because: 'ignored', by: '.gitignore' }]
   await expect(home.look({ ...REQUEST, argv: ['my tools/run'], on: undefined })).rejects.toMatchObject({
-    message: 'my tools does not go along, and the command needs it',
-    hint: "`--with 'my tools'` takes it along",
+    message: 'my tools is not uploaded, but the command needs it',
+    hint: "`--with 'my tools'` uploads it",
   })
 })
 
@@ -97,7 +97,7 @@ it('refuses a folder that does not fit on the requested node, which is asked bef
   await expect(refused).rejects.toMatchObject({
     code: 'files.no_room_there',
     exitCode: 4,
-    message: 'nas has 6.0 GB of room for files, and this folder needs 9.7 GB',
+    message: 'nas has 6.0 GB of free space for files, and this folder needs 9.7 GB',
     hint: '`populi files --on nas` shows what can go there',
   })
   expect([asked, forgotten]).toEqual([['nas'], 1])

@@ -40,7 +40,7 @@ describe('what belongs to one machine', () => {
       'notes.from-attic-98.md': '',
       'notes.md': '',
     })
-    expect(() => scanFolder(folder, ['env'])).toThrow('env is made for this machine')
+    expect(() => scanFolder(folder, ['env'])).toThrow('env is specific to this machine')
     const { entries, leftOut } = scanFolder(folder, [])
     expect(entries.map(({ path }) => path)).toEqual(['notes.md', 'web'])
     expect(leftOut).toContainEqual({ path: 'env', because: 'machine', bytes: 6 })
@@ -180,10 +180,10 @@ test('many names with one reason are told as one, with their size', () => {
 test('a folder that is missing or no folder is refused with its path', () => {
   write({ a: '' })
   expect(() => scanFolder(join(folder, 'b'), [])).toThrow(
-    `${folder}/b cannot go along: there is no such file`,
+    `${folder}/b cannot be uploaded: there is no such file`,
   )
   expect(() => scanFolder(join(folder, 'a'), [])).toThrow(
-    `${folder}/a cannot go along: a part of the path is not a folder`,
+    `${folder}/a cannot be uploaded: a part of the path is not a folder`,
   )
 })
 
