@@ -1,6 +1,12 @@
+import { encode } from '../../../base/index.ts'
+import type { Credential } from '../../../node/identity/index.ts'
 import type { Host, Parts } from '../../../node/index.ts'
+import { credentialOf } from '../../../node/index.ts'
+import type { Machine, MeshCopy } from '../file/contents.ts'
 import type { BACKUP_CALLS } from '../spec.ts'
-import { copyOfMesh } from './mesh-copy.ts'
+
+/** Longer than an election. */
+const READ_TIMEOUT_MS = 10_000
 
 export const create = (host: Host): Parts<typeof BACKUP_CALLS> => ({
   handlers: {
@@ -8,7 +14,34 @@ export const create = (host: Host): Parts<typeof BACKUP_CALLS> => ({
       report({
         type: 'output',
         stream: 'stdout',
-        chunk: await copyOfMesh(host, host.node, host.network.addresses()),
+        chunk: await copyOfMesh(host),
       }),
   },
 })
+
+/** Encodes the part of a backup that only the running node knows. */
+async function copyOfMesh({ identity, clock, book, config, node, network }: Host): Promise<Uint8Array> {
+  const { core, client, authority, addresses, orders } = node
+  const ownAddresses = network.addresses()
+  await authority.applied(await client.readIndex(READ_TIMEOUT_MS), READ_TIMEOUT_MS)
+  const { machine } = authority
+  const { term, configuration } = core.status
+  const { peerId, scopeId, rootPublicKey } = identity
+  const machineOf = ({ peerId: peer, nodeId }: Credential): Machine => ({
+    peer,
+    node: nodeId,
+    addresses: peer === peerId ? ownAddresses : addresses.addressesOf(peer),
+    isAdmin: book.isAdmin(peer),
+    isVoter: configuration.voters.includes(peer) || configuration.votersOutgoing.includes(peer),
+  })
+  return encode({
+    ...{ scopeId, rootPublicKey, madeUnixMs: clock.wall(), term, index: machine.appliedIndex },
+    self: machineOf(identity.credential),
+    others: book
+      .list()
+      .flatMap((entry) => (entry.peer === peerId ? [] : machineOf(credentialOf(identity, entry)))),
+    ttlMs: Math.max(config.leaseTtlMs, ...machine.leases().map(({ ttlMs }) => ttlMs)),
+    records: machine.records(),
+    orders: orders.list().map(({ signed }) => signed),
+  } satisfies MeshCopy)
+}

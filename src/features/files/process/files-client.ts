@@ -264,7 +264,7 @@ interface FilesProcessInit {
 }
 
 /** One run of the files process. */
-export class FilesProcess {
+class FilesProcess {
   private readonly child: ChildProcess
   private stderrTail = ''
   private wasKilled = false
