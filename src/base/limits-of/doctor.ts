@@ -2,9 +2,9 @@ import { MiB } from '../units.ts'
 
 /** The part of the limits about `populi doctor`. */
 export const DOCTOR_LIMITS = {
-  /** Time for each of the steps with which an address is tried: a lost packet is repeated within it, also at a round trip of 300 ms. After it, the address counts as silent, or long messages as lost. */
+  /** Time for each of the steps with which an address is probed: a lost packet is repeated within it, also at a round trip of 300 ms. After it, the address counts as silent, or long messages as lost. */
   addressTrialMsMax: 2000,
-  /** Time that a member has to call back: all three steps of a trial, and the request itself. After it, the member counts as silent. */
+  /** Time that a member has to call back: all three steps of a probe, and the request itself. After it, the member counts as silent. */
   callBackMsMax: 8000,
   /** Call-backs that a node makes at a time, each to all addresses of one member. Above the limit, a request is refused with `limit.exceeded`. */
   callBacksAtOnceMax: 16,

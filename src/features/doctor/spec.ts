@@ -1,4 +1,4 @@
-/** What a node finds out for `populi doctor`. The command line makes the findings from it, so these are facts only. */
+/** The facts that a node collects for `populi doctor`. The command line turns them into findings. */
 
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
@@ -40,7 +40,7 @@ const tailscale = z.object({
   /** Absent while it is connected, or the owner has switched it off. */
   state: optional(short),
   keyExpiresUnixMs: optional(number),
-  /** Tailscale has no direct way to these addresses, and sends everything through its own relay. */
+  /** Tailscale has no direct path to these addresses, and sends everything through its own relay. */
   relayed: z
     .array(z.object({ host: short, relay: short }))
     .max(LIMITS.rosterMax)
@@ -55,7 +55,7 @@ const tailscale = z.object({
 })
 export type TailscaleView = z.infer<typeof tailscale>
 
-/** What only the machine itself can tell. */
+/** Facts that only the machine itself knows. */
 export const machineSchema = z.object({
   dataDir: text.max(LIMITS.folderPathCharsMax),
   isDiskFull: z.boolean(),
@@ -87,7 +87,7 @@ const doctorSchema = z.object({
   members: list(member),
   machine: machineSchema,
   firewall: optional(firewall),
-  /** What `populi status` warns of, with a code for each. */
+  /** The warnings of `populi status`, with a code for each. */
   warnings: list(z.object({ code: text, message: text, hint: text })),
   /** Settings that are less safe than those of a new machine, and work as they always did. */
   cautions: optional(list(text)),

@@ -1,23 +1,22 @@
-/** `populi doctor`: finds what is wrong, and names the command that mends it. */
+/** `populi doctor`: finds what is wrong, and names the command that fixes it. */
 
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
 import { addCommand, type Cli, EXIT_FAILED, userOf } from '../../../cli/index.ts'
-import { printable, sentencesOf } from '../../../cli/render/index.ts'
+import { ago, listed, printable, sentencesOf } from '../../../cli/render/index.ts'
 import type { StatusView } from '../../../node/control/index.ts'
-import { DOCTOR_CALLS } from '../spec.ts'
-import { checkedText, notesOf } from './checked.ts'
-import type { Facts } from './facts.ts'
-import { type Finding, findingOf } from './finding.ts'
+import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
+import { type Facts, type Finding, findingOf } from './finding.ts'
 import { findingsOf } from './findings.ts'
+import { isRunning } from './path-findings.ts'
 
-/** The answer of `populi doctor --json`. */
 const LEADER_POLLS = 10
 const LEADER_POLL_MS = 500
 
+/** The answer of `populi doctor --json`. */
 interface Diagnosis {
   readonly findings: readonly Finding[]
-  /** What was examined, as clauses for people. */
+  /** The checks that ran, as clauses for people. */
   readonly checked: readonly string[]
   /** Skipped checks with their reasons, and warnings that leave the exit code at 0. */
   readonly notes: readonly string[]
@@ -32,7 +31,7 @@ export function addDoctor(cli: Cli, program: Command): void {
       group: 'mesh',
       summary: 'find what is wrong with a machine or its connections',
       description:
-        'The command checks this machine and its connections to all other nodes, in both directions. With a node, it looks at that one more closely. For each problem it prints the command that mends it. It changes nothing. Its exit code is 1 when something is wrong.',
+        'The command checks this machine and its connections to all other nodes, in both directions. With a node, it checks that one in more detail. For each problem it prints the command that fixes it. It changes nothing. Its exit code is 1 when something is wrong.',
       examples: ['populi doctor', 'populi doctor attic'],
     },
     async (_, [about]) => {
@@ -56,11 +55,8 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis>
   const mayBeStarting = first.examined.members.some(({ there }) =>
     there.some(({ outcome }) => outcome === 'works'),
   )
-  for (
-    let polls = 0;
-    mayBeStarting && status.authority.leader === undefined && polls < LEADER_POLLS;
-    polls++
-  ) {
+  for (let polls = 0; polls < LEADER_POLLS; polls++) {
+    if (!mayBeStarting || status.authority.leader !== undefined) break
     await cli.io.pause(LEADER_POLL_MS)
     status = await cli.client.status()
   }
@@ -121,4 +117,49 @@ function renderDiagnosis({ look: { paint } }: Cli, { findings, checked, notes }:
     `Checked: ${printable(checked.join('; '))}.\n`,
     ...notes.map((note) => `${printable(note)}\n`),
   ].join('')
+}
+
+const namesOf = (members: readonly ExaminedMember[]): string => listed(members.map(({ node }) => node))
+
+/** Lists what was checked, so that "nothing is wrong" means something. */
+function checkedText({ examined, about, status }: Facts): readonly string[] {
+  const both = examined.members.filter(({ back }) => back !== undefined)
+  const close = examined.members.some(({ machine }) => machine !== undefined)
+  return [
+    ...(both.length === 0
+      ? []
+      : [`the connections with ${namesOf(both)} in both directions, with short and long messages`]),
+    'clocks, versions and votes',
+    'orders, GPUs and schedules of the mesh',
+    `disk, ${examined.machine.tailscale === undefined ? '' : 'Tailscale, '}rules and service of ${status.nodeId}`,
+    ...(about !== undefined && close ? [`disk, GPUs and Tailscale of ${about}`] : []),
+  ]
+}
+
+function notesOf(facts: Facts, findings: readonly Finding[]): readonly string[] {
+  const cautions = (facts.examined.cautions ?? []).map((caution) => `Warning: ${caution}.`)
+  const unchecked = facts.isMeshOff
+    ? ['The switch `mesh` is off, so the other machines were not checked.']
+    : uncheckedText(facts, findings)
+  return [...unchecked, ...cautions]
+}
+
+function uncheckedText({ examined, nodes }: Facts, findings: readonly Finding[]): readonly string[] {
+  return examined.members.flatMap((member) => {
+    const { node, isTooOld } = member
+    const view = nodes.find(({ nodeId }) => nodeId === node)
+    if (view !== undefined && !isRunning({ view, member })) {
+      if (findings.some((one) => one.node === node && one.code.startsWith('node.'))) return []
+      // A machine that refuses a connection is on.
+      if (member.there.some(({ isNear, outcome }) => isNear && outcome === 'refused'))
+        return [`The node of ${node} is stopped, so it was not checked.`]
+      const seen = view.lastSeenAgoMs === undefined ? '' : ` (seen ${ago(view.lastSeenAgoMs)})`
+      return [`${node} is off${seen}, so it was not checked.`]
+    }
+    if (!isTooOld) return []
+    const version = view?.version ?? 'of an unknown version'
+    return [
+      `populi ${version} on ${node} is too old to call back, so only the direction from here was checked: update populi on ${node}.`,
+    ]
+  })
 }

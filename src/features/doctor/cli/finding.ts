@@ -1,4 +1,30 @@
 import { CodedError, type ErrorCode, type ErrorDetails } from '../../../base/index.ts'
+import type { ServiceView } from '../../../cli/index.ts'
+import type { NodeView, StatusView } from '../../../node/control/index.ts'
+import type { DoctorView, ExaminedMember } from '../spec.ts'
+
+/** Everything from which the findings about a running node and its mesh are made. */
+export interface Facts {
+  readonly status: StatusView
+  readonly nodes: readonly NodeView[]
+  readonly examined: DoctorView
+  /** The name of the one member that is examined closely; `undefined`: all members. */
+  readonly about: string | undefined
+  /** `undefined`: this machine cannot run services. `none`: it could. */
+  readonly service: ServiceView | 'none' | undefined
+  /** The account that runs the command. */
+  readonly user: string
+  readonly nowUnixMs: number
+  /** The switch `mesh` of this machine. */
+  readonly isMeshOff: boolean
+}
+
+/** This machine and another one. */
+export interface Pair {
+  readonly self: string
+  readonly member: ExaminedMember
+  readonly view: NodeView
+}
 
 /** One thing that is wrong. */
 export interface Finding {
@@ -6,9 +32,9 @@ export interface Finding {
   readonly code: string
   /** The machine that it is about, and where the command of the hint belongs unless the hint names another one. */
   readonly node: string
-  /** What is wrong and what follows from it. */
+  /** The problem and its consequence. */
   readonly message: string
-  /** What mends it, with the command to type. */
+  /** The fix, with the command to type. */
   readonly hint: string
 }
 

@@ -1,19 +1,18 @@
-/** What is wrong with a running node and its mesh, the worst first. Pure. */
+/** Turns the facts about a running node and its mesh into findings, the worst first. */
 
 import { REASONS } from '../../../base/index.ts'
 import { clocksText, listed } from '../../../cli/render/index.ts'
 import type { MachineView } from '../spec.ts'
-import type { Facts } from './facts.ts'
-import { type Finding, finding, findingOf } from './finding.ts'
+import { type Facts, type Finding, finding, findingOf } from './finding.ts'
 import { pathFindings } from './path-findings.ts'
 
 const DAY_MS = 24 * 3_600_000
-/** Time to react, also on a holiday. */
+/** Two weeks leave time to react, even during a holiday. */
 const KEY_NOTICE_DAYS = 14
 
 export function findingsOf(facts: Facts): readonly Finding[] {
   const { status, examined, about } = facts
-  const ofMember = examined.members.find(({ node }) => node === about)?.machine
+  const memberMachine = examined.members.find(({ node }) => node === about)?.machine
   // The other machines are not to blame when this one has closed its connections.
   const isAway = facts.isMeshOff || examined.warnings.some(({ code }) => code === 'absence.away')
   const examinedHere = [
@@ -22,7 +21,9 @@ export function findingsOf(facts: Facts): readonly Finding[] {
     ...(isAway ? [] : pathFindings(facts)),
     ...clockFindings(facts),
     ...machineFindings(facts, status.nodeId, examined.machine),
-    ...(about === undefined || ofMember === undefined ? [] : machineFindings(facts, about, ofMember)),
+    ...(about === undefined || memberMachine === undefined
+      ? []
+      : machineFindings(facts, about, memberMachine)),
   ]
   return [...examinedHere, ...problemFindings(facts, examinedHere), ...serviceFindings(facts)]
 }

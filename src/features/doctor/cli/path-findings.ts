@@ -1,24 +1,22 @@
-/** Judges the paths between this machine and the others, from what both ends have tried. Pure. */
+/** Finds network problems between this machine and the others, from the probes of both ends. */
+
+import { BlockList, isIPv6 } from 'node:net'
 import { listed } from '../../../cli/render/index.ts'
-import type { AddressTrialView, CallBackView } from '../spec.ts'
-import { capturedRoute } from './captured-route.ts'
-import type { Facts, Pair } from './facts.ts'
-import { type Finding, finding } from './finding.ts'
-import { openPort } from './open-port.ts'
+import type { AddressTrialView, CallBackView, FirewallView } from '../spec.ts'
+import { type Facts, type Finding, finding, type Pair } from './finding.ts'
 
 export function pathFindings(facts: Facts): readonly Finding[] {
   const pairs = facts.examined.members.flatMap((member): readonly Pair[] => {
     const view = facts.nodes.find(({ nodeId }) => nodeId === member.node)
     return view === undefined ? [] : [{ self: facts.status.nodeId, member, view }]
   })
-  const captured = pairs.flatMap((pair) => capturedRoute(facts, pair) ?? [])
-  const isCaptured = ({ member }: Pair): boolean => captured.some(({ about }) => about === member.node)
+  const captured = pairs.map((pair) => capturedRoute(facts, pair))
   return [
-    ...captured.map((one) => one.finding),
+    ...captured.filter((one) => one !== undefined),
     ...longMessagesLost(pairs),
     ...connections(
       facts,
-      pairs.filter((pair) => isRunning(pair) && !isCaptured(pair)),
+      pairs.filter((pair, at) => isRunning(pair) && captured[at] === undefined),
     ),
     ...pairs.flatMap((pair) => (isRunning(pair) ? [] : absence(facts, pair))),
     ...pairs.flatMap((pair) => relay(facts, pair)),
@@ -72,15 +70,15 @@ const blockedAmong = (trials: readonly AddressTrialView[]): readonly AddressTria
 
 /** Two machines in one network should reach each other there in both directions. */
 function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
-  const shut = pairs.flatMap((pair): readonly Shut[] => {
+  const blockedPairs = pairs.flatMap((pair): readonly BlockedPair[] => {
     const [there] = blockedAmong(pair.member.there)
     const [back] = blockedAmong(pair.member.back?.trials ?? [])
     return there === undefined && back === undefined && !isCutOff(pair) ? [] : [{ pair, there, back }]
   })
-  const apart = shut.filter(
+  const apart = blockedPairs.filter(
     ({ pair, there, back }) => (there !== undefined && back !== undefined) || isCutOff(pair),
   )
-  const oneWay = shut.filter((one) => !apart.includes(one))
+  const oneWay = blockedPairs.filter((one) => !apart.includes(one))
   return [
     ...apart.map((one) => apartFinding(facts, one)),
     ...oneWay.flatMap(({ pair, there }) =>
@@ -93,7 +91,7 @@ function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
 }
 
 /** A pair with the first near address that does not work in each direction. */
-interface Shut {
+interface BlockedPair {
   readonly pair: Pair
   readonly there: AddressTrialView | undefined
   readonly back: AddressTrialView | undefined
@@ -106,7 +104,7 @@ const isCutOff = ({ view, member }: Pick<Pair, 'view' | 'member'>): boolean =>
   !member.isTooOld &&
   !member.there.some(({ outcome }) => outcome === 'works')
 
-function apartFinding(facts: Facts, { pair, there, back }: Shut): Finding {
+function apartFinding(facts: Facts, { pair, there, back }: BlockedPair): Finding {
   const { self, member } = pair
   const command = openPort(facts.examined.firewall, back?.port ?? portOf(facts))
   const consequence = consequenceOf(pair, there ?? back)
@@ -114,7 +112,7 @@ function apartFinding(facts: Facts, { pair, there, back }: Shut): Finding {
 }
 
 /** The firewall of this machine keeps all others out in the same way, so they are named together. */
-function blockedHere({ examined, status }: Facts, oneWay: readonly Shut[]): readonly Finding[] {
+function blockedHere({ examined, status }: Facts, oneWay: readonly BlockedPair[]): readonly Finding[] {
   const kept = oneWay.filter(({ back }) => back !== undefined)
   const [first] = kept
   if (first?.back === undefined) return []
@@ -167,3 +165,64 @@ function relay({ examined }: Facts, { self, member, view }: Pair): readonly Find
 }
 
 const TAILSCALE_PORT = 41_641
+
+/**
+ * Finds a VPN that captures traffic for the local network of both machines. Another household can use the same
+ * subnet, and then the VPN route is right. So the other side must have found this machine on its own local network.
+ */
+function capturedRoute(facts: Facts, { self, member }: Pair): Finding | undefined {
+  const there = member.there
+  const back = member.back?.trials ?? []
+  const here = capturedAmong(there, back)
+  const far = capturedAmong(back, there)
+  const trial = here ?? far
+  if (trial?.detour === undefined) return undefined
+  const [node, other] = here === undefined ? [member.node, self] : [self, member.node]
+  const { through, insteadOf } = trial.detour
+  const routers = here === undefined ? [] : (facts.examined.machine.tailscale?.routers ?? [])
+  const name = routers.find(({ network }) => contains(network, trial.host))?.name
+  const router = name === undefined ? '' : ` and the router ${name}`
+  const command = /^tailscale/.test(through)
+    ? '`sudo tailscale set --accept-routes=false`'
+    : `\`ip route get ${trial.host}\`, and remove this route from the settings of ${through}`
+  const details = { node, other, address: trial.host, through, insteadOf, router, command }
+  return finding(node, 'path.captured', details)
+}
+
+const capturedAmong = (
+  trials: readonly AddressTrialView[],
+  opposite: readonly AddressTrialView[],
+): AddressTrialView | undefined =>
+  trials.find(({ detour }) => opposite.some(({ isNear, host }) => isNear && host === detour?.ownHost))
+
+/** @param network such as `192.168.1.0/24`. */
+function contains(network: string, host: string): boolean {
+  const [first = '', bits] = network.split('/')
+  if (isIPv6(first) !== isIPv6(host)) return false
+  const family = isIPv6(host) ? 'ipv6' : 'ipv4'
+  const list = new BlockList()
+  list.addSubnet(first, Number(bits), family)
+  return list.check(host, family)
+}
+
+type Protocol = 'tcp' | 'udp'
+
+/** The usual name of the chain, for an account that may not list the real ones. */
+const USUAL_CHAIN = 'inet filter input'
+
+/** The command that opens a port in the firewall of a machine. Without a known firewall, it names all that are common. */
+function openPort(firewall: FirewallView | undefined, port: number, protocol: Protocol = 'tcp'): string {
+  const kinds = firewall === undefined ? (['ufw', 'firewalld', 'nft'] as const) : [firewall.kind]
+  const chains = firewall === undefined || firewall.chains.length === 0 ? [USUAL_CHAIN] : firewall.chains
+  return kinds.map((kind) => `\`${COMMANDS[kind](port, protocol, chains)}\``).join(' or ')
+}
+
+const COMMANDS: Readonly<
+  Record<FirewallView['kind'], (port: number, protocol: Protocol, chains: readonly string[]) => string>
+> = {
+  ufw: (port, protocol) => `sudo ufw allow ${port}/${protocol}`,
+  firewalld: (port, protocol) =>
+    `sudo firewall-cmd --permanent --add-port=${port}/${protocol} && sudo firewall-cmd --reload`,
+  nft: (port, protocol, chains) =>
+    chains.map((chain) => `sudo nft insert rule ${chain} ${protocol} dport ${port} accept`).join(' && '),
+}

@@ -1,6 +1,6 @@
 import { type BootMs, type Clock, CodedError, LIMITS, type PeerId } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
-import type { LinkFacts, PeerTrial } from '../../../net/index.ts'
+import type { LinkFacts, PeerTrial, tryPeer } from '../../../net/index.ts'
 import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, ALL } from '../../../node/roles/index.ts'
 import {
@@ -14,19 +14,13 @@ import {
 const CALL_BACK = peerRequest('doctor.call_back', { roles: ALL, input: NO_FIELDS, output: callBackSchema })
 const MACHINE = peerRequest('doctor.machine', { roles: ADMIN, input: NO_FIELDS, output: machineSchema })
 
-type TryPeer = (
-  peer: PeerId,
-  addresses: readonly string[],
-  link: LinkFacts | undefined,
-) => Promise<readonly PeerTrial[]>
-
-export interface CallBacksInit {
+interface CallBacksInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly clock: Clock
   readonly member: (peer: PeerId) => MemberView | undefined
   readonly addressesOf: (peer: PeerId) => readonly string[]
   readonly linkOf: (peer: PeerId) => LinkFacts | undefined
-  readonly tryPeer: TryPeer
+  readonly tryPeer: typeof tryPeer
   readonly firewall: () => Promise<FirewallView | undefined>
   readonly machine: () => Promise<MachineView>
 }

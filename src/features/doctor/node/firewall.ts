@@ -58,20 +58,16 @@ const chainsSchema = z.object({
 
 /** Chains through which incoming IPv4 packets pass. A packet needs the consent of each. */
 function inputChains(json: string): readonly string[] {
-  const found = chainsSchema.safeParse(parsed(json))
-  if (!found.success) return []
-  return found.data.nftables
+  let found: z.infer<typeof chainsSchema>
+  try {
+    found = chainsSchema.parse(JSON.parse(json))
+  } catch {
+    return []
+  }
+  return found.nftables
     .flatMap(({ chain }) => chain ?? [])
     .filter(({ family, type, hook }) => type === 'filter' && hook === 'input' && /^(ip|inet)$/.test(family))
     .map(({ family, table, name }) => `${family} ${table} ${name}`)
     .filter((chain) => chain.length <= LIMITS.addressBytesMax)
     .slice(0, LIMITS.firewallChainsMax)
-}
-
-function parsed(json: string): unknown {
-  try {
-    return JSON.parse(json)
-  } catch {
-    return undefined
-  }
 }

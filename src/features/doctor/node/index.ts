@@ -1,12 +1,12 @@
-/** Connects `populi doctor` with the parts of the node that it asks. */
+/** Collects the facts for `populi doctor`: it probes the paths to the members concurrently, in both directions. */
 
-import { EVENT_TYPES, LIMITS, type UnixMs } from '../../../base/index.ts'
+import { CodedError, EVENT_TYPES, LIMITS, type UnixMs } from '../../../base/index.ts'
+import type { MemberView } from '../../../membership/index.ts'
 import { longMessagesArrive, tryPeer } from '../../../net/index.ts'
 import { type EventLog, type Host, type Parts, warningsOf } from '../../../node/index.ts'
 import { modelsFeature } from '../../models/index.ts'
-import type { DOCTOR_CALLS, DoctorView } from '../spec.ts'
+import type { DOCTOR_CALLS, DoctorRequest, DoctorView, ExaminedMember } from '../spec.ts'
 import { CallBacks } from './call-backs.ts'
-import { Examination } from './examination.ts'
 import { findFirewall } from './firewall.ts'
 import { LongMessages } from './long-messages.ts'
 import { ownMachine } from './own-machine.ts'
@@ -14,15 +14,15 @@ import { ownMachine } from './own-machine.ts'
 export function create(host: Host): Parts<typeof DOCTOR_CALLS> {
   const longMessages = watchLongMessages(host)
   host.onStop(() => longMessages.stop())
-  const examination = createExamination(host)
   return {
-    handlers: { doctor: (request) => examination.run(request) },
+    handlers: { doctor: createDoctor(host) },
     losesLongMessagesTo: (peer) => longMessages.areLostTo(peer),
   }
 }
 
-function createExamination(parts: Host): Examination {
-  const { dataDir, config, book, identity, clock, events, node, network, listening, use } = parts
+/** The handler throws `task.no_such_node` for an unknown name. */
+function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorView> {
+  const { dataDir, config, book, identity, clock, events, node, network, listening, use } = host
   const since = clock.wall()
   const worksForOthers = (): boolean => config.remote.lends || use(modelsFeature)?.version !== undefined
   const machine = () => ownMachine(dataDir, config.keepsAwake && worksForOthers())
@@ -36,17 +36,55 @@ function createExamination(parts: Host): Examination {
     firewall: findFirewall,
     machine,
   })
-  return new Examination({
-    callBacks,
-    firewall: findFirewall,
-    machine,
-    self: identity.peerId,
-    members: () => node.membership.members(),
-    isTooOld: (peer) => node.features.lacks(peer, 'call_backs'),
-    warnings: () => [...warningsOf(node, listening), ...takenNames(events, since)],
-    cautions: () => cautionsOf(parts),
-    find: (typed) => book.find(typed).peer,
-  })
+  return async (request) => {
+    const named = request.node === undefined ? undefined : book.find(request.node).peer
+    const chosen = node.membership
+      .members()
+      .filter(({ peer }) => peer !== identity.peerId && (named === undefined || peer === named))
+    const [members, own, firewall] = await Promise.all([
+      examineAll(chosen, (member) => examine(host, callBacks, member, named !== undefined)),
+      machine(),
+      findFirewall(),
+    ])
+    const warnings = [...warningsOf(node, listening), ...takenNames(events, since)]
+    return { members, machine: own, firewall, warnings, cautions: cautionsOf(host) }
+  }
+}
+
+async function examineAll(
+  members: readonly MemberView[],
+  examineOne: (member: MemberView) => Promise<ExaminedMember>,
+): Promise<readonly ExaminedMember[]> {
+  const results: ExaminedMember[] = []
+  const waiting = members.entries()
+  const work = async (): Promise<void> => {
+    for (const [at, member] of waiting) results[at] = await examineOne(member)
+  }
+  await Promise.all(Array.from({ length: LIMITS.examinedAtOnceMax }, work))
+  return results
+}
+
+async function examine(
+  { node }: Host,
+  callBacks: CallBacks,
+  { peer, nodeId }: MemberView,
+  inDetail: boolean,
+): Promise<ExaminedMember> {
+  const isTooOld = node.features.lacks(peer, 'call_backs')
+  const [there, back] = await Promise.all([
+    callBacks.tryMember(peer),
+    isTooOld ? undefined : callBacks.ask(peer).catch(ignoreCoded),
+  ])
+  // A longer answer could block a connection that loses long messages, so only a healthy one carries it.
+  const isHealthy =
+    back !== undefined && ![...there, ...back.trials].some(({ outcome }) => outcome === 'long_lost')
+  const machine = inDetail && isHealthy ? await callBacks.askMachine(peer).catch(ignoreCoded) : undefined
+  return { node: nodeId, there, back, isTooOld, machine }
+}
+
+/** A member that does not answer is a result, and no error. */
+function ignoreCoded(thrown: unknown): undefined {
+  if (!(thrown instanceof CodedError)) throw thrown
 }
 
 function cautionsOf({ config, book, node, hooks }: Host): readonly string[] {

@@ -31,7 +31,7 @@ export class LongMessages {
   constructor(init: LongMessagesInit) {
     this.init = init
     init.transport.onPeer(({ type, peer }) => {
-      if (type === 'connected' && !this.tried.has(peer)) void this.look(peer)
+      if (type === 'connected' && !this.tried.has(peer)) void this.probe(peer)
     })
   }
 
@@ -45,21 +45,21 @@ export class LongMessages {
     return this.lossy.has(peer)
   }
 
-  private async look(peer: PeerId): Promise<void> {
+  private async probe(peer: PeerId): Promise<void> {
     if (this.isStopped) return
     const { scheduler, transport, arrive } = this.init
     const cancel = scheduler.after(PAUSE_MS, () => {
       this.tried.delete(peer)
-      if (this.lossy.has(peer) && transport.isConnected(peer)) void this.look(peer)
+      if (this.lossy.has(peer) && transport.isConnected(peer)) void this.probe(peer)
     })
     this.tried.set(peer, cancel)
     // A busy machine can be too slow once, so only the second failure counts.
     const first = await arrive(peer)
     const doArrive = first === false ? await arrive(peer) : first
-    if (!this.isStopped && doArrive !== undefined) this.tell(peer, !doArrive)
+    if (!this.isStopped && doArrive !== undefined) this.report(peer, !doArrive)
   }
 
-  private tell(peer: PeerId, isLossy: boolean): void {
+  private report(peer: PeerId, isLossy: boolean): void {
     if (isLossy === this.lossy.has(peer)) return
     if (isLossy) this.lossy.add(peer)
     else this.lossy.delete(peer)

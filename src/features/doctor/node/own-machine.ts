@@ -1,7 +1,10 @@
-/** What a machine tells about itself. */
+/** Collects the facts that only the machine itself knows. */
+import { existsSync } from 'node:fs'
+import { userInfo } from 'node:os'
+import { isBlockingDenied } from '../../../node/index.ts'
+import { canSuspend } from '../../../os/index.ts'
 import { isDiskFull } from '../../../store/index.ts'
-import type { MachineView } from '../spec.ts'
-import { accountWithoutSleepLock } from './sleep-lock.ts'
+import { type MachineView, machineSchema } from '../spec.ts'
 import { askTailscale } from './tailscale.ts'
 
 /** @param hasToStayAwake others rely on this machine, and its owner allows sleep locks. */
@@ -12,4 +15,19 @@ export async function ownMachine(dataDir: string, hasToStayAwake: boolean): Prom
     hasToStayAwake ? accountWithoutSleepLock() : undefined,
   ])
   return { dataDir, isDiskFull: isFull, tailscale, sleepLockDeniedTo }
+}
+
+/**
+ * The account, if polkit denies it a sleep lock. The node checks this itself, because polkit decides by session.
+ * `undefined` also on a machine that cannot suspend, or whose polkit takes no rules.
+ */
+async function accountWithoutSleepLock(): Promise<MachineView['sleepLockDeniedTo']> {
+  if (!canSuspend() || !existsSync('/etc/polkit-1/rules.d')) return undefined
+  if (!(await isBlockingDenied())) return undefined
+  try {
+    return machineSchema.shape.sleepLockDeniedTo.parse(userInfo().username)
+  } catch {
+    // No rule can be written for an account without a plain name.
+    return undefined
+  }
 }

@@ -27,11 +27,11 @@ const peer = z.looseObject({
   TailscaleIPs: z.array(z.string()).nullish(),
   /** The direct address in use; empty while there is none. */
   CurAddr: z.string().nullish(),
-  /** Another machine of the tailnet that forwards the packets, which is about as fast as a direct way. */
+  /** Another machine of the tailnet that forwards the packets, which is about as fast as a direct path. */
   PeerRelay: z.string().nullish(),
   /** The relay that is used without a direct address. */
   Relay: z.string().nullish(),
-  /** Whether there was traffic in the last minutes. Without any, Tailscale looks for no direct way. */
+  /** Whether there was traffic in the last minutes. Without any, Tailscale looks for no direct path. */
   Active: z.boolean().nullish(),
 })
 const statusSchema = z.looseObject({
