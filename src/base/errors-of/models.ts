@@ -2,7 +2,7 @@ import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about models. */
 export const MODELS_ERRORS = {
-  'models.off': entry('this machine has no address for models', 503, 4, 'run `populi models on`'),
+  'models.off': entry('the model proxy of this machine is off', 503, 4, 'run `populi models on`'),
   'models.unknown': entry(
     'no machine that can be reached offers the model "{model}"; the models are: {known}',
     404,
@@ -58,7 +58,7 @@ export const MODELS_ERRORS = {
     'send fewer requests at the same time',
   ),
   'models.no_route': entry(
-    'the address for models does not answer {route}',
+    'the model proxy does not answer {route}',
     404,
     3,
     'the routes of OpenAI are under /v1; to download, change or delete a model, ask its server at its own port',
@@ -82,7 +82,7 @@ export const MODELS_ERRORS = {
     'give your program the value of POPULI_MODELS_TOKEN as its API key',
   ),
   'models.loop': entry(
-    "a node took another node's address for a model server",
+    "a node took another node's model proxy for a model server",
     508,
     4,
     'remove this address from `models.servers`',

@@ -2,21 +2,21 @@ import { KiB, MiB } from '../units.ts'
 
 /** The part of the limits about models. */
 export const MODELS_LIMITS = {
-  /** Open requests at the address for models, and as many from other machines. A server works on a few at a time. Above the limit, a request gets `models.busy`. */
+  /** Open requests at the model proxy, and as many from other machines. A server works on a few at a time. Above the limit, a request gets `models.busy`. */
   modelRequestsMax: 256,
-  /** Connections to one address for models. Above the limit, new ones are closed. */
+  /** Connections to one address of the model proxy. Above the limit, new ones are closed. */
   modelConnectionsMax: 1024,
   /** The body of a request for a model: a million tokens, or some photos. A larger one gets `limit.exceeded`. */
   modelBodyBytesMax: 32 * MiB,
   /** Levels of lists and objects in such a body. Schemas of tools have a few dozen. A deeper one gets `limit.exceeded`. */
   modelBodyDepthMax: 256,
-  /** The bodies of all open requests at the address, and as much from other machines. Above the limit, a request gets `models.busy`. */
+  /** The bodies of all open requests at the model proxy, and as much from other machines. Above the limit, a request gets `models.busy`. */
   modelBodiesBytesMax: 256 * MiB,
   /** An answer, or an event of a stream, is held back until it is complete, so that another server can still take over. Above the limit, it is passed on as it comes. */
   modelHeldBytesMax: MiB,
   /** A server's list of models. A server with a longer one is not used, and `populi models` says so. */
   modelListBytesMax: 4 * MiB,
-  /** What a server says about one model in its list: about 400 characters with ollama. Above the limit, the model is listed with its name alone. */
+  /** The entry of one model in a server's list: about 400 characters with ollama. Above the limit, the model is listed with its name alone. */
   modelEntryCharsMax: 1.5 * KiB,
   /** Models of one machine, and entries in each table of the settings for models. Further models are left out, and `populi models` says so. */
   modelsMax: 256,

@@ -1,9 +1,10 @@
-/** The part of the settings about models. */
+/** The settings `models.*`. */
 
 import { isIP } from 'node:net'
-import { LIMITS } from '../../base/index.ts'
+import { LIMITS, MiB } from '../../base/index.ts'
 import {
   acceptedBy,
+  durationKind,
   hostAndPort,
   isLoopback,
   listKind,
@@ -11,14 +12,16 @@ import {
   namedLines,
   Refused,
   setting,
+  sizeKind,
   spanKind,
   switchKind,
   textKind,
   type ValueKind,
   type ValuesOf,
+  valueFrom,
+  wholeKind,
   wordKind,
 } from '../../base/values/index.ts'
-import { type StartedModel, type StartTable, startedModel, startTableKind } from './started-model.ts'
 
 /** `8000`, `localhost:8000` and `http://127.0.0.1:8000/v1` all become `127.0.0.1:8000`. */
 const addressKind = wordKind('an address with a port', (text) => {
@@ -75,6 +78,77 @@ function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Read
   }
 }
 
+/** A table `[models.start.NAME]` as written: a model server that the node starts on demand. */
+interface StartTable {
+  readonly command: readonly string[]
+  readonly gpus?: number
+  readonly min_vram?: string
+  readonly idle?: string
+}
+
+export interface StartedModel {
+  readonly name: string
+  readonly command: readonly string[]
+  readonly gpus: number | undefined
+  readonly minVramMib: number | undefined
+  readonly idleMs: number
+}
+
+export const PORT_WORD = /\$PORT\b|\$\{PORT\}/g
+
+const commandKind: ValueKind<readonly string[]> = {
+  accepts:
+    'a list of texts in which $PORT stands for the port, such as ["llama-server", "-m", "a.gguf", "--port", "$PORT"]',
+  read: (given) => {
+    const isWord = (word: unknown): boolean =>
+      typeof word === 'number' || (typeof word === 'string' && !word.includes('\0'))
+    const words = Array.isArray(given) && given.every(isWord) ? given.map(String) : []
+    return words[0] !== '' && words.some((word) => word.search(PORT_WORD) >= 0) ? words : new Refused()
+  },
+}
+
+const KINDS = {
+  command: commandKind,
+  gpus: wholeKind(0, LIMITS.gpuDevicesMax),
+  min_vram: sizeKind({ unitBytes: MiB }),
+  idle: durationKind({ minMs: 1000, maxMs: 7 * 24 * 3_600_000 }),
+} as const
+
+const startTableKind: ValueKind<StartTable> = {
+  accepts: 'a table with command, and optionally gpus, min_vram and idle',
+  read: (given) => {
+    const table = typeof given === 'string' ? fromJson(given) : given
+    if (typeof table !== 'object' || table === null || Array.isArray(table)) return new Refused()
+    const unknown = Object.keys(table).find((key) => !Object.hasOwn(KINDS, key))
+    if (unknown !== undefined) return new Refused(`${unknown} is none of them`)
+    for (const [key, written] of Object.entries({ command: undefined, ...table })) {
+      const kind = KINDS[key as keyof typeof KINDS]
+      const value = kind.read(written)
+      if (value instanceof Refused) return new Refused(`${key} must be ${acceptedBy(kind, value)}`)
+    }
+    return table as StartTable
+  },
+}
+
+function fromJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
+const startedModel = (
+  name: string,
+  { command, gpus, min_vram, idle = '10min' }: StartTable,
+): StartedModel => ({
+  name,
+  command: valueFrom(KINDS.command, 'command', command),
+  gpus: gpus === undefined ? undefined : valueFrom(KINDS.gpus, 'gpus', gpus),
+  minVramMib: min_vram === undefined ? undefined : valueFrom(KINDS.min_vram, 'min_vram', min_vram),
+  idleMs: valueFrom(KINDS.idle, 'idle', idle),
+})
+
 export const MODELS_SETTINGS = {
   modelsEnabled: setting({
     key: 'models.enabled',
@@ -82,7 +156,7 @@ export const MODELS_SETTINGS = {
     flag: 'models',
     kind: switchKind,
     default: false,
-    doc: 'Whether this machine has an address at which programs reach the [models](../guides/models.md) of the mesh. `populi models on` and `populi models off` write this setting.',
+    doc: 'Whether this machine runs the model proxy, through which programs reach the [models](../guides/models.md) of the mesh. `populi models on` and `populi models off` write this setting.',
   }),
   modelsShare: setting({
     key: 'models.share',
@@ -98,7 +172,7 @@ export const MODELS_SETTINGS = {
     flag: 'models-listen',
     kind: listOf(addressKind, 'ports or addresses, such as 9849 or 127.0.0.1:9849'),
     default: ['127.0.0.1:9849'],
-    doc: 'Where the address for models listens. An address beyond loopback needs a token in the variable `POPULI_MODELS_TOKEN`, or in the file that `POPULI_MODELS_TOKEN_FILE` names.',
+    doc: 'Where the model proxy listens. An address beyond loopback needs a token in the variable `POPULI_MODELS_TOKEN`, or in the file that `POPULI_MODELS_TOKEN_FILE` names.',
   }),
   modelsServers: setting<readonly string[] | undefined>({
     key: 'models.servers',
@@ -120,7 +194,7 @@ export const MODELS_SETTINGS = {
     ),
     default: [],
     defaultText: 'none',
-    doc: 'Web pages, browser extensions and apps built on a browser that may use the address for models.',
+    doc: 'Web pages, browser extensions and apps built on a browser that may use the model proxy.',
   }),
   modelsAliases: setting<Readonly<Record<string, readonly string[]>>>({
     key: 'models.aliases',
@@ -133,7 +207,7 @@ export const MODELS_SETTINGS = {
     ),
     default: {},
     defaultText: 'none',
-    doc: 'Further names for models at the address of this machine. The first model of a list that can answer gets the request. In the file this is a table `[models.aliases]`.',
+    doc: 'Further names for models at the model proxy of this machine. The first model of a list that can answer gets the request. In the file this is a table `[models.aliases]`.',
   }),
   modelsStart: setting<Readonly<Record<string, StartTable>>>({
     key: 'models.start',

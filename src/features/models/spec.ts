@@ -1,4 +1,4 @@
-/** The question and the answer of `populi models`. */
+/** The request and the response of `populi models`. */
 
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
@@ -40,7 +40,7 @@ const modelsSchema = z.object({
   share: z.boolean(),
   urls: list(text),
   models: list(modelSchema),
-  /** Requests at this machine's address that wait for a server. */
+  /** Requests at this machine's model proxy that wait for a server. */
   waiting: count,
   warnings: list(text),
 })

@@ -17,9 +17,9 @@ export function addModels(cli: Cli, program: Command): void {
     'models',
     {
       group: 'access',
-      summary: 'list the language models of the mesh, and their address',
+      summary: 'list the language models of the mesh, and the proxy URL',
       description:
-        'With the name of a model, the command says where a request would go, and why. docs/guides/models.md explains the address.',
+        'With the name of a model, the command says where a request would go, and why. docs/guides/models.md explains the model proxy.',
       examples: ['populi models', 'populi models qwen3:14b', 'populi models on', 'populi models share on'],
     },
     async (_, [model]) =>
@@ -28,15 +28,15 @@ export function addModels(cli: Cli, program: Command): void {
       ),
   ).argument('[model]', 'name of a model, or MODEL@NODE')
   for (const [word, verb] of [
-    ['on', 'open'],
-    ['off', 'close'],
+    ['on', 'start'],
+    ['off', 'stop'],
   ] as const)
     addCommand(
       cli,
       command,
       word,
       {
-        summary: `${verb} the address for models on this machine`,
+        summary: `${verb} the model proxy on this machine`,
         description: KEPT,
         examples: [`populi models ${word}`],
       },

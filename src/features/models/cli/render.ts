@@ -1,8 +1,9 @@
 import { sizeText } from '../../../base/index.ts'
+import type { Cli } from '../../../cli/index.ts'
 import { type Column, printable, renderTable } from '../../../cli/render/index.ts'
 import type { ModelsView, ModelView } from '../spec.ts'
 
-type Look = Parameters<typeof renderTable>[2]
+type Look = Cli['look']
 
 const STATES: Readonly<Record<string, string>> = { on_disk: 'on disk', stopped: 'starts when asked for' }
 
@@ -44,7 +45,7 @@ export function renderModels(view: ModelsView, look: Look): string {
     (models.length === 0 ? none : `${renderTable(COLUMNS, models, look)}\n`) +
     lines([
       ...urls.map((url) => `Programs reach the models at ${url}/v1 (OpenAI) and ${url} (ollama).`),
-      ...(enabled ? [] : ['This machine has no address for models. To open one, use `populi models on`.']),
+      ...(enabled ? [] : ['The model proxy of this machine is off. To start it, use `populi models on`.']),
       share
         ? 'Your other machines may use the model servers of this one.'
         : 'This machine does not share its model servers. To change this, use `populi models share on`.',

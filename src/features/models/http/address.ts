@@ -1,16 +1,15 @@
 /** The model proxy: the HTTP server at which the programs of this machine ask for models. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Transform } from 'node:stream'
+import zlib from 'node:zlib'
 import { CodedError, LIMITS, sizeText, toCodedError } from '../../../base/index.ts'
 import { shownText } from '../../../base/values/index.ts'
-import { type CallPath, callPathOf, PROPS } from './call.ts'
+import { type CallPath, Cancel, callPathOf, PROPS, RequestBudget } from './call.ts'
 import { type CallerRules, checkCaller } from './callers.ts'
-import { Cancel } from './cancel.ts'
 import { Listeners } from './listeners.ts'
 import { type ListedModel, listAt, oneModelAt, openAiEntry, unknownModel } from './lists.ts'
 import { type Question, readQuestion } from './question.ts'
 import { Reply } from './reply.ts'
-import { readBody } from './request-body.ts'
-import { RequestRoom } from './request-room.ts'
 
 export interface ModelService {
   /** With a name, which may end in `@machine`: only the models that would answer for it. */
@@ -27,11 +26,11 @@ interface Exchange {
 
 const COMMENT_EVERY_MS = 10_000
 
-export class ModelAddress {
+export class ModelProxy {
   readonly listeners: Listeners
   private readonly service: ModelService
   private rules: CallerRules = { origins: [], token: undefined }
-  private readonly room = new RequestRoom()
+  private readonly budget = new RequestBudget()
 
   constructor(service: ModelService) {
     this.service = service
@@ -99,7 +98,7 @@ export class ModelAddress {
     path: CallPath,
     answer: (question: Question, cancel: Cancel) => Promise<void>,
   ): Promise<void> {
-    this.room.take(1, 0)
+    this.budget.take(1, 0)
     const cancel = new Cancel()
     let bytes = 0
     let comments: NodeJS.Timeout | undefined
@@ -110,7 +109,7 @@ export class ModelAddress {
       const body = await readBody(request, (more) => {
         if (bytes + more > LIMITS.modelBodyBytesMax)
           throw tooLarge(Math.max(Number(request.headers['content-length'] ?? 0), bytes + more))
-        this.room.take(0, more)
+        this.budget.take(0, more)
         bytes += more
       })
       const question = await readQuestion(path, path === PROPS ? queryAsBody(request) : body)
@@ -118,7 +117,7 @@ export class ModelAddress {
       await answer(question, cancel)
     } finally {
       clearInterval(comments)
-      this.room.giveBack(1, bytes)
+      this.budget.giveBack(1, bytes)
     }
   }
 }
@@ -139,3 +138,48 @@ const tooLarge = (bytes: number): CodedError =>
     got: sizeText(bytes),
     max: sizeText(LIMITS.modelBodyBytesMax),
   })
+
+const DECODERS: ReadonlyMap<string, () => Transform> = new Map<string, () => Transform>([
+  ['gzip', zlib.createGunzip],
+  ['deflate', zlib.createInflate],
+  ['br', zlib.createBrotliDecompress],
+  ['zstd', zlib.createZstdDecompress],
+])
+
+/**
+ * Reads a body that may be compressed. The rest of a refused body is read and dropped, so that the client gets the answer.
+ * @param admit is told the size of each decoded piece, and throws to refuse.
+ */
+function readBody(request: IncomingMessage, admit: (bytes: number) => void): Promise<Buffer> {
+  const encoding = request.headers['content-encoding']?.trim().toLowerCase() || 'identity'
+  const invalid = (got: string): CodedError =>
+    new CodedError('input.invalid', {
+      field: 'content-encoding',
+      got,
+      accepts: `a body that is not compressed, or compressed with ${[...DECODERS.keys()].join(', ')}`,
+    })
+  return new Promise((resolve, reject) => {
+    const decoder = DECODERS.get(encoding)?.()
+    const source = decoder === undefined ? request : request.pipe(decoder)
+    const chunks: Buffer[] = []
+    const refuse = (refusal: unknown): void => {
+      chunks.length = 0
+      source.off('data', take)
+      decoder?.destroy()
+      request.unpipe().resume()
+      reject(refusal)
+    }
+    const take = (chunk: Buffer): void => {
+      try {
+        admit(chunk.length)
+        chunks.push(chunk)
+      } catch (refusal) {
+        refuse(refusal)
+      }
+    }
+    request.on('error', refuse)
+    if (decoder === undefined && encoding !== 'identity') return refuse(invalid(shownText(encoding)))
+    decoder?.on('error', () => refuse(invalid(`a body that is not valid ${encoding}`)))
+    source.on('data', take).on('end', () => resolve(Buffer.concat(chunks.splice(0))))
+  })
+}

@@ -1,4 +1,7 @@
-/** A request on its way to a model server, and the way back for its answer. */
+/** A request to a model server: its routes, the sink for its answer, its cancellation and its memory budget. */
+
+import type { Writable } from 'node:stream'
+import { CodedError, LIMITS } from '../../../base/index.ts'
 
 /** The routes that nodes without the feature `model_routes` accept. */
 const FIRST_PATHS = [
@@ -90,4 +93,64 @@ export interface AnswerSink {
   head(status: number, contentType: string): void
   /** When it returns a promise, the source pauses until that has resolved. */
   data(chunk: Buffer): Promise<void> | undefined
+}
+
+/** Ends a request early. Unlike an `AbortSignal` it has one listener: the step that the request is in. */
+export class Cancel {
+  reason: CodedError | undefined
+  private endStep: ((reason: CodedError) => void) | undefined
+
+  fire(reason: CodedError): void {
+    this.reason ??= reason
+    this.endStep?.(this.reason)
+  }
+
+  /** Begins the next step. `end` may still be called when that step is over. @throws CodedError the reason, if there is one already. */
+  during(end: (reason: CodedError) => void): void {
+    if (this.reason !== undefined) throw this.reason
+    this.endStep = end
+  }
+
+  /** Waits for `work` as one step, but does not end it. */
+  race<Value>(work: Promise<Value>): Promise<Value> {
+    return new Promise((resolve, reject) => {
+      work.then(resolve, reject)
+      this.during(reject)
+    })
+  }
+}
+
+const draining = new WeakMap<Writable, Promise<void>>()
+
+/** Resolves when the stream takes data again. All callers share one listener. */
+export function drained(stream: Writable): Promise<void> {
+  const promise =
+    draining.get(stream) ??
+    new Promise<void>((resolve) =>
+      stream.once('drain', () => {
+        draining.delete(stream)
+        resolve()
+      }),
+    )
+  draining.set(stream, promise)
+  return promise
+}
+
+/** Counts open requests, and their bodies, which stay in memory for the next server. */
+export class RequestBudget {
+  private requests = 0
+  private bytes = 0
+
+  /** @throws CodedError `models.busy` */
+  take(requests: number, bytes: number): void {
+    if (this.requests + requests > LIMITS.modelRequestsMax || this.bytes + bytes > LIMITS.modelBodiesBytesMax)
+      throw new CodedError('models.busy')
+    this.requests += requests
+    this.bytes += bytes
+  }
+
+  giveBack(requests: number, bytes: number): void {
+    this.requests -= requests
+    this.bytes -= bytes
+  }
 }

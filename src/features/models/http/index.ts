@@ -1,25 +1,24 @@
 /**
- * models: HTTP with model servers, and with the programs that ask them, in OpenAI's and ollama's dialects. It does not
+ * HTTP with model servers, and with the programs that ask them, in OpenAI's and ollama's dialects. It does not
  * decide which server answers. A node loads this folder only when models are switched on.
  */
-export { ModelAddress, type ModelService } from './address.ts'
+export { ModelProxy, type ModelService } from './address.ts'
 export {
   type AnswerSink,
   CALL_PATHS,
+  Cancel,
+  drained,
   isFirstPath,
   type ModelCall,
   makesVectors,
   modelKey,
   needsOllama,
+  RequestBudget,
   runsModel,
 } from './call.ts'
-export { Cancel } from './cancel.ts'
-export { drained } from './drain.ts'
-export { freePort } from './free-port.ts'
 export { type ListedModel, unknownModel } from './lists.ts'
-export { ModelServer } from './model-server.ts'
+export { freePort, ModelServer } from './model-server.ts'
 export { bodyFor, type Question, readQuestion } from './question.ts'
 export type { Reply } from './reply.ts'
-export { RequestRoom } from './request-room.ts'
 export { type Inventory, inventoryOf, type NoInventory, type ServerModel } from './server-kinds.ts'
 export { fileWeights, ollamaWeights } from './weights.ts'

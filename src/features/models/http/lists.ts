@@ -1,4 +1,4 @@
-/** The routes that the address answers itself, from the models of all machines. */
+/** The routes that the model proxy answers itself, from the models of all machines. */
 import { CodedError } from '../../../base/index.ts'
 import { modelKey } from './call.ts'
 import type { ServerModel } from './server-kinds.ts'
@@ -14,7 +14,7 @@ const ONE_MODEL = '/v1/models/'
 const LISTS: Readonly<Record<string, List>> = {
   '/v1/models': (models) => ({ object: 'list', data: distinct(models).map(openAiEntry) }),
   '/api/tags': (models) => ({
-    models: distinct(models.filter(isOfOllama)).map(({ name, entry }) => ({ ...entry, name, model: name })),
+    models: distinct(models.filter(isFromOllama)).map(({ name, entry }) => ({ ...entry, name, model: name })),
   }),
   '/api/ps': (models) => ({
     models: distinct(models.filter(({ running }) => running !== undefined)).map(({ name, running }) => ({
@@ -56,13 +56,13 @@ export function unknownModel(model: string, models: readonly ListedModel[]): Cod
   })
 }
 
-const isOfOllama = ({ ollamaVersion }: ListedModel): boolean => ollamaVersion !== undefined
+const isFromOllama = ({ ollamaVersion }: ListedModel): boolean => ollamaVersion !== undefined
 
 const distinct = (models: readonly ListedModel[]): readonly ListedModel[] =>
   [...Map.groupBy(models, ({ name }) => modelKey(name)).values()].flatMap(([first]) => first ?? [])
 
 export const openAiEntry = (model: ListedModel): object => ({
   created: 0,
-  ...(isOfOllama(model) ? {} : model.entry),
+  ...(isFromOllama(model) ? {} : model.entry),
   ...{ id: model.name, object: 'model', owned_by: model.node },
 })

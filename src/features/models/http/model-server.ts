@@ -1,15 +1,15 @@
 /** The HTTP client for one model server of this machine. */
+import { once } from 'node:events'
 import type { Agent, ClientRequest, IncomingMessage } from 'node:http'
+import { type AddressInfo, createServer } from 'node:net'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { hostAndPort } from '../../../base/values/index.ts'
-import { answerEndOf } from './answer-end.ts'
-import { valueAt } from './body-fields.ts'
-import { type AnswerSink, type ModelCall, PROPS } from './call.ts'
-import { Cancel } from './cancel.ts'
+import { JsonOutline, valueAt } from './body-fields.ts'
+import { type AnswerSink, Cancel, type ModelCall, PROPS } from './call.ts'
 
 const http = process.getBuiltinModule('node:http')
 
-/** Marks the requests of a node, so that an address for models at ollama's port is not taken for ollama. */
+/** Marks the requests of a node, so that a model proxy at ollama's port is not taken for ollama. */
 export const VIA = '1.1 populi'
 /** Servers close unused connections after five seconds. */
 const UNUSED_MS = 4000
@@ -187,4 +187,43 @@ function passOn(response: IncomingMessage, sink: AnswerSink, cancel: Cancel): vo
     response.pause()
     void drained.then(() => response.resume())
   })
+}
+
+/** The last event or line of each dialect. Quotes in the text of a model are escaped, so none of this matches there. */
+const LAST_PART =
+  /\ndata: ?\[DONE\]|\nevent: ?(message_stop|error)\b|"(done|stop)": ?true|"finish_reason": ?"|"type": ?"(message_stop|response\.(completed|incomplete|failed))"|\{"error": ?["{]/
+const OVERLAP_CHARS = 64
+
+interface AnswerEnd {
+  read(chunk: Buffer): void
+  readonly isComplete: boolean
+}
+
+/**
+ * Detects a complete answer when HTTP cannot. A server that sends neither a length nor chunks ends every answer by closing
+ * the connection, and so does one that crashes. `undefined` for a type whose end cannot be recognised.
+ */
+function answerEndOf(contentType: string): AnswerEnd | undefined {
+  if (contentType.startsWith('application/json')) return new JsonOutline()
+  return /^(text\/event-stream|application\/x-ndjson)/.test(contentType) ? new StreamEnd() : undefined
+}
+
+class StreamEnd implements AnswerEnd {
+  isComplete = false
+  private tail = '\n'
+
+  read(chunk: Buffer): void {
+    const text = this.tail + chunk.toString('latin1')
+    this.isComplete ||= LAST_PART.test(text)
+    this.tail = text.slice(-OVERLAP_CHARS)
+  }
+}
+
+/** A port of loopback that is free at this moment, for a server that cannot choose one itself. */
+export async function freePort(): Promise<number> {
+  const server = createServer().listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  await once(server.close(), 'close')
+  return port
 }

@@ -5,8 +5,7 @@
 import type { ServerResponse } from 'node:http'
 import { type CodedError, LIMITS } from '../../../base/index.ts'
 import { valueAt } from './body-fields.ts'
-import { type AnswerSink, needsOllama } from './call.ts'
-import { drained } from './drain.ts'
+import { type AnswerSink, drained, needsOllama } from './call.ts'
 
 const EVENTS = 'text/event-stream'
 const LINES = 'application/x-ndjson'

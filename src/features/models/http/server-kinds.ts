@@ -9,7 +9,7 @@ export interface ServerModel {
   readonly name: string
   readonly isLoaded: boolean
   readonly sizeBytes?: number | undefined
-  /** What the server's own list says about the model. */
+  /** The model's entry in the server's own list. */
   readonly entry?: Entry | undefined
   /** The entry in ollama's list of loaded models. */
   readonly running?: Entry | undefined
@@ -69,7 +69,7 @@ export type NoInventory = 'stranger' | 'loading' | 'unavailable' | 'needs_key' |
 /**
  * @param known the kind at the last poll, which saves requests.
  * @param isBusy whether the server may be answering somebody. llama-cpp-python ends an answer when a request for its
- * list of models arrives, so only servers that are known to bear that are asked for it then.
+ * list of models arrives, so only servers that are known to tolerate that are asked for it then.
  * @throws CodedError `models.server_failed`
  */
 export async function inventoryOf(
@@ -80,8 +80,8 @@ export async function inventoryOf(
   if (isBusy && known === 'other') return 'busy'
   const mustTell = isBusy && known === undefined
   const same =
-    (known === 'ollama' || mustTell ? await ofOllama(server) : undefined) ??
-    (known === 'LM Studio' || mustTell ? await ofStudio(server) : undefined)
+    (known === 'ollama' || mustTell ? await ollamaInventory(server) : undefined) ??
+    (known === 'LM Studio' || mustTell ? await studioInventory(server) : undefined)
   if (same !== undefined) return same
   if (mustTell && !(await isLlamaOrVllm(server))) return 'busy'
   const { status, json } = await server.json('/v1/models')
@@ -91,10 +91,10 @@ export async function inventoryOf(
   if (list === undefined) return 'stranger'
   const listed = list.data ?? []
   const owner = listed[0]?.owned_by
-  if (owner === 'llamacpp') return ofLlama(server, listed)
+  if (owner === 'llamacpp') return llamaInventory(server, listed)
   const models = listed.map(modelOf)
   if (owner === 'vllm') return { kind: 'vLLM', models }
-  return (await ofOllama(server)) ?? (await ofStudio(server)) ?? { kind: 'other', models }
+  return (await ollamaInventory(server)) ?? (await studioInventory(server)) ?? { kind: 'other', models }
 }
 
 const isLlamaOrVllm = async (server: ModelServer): Promise<boolean> =>
@@ -109,7 +109,7 @@ const modelOf = ({ id, status, meta, created, max_model_len }: Listed): ServerMo
   entry: short({ created, meta, max_model_len }),
 })
 
-async function ofLlama(server: ModelServer, listed: readonly Listed[]): Promise<Inventory> {
+async function llamaInventory(server: ModelServer, listed: readonly Listed[]): Promise<Inventory> {
   // Its list of models needs no key.
   const props = await server.json('/props')
   const ownPath = z.object({ model_path: z.string() }).safeParse(props.json).data?.model_path
@@ -130,7 +130,7 @@ async function ofLlama(server: ModelServer, listed: readonly Listed[]): Promise<
   }
 }
 
-async function ofOllama(server: ModelServer): Promise<Inventory | undefined> {
+async function ollamaInventory(server: ModelServer): Promise<Inventory | undefined> {
   const loaded = await read(server, '/api/ps', ollamaList)
   if (loaded === undefined) return undefined
   const [tags, about] = await Promise.all([
@@ -156,7 +156,7 @@ async function ofOllama(server: ModelServer): Promise<Inventory | undefined> {
   return { kind: 'ollama', models, unloads }
 }
 
-async function ofStudio(server: ModelServer): Promise<Inventory | undefined> {
+async function studioInventory(server: ModelServer): Promise<Inventory | undefined> {
   const list = await read(server, '/api/v1/models', studioList)
   if (list === undefined) return undefined
   const models = list.models.flatMap(

@@ -61,8 +61,8 @@ export class Catalogue {
   }
 
   /** Asks every server that can be reached. */
-  async look(): Promise<void> {
-    await Promise.all([this.own.look(), this.peers.look()])
+  async scan(): Promise<void> {
+    await Promise.all([this.own.scan(), this.peers.scan()])
   }
 
   /** The servers for a request, the best one first. Without a model: all models of all servers. */
@@ -165,7 +165,8 @@ export class Catalogue {
   ): Place {
     const key = `${node.nodeId} ${offer.server} ${offer.name}`
     const { fitsGpu, isLastResort, loadMs, othersRequests } = offer
-    const objection = path === undefined || runsModel(path) || isOfServer(offer) ? offer.objection : undefined
+    const objection =
+      path === undefined || runsModel(path) || isServerObjection(offer) ? offer.objection : undefined
     const isTooOld =
       path !== undefined && !isFirstPath(path) && !node.self && !this.context.knowsRoutes(node.peer)
     return {
@@ -188,7 +189,8 @@ export class Catalogue {
   }
 }
 
-const isOfServer = ({ objection }: Offer): boolean => objection?.reason.startsWith('model_server_') === true
+const isServerObjection = ({ objection }: Offer): boolean =>
+  objection?.reason.startsWith('model_server_') === true
 
 /** The size of a started server is the memory that its settings ask for. */
 const factsOf = ({ offer }: Place): VariantFacts => ({
@@ -253,7 +255,7 @@ function remember<Key, Value>(map: Map<Key, Value>, key: Key, value: Value): voi
 }
 
 /** The sentences of these reasons speak of tasks. */
-const FOR_REQUESTS: Partial<Record<Reason, string>> = {
+const REQUEST_SENTENCES: Partial<Record<Reason, string>> = {
   worker_not_connected: 'the node cannot be reached',
   worker_suspect: 'the node did not answer a moment ago',
   maintenance: 'the node is in maintenance',
@@ -267,6 +269,6 @@ export function whyNot({ candidate: { offer }, objections }: Verdict): string | 
     offer.objection !== undefined &&
     reason === (knownReason(offer.objection.reason) ?? 'worker_refuses_remote')
       ? offer.objection.text
-      : (FOR_REQUESTS[reason] ?? REASONS[reason].sentence)
+      : (REQUEST_SENTENCES[reason] ?? REASONS[reason].sentence)
   return objections.map(sentenceOf).join(', and ') || undefined
 }

@@ -6,14 +6,14 @@ import type { Gpus, PeerContext } from '../../../node/index.ts'
 import type { Rights } from '../../../node/roles/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 
-/** The parts of the node that the drivers for models use. */
+/** The parts of the node that the model proxy and the model servers use. */
 export interface ModelsContext extends Omit<PeerContext, 'remote'> {
   readonly self: NodeId
   readonly config: NodeConfig
   readonly logger: Logger
   readonly rights: Rights
   readonly gpus: Gpus
-  readonly lookAtGpus: () => Promise<void>
+  readonly pollGpus: () => Promise<void>
   readonly ownerOf: (pid: number) => ProcessOwner
   /** All nodes of the mesh, this one included. */
   readonly nodes: () => readonly Candidate[]

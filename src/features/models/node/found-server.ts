@@ -1,10 +1,18 @@
 /** A port of this machine at which the owner may run a model server, and what was found there at the last poll. */
 
-import { CodedError, toCodedError } from '../../../base/index.ts'
+import { toCodedError } from '../../../base/index.ts'
 import { hostAndPort } from '../../../base/values/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import type { StopTimer } from '../../../node/index.ts'
-import { clientPortsOf } from '../../../os/index.ts'
+import {
+  ancestryOf,
+  clientPortsOf,
+  hasSocket,
+  isInSight,
+  listeningPorts,
+  pathSeenBy,
+  pidWith,
+} from '../../../os/index.ts'
 import {
   fileWeights,
   type Inventory,
@@ -15,7 +23,6 @@ import {
   type ServerModel,
 } from '../http/index.ts'
 import { type Objection, OwnServer } from './own-server.ts'
-import { ServerProcesses } from './server-processes.ts'
 
 /** Why the port offers no models, or only those of an earlier poll. */
 interface Trouble {
@@ -44,8 +51,8 @@ export class FoundServer extends OwnServer {
   private inventory: Inventory | undefined
   /** By `sourceOf`. */
   private weights = new Map<string, string | undefined>()
-  private looking: Promise<void> | undefined
-  private weighing: Promise<void> = Promise.resolve()
+  private polling: Promise<void> | undefined
+  private hashing: Promise<void> = Promise.resolve()
   private stopPoll: StopTimer | undefined
   private isClosed = false
 
@@ -62,7 +69,7 @@ export class FoundServer extends OwnServer {
   }
 
   /** A program of an unknown kind is asked only when a list or a request needs that, because a poll may disturb it. */
-  get bearsPolls(): boolean {
+  get toleratesPolls(): boolean {
     return this.kind !== 'other' || this.trouble?.is === 'absent' || this.inventory === undefined
   }
 
@@ -93,10 +100,7 @@ export class FoundServer extends OwnServer {
     } catch (thrown) {
       if (toCodedError(thrown).details['isAbsent'] !== true) throw thrown
       await this.renew()
-      throw new CodedError('models.refused', {
-        node: this.context.self,
-        why: `the server at ${this.id} has stopped`,
-      })
+      throw this.refusal(`the server at ${this.id} has stopped`)
     }
   }
 
@@ -114,9 +118,9 @@ export class FoundServer extends OwnServer {
   }
 
   /** Also finds out the weights of new models. Never rejects. */
-  async look(): Promise<void> {
+  async scan(): Promise<void> {
     await this.poll()
-    await this.weighing
+    await this.hashing
   }
 
   close(): void {
@@ -127,28 +131,28 @@ export class FoundServer extends OwnServer {
 
   protected reach(): ModelServer | Promise<ModelServer> {
     // A poll that overlaps with the beginning of an answer could end it.
-    return this.kind === 'other' && this.looking !== undefined
-      ? this.looking.then(() => this.client)
+    return this.kind === 'other' && this.polling !== undefined
+      ? this.polling.then(() => this.client)
       : this.client
   }
 
   async renew(): Promise<void> {
     // A poll that is under way may have begun too early.
-    await this.looking
+    await this.polling
     await this.poll()
   }
 
   private poll(): Promise<void> {
-    this.looking ??= this.read().finally(() => {
-      this.looking = undefined
+    this.polling ??= this.read().finally(() => {
+      this.polling = undefined
       this.stopPoll?.()
       if (this.isClosed) return
       if (this.trouble?.is === 'loading')
         this.stopPoll = this.context.scheduler.after(LOADING_POLL_MS, () => void this.poll())
-      this.weighing = this.weighing.then(() => this.weigh())
+      this.hashing = this.hashing.then(() => this.hashWeights())
       this.onChange()
     })
-    return this.looking
+    return this.polling
   }
 
   private async read(): Promise<void> {
@@ -211,7 +215,7 @@ export class FoundServer extends OwnServer {
     return !this.isIdle || ports.some((port) => !ownPorts.includes(port))
   }
 
-  private async weigh(): Promise<void> {
+  private async hashWeights(): Promise<void> {
     if (this.trouble !== undefined) return
     const weights = new Map<string, string | undefined>()
     let hasChanged = false
@@ -237,4 +241,51 @@ export class FoundServer extends OwnServer {
 function sourceOf({ path, entry }: ServerModel): string | undefined {
   const digest = entry?.['digest']
   return path ?? (typeof digest === 'string' ? digest : undefined)
+}
+
+/** The sockets of another account or of a container are hidden. There, descent from a program with this name counts. */
+const PROGRAMS: Readonly<Record<string, RegExp>> = {
+  ollama: /^ollama/,
+  'llama-server': /^llama-server/,
+  vLLM: /^vllm/i,
+  'LM Studio': /^(lm[- ]?studio|llmster)/i,
+}
+
+/** A process belongs to a model server if it descends from the process that listens on its port. */
+class ServerProcesses {
+  private readonly port: number
+  private inode: string | undefined
+  /** By pid. Each answer reads files, and is needed for every request. */
+  private readonly known = new Map<number, boolean>()
+
+  constructor(port: number) {
+    this.port = port
+  }
+
+  /** @returns whether another socket listens at the port than before. */
+  async renew(): Promise<boolean> {
+    const before = this.inode
+    this.inode = (await listeningPorts())?.get(this.port)
+    this.known.clear()
+    return this.inode !== before
+  }
+
+  has(process: DeviceProcess, kind: string): boolean {
+    const answer = this.known.get(process.pid) ?? this.descends(process, kind)
+    this.known.set(process.pid, answer)
+    return answer
+  }
+
+  /** Where this node finds a file that the server names. */
+  async pathOf(path: string): Promise<string> {
+    const pid = await pidWith(this.inode)
+    return pid === undefined ? path : pathSeenBy(pid, path)
+  }
+
+  private descends({ pid, name = '' }: DeviceProcess, kind: string): boolean {
+    const { inode } = this
+    const ancestry = ancestryOf(pid)
+    if (isInSight(pid)) return inode !== undefined && ancestry.some((one) => hasSocket(one.pid, inode))
+    return [name, ...ancestry.map((one) => one.name)].some((one) => PROGRAMS[kind]?.test(one) === true)
+  }
 }

@@ -7,22 +7,24 @@ import { REASONS, type Reason, type Resources } from '../../../base/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
 import {
   type Gpu,
+  type GpuUser,
   isLarge,
   type ModelUse,
   nameOf,
   processesOn,
+  QUIET_FOR_MS,
   type StopTimer,
   sleep,
+  usersOf,
 } from '../../../node/index.ts'
 import { deviceObjections } from '../../../placement/index.ts'
 import type { ServerModel } from '../http/index.ts'
 import type { ModelsContext } from './context.ts'
 import type { Objection, OwnServer } from './own-server.ts'
-import { OwnerUse } from './owner-use.ts'
 
 /** The node of a waiting task asks again every second. */
 const WANTED_MS = 3000
-/** After an unload the driver is asked this often, so that a task need not wait for the next regular look. */
+/** After an unload the driver is asked this often, so that a task need not wait for the next regular poll. */
 const FREED_CHECK_MS = 100
 const FREED_CHECKS_MAX = 50
 
@@ -160,7 +162,7 @@ export class GpuSharing implements ModelUse {
   }
 
   private async unload(server: OwnServer, reason: Reason): Promise<void> {
-    const { events, self, scheduler, lookAtGpus } = this.context
+    const { events, self, scheduler, pollGpus } = this.context
     this.unloading.add(server)
     events.record({
       kind: 'gpu',
@@ -171,7 +173,7 @@ export class GpuSharing implements ModelUse {
     })
     await server.unload()
     for (let checks = 0; checks < FREED_CHECKS_MAX && this.unloading.has(server); checks++) {
-      await Promise.all([lookAtGpus(), server.hasModel && server.renew()])
+      await Promise.all([pollGpus(), server.hasModel && server.renew()])
       if (!server.hasModel && this.gpusOf(server).length === 0) break
       await sleep(scheduler, FREED_CHECK_MS)
     }
@@ -244,5 +246,66 @@ export class GpuSharing implements ModelUse {
   /** Without the tasks that are model servers. */
   private tasksOn({ uuid }: Gpu): readonly string[] {
     return this.context.gpus.tasksOn(uuid).filter((task) => !this.isServerTask(task))
+  }
+}
+
+interface Sighting {
+  readonly uuid: string
+  readonly process: DeviceProcess
+  readonly draws: boolean
+  readonly at: number
+}
+
+/**
+ * The owner's programs that models give way to: those with more than `gpu.desktopMib` of a GPU's memory. Tasks give way
+ * to every program that computes, but a model would then never answer beside a browser or an open notebook.
+ */
+class OwnerUse {
+  private readonly context: ModelsContext
+  private readonly isServer: (process: DeviceProcess) => boolean
+  private readonly sightings = new Map<string, Sighting>()
+  /** Finding an owner reads files, so it is done once for each poll of the driver and not for each request. */
+  private readonly users = new WeakMap<Gpu, readonly GpuUser[]>()
+
+  constructor(context: ModelsContext, isServer: (process: DeviceProcess) => boolean) {
+    this.context = context
+    this.isServer = isServer
+  }
+
+  observe(): void {
+    const { gpus, config, scheduler } = this.context
+    const at = scheduler.now()
+    for (const gpu of gpus.inventory)
+      for (const { process, kind, draws } of this.usersOn(gpu))
+        if (kind === 'owner' && isLarge(process, config.gpuDesktopMib))
+          this.sightings.set(`${gpu.uuid} ${process.pid}`, { uuid: gpu.uuid, process, draws, at })
+    for (const [key, sighting] of this.sightings)
+      if (at - sighting.at >= QUIET_FOR_MS) this.sightings.delete(key)
+  }
+
+  /** Such as `4242 blender`. */
+  programOn(gpu: Gpu, { onlyDrawing = false } = {}): string | undefined {
+    for (const { uuid, process, draws } of this.sightings.values())
+      if (uuid === gpu.uuid && (draws || !onlyDrawing) && !this.isServer(process)) return nameOf(process)
+    return undefined
+  }
+
+  isTask(gpu: Gpu, { pid }: DeviceProcess): boolean {
+    return this.usersOn(gpu).some(({ process, kind }) => process.pid === pid && kind === 'task')
+  }
+
+  private usersOn(gpu: Gpu): readonly GpuUser[] {
+    const { ownerOf, config } = this.context
+    const users =
+      this.users.get(gpu) ??
+      usersOf(gpu, {
+        ownerOf,
+        desktopMib: config.gpuDesktopMib,
+        ignoredPrograms: config.gpuIgnorePrograms,
+        // A server may be recognised only after its process was seen, so `programOn` asks.
+        isModelServer: () => false,
+      })
+    this.users.set(gpu, users)
+    return users
   }
 }

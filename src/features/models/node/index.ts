@@ -19,7 +19,7 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     ...{ ...peerContextOf(host), config, rights, gpus, self: host.identity.nodeId },
     logger: host.logger.child({ room: 'models' }),
     ownerOf: (pid) => guardian.ownerOfProcess(pid),
-    lookAtGpus: () => devices.renew(DRIVER_TIMEOUT_MS),
+    pollGpus: () => devices.renew(DRIVER_TIMEOUT_MS),
     nodes: () => queue.members(),
     versionAt: (peer) => {
       const record = membership.member(peer)?.record

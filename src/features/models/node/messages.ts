@@ -1,4 +1,4 @@
-/** What nodes say to each other about models. */
+/** The messages between nodes about models. */
 
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
@@ -7,6 +7,7 @@ import { GIVES } from '../../../node/roles/index.ts'
 import { CALL_PATHS } from '../http/index.ts'
 
 const name = z.string().max(LIMITS.modelNameCharsMax)
+const text = z.string().max(LIMITS.errorTextBytesMax)
 const amount = z.number().nonnegative()
 const entry = z.record(z.string(), z.json()).optional() as z.ZodOptional<
   z.ZodType<Readonly<Record<string, unknown>>, Readonly<Record<string, unknown>>>
@@ -27,7 +28,7 @@ const offerSchema = z.object({
   loadMs: amount,
   /** Open requests of machines other than the one that gets the offer. */
   othersRequests: z.int().nonnegative(),
-  objection: z.object({ reason: name, text: z.string().max(LIMITS.errorTextBytesMax) }).optional(),
+  objection: z.object({ reason: name, text }).optional(),
   entry,
   running: entry,
   ollamaVersion: name.optional(),
@@ -37,7 +38,7 @@ const offerSchema = z.object({
 })
 export type Offer = Readonly<z.output<typeof offerSchema>>
 
-/** With `looks`, the node asks its servers before it answers. */
+/** With `looks`, the node polls its servers before it answers. */
 export const LIST_MODELS = peerRequest('models.list', {
   roles: GIVES,
   input: z.object({ looks: z.boolean() }),
@@ -71,5 +72,4 @@ export const headFrame = z.object({
   status: z.int().min(200).max(599),
   contentType: z.string().regex(/^[ -~]{0,256}$/),
 })
-const text = z.string().max(LIMITS.errorTextBytesMax)
 export const errorFrame = z.object({ code: name, message: text, hint: text })

@@ -1,5 +1,5 @@
 import { CodedError } from '../../../base/index.ts'
-import { writeSettings } from '../../../node/config/index.ts'
+import { filled, fromFile, writeSettings } from '../../../node/config/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { barred, type StopTimer } from '../../../node/index.ts'
 import { MODELS_SETTINGS, type ModelsConfig } from '../settings.ts'
@@ -7,7 +7,6 @@ import type { ModelsRequest, ModelsView } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
 import { CLEAR_GPUS, LIST_MODELS, MODELS_STREAM } from './messages.ts'
 import type { RunningModels } from './running-models.ts'
-import { loadModelsToken } from './secrets.ts'
 
 const OFF: ModelsView = { enabled: false, share: false, urls: [], models: [], waiting: 0, warnings: [] }
 
@@ -40,7 +39,7 @@ export class Models {
     })
     context.rpc.handle(LIST_MODELS, async ({ looks }, from) => {
       const own = this.shared?.own
-      if (looks) await own?.look()
+      if (looks) await own?.scan()
       return own === undefined ? { offers: [] } : { offers: own.offers(from), loading: own.loading }
     })
     context.streams.handle(MODELS_STREAM, (from, stream) => {
@@ -55,7 +54,7 @@ export class Models {
   }
 
   get urls(): readonly string[] {
-    return this.running?.address.listeners.urls ?? []
+    return this.running?.proxy.listeners.urls ?? []
   }
 
   get warnings(): readonly string[] {
@@ -118,7 +117,9 @@ export class Models {
   private async change(given: ModelsConfig): Promise<void> {
     const config = { ...given, share: given.share && this.refusalToShare() === undefined }
     if (config.enabled || config.share) {
-      const token = loadModelsToken(process.env)
+      // The proxy needs a token to listen beyond loopback.
+      const token =
+        filled(process.env['POPULI_MODELS_TOKEN']) ?? fromFile('POPULI_MODELS_TOKEN_FILE', process.env)
       const { RunningModels } = await import('./running-models.ts')
       this.running ??= new RunningModels(this.context, config)
       await this.running.follow(config, token)

@@ -1,4 +1,4 @@
-/** The model servers of this machine: what they offer, and the last word on each request to them. */
+/** The model servers of this machine: their offers, and the admission of each request to them. */
 
 import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, MiB, type PeerId } from '../../../base/index.ts'
@@ -15,11 +15,11 @@ import { StartedServer } from './started-server.ts'
 export type AddressedCall = ModelCall & Pick<Offer, 'server' | 'name'>
 
 const USUAL_SERVERS = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
-/** Seldom, because servers log every request. A list or an unknown model leads to a look at once. */
-const LOOK_EVERY_MS = 30_000
+/** Scans are rare, because servers log every request. A list or an unknown model triggers one at once. */
+const SCAN_EVERY_MS = 30_000
 /** A server that hangs delays a list by no more than this. */
-const LOOK_PATIENCE_MS = 1000
-/** Graphics in a processor report up to this much memory, and are no faster than the processor. */
+const SCAN_TIMEOUT_MS = 1000
+/** An integrated GPU reports up to this much memory, and is no faster than the CPU. */
 const BUILT_IN_GPU_MIB = 2048
 
 export class OwnModels {
@@ -28,7 +28,7 @@ export class OwnModels {
   readonly sharing: GpuSharing
   private readonly context: ModelsContext
   private readonly servers: OwnServer[] = []
-  private readonly stopLooks: StopTimer
+  private readonly stopScans: StopTimer
   private told = ''
 
   constructor(context: ModelsContext) {
@@ -36,10 +36,10 @@ export class OwnModels {
     this.version = context.clock.wall()
     this.sharing = new GpuSharing(context, this.servers, () => this.changed())
     context.gpus.models = this.sharing
-    this.stopLooks = context.scheduler.every(LOOK_EVERY_MS, () => {
+    this.stopScans = context.scheduler.every(SCAN_EVERY_MS, () => {
       // A web server at a usual port is left alone.
       for (const server of this.found)
-        if (server.bearsPolls && (server.isNamed || server.trouble?.is !== 'stranger')) void server.look()
+        if (server.toleratesPolls && (server.isNamed || server.trouble?.is !== 'stranger')) void server.scan()
     })
   }
 
@@ -86,10 +86,10 @@ export class OwnModels {
     return this.servers.filter((server) => server instanceof FoundServer)
   }
 
-  async look(): Promise<void> {
+  async scan(): Promise<void> {
     await Promise.race([
-      Promise.all(this.found.map((server) => server.look())),
-      sleep(this.context.scheduler, LOOK_PATIENCE_MS),
+      Promise.all(this.found.map((server) => server.scan())),
+      sleep(this.context.scheduler, SCAN_TIMEOUT_MS),
     ])
   }
 
@@ -134,7 +134,7 @@ export class OwnModels {
   }
 
   stop(): void {
-    this.stopLooks()
+    this.stopScans()
     this.context.gpus.models = undefined
     this.sharing.stop()
     for (const server of this.servers) server.close()

@@ -1,7 +1,9 @@
 /** A model server of this machine. It counts its requests, because ollama does not tell them, and measures loading times. */
 
-import type { PeerId, Reason, Resources, TaskId } from '../../../base/index.ts'
+import { homedir } from 'node:os'
+import { CodedError, type PeerId, type Reason, type Resources, type TaskId } from '../../../base/index.ts'
 import type { DeviceProcess } from '../../../gpu/index.ts'
+import { fromFile } from '../../../node/config/index.ts'
 import {
   type AnswerSink,
   type Cancel,
@@ -11,7 +13,6 @@ import {
   type ServerModel,
 } from '../http/index.ts'
 import type { ModelsContext } from './context.ts'
-import { readServerKey } from './secrets.ts'
 
 /** Counts for a model until its loading was measured. */
 const USUAL_LOAD_MS = 5000
@@ -49,7 +50,15 @@ export abstract class OwnServer {
 
   /** Read each time, so that a corrected file counts at the next poll. */
   protected get key(): string | undefined {
-    return this.keyFile === undefined ? undefined : readServerKey(this.keyFile)
+    if (this.keyFile === undefined) return undefined
+    try {
+      const key = fromFile('models.keyFiles', {
+        'models.keyFiles': this.keyFile.replace(/^~(?=\/)/, homedir()),
+      })
+      return /^[ -~]+$/.test(key ?? '') ? key : undefined
+    } catch {
+      return undefined
+    }
   }
 
   /** Why the server itself takes no request now. */
@@ -142,11 +151,15 @@ export abstract class OwnServer {
   /** Brings `models` up to date. Never rejects. */
   abstract renew(): Promise<void>
 
+  protected refusal(why: string): CodedError {
+    return new CodedError('models.refused', { node: this.context.self, why })
+  }
+
   private async loadUntil(answered: Promise<void>): Promise<void> {
     this.loads += 1
     this.onChange()
     await answered
-    await Promise.all([this.renew(), this.context.lookAtGpus()])
+    await Promise.all([this.renew(), this.context.pollGpus()])
     this.loads -= 1
     this.onChange()
   }

@@ -57,8 +57,8 @@ export class PeerOffers {
       if (this.ageMs(node) > COUNTS_MS / 5) void this.fetch(node.peer, false)
   }
 
-  /** Lets every machine look at its servers. */
-  async look(): Promise<void> {
+  /** Makes every machine poll its servers. */
+  async scan(): Promise<void> {
     const nodes = this.context.nodes()
     for (const peer of this.known.keys())
       if (!nodes.some((node) => node.peer === peer)) this.known.delete(peer)

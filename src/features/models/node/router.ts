@@ -50,7 +50,7 @@ export class Router implements ModelService {
   }
 
   async list(model?: string): Promise<readonly ListedModel[]> {
-    await this.init.catalogue.look()
+    await this.init.catalogue.scan()
     return this.init.catalogue.listed(model)
   }
 
@@ -68,7 +68,7 @@ export class Router implements ModelService {
     const { scheduler } = this.context
     const waitsUntil = scheduler.now() + waitMs()
     const tries = new Tries()
-    let hasLooked = false
+    let hasScanned = false
     for (;;) {
       const nodes = this.context.nodes()
       await catalogue.peers.update(nodes)
@@ -85,10 +85,10 @@ export class Router implements ModelService {
         if (error === undefined) return
         if (reply.hasBegun || cancel.reason !== undefined) throw error
         tries.add(next, error, reply.status)
-      } else if (!hasLooked) {
+      } else if (!hasScanned) {
         // The model may have been downloaded a moment ago.
-        hasLooked = true
-        await catalogue.look()
+        hasScanned = true
+        await catalogue.scan()
       } else if (
         scheduler.now() < waitsUntil &&
         (all.length === 0 ? catalogue.loading(nodes).length > 0 : left.some(mayAnswer))
@@ -109,7 +109,7 @@ export class Router implements ModelService {
   private async soleModel(): Promise<string> {
     const { catalogue } = this.init
     await catalogue.peers.update(this.context.nodes())
-    if (catalogue.soleModels().length !== 1) await catalogue.look()
+    if (catalogue.soleModels().length !== 1) await catalogue.scan()
     const [model, ...others] = catalogue.soleModels()
     if (model !== undefined && others.length === 0) return model
     const accepts =
@@ -119,20 +119,15 @@ export class Router implements ModelService {
 
   /** @returns false if the model is loaded nowhere. @throws CodedError if it stays loaded on a machine. */
   private async unloadEverywhere(question: Named, reply: Reply, cancel: Cancel): Promise<boolean> {
-    await this.init.catalogue.look()
+    await this.init.catalogue.scan()
     const loaded = this.init.catalogue
       .rank(question)
       .map(({ candidate }) => candidate)
       .filter(({ offer, node }) => offer.running !== undefined && (node.self || node.connected))
     const errors: CodedError[] = []
     for (const place of loaded) {
-      const error = await this.attempt(
-        place,
-        question,
-        reply,
-        cancel,
-        place === loaded.at(-1) && errors.length === 0,
-      )
+      const isForClient = place === loaded.at(-1) && errors.length === 0
+      const error = await this.attempt(place, question, reply, cancel, isForClient)
       if (error !== undefined) errors.push(error)
     }
     if (errors[0] !== undefined) throw errors[0]
@@ -152,10 +147,8 @@ export class Router implements ModelService {
     isForClient = true,
   ): Promise<CodedError | undefined> {
     const { catalogue, own } = this.init
-    const {
-      node,
-      offer: { server, name, ollamaVersion },
-    } = place
+    const { node } = place
+    const { server, name, ollamaVersion } = place.offer
     // ollama reads names as the mesh does, so a long body need not be written again for it.
     const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(question.model)
     const call = {

@@ -1,5 +1,5 @@
 import { mayAnswer } from '../../../placement/index.ts'
-import { ModelAddress, unknownModel } from '../http/index.ts'
+import { ModelProxy, unknownModel } from '../http/index.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsView, ModelView } from '../spec.ts'
 import { Catalogue, type Verdict, whyNot } from './catalogue.ts'
@@ -12,7 +12,7 @@ export class RunningModels {
   config: ModelsConfig
   readonly own: OwnModels
   readonly served: ServedCalls
-  readonly address: ModelAddress
+  readonly proxy: ModelProxy
   private token: string | undefined
   private readonly catalogue: Catalogue
   private readonly router: Router
@@ -27,12 +27,12 @@ export class RunningModels {
       catalogue: this.catalogue,
       waitMs: () => this.config.waitMs,
     })
-    this.address = new ModelAddress(this.router)
+    this.proxy = new ModelProxy(this.router)
   }
 
   /** Addresses that could not be opened. The node goes on without them. */
   get failures(): readonly string[] {
-    return this.address.listeners.failures.map(({ message, hint }) => `${message}; ${hint}`)
+    return this.proxy.listeners.failures.map(({ message, hint }) => `${message}; ${hint}`)
   }
 
   /** Requests end only if what they use is switched off. Calls must not overlap. */
@@ -40,21 +40,21 @@ export class RunningModels {
     this.config = config
     this.token = token
     if (!config.share) this.served.refuse()
-    if (!config.enabled) this.address.listeners.close()
+    if (!config.enabled) this.proxy.listeners.close()
     this.own.follow(config)
     this.catalogue.follow(config)
     await this.listen()
-    void this.own.look()
+    void this.own.scan()
   }
 
   /** Opens the addresses that are not open yet. */
   listen(): Promise<void> {
     const { enabled, listen, origins } = this.config
-    return this.address.follow(enabled ? listen : [], { origins, token: this.token })
+    return this.proxy.follow(enabled ? listen : [], { origins, token: this.token })
   }
 
   stop(): void {
-    this.address.listeners.close()
+    this.proxy.listeners.close()
     this.router.stop()
     this.served.stop()
     this.own.stop()
@@ -62,11 +62,9 @@ export class RunningModels {
 
   /** @throws CodedError `models.unknown` */
   async view(model: string | undefined): Promise<ModelsView> {
-    const {
-      catalogue,
-      config: { enabled, share },
-    } = this
-    await catalogue.look()
+    const { catalogue } = this
+    const { enabled, share } = this.config
+    await catalogue.scan()
     const verdicts = catalogue
       .rank(model === undefined ? {} : { model })
       .filter(({ candidate }) => model !== undefined || candidate.offer.isUnlisted !== true)
@@ -82,7 +80,7 @@ export class RunningModels {
     return {
       enabled,
       share,
-      urls: this.address.listeners.urls,
+      urls: this.proxy.listeners.urls,
       models,
       waiting: this.router.waiting,
       warnings,

@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream'
 import type { z } from 'zod'
 import { CodedError, decode, encode, type PeerId, toCodedError } from '../../../base/index.ts'
 import { barred, WANTED_MS } from '../../../node/index.ts'
-import { type AnswerSink, Cancel, RequestRoom } from '../http/index.ts'
+import { type AnswerSink, Cancel, RequestBudget } from '../http/index.ts'
 import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
 import type { ModelsContext } from './context.ts'
 import { callFrame } from './messages.ts'
@@ -13,7 +13,7 @@ import type { OwnModels } from './own-models.ts'
 export class ServedCalls {
   private readonly context: ModelsContext
   private readonly own: OwnModels
-  private readonly room = new RequestRoom()
+  private readonly budget = new RequestBudget()
   private readonly streams = new Set<Duplex>()
   private readonly answering = new Map<Duplex, Cancel>()
 
@@ -70,7 +70,7 @@ export class ServedCalls {
         cancel.fire(new CodedError('switch.remote_off', { node: this.context.self }))
     }
     obeyOrders(false)
-    this.room.take(1, bytes)
+    this.budget.take(1, bytes)
     calls.onClose = () => cancel.fire(new CodedError('operation.cancelled', { what: 'the request' }))
     const stopTicks = scheduler.every(ALIVE_EVERY_MS, () => {
       obeyOrders(true)
@@ -91,7 +91,7 @@ export class ServedCalls {
       this.answering.delete(calls.stream)
       stopTicks()
       calls.onClose = () => undefined
-      this.room.giveBack(1, bytes)
+      this.budget.giveBack(1, bytes)
     }
   }
 }

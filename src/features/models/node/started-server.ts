@@ -7,7 +7,7 @@ import { CodedError, LIMITS, MiB, type Resources, type TaskId, toCodedError } fr
 import type { RunEvent } from '../../../node/control/index.ts'
 import { type StopTimer, sleep } from '../../../node/index.ts'
 import { type Cancel, freePort, ModelServer, type ServerModel } from '../http/index.ts'
-import { PORT_WORD, type StartedModel } from '../started-model.ts'
+import { PORT_WORD, type StartedModel } from '../settings.ts'
 import type { ModelsContext } from './context.ts'
 import { OwnServer } from './own-server.ts'
 
@@ -154,13 +154,8 @@ export class StartedServer extends OwnServer {
   private follow(run: Run, event: RunEvent): void {
     if (event.type === 'result') {
       const { error, exitCode, signal, state } = event.task
-      run.end(
-        this.failure(
-          run,
-          error ??
-            `its command ended with ${exitCode === undefined ? (signal ?? state) : `exit code ${exitCode}`}`,
-        ),
-      )
+      const ending = exitCode === undefined ? (signal ?? state) : `exit code ${exitCode}`
+      run.end(this.failure(run, error ?? `its command ended with ${ending}`))
     }
     if (event.type !== 'state') return
     run.taskId = event.taskId
@@ -194,9 +189,5 @@ export class StartedServer extends OwnServer {
       taskId: taskId ?? 'ID',
       why: why.slice(0, LIMITS.modelNameCharsMax),
     })
-  }
-
-  private refusal(why: string): CodedError {
-    return new CodedError('models.refused', { node: this.context.self, why })
   }
 }

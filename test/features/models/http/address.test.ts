@@ -9,7 +9,7 @@ import { checkCaller } from '../../../../src/features/models/http/callers.ts'
 import {
   bodyFor,
   freePort,
-  ModelAddress,
+  ModelProxy,
   type ModelService,
   modelKey,
   readQuestion,
@@ -27,7 +27,7 @@ const service: ModelService = {
   list: async (model) =>
     MODELS.filter(({ name }) => model === undefined || modelKey(name) === modelKey(model)),
 }
-const address = new ModelAddress(service)
+const address = new ModelProxy(service)
 beforeAll(() => address.follow(['127.0.0.1:0'], RULES))
 afterAll(() => address.listeners.close())
 
@@ -87,7 +87,7 @@ it.each([
 })
 
 it('addresses change under an open request, and loopback needs no token beside a wildcard with its port', async () => {
-  const other = new ModelAddress(service)
+  const other = new ModelProxy(service)
   onTestFinished(() => other.listeners.close())
   const port = await freePort()
   const [loopback, all] = [`127.0.0.1:${port}`, `0.0.0.0:${port}`]
@@ -178,12 +178,7 @@ it.each([
   [CHAT, '{"model":[1]}', 400, 'invalid model'],
   ['/api/pull', '{"model":"tyop"}', 404, 'offers the model \\"tyop\\"; the models are: a:latest'],
   ['/props', BODY, 404, 'does not answer POST /props'],
-  [
-    '/api/pull',
-    '{"model":"library/a"}',
-    404,
-    '{"error":"the address for models does not answer POST /api/pull',
-  ],
+  ['/api/pull', '{"model":"library/a"}', 404, '{"error":"the model proxy does not answer POST /api/pull'],
 ])('%s with %s is refused', async (path, body, status, says) => {
   expect(await ask(path, body)).toMatchObject({ status, text: expect.stringContaining(says) })
 })

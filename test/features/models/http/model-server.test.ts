@@ -1,7 +1,7 @@
 /** The answers of vLLM and LM Studio in this file are written by hand after their documented fields. */
 import { afterEach, beforeEach, expect, it, vi } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
-import { Cancel, inventoryOf, ModelAddress, ModelServer } from '../../../../src/features/models/http/index.ts'
+import { Cancel, inventoryOf, ModelProxy, ModelServer } from '../../../../src/features/models/http/index.ts'
 import { PlayedServer } from './played-server.ts'
 
 let played: PlayedServer
@@ -53,10 +53,10 @@ it('LM Studio tells which models are loaded', async () => {
   })
 })
 
-it('neither a web server nor an address for models is taken for a model server', async () => {
+it('neither a web server nor a model proxy is taken for a model server', async () => {
   played.pages = { '/v1/models': '<html>' }
   expect(await inventoryOf(server)).toBe('stranger')
-  const address = new ModelAddress({ list: async () => [], answer: async () => undefined })
+  const address = new ModelProxy({ list: async () => [], answer: async () => undefined })
   await address.follow(['127.0.0.1:0'], { origins: [], token: undefined })
   expect(await inventoryOf(new ModelServer(new URL(address.listeners.urls[0] ?? '').host))).toBe('stranger')
   address.listeners.close()

@@ -50,7 +50,7 @@ beforeEach(async () => {
     config: { gpuDesktopMib: 1536, gpuIgnorePrograms: [] },
     transport: { self: DESK },
     refreshRecord: () => undefined,
-    lookAtGpus: async () => undefined,
+    pollGpus: async () => undefined,
   }
   own = new OwnModels(context as unknown as ModelsContext)
   own.follow({ servers: [server.address], start: [], keyFiles: {} } as unknown as ModelsConfig)
@@ -70,9 +70,9 @@ async function show(isLoaded: boolean, ...processes: readonly DeviceProcess[]): 
     '/api/tags': { models },
     '/api/ps': { models: isLoaded ? models : [] },
   }
-  // The first look may have begun before the change.
-  await own.look()
-  await own.look()
+  // The first scan may have begun before the change.
+  await own.scan()
+  await own.scan()
   gpus.observe(ready([played(0, { uuid: { value: 'GPU-a' }, processes: { value: [...processes] } })]))
 }
 
@@ -145,13 +145,13 @@ it("a server's idle helper keeps no task away, but a program that only has the s
 })
 
 it('a server of an unknown kind is never polled by the clock, and not asked for its models while it has a client', async () => {
-  await own.look()
+  await own.scan()
   const polls = (): number => server.fetched.filter((path) => path === '/v1/models').length
   const before = polls()
   await time.run(120_000)
   const [arrived, direct] = [server.next(), fetch(`http://${server.address}/x`, { method: 'POST' })]
   const { response } = await arrived
-  await own.look()
+  await own.scan()
   expect([polls(), own.offers(DESK).length]).toEqual([before, 1])
   response.end()
   await direct
