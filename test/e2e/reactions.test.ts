@@ -61,7 +61,7 @@ test('3 machines: a rule on one tells of a long task between the other two', asy
   await expect
     .poll(texts, PATIENT)
     .toEqual([
-      'This is a trial message from desk.',
+      'This is a test message from desk.',
       expect.stringMatching(/^"sleep" has completed on attic after \d/),
     ])
   await expect.poll(() => cli('desk', 'audit'), PATIENT).toMatch(/rule long +message.send/)

@@ -10,7 +10,7 @@ export const METRICS_SETTINGS = {
     flag: 'metrics-dcgm',
     kind: switchKind,
     default: true,
-    doc: "Whether `/metrics` also shows the GPUs under the names of NVIDIA's exporter (`DCGM_FI_…`), which existing boards for Grafana read. Turn it off if `dcgm-exporter` runs on this machine, or sums count each GPU twice.",
+    doc: "Whether `/metrics` also shows the GPUs under the names of NVIDIA's exporter (`DCGM_FI_…`), which existing dashboards for Grafana read. Turn it off if `dcgm-exporter` runs on this machine, or sums count each GPU twice.",
   }),
   metricsHostLabel: setting<(typeof HOST_LABELS)[number]>({
     key: 'metrics.hostLabel',
@@ -18,6 +18,6 @@ export const METRICS_SETTINGS = {
     flag: 'metrics-host-label',
     kind: choiceKind(HOST_LABELS),
     default: 'Hostname',
-    doc: 'Label of the figures `DCGM_FI_…` that has the name of the machine. Newer versions of `dcgm-exporter` write it in small letters.',
+    doc: 'Label of the metrics `DCGM_FI_…` that has the name of the machine. Newer versions of `dcgm-exporter` write it in lower case.',
   }),
 } as const

@@ -1,4 +1,4 @@
-/** The settings for OpenTelemetry. The standard variables `OTEL_…` are read in `node/otel`, because a wrong one must not stop a node. */
+/** The settings for OpenTelemetry. The standard variables `OTEL_…` are read in `node/otel-options.ts`, because a wrong one must not stop a node. */
 import { olderText, Refused, setting, switchKind, textKind, wordKind } from '../../base/values/index.ts'
 
 export interface OtelConfig {

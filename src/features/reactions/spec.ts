@@ -38,7 +38,7 @@ const reactionsRequestSchema = z.discriminatedUnion('does', [
   z.object({ does: z.enum(['show', 'reload']) }),
   /** 0 ends the muting. */
   z.object({ does: z.literal('mute'), forMs: count.max(LIMITS.ruleSpanMsMax) }),
-  /** A trial message, through the channel as the file has it now. */
+  /** A test message, through the channel as the file has it now. */
   z.object({ does: z.literal('send'), channel: text, text: absent(text) }),
 ])
 export type ReactionsRequest = z.infer<typeof reactionsRequestSchema>

@@ -28,7 +28,7 @@ const busy = played(0, {
 describe('the series of NVIDIA’s exporter', () => {
   it('have its names, units and types', () => {
     const { value, families } = scrape(ready([busy]))
-    const figures = {
+    const stats = {
       DCGM_FI_DEV_GPU_TEMP: 71,
       DCGM_FI_DEV_POWER_USAGE: 431.25,
       DCGM_FI_DEV_SM_CLOCK: 2610,
@@ -41,7 +41,7 @@ describe('the series of NVIDIA’s exporter', () => {
       DCGM_FI_DEV_TOTAL_ENERGY_CONSUMPTION: 12_345_678_901,
       DCGM_FI_DEV_XID_ERRORS: 79,
     }
-    expect(Object.fromEntries(Object.keys(figures).map((name) => [name, value(name)]))).toEqual(figures)
+    expect(Object.fromEntries(Object.keys(stats).map((name) => [name, value(name)]))).toEqual(stats)
     expect(families.get('DCGM_FI_DEV_TOTAL_ENERGY_CONSUMPTION')?.type).toBe('counter')
     expect(families.get('DCGM_FI_DEV_XID_ERRORS')?.type).toBe('gauge')
   })

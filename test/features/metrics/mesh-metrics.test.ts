@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest'
 import { encode } from '../../../src/base/codec.ts'
 import { CodedError, LIMITS, nodeId, type PeerId } from '../../../src/base/index.ts'
 import { MeshMetrics } from '../../../src/features/metrics/node/mesh-metrics.ts'
-import type { MeshFigures } from '../../../src/features/metrics/node/mesh-series.ts'
+import type { MeshStats } from '../../../src/features/metrics/node/mesh-series.ts'
 import type { MemberView } from '../../../src/membership/index.ts'
 import { EventCounts } from '../../../src/node/events/event-counts.ts'
 import type { TaskChange, TaskRecord } from '../../../src/task/index.ts'
@@ -13,7 +13,7 @@ type Handler = (input: never, from: PeerId) => unknown
 const member = (name: string, more: Partial<MemberView> = {}): MemberView =>
   ({ peer: name as PeerId, nodeId: nodeId(name), self: false, status: 'alive', ...more }) as MemberView
 
-const figures = (more: Partial<MeshFigures> = {}): MeshFigures => ({
+const stats = (more: Partial<MeshStats> = {}): MeshStats => ({
   members: { alive: 2, suspect: 0, dead: 1, left: 0 },
   ...{ isLeader: true, leases: 3, counts: new EventCounts(), tasks: [], running: 1, refusedResults: 0 },
   traffic: { rpc: { messagesSent: 7, messagesReceived: 5, bytesSent: 700, bytesReceived: 500 } },
@@ -24,11 +24,11 @@ const figures = (more: Partial<MeshFigures> = {}): MeshFigures => ({
 class Mesh {
   private readonly handlers = new Map<string, Handler>()
 
-  node(name: string, members: readonly MemberView[], more: Partial<MeshFigures> = {}, isAdmin = true) {
+  node(name: string, members: readonly MemberView[], more: Partial<MeshStats> = {}, isAdmin = true) {
     const refusal = new CodedError('role.not_allowed', { node: name, role: 'worker', needed: 'admin' })
     return new MeshMetrics({
       problems: async () => [],
-      ofFeatures: () => [],
+      featureFamilies: () => [],
       self: { peerId: name as PeerId, nodeId: nodeId(name) },
       version: '0.3.0',
       config: { dcgm: true, hostLabel: 'Hostname' },
@@ -44,7 +44,7 @@ class Mesh {
       members: () => members,
       standing: (peer) => ({ isRetired: peer === 'retired' }) as never,
       isTooOld: (peer) => peer === 'older',
-      figures: () => figures(more),
+      stats: () => stats(more),
       gpus: {
         facts: { gpus: [], look: undefined, others: [] },
         tasksOn: () => [],
@@ -54,7 +54,7 @@ class Mesh {
   }
 }
 
-describe('the figures of a node', () => {
+describe('the metrics of a node', () => {
   const desk = member('desk', { self: true })
 
   it('have its name on every series, and a value for each state', async () => {

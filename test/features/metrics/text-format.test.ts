@@ -43,8 +43,8 @@ b{node="desk",x="1"} 0.5
     for (const value of [0.05, 0.1, 0.5, 7]) histogram.observe(value)
     const text = textOf([family({ name: 's', type: 'histogram', samples: [{ value: histogram }] })])
     const { series, value } = parseStrictly(text)
-    const classes = series.filter(({ name }) => name === 's_bucket')
-    expect(classes.map(({ labels, value: count }) => [labels['le'], count])).toEqual([
+    const buckets = series.filter(({ name }) => name === 's_bucket')
+    expect(buckets.map(({ labels, value: count }) => [labels['le'], count])).toEqual([
       ['0.1', 2],
       ['1', 3],
       ['+Inf', 4],

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { LIMITS, nodeId, type PeerId, silentLogger } from '../../../src/base/index.ts'
 import { Claims } from '../../../src/features/reactions/node/claims.ts'
 import type { News } from '../../../src/features/reactions/node/news.ts'
-import { Relay, wishesOf } from '../../../src/features/reactions/node/relay.ts'
+import { Relay, subscriptionsOf } from '../../../src/features/reactions/node/relay.ts'
 import type { MemberView } from '../../../src/membership/index.ts'
 import type { Rpc } from '../../../src/node/peers/rpc.ts'
 import { A, B, pair } from '../../node/support/rpc-pair.ts'
@@ -77,11 +77,11 @@ function relaying() {
   const { asking, serving, left } = pair()
   const heard: News[] = []
   const { rules } = rulesOf('[reaction]\non = "task:failed"\nranLongerThan = "1m"\ndo.run = "true"')
-  const hearer = { peer: B, record: { rules: { hear: wishesOf(rules) } } } as MemberView
+  const hearer = { peer: B, record: { rules: { hear: subscriptionsOf(rules) } } } as MemberView
   const common = {
     ...{ self: nodeId('rented'), clock: time, scheduler: time, logger: silentLogger },
     book: { isAdmin: () => false, nodeIdOf: () => nodeId('rented') },
-    ...{ hearers: () => [hearer], ownWishes: () => ({}), isRunning: () => true },
+    ...{ subscribers: () => [hearer], ownSubscriptions: () => ({}), isRunning: () => true },
     isUnfetched: (taskId: string) => taskId === 'left',
   }
   new Relay({ ...common, rpc: serving, hear: (one) => heard.push(one) })

@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
-import { Judge } from '../../../src/features/reactions/node/judge.ts'
+import { Judge, replay } from '../../../src/features/reactions/node/judge.ts'
 import { type News, orderReasonOf } from '../../../src/features/reactions/node/news.ts'
-import { replay } from '../../../src/features/reactions/node/replay.ts'
 import { MINUTE, news, rulesOf } from './support.ts'
 
 const rule = (...lines: string[]): string => `[[reaction]]\n${lines.join('\n')}\ndo.speak = "say"\n`

@@ -1,19 +1,19 @@
 /**
- * The last look at the driver, under the names and labels of NVIDIA's exporter (`dcgm-exporter`), so that existing
- * boards for Grafana show it. The units are those of the exporter, such as MiB and millijoules.
+ * The last poll of the driver, under the names and labels of NVIDIA's exporter (`dcgm-exporter`), so that existing
+ * dashboards for Grafana show it. The units are those of the exporter, such as MiB and millijoules.
  */
 
 import { MiB } from '../../../base/index.ts'
 import type { Device, DriverLook } from '../../../gpu/index.ts'
 import type { Family, Labels, Sample } from '../../../node/index.ts'
 
-type ReadyLook = Extract<DriverLook, { state: 'ready' }>
+type ReadyPoll = Extract<DriverLook, { state: 'ready' }>
 type Memory = Device['memory']
 
 interface Machine {
   /** The name of this machine on its network. */
   readonly hostname: string
-  /** Old versions of the exporter, and most boards, call the label `Hostname`. */
+  /** Old versions of the exporter, and most dashboards, call the label `Hostname`. */
   readonly hostLabel: 'Hostname' | 'hostname'
   /** The last critical error of a device since the start of the node; 0: none. */
   readonly lastXidOf: (uuid: string) => number
@@ -29,7 +29,7 @@ const known = <Value>(fact: { readonly value: Value } | object): Value | undefin
 const gauge = (help: string, of: Series['of']): Series => ({ type: 'gauge', help, of })
 const counter = (help: string, of: Series['of']): Series => ({ type: 'counter', help, of })
 
-/** Figures of a whole device. Their names follow `DCGM_FI_`. */
+/** Metrics of a whole device. Their names follow `DCGM_FI_`. */
 const SERIES: Readonly<Record<string, Series>> = {
   DEV_GPU_TEMP: gauge('Temperature of the GPU in °C.', ({ temperatureC }) => known(temperatureC)),
   DEV_MEMORY_TEMP: gauge('Temperature of the memory in °C.', (device) => known(device.memoryTemperatureC)),
@@ -87,26 +87,27 @@ const MEMORY: Readonly<
   },
 }
 
-export function dcgmFamilies(look: ReadyLook, machine: Machine): readonly Family[] {
-  const devices = look.devices.filter(({ uuid }) => 'value' in uuid)
-  const labels = new Map(devices.map((device) => [device, labelsOf(device, look, machine)]))
+export function dcgmFamilies(look: ReadyPoll, machine: Machine): readonly Family[] {
+  const devices = look.devices
+    .filter(({ uuid }) => 'value' in uuid)
+    .map((device) => ({ device, labels: labelsOf(device, look, machine) }))
   const whole = Object.entries(SERIES).map(([name, { type, help, of }]) => ({
     ...{ name: `DCGM_FI_${name}`, type, help },
-    samples: devices.map((device) => ({ labels: labels.get(device) ?? {}, value: of(device) })),
+    samples: devices.map(({ device, labels }) => ({ labels, value: of(device) })),
   }))
   const memory = Object.entries(MEMORY).map(([name, { help, of }]) => ({
     ...({ name: `DCGM_FI_DEV_${name}`, type: 'gauge', help } as const),
-    samples: devices.flatMap((device) => memorySamples(device, labels.get(device) ?? {}, of)),
+    samples: devices.flatMap(({ device, labels }) => memorySamples(device, labels, of)),
   }))
-  const xids = devices.map((device) => ({
-    labels: labels.get(device) ?? {},
+  const xids = devices.map(({ device, labels }) => ({
+    labels,
     value: 'value' in device.xids ? machine.lastXidOf(known(device.uuid) ?? '') : undefined,
   }))
   const help = 'Number of the last critical error (Xid); 0: none.'
   return [...whole, ...memory, { name: 'DCGM_FI_DEV_XID_ERRORS', type: 'gauge', help, samples: xids }]
 }
 
-function labelsOf(device: Device, { driverVersion }: ReadyLook, { hostname, hostLabel }: Machine): Labels {
+function labelsOf(device: Device, { driverVersion }: ReadyPoll, { hostname, hostLabel }: Machine): Labels {
   return {
     gpu: String(device.index),
     UUID: known(device.uuid),
@@ -134,7 +135,7 @@ function memorySamples(
   })
 }
 
-/** A device without memory of its own has no such figures, because those of the machine belong to node_exporter. */
+/** A device without memory of its own has no such metrics, because those of the machine belong to node_exporter. */
 function mib(
   memory: Memory,
   bytesOf: (memory: Extract<Memory, { value: unknown }>['value']) => number | undefined,

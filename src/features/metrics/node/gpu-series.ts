@@ -1,4 +1,4 @@
-/** What the mesh does with the GPUs of this machine. */
+/** Metrics about how the mesh uses the GPUs of this machine. */
 
 import { LIMITS, MiB } from '../../../base/index.ts'
 import type { Family, Labels, OfferedGpu } from '../../../node/index.ts'

@@ -1,4 +1,4 @@
-/** Connects `/metrics` with the parts of the node that have its figures. */
+/** Connects `/metrics` with the parts of the node that it reports on. */
 
 import { present } from '../../../base/index.ts'
 import type { MetricsParts } from '../../../http/index.ts'
@@ -8,7 +8,7 @@ import { countMembers, type Host, type MeshNode, type Parts, VERSION } from '../
 import { legacyFeature } from '../../legacy/index.ts'
 import { METRICS_SETTINGS } from '../spec.ts'
 import { MeshMetrics } from './mesh-metrics.ts'
-import type { MeshFigures } from './mesh-series.ts'
+import type { MeshStats } from './mesh-series.ts'
 
 export function create(host: Host): Parts {
   const { identity, config, audit, node, network, gpus, hooks, core } = host
@@ -19,12 +19,12 @@ export function create(host: Host): Parts {
     version: VERSION,
     config: { dcgm, hostLabel },
     ...{ rpc, rights, gpus },
-    ofFeatures: () => hooks.all('metrics').flatMap((families) => families()),
+    featureFamilies: () => hooks.all('metrics').flatMap((families) => families()),
     problems: async () => (await core.status(0)).problems ?? [],
     members: () => membership.members(),
     standing: (peer) => orders.standing(peer),
     isTooOld: (peer) => features.lacks(peer, 'metrics'),
-    figures: () => ({ ...figuresOf(node, network), changes: audit.counts }),
+    stats: () => ({ ...statsOf(node, network), changes: audit.counts }),
   })
   // Tokens that may be used only once are the same as those of legacy clients.
   const mesh: MetricsParts['mesh'] = {
@@ -33,10 +33,10 @@ export function create(host: Host): Parts {
   return { handlers: {}, facade: { metrics: { ...credentialsOf(config), mesh, handler } } }
 }
 
-function figuresOf(
+function statsOf(
   { membership, core, rights, authority, events, submitter, worker }: MeshNode,
   { traffic }: MeshNetwork,
-): MeshFigures {
+): MeshStats {
   return {
     members: countMembers(membership.members()),
     isLeader: core.status.role === 'leader',

@@ -1,5 +1,5 @@
 /**
- * The figures for `/metrics`. Each scrape makes them from what the node knows at that moment. The figures of another
+ * Serves `/metrics`. Each scrape computes the metrics from what the node knows at that moment. The metrics of another
  * node come from that node, so a machine that is away has none, and Prometheus sees that it is away.
  */
 
@@ -15,8 +15,7 @@ import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, type Rights } from '../../../node/roles/index.ts'
 import { dcgmFamilies } from './dcgm-series.ts'
 import { gpuFamilies } from './gpu-series.ts'
-import { type MeshFigures, meshFamilies, nodeInfo } from './mesh-series.ts'
-import { problemFamilies } from './problem-series.ts'
+import { type MeshStats, meshFamilies, nodeInfo, problemFamilies } from './mesh-series.ts'
 import { textOf } from './text-format.ts'
 
 const READ_METRICS = peerRequest('metrics.read', {
@@ -28,19 +27,16 @@ const READ_METRICS = peerRequest('metrics.read', {
 interface MeshMetricsInit {
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId }
   readonly version: string
-  readonly config: {
-    /** Whether the GPUs also have series under the names of NVIDIA's exporter. */
-    readonly dcgm: boolean
-    readonly hostLabel: 'Hostname' | 'hostname'
-  }
+  /** `dcgm`: whether the GPUs also have series under the names of NVIDIA's exporter. */
+  readonly config: { readonly dcgm: boolean; readonly hostLabel: 'Hostname' | 'hostname' }
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly rights: Pick<Rights, 'refusalHere' | 'role'>
   readonly members: () => readonly MemberView[]
   readonly standing: (peer: PeerId) => Standing
   /** Whether the node has a version that cannot answer. */
   readonly isTooOld: (peer: PeerId) => boolean
-  readonly figures: () => MeshFigures
-  readonly ofFeatures: () => readonly Family[]
+  readonly stats: () => MeshStats
+  readonly featureFamilies: () => readonly Family[]
   readonly problems: () => Promise<readonly BannerView[]>
   readonly gpus: Pick<Gpus, 'facts' | 'tasksOn' | 'lastXids'>
 }
@@ -67,7 +63,7 @@ export class MeshMetrics implements MetricsHandler {
     const member = all.find(({ nodeId }) => nodeId === meant)
     if (member === undefined) throw noSuchNode(name, names)
     if (member.self) return this.own()
-    if (isTooOld(member.peer)) return olderNode(member)
+    if (isTooOld(member.peer)) return metricsOfOldNode(member)
     return (await rpc.request(member.peer, READ_METRICS, {}, LIMITS.metricsReadMsMax)).text
   }
 
@@ -84,14 +80,14 @@ export class MeshMetrics implements MetricsHandler {
 
   private async own(): Promise<string> {
     const problems = await this.init.problems()
-    const { self, version, rights, figures, gpus, config } = this.init
+    const { self, version, rights, stats, gpus, config } = this.init
     const { gpus: offered, look } = gpus.facts
     const info = { nodename: this.hostname, version, role: rights.role }
     const families = [
       nodeInfo(info),
-      ...meshFamilies(figures()),
+      ...meshFamilies(stats()),
       ...problemFamilies(problems),
-      ...this.init.ofFeatures(),
+      ...this.init.featureFamilies(),
       ...gpuFamilies(offered, (uuid) => gpus.tasksOn(uuid)),
     ]
     const text = textOf(families, { node: self.nodeId })
@@ -105,8 +101,8 @@ export class MeshMetrics implements MetricsHandler {
   }
 }
 
-/** The figures of a node that cannot answer, from its record. @throws CodedError `net.peer_unreachable` */
-function olderNode({ nodeId, status, record }: MemberView): string {
+/** The metrics of a node that cannot answer, from its record. @throws CodedError `net.peer_unreachable` */
+function metricsOfOldNode({ nodeId, status, record }: MemberView): string {
   if (status !== 'alive' && status !== 'suspect')
     throw new CodedError('net.peer_unreachable', { peer: nodeId })
   return textOf([nodeInfo({ version: record?.version })], { node: nodeId })

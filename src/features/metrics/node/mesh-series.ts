@@ -1,7 +1,7 @@
-/** What this node knows of the mesh, and what it has counted since its start. */
+/** Metrics about the mesh as this node sees it, and the node's counters since its start. */
 
 import type { Traffic } from '../../../net/index.ts'
-import type { MemberStatus } from '../../../node/control/index.ts'
+import type { BannerView, MemberStatus } from '../../../node/control/index.ts'
 import {
   byOutcome,
   type EventCounts,
@@ -12,7 +12,7 @@ import {
 } from '../../../node/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
 
-export interface MeshFigures {
+export interface MeshStats {
   readonly members: Readonly<Record<MemberStatus, number>>
   readonly isLeader: boolean
   /** `undefined` on a machine without the replicated state. */
@@ -46,15 +46,12 @@ export const nodeInfo = (labels: Labels): Family =>
   family(
     'gauge',
     'node_info',
-    'Always 1. `nodename` is the name of the machine in the figures of node_exporter.',
-    {
-      labels,
-      value: 1,
-    },
+    'Always 1. `nodename` is the name of the machine in the metrics of node_exporter.',
+    { labels, value: 1 },
   )
 
-export function meshFamilies(figures: MeshFigures): readonly Family[] {
-  const { members, isLeader, running, traffic } = figures
+export function meshFamilies(stats: MeshStats): readonly Family[] {
+  const { members, isLeader, running, traffic } = stats
   return [
     family('gauge', 'members', 'Machines of the mesh, as this node sees them.', ...each('status', members)),
     family(
@@ -63,15 +60,14 @@ export function meshFamilies(figures: MeshFigures): readonly Family[] {
       '1 on the machine that leads the lease authority, and 0 on all others.',
       { value: Number(isLeader) },
     ),
-    ...leaseFamilies(figures),
-    ...taskFamilies(figures),
+    ...leaseFamilies(stats),
+    ...taskFamilies(stats),
     family(
       'counter',
       'control_events_total',
       'Changes in the audit log of this node. `outcome` is `done` or `failed`.',
-      ...byOutcome('action', figures.changes),
+      ...byOutcome('action', stats.changes),
     ),
-
     family('gauge', 'running', 'Commands that run on this machine, for itself and for others.', {
       value: running,
     }),
@@ -90,7 +86,7 @@ export function meshFamilies(figures: MeshFigures): readonly Family[] {
   ]
 }
 
-function leaseFamilies({ leases, counts }: MeshFigures): readonly Family[] {
+function leaseFamilies({ leases, counts }: MeshStats): readonly Family[] {
   return [
     family('gauge', 'leases', 'Live leases of the whole mesh. Every admin has the same number.', {
       value: leases,
@@ -107,7 +103,7 @@ function leaseFamilies({ leases, counts }: MeshFigures): readonly Family[] {
   ]
 }
 
-function taskFamilies({ tasks, counts, refusedResults }: MeshFigures): readonly Family[] {
+function taskFamilies({ tasks, counts, refusedResults }: MeshStats): readonly Family[] {
   const times = [...counts.taskTimes]
   const timesOf = (what: 'wait' | 'run' | 'cancel'): readonly Sample[] =>
     times.map(([work_type, histograms]) => ({ labels: { work_type }, value: histograms[what] }))
@@ -140,7 +136,7 @@ function taskFamilies({ tasks, counts, refusedResults }: MeshFigures): readonly 
 }
 
 /** Each state has a series, so that a chart has no gap while there are no tasks. Reasons come and go. */
-function taskSamples(tasks: MeshFigures['tasks']): readonly Sample[] {
+function taskSamples(tasks: MeshStats['tasks']): readonly Sample[] {
   const kinds = new Map(TASK_STATES.map((state) => [`${state} `, 0]))
   for (const { state, reason = '' } of tasks) {
     const kind = `${state} ${reason}`
@@ -152,8 +148,30 @@ function taskSamples(tasks: MeshFigures['tasks']): readonly Sample[] {
   })
 }
 
-const trafficSamples = (traffic: MeshFigures['traffic'], what: 'messages' | 'bytes'): readonly Sample[] =>
+const trafficSamples = (traffic: MeshStats['traffic'], what: 'messages' | 'bytes'): readonly Sample[] =>
   Object.entries(traffic).flatMap(([protocol, counts]) => [
     { labels: { protocol, direction: 'sent' }, value: counts[`${what}Sent`] },
     { labels: { protocol, direction: 'received' }, value: counts[`${what}Received`] },
   ])
+
+/** The problems that `populi doctor` and the overview report, for alerts. */
+export function problemFamilies(problems: readonly BannerView[]): readonly Family[] {
+  const labelled = problems.map(({ code, node = '', schedule = '' }) => ({ code, machine: node, schedule }))
+  return [
+    {
+      name: 'populi_problems',
+      type: 'gauge',
+      help: 'The number of problems that this machine sees in the mesh, as `populi status --json` lists them.',
+      samples: [{ value: problems.length }],
+    },
+    {
+      name: 'populi_problem',
+      type: 'gauge',
+      help: 'Those problems by their `code`, with the `machine` or the `schedule` that they are about.',
+      samples: [...Map.groupBy(labelled, (labels) => JSON.stringify(labels)).values()].map((same) => ({
+        labels: { ...same[0] },
+        value: same.length,
+      })),
+    },
+  ]
+}

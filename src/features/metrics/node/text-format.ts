@@ -1,6 +1,6 @@
 /**
- * Writes figures in the text format of Prometheus, version 0.0.4
- * (https://prometheus.io/docs/instrumenting/exposition_formats). A figure without a value leaves no line, because a
+ * Writes metrics in the text format of Prometheus, version 0.0.4
+ * (https://prometheus.io/docs/instrumenting/exposition_formats). A sample without a value leaves no line, because a
  * line must have a number, and every number would be wrong.
  */
 import { type Family, Histogram, type Labels } from '../../../node/index.ts'
@@ -22,15 +22,15 @@ function numberLine(name: string, labels: Labels, value: number | undefined): re
   return value === undefined || !Number.isFinite(value) ? [] : [`${name}${labelsText(labels)} ${value}`]
 }
 
-/** Each class of Prometheus also contains the smaller values. */
+/** Buckets are cumulative in Prometheus. */
 function histogramLines(name: string, labels: Labels, { bounds, counts, sum }: Histogram): readonly string[] {
   let total = 0
-  const classes = counts.map((count, at) => {
+  const buckets = counts.map((count, at) => {
     total += count
     return `${name}_bucket${labelsText({ ...labels, le: String(bounds[at] ?? '+Inf') })} ${total}`
   })
   const text = labelsText(labels)
-  return [...classes, `${name}_sum${text} ${sum}`, `${name}_count${text} ${total}`]
+  return [...buckets, `${name}_sum${text} ${sum}`, `${name}_count${text} ${total}`]
 }
 
 function labelsText(labels: Labels): string {

@@ -4,8 +4,8 @@ import { LIMITS } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
 import type { Posted } from './otlp-post.ts'
 
-/** Items of this time share a request. It is also the first pause after a failure. */
-const GATHER_MS = 1000
+/** Items that arrive within this time share a request. It is also the first pause after a failure. */
+const BATCH_DELAY_MS = 1000
 
 interface ExportQueueInit {
   readonly scheduler: Pick<Scheduler, 'after'>
@@ -21,7 +21,7 @@ export class ExportQueue {
   trouble: string | undefined
   private readonly init: ExportQueueInit
   private readonly waiting: string[] = []
-  private readonly givenUp = new AbortController()
+  private readonly stopDeadline = new AbortController()
   private failures = 0
   private stopTimer: StopTimer | undefined
   private sending: Promise<void> | undefined
@@ -35,23 +35,23 @@ export class ExportQueue {
   add(items: readonly string[]): void {
     if (this.waiting.length + items.length > LIMITS.otlpWaitingMax) {
       this.counts.dropped += items.length
-      this.complain(this.trouble ?? 'it is too slow')
+      this.reportTrouble(this.trouble ?? 'it is too slow')
       return
     }
     this.waiting.push(...items)
-    if (this.sending === undefined && this.stopTimer === undefined) this.sendAfter(GATHER_MS)
+    if (this.sending === undefined && this.stopTimer === undefined) this.sendAfter(BATCH_DELAY_MS)
   }
 
   /** Tries once more to send what waits, for `otlpStopMsMax` at most. */
   async stop(): Promise<void> {
     this.isStopping = true
     this.stopTimer?.()
-    const stopPatience = this.init.scheduler.after(LIMITS.otlpStopMsMax, () => this.givenUp.abort())
+    const stopTimeout = this.init.scheduler.after(LIMITS.otlpStopMsMax, () => this.stopDeadline.abort())
     await this.sending
     let pauseMs: number | undefined
-    while (this.waiting.length > 0 && pauseMs === undefined && !this.givenUp.signal.aborted)
+    while (this.waiting.length > 0 && pauseMs === undefined && !this.stopDeadline.signal.aborted)
       pauseMs = await this.sendBatch()
-    stopPatience()
+    stopTimeout()
   }
 
   private sendAfter(delayMs: number): void {
@@ -60,7 +60,7 @@ export class ExportQueue {
       this.stopTimer = undefined
       this.sending = this.sendBatch().then((pauseMs) => {
         this.sending = undefined
-        this.sendAfter(pauseMs ?? (this.waiting.length < LIMITS.otlpBatchMax ? GATHER_MS : 0))
+        this.sendAfter(pauseMs ?? (this.waiting.length < LIMITS.otlpBatchMax ? BATCH_DELAY_MS : 0))
       })
     })
   }
@@ -68,12 +68,12 @@ export class ExportQueue {
   /** @returns the pause before the next try, if the batch has to be sent again. */
   private async sendBatch(): Promise<number | undefined> {
     const batch = this.waiting.slice(0, LIMITS.otlpBatchMax)
-    const posted = await this.init.post(batch, this.givenUp.signal)
-    if (posted.type !== 'taken') this.complain(posted.why)
-    else if (posted.rejected > 0) this.complain('it rejected a part of them')
+    const posted = await this.init.post(batch, this.stopDeadline.signal)
+    if (posted.type !== 'taken') this.reportTrouble(posted.why)
+    else if (posted.rejected > 0) this.reportTrouble('it rejected a part of them')
     else if (this.waiting.length < 2 * LIMITS.otlpBatchMax) this.trouble = undefined
     if (posted.type === 'later' && this.failures < LIMITS.otlpRetriesMax) {
-      const pauseMs = Math.max(posted.afterMs, GATHER_MS * 2 ** this.failures)
+      const pauseMs = Math.max(posted.afterMs, BATCH_DELAY_MS * 2 ** this.failures)
       this.failures += 1
       return Math.min(pauseMs, LIMITS.otlpWaitMsMax)
     }
@@ -85,7 +85,7 @@ export class ExportQueue {
     return undefined
   }
 
-  private complain(why: string): void {
+  private reportTrouble(why: string): void {
     if (why !== this.trouble) this.init.onTrouble(why)
     this.trouble = why
   }

@@ -8,11 +8,8 @@ import type { OtelExport } from './otel-export.ts'
 /** @throws CodedError `config.invalid` */
 export async function create(host: Host): Promise<Parts<Record<never, never>, Pick<OtelExport, 'warnings'>>> {
   const { env } = process
-  const {
-    otelEndpoint: endpoint,
-    otelHeadersFile: headersFile,
-    otelAudit: audit,
-  } = settingsOf(host.config, OTEL_SETTINGS)
+  const settings = settingsOf(host.config, OTEL_SETTINGS)
+  const { otelEndpoint: endpoint, otelHeadersFile: headersFile, otelAudit: audit } = settings
   const logger = host.logger.child({ room: 'otel' })
   const hasVariable = ['', 'TRACES_', 'LOGS_'].some((signal) => env[`OTEL_EXPORTER_OTLP_${signal}ENDPOINT`])
   if (endpoint === undefined && !hasVariable) {
@@ -46,4 +43,3 @@ export const exportFamily = (counts: Outcomes): Family => ({
   help: 'Spans and log records for the OpenTelemetry collector. `outcome` is `sent` or `dropped`.',
   samples: byOutcome('signal', counts),
 })
-export { OtelExport } from './otel-export.ts'

@@ -1,4 +1,4 @@
-/** Sends the traces of tasks and the audit log to an OpenTelemetry collector. A node without one does not load this folder. */
+/** Sends the traces of tasks and the audit log to an OpenTelemetry collector. A node without one does not load this file. */
 
 import { hostname } from 'node:os'
 import type { Logger } from '../../../base/index.ts'
@@ -23,15 +23,15 @@ interface OtelExportInit {
 }
 
 export class OtelExport implements TaskTracer {
-  private readonly outlets = new Map<Signal, { readonly to: Destination; readonly queue: ExportQueue }>()
+  private readonly exporters = new Map<Signal, { readonly to: Destination; readonly queue: ExportQueue }>()
   private readonly sampler: Sampler
-  private readonly misread: readonly string[]
+  private readonly configWarnings: readonly string[]
 
   /** @throws CodedError `config.invalid` */
   constructor({ config, dataDir, env, nodeId, version, events, scheduler, logger }: OtelExportInit) {
     const options = otelOptions(config, dataDir, env)
     this.sampler = options.sampler
-    this.misread = options.warnings
+    this.configWarnings = options.warnings
     for (const warning of options.warnings) logger.warn({}, warning)
     const resource: Attributes = {
       'service.name': 'populi',
@@ -48,11 +48,11 @@ export class OtelExport implements TaskTracer {
         post: (items, stop) => post(to, requestJson(signal, resource, items), stop),
         onTrouble: (why) => logger.warn({}, troubleText(signal, to, why)),
       })
-      this.outlets.set(signal, { to, queue })
+      this.exporters.set(signal, { to, queue })
       logger.info({ signal, to: to.url.origin }, 'the node sends to an OpenTelemetry collector')
     }
     events.listen((event) => {
-      if (event.kind === 'control') this.outlets.get('logs')?.queue.add([controlRecordJson(event)])
+      if (event.kind === 'control') this.exporters.get('logs')?.queue.add([controlRecordJson(event)])
     })
   }
 
@@ -61,30 +61,30 @@ export class OtelExport implements TaskTracer {
     if (trace === undefined) return
     const isCallersChoice = this.sampler.followsCaller && record.continuesTrace === true
     if (isCallersChoice ? trace.isSampled : this.isInShare(trace))
-      this.outlets.get('traces')?.queue.add(taskSpans(record, trace).map(spanJson))
+      this.exporters.get('traces')?.queue.add(taskSpans(record, trace).map(spanJson))
   }
 
   /** A worker cannot tell whether a task has a caller, so it sends only what its submitter would send in both cases. */
   executionEnded(record: OfferRecord): void {
     const trace = traceContextOf(record.traceparent)
     if (trace !== undefined && this.isInShare(trace) && (trace.isSampled || !this.sampler.followsCaller))
-      this.outlets.get('traces')?.queue.add(executionSpans(record, trace).map(spanJson))
+      this.exporters.get('traces')?.queue.add(executionSpans(record, trace).map(spanJson))
   }
 
   get counts(): ReadonlyMap<Signal, ExportQueue['counts']> {
-    return new Map([...this.outlets].map(([signal, { queue }]) => [signal, queue.counts]))
+    return new Map([...this.exporters].map(([signal, { queue }]) => [signal, queue.counts]))
   }
 
   /** For `populi status`. */
   warnings(): readonly string[] {
-    const troubles = [...this.outlets].flatMap(([signal, { to, queue }]) =>
+    const troubles = [...this.exporters].flatMap(([signal, { to, queue }]) =>
       queue.trouble === undefined ? [] : [troubleText(signal, to, queue.trouble)],
     )
-    return [...this.misread, ...troubles]
+    return [...this.configWarnings, ...troubles]
   }
 
   async stop(): Promise<void> {
-    await Promise.all([...this.outlets.values()].map(({ queue }) => queue.stop()))
+    await Promise.all([...this.exporters.values()].map(({ queue }) => queue.stop()))
   }
 
   /** The end of a trace id is random, so all machines choose the same share. */

@@ -62,8 +62,8 @@ function destinationOf(
   if (variables.text('OTEL_SDK_DISABLED')?.toLowerCase() === 'true') return undefined
   if (!/\botlp\b/i.test(variables.text(`OTEL_${signal}_EXPORTER`) ?? 'otlp')) return undefined
   const name = (option: string): string => {
-    const ofSignal = `OTEL_EXPORTER_OTLP_${signal}_${option}`
-    return variables.text(ofSignal) === undefined ? `OTEL_EXPORTER_OTLP_${option}` : ofSignal
+    const perSignal = `OTEL_EXPORTER_OTLP_${signal}_${option}`
+    return variables.text(perSignal) === undefined ? `OTEL_EXPORTER_OTLP_${option}` : perSignal
   }
   const url = endpoint === undefined ? variables.url(name('ENDPOINT')) : new URL(endpoint)
   if (url === undefined) return undefined

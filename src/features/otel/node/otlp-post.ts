@@ -1,4 +1,4 @@
-/** Makes one request of OTLP/HTTP (https://opentelemetry.io/docs/specs/otlp/#otlphttp), and judges the answer. */
+/** Makes one request of OTLP/HTTP (https://opentelemetry.io/docs/specs/otlp/#otlphttp), and classifies the response. */
 
 import type { IncomingMessage } from 'node:http'
 import { promisify } from 'node:util'
@@ -21,8 +21,8 @@ export type Posted =
   | { readonly type: 'refused'; readonly why: string }
   | { readonly type: 'later'; readonly why: string; readonly afterMs: number }
 
-/** The standard allows a repetition after these statuses only. */
-const PASSING: ReadonlySet<number> = new Set([429, 502, 503, 504])
+/** The standard allows a retry after these statuses only. */
+const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504])
 
 /** Never rejects. Redirects are not followed, so the headers reach no other host. */
 export async function post(to: Destination, json: string, stop: AbortSignal): Promise<Posted> {
@@ -34,7 +34,7 @@ export async function post(to: Destination, json: string, stop: AbortSignal): Pr
     if (statusCode >= 200 && statusCode < 300)
       return { type: 'taken', rejected: Number(/"rejected\w+"\s*:\s*"?(\d+)/.exec(text)?.[1] ?? 0) }
     const why = `it answered with status ${statusCode}`
-    if (!PASSING.has(statusCode)) return { type: 'refused', why }
+    if (!RETRYABLE.has(statusCode)) return { type: 'refused', why }
     return { type: 'later', why, afterMs: 1000 * (Number(headers['retry-after']) || 0) }
   } catch (cause) {
     const why = late.aborted || stop.aborted ? 'it did not answer in time' : troubleOf(cause)

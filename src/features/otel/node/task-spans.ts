@@ -102,8 +102,8 @@ function stagesOf(history: readonly TaskChange[]): readonly Stage[] {
     const isNewWait = next.state === 'queued' && next.reason !== change?.reason
     if (change === undefined || (next.state === change.state && !isNewWait)) continue
     // A task that falls back to its submitter is offered there without being placed.
-    const isAtHome = change.state === 'offered' && change.reason !== 'populi_remote_lease_hold'
-    if (change.state === 'leasing' || isAtHome) placedFor = change.reason
+    const isAtSubmitter = change.state === 'offered' && change.reason !== 'populi_remote_lease_hold'
+    if (change.state === 'leasing' || isAtSubmitter) placedFor = change.reason
     stages.push({ change, next, placedFor })
     change = next
   }
@@ -170,13 +170,13 @@ function cancelSpans({ taskId, attempt, runs }: TaskRecord, root: Span): readonl
 /** The results of placing and leasing stand in the change that follows them. */
 function stageAttributes({ taskId }: TaskRecord, { change, next }: Stage): Attributes {
   const { state, node, reason, detail } = change.state === 'placing' ? next : change
-  const isOfPlacement = change.state !== 'leasing' && (state === 'queued' || state === 'leasing')
+  const isFromPlacement = change.state !== 'leasing' && (state === 'queued' || state === 'leasing')
   return {
     'populi.task.id': taskId,
     'populi.lease.id': (change.state === 'leasing' ? next : change).leaseId,
     'populi.node': node,
     'populi.reason': reason,
-    'populi.explanation': isOfPlacement ? detail : undefined,
+    'populi.explanation': isFromPlacement ? detail : undefined,
   }
 }
 

@@ -46,11 +46,11 @@ export function addReactions(cli: Cli, program: Command): void {
         renderReactions(view, cli.look),
       ),
   )
-  addTrials(cli, reactions)
+  addTestCommands(cli, reactions)
   addMuting(cli, reactions)
 }
 
-function addTrials(cli: Cli, reactions: Command): void {
+function addTestCommands(cli: Cli, reactions: Command): void {
   addCommand<{ since?: number }>(
     cli,
     reactions,
@@ -76,7 +76,7 @@ function addTrials(cli: Cli, reactions: Command): void {
     reactions,
     'send',
     {
-      summary: 'send a trial message through a channel',
+      summary: 'send a test message through a channel',
       description:
         'The node reads the channel from populi.toml as it is now, and tries once, even while the rules are muted. If that fails, the command tells why.',
       examples: ['populi reactions send phone', 'populi reactions send phone "The backup is done."'],
@@ -110,7 +110,7 @@ function addMuting(cli: Cli, reactions: Command): void {
     {
       summary: 'mute the rules of all machines for a while',
       description:
-        'Events of this time are counted, but not told later. The command names machines that it could not mute. Only an admin can mute other machines.',
+        'Events during this time are counted, but not reported later. The command names machines that it could not mute. Only an admin can mute other machines.',
       examples: ['populi reactions mute 8h'],
     },
     (_, [span = '1h']) => mute(durationOption('duration', LIMITS.ruleSpanMsMax)(span)),

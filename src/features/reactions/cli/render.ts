@@ -1,12 +1,10 @@
 /** Prints rules, channels, and what the rules would have done with past events. */
 import { momentText as moment } from '../../../base/values/index.ts'
-import { type Column, type Paint, printable, renderFields, renderTable } from '../../../cli/render/index.ts'
+import type { Cli } from '../../../cli/index.ts'
+import { type Column, printable, renderFields, renderTable } from '../../../cli/render/index.ts'
 import type { ReactionsView, ReplayView } from '../spec.ts'
 
-interface Look {
-  readonly paint: Paint
-  readonly width: number | undefined
-}
+type Look = Cli['look']
 
 const OUTCOMES: Readonly<Record<string, string>> = {
   brief: 'skipped (did not last)',

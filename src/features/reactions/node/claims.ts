@@ -51,7 +51,7 @@ interface ClaimsInit {
 export class Claims {
   readonly grants: Map<string, z.infer<typeof grantSchema>>
   private readonly init: ClaimsInit
-  private patientUntil = Number.NEGATIVE_INFINITY
+  private retryUntil = Number.NEGATIVE_INFINITY
 
   constructor(init: ClaimsInit, saved: z.infer<typeof grantsSchema> = []) {
     this.init = init
@@ -59,9 +59,9 @@ export class Claims {
     init.rpc.handle(CLAIM, (claim, from) => ({ isGranted: this.grant(from, claim) }))
   }
 
-  /** This machine was away. It may learn of old events before it reaches the machine that has already told of them. */
+  /** This machine was away. It may learn of old events before it reaches the machine that has already reported them. */
   cameBack(): void {
-    this.patientUntil = this.init.scheduler.now() + RECONNECT_MS
+    this.retryUntil = this.init.scheduler.now() + RECONNECT_MS
   }
 
   /** Never rejects. */
@@ -86,7 +86,7 @@ export class Claims {
         : undefined
       if (answer !== undefined) return answer.isGranted
       const now = scheduler.now()
-      if (now >= this.patientUntil && (now >= askUntil || !mayAnswer(peer))) break
+      if (now >= this.retryUntil && (now >= askUntil || !mayAnswer(peer))) break
       await sleep(scheduler, ASK_AGAIN_MS)
     }
     return true

@@ -8,7 +8,7 @@ import type { Claim } from './claims.ts'
 import { type Message, variablesOf } from './deliver.ts'
 import { RULE_OUTCOMES, type Verdict } from './judge.ts'
 import { Tally } from './memory.ts'
-import { causesOf, FAULTS, identityOf, orderReasonOf } from './news.ts'
+import { causesOf, identityOf, isFault, orderReasonOf } from './news.ts'
 import type { Letter } from './outbox.ts'
 import { publicPart } from './relay.ts'
 import { type Act, type Argv, type Channel, digestOf, type RuleSet } from './rule.ts'
@@ -44,7 +44,7 @@ export class Deeds {
     const who = `rule ${rule.name}`
     if (outcome === 'watched')
       this.init.audit.record({ who, action: 'rule.watch', subject: textOf(news), isFrequent: true })
-    else if (outcome === 'flood') this.tellOfFlood(verdict, set)
+    else if (outcome === 'flood') this.reportFlood(verdict, set)
     else if (outcome === 'fired') this.fire(verdict, set)
   }
 
@@ -59,7 +59,7 @@ export class Deeds {
       isUnique,
       silent: news.detail['silentSubmitter']?.toString(),
     }
-    const waitedMs = Object.hasOwn(FAULTS, news.type) ? rule.lastsMs : 0
+    const waitedMs = isFault(news.type) ? rule.lastsMs : 0
     const posted = this.post(
       channels.filter(({ name }) => rule.notify.includes(name)),
       { message, atUnixMs: news.atUnixMs + waitedMs, claim },
@@ -86,13 +86,13 @@ export class Deeds {
   }
 
   /** Silence must not look like good news, so the channels of the rule get a last message, or else those of the others. */
-  private tellOfFlood({ rule, atUnixMs }: Verdict, { rules, channels }: RuleSet): void {
+  private reportFlood({ rule, atUnixMs }: Verdict, { rules, channels }: RuleSet): void {
     const { self, audit } = this.init
     const span = durationText(LIMITS.ruleFloodMuteMs)
     const text = `The rule ${rule.name} of ${self} is muted for ${span}, because it has fired more than ${LIMITS.ruleFiringsPerMinuteMax} times in a minute. To end this, run: populi reactions unmute`
     audit.record({ who: `rule ${rule.name}`, action: 'rules.mute', subject: span })
-    const tellers = rule.notify.length > 0 ? [rule] : rules.filter(({ watch }) => !watch)
-    const used = channels.filter(({ name }) => tellers.some(({ notify }) => notify.includes(name)))
+    const notifying = rule.notify.length > 0 ? [rule] : rules.filter(({ watch }) => !watch)
+    const used = channels.filter(({ name }) => notifying.some(({ notify }) => notify.includes(name)))
     const message = { id: digestOf(self, rule.id, atUnixMs), text, rule: rule.name, event: undefined }
     void this.post(used, { message, atUnixMs, claim: { key: `flood ${rule.id}`, isUnique: false } })
   }

@@ -17,10 +17,10 @@ const FINAL_STATUSES = [400, 413, 422]
 const TOO_SLOW = `it has not finished within ${durationText(LIMITS.noticeSendMsMax)}`
 
 export const messageSchema = z.object({
-  /** The same in each attempt, so that a receiver can drop a repetition. */
+  /** The same in each attempt, so that a receiver can drop a duplicate. */
   id: z.string(),
   text: z.string(),
-  /** Both are absent in a trial message. */
+  /** Both are absent in a test message. */
   rule: absent(z.string()),
   event: absent(newsSchema),
 })
@@ -62,7 +62,7 @@ function send(channel: Channel, message: Message, signal: AbortSignal): Promise<
   }
 }
 
-/** What a command learns of the event. */
+/** The environment variables that describe the event to a command. */
 export function variablesOf({ text, rule, event }: Message): Readonly<Record<string, string>> {
   const values = {
     POPULI_MESSAGE: text,

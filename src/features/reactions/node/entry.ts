@@ -47,14 +47,14 @@ export class Entry {
     return [file.values.get(name) ?? []].flat().map((table: unknown, index) => {
       const entry = new Entry(isTable(table) ? table : {}, (key) => placeOf(file, name, index, key))
       if (!isTable(table))
-        throw entry.flaw(undefined, `expected a table that begins with the line [[${name}]]`)
+        throw entry.invalid(undefined, `expected a table that begins with the line [[${name}]]`)
       if (index >= LIMITS.rulesMax)
-        throw entry.flaw(undefined, `the limit is ${LIMITS.rulesMax} of these tables`)
+        throw entry.invalid(undefined, `the limit is ${LIMITS.rulesMax} of these tables`)
       return entry
     })
   }
 
-  flaw(key: string | undefined, flaw: string): CodedError {
+  invalid(key: string | undefined, flaw: string): CodedError {
     return new CodedError('reaction.invalid', { where: this.placeOf(key), flaw })
   }
 
@@ -71,7 +71,7 @@ export class Entry {
       ? ' (settings belong above the first line in square brackets)'
       : ''
     const advice = meant === undefined ? misplaced : ` (did you mean ${meant}?)`
-    throw this.flaw(unknown, `unknown key ${unknown}: expected one of ${keys.join(', ')}${advice}`)
+    throw this.invalid(unknown, `unknown key ${unknown}: expected one of ${keys.join(', ')}${advice}`)
   }
 
   optional<Value>(key: string, kind: ValueKind<Value>): Value | undefined {
@@ -79,11 +79,11 @@ export class Entry {
   }
 
   required<Value>(key: string, kind: ValueKind<Value>): Value {
-    if (!this.has(key)) throw this.flaw(undefined, `${key} is missing: expected ${kind.accepts}`)
+    if (!this.has(key)) throw this.invalid(undefined, `${key} is missing: expected ${kind.accepts}`)
     const value = kind.read(this.table[key])
     if (!(value instanceof Refused)) return value
     const got = kind.isConfidential === true ? '' : ` "${shownText(this.table[key])}"`
-    throw this.flaw(key, `invalid ${key}${got}: expected ${acceptedBy(kind, value)}`)
+    throw this.invalid(key, `invalid ${key}${got}: expected ${acceptedBy(kind, value)}`)
   }
 
   inner(key: string, accepts: string): Entry {

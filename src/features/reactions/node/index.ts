@@ -9,11 +9,8 @@ import { RuleControl } from './rule-control.ts'
 import { ruleFamilies } from './rule-series.ts'
 
 export function create(host: Host): Parts<typeof REACTIONS_CALLS, Reactions> {
-  const {
-    node,
-    control,
-    config: { deviceClass },
-  } = host
+  const { node, control } = host
+  const { deviceClass } = host.config
   const init: ReactionsInit = {
     ...host,
     logger: host.logger.child({ room: 'reactions' }),

@@ -2,14 +2,16 @@
  * Decides which rules fire. It takes events and the time, and returns verdicts; it has no clock and does nothing. So the same code
  * serves the running node and `populi reactions test`.
  */
+
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { marksSchema, remember } from './memory.ts'
 import {
   causesOf,
-  endsFaults,
+  ENDS_OF_FAULTS,
   FAULTS,
   identityOf,
+  isFault,
   isLoss,
   type News,
   newsSchema,
@@ -27,7 +29,7 @@ const SETTLE_MS = MINUTE_MS
 
 /**
  * `flood`: this firing was one too many, and has muted its rule. `brief`: the fault ended before `lasts`. `member`: the end
- * of the array is told instead.
+ * of the array is reported instead.
  */
 export const RULE_OUTCOMES = [
   'fired',
@@ -48,7 +50,7 @@ export interface Verdict {
   readonly atUnixMs: number
 }
 
-export interface Surroundings {
+interface Surroundings {
   readonly self: string
   isLaptop(node: string): boolean
   /** No other machine is alive, as this one sees it. */
@@ -84,7 +86,7 @@ export class Judge {
   private readonly cooldowns: Map<string, number>
   /** Faults for which a rule has fired, and that have not ended. */
   private readonly told: Map<string, number>
-  /** Relayed events, which can come twice: both its worker and its submitter may tell of the end of a task. */
+  /** Relayed events, which can come twice: both its worker and its submitter may report the end of a task. */
   private readonly seen: Map<string, number>
   /** Until when each rule is muted that has fired too often. */
   private readonly floods: Map<string, number>
@@ -178,7 +180,7 @@ export class Judge {
   private cameBack({ type }: News, now: number): void {
     if (type === 'node:slept') this.settledUnixMs = now + SETTLE_MS
     for (const [key, wait] of this.waits) {
-      // After a start, only members tell that their fault has ended.
+      // After a start, only members report that their fault has ended.
       if (type === 'node:started' && !wait.news.type.startsWith('member:')) this.waits.delete(key)
       wait.dueUnixMs = Math.max(wait.dueUnixMs, now + SETTLE_MS)
     }
@@ -203,7 +205,7 @@ export class Judge {
       if (news.detail['was'] === 'unseen' || now < this.settledUnixMs) return undefined
     }
     if (!matches(rule, news) || this.isRepeated(rule, news, now)) return undefined
-    if (rule.nodes.length === 0 && this.isNap(news)) return 'laptop'
+    if (rule.nodes.length === 0 && this.isLaptopSleep(news)) return 'laptop'
     if (isToldByItsArray(rule, news)) return 'member'
     const dueUnixMs = this.dueOf(rule, news, now)
     if (dueUnixMs <= now) return this.fire(rule, news, now)
@@ -220,13 +222,13 @@ export class Judge {
     return isKnown
   }
 
-  private isNap({ type, node }: News): boolean {
+  private isLaptopSleep({ type, node }: News): boolean {
     const comesOrGoes = /^(member|link):/.test(type) && (isLoss(type) || RECOVERIES.includes(type))
     return comesOrGoes && node !== undefined && this.around.isLaptop(node)
   }
 
   private dueOf({ lastsMs }: Rule, { type }: News, now: number): number {
-    if (!Object.hasOwn(FAULTS, type)) return now
+    if (!isFault(type)) return now
     const mayBeAway = now < this.settledUnixMs || this.around.isLaptop(this.around.self)
     return now + Math.max(lastsMs, isLoss(type) && mayBeAway ? SETTLE_MS : 0)
   }
@@ -241,12 +243,12 @@ export class Judge {
     const outcome = rule.watch ? 'watched' : this.admit(rule, now)
     if (outcome === 'muted' || outcome === 'flood') {
       const dueUnixMs = Math.max(this.mutedUntilUnixMs, this.floods.get(rule.id) ?? 0)
-      if (Object.hasOwn(FAULTS, news.type))
+      if (isFault(news.type))
         remember(this.waits, key, { rule: rule.id, news, dueUnixMs, wasCutOff: false, isMuted: true })
       return outcome
     }
     if (rule.cooldownMs > 0) remember(this.cooldowns, key, now)
-    if (Object.hasOwn(FAULTS, news.type)) remember(this.told, key, now)
+    if (isFault(news.type)) remember(this.told, key, now)
     return outcome
   }
 
@@ -271,7 +273,7 @@ function isToldByItsArray({ acts, nodes, reasons, tasks }: Rule, { type, detail 
 const keyOf = ({ id }: Rule, type: string, news: News): string => `${id} ${type} ${subjectOf(news)}`
 
 const faultsEndedBy = (rule: Rule, news: News): readonly string[] =>
-  endsFaults(news.type)
+  ENDS_OF_FAULTS.has(news.type)
     ? rule.on.filter((type) => FAULTS[type]?.includes(news.type)).map((type) => keyOf(rule, type, news))
     : []
 
@@ -285,10 +287,39 @@ function matches(
   return allows(tasks, detail['name']?.toString()) && Number(detail['ranMs'] ?? 0) >= ranLongerThanMs
 }
 
-/** Capital and small letters are the same, and a `*` at the end stands for any rest. */
+/** Matching ignores case, and a trailing `*` is a wildcard. */
 export function allows(patterns: readonly string[], value: string | undefined): boolean {
   const fits = (pattern: string, text: string): boolean =>
     pattern.endsWith('*') ? text.startsWith(pattern.slice(0, -1)) : text === pattern
   if (patterns.length === 0) return true
   return value !== undefined && patterns.some((pattern) => fits(pattern.toLowerCase(), value.toLowerCase()))
+}
+
+const GONE = ['member:suspect', 'member:dead', 'member:left', 'member:removed']
+
+/** The verdicts of `rules` on past events, up to `now`. */
+export function replay(
+  rules: readonly Rule[],
+  events: readonly News[],
+  around: Omit<Surroundings, 'isAlone'> & { readonly others: readonly string[] },
+  now: number,
+): readonly Verdict[] {
+  const alive = new Set(around.others)
+  const judge = new Judge({ ...around, isAlone: () => alive.size === 0 })
+  const verdicts: Verdict[] = []
+  const passUntil = (end: number): void => {
+    for (let due = judge.dueUnixMs; due !== undefined && due <= end; due = judge.dueUnixMs)
+      verdicts.push(...judge.tick(due))
+  }
+  judge.use(rules)
+  for (const event of events) {
+    const { type, node = '', atUnixMs, detail } = event
+    // Nothing becomes due while the node is off or asleep.
+    if (type !== 'node:started') passUntil(atUnixMs - (type === 'node:slept' ? Number(detail['ms']) : 0))
+    if (GONE.includes(type)) alive.delete(node)
+    if (type === 'member:alive') alive.add(node)
+    verdicts.push(...judge.hear(event, atUnixMs))
+  }
+  passUntil(now)
+  return verdicts
 }

@@ -1,4 +1,4 @@
-/** What rules know about events: which are faults, what ends a fault, and how two machines recognise the same event. */
+/** Classifies events for rules: which are faults, what ends a fault, and how two machines recognise the same event. */
 
 import { z } from 'zod'
 import type { EventType } from '../../../base/index.ts'
@@ -6,7 +6,7 @@ import { eventSchema, optional } from '../../../node/control/index.ts'
 
 /** An event of this machine or of another one, with a time of this machine's clock. */
 export const newsSchema = eventSchema.omit({ kind: true }).extend({
-  /** A machine that is no admin has told it about another machine. No order is given because of it. */
+  /** A machine that is no admin has reported it about another machine. No order is given because of it. */
   isHearsay: optional(z.boolean()),
 })
 export type News = z.infer<typeof newsSchema>
@@ -25,7 +25,7 @@ export const FAULTS: Readonly<Record<string, readonly string[]>> = {
   'gpu:withheld': ['gpu:released'],
 } satisfies Partial<Record<EventType, readonly EventType[]>>
 
-const ENDS_OF_FAULTS: ReadonlySet<string> = new Set(Object.values(FAULTS).flat())
+export const ENDS_OF_FAULTS: ReadonlySet<string> = new Set(Object.values(FAULTS).flat())
 
 /** Events that are good news only after a fault. */
 export const RECOVERIES: readonly string[] = [
@@ -53,10 +53,10 @@ export const SCHEDULE_ENDS: readonly string[] = [
 /** Events that only one machine records, and that it passes to the machines with rules. */
 export const RELAYED: readonly string[] = [...TASK_ENDS, ...SCHEDULE_ENDS, 'gpu:withheld', 'gpu:released']
 
-export const endsFaults = (type: string): boolean => ENDS_OF_FAULTS.has(type)
+export const isFault = (type: string): boolean => Object.hasOwn(FAULTS, type)
 
 /** A fault that a machine also sees when it is itself asleep or without a network. */
-export const isLoss = (type: string): boolean => Object.hasOwn(FAULTS, type) && type !== 'gpu:withheld'
+export const isLoss = (type: string): boolean => isFault(type) && type !== 'gpu:withheld'
 
 /** The machine, with the GPU or the name of the task. Cooldowns and faults are kept for each subject. */
 export function subjectOf({ type, node, reason, detail }: News): string {

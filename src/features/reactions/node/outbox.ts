@@ -106,11 +106,9 @@ export class Outbox {
   }
 
   private async drain(name: string, lane: Lane): Promise<void> {
-    for (
-      let [next] = this.waitingFor(name);
-      next !== undefined && !this.isStopped;
-      [next] = this.waitingFor(name)
-    ) {
+    while (!this.isStopped) {
+      const [next] = this.waitingFor(name)
+      if (next === undefined) break
       if ((await this.attempt(next, lane)) || this.isStopped) continue
       lane.pauseMs = Math.min(Math.max(2 * lane.pauseMs, PAUSE_MS_MIN), PAUSE_MS_MAX)
       lane.stopPause = this.init.scheduler.after(lane.pauseMs, () => void this.send(name))

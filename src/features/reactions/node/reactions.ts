@@ -27,16 +27,16 @@ import { Deeds } from './deeds.ts'
 import { deliver, type Message } from './deliver.ts'
 import { Judge, type Verdict } from './judge.ts'
 import { Tally } from './memory.ts'
-import { FAULTS, type News } from './news.ts'
+import { isFault, type News } from './news.ts'
 import { LETTER_OUTCOMES, type Letter, Outbox } from './outbox.ts'
-import { Relay, wishesOf } from './relay.ts'
+import { Relay, subscriptionsOf } from './relay.ts'
 import { type Channel, NO_RULES, type RuleSet } from './rule.ts'
 import { SavedState } from './saved-state.ts'
 
 /** Timers do not follow the wall clock, so a long wait is made of short ones. */
 const TIMER_MS_MAX = 60_000
 /** A node that stops gives its messages this time to leave. The rest leaves after the next start. */
-const LAST_WORDS_MS = 2000
+const FLUSH_TIMEOUT_MS = 2000
 
 export interface ReactionsInit {
   readonly identity: { readonly peerId: PeerId; readonly nodeId: NodeId }
@@ -70,7 +70,7 @@ export class Reactions {
   private readonly sinceUnixMs: UnixMs
   private readonly stopping = new AbortController()
   private isRunning = false
-  private wishes = wishesOf([])
+  private subscriptions = subscriptionsOf([])
   private stopTimer: StopTimer | undefined
 
   constructor(init: ReactionsInit) {
@@ -113,9 +113,9 @@ export class Reactions {
     this.deeds = new Deeds({ ...parts, wins, post: (letter) => this.outbox.post(letter) })
     const relay = new Relay({
       ...parts,
-      hearers: this.hearers,
+      subscribers: this.subscribers,
       isRunning: () => this.isRunning,
-      ownWishes: () => this.wishes,
+      ownSubscriptions: () => this.subscriptions,
       hear: this.hear,
     })
     init.events.listen((event) => {
@@ -136,19 +136,19 @@ export class Reactions {
     })
   }
 
-  /** What the other machines have to know. */
+  /** Other machines read these fields to relay events and to recognise laptops. */
   get recordFields(): Pick<NodeRecord, 'laptop' | 'rules'> {
     return {
       ...(this.init.isLaptop && { laptop: true }),
       ...(this.set.rules.length > 0 && {
-        rules: { hear: this.wishes, muted: this.mutedUntil !== undefined },
+        rules: { hear: this.subscriptions, muted: this.mutedUntil !== undefined },
       }),
     }
   }
 
   use(set: RuleSet): void {
     this.set = set
-    this.wishes = wishesOf(set.rules)
+    this.subscriptions = subscriptionsOf(set.rules)
     this.judge.use(set.rules)
     if (this.isRunning) this.outbox.use(set.channels)
   }
@@ -174,8 +174,7 @@ export class Reactions {
 
   async stop(): Promise<void> {
     this.isRunning = false
-    const patience = sleep(this.scheduler, LAST_WORDS_MS)
-    await Promise.race([this.outbox.idle(), patience])
+    await Promise.race([this.outbox.idle(), sleep(this.scheduler, FLUSH_TIMEOUT_MS)])
     this.outbox.stop()
     this.stopping.abort()
     this.scheduler.end()
@@ -191,7 +190,7 @@ export class Reactions {
       : this.init.members().some(({ nodeId, record }) => nodeId === node && record?.laptop === true)
 
   /** The other machines that have rules. */
-  readonly hearers = (): readonly MemberView[] => this.trusted().filter(({ record }) => record?.rules)
+  readonly subscribers = (): readonly MemberView[] => this.trusted().filter(({ record }) => record?.rules)
 
   /** A rented worker learns no names of other tasks, and cannot keep a message from being sent. */
   private trusted(): readonly MemberView[] {
@@ -209,7 +208,7 @@ export class Reactions {
     if (type === 'node:slept' || type === 'node:started' || (type === 'link:up' && this.alive().length === 0))
       this.claims.cameBack()
     const verdicts = this.judge.hear(news, this.init.clock.wall())
-    if (verdicts.length > 0 || Object.hasOwn(FAULTS, type)) this.carryOut(verdicts)
+    if (verdicts.length > 0 || isFault(type)) this.carryOut(verdicts)
   }
 
   private carryOut(verdicts: readonly Verdict[]): void {
@@ -224,13 +223,11 @@ export class Reactions {
     const { dueUnixMs } = this.judge
     this.stopTimer?.()
     if (dueUnixMs === undefined) return
-    this.stopTimer = this.scheduler.after(
-      Math.min(Math.max(1, dueUnixMs - clock.wall()), TIMER_MS_MAX),
-      () => {
-        noticeSleep()
-        this.carryOut(this.judge.tick(clock.wall()))
-      },
-    )
+    const delayMs = Math.min(Math.max(1, dueUnixMs - clock.wall()), TIMER_MS_MAX)
+    this.stopTimer = this.scheduler.after(delayMs, () => {
+      noticeSleep()
+      this.carryOut(this.judge.tick(clock.wall()))
+    })
   }
 
   private readonly noteLetter = (

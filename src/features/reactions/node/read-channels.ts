@@ -34,7 +34,7 @@ export function readChannels(file: TomlFile): readonly Channel[] {
   for (const entry of Entry.allOf(file, 'notify')) {
     const channel = channelOf(entry, dirname(file.path))
     if (channels.some(({ name }) => name.toLowerCase() === channel.name.toLowerCase()))
-      throw entry.flaw('name', `two channels have the name ${channel.name}`)
+      throw entry.invalid('name', `two channels have the name ${channel.name}`)
     channels.push(channel)
   }
   return channels
@@ -62,17 +62,17 @@ function fromFile(entry: Entry, key: string, kind: ValueKind<string>, folder: st
   const fileKey = `${key}File`
   const named = entry.optional(fileKey, textKind('the path of a file'))
   if (named === undefined) return undefined
-  if (entry.has(key)) throw entry.flaw(fileKey, `expected either ${key} or ${fileKey}, but both are there`)
+  if (entry.has(key)) throw entry.invalid(fileKey, `expected either ${key} or ${fileKey}, but both are there`)
   const path = resolve(folder, named.replace(/^~(?=\/)/, homedir))
   let value: string | Refused
   try {
     value = kind.read(readTextFile(path, LIMITS.writtenFileBytesMax))
   } catch (cause) {
-    throw entry.flaw(
+    throw entry.invalid(
       fileKey,
       cause instanceof CodedError ? cause.message : `cannot read ${path}: ${fileTrouble(cause)}`,
     )
   }
-  if (value instanceof Refused) throw entry.flaw(fileKey, `${path} must contain only ${kind.accepts}`)
+  if (value instanceof Refused) throw entry.invalid(fileKey, `${path} must contain only ${kind.accepts}`)
   return value
 }

@@ -66,9 +66,10 @@ export function readRules(file: TomlFile, role: Role): RuleSet {
     const name = entry.optional('name', NAME) ?? `rule-${rules.length + 1}`
     const content = { ...conditionsOf(entry), ...actionsOf(entry.inner('do', SOME_ACTION), channels, role) }
     const id = digestOf(content)
-    if (rules.some((rule) => rule.name === name)) throw entry.flaw('name', `two rules have the name ${name}`)
+    if (rules.some((rule) => rule.name === name))
+      throw entry.invalid('name', `two rules have the name ${name}`)
     const twin = rules.find((rule) => rule.id === id)
-    if (twin !== undefined) throw entry.flaw(undefined, `this rule repeats the rule ${twin.name}`)
+    if (twin !== undefined) throw entry.invalid(undefined, `this rule repeats the rule ${twin.name}`)
     rules.push({ id, name, ...content })
   }
   return { channels, rules: rules.sort((one, other) => other.priority - one.priority) }
@@ -80,7 +81,7 @@ function conditionsOf(entry: Entry): Omit<Rule, 'id' | 'name' | keyof Actions> {
   const on = entry.required('on', EVENTS)
   for (const [key, types] of Object.entries(NEEDS))
     if (entry.has(key) && !on.some((type) => types.includes(type)))
-      throw entry.flaw(key, `${key} applies only to the events ${types.join(', ')}`)
+      throw entry.invalid(key, `${key} applies only to the events ${types.join(', ')}`)
   return {
     on,
     nodes: entry.optional('node', WORDS) ?? [],
@@ -103,11 +104,11 @@ function actionsOf(entry: Entry, channels: readonly Channel[], role: Role): Acti
   const command = entry.optional('run', COMMAND)
   const acts = [...ordersOf(entry), ...(command === undefined ? [] : [{ type: 'run', command } as const])]
   if (notify.length + acts.length === 0 && speak === undefined)
-    throw entry.flaw(undefined, `the rule does nothing: expected ${SOME_ACTION}`)
+    throw entry.invalid(undefined, `the rule does nothing: expected ${SOME_ACTION}`)
   const barred = acts.find(({ type }) => (type === 'run' ? role === 'worker' : role !== 'admin'))
-  if (barred !== undefined)
-    throw entry.flaw(barred.type, `this machine has the role ${role}, so its rules cannot use ${barred.type}`)
-  return { notify, speak, acts }
+  if (barred === undefined) return { notify, speak, acts }
+  const { type } = barred
+  throw entry.invalid(type, `this machine has the role ${role}, so its rules cannot use ${type}`)
 }
 
 const ordersOf = (entry: Entry): readonly Act[] =>
@@ -120,14 +121,14 @@ const RUN_RESULTS = ['completed', 'failed', 'cancelled', 'missed']
 
 /** A rule with a mistyped reason would never fire. This is no error, because a newer machine may know more reasons. */
 export function unknownReasons({ name, on: types, reasons }: Rule): readonly string[] {
-  const ofTasks = types.some((type) => TASK_ENDS.includes(type) || type === 'gpu:withheld')
-  const ofRuns = types.some((type) => SCHEDULE_ENDS.includes(type))
+  const isAboutTasks = types.some((type) => TASK_ENDS.includes(type) || type === 'gpu:withheld')
+  const isAboutRuns = types.some((type) => SCHEDULE_ENDS.includes(type))
   if (types.some((type) => !RELAYED.includes(type))) return []
-  const known = [...(ofTasks ? Object.keys(REASONS) : []), ...(ofRuns ? RUN_RESULTS : [])]
+  const known = [...(isAboutTasks ? Object.keys(REASONS) : []), ...(isAboutRuns ? RUN_RESULTS : [])]
   return reasons
     .filter((reason) => known.length > 0 && !known.some((one) => allows([reason], one)))
     .map((reason) => {
-      const meant = ofTasks ? nearest(reason, known) : RUN_RESULTS.join(' or ')
+      const meant = isAboutTasks ? nearest(reason, known) : RUN_RESULTS.join(' or ')
       return `the rule ${name} names the reason ${reason}, which its events never have${meant === undefined ? '' : `; write ${meant}`}`
     })
 }

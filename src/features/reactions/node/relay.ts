@@ -21,7 +21,7 @@ import { ALL } from '../../../node/roles/index.ts'
 import { FAULTS, type News, newsSchema, RELAYED, SCHEDULE_ENDS, TASK_ENDS } from './news.ts'
 import type { Rule } from './rule.ts'
 
-/** A submitter that is there has taken a result after this time. It tells of the end itself, because only it knows the task's name. */
+/** A submitter that is there has taken a result after this time. It reports the end itself, because only it knows the task's name. */
 const SUBMITTER_MS = 400
 const AGAIN_MS = 5000
 /** The details that leave a machine. The others may quote a command, or name a program of the machine's owner. */
@@ -63,7 +63,7 @@ const toldSchema = z.object({ news: newsSchema, ageMs: z.int().min(0).max(LIMITS
 
 const RELAY_EVENT = peerRequest('reactions.event', { roles: ALL, input: json(toldSchema), output: EMPTY })
 
-type Wishes = NonNullable<NodeRecord['rules']>['hear']
+type Subscriptions = NonNullable<NodeRecord['rules']>['hear']
 
 interface RelayInit {
   readonly self: NodeId
@@ -73,8 +73,8 @@ interface RelayInit {
   readonly rpc: Pick<Rpc, 'handle' | 'request'>
   readonly book: Pick<RosterBook, 'isAdmin' | 'nodeIdOf'>
   /** The other machines that have rules. */
-  readonly hearers: () => readonly MemberView[]
-  readonly ownWishes: () => Wishes
+  readonly subscribers: () => readonly MemberView[]
+  readonly ownSubscriptions: () => Subscriptions
   /** Whether the result of a task still waits here for its submitter. */
   readonly isUnfetched: (taskId: string) => boolean
   readonly isRunning: () => boolean
@@ -82,18 +82,18 @@ interface RelayInit {
 }
 
 /** The relayed events that `rules` need, each with the time that a task must have run. */
-export function wishesOf(rules: readonly Rule[]): Wishes {
-  const wishes = RELAYED.flatMap((type) => {
+export function subscriptionsOf(rules: readonly Rule[]): Subscriptions {
+  const subscriptions = RELAYED.flatMap((type) => {
     const times = rules
       .filter(({ on }) => on.some((one) => one === type || FAULTS[one]?.includes(type)))
       .map(({ ranLongerThanMs }) => (TASK_ENDS.includes(type) ? ranLongerThanMs : 0))
     return times.length === 0 ? [] : [[type, Math.min(...times)] as const]
   })
-  return Object.fromEntries(wishes)
+  return Object.fromEntries(subscriptions)
 }
 
-const isWished = (wishes: Wishes | undefined, { type, detail }: News): boolean =>
-  Number(detail['ranMs'] ?? 0) >= (wishes?.[type] ?? Number.POSITIVE_INFINITY)
+const isSubscribed = (subscriptions: Subscriptions | undefined, { type, detail }: News): boolean =>
+  Number(detail['ranMs'] ?? 0) >= (subscriptions?.[type] ?? Number.POSITIVE_INFINITY)
 
 /** The event as messages and other machines get it. */
 export function publicPart({ sequence, atUnixMs, type, node, reason, detail }: News): News {
@@ -125,18 +125,18 @@ export class Relay {
 
   private wanting(news: News): readonly PeerId[] {
     return this.init
-      .hearers()
-      .flatMap(({ peer, record }) => (isWished(record?.rules?.hear, news) ? [peer] : []))
+      .subscribers()
+      .flatMap(({ peer, record }) => (isSubscribed(record?.rules?.hear, news) ? [peer] : []))
   }
 
-  /** The worker tells of the end of a task whose submitter is away, such as a closed laptop. */
+  /** The worker reports the end of a task whose submitter is away, such as a closed laptop. */
   private standIn(event: News): void {
-    const { self, scheduler, ownWishes, isUnfetched, hear } = this.init
+    const { self, scheduler, ownSubscriptions, isUnfetched, hear } = this.init
     if (event.node === self || !FINAL_CAUSES.has(event.reason)) return
     const type = event.detail['runState'] === 'complete' ? 'task:completed' : 'task:failed'
     const detail = { ...event.detail, silentSubmitter: event.node ?? '' }
     const news = { ...event, type, node: self, detail, reason: FINAL_CAUSES.get(event.reason) }
-    if (!isWished(ownWishes(), news) && this.wanting(news).length === 0) return
+    if (!isSubscribed(ownSubscriptions(), news) && this.wanting(news).length === 0) return
     scheduler.after(SUBMITTER_MS, () => {
       if (!isUnfetched(String(event.detail['taskId']))) return
       hear(news)

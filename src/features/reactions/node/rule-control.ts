@@ -1,4 +1,4 @@
-/** What the owner can ask of the rules: `populi reload` and `populi reactions`. */
+/** Handles the control calls of `populi reload` and `populi reactions`. */
 
 import { isDeepStrictEqual } from 'node:util'
 import { z } from 'zod'
@@ -15,11 +15,10 @@ import {
   type ReplayView,
   RULE_TABLES,
 } from '../spec.ts'
-import { allows } from './judge.ts'
+import { allows, replay } from './judge.ts'
 import type { Reactions, ReactionsInit } from './reactions.ts'
 import { readChannels } from './read-channels.ts'
 import { readRules, unknownReasons } from './read-rules.ts'
-import { replay } from './replay.ts'
 import { digestOf } from './rule.ts'
 import { ruleInWords, textOf } from './wording.ts'
 
@@ -41,28 +40,24 @@ interface RuleControlInit extends ReactionsInit {
 }
 
 export class RuleControl {
-  readonly reactions: Reactions
+  private readonly reactions: Reactions
   private readonly init: RuleControlInit
   private readonly atStart: TomlFile
   /** Why the node has started without its rules. */
-  private flaw: CodedError | undefined
+  private loadError: CodedError | undefined
 
   constructor(init: RuleControlInit, reactions: Reactions) {
     this.init = init
     this.reactions = reactions
     this.atStart = readConfigFile(init.dataDir, init.features)
-    this.load()
-    init.rpc.handle(MUTE, ({ forMs }) => reactions.mute(forMs))
-  }
-
-  /** A mistake in a rule does not keep the node from starting. */
-  private load(): void {
     try {
-      this.reactions.use(readRules(this.atStart, this.init.role))
+      reactions.use(readRules(this.atStart, init.role))
     } catch (thrown) {
-      this.flaw = toCodedError(thrown)
-      this.init.logger.error({ err: this.flaw }, 'the node runs without its rules')
+      // A mistake in a rule does not keep the node from starting.
+      this.loadError = toCodedError(thrown)
+      init.logger.error({ err: this.loadError }, 'the node runs without its rules')
     }
+    init.rpc.handle(MUTE, ({ forMs }) => reactions.mute(forMs))
   }
 
   /** @throws CodedError `reaction.invalid`, `config.*`, `notify.*`, `input.invalid` */
@@ -108,16 +103,16 @@ export class RuleControl {
   /** Why the owner may hear nothing. `populi status` and the overview show these sentences. */
   warnings(): readonly string[] {
     const { identity, clock } = this.init
-    const { mutedUntil, outbox, set, hearers } = this.reactions
-    const muted = hearers().flatMap(({ nodeId, status, record }) =>
+    const { mutedUntil, outbox, set, subscribers } = this.reactions
+    const muted = subscribers().flatMap(({ nodeId, status, record }) =>
       status === 'alive' && record?.rules?.muted ? [`${nodeId} are muted`] : [],
     )
     if (mutedUntil !== undefined && set.rules.length > 0)
       muted.unshift(`${identity.nodeId} are muted for another ${durationText(mutedUntil - clock.wall())}`)
     return [
-      ...(this.flaw === undefined
+      ...(this.loadError === undefined
         ? []
-        : [`no rule is in force, because of ${this.flaw.message}; ${this.flaw.hint}`]),
+        : [`no rule is in force, because of ${this.loadError.message}; ${this.loadError.hint}`]),
       ...muted.map((which) => `the rules of ${which}; to end this, run \`populi reactions unmute\``),
       ...this.reactions.flooded.map(
         ({ name, untilUnixMs }) =>
@@ -128,7 +123,7 @@ export class RuleControl {
   }
 
   view(warnings: readonly string[] = []): ReactionsView {
-    const { set, deeds, outbox, letterTally, mutedUntil, hearers } = this.reactions
+    const { set, deeds, outbox, letterTally, mutedUntil, subscribers } = this.reactions
     return {
       path: this.atStart.path,
       rules: set.rules.map((rule) => ({
@@ -142,7 +137,7 @@ export class RuleControl {
         waiting: outbox.waitingFor(name).length,
         counts: letterTally.of(name),
       })),
-      others: hearers().map(({ nodeId }) => nodeId),
+      others: subscribers().map(({ nodeId }) => nodeId),
       paths: Object.keys(this.init.config.paths),
       mutedUntilUnixMs: mutedUntil,
       warnings,
@@ -165,7 +160,7 @@ export class RuleControl {
     const { role, config, refreshRecord } = this.init
     const { file, settings } = this.read()
     this.reactions.use(readRules(file, role))
-    this.flaw = undefined
+    this.loadError = undefined
     config.paths = settings.paths
     refreshRecord()
     const before = this.atStart.values
@@ -179,10 +174,10 @@ export class RuleControl {
       )
   }
 
-  /** Another machine with the same rule would tell instead of this one, so all are muted. @returns notes about those that were not reached. */
+  /** Another machine with the same rule would notify instead of this one, so all are muted. @returns notes about those that were not reached. */
   private async mute(forMs: number): Promise<readonly string[]> {
     await this.reactions.mute(forMs)
-    const asked = this.reactions.hearers().map(({ peer, nodeId }) =>
+    const asked = this.reactions.subscribers().map(({ peer, nodeId }) =>
       this.init.rpc.request(peer, MUTE, { forMs }, ANSWER_MS_MAX).then(
         () => [],
         (thrown: unknown) => [
@@ -200,7 +195,7 @@ export class RuleControl {
     const names = channels.map(({ name }) => name)
     const accepts = `the name of a [[notify]] table, and ${file.path} has ${names.join(', ') || 'none'}`
     const name = valueFrom({ ...choiceKind(names), accepts }, 'channel', typed)
-    const text = given ?? `This is a trial message from ${identity.nodeId}.`
+    const text = given ?? `This is a test message from ${identity.nodeId}.`
     const message = { id: digestOf(identity.nodeId, clock.wall()), text, rule: undefined, event: undefined }
     await this.reactions.deliver(present(channels[names.indexOf(name)], 'the chosen channel'), message)
   }

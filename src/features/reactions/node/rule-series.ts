@@ -1,15 +1,15 @@
-/** What the rules of this node and their channels have done. */
+/** Metrics about the rules of this node and their channels. */
 import type { Family, Sample } from '../../../node/index.ts'
 import type { ReactionsView } from '../spec.ts'
 
-type RuleFigures = Pick<ReactionsView, 'rules' | 'channels' | 'mutedUntilUnixMs'>
+type RuleStats = Pick<ReactionsView, 'rules' | 'channels' | 'mutedUntilUnixMs'>
 
-const outcomes = (label: string, counted: RuleFigures['rules' | 'channels']): readonly Sample[] =>
+const outcomes = (label: string, counted: RuleStats['rules' | 'channels']): readonly Sample[] =>
   counted.flatMap(({ name, counts }) =>
     Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
   )
 
-export const ruleFamilies = ({ rules, channels, mutedUntilUnixMs }: RuleFigures): readonly Family[] => [
+export const ruleFamilies = ({ rules, channels, mutedUntilUnixMs }: RuleStats): readonly Family[] => [
   {
     name: 'populi_reactions_total',
     type: 'counter',

@@ -1,4 +1,4 @@
-/** What the rules remember over a restart: waiting messages, cooldowns, lasting faults, muting and claims. It is one value of the store. */
+/** The state of the rules that survives a restart: waiting messages, cooldowns, lasting faults, muting and claims. It is one value of the store. */
 
 import { z } from 'zod'
 import { type Logger, toCodedError } from '../../../base/index.ts'
