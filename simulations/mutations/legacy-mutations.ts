@@ -32,7 +32,7 @@ export const LEGACY_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: 'src/features/legacy/node/legacy-authority.ts',
-        find: 'await this.applied(await this.init.node.client.readIndex(PATIENCE_MS))',
+        find: 'await this.applied(await this.init.node.client.readIndex(TIMEOUT_MS))',
         replace: 'await this.applied(0)',
       },
     ],

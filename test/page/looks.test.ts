@@ -101,7 +101,7 @@ test('50 machines with long names and missing values fit on a phone, and the fil
   await page.getByRole('searchbox').fill('M49')
   await expect.poll(() => page.locator('.machine').count()).toBe(1)
   await page.locator('.machine').click()
-  await shows(page.getByRole('dialog'), 'Heat no figures')
+  await shows(page.getByRole('dialog'), 'Heat no data')
   expect(await tooWide(page)).toEqual([])
   expect(await page.content()).not.toMatch(/undefined|null|NaN|Infinity/)
 })

@@ -6,7 +6,7 @@ export const LEGACY_LIMITS = {
   legacyTasksMax: 4,
   /** Output of a task of a legacy orchestrator that is returned with its result. Only the end of a longer output is kept. */
   legacyResultBytesMax: 64 * 1024,
-  /** Name of a node that joined over HTTP: any text, with room for two UUIDs. A longer one is refused with `limit.exceeded`. */
+  /** Name of a node that joined over HTTP: any text, long enough for two UUIDs. A longer one is refused with `limit.exceeded`. */
   legacyNodeIdBytesMax: 256,
   /** Nodes that joined over HTTP. Above the limit, the node that has been silent longest is removed. If each of them holds a lease or is subject to an admin order, the new one is refused with `limit.exceeded`. */
   legacyNodesMax: 500,

@@ -8,11 +8,11 @@ export const PAGE_LIMITS = {
   pageCodesMax: 32,
   /** Time in which a link must be opened: enough to fetch a phone. */
   pageCodeMsMax: 120_000,
-  /** Headers of a request. A browser sends along the cookies of every other program on the same host, whatever its port. More is refused with status 431. */
+  /** Headers of a request. A browser also sends the cookies of every other program on the same host, whatever its port. More is refused with status 431. */
   pageHeaderBytesMax: 64 * KiB,
   /** The body of a request names one task or machine. More is refused with `limit.exceeded`. */
   pageRequestBytesMax: 4 * KiB,
-  /** Six connections for each of 32 browsers, and some room. Above the limit, the connection that was idle for longest is closed. */
+  /** Six connections for each of 32 browsers, and a few spare ones. Above the limit, the connection that was idle for longest is closed. */
   pageConnectionsMax: 256,
   /** The end of a task's output that the page shows. `populi logs` has the rest. */
   pageOutputBytesMax: 64 * KiB,

@@ -6,7 +6,7 @@ export const SCHEDULE_LIMITS = {
   schedulesMax: 200,
   /** One version of a schedule as JSON, with its command and variables. Every admin keeps all versions in memory. A larger one is refused. */
   scheduleBytesMax: 16 * KiB,
-  /** The name of a schedule in UTF-8, which leaves room for the longest name of a task in any script. */
+  /** The name of a schedule in UTF-8, which is enough for the longest name of a task in any script. */
   scheduleNameBytesMax: 512,
   /** The sentence that says why a run failed or was missed. A longer one is cut. */
   scheduleWhyCharsMax: 300,
@@ -14,7 +14,7 @@ export const SCHEDULE_LIMITS = {
   scheduleVersionsMax: 5,
   /** Ended runs that a schedule lists: two weeks of a nightly one. A machine keeps the tasks of as many, so that a frequent schedule does not displace other tasks. */
   scheduleRunsKeptMax: 14,
-  /** The longest time for which a missed run is made up for: enough for a yearly schedule. */
+  /** The longest time for which a missed run can still catch up: enough for a yearly schedule. */
   scheduleLateMsMax: 366 * 86_400_000,
   /** Missed times that the leader counts one by one, which takes it some milliseconds. More are shown as "1000 or more". */
   scheduleMissedCountedMax: 1000,

@@ -1,4 +1,4 @@
-/** What `populi dashboard` asks of the node, and what the page in the browser asks of it. */
+/** The control calls of `populi dashboard`, and the calls of the page in the browser. */
 
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
@@ -47,7 +47,7 @@ const pageLinkSchema = z.object({
   url: text,
   /** `url` with a code that signs one browser in. */
   link: text,
-  /** On which the node listens. */
+  /** The port on which the node listens. */
   port: count,
 })
 export type PageLinkView = z.infer<typeof pageLinkSchema>

@@ -23,7 +23,7 @@ export const needSchema = z.object({
   name: fleetText,
   /** `off`: it stops or waits as soon as the machine is off. `removed`: it suffers only if the machine never comes back. */
   when: z.enum(['off', 'removed']),
-  /** A sentence for people, and what they can do. */
+  /** A sentence for the user, and the remedy. */
   message: fleetText,
   hint: fleetText,
 })
@@ -44,7 +44,7 @@ export type DependsRequest = z.infer<typeof dependsRequestSchema>
 
 export const absenceSpan = z.int().min(LIMITS.absenceMsMin).max(LIMITS.absenceMsMax)
 
-/** What the machine reports when it is back. */
+/** The report of the machine when it is back. */
 export const returnSchema = z.object({
   /** From opening its connections until it was up to date. Absent if it has reached no leader. */
   tookMs: optional(count),
@@ -75,7 +75,7 @@ export const absenceSchema = z.object({
   state: z.enum(['away', 'returning', 'passed', 'failed']),
   /** Absent on the machine itself while it cannot reach the observer. */
   evidence: absent(evidenceSchema),
-  /** Why it has failed or will fail, for people. */
+  /** Sentences that say why it has failed or will fail. */
   failures: list(text),
 })
 export type AbsenceView = z.infer<typeof absenceSchema>

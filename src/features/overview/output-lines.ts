@@ -24,7 +24,7 @@ export class OutputLines {
   }
 }
 
-/** A progress bar writes over its line again and again. */
+/** A progress bar overwrites its line, so only the text after the last carriage return counts. */
 function clean(line: string): string {
   const text = stripVTControlCharacters(line).replace(/\r+$/, '')
   return text

@@ -31,7 +31,6 @@ const busyGpuSchema = gpuSchema.extend({
 
 const loadShape = { ...nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape }
 
-/** What a waiting task waits for. */
 const waitsSchema = z.object({
   /** How many tasks of the same submitter come before it. */
   ahead: absent(count),
@@ -48,13 +47,13 @@ const taskShape = {
   leaseId: absent(leaseIdField),
   /** A code of the reason vocabulary. */
   reason: absent(text),
-  /** How the task stands, in the words of `populi explain`. */
+  /** The status of the task, in the words of `populi explain`. */
   now: text,
   /** Only for a task that waits for a machine. Absent beyond the first ones. */
   waits: absent(waitsSchema),
 }
 
-/** What a machine tells another one. Times are ages, because the clocks of the two may differ. */
+/** One machine's report to another. Times are ages, because their clocks may differ. */
 export const partSchema = z.object({
   ...loadShape,
   gpus: list(busyGpuSchema),
@@ -63,7 +62,7 @@ export const partSchema = z.object({
   ended: list(z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })),
   /** Tasks that were left out because there are too many. */
   moreTasks: count,
-  /** What it runs for others, whose machines may be off. */
+  /** The tasks that it runs for other machines, which may be off. */
   guests: list(
     z.object({
       taskId: taskIdField,
@@ -79,13 +78,13 @@ export type OverviewPart = z.infer<typeof partSchema>
 const machineSchema = nodeSchema.extend({
   ...loadShape,
   gpus: list(busyGpuSchema),
-  /** Where the GPUs and tasks of the machine are known from. */
+  /** The source of the machine's GPUs and tasks. */
   figures: z.object({
-    /** `told`: the machine said it itself. `record`: its record, which has no load and no tasks, and travels through the whole mesh. */
+    /** `told` is the machine's own report. `record` is its gossiped record, which has no load and no tasks. */
     from: z.enum(['told', 'record']),
     /** Absent for a machine that was never seen. */
     ageMs: absent(number),
-    /** Why the machine does not tell more at the moment. Absent when it does. */
+    /** The reason why there is no current report. Absent when there is one. */
     silence: optional(z.enum(['away', 'older_version', 'no_answer', 'not_allowed', 'too_many'])),
   }),
   moreTasks: count,
@@ -94,10 +93,10 @@ export type MeshMachineView = z.infer<typeof machineSchema>
 
 const meshTaskSchema = z.object({
   ...taskShape,
-  /** Where the task was submitted. Only that machine has its output. */
+  /** The machine on which the task was submitted. Only that machine has its output. */
   submitter: nodeIdField,
   createdUnixMs: unixMsField,
-  /** Since when it is in its state. */
+  /** The time at which it entered its state. */
   sinceUnixMs: unixMsField,
 })
 export type MeshTaskView = z.infer<typeof meshTaskSchema>

@@ -18,7 +18,7 @@ import { ALL } from '../../node/roles/index.ts'
 export const GATED_FEATURES = ['remote', 'queues', 'reactions', 'companions', 'artifacts', 'speech'] as const
 export type GatedFeature = (typeof GATED_FEATURES)[number]
 
-/** The ways on which a task for another machine can come in. */
+/** The channels through which a task for another machine can be submitted. */
 export const TASK_CHANNELS = ['cli', 'program'] as const
 
 /** The tasks that may use other machines. */
@@ -58,7 +58,7 @@ const gateSchema = z.object({
   feature: z.enum(GATED_FEATURES),
   verdict,
   limit: text,
-  /** What was seen, and what is missing or wrong. */
+  /** The observation, including anything that is missing or wrong. */
   evidence: text,
   /** During a rollout, a no-go switches remote work off. */
   takesBack: z.boolean(),
@@ -88,7 +88,7 @@ const rolloutSchema = z.object({
   sessions: list(z.object({ name: text, isIn: z.boolean(), fromShare: count })),
   /** The oldest one comes first. */
   stages: list(stageSchema),
-  /** Why the switch `remote` is off; empty while it is on. */
+  /** The reasons why the switch `remote` is off; empty while it is on. */
   offBecause: list(text),
 })
 export type RolloutView = z.infer<typeof rolloutSchema>
@@ -139,7 +139,7 @@ export const drillSchema = z.object({
   version: text,
   atUnixMs: number,
   trials: list(trialSchema),
-  /** From each cancel until its task was proven quiet. */
+  /** The time from each cancel until all processes of its task were confirmed gone. */
   cancelsMs: list(number),
 })
 export type DrillView = z.infer<typeof drillSchema>

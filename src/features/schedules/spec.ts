@@ -1,4 +1,4 @@
-/** Schedules and their runs as people see them, and what a caller asks of them. */
+/** The control calls of schedules, with their requests and views. */
 
 import { z } from 'zod'
 import { demandSchema, LIMITS } from '../../base/index.ts'
@@ -26,7 +26,7 @@ const runSchema = z.object({
   version: count,
   /** `waiting`: no machine has a lease for it at the moment. */
   state: z.enum(['waiting', 'running', 'completed', 'failed', 'cancelled', 'missed']),
-  /** Absent for a run by hand. */
+  /** Absent for a manual run. */
   dueUnixMs: absent(unixMsField),
   /** The number of missed due times that this entry stands for. `dueUnixMs` is the newest of them. */
   times: absent(count),
@@ -41,7 +41,7 @@ const runSchema = z.object({
   signal: absent(text),
   reason: absent(text),
   errorCode: absent(text),
-  /** Why it failed or was missed, for people. */
+  /** A sentence that says why it failed or was missed. */
   error: absent(text),
 })
 export type ScheduleRunView = z.infer<typeof runSchema>
@@ -86,7 +86,7 @@ const scheduleSchema = versionSchema.extend({
   dueSinceUnixMs: absent(unixMsField),
   /** The machines that can run it, now or when they are back. */
   machines: list(text),
-  /** Why no run can start now, for people. */
+  /** A sentence that says why no run can start now. */
   obstacle: absent(text),
   /** Both lists begin with the newest. */
   runs: list(runSchema),
@@ -94,7 +94,7 @@ const scheduleSchema = versionSchema.extend({
 })
 export type ScheduleView = z.infer<typeof scheduleSchema>
 
-/** What `add` would write. */
+/** A dry run of `add`. */
 const planSchema = z.object({
   settings: settingsSchema,
   machines: list(text),

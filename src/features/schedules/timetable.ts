@@ -167,7 +167,7 @@ export class Timetable {
     return (this.readings.nextRun(new Date(reading))?.getTime() ?? NEVER) - offsetMs
   }
 
-  /** Looks at the day before, too, because a change has effects for as long as the clocks were moved. */
+  /** The previous day is included, because a change has effects for as long as the clocks were moved. */
   private changeAround(day: number): Change {
     if (this.known?.day === day) return this.known.change
     let [early, at] = [(day - 1) * DAY_MS, (day + 1) * DAY_MS]

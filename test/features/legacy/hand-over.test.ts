@@ -5,7 +5,7 @@ import type { ExecutionSpec } from '../../../src/exec/index.ts'
 import { HandOver } from '../../../src/features/legacy/node/hand-over.ts'
 import {
   LegacyExecutor,
-  oldWorkerOf,
+  legacyWorkerOf,
   variablesFor,
 } from '../../../src/features/legacy/node/legacy-executor.ts'
 import type { LegacyMesh, NewMessage } from '../../../src/http/index.ts'
@@ -74,7 +74,7 @@ it.each([
 it('either kill switch closes the way to old workers', () => {
   const record = { capabilities: { labels: ['agent=5'] } }
   const open = { remoteExecute: true, leaseGating: true, lends: false, because: [] }
-  expect(oldWorkerOf({ remote: open }, 'old', record)).toEqual(WORKER)
-  expect(oldWorkerOf({ remote: { ...open, remoteExecute: false } }, 'old', record)).toBeUndefined()
-  expect(oldWorkerOf({ remote: { ...open, leaseGating: false } }, 'old', record)).toBeUndefined()
+  expect(legacyWorkerOf({ remote: open }, 'old', record)).toEqual(WORKER)
+  expect(legacyWorkerOf({ remote: { ...open, remoteExecute: false } }, 'old', record)).toBeUndefined()
+  expect(legacyWorkerOf({ remote: { ...open, leaseGating: false } }, 'old', record)).toBeUndefined()
 })

@@ -37,7 +37,7 @@ export class PageServer {
   private readonly init: PageServerInit
   private readonly servers = new Map<string, Server>()
   private readonly connections = new Connections(LIMITS.pageConnectionsMax)
-  private readonly room = new ByteRoom(LIMITS.pageConnectionsMax * LIMITS.pageRequestBytesMax)
+  private readonly bodyBudget = new ByteRoom(LIMITS.pageConnectionsMax * LIMITS.pageRequestBytesMax)
 
   constructor(init: PageServerInit) {
     this.init = init
@@ -114,12 +114,12 @@ export class PageServer {
 
   private async bodyOf(request: IncomingMessage): Promise<string> {
     const max = LIMITS.pageRequestBytesMax
-    const body = await readBody(request, max, this.room)
+    const body = await readBody(request, max, this.bodyBudget)
     if (typeof body === 'string') {
       const got = Number(request.headers['content-length'] ?? max + 1)
       throw new CodedError('limit.exceeded', { what: 'the size of the request', got, max })
     }
-    this.room.giveBack(body.length)
+    this.bodyBudget.giveBack(body.length)
     return body.toString()
   }
 }

@@ -71,7 +71,7 @@ export class Browsers {
     return this.saved.browsers.map(({ keyHash: _, ...browser }) => browser)
   }
 
-  /** How browsers come that are signed in or have a link. */
+  /** The ways by which browsers that are signed in or have a link reach the page. */
   ways(): readonly PageWay[] {
     return [...this.saved.browsers, ...this.openCodes()]
   }

@@ -1,6 +1,7 @@
 /**
- * Everything that a signed-in browser can do: look, stop a task, drain a machine, and stop lending this one. It cannot start a command or
- * invite a machine. Each call needs a right of the browser, and the same role as the command that does the same.
+ * The calls of a signed-in browser. It can view the mesh, stop a task, drain a machine, and stop lending this one, but it
+ * cannot start a command or invite a machine. Each call needs a right of the browser, and the same role as the equivalent
+ * command.
  */
 
 import { z } from 'zod'

@@ -1,17 +1,17 @@
-/** The whole page: what is wrong, the machines, the tasks, and what a person has opened. */
+/** The root component: problems, machines, tasks, and the open dialog. */
 
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { counted, OLD_MS, shown, summaryOf, timeSince } from '../../overview/render/index.ts'
 import type { PageCalls } from '../spec.ts'
+import { SignOut } from './actions.tsx'
 import { Banners, Trouble } from './banners.tsx'
 import type { Failure } from './calls.ts'
-import { SignOut } from './deeds.tsx'
-import { askAgain, useLive, useNow, useOpened } from './live.ts'
+import { refresh, useLive, useNow, useOpened } from './live.ts'
 import { MachineDetails } from './machine-details.tsx'
 import { Machines } from './machines.tsx'
 import { Dialog, Sentence } from './parts.tsx'
-import type { Deed, Scene } from './scene.ts'
+import type { Action, Scene } from './scene.ts'
 import { TaskDetails } from './task-details.tsx'
 import { Tasks } from './tasks.tsx'
 
@@ -42,7 +42,7 @@ function Mesh({ look, failure, heardAt }: MeshProps): VNode {
   const now = useNow()
   const [filter, setFilter] = useState('')
   const [opened, close] = useOpened()
-  const { begin, question, note } = useDeeds()
+  const { begin, question, note } = useActions()
   const isOld = failure !== undefined || now - heardAt >= OLD_MS
   const scene: Scene = { ...look, begin, time: view.atUnixMs + (isOld ? 0 : now - heardAt) }
   const details = detailsOf(opened, scene)
@@ -120,20 +120,20 @@ function detailsOf(opened: URLSearchParams, scene: Scene): VNode | undefined {
   return machine && <MachineDetails key={machine.nodeId} machine={machine} scene={scene} />
 }
 
-/** Asks before a deed that needs it, and tells its result. */
-function useDeeds(): { begin: Scene['begin']; question: VNode | undefined; note: VNode } {
-  const [asked, setAsked] = useState<Deed>()
+/** Asks for confirmation if an action needs it, and shows its result. */
+function useActions(): { begin: Scene['begin']; question: VNode | undefined; note: VNode } {
+  const [asked, setAsked] = useState<Action>()
   const [result, setResult] = useState('')
   useEffect(() => {
     const timer = setTimeout(() => setResult(''), NOTE_MS)
     return () => clearTimeout(timer)
   }, [result])
-  const run = (deed: Deed): void => {
+  const run = (action: Action): void => {
     setResult('One moment…')
-    void deed.run().then(setResult).then(askAgain)
+    void action.run().then(setResult).then(refresh)
   }
   return {
-    begin: (deed) => (deed.question === undefined ? run(deed) : setAsked(deed)),
+    begin: (action) => (action.question === undefined ? run(action) : setAsked(action)),
     question: asked && (
       <Dialog kind="question" label={asked.label} onClose={() => setAsked(undefined)}>
         <p>

@@ -14,7 +14,7 @@ const UNFOLDED_MAX = 4
 const UNFOLDED_BYTES_MAX = MiB
 const TEXT_BYTES_MAX = 256 * KiB
 /** The largest artifact over a slow mobile link. */
-const PATIENCE_MS = 120_000
+const TIMEOUT_MS = 120_000
 
 export function Artifacts({ taskId }: { taskId: string }): VNode | null {
   const { artifacts = [], trouble } = useLive('artifacts', { taskId }).value ?? {}
@@ -44,7 +44,7 @@ function Artifact({ taskId, name, bytes, atUnixMs, isNew }: ArtifactProps): VNod
     if (!isOpen) return setGot(undefined)
     if (isLoading || got?.atUnixMs === atUnixMs) return
     setLoading(true)
-    void call('artifact', { taskId, name }, PATIENCE_MS).then((answer) => {
+    void call('artifact', { taskId, name }, TIMEOUT_MS).then((answer) => {
       setGot({ ...answer, atUnixMs })
       setLoading(false)
     })
@@ -67,7 +67,7 @@ function Content({ name, base64 }: { name: string; base64: string }): VNode {
   const save = (): void => {
     const href = URL.createObjectURL(new Blob([bytes], { type: 'application/octet-stream' }))
     Object.assign(document.createElement('a'), { href, download: name }).click()
-    setTimeout(() => URL.revokeObjectURL(href), PATIENCE_MS)
+    setTimeout(() => URL.revokeObjectURL(href), TIMEOUT_MS)
   }
   return (
     <>

@@ -1,4 +1,4 @@
-/** What is wrong now, and what helps. */
+/** The current problems and their remedies. */
 
 import type { VNode } from 'preact'
 import { capital, sentencesOf, shortName } from '../../../cli/render/index.ts'

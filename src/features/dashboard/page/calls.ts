@@ -14,7 +14,7 @@ export type Answer<Name extends keyof PageCalls> =
 
 const KEY_NAME = 'populi-key'
 /** Long enough to stop a task that ignores its first signal. */
-const PATIENCE_MS = 15_000
+const TIMEOUT_MS = 15_000
 const NO_ANSWER: Failure = {
   message: 'the node behind this page does not answer',
   hint: 'the page goes on when it is back; `populi up` on its machine starts it',
@@ -35,14 +35,14 @@ function storedKey(): string {
 export async function call<Name extends keyof PageCalls>(
   name: Name,
   asks: PageCalls[Name]['asks'],
-  patienceMs = PATIENCE_MS,
+  timeoutMs = TIMEOUT_MS,
 ): Promise<Answer<Name>> {
   try {
     const response = await fetch(`api/${name}`, {
       method: 'POST',
       headers: { 'x-populi-key': storedKey() },
       body: JSON.stringify(asks),
-      signal: AbortSignal.timeout(patienceMs),
+      signal: AbortSignal.timeout(timeoutMs),
     })
     const body: unknown = await response.json()
     if (response.ok) return { value: body as PageCalls[Name]['gets'] }

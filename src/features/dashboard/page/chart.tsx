@@ -1,9 +1,9 @@
-/** The last hour of a figure, with one bar for each minute. A minute without a figure has no bar. */
+/** The last hour of a metric, with one bar for each minute that has a sample. */
 import type { VNode } from 'preact'
 
 const MINUTES = 60
 const HEIGHT = 100
-/** A measured zero must look different from a missing figure. */
+/** A measured zero must look different from a missing sample. */
 const BAR_MIN = 4
 
 interface ChartProps {
@@ -12,7 +12,7 @@ interface ChartProps {
   readonly values: readonly (number | null | undefined)[]
   readonly max: number
   readonly text: (value: number) => string
-  /** Whether each bar tells its figure under the pointer. */
+  /** Whether each bar shows its value on hover. */
   readonly isLarge?: boolean
 }
 
@@ -24,7 +24,7 @@ export function Chart({ name, values, max, text, isLarge = false }: ChartProps):
   const path = bars.map(
     ({ value, x }) => `M${x} ${HEIGHT}v-${heightOf(value)}h${isLarge ? 0.8 : 1}V${HEIGHT}z`,
   )
-  const peak = bars.length === 0 ? 'no figures' : `up to ${text(Math.max(...bars.map(({ value }) => value)))}`
+  const peak = bars.length === 0 ? 'no data' : `up to ${text(Math.max(...bars.map(({ value }) => value)))}`
   const picture = (
     <svg
       class="chart"

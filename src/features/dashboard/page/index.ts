@@ -1,4 +1,4 @@
-/** page: what `populi dashboard` shows. This code runs in the browser, and `bootstrap/build/page.ts` bundles it. */
+/** The entry point of the dashboard page. This code runs in the browser, and `bootstrap/build/page.ts` bundles it. */
 import { h, render } from 'preact'
 import { App } from './app.tsx'
 import { type Failure, signIn } from './calls.ts'

@@ -1,14 +1,14 @@
-/** Hooks for what changes by itself: the node's answers, the time, and the address. */
+/** Hooks for the values that change by themselves: the node's responses, the time, and the URL. */
 
 import { useLayoutEffect, useState } from 'preact/hooks'
 import type { PageCalls } from '../spec.ts'
 import { call, type Failure } from './calls.ts'
 
-const ASK_MS = 2000
+const POLL_MS = 2000
 const PAUSE_MS_MIN = 500
 const TICK_MS = 1000
 /** A phone that changes its network never hears that a connection is dead. A node without a leader answers in two seconds. */
-const PATIENCE_MS = 6000
+const TIMEOUT_MS = 6000
 const CHANGED = 'populi-changed'
 
 interface Live<Name extends keyof PageCalls> {
@@ -18,10 +18,10 @@ interface Live<Name extends keyof PageCalls> {
   readonly heardAt: number
 }
 
-/** Lets every `useLive` ask at once. */
-export const askAgain = (): void => void document.dispatchEvent(new Event(CHANGED))
+/** Makes every `useLive` poll at once. */
+export const refresh = (): void => void document.dispatchEvent(new Event(CHANGED))
 
-/** Asks again and again while the tab is visible. A hidden tab costs the mesh nothing. */
+/** Polls while the tab is visible, so a hidden tab costs the mesh nothing. */
 export function useLive<Name extends keyof PageCalls>(name: Name, asks: PageCalls[Name]['asks']): Live<Name> {
   const [live, setLive] = useState<Live<Name>>({ heardAt: 0 })
   useLayoutEffect(() => {
@@ -31,12 +31,12 @@ export function useLive<Name extends keyof PageCalls>(name: Name, asks: PageCall
     let report: PageCalls['look']['asks'] = {}
     const ask = async (): Promise<void> => {
       const [turn, from] = [++newest, Date.now()]
-      const { value, failure } = await call(name, { ...asks, ...report }, PATIENCE_MS)
+      const { value, failure } = await call(name, { ...asks, ...report }, TIMEOUT_MS)
       if (turn !== newest) return
       report = value !== undefined && failedFrom !== undefined ? { backAfterMs: Date.now() - failedFrom } : {}
       failedFrom = value === undefined ? from : undefined
       setLive((last) => (value === undefined ? { ...last, failure } : { value, heardAt: Date.now() }))
-      const pauseMs = Math.min(ASK_MS, ASK_MS - (Date.now() - from))
+      const pauseMs = Math.min(POLL_MS, POLL_MS - (Date.now() - from))
       timer = window.setTimeout(askIfSeen, Math.max(PAUSE_MS_MIN, pauseMs))
     }
     const askIfSeen = (): void => {
@@ -56,7 +56,7 @@ export function useLive<Name extends keyof PageCalls>(name: Name, asks: PageCall
   return live
 }
 
-/** Draws again each second, because the picture gets older even when no answer comes. */
+/** Renders again every second, because ages advance even when no response comes. */
 export function useNow(): number {
   const [, setTick] = useState(0)
   useLayoutEffect(() => {
@@ -68,7 +68,7 @@ export function useNow(): number {
 
 export const linkTo = (kind: 'machine' | 'task', id: string): string => `#${kind}=${encodeURIComponent(id)}`
 
-/** The open machine or task stands in the address, so that the back button of a phone closes it. */
+/** The open machine or task is kept in the URL, so that the back button of a phone closes it. */
 export function useOpened(): readonly [opened: URLSearchParams, close: () => void] {
   const [hash, setHash] = useState(location.hash)
   useLayoutEffect(() => {

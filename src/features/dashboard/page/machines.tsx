@@ -14,8 +14,8 @@ import {
   OLD_MS,
 } from '../../overview/render/index.ts'
 import type { MeshMachineView } from '../../overview/spec.ts'
+import { Drain } from './actions.tsx'
 import { Chart, degrees, percent } from './chart.tsx'
-import { Drain } from './deeds.tsx'
 import { linkTo } from './live.ts'
 import { Tags } from './parts.tsx'
 import type { Scene } from './scene.ts'

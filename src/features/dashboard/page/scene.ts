@@ -1,7 +1,7 @@
 import type { PageCalls } from '../spec.ts'
 
-/** A change that a person has asked for. */
-export interface Deed {
+/** A change that the user has asked for. */
+export interface Action {
   /** The words on its button. */
   readonly label: string
   /** Asked first, if the page cannot undo the change. */
@@ -10,9 +10,9 @@ export interface Deed {
   readonly run: () => Promise<string>
 }
 
-/** What every part of the page needs. */
+/** The context that every component of the page gets. */
 export type Scene = PageCalls['look']['gets'] & {
-  /** The present time by the clock of the node. It stands still while the figures are old. */
+  /** The current time by the node's clock. It stops while the view is stale. */
   readonly time: number
-  readonly begin: (deed: Deed) => void
+  readonly begin: (action: Action) => void
 }

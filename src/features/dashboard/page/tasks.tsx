@@ -4,7 +4,7 @@ import type { VNode } from 'preact'
 import { ago, stateColour } from '../../../cli/render/index.ts'
 import { progress, waitingReasons } from '../../overview/render/index.ts'
 import type { MeshTaskView } from '../../overview/spec.ts'
-import { Stop } from './deeds.tsx'
+import { Stop } from './actions.tsx'
 import { linkTo } from './live.ts'
 import { Sentence } from './parts.tsx'
 import type { Scene } from './scene.ts'
@@ -12,7 +12,7 @@ import type { Scene } from './scene.ts'
 interface TasksProps {
   readonly title: string
   readonly tasks: readonly MeshTaskView[]
-  /** Stands in an empty list. Without it, an empty list is left out. */
+  /** The placeholder for an empty list. Without it, an empty list is left out. */
   readonly none?: string | undefined
   readonly isWide?: boolean
   readonly scene: Scene

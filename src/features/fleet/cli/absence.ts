@@ -6,11 +6,11 @@ import { printable } from '../../../cli/render/index.ts'
 import { type AbsenceView, FLEET_CALLS } from '../spec.ts'
 import { absenceText, awayText } from './render-absence.ts'
 
-const LOOK_EVERY_MS = 1000
-/** The exit code of errors that may pass by themselves. */
+const POLL_MS = 1000
+/** The exit code of transient errors. */
 const EXIT_NOT_YET = 5
-/** This node or the observer may be restarted during a day. */
-const PASSING: readonly ErrorCode[] = [
+/** These errors are transient, because this node or the observer may restart during a long absence. */
+const TRANSIENT: readonly ErrorCode[] = [
   'absence.unknown',
   'node.not_running',
   'node.stopping',
@@ -84,7 +84,7 @@ async function untilVerdict(cli: Cli, first: AbsenceView): Promise<AbsenceView> 
       said.add(failure)
       await cli.say(`It will fail, because ${printable(failure)}.\n`)
     }
-    await cli.io.pause(LOOK_EVERY_MS)
+    await cli.io.pause(POLL_MS)
     try {
       const next = await cli.clientOf(FLEET_CALLS).absence({ does: 'show', node })
       // While the observer is off, another admin may answer with an earlier absence.
@@ -92,8 +92,8 @@ async function untilVerdict(cli: Cli, first: AbsenceView): Promise<AbsenceView> 
       view = next
       heardAt = cli.io.now()
     } catch (thrown) {
-      const mayPass = thrown instanceof CodedError && PASSING.includes(thrown.code)
-      if (!mayPass || cli.io.now() - heardAt > LIMITS.absenceUnwatchedMsMax) throw thrown
+      const isTransient = thrown instanceof CodedError && TRANSIENT.includes(thrown.code)
+      if (!isTransient || cli.io.now() - heardAt > LIMITS.absenceUnwatchedMsMax) throw thrown
     }
   }
   return view

@@ -1,4 +1,4 @@
-/** `populi leave --archive`: what only this machine knows, as plain files and without its key. */
+/** `populi leave --archive` exports the data that only this machine has, as plain files and without its key. */
 
 import { existsSync } from 'node:fs'
 import { appendFile, cp, mkdir, readdir, readFile, writeFile } from 'node:fs/promises'

@@ -15,8 +15,8 @@ interface LeaveOptions {
   readonly archive?: string
 }
 
-/** These would be lost. The node itself sees to its vote, and the other kinds are only named. */
-const HOLDING: ReadonlySet<Need['kind']> = new Set(['schedule', 'task', 'results'])
+/** These kinds block leaving, because they would be lost. The node hands over its vote itself, and other kinds only cause a warning. */
+const BLOCKING: ReadonlySet<Need['kind']> = new Set(['schedule', 'task', 'results'])
 
 export function addLeave(cli: Cli, program: Command): void {
   addCommand<LeaveOptions>(
@@ -70,10 +70,10 @@ async function checkNeeds(cli: Cli, status: StatusView, force = false): Promise<
   if (role !== 'admin')
     lines.push(`Only \`populi depends ${node}\` on an admin knows which schedules need ${node}.`)
   const text = lines.map((line) => `${printable(line)}\n`).join('')
-  const holding = needs.filter(({ kind }) => HOLDING.has(kind)).map(({ kind, name }) => `${kind} ${name}`)
-  if (force || holding.length === 0) return text
+  const blocking = needs.filter(({ kind }) => BLOCKING.has(kind)).map(({ kind, name }) => `${kind} ${name}`)
+  if (force || blocking.length === 0) return text
   if (!cli.json) await cli.say(text)
-  throw new CodedError('leave.needed', { node, what: listed(holding) })
+  throw new CodedError('leave.needed', { node, what: listed(blocking) })
 }
 
 /** A worker or submitter may not ask the others, and knows only its own tasks and the results that it keeps. */

@@ -1,4 +1,4 @@
-/** `populi absence` at the node where it is typed (ADR 0065). That may be the machine itself, its observer, or a third one. */
+/** Handles `populi absence` on the node where it is typed (ADR 0065): the absent machine, its observer, or a third one. */
 
 import { CodedError } from '../../../base/index.ts'
 import type { Guard } from '../../../node/roles/index.ts'
@@ -7,7 +7,7 @@ import type { AbsenceRequest, AbsenceView } from '../spec.ts'
 import { OBSERVE, VERDICT } from './absence-questions.ts'
 import { Absentee, type AbsenteeInit } from './absentee.ts'
 import type { Dependents } from './dependents.ts'
-import { ANSWER_MS, askAll, canAsk, type Machine } from './fleet-context.ts'
+import { askAll, canAsk, type Machine, REQUEST_TIMEOUT_MS } from './fleet-context.ts'
 import { Observer, type ObserverInit } from './observer.ts'
 import type { Stay } from './own-absence.ts'
 
@@ -42,7 +42,6 @@ export class AbsenceControl {
     }
   }
 
-  /** Answers the control call `absence`. */
   async ask(request: AbsenceRequest): Promise<AbsenceView> {
     const machine = this.init.book.find(request.node)
     if (request.does === 'begin') return this.begin(machine, request)
@@ -66,7 +65,7 @@ export class AbsenceControl {
       : (await dependents.of({ node: nodeId })).needs.find(({ when }) => when === 'off')
     if (need !== undefined) throw new CodedError('absence.needed', { node: nodeId, need: need.message })
     return this.init.node.rpc
-      .request(observer.peer, OBSERVE, { ...machine, forMs }, 2 * ANSWER_MS)
+      .request(observer.peer, OBSERVE, { ...machine, forMs }, 2 * REQUEST_TIMEOUT_MS)
       .catch((thrown: unknown) => {
         // This machine may have left before the answer came.
         return this.ownView(machine) ?? Promise.reject(thrown)

@@ -1,4 +1,4 @@
-/** The answers of the machine that goes away and comes back. */
+/** The request handlers of the machine that goes away and comes back. */
 
 import { CodedError, present } from '../../../base/index.ts'
 import { durationText } from '../../../base/values/index.ts'
@@ -9,7 +9,7 @@ import { keptWork } from './kept-work.ts'
 import type { Observer } from './observer.ts'
 import type { OwnAbsence } from './own-absence.ts'
 
-/** Longer than the usual lease, for whose end a task may have to wait. */
+/** This is longer than the default lease, because a task may have to wait for one to expire. */
 const SETTLE_MS = 180_000
 const LEADER_MS = 2000
 

@@ -7,7 +7,7 @@ import { json, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { type DependsRequest, type DependsView, type Need, needSchema } from '../spec.ts'
 import { askAll, type Machine, shortened } from './fleet-context.ts'
-import { ofInvites, ofRules, ofSchedule, ofVote } from './mesh-needs.ts'
+import { needsForInvites, needsForRules, needsForSchedule, needsForVote } from './mesh-needs.ts'
 import { type OwnParts, ownNeeds } from './own-needs.ts'
 
 const NEEDS = peerRequest('fleet.needs', {
@@ -28,7 +28,6 @@ export class Dependents {
     })
   }
 
-  /** Answers the control call `depends`. */
   async of(request: DependsRequest): Promise<DependsView> {
     const { init } = this
     const subject = init.book.find(request.node)
@@ -37,11 +36,11 @@ export class Dependents {
       init.schedules().ask({ does: 'list' }),
     ])
     const needs = presented([
-      ...ofVote(init, subject),
-      ...schedules.flatMap((schedule) => ofSchedule(subject, schedule)),
+      ...needsForVote(init, subject),
+      ...schedules.flatMap((schedule) => needsForSchedule(subject, schedule)),
       ...told.needs,
-      ...ofInvites(init, subject),
-      ...ofRules(init, subject),
+      ...needsForInvites(init, subject),
+      ...needsForRules(init, subject),
     ])
     return { ...told, needs }
   }
@@ -73,7 +72,7 @@ export class Dependents {
   }
 }
 
-/** The urgent ones come first, so that a cut list still has them. */
+/** Urgent needs come first, so that a truncated list still has them. */
 const presented = (needs: readonly Need[]): readonly Need[] =>
   needs
     .toSorted((one, other) => Number(other.when === 'off') - Number(one.when === 'off'))

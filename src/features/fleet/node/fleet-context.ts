@@ -21,8 +21,8 @@ export interface FleetContext {
   }
 }
 
-/** Enough for a busy machine, and short enough for a person who waits. */
-export const ANSWER_MS = 5000
+/** This timeout is long enough for a busy machine, and short enough for an interactive command. */
+export const REQUEST_TIMEOUT_MS = 5000
 
 export const canAsk = ({ node, self }: FleetContext, peer: PeerId): boolean =>
   peer === self.peer || (node.canReach(peer) && !node.features.lacks(peer, 'fleet'))
@@ -47,7 +47,7 @@ export async function askAll<Asked, Answer>(
   const waiting = machines.filter(({ peer }) => canAsk(context, peer)).values()
   const askInTurn = async (): Promise<void> => {
     for (const { peer } of waiting) {
-      const answer = await orNothing(context.node.rpc.request(peer, request, asked, ANSWER_MS))
+      const answer = await orNothing(context.node.rpc.request(peer, request, asked, REQUEST_TIMEOUT_MS))
       if (answer !== undefined) answers.set(peer, answer)
     }
   }

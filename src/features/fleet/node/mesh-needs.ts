@@ -4,7 +4,7 @@ import type { ScheduleView } from '../../schedules/spec.ts'
 import type { Need } from '../spec.ts'
 import type { FleetContext, Machine } from './fleet-context.ts'
 
-export function ofVote({ node, self, book }: FleetContext, { peer, nodeId }: Machine): readonly Need[] {
+export function needsForVote({ node, self, book }: FleetContext, { peer, nodeId }: Machine): readonly Need[] {
   const { voters } = node.core.status.committedConfiguration
   const others = voters.filter((voter) => voter !== peer)
   const missing = others.filter((voter) => voter !== self.peer && !node.membership.isThere(voter))
@@ -21,7 +21,7 @@ export function ofVote({ node, self, book }: FleetContext, { peer, nodeId }: Mac
   ]
 }
 
-export function ofSchedule(
+export function needsForSchedule(
   { nodeId }: Machine,
   { name, machines, author, paused, settings }: ScheduleView,
 ): readonly Need[] {
@@ -45,7 +45,7 @@ function howToShare(name: string, settings: ScheduleView['settings']): string {
   return `let another machine that fits lend itself, or change the schedule with ${replace}`
 }
 
-export const ofInvites = ({ node }: FleetContext, { peer, nodeId }: Machine): readonly Need[] =>
+export const needsForInvites = ({ node }: FleetContext, { peer, nodeId }: Machine): readonly Need[] =>
   node.expulsions
     .openInvites()
     .filter(({ by }) => by === peer)
@@ -55,7 +55,7 @@ export const ofInvites = ({ node }: FleetContext, { peer, nodeId }: Machine): re
       hint: 'use the invite first, or let it expire',
     }))
 
-export function ofRules({ node }: FleetContext, { peer, nodeId }: Machine): readonly Need[] {
+export function needsForRules({ node }: FleetContext, { peer, nodeId }: Machine): readonly Need[] {
   if (!node.membership.member(peer)?.record?.rules) return []
   const message = `the rules in the populi.toml of ${nodeId} act only while it is on`
   return [

@@ -1,11 +1,11 @@
-/** Collects the evidence about one absence, look by look. */
+/** Collects the evidence about one absence by polling. */
 
 import { CodedError, type LeaseId, LIMITS, type ScopeKey } from '../../../base/index.ts'
 import { momentText } from '../../../base/values/index.ts'
 import { WHERE, type Whereabouts } from './absence-questions.ts'
 import type { Dependents } from './dependents.ts'
 import { withEndedRuns, withOpenTimes } from './due-count.ts'
-import { ANSWER_MS, type FleetContext, orNothing } from './fleet-context.ts'
+import { type FleetContext, orNothing, REQUEST_TIMEOUT_MS } from './fleet-context.ts'
 import { LEAVE_MS } from './own-absence.ts'
 import { returnMsMax, type Watch, withTrouble } from './verdict.ts'
 
@@ -14,9 +14,9 @@ const TRIALS = 20
 const TRIAL_EVERY_MS_MAX = 60_000
 /** Enough for several elections. */
 const TRIAL_MS = 20_000
-/** No look takes this long, so the observer was off or asleep. */
+/** No poll takes this long, so a longer gap means that the observer was off or asleep. */
 const GAP_MS = 2 * TRIAL_MS
-const LATE_LOOKS_MAX = 30
+const LATE_POLLS_MAX = 30
 const RELEASE_MS = 2000
 
 export interface ObservationInit extends FleetContext {
@@ -27,9 +27,9 @@ export class Observation {
   watch: Watch
   private readonly init: ObservationInit
   private nextTrialMs = 3 * LEAVE_MS
-  /** Everything between the saved evidence and the first look of this process is a gap. */
+  /** All the time between the saved evidence and the first poll of this process counts as a gap. */
   private gapMs: number
-  private lateLooks = 0
+  private latePolls = 0
 
   constructor(init: ObservationInit, watch: Watch, how: 'new' | 'saved') {
     this.init = init
@@ -38,7 +38,7 @@ export class Observation {
   }
 
   /** @returns whether the evidence should be saved. */
-  async look(): Promise<boolean> {
+  async poll(): Promise<boolean> {
     if (this.watch.phase === 'returning') return this.awaitReturn()
     const state = (await this.whereabouts())?.state
     this.count()
@@ -77,8 +77,8 @@ export class Observation {
     const answer = await this.whereabouts()
     const isLate = this.passedMs > this.watch.forMs + returnMsMax(this.watch)
     // An observer that was off itself needs some time to connect.
-    this.lateLooks = isLate && answer?.state !== 'back' ? this.lateLooks + 1 : 0
-    if (answer?.report === undefined && this.lateLooks < LATE_LOOKS_MAX) return false
+    this.latePolls = isLate && answer?.state !== 'back' ? this.latePolls + 1 : 0
+    if (answer?.report === undefined && this.latePolls < LATE_POLLS_MAX) return false
     this.watch = { ...this.watch, phase: 'over', back: answer?.report }
     return true
   }
@@ -86,19 +86,19 @@ export class Observation {
   private async whereabouts(): Promise<Whereabouts | undefined> {
     const { peer } = this.watch
     const { node } = this.init
-    return node.canReach(peer) ? orNothing(node.rpc.request(peer, WHERE, {}, ANSWER_MS)) : undefined
+    return node.canReach(peer) ? orNothing(node.rpc.request(peer, WHERE, {}, REQUEST_TIMEOUT_MS)) : undefined
   }
 
   /** A trial ends before the machine comes back, so that its vote cannot help. One that was cut short by this does not count. */
   private async tryLease(): Promise<void> {
     const { node, self, clock } = this.init
     const at = clock.wall()
-    const patienceMs = Math.min(TRIAL_MS, this.watch.forMs - this.watch.awayMs)
+    const timeoutMs = Math.min(TRIAL_MS, this.watch.forMs - this.watch.awayMs)
     const scopeKey = `absence:${this.watch.node}:${at}` as ScopeKey
     try {
       const { answer } = await node.client.execute(
         { type: 'lease.grant', scopeKey, holder: self.peer, ttlMs: LIMITS.firstLeaseTtlMsMax },
-        patienceMs,
+        timeoutMs,
       )
       this.countLease(1)
       await orNothing(
@@ -106,7 +106,7 @@ export class Observation {
       )
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
-      if (patienceMs < TRIAL_MS || thrown.code === 'node.stopping') return
+      if (timeoutMs < TRIAL_MS || thrown.code === 'node.stopping') return
       this.countLease(0)
       this.trouble('leases', `a trial lease was refused at ${momentText(at)}: ${thrown.message}`)
     }

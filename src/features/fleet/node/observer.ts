@@ -14,12 +14,12 @@ import { type MetaStore, savedItems } from '../../../store/index.ts'
 import type { AbsenceView } from '../spec.ts'
 import { LEAVE, OBSERVE, VERDICT } from './absence-questions.ts'
 import { newestRuns } from './due-count.ts'
-import { ANSWER_MS, type Machine } from './fleet-context.ts'
+import { type Machine, REQUEST_TIMEOUT_MS } from './fleet-context.ts'
 import { Observation, type ObservationInit } from './observation.ts'
 import { verdictOf, watchSchema } from './verdict.ts'
 
 const KEY = 'observed-absences'
-const LOOK_MS = 1000
+const POLL_MS = 1000
 
 export interface ObserverInit extends ObservationInit {
   readonly meta: MetaStore
@@ -51,7 +51,7 @@ export class Observer {
   }
 
   start(): void {
-    for (const observation of this.all.values()) this.lookSoon(observation)
+    for (const observation of this.all.values()) this.pollSoon(observation)
   }
 
   stop(): void {
@@ -63,10 +63,10 @@ export class Observer {
     const { node, self, clock } = this.init
     if ((this.all.get(peer)?.watch.phase ?? 'over') !== 'over')
       throw new CodedError('absence.under_way', { node: nodeId })
-    if (!this.all.has(peer)) this.makeRoom()
+    if (!this.all.has(peer)) this.evictOldest()
     const fromUnixMs = clock.wall()
-    await this.init.node.rpc.request(peer, LEAVE, { forMs }, ANSWER_MS).catch((thrown: unknown) => {
-      // Without an answer the machine may have left all the same. If it has not, the first look finds it.
+    await this.init.node.rpc.request(peer, LEAVE, { forMs }, REQUEST_TIMEOUT_MS).catch((thrown: unknown) => {
+      // The machine may have left without answering. If it has not, the first poll finds it.
       const { code } = toCodedError(thrown)
       if (code !== 'operation.timeout' && code !== 'net.disconnected') throw thrown
     })
@@ -81,12 +81,12 @@ export class Observer {
     )
     this.all.delete(peer)
     this.all.set(peer, observation)
-    this.lookSoon(observation)
+    this.pollSoon(observation)
     await this.save()
     return verdictOf(observation.watch)
   }
 
-  private makeRoom(): void {
+  private evictOldest(): void {
     const max = LIMITS.absencesKeptMax
     if (this.all.size < max) return
     const oldest = [...this.all.values()].find(({ watch }) => watch.phase === 'over')
@@ -95,23 +95,23 @@ export class Observer {
     this.all.delete(oldest.watch.peer)
   }
 
-  private lookSoon(observation: Observation): void {
+  private pollSoon(observation: Observation): void {
     const { peer, phase } = observation.watch
     if (phase === 'over' || this.isStopped) this.timers.delete(peer)
     else
       this.timers.set(
         peer,
-        this.init.scheduler.after(LOOK_MS, () => void this.look(observation)),
+        this.init.scheduler.after(POLL_MS, () => void this.poll(observation)),
       )
   }
 
-  private async look(observation: Observation): Promise<void> {
+  private async poll(observation: Observation): Promise<void> {
     try {
-      if ((await observation.look()) && !this.isStopped) await this.save()
+      if ((await observation.poll()) && !this.isStopped) await this.save()
     } catch (err) {
-      this.init.logger.warn({ err }, 'a look at an absence failed, and is tried again')
+      this.init.logger.warn({ err }, 'polling an absence failed, and is tried again')
     }
-    this.lookSoon(observation)
+    this.pollSoon(observation)
   }
 
   private save(): Promise<void> {

@@ -1,6 +1,6 @@
 /**
- * Whether this machine stays away from the mesh. It needs no message to come back: the absence ends when either of its own clocks
- * says so, when the wall clock is set back before the beginning, and when the saved record cannot be read.
+ * Keeps this machine away from the mesh. It needs no message to come back: the absence ends when the wall clock or the
+ * monotonic clock says so, when the wall clock is set back before the start, and when the saved record cannot be read.
  */
 
 import type { z } from 'zod'
@@ -12,9 +12,9 @@ import { type MetaStore, savedItems } from '../../../store/index.ts'
 import { absenceSchema } from '../spec.ts'
 
 const KEY = 'own-absence'
-/** Timers stand still while a machine sleeps, so the clocks are read again and again. */
-const LOOK_MS = 500
-/** The connections stay open for this long, so that the answer to the request still leaves. */
+/** Timers stop while a machine is suspended, so the clocks are polled. */
+const POLL_MS = 500
+/** The connections stay open for this long, so that the response to the request is still sent. */
 export const LEAVE_MS = 1000
 /** A clock that is set back by less has only been corrected. */
 const CORRECTION_MS = 60_000
@@ -38,7 +38,7 @@ export class OwnAbsence {
   isCut: boolean
   private readonly init: OwnAbsenceInit
   private follow: () => Promise<void> = () => Promise.resolve()
-  private stopLooking: StopTimer | undefined
+  private stopPolling: StopTimer | undefined
 
   constructor(init: OwnAbsenceInit) {
     this.init = init
@@ -57,7 +57,7 @@ export class OwnAbsence {
   }
 
   stop(): void {
-    this.stopLooking?.()
+    this.stopPolling?.()
   }
 
   /** @throws CodedError `absence.under_way` */
@@ -68,7 +68,7 @@ export class OwnAbsence {
     await this.save()
   }
 
-  /** The machine comes back before the disk is asked, which may be full. */
+  /** The machine reconnects before it saves, because the disk may be full. */
   async end(): Promise<void> {
     if (this.present === undefined) return
     this.stop()
@@ -86,14 +86,14 @@ export class OwnAbsence {
   private keepTime({ fromUnixMs, forMs }: Stay): void {
     const { clock, scheduler, logger } = this.init
     const beganAt = clock.now() - Math.max(0, clock.wall() - fromUnixMs)
-    const look = async (): Promise<void> => {
+    const poll = async (): Promise<void> => {
       const byWallMs = clock.wall() - fromUnixMs
       const passedMs = Math.max(byWallMs, clock.now() - beganAt)
       if (passedMs >= LEAVE_MS + forMs || byWallMs < -CORRECTION_MS) await this.end()
       else if (passedMs >= LEAVE_MS && !this.isCut) await this.cut(true)
     }
-    this.stopLooking = scheduler.every(LOOK_MS, () => {
-      look().catch((err: unknown) => logger.error({ err }, 'a step of the absence failed'))
+    this.stopPolling = scheduler.every(POLL_MS, () => {
+      poll().catch((err: unknown) => logger.error({ err }, 'a step of the absence failed'))
     })
   }
 

@@ -1,4 +1,7 @@
-/** What only one machine knows: which of its tasks, results, models and HTTP clients need a given machine. */
+/**
+ * Lists the dependencies on a machine. Every admin knows votes, schedules, invites and rules from shared state. Tasks,
+ * results, models and HTTP clients are known only to the machine that has them.
+ */
 
 import { isLoopback } from '../../../base/values/index.ts'
 import { nameOfWork } from '../../../node/index.ts'
@@ -16,21 +19,24 @@ export interface OwnParts extends FleetContext {
 }
 
 export async function ownNeeds(context: OwnParts, subject: Machine): Promise<readonly Need[]> {
-  const ofTasks = context.node.submitter
+  const taskNeeds = context.node.submitter
     .records()
-    .flatMap((record) => (isFinal(record.state) ? ofResults : ofTask)(context, subject, record) ?? [])
-  if (subject.peer !== context.self.peer) return ofTasks
+    .flatMap(
+      (record) =>
+        (isFinal(record.state) ? needForUnfetchedResults : needForTask)(context, subject, record) ?? [],
+    )
+  if (subject.peer !== context.self.peer) return taskNeeds
   return [
-    ...ofModels(subject, await context.models()),
-    ...context.clients().map((address) => ofClient(subject, address)),
-    ...ofTasks,
-    ...ofGuests(context),
+    ...needsForModels(subject, await context.models()),
+    ...context.clients().map((address) => needForClient(subject, address)),
+    ...taskNeeds,
+    ...needsForRemoteTasks(context),
   ]
 }
 
 const titleOf = ({ taskId, name, work }: TaskRecord): string => `task ${taskId} (${name ?? nameOfWork(work)})`
 
-function ofTask(
+function needForTask(
   { self, node }: FleetContext,
   { peer, nodeId }: Machine,
   record: TaskRecord,
@@ -65,7 +71,11 @@ function ofTask(
   )
 }
 
-function ofResults({ self }: FleetContext, { peer, nodeId }: Machine, record: TaskRecord): Need | undefined {
+function needForUnfetchedResults(
+  { self }: FleetContext,
+  { peer, nodeId }: Machine,
+  record: TaskRecord,
+): Need | undefined {
   const { taskId, attempt, folder, outcome } = record
   if (
     attempt?.peer !== peer ||
@@ -81,8 +91,8 @@ function ofResults({ self }: FleetContext, { peer, nodeId }: Machine, record: Ta
   }
 }
 
-/** Their submitters may be off. A worker keeps an ended task until its submitter has the result. */
-function ofGuests({ node, self, book }: FleetContext): readonly Need[] {
+/** A worker keeps an ended task until its submitter, which may be off, has the result. */
+function needsForRemoteTasks({ node, self, book }: FleetContext): readonly Need[] {
   const { live, ended } = node.worker.book
   return [...live, ...ended].flatMap(({ ended: hasEnded, task: { submitter, record } }): Need | [] => {
     if (submitter === self.peer || !book.isAdmitted(submitter)) return []
@@ -96,13 +106,13 @@ function ofGuests({ node, self, book }: FleetContext): readonly Need[] {
 }
 
 /** A program on the machine itself is off whenever the machine is. */
-const ofClient = ({ nodeId }: Machine, address: string): Need => ({
+const needForClient = ({ nodeId }: Machine, address: string): Need => ({
   ...{ kind: 'client', name: address, when: isLoopback(address) ? 'removed' : 'off' },
   message: `a program at ${address} uses the HTTP address of ${nodeId}`,
   hint: 'give it the address of another admin, which `populi status` shows there',
 })
 
-function ofModels({ nodeId }: Machine, models: readonly ModelView[]): readonly Need[] {
+function needsForModels({ nodeId }: Machine, models: readonly ModelView[]): readonly Need[] {
   const only = new Set(models.map(({ name }) => name))
   for (const { name, node } of models) if (node !== nodeId) only.delete(name)
   return Array.from(only, (name) => ({

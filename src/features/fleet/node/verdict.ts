@@ -22,7 +22,7 @@ export const watchSchema = absenceSchema
   })
 export type Watch = Readonly<z.infer<typeof watchSchema>>
 
-/** Keeps the first trouble about each thing. */
+/** Only the first failure for each subject is kept. */
 export function withTrouble(watch: Watch, about: string, sentence: string): Watch {
   const { troubles } = watch
   if (troubles.length >= LIMITS.absenceTroublesMax || troubles.some((one) => one.about === about))

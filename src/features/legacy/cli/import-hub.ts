@@ -16,9 +16,9 @@ const NAMES: Readonly<Record<Item['kind'], string>> = {
 }
 
 /** Items in one request. Each needs a commit, and all of them must be answered well within `controlSilenceMsMax`. */
-const TOGETHER_MAX = 50
+const BATCH_ITEMS_MAX = 50
 /** Half of the largest request, because the next item may be as large as all before it. */
-const TOGETHER_BYTES_MAX = LIMITS.controlRequestBytesMax / 2
+const BATCH_BYTES_MAX = LIMITS.controlRequestBytesMax / 2
 
 interface Row {
   readonly what: string
@@ -42,12 +42,9 @@ export function addImportHub(cli: Cli, program: Command): void {
       const { readHub } = await import('../node/hub-files.ts')
       const { items, leftOut } = await readHub(folder, unixMs(cli.io.now()))
       const rows: Row[] = []
-      for (const together of portions(items)) {
-        const outcomes = await cli
-          .clientOf(LEGACY_CALLS)
-          .importHub({ source, isTrial: !apply, items: together })
-        for (const [at, { kind }] of together.entries())
-          count(rows, NAMES[kind], outcomes[at] ?? 'not answered')
+      for (const batch of batches(items)) {
+        const outcomes = await cli.clientOf(LEGACY_CALLS).importHub({ source, isTrial: !apply, items: batch })
+        for (const [at, { kind }] of batch.entries()) count(rows, NAMES[kind], outcomes[at] ?? 'not answered')
       }
       for (const { what, count: number, why } of leftOut)
         rows.push({ what, count: number, outcome: `left: ${why}` })
@@ -59,20 +56,20 @@ export function addImportHub(cli: Cli, program: Command): void {
     .option('--source <name>', 'name of the hub, if there was more than one', 'hub')
 }
 
-function* portions(items: readonly Item[]): Generator<readonly Item[]> {
-  let portion: Item[] = []
+function* batches(items: readonly Item[]): Generator<readonly Item[]> {
+  let batch: Item[] = []
   let bytes = 0
   for (const item of items) {
     const size = Buffer.byteLength(toJson(item))
-    if (portion.length === TOGETHER_MAX || (portion.length > 0 && bytes + size > TOGETHER_BYTES_MAX)) {
-      yield portion
-      portion = []
+    if (batch.length === BATCH_ITEMS_MAX || (batch.length > 0 && bytes + size > BATCH_BYTES_MAX)) {
+      yield batch
+      batch = []
       bytes = 0
     }
-    portion.push(item)
+    batch.push(item)
     bytes += size
   }
-  if (portion.length > 0) yield portion
+  if (batch.length > 0) yield batch
 }
 
 function count(rows: Row[], what: string, outcome: string): void {

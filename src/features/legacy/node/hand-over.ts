@@ -1,8 +1,8 @@
 /**
- * Runs a task on an old worker (ADR 0025). This execution is not a process here but an envelope in the inbox of that
+ * Runs a task on a legacy worker (ADR 0025). This execution is not a process here but an envelope in the inbox of that
  * worker. For the task core it is like any other: it runs under a lease of this node, prints, ends, and can be ended.
  *
- * Nobody can prove what an old worker does. So when a task is taken back from it, the end counts as unproven, and its
+ * Nobody can prove what a legacy worker does. So when a task is taken back from it, the end counts as unproven, and its
  * lease has to run out before another attempt begins.
  */
 
@@ -19,27 +19,27 @@ import { dedupeKeyOf, type LegacyMesh, type StoredMessage } from '../../../http/
 import { type Scheduler, sleep } from '../../../node/index.ts'
 import { parsedPayload } from './payload.ts'
 
-const LOOK_MS = 250
+const POLL_MS = 250
 
 /**
  * Types of the messages that carry a result. The last two may carry a signature, which was verified when they were
  * delivered.
  */
 const RESULT_TYPES: ReadonlySet<string> = new Set([RESULT_TYPE, 'job_result', 'job_fail'])
-/** Old workers may take the most urgent message first. */
+/** Legacy workers may take the most urgent message first. */
 const URGENT = 255
 
 export interface HandOverParts {
   readonly mesh: LegacyMesh
   /** The messages in an inbox, as this node knows them. */
   readonly inbox: (agent: string) => readonly StoredMessage[]
-  /** Whether the old worker still sends heartbeats and may work. */
+  /** Whether the legacy worker still sends heartbeats and may work. */
   readonly isThere: (nodeId: string) => boolean
   readonly clock: Clock
   readonly scheduler: Scheduler
 }
 
-export interface OldWorker {
+export interface LegacyWorker {
   readonly nodeId: string
   /** The agent whose inbox the worker reads. */
   readonly agent: string
@@ -51,11 +51,11 @@ export class HandOver implements Execution {
   readonly ended: Promise<ExecutionEnd>
   private readonly parts: HandOverParts
   private readonly spec: ExecutionSpec
-  private readonly worker: OldWorker
+  private readonly worker: LegacyWorker
   private deadline: ExecutionDeadline
   private isUnwanted = false
 
-  constructor(parts: HandOverParts, spec: ExecutionSpec, worker: OldWorker, onOutput: OutputReader) {
+  constructor(parts: HandOverParts, spec: ExecutionSpec, worker: LegacyWorker, onOutput: OutputReader) {
     this.executionId = spec.executionId
     this.parts = parts
     this.spec = spec
@@ -82,7 +82,7 @@ export class HandOver implements Execution {
     const { clock, scheduler, isThere } = this.parts
     const { nodeId } = this.worker
     const gone = lost(new CodedError('net.peer_unreachable', { peer: nodeId }).toShape())
-    // An old worker reads its inbox whatever was ordered, so a task that it must not begin is not put there.
+    // A legacy worker reads its inbox whatever was ordered, so a task that it must not begin is not put there.
     if (!isThere(nodeId)) return { ...gone, quiet: true }
     const id = await this.send(ENVELOPE_TYPE, this.envelope(), LIMITS.taskPriorityDefault)
     for (;;) {
@@ -90,7 +90,7 @@ export class HandOver implements Execution {
       if (result !== undefined) return this.take(result, onOutput)
       const isLate = clock.now() >= this.deadline.termAt
       if (this.isUnwanted || isLate || !isThere(nodeId)) break
-      await sleep(scheduler, LOOK_MS)
+      await sleep(scheduler, POLL_MS)
     }
     // If the worker has not begun, it no longer finds the task. If it has, it may finish it.
     await this.parts.mesh.acknowledge(this.worker.agent, id)

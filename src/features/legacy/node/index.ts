@@ -13,7 +13,7 @@ import { accountOf } from '../../../os/index.ts'
 import type { Fallback } from '../../../task/index.ts'
 import type { LEGACY_CALLS } from '../spec.ts'
 import { HubImport } from './hub-import.ts'
-import { LegacyExecutor, oldWorkerOf, variablesFor } from './legacy-executor.ts'
+import { LegacyExecutor, legacyWorkerOf, variablesFor } from './legacy-executor.ts'
 import { createLegacyWork, handOverParts, type LegacyWorkParts, meshOf } from './legacy-work-parts.ts'
 import { RecentClients } from './recent-clients.ts'
 
@@ -38,7 +38,7 @@ export function create(host: Host): Parts<typeof LEGACY_CALLS, LegacyService> {
     service: { mesh, clients },
     start: () => host.onStop(startLegacyWork(host, node.rights)),
     executor: new LegacyExecutor(host.executor, () => handOverParts(host)),
-    redirect: (...all) => toOldWorker(host, ...all),
+    redirect: (...all) => toLegacyWorker(host, ...all),
     cautions: () => (isOpenToAll() ? [OPEN_TO_ALL] : []),
     facade: {
       legacy: config.facade.legacy
@@ -57,14 +57,14 @@ const OPEN_TO_ALL =
   'every account of this machine can quarantine machines and revoke leases over HTTP; to allow only your own, set `facade.otherAccounts = false` in populi.toml and restart the node'
 
 /** A task for a legacy worker is submitted to this node, whose executor hands it over. */
-function toOldWorker(
+function toLegacyWorker(
   { config, node, identity }: Host,
   request: RunRequest,
   target: string,
   fallback: Fallback,
 ): RunRequest | undefined {
   const found = node.authority.machine.legacy.nodes.get(target)
-  const old = found && oldWorkerOf(config, target, found.record)
+  const old = found && legacyWorkerOf(config, target, found.record)
   if (old === undefined) return undefined
   const { env, demand = {} } = request
   if (node.queue.isOutsideCanary({ demand })) throw new CodedError('rollout.outside', { node: old.nodeId })
@@ -88,22 +88,20 @@ const routeName = ({ method, path }: { readonly method: string; readonly path: s
 const CLIENT_ROUTES = new Set(Object.values(LEGACY_ROUTES).map(routeName))
 const JOIN_ROUTES = new Set([LEGACY_ROUTES.join, LEGACY_ROUTES.heartbeat].map(routeName))
 
-/** Older clients get status 503, after which they try again. */
+/** Legacy clients retry after the status 503 of this error. */
 function switchedOff(switches: Host['switches'], route: RouteName): CodedError | undefined {
   if (!CLIENT_ROUTES.has(route)) return undefined
   const name = JOIN_ROUTES.has(route) ? 'join' : 'clients'
   return switches.isOn(name) ? undefined : new CodedError('switch.off', { name })
 }
 
-/**
- * Executes tasks of old orchestrators here while this node lends, if the owner has set a command for them. @returns a function that stops it.
- */
+/** Runs the tasks of legacy orchestrators while this node lends, if the owner has configured a command for them. */
 function startLegacyWork(parts: LegacyWorkParts, rights: Rights): () => Promise<void> {
   const { workCommand } = parts.config.facade
   if (workCommand === undefined) return async () => undefined
   const refusal = rights.refusalHere(ROLE_TABLE.command['mail.claim'])
   if (refusal !== undefined) {
-    parts.logger.warn({ err: refusal }, 'this node runs no tasks of older programs')
+    parts.logger.warn({ err: refusal }, 'this node runs no tasks of legacy orchestrators')
     return async () => undefined
   }
   const work = createLegacyWork(parts, workCommand)

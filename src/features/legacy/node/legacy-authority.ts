@@ -26,10 +26,8 @@ import {
   type WallClocks,
 } from '../../../node/index.ts'
 
-/**
- * Long enough for an election or two. After that the client is told to try again. Must be below `facadeHandlerMsMax`.
- */
-const PATIENCE_MS = 6000
+/** This timeout covers an election or two, after which the client is told to retry. It must be below `facadeHandlerMsMax`. */
+const TIMEOUT_MS = 6000
 /** Most elections on a LAN take less. */
 const ELECTION_MS = 1000
 
@@ -75,7 +73,7 @@ export class LegacyAuthority {
   /** @throws CodedError the refusal; `authority.*` and `net.*` when the authority cannot answer now. */
   async execute(command: ClientCommand): Promise<Accepted> {
     try {
-      return (await this.init.node.client.execute(command, PATIENCE_MS)).answer
+      return (await this.init.node.client.execute(command, TIMEOUT_MS)).answer
     } catch (thrown) {
       // Nobody can say whether the command was executed before the session was forgotten, so this is not a refusal.
       if (toCodedError(thrown).code === 'authority.session_expired')
@@ -108,14 +106,14 @@ export class LegacyAuthority {
     return this.reading
   }
 
-  /** The same for callers that accept this node's state as it is when no leader answers soon. */
+  /** Like `confirmed`, but falls back to the local state when no leader answers soon. */
   async refreshed(): Promise<void> {
     await Promise.race([this.confirmed().catch(() => undefined), this.pause(ELECTION_MS)])
   }
 
   /** Resolves when this node has applied the entry. */
   async applied(index: number): Promise<void> {
-    await this.init.node.authority.applied(logIndex(index), PATIENCE_MS)
+    await this.init.node.authority.applied(logIndex(index), TIMEOUT_MS)
   }
 
   pause(ms: number): Promise<void> {
@@ -123,6 +121,6 @@ export class LegacyAuthority {
   }
 
   private async confirm(): Promise<void> {
-    await this.applied(await this.init.node.client.readIndex(PATIENCE_MS))
+    await this.applied(await this.init.node.client.readIndex(TIMEOUT_MS))
   }
 }

@@ -1,39 +1,39 @@
 /**
- * Runs commands here, except those that were requested on an old worker, which it hands over (`hand-over.ts`). When the
- * core repeats such a task because the old worker was lost, it runs here, if its user allowed that.
+ * Runs commands here, except those that were requested on a legacy worker, which it hands over (`hand-over.ts`). When the
+ * core repeats such a task because the legacy worker was lost, it runs here, if its user allowed that.
  */
 
 import type { Execution, ExecutionSpec, OutputReader } from '../../../exec/index.ts'
 import type { WholeConfig } from '../../../node/config/index.ts'
 import type { Executor } from '../../../node/index.ts'
 import type { Fallback } from '../../../task/index.ts'
-import { HandOver, type HandOverParts, type OldWorker } from './hand-over.ts'
+import { HandOver, type HandOverParts, type LegacyWorker } from './hand-over.ts'
 
-/** A variable in the task's environment, because that is the only part of a task that is for the executor alone. */
+/** The target is passed in the task's environment, because that is the only part of a task that only the executor reads. */
 const VARIABLE = 'POPULI_OLD_WORKER'
-/** The same, for a task that may not run here when its old worker is lost. */
+/** The same, for a task that may not run here when its legacy worker is lost. */
 const ONLY_VARIABLE = 'POPULI_ONLY_OLD_WORKER'
-/** The label with which an old worker names the agent whose inbox it reads, as in `VOX_MESH_LABELS=agent=2`. */
+/** The label with which a legacy worker names the agent whose inbox it reads, as in `VOX_MESH_LABELS=agent=2`. */
 const AGENT_LABEL = /^agent=([0-9]+)$/
-/** Old nodes send a heartbeat each 30 seconds. */
+/** Legacy nodes send a heartbeat every 30 seconds. */
 const SILENCE_MS_MAX = 100_000
 /** Number of handed-over tasks that are remembered. An older one would be handed over again. */
 const REMEMBERED_MAX = 1000
 
-/** The variables of a task that an old worker shall execute. */
+/** The variables of a task that a legacy worker shall execute. */
 export const variablesFor = (
-  { nodeId, agent }: OldWorker,
+  { nodeId, agent }: LegacyWorker,
   fallback: Fallback,
 ): Readonly<Record<string, string>> => ({
   [fallback === 'local' ? VARIABLE : ONLY_VARIABLE]: `${agent}@${nodeId}`,
 })
 
 /** `undefined`: the node takes no work, or this node hands none over. @param record the node's own record. */
-export function oldWorkerOf(
+export function legacyWorkerOf(
   { remote }: Pick<WholeConfig, 'remote'>,
   nodeId: string,
   record: Readonly<Record<string, unknown>>,
-): OldWorker | undefined {
+): LegacyWorker | undefined {
   if (!remote.remoteExecute || !remote.leaseGating) return undefined
   const { capabilities } = record
   const labels = typeof capabilities === 'object' && capabilities !== null && 'labels' in capabilities

@@ -1,4 +1,4 @@
-/** One envelope of an old orchestrator, from the row in the inbox to the result in the sender's inbox. */
+/** One envelope of a legacy orchestrator, from the row in the inbox to the result in the sender's inbox. */
 
 import { createHash } from 'node:crypto'
 import { CodedError, LIMITS, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
@@ -13,11 +13,11 @@ import {
   sleep,
 } from '../../../node/index.ts'
 
-/** Between two tries while the mesh cannot answer. */
+/** The delay between retries while the mesh cannot answer. */
 const PAUSE_MS = 500
 const RENEWALS_PER_TTL = 3
-/** Part of the TTL after the last renewal at which the work is ended, because ending it takes time, too. */
-const PATIENCE_PART = 2 / 3
+/** The work is ended when this fraction of the TTL has passed without a renewal, because ending it takes time too. */
+const GIVE_UP_TTL_RATIO = 2 / 3
 /** As many bits as the id of any task has. */
 const TASK_ID_BITS = 49
 
@@ -32,7 +32,7 @@ export interface LegacyItemInit {
   readonly nodeId: string
   readonly mesh: LegacyMesh
   readonly submitter: Pick<Submitter, 'submitWork' | 'find'>
-  /** Signs what is delivered as a result. */
+  /** Signs the payload of a result. */
   readonly attest: (payload: string) => Promise<Pick<StoredMessage, 'payloadBlake3Hex' | 'workerSignature'>>
   readonly leaseTtlMs: number
   readonly scheduler: Scheduler
@@ -114,8 +114,8 @@ export class LegacyItem {
     const endKeeping = this.keep(held)
     try {
       const result = await this.result()
-      if (result !== undefined) await this.insist(() => this.deliver(result))
-      await this.insist(() => this.acknowledge())
+      if (result !== undefined) await this.retry(() => this.deliver(result))
+      await this.retry(() => this.acknowledge())
     } finally {
       endKeeping()
     }
@@ -226,19 +226,19 @@ export class LegacyItem {
       renewedAt = sentAt
     }
     return scheduler.every(leaseTtlMs / RENEWALS_PER_TTL, () => {
-      if (scheduler.now() - renewedAt > leaseTtlMs * PATIENCE_PART) this.cancel()
+      if (scheduler.now() - renewedAt > leaseTtlMs * GIVE_UP_TTL_RATIO) this.cancel()
       renew().catch((thrown: unknown) => {
-        if (!isNotNow(thrown)) this.cancel()
+        if (!isTransient(thrown)) this.cancel()
       })
     })
   }
 
-  private async insist(work: () => Promise<void>): Promise<void> {
+  private async retry(work: () => Promise<void>): Promise<void> {
     for (;;) {
       try {
         return await this.unlessStopping(work())
       } catch (thrown) {
-        if (!isNotNow(thrown) || this.stopping.aborted) throw thrown
+        if (!isTransient(thrown) || this.stopping.aborted) throw thrown
       }
       await sleep(this.init.scheduler, PAUSE_MS)
     }
@@ -254,7 +254,7 @@ export class LegacyItem {
 }
 
 /** The authority could not answer, which says nothing about the lease. */
-const isNotNow = (thrown: unknown): boolean => toCodedError(thrown).httpStatus >= 500
+const isTransient = (thrown: unknown): boolean => toCodedError(thrown).httpStatus >= 500
 
 /**
  * The kernel limits a variable to 128 KiB, which is more than a task may have. `printf` is built into the shell, so the

@@ -19,7 +19,7 @@ type Part = Pick<LegacyMesh, 'grant' | 'renew' | 'release' | 'leases' | 'revoke'
  * whole span.
  */
 const ENDING_MS = 1500
-const ENDING_LOOK_MS = 50
+const POLL_MS = 50
 /** The leader ends a lease at the time that its client was told, and this node hears of it a moment later. */
 const EXPIRY_MS = 200
 
@@ -40,7 +40,7 @@ export class LegacyLeases implements Part {
     const { authority, leaseTtlMs: ttlMs } = this.init
     const wanted = { scopeKey: scopeKey as ScopeKey, claimer: claimerNamed(claimer), ttlMs }
     const command = { type: 'exec.grant', ...wanted } as const
-    for (let waitedMs = 0; ; waitedMs += ENDING_LOOK_MS) {
+    for (let waitedMs = 0; ; waitedMs += POLL_MS) {
       try {
         const answer = await authority.execute(command)
         const leaseId = answer.id as LeaseId
@@ -50,7 +50,7 @@ export class LegacyLeases implements Part {
         if (code !== 'lease.held' || details['isOver'] !== true) throw thrown
         if (waitedMs >= ENDING_MS)
           throw new CodedError('operation.timeout', { what: 'the end of a lease', ms: ENDING_MS })
-        await authority.pause(ENDING_LOOK_MS)
+        await authority.pause(POLL_MS)
       }
     }
   }
@@ -67,8 +67,8 @@ export class LegacyLeases implements Part {
   async leases(): Promise<readonly ExecLease[]> {
     const { authority, nameOf } = this.init
     await authority.confirmed()
-    for (let waitedMs = 0; waitedMs < EXPIRY_MS && this.isAnyOver(); waitedMs += ENDING_LOOK_MS)
-      await authority.pause(ENDING_LOOK_MS)
+    for (let waitedMs = 0; waitedMs < EXPIRY_MS && this.isAnyOver(); waitedMs += POLL_MS)
+      await authority.pause(POLL_MS)
     const { now, machine } = authority
     return machine.leases().map(({ leaseId, scopeKey, holder, client, ttlMs }) => {
       // A node renews its lease while it needs it. For clients, a new leader adds a whole span to the end that they

@@ -4,8 +4,8 @@
  */
 import { CodedError, type LeaseId, LIMITS, leaseIdFromText } from '../../../base/index.ts'
 
-/** Stands for the id of no lease and no message. */
-const NOBODYS = Number.MAX_SAFE_INTEGER
+/** No lease and no message has this id. */
+const UNUSED_ID = Number.MAX_SAFE_INTEGER
 
 /** @throws CodedError `claimer.unknown` */
 export function claimerNamed(claimer: string): string {
@@ -18,7 +18,7 @@ export function leaseIdOf(text: string): LeaseId {
   try {
     return leaseIdFromText(text)
   } catch {
-    return NOBODYS as LeaseId
+    return UNUSED_ID as LeaseId
   }
 }
 
@@ -28,5 +28,5 @@ export function addressOf(
   id: number,
 ): { readonly receiver: string; readonly messageId: number } {
   const isPossible = Number.isSafeInteger(id) && Buffer.byteLength(receiver) <= LIMITS.mailFieldBytesMax
-  return isPossible ? { receiver, messageId: id } : { receiver: '', messageId: NOBODYS }
+  return isPossible ? { receiver, messageId: id } : { receiver: '', messageId: UNUSED_ID }
 }

@@ -15,7 +15,10 @@ interface Moment {
   readonly wall: UnixMs
 }
 
-/** `undefined` for a machine that this node has never heard from. */
+/**
+ * Returns `undefined` for a machine that this node has never heard from. The machine's own statements about admin orders
+ * are replaced, because they say what it believes and not what holds.
+ */
 export function machineRecord(
   { peer, nodeId, record, lastSeen, status }: MemberView,
   says: Says,

@@ -8,11 +8,8 @@ import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts
 import { checkBytes, checkSize } from './legacy-letters.ts'
 import { legacyRecord, machineRecord } from './legacy-records.ts'
 
-/**
- * Several clients that join at once may take the place that one of them made. This is enough for a few dozen at the
- * same moment.
- */
-const ROOM_TRIES_MAX = 8
+/** Clients that join concurrently may take the slot that one of them has freed. These retries are enough for a few dozen. */
+const JOIN_TRIES_MAX = 8
 /** How long an admin's request waits for peers that do not answer. All others have the order by then. */
 const TELL_MS = 1000
 
@@ -100,7 +97,7 @@ export class LegacyRegistry implements Part {
    * clients took the place, or no node can be removed.
    */
   private async registered(command: RegisterCommand): Promise<{ readonly id: number } | undefined> {
-    for (let tries = 0; tries < ROOM_TRIES_MAX; tries += 1) {
+    for (let tries = 0; tries < JOIN_TRIES_MAX; tries += 1) {
       const registered = await this.authority.attempt(command, (code) => code === 'limit.exceeded')
       if (registered !== undefined) return registered
       await this.authority.confirmed()

@@ -12,7 +12,7 @@ import { storedMessage } from './legacy-letters.ts'
 import { createLegacyMesh } from './legacy-mesh.ts'
 import { LegacyWork } from './legacy-work.ts'
 
-/** Number of the newest rows of the inbox that are looked at. Older ones follow when these are done. */
+/** Only this many of the newest messages of the inbox are scanned. Older ones follow when these are done. */
 const ROWS_MAX = 256
 
 export interface LegacyWorkParts {
@@ -25,7 +25,6 @@ export interface LegacyWorkParts {
   readonly logger: Logger
 }
 
-/** Executes tasks of old orchestrators with `command` when it is started. */
 export function createLegacyWork(parts: LegacyWorkParts, command: string): LegacyWork {
   const { config, identity, node, logger } = parts
   const { workAgent } = config.facade
@@ -52,7 +51,7 @@ export function createLegacyWork(parts: LegacyWorkParts, command: string): Legac
   })
 }
 
-/** For tasks that this node hands over to old workers. */
+/** For tasks that this node hands over to legacy workers. */
 export function handOverParts(parts: Omit<LegacyWorkParts, 'identity'>): HandOverParts {
   const { node, clock, scheduler } = parts
   return {

@@ -1,9 +1,8 @@
 /**
- * Executes tasks of old orchestrators on this node (ADR 0025). It looks into the inbox of one agent for envelopes and
- * runs each as a task of this node, with the command that the owner has configured. Without such a command this is off.
- *
- * All nodes with this setting look into the same inbox. A row stays there until its task is done, so nothing is stored
- * here that could be lost. A lease on the row decides which node executes it.
+ * Runs the tasks of legacy orchestrators on this node (ADR 0025). It polls the inbox of one agent for envelopes, and runs
+ * each as a local task with the command that the owner has configured. All nodes with this setting poll the same inbox,
+ * and a lease on the row decides which one runs it. A row stays until its task is done, so this node stores nothing that
+ * could be lost.
  */
 
 import { LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
@@ -13,15 +12,13 @@ import type { StopTimer } from '../../../node/index.ts'
 import { LegacyItem, type LegacyItemInit } from './legacy-item.ts'
 import { parsedPayload } from './payload.ts'
 
-/**
- * Old workers looked every five seconds. Here a look costs no message, because the inbox is in this node's own state.
- */
-const LOOK_MS = 500
+/** Legacy workers poll every five seconds. A poll here costs no message, because the inbox is in the local replica. */
+const POLL_MS = 500
 
 interface LegacyWorkInit extends LegacyItemInit {
   /** The inbox as this node knows it, the newest message first. */
   readonly inbox: () => readonly StoredMessage[]
-  /** Tells with each look whether this node takes new work of others. */
+  /** Each poll checks whether this node still takes new work of others. */
   readonly remote: { readonly lends: boolean }
   readonly logger: Logger
 }
@@ -31,23 +28,23 @@ export class LegacyWork {
   /** By the id of the row. */
   private readonly items = new Map<number, LegacyItem>()
   private readonly stopping = new AbortController()
-  private cancelLook: StopTimer | undefined
+  private stopPolling: StopTimer | undefined
 
   constructor(init: LegacyWorkInit) {
     this.init = init
   }
 
   start(): void {
-    this.cancelLook = this.init.scheduler.every(LOOK_MS, () => this.look())
+    this.stopPolling = this.init.scheduler.every(POLL_MS, () => this.poll())
   }
 
   /** A running task continues after the restart of this node, which then takes the row up again. */
   stop(): void {
-    this.cancelLook?.()
+    this.stopPolling?.()
     this.stopping.abort()
   }
 
-  private look(): void {
+  private poll(): void {
     const { lends } = this.init.remote
     if (!lends && this.items.size === 0) return
     const rows = this.init.inbox()
@@ -76,7 +73,7 @@ export class LegacyWork {
 
   private take(row: StoredMessage, cancelled: ReadonlySet<string>): void {
     const envelope = parsedPayload(remoteTaskEnvelope, row)
-    // Nothing could ever be done with it, and it would be looked at for ever.
+    // An invalid envelope is acknowledged, because every poll would otherwise find it again.
     if (envelope === undefined)
       this.init.logger.warn({ message: row.id }, 'a message does not contain a valid task and was ignored')
     if (envelope === undefined || cancelled.has(envelope.idempotency_key)) return this.acknowledge(row)
@@ -92,7 +89,7 @@ export class LegacyWork {
     this.init.mesh.acknowledge(receiver, id).catch((thrown: unknown) => this.failed({ id }, thrown))
   }
 
-  /** The row is still there, so the next look finds it. */
+  /** The row is still there, so the next poll retries it. */
   private failed({ id }: Pick<StoredMessage, 'id'>, thrown: unknown): void {
     const error = toCodedError(thrown)
     if (error.code !== 'node.stopping')

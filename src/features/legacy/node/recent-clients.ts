@@ -1,6 +1,6 @@
 import { type Clock, LIMITS } from '../../../base/index.ts'
 
-/** The addresses from which older programs have lately used this node, for `populi depends`. */
+/** The addresses of the legacy clients that have recently used this node, for `populi depends`. */
 export class RecentClients {
   private readonly clock: Pick<Clock, 'now'>
   /** The address that was silent longest comes first. */

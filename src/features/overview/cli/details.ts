@@ -1,4 +1,4 @@
-/** What `populi top` shows of the machine or task that was opened, and the output of a task. */
+/** The panes of `populi top` for the details of a machine or task, and for the output of a task. */
 
 import { commandLine } from '../../../base/index.ts'
 import { momentText as moment } from '../../../base/values/index.ts'
@@ -56,7 +56,7 @@ function machineLines(machine: MeshMachineView, { view }: Shown, look: Look): re
       ['addresses', addresses.join(' ')],
       ['driver', driver],
       ['trouble', trouble],
-      ['figures', figures.from === 'record' ? 'from its record, which has no load and no tasks' : undefined],
+      ['metrics', figures.from === 'record' ? 'from its record, which has no load and no tasks' : undefined],
       ...faults.map(({ fault, remedy }) => ['fault', `${fault}. Remedy: ${remedy}`] as const),
       ...tasks.map(({ name, taskId }) => ['runs', `"${name}" (task ${taskId})`] as const),
     ]),

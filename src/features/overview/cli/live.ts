@@ -1,4 +1,4 @@
-/** `populi top` while a person looks: asks the node, reads keys, and draws. The terminal is as before when it ends. */
+/** The interactive `populi top` polls the node, reads keys, and draws. It restores the terminal when it ends. */
 
 import { CodedError, type TaskId, toCodedError } from '../../../base/index.ts'
 import { type Cli, exitCodeOfSignal } from '../../../cli/index.ts'
@@ -11,10 +11,10 @@ import { screen } from './picture.ts'
 import { hasUnicode } from './spans.ts'
 import { press, START, type TaskText, type TopAction, type TopState } from './state.ts'
 
-const ASK_MS = 2000
+const POLL_MS = 2000
 const PAUSE_MS_MIN = 500
 const DRAW_MS = 1000
-/** The other screen of the terminal, without a cursor, and without breaking lines at the edge. */
+/** Switches to the alternate screen, hides the cursor, and disables line wrapping. */
 const OPEN = '\u001b[?1049h\u001b[?25l\u001b[?7l'
 const CLOSE = '\u001b[?7h\u001b[?25h\u001b[?1049l'
 const CLEAR = '\u001b[2J'
@@ -30,7 +30,7 @@ export class LiveTop {
   private trouble: string | undefined
   private task: TaskText | undefined
   private output: AbortController | undefined
-  /** What the terminal shows, so that only changed lines are written. */
+  /** The lines on the screen, so that only changed ones are written. */
   private drawn: readonly string[] = []
 
   constructor(cli: Cli, view: OverviewView) {
@@ -39,7 +39,7 @@ export class LiveTop {
     this.heardAt = cli.io.now()
   }
 
-  /** Resolves when the person leaves, or a signal ends the program. */
+  /** Resolves when the user quits, or a signal ends the program. */
   async run(): Promise<void> {
     const { io } = this.cli
     const ignore = io.onInterrupt((signal) => {
@@ -101,11 +101,11 @@ export class LiveTop {
       }
       this.draw()
       // Without a leader, some answers take as long as the pause.
-      await io.pause(Math.max(PAUSE_MS_MIN, ASK_MS - (io.now() - from)))
+      await io.pause(Math.max(PAUSE_MS_MIN, POLL_MS - (io.now() - from)))
     }
   }
 
-  /** The picture gets older even when no answer comes. */
+  /** The ages on the screen advance even when no response comes. */
   private async tick(): Promise<void> {
     while (!this.isOver) {
       await this.cli.io.pause(DRAW_MS)
@@ -191,7 +191,7 @@ export class LiveTop {
     this.draw()
   }
 
-  /** A mistake here ends the program, and not without restoring the terminal. */
+  /** An exception here ends the program, but only after the terminal has been restored. */
   private draw(): void {
     try {
       if (!this.isOver) this.drawLines()

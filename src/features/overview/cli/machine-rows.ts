@@ -1,4 +1,4 @@
-/** The machines of the picture: a row for each GPU, and one for a machine without any. */
+/** The machine rows of `populi top`: one for each GPU, and one for a machine without any. */
 import { type Colour, isTroubled, linkText, shortName } from '../../../cli/render/index.ts'
 import {
   awayText,
@@ -21,7 +21,7 @@ interface Row {
 }
 
 interface Column {
-  /** Columns with the highest number go first when there is too little room. */
+  /** Columns with the highest rank are dropped first when the terminal is too narrow. */
   readonly rank: number
   readonly isRight?: boolean
   readonly cell: (row: Row) => Line
@@ -55,7 +55,7 @@ function placeOf(machine: MeshMachineView): string | undefined {
   return isThere(machine) ? linkText(machine) : undefined
 }
 
-/** Why the machine or the GPU gets no work, or else what it works on. */
+/** Says why the machine or the GPU gets no work, or else what it works on. */
 function workOf({ machine, gpu, isFirst }: Row, view: OverviewView): Line {
   const work = gpu === undefined ? machineWork(machine, view) : gpuWork(gpu, view)
   const spans = [...(isFirst ? machineNotes(machine) : []), ...work]
@@ -65,7 +65,7 @@ function workOf({ machine, gpu, isFirst }: Row, view: OverviewView): Line {
 const GAP = 2
 const GAP_TEXT = ' '.repeat(GAP)
 
-/** @param width the room for a row. Columns that matter less are left out until the others fit. */
+/** @param width the columnWidth for a row. Columns that matter less are left out until the others fit. */
 export function machineRows(
   view: OverviewView,
   machines: readonly MeshMachineView[],
@@ -94,10 +94,10 @@ export function machineRows(
     columns = columns.filter(({ rank }) => rank !== last)
   }
   const lines = rows.map(({ machine }, at) => {
-    const line = columns.flatMap(({ cells, width: room, isRight }, place) => {
+    const line = columns.flatMap(({ cells, width: columnWidth, isRight }, place) => {
       const drawnCell = cells[at] ?? []
       if (place === columns.length - 1) return drawnCell
-      const missing = ' '.repeat(room - widthOf(drawnCell))
+      const missing = ' '.repeat(columnWidth - widthOf(drawnCell))
       return isRight === true ? [missing, ...drawnCell, GAP_TEXT] : [...drawnCell, missing, GAP_TEXT]
     })
     return { machine, line }

@@ -1,4 +1,4 @@
-/** The picture of `populi top`: a pure function from the overview and what a person has chosen to lines. */
+/** Renders the screen of `populi top` as a pure function of the overview and the UI state. */
 import { durationText as duration } from '../../../base/values/index.ts'
 import { type Colour, shortName } from '../../../cli/render/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
@@ -18,7 +18,7 @@ interface Row {
 
 const KEYS = 'arrows select  Enter opens  l output  c stop  d drain  / filter  ? keys  q quit'
 
-/** Everything on one page, for a file or a terminal that is looked at once. */
+/** Renders everything without scrolling, for `--once` or a pipe. */
 export function wholePicture(what: Shown, look: Look): readonly string[] {
   const rows = [...bannerRows(what, look, Number.POSITIVE_INFINITY), ...meshRows(what, '', look)]
   return [title(what), ...rows.map(({ line }) => line)].map((line) => drawn(line, look))
@@ -30,9 +30,10 @@ export function screen(
   state: TopState,
   look: Look & { readonly rows: number },
 ): readonly string[] {
-  const room = Math.max(1, look.rows - 2)
-  const body = state.pane === 'mesh' ? meshBody(what, state, look, room) : paneBody(what, state, look, room)
-  const lines = [title(what), ...body, ...Array.from({ length: room - body.length }, (): Line => [])]
+  const height = Math.max(1, look.rows - 2)
+  const body =
+    state.pane === 'mesh' ? meshBody(what, state, look, height) : paneBody(what, state, look, height)
+  const lines = [title(what), ...body, ...Array.from({ length: height - body.length }, (): Line => [])]
   const all = look.rows < 3 ? lines.slice(0, look.rows) : [...lines, footer(what.view, state)]
   const text = all.map((line) => drawn(line, look))
   return isOld(what) ? text.map((line, at) => (at === 0 ? line : look.paint('dim', line))) : text
@@ -48,8 +49,8 @@ function title(what: Shown): Line {
 
 type ShownBanner = Pick<BannerView, 'fault'> & Partial<BannerView>
 
-/** @param room lines for whole banners. The first one is always shown. */
-function bannerRows({ view, trouble }: Shown, { columns }: Look, room: number): readonly Row[] {
+/** @param height lines for whole banners. The first one is always shown. */
+function bannerRows({ view, trouble }: Shown, { columns }: Look, height: number): readonly Row[] {
   const own = trouble === undefined ? [] : [{ fault: trouble, node: undefined }]
   const all = [...own, ...view.banners].map(({ node, subject, fault, remedy }: ShownBanner) => {
     const about = [node, subject && shortName(subject)].filter((part) => part !== undefined).join(', ')
@@ -58,7 +59,7 @@ function bannerRows({ view, trouble }: Shown, { columns }: Look, room: number): 
       return { line: [['yellow', at === 0 ? BANNER_MARK : '   '], part] }
     })
   })
-  const kept = all.filter((_, at) => at === 0 || all.slice(0, at + 1).flat().length <= room)
+  const kept = all.filter((_, at) => at === 0 || all.slice(0, at + 1).flat().length <= height)
   const more = all.length - kept.length
   return [
     ...kept.flat(),
@@ -96,11 +97,11 @@ const MARK = '  '
 const SELECTED_MARK: Line = [['bold', '> ']]
 
 /** Scrolls as far as the selection needs. */
-function meshBody(what: Shown, state: TopState, look: Look, room: number): readonly Line[] {
+function meshBody(what: Shown, state: TopState, look: Look, height: number): readonly Line[] {
   // In a small window the machines matter more.
-  const kept = bannerRows(what, look, room / 3).slice(0, room / 2)
+  const kept = bannerRows(what, look, height / 3).slice(0, height / 2)
   const rows = meshRows(what, state.filter, look)
-  const size = room - kept.length
+  const size = height - kept.length
   const last = rows.findLastIndex(({ key }) => key !== undefined && key === state.selected)
   const from = Math.max(0, Math.min(last + 2 - size, rows.length - size))
   const marked = rows.map(({ key, line }, at): Line => {
@@ -110,12 +111,12 @@ function meshBody(what: Shown, state: TopState, look: Look, room: number): reado
   return [...kept.map(({ line }) => line), ...marked.slice(from, from + size)]
 }
 
-function paneBody(what: Shown, state: TopState, look: Look, room: number): readonly Line[] {
+function paneBody(what: Shown, state: TopState, look: Look, height: number): readonly Line[] {
   const lines = state.pane === 'help' ? HELP : detailLines(what, state, look)
-  const hidden = Math.max(0, lines.length - room)
+  const hidden = Math.max(0, lines.length - height)
   const scrolled = Math.min(state.scrolled, hidden)
   const from = state.pane === 'output' ? hidden - scrolled : scrolled
-  return lines.slice(from, from + room)
+  return lines.slice(from, from + height)
 }
 
 function footer(view: OverviewView, state: TopState): Line {

@@ -12,7 +12,7 @@ export interface Look {
   readonly isUnicode: boolean
 }
 
-/** The order in which the C library looks at the variables. */
+/** The variables have the same precedence as in the C library. */
 export function hasUnicode({ env }: Pick<CliIo, 'env'>): boolean {
   const locale = [env['LC_ALL'], env['LC_CTYPE'], env['LANG']].find(
     (value) => value !== undefined && value !== '',
@@ -36,15 +36,15 @@ const textOf = (span: Span): string => (typeof span === 'string' ? span : span[1
 
 /** The line as the terminal gets it, cut at its right edge. Text of other machines cannot move the cursor. */
 export function drawn(line: Line, { columns, paint, isUnicode }: Look): string {
-  let room = columns
+  let columnsLeft = columns
   let text = ''
   for (const span of line) {
     const clean = printable(textOf(span))
-    const shown = cutText(isUnicode ? clean : inAscii(clean), room)
+    const shown = cutText(isUnicode ? clean : inAscii(clean), columnsLeft)
     const cut = isUnicode ? shown : inAscii(shown)
-    room -= textWidth(cut)
+    columnsLeft -= textWidth(cut)
     text += typeof span === 'string' ? cut : paint(span[0], cut)
-    if (room <= 0) break
+    if (columnsLeft <= 0) break
   }
   return text.trimEnd()
 }
@@ -52,7 +52,7 @@ export function drawn(line: Line, { columns, paint, isUnicode }: Look): string {
 export const widthOf = (line: Line): number =>
   line.reduce((sum, span) => sum + textWidth(printable(textOf(span))), 0)
 
-/** Breaks a text between words, and no command in backticks. What is longer than a line is cut by `drawn`. */
+/** Wraps between words, but not inside a command in backticks. `drawn` truncates anything longer than a line. */
 export function wrapped(text: string, width: number): readonly string[] {
   const lines: string[] = []
   for (const word of printable(text).match(/(?:`[^`]*`|\S)+/g) ?? []) {

@@ -1,4 +1,4 @@
-/** What a person has chosen in `populi top`, and what each key does. Pure. */
+/** The UI state of `populi top`, and a pure reducer for key presses. */
 
 import type { TaskId } from '../../../base/index.ts'
 import type { TaskDetailView } from '../../../node/control/index.ts'
@@ -6,20 +6,19 @@ import { OLD_MS, shown } from '../render/overview.ts'
 import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 import type { Key } from './keys.ts'
 
-/** What is known of the task that is open. */
+/** The details and output of the open task. */
 export interface TaskText {
   readonly taskId: string
   readonly detail?: TaskDetailView | undefined
   readonly lines: readonly string[]
 }
 
-/** What there is to show. */
 export interface Shown {
   readonly view: OverviewView
   /** When the view arrived, and the time now, by the clock of this process. */
   readonly heardAt: number
   readonly now: number
-  /** Why no newer view came. */
+  /** The error of the last poll. */
   readonly trouble?: string | undefined
   readonly task?: TaskText | undefined
 }
@@ -27,11 +26,10 @@ export interface Shown {
 export const isOld = ({ now, heardAt, trouble }: Shown): boolean =>
   trouble !== undefined || now - heardAt >= OLD_MS
 
-/** By the clock of the node, like all times of the view. The times of an old picture stand still. */
+/** Uses the node's clock, like all times of the view. Time stops while the view is stale. */
 export const timeOf = (what: Shown): number =>
   what.view.atUnixMs + (isOld(what) ? 0 : what.now - what.heardAt)
 
-/** What is shown below the first line. */
 type Pane = 'mesh' | 'details' | 'output' | 'help'
 
 export interface TopState {
@@ -42,9 +40,9 @@ export interface TopState {
   readonly place: number
   readonly filter: string
   readonly isTyping: boolean
-  /** A task that is stopped when the person says yes. */
+  /** The task that is stopped if the user confirms. */
   readonly asksToStop: TaskId | undefined
-  /** What the last key has done, or why it did nothing. */
+  /** The result of the last key press, or the reason why it did nothing. */
   readonly note: string | undefined
   /** Lines that a long pane is scrolled: down from its top, and for output up from its end. */
   readonly scrolled: number
@@ -55,7 +53,7 @@ export const START: TopState = {
   ...{ asksToStop: undefined, note: undefined },
 }
 
-/** What the program has to do after a key. */
+/** The effect of a key press. */
 export type TopAction =
   | { readonly type: 'leave' }
   | { readonly type: 'redraw' }
@@ -77,7 +75,7 @@ function keysOf(view: OverviewView, filter: string): readonly string[] {
   return [...machines.map(machineKey), ...[...running, ...waiting, ...ended].map(taskKey)]
 }
 
-/** What is selected, as long as it is there. */
+/** The selected machine or task, if it still exists. */
 export function selectionOf({ selected }: TopState, { machines, tasks, ended }: OverviewView) {
   return {
     machine: machines.find((one) => machineKey(one) === selected),
@@ -120,13 +118,13 @@ function move(state: TopState, steps: number, view: OverviewView): TopState {
   }
   const keys = keysOf(view, state.filter)
   const at = keys.indexOf(state.selected ?? '')
-  // What came after a task that has ended is at its place now.
+  // If the selected task is gone, its successor has taken its place.
   const next = at >= 0 ? at + steps : steps > 0 ? state.place + steps - 1 : state.place + steps
   const place = Math.max(0, Math.min(next, keys.length - 1))
   return { ...state, place, selected: keys[place] }
 }
 
-/** More than any pane has. The picture ends at its last line. */
+/** No pane has this many lines. Rendering clamps the position to the last line. */
 const SCROLLED_MAX = 100_000
 
 function type(state: TopState, key: Key): TopState {

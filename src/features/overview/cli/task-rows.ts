@@ -1,11 +1,11 @@
-/** The tasks of the picture: those that run, and those that wait with the reason. */
+/** The task rows of `populi top`. */
 
 import { ago, stateColour } from '../../../cli/render/index.ts'
 import { progress, waitingReasons } from '../render/overview-tasks.ts'
 import type { MeshTaskView, OverviewView } from '../spec.ts'
 import { type Line, wrapped } from './spans.ts'
 
-/** One line, because a person wants to see many of them. */
+/** A running task takes one line, so that many fit on the screen. */
 export function runningLine(task: MeshTaskView, { node: self }: OverviewView, nowUnixMs: number): Line {
   const { taskId, name, submitter, leaseId } = task
   const from = submitter === self ? '' : `, from ${submitter}`
@@ -17,7 +17,6 @@ export function runningLine(task: MeshTaskView, { node: self }: OverviewView, no
   ]
 }
 
-/** What became of a task. */
 export function endedLine({ taskId, name, state, now, sinceUnixMs }: MeshTaskView, nowUnixMs: number): Line {
   return [
     [stateColour(state), `"${name}"`],

@@ -2,7 +2,7 @@ import type { Command } from 'commander'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { OVERVIEW_CALLS } from '../spec.ts'
 
-/** Where the output is no terminal. */
+/** The width when the output is not a terminal. */
 const COLUMNS = 100
 
 export function addTop(cli: Cli, program: Command): void {
@@ -14,7 +14,7 @@ export function addTop(cli: Cli, program: Command): void {
       group: 'mesh',
       summary: 'watch GPUs, tasks and problems of all machines',
       description:
-        'The picture is renewed every two seconds. Arrows select, Enter opens, `l` shows the output of a task, `c` stops it, `d` drains a machine, `/` filters, `?` lists the keys, and `q` leaves. Without a terminal, one picture is printed.',
+        'The screen is refreshed every two seconds. Arrows select, Enter opens, `l` shows the output of a task, `c` stops it, `d` drains a machine, `/` filters, `?` lists the keys, and `q` leaves. Without a terminal, one snapshot is printed.',
       examples: ['populi top', 'populi top --once', 'populi top --json'],
     },
     async ({ once }) => {
@@ -34,5 +34,5 @@ export function addTop(cli: Cli, program: Command): void {
       const size = { columns: look.width ?? COLUMNS, paint: look.paint, isUnicode: hasUnicode(io) }
       await cli.answer(view, () => `${wholePicture({ view, heardAt: now, now }, size).join('\n')}\n`)
     },
-  ).option('--once', 'print one picture and end')
+  ).option('--once', 'print one snapshot and exit')
 }

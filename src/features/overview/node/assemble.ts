@@ -1,12 +1,12 @@
-/** Puts the overview together from what this node knows and what the other machines have told. */
+/** Builds the overview from this node's state and the reports of the other machines. */
 
 import type { NodeId, UnixMs } from '../../../base/index.ts'
 import { unixMs } from '../../../base/index.ts'
 import type { NodeGpusView, NodeView, StatusView } from '../../../node/control/index.ts'
 import type { MeshMachineView, MeshTaskView, OverviewPart, OverviewView } from '../spec.ts'
 
-/** What is known of one machine from itself. */
-export interface Told {
+/** The latest report of one machine. */
+export interface Report {
   /** `undefined`: nothing yet. */
   readonly part: OverviewPart | undefined
   readonly ageMs: number
@@ -20,7 +20,7 @@ interface Known {
   readonly nodes: readonly NodeView[]
   /** As the records of the machines list them. */
   readonly gpus: readonly NodeGpusView[]
-  readonly told: ReadonlyMap<string, Told>
+  readonly told: ReadonlyMap<string, Report>
 }
 
 export function assemble(known: Known): OverviewView {
@@ -59,7 +59,7 @@ function machineOf(node: NodeView, { told, gpus }: Known): MeshMachineView {
   }
 }
 
-/** The submitter of a task knows most of it. What a machine runs for one that does not tell is known from the machine. */
+/** The submitter knows most about a task. The worker's report is used only if the submitter has not reported. */
 function tasksOf({ now, told, nodes }: Known): Pick<OverviewView, 'tasks' | 'ended'> {
   const parts = nodes.flatMap(({ nodeId }) => {
     const { part, ageMs = 0 } = told.get(nodeId) ?? {}
@@ -74,11 +74,11 @@ function tasksOf({ now, told, nodes }: Known): Pick<OverviewView, 'tasks' | 'end
     )
   const own = submitted('tasks')
   const seen = new Set(own.map(({ taskId }) => taskId))
-  const tellers = new Set<string>(parts.map(({ nodeId }) => nodeId))
+  const reporters = new Set<string>(parts.map(({ nodeId }) => nodeId))
   const guests = parts.flatMap(({ nodeId: node, part, at }) =>
     part.guests
-      // A submitter that tells and does not name the task has seen its end.
-      .filter(({ taskId, submitter }) => !seen.has(taskId) && !tellers.has(submitter))
+      // A submitter whose report lacks the task has seen it end.
+      .filter(({ taskId, submitter }) => !seen.has(taskId) && !reporters.has(submitter))
       .map(({ taskId, leaseId, name, submitter, inStateMs }): MeshTaskView => {
         const since = unixMs(at - inStateMs)
         return {

@@ -5,6 +5,6 @@ import { MeshOverview } from './mesh-overview.ts'
 export function create(host: Host): Parts<typeof OVERVIEW_CALLS> {
   const overview = new MeshOverview({ ...host, self: host.identity })
   return {
-    handlers: { overview: () => overview.look(host.core), cancelAt: (request) => overview.cancel(request) },
+    handlers: { overview: () => overview.view(host.core), cancelAt: (request) => overview.cancel(request) },
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The overview of the whole mesh. A node knows only its own tasks and the load of its own GPUs, so it asks every connected machine
- * when a person looks (ADR 0054). Nothing runs while nobody does.
+ * The overview of the whole mesh. A node knows only its own tasks and GPU load, so it asks every connected machine on
+ * demand (ADR 0054). Nothing runs while nobody is watching.
  */
 
 import { z } from 'zod'
@@ -28,15 +28,15 @@ import {
 import { EMPTY, json, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, GIVES, type Rights } from '../../../node/roles/index.ts'
 import { type CancelRequest, type OverviewPart, type OverviewView, partSchema } from '../spec.ts'
-import { assemble, type Told } from './assemble.ts'
+import { assemble, type Report } from './assemble.ts'
 import { ownPart } from './own-part.ts'
 
 const FEATURE: ProtocolFeature = 'overview'
-/** Several people who look share the answers of this time. */
+/** Concurrent viewers share responses that are younger than this. */
 const FRESH_MS = 1000
-/** A person waits no longer for a machine. Its answer counts for the next look. */
-const PATIENCE_MS = 1000
-const ANSWER_MS_MAX = 10_000
+/** The overview waits this long for a machine. A later response is used by the next poll. */
+const WAIT_MS = 1000
+const REQUEST_TIMEOUT_MS = 10_000
 
 interface OverviewInit {
   readonly clock: Clock
@@ -90,11 +90,11 @@ export class MeshOverview {
     })
   }
 
-  async look(control: Pick<CoreClient, 'status' | 'nodes'>): Promise<OverviewView> {
+  async view(control: Pick<CoreClient, 'status' | 'nodes'>): Promise<OverviewView> {
     const { node, gpus, clock, self } = this.init
     const [status, nodes] = await Promise.all([control.status(), control.nodes(), this.ask()])
     const members = node.membership.members()
-    const told = new Map(members.map((member) => [member.nodeId as string, this.toldBy(member)]))
+    const told = new Map(members.map((member) => [member.nodeId as string, this.reportOf(member)]))
     return assemble({
       ...{ now: clock.wall(), self: self.nodeId, status, nodes, told },
       gpus: gpusOfMesh(members, gpus.facts),
@@ -111,7 +111,7 @@ export class MeshOverview {
     if (member === undefined) throw new CodedError('task.no_such_node', { node: name })
     if (node.features.lacks(member.peer, FEATURE))
       throw new CodedError('task.elsewhere', { taskId: task, node: name })
-    await node.rpc.request(member.peer, CANCEL_TASK, { task }, ANSWER_MS_MAX)
+    await node.rpc.request(member.peer, CANCEL_TASK, { task }, REQUEST_TIMEOUT_MS)
   }
 
   private own(): OverviewPart {
@@ -130,7 +130,7 @@ export class MeshOverview {
     })
   }
 
-  /** Resolves when everybody has answered who was asked now, or when a person should not wait any longer. */
+  /** Resolves when all machines that were asked now have answered, or after `WAIT_MS`. */
   private async ask(): Promise<void> {
     const { node, clock, scheduler } = this.init
     const able = node.membership
@@ -146,7 +146,7 @@ export class MeshOverview {
     if (due.length === 0) return
     const answers = Promise.all(due.map(({ peer }) => this.askOne(peer)))
     await new Promise<void>((resolve) => {
-      const cancel = scheduler.after(PATIENCE_MS, resolve)
+      const cancel = scheduler.after(WAIT_MS, resolve)
       void answers.then(() => {
         cancel()
         resolve()
@@ -161,7 +161,7 @@ export class MeshOverview {
     this.asked.set(peer, asked)
     try {
       asked.told = {
-        part: await node.rpc.request(peer, READ_PART, undefined, ANSWER_MS_MAX),
+        part: await node.rpc.request(peer, READ_PART, undefined, REQUEST_TIMEOUT_MS),
         at: clock.now(),
       }
     } catch (thrown) {
@@ -171,7 +171,7 @@ export class MeshOverview {
     }
   }
 
-  private toldBy(member: MemberView): Told {
+  private reportOf(member: MemberView): Report {
     if (member.self) return { part: this.own(), ageMs: 0, silence: undefined }
     const silence = this.silenceOf(member)
     const asked = this.asked.get(member.peer)
@@ -180,18 +180,18 @@ export class MeshOverview {
     const { told, at, isOpen } = asked
     const hasAnswered = told !== undefined && told.at >= at
     const now = this.init.clock.now()
-    // A question of another reader may have been asked just now.
-    const isLate = !hasAnswered && (!isOpen || now - at >= PATIENCE_MS / 2)
+    // Another viewer's request may have been sent just now.
+    const isLate = !hasAnswered && (!isOpen || now - at >= WAIT_MS / 2)
     return { part: told?.part, ageMs: now - (told?.at ?? now), silence: isLate ? 'no_answer' : undefined }
   }
 
-  /** Why a machine is not asked. */
-  private silenceOf({ peer, status }: MemberView): Told['silence'] {
+  /** The reason why a machine is not asked. */
+  private silenceOf({ peer, status }: MemberView): Report['silence'] {
     const { node } = this.init
     if ((status !== 'alive' && status !== 'suspect') || !node.canReach(peer)) return 'away'
     if (node.rights.refusalHere(READ_PART.roles) !== undefined) return 'not_allowed'
     if (node.features.knows(peer, FEATURE)) return undefined
-    // A machine that has just come has not told its version yet.
+    // A machine that has just connected has not announced its version yet.
     return node.features.lacks(peer, FEATURE) ? 'older_version' : 'away'
   }
 }

@@ -1,6 +1,6 @@
 /**
- * What this machine tells of itself for the overview of the mesh: its GPUs with their last hour, the tasks that were submitted
- * here, and those that it runs for others. Other machines learn the name of a task, and never its arguments, environment or output.
+ * This machine's report for the overview: its GPUs with their last hour, the tasks that were submitted here, and those
+ * that it runs for others. Other machines learn the name of a task, but never its arguments, environment or output.
  */
 
 import { LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
@@ -17,9 +17,9 @@ interface OwnFacts {
   readonly hourOf: (uuid: string) => GpuHour | undefined
   /** Tasks that were submitted here, the oldest first. */
   readonly tasks: readonly TaskRecord[]
-  /** What placement says of the first ones that wait, in the order of their turns. */
+  /** The placement plans of the first waiting tasks, in queue order. */
   readonly waiting: readonly { readonly taskId: string; readonly plan: PlacementPlan }[]
-  /** What runs here for other machines. */
+  /** The tasks that run here for other machines. */
   readonly guests: readonly OfferRecord[]
   readonly nameOf: (peer: PeerId) => string
   readonly now: UnixMs
@@ -38,7 +38,7 @@ export function ownPart(facts: OwnFacts): OverviewPart {
     gpus: gpus.map((gpu) => ({
       ...gpu,
       hour: hourOf(gpu.uuid),
-      // Programs outside of the mesh are the business of their owner.
+      // Programs outside the mesh are private to this machine's owner.
       now: gpu.now && { ...gpu.now, programs: [] },
     })),
     tasks: told,

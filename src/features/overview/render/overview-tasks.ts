@@ -6,7 +6,7 @@ import { shortName } from '../../../cli/render/index.ts'
 import type { MeshTaskView, OverviewView } from '../spec.ts'
 import type { Gpu } from './overview.ts'
 
-/** In whole seconds, because the picture is renewed no faster. */
+/** The result is in whole seconds, because the screen is refreshed no faster. */
 export const timeSince = (atUnixMs: number, nowUnixMs: number): string =>
   duration(Math.max(1, Math.floor((nowUnixMs - atUnixMs) / 1000)) * 1000)
 
@@ -39,7 +39,7 @@ export function progress(
   }
 }
 
-/** What must change on each machine, so that the task can start there. */
+/** Lists what must change on each machine before the task can start there. */
 export function waitingReasons({ waits, now }: MeshTaskView, view: OverviewView): readonly string[] {
   const places = (waits?.places ?? []).map(
     ({ node, conditions }, at) => `${at === 0 ? '' : 'or '}on ${node}: ${conditions.join('; ')}`,

@@ -1,11 +1,11 @@
-/** Describes the mesh and its machines, in the same words in `populi top` and on the page. */
+/** Describes the mesh, its machines and its tasks, in the same words in `populi top` and on the page. */
 import { durationText as duration } from '../../../base/values/index.ts'
 import { ago, ordersOf, type Span } from '../../../cli/render/index.ts'
 import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 
 export type Gpu = MeshMachineView['gpus'][number]
 
-/** Figures that are older do not look like those of now. */
+/** Older metrics are shown as stale. */
 export const OLD_MS = 5000
 
 export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`
@@ -58,7 +58,7 @@ export function awayText({ status, lastSeenAgoMs }: MeshMachineView): string {
   return `${status === 'left' ? 'has left, ' : ''}${seen}`
 }
 
-/** Why the machine gets no work, or why little is known of it. */
+/** Says why the machine gets no work, or why little is known about it. */
 export function machineNotes(machine: MeshMachineView): readonly Span[] {
   const orders = ordersOf(machine)
   return [
@@ -70,7 +70,7 @@ export function machineNotes(machine: MeshMachineView): readonly Span[] {
 
 function staleness({ figures }: MeshMachineView): readonly Span[] {
   const { from, ageMs = 0, silence } = figures
-  if (from === 'told' && ageMs >= OLD_MS) return [['yellow', `figures are ${duration(ageMs)} old`]]
+  if (from === 'told' && ageMs >= OLD_MS) return [['yellow', `metrics are ${duration(ageMs)} old`]]
   if (silence === 'too_many') return [['dim', 'was not asked for its load']]
   return silence === 'older_version' ? [['dim', 'needs an update to tell its load']] : []
 }
@@ -79,7 +79,7 @@ export function gpuWork(
   { uuid, state, heldBy = '' }: Gpu,
   { tasks, machines }: OverviewView,
 ): readonly Span[] {
-  if (state === 'quarantined' || state === 'withheld') return [['red', 'put aside']]
+  if (state === 'quarantined' || state === 'withheld') return [['red', 'quarantined']]
   if (state === 'foreign') return [['yellow', `used by ${heldBy}`]]
   const isBarred = ({ gpus, orders }: MeshMachineView): boolean =>
     (orders.quarantined || orders.maintenance || orders.retired) && gpus.some((gpu) => gpu.uuid === uuid)

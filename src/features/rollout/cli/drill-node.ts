@@ -18,17 +18,17 @@ import {
 import { OVERVIEW_CALLS } from '../../overview/spec.ts'
 
 /** Only a drill that hangs reaches this time. */
-const PATIENCE_MS = 60_000
-const LOOK_MS = 20
+const TIMEOUT_MS = 60_000
+const POLL_MS = 20
 /** The owner's settings, collectors and service manager must not reach the nodes of the drill. */
 const INHERITED = /^(PATH|HOME|TMPDIR|XDG_(CACHE_HOME|RUNTIME_DIR)|LD_LIBRARY_PATH|NODE_\w+|MALLOC_\w+)$/
 
 /** @param what a clause that follows "until". @throws CodedError `rollout.drill_stuck` */
 export async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const end = performance.now() + PATIENCE_MS
+  const end = performance.now() + TIMEOUT_MS
   while (!(await holds())) {
     if (performance.now() > end) throw new CodedError('rollout.drill_stuck', { what })
-    await sleep(LOOK_MS)
+    await sleep(POLL_MS)
   }
 }
 
@@ -85,7 +85,7 @@ export class DrillNode {
   /** A command for this node, which another one submits. */
   command(...argv: readonly string[]): RunRequest {
     const env = { DRILL_TOKEN: this.secret }
-    return { argv, on: this.nodeId, cwd: '/', env, timeoutMs: PATIENCE_MS, demand: { noWait: true } }
+    return { argv, on: this.nodeId, cwd: '/', env, timeoutMs: TIMEOUT_MS, demand: { noWait: true } }
   }
 
   async finish(request: RunRequest): Promise<TaskView> {
@@ -107,7 +107,7 @@ export class DrillNode {
   async http(path: string, body?: object): Promise<{ readonly ok: boolean; readonly text: string }> {
     const response = await fetch(`${this.url}${path}`, {
       headers: { authorization: `Bearer ${this.secret}`, 'content-type': 'application/json' },
-      signal: AbortSignal.timeout(PATIENCE_MS),
+      signal: AbortSignal.timeout(TIMEOUT_MS),
       ...(body !== undefined && { method: 'POST', body: JSON.stringify(body) }),
     })
     return { ok: response.ok, text: await response.text() }

@@ -15,7 +15,7 @@ import { cancels, defaults, lostWorker, secrets } from './task-trials.ts'
 
 const EXIT_FAILED = 1
 const INVITE_MS = 600_000
-/** A short lease brings the task of the killed worker home soon. The fullest log is searched for secrets. */
+/** A short lease makes the task of the killed worker fall back soon. The debug log is the one most likely to leak a secret. */
 const FLAGS = ['--lease-ttl-ms=6000', '--log-level=debug']
 
 export async function drill(cli: Cli): Promise<void> {
@@ -73,7 +73,7 @@ async function tried({ deps, io }: Cli, pair: Pair): Promise<DrillView> {
   const trials = [await defaults(pair)]
   await pair.worker.client.lend({ on: true })
   await pair.submitter.untilCanUse(pair.worker)
-  for (const ofSwitch of Object.values(SWITCH_TRIALS)) trials.push(await ofSwitch(pair))
+  for (const runTrial of Object.values(SWITCH_TRIALS)) trials.push(await runTrial(pair))
   const { trial, cancelsMs } = await cancels(pair)
   trials.push(trial, await secrets(pair), await lostWorker(pair))
   return { version: deps.version, atUnixMs: io.now(), trials, cancelsMs }

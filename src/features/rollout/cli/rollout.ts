@@ -121,14 +121,14 @@ function addNext(cli: Cli, rollout: Command): void {
 
 function addCompare(cli: Cli, rollout: Command): void {
   const text = {
-    summary: 'show the figures of each stage, and of the week before',
+    summary: 'show the statistics of each stage, and of the week before',
     examples: ['populi rollout compare'],
   }
   const command = addCommand(cli, rollout, 'compare', text, async () => {
     const { stages } = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check' })
     await cli.answer(stages, () => compareText(stages, cli.look.paint))
   })
-  ofRemote(command)
+  withFeatureArgument(command)
 }
 
 function addBack(cli: Cli, rollout: Command): void {
@@ -144,7 +144,7 @@ function addBack(cli: Cli, rollout: Command): void {
     },
     ({ everywhere, now }) => turn(cli, { name: 'remote', on: false, everywhere, now }),
   )
-  reachOptions(ofRemote(command))
+  reachOptions(withFeatureArgument(command))
 }
 
 function addEnd(cli: Cli, rollout: Command): void {
@@ -152,7 +152,7 @@ function addEnd(cli: Cli, rollout: Command): void {
     summary: 'end the rollout, so that no stage limits the tasks any more',
     examples: ['populi rollout end'],
   }
-  ofRemote(addCommand(cli, rollout, 'end', text, () => step(cli, { does: 'end' })))
+  withFeatureArgument(addCommand(cli, rollout, 'end', text, () => step(cli, { does: 'end' })))
 }
 
 const step = async (cli: Cli, request: RolloutRequest): Promise<void> =>
@@ -164,8 +164,8 @@ const wishOf = ({ session = [], share, channel = [] }: StepOptions): CanaryWish 
   channels: channel,
 })
 
-/** People who have typed `check remote` name the feature in the other commands, too. */
-const ofRemote = (command: Command): Command =>
+/** The argument is accepted because users who have typed `check remote` name the feature in the other commands too. */
+const withFeatureArgument = (command: Command): Command =>
   command.argument(
     '[feature]',
     'remote, the only feature with stages',
@@ -173,7 +173,7 @@ const ofRemote = (command: Command): Command =>
   )
 
 const stepOptions = (command: Command): Command =>
-  ofRemote(command)
+  withFeatureArgument(command)
     .option(
       '--session <name>',
       'a session of `populi run --session`; can be repeated',

@@ -1,6 +1,7 @@
 /**
- * The trials of the five switches. Each does the same thing with the switch on and off. Every meter must count something the first time,
- * because a broken meter would otherwise pass, and nothing the second time.
+ * The trials of the drill. A switch trial does the same thing with the switch on and off. Every meter must count something
+ * the first time, because a broken meter would otherwise pass, and nothing the second time. The other trials provoke
+ * faults that a calm week does not show.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -12,10 +13,10 @@ import { type DrillNode, type Pair, until } from './drill-node.ts'
 
 /** Nodes probe each other every second, and dial a lost neighbour sooner. */
 const LISTEN_MS = 2500
-/** Messages that were on their way have arrived after this time. */
+/** Messages in flight have arrived after this time. */
 const SETTLE_MS = 500
 
-/** What each meter has counted, by its name. */
+/** The count of each meter, by name. */
 type Counts = Readonly<Record<string, number>>
 
 export const countsText = (counts: Counts): string =>
@@ -81,7 +82,7 @@ async function remote(pair: Pair): Promise<TrialView> {
   return judged('remote', on, { ...off, tasks: tasks + (off['tasks'] ?? 0) })
 }
 
-/** The worker is lent unwillingly, which only scoring takes into account. */
+/** The worker lends with `--lending=last`, which only scoring takes into account. */
 const scoring = ({ submitter, worker }: Pair): Promise<TrialView> =>
   trial(submitter, 'scoring', async () => {
     await submitter.untilCanUse(worker)
@@ -90,7 +91,7 @@ const scoring = ({ submitter, worker }: Pair): Promise<TrialView> =>
     return { 'points besides the load': link + fit + owner }
   })
 
-/** Acts as an older client that joins, sends a heartbeat and reads these paths. */
+/** Acts as a legacy client that joins, sends a heartbeat and reads these paths. */
 async function visit(node: DrillNode, paths: readonly string[]): Promise<Counts> {
   const record = { id: randomUUID(), capabilities: {}, version: 'drill', last_seen_unix_ms: Date.now() }
   const answers = [

@@ -68,7 +68,7 @@ async function telemetryOf(node: DrillNode): Promise<readonly string[]> {
 /** The first run leaves its process id and waits. The second one fails if that process is still alive. */
 const ONE_OWNER = `if [ -e "$0" ]; then ${failsIfAlive('$(cat "$0")')}; else echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 60; fi`
 
-/** Kills the worker under a task, which must then run at home and have one result. */
+/** Kills the worker during a task, which must then run locally and have one result. */
 export async function lostWorker({ submitter, worker }: Pair): Promise<TrialView> {
   const mark = join(worker.dataDir, 'first-run')
   const command = worker.command('sh', '-c', ONE_OWNER, mark)

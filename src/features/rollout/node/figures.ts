@@ -1,4 +1,4 @@
-/** What a stage has shown. Ended tasks and events are added one by one, because the journal of a busy node forgets them within a week. */
+/** The statistics of a stage. They are accumulated per ended task and event, because the journal of a busy node drops those within a week. */
 
 import { z } from 'zod'
 import { LIMITS, type NodeId } from '../../../base/index.ts'
@@ -7,11 +7,11 @@ import { cancelLatencyMs, type TaskChange, type TaskRecord } from '../../../task
 import { tallySchema } from '../spec.ts'
 
 export const figuresSchema = z.object({
-  /** Tasks that were offered to another machine. One that had to come home counts as failed. */
+  /** Tasks that were offered to another machine. One that fell back to this machine counts as failed. */
   remote: tallySchema,
   home: tallySchema,
   cancelsMs: list(number),
-  /** The newest violations of the two gates that take a rollout back. */
+  /** The newest violations of the two gates that trigger a rollback. */
   owner: optional(text),
   secrets: optional(text),
 })
@@ -43,8 +43,8 @@ export const offersToOthers = ({ history }: TaskRecord, self: NodeId): TaskRecor
   history.filter(({ state, node }) => state === 'offered' && node !== self)
 
 /**
- * The cancel of a task that never ran takes no time, and would only make the figures look good. After Ctrl-C the command
- * decides how long it takes.
+ * A task that never ran is left out, because its instant cancel would skew the statistics. So is one ended by Ctrl-C,
+ * because the command decides how long that takes.
  */
 export const cancelsOf = ({ starts, runs, isInterrupted }: TaskRecord): readonly number[] =>
   starts === 0 || isInterrupted === true ? [] : [cancelLatencyMs(runs) ?? []].flat()

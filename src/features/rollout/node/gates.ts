@@ -16,8 +16,8 @@ import {
 import { cancelsOf, type Figures, offersToOthers, p95, type Tally } from './figures.ts'
 
 export const WEEK_MS = 7 * 24 * 3_600_000
-/** Fewer cases say too little about a share of 5 %. */
-const CASES_MIN = 20
+/** A rate of 5 % needs at least 20 samples. */
+const SAMPLES_MIN = 20
 const CANCEL_MS_MAX = 500
 const FAILED_POINTS_MAX = 5
 const WRONG_PERCENT_MAX = 3
@@ -25,16 +25,16 @@ const RETURNS_MIN = 100
 const RETURN_MS_MAX = 10_000
 const LATE_PERCENT_MAX = 1
 
-/** What the other parts of the node say at this moment. */
+/** The current state of the other modules of the node. */
 export interface Surroundings {
   readonly version: string
   readonly drill: DrillView | undefined
   readonly gatesOpen: boolean
-  /** Ways on which others could get a secret. */
+  /** Sentences that say how others could get a secret. */
   readonly exposures: readonly string[]
   /** Listeners that are not open, and so cannot be judged. */
   readonly unopened: readonly string[]
-  /** Why traces do not reach their collector. */
+  /** The reasons why traces do not reach their collector. */
   readonly traceTroubles: readonly string[]
   readonly tasksWithArtifacts: number
   /** Names of the rules that have no channel for text. */
@@ -44,9 +44,9 @@ export interface Surroundings {
 export interface Evidence extends Surroundings {
   readonly self: NodeId
   readonly nowUnixMs: number
-  /** The figures of the present stage, or without a rollout those of the last week. */
+  /** The statistics of the current stage, or of the last week if there is no rollout. */
   readonly figures: Figures
-  /** Tasks at home in all stages, because hardly any stay at home in the last ones. */
+  /** Local tasks of all stages, because hardly any run locally in the last stages. */
   readonly home: Tally
   /** The ended tasks and the events of the last four weeks, as far as they are kept. */
   readonly ended: readonly TaskRecord[]
@@ -110,36 +110,36 @@ function owner(evidence: Evidence): Finding {
 }
 
 function cancelTimes(own: readonly number[], drilled: readonly number[] = []): Finding {
-  const all = [...own, ...drilled.slice(0, Math.max(0, CASES_MIN - own.length))]
-  if (all.length < CASES_MIN) return tooFew(all.length, CASES_MIN, 'cancels')
+  const all = [...own, ...drilled.slice(0, Math.max(0, SAMPLES_MIN - own.length))]
+  if (all.length < SAMPLES_MIN) return tooFew(all.length, SAMPLES_MIN, 'cancels')
   const ms = p95(all) ?? 0
-  const ofDrill = all.length > own.length ? `, ${all.length - own.length} of them by the drill` : ''
-  return within(ms <= CANCEL_MS_MAX, `${ms} ms over ${all.length} cancels${ofDrill}`)
+  const drillNote = all.length > own.length ? `, ${all.length - own.length} of them by the drill` : ''
+  return within(ms <= CANCEL_MS_MAX, `${ms} ms over ${all.length} cancels${drillNote}`)
 }
 
 const cancel = (evidence: Evidence): Finding =>
   cancelTimes(evidence.figures.cancelsMs, freshDrill(evidence)?.cancelsMs)
 
 function failures({ figures: { remote }, home }: Evidence): Finding {
-  if (remote.ended < CASES_MIN) return tooFew(remote.ended, CASES_MIN, 'remote tasks')
+  if (remote.ended < SAMPLES_MIN) return tooFew(remote.ended, SAMPLES_MIN, 'remote tasks')
   const seen = `${remote.failed} of ${remote.ended} remote tasks, ${home.failed} of ${home.ended} at home`
-  // So few failures are within the limit, whatever happens at home.
+  // So few failures are within the limit, whatever the local failure rate is.
   if (percent(remote) <= FAILED_POINTS_MAX) return ['go', seen]
-  if (home.ended < CASES_MIN) return ['not_yet', `${seen}; ${CASES_MIN} at home are needed to compare`]
+  if (home.ended < SAMPLES_MIN) return ['not_yet', `${seen}; ${SAMPLES_MIN} at home are needed to compare`]
   return within(percent(remote) - percent(home) <= FAILED_POINTS_MAX, seen)
 }
 
 function traces({ traceTroubles, ended, events, self }: Evidence): Finding {
   if (traceTroubles.length > 0) return ['no_go', traceTroubles.join('; ')]
-  const ofTasks = events.filter(({ kind }) => kind === 'task')
-  const keptSince = ofTasks[0]?.atUnixMs ?? Number.POSITIVE_INFINITY
+  const taskEvents = events.filter(({ kind }) => kind === 'task')
+  const keptSince = taskEvents[0]?.atUnixMs ?? Number.POSITIVE_INFINITY
   const tasks = ended
     .filter((record) =>
       offersToOthers(record, self).some((offer, at) => at === 0 && offer.atUnixMs >= keptSince),
     )
-    .slice(-CASES_MIN)
+    .slice(-SAMPLES_MIN)
   if (tasks.length === 0) return ['not_yet', 'the events of no remote task are kept']
-  const lost = tasks.find((record) => !isTraceable(record, ofTasks, self))
+  const lost = tasks.find((record) => !isTraceable(record, taskEvents, self))
   if (lost !== undefined) return ['no_go', `the events of task ${lost.taskId} are incomplete`]
   return ['go', `${tasks.length} of ${tasks.length} have a trace id, and events with lease and result`]
 }
@@ -167,7 +167,7 @@ function interrupts({ ended }: Evidence): Finding {
   return cancelsMs.length === 0 ? undefined : cancelTimes(cancelsMs)
 }
 
-/** Too many bad cases are a no-go even before the count is complete, because more cases up to it could not help. */
+/** Too many bad samples are a no-go even before the minimum count is reached, because the missing ones could not change the result. */
 function shareOfBad(
   tally: Tally,
   min: number,
@@ -183,7 +183,7 @@ function shareOfBad(
 function reactions({ events }: Evidence): Finding {
   const [all, wrong] = [events.filter(isReaction), wrongIds(events)]
   const failed = all.filter(({ sequence }) => wrong.has(sequence)).length
-  return shareOfBad({ ended: all.length, failed }, CASES_MIN, WRONG_PERCENT_MAX, [
+  return shareOfBad({ ended: all.length, failed }, SAMPLES_MIN, WRONG_PERCENT_MAX, [
     'reactions',
     'marked as wrong',
   ])
@@ -233,7 +233,7 @@ const GATES: Readonly<Record<string, Gate>> = {
   owner: { feature: 'remote', judge: owner, limit: 'one owner, one result', takesBack: true },
   cancel: { feature: 'remote', judge: cancel, limit: CANCEL_LIMIT },
   failures: { feature: 'remote', judge: failures, limit: `as at home + ${FAILED_POINTS_MAX} points` },
-  traces: { feature: 'remote', judge: traces, limit: `the newest ${CASES_MIN} remote tasks` },
+  traces: { feature: 'remote', judge: traces, limit: `the newest ${SAMPLES_MIN} remote tasks` },
   secrets: { feature: 'remote', judge: secrets, limit: 'none in telemetry', takesBack: true },
   queues: { feature: 'queues', judge: interrupts, limit: CANCEL_LIMIT },
   reactions: { feature: 'reactions', judge: reactions, limit: `at most ${WRONG_PERCENT_MAX} % wrong` },

@@ -1,4 +1,4 @@
-/** The evidence for the gates that lies in files and listeners of this machine. */
+/** Collects evidence for the gates from the files and listeners of this machine. */
 
 import { statSync } from 'node:fs'
 import { readFile } from 'node:fs/promises'
@@ -15,7 +15,7 @@ export const readDrill = (dataDir: string): Promise<DrillView | undefined> =>
     .then((text) => fromJson(drillSchema, text, 'result of the drill'))
     .catch(() => undefined)
 
-/** A group is no finding, because service managers pass secrets in files that their group may read. */
+/** Group access is allowed, because service managers pass secrets in group-readable files. */
 export const exposedFiles = (paths: readonly string[]): readonly string[] =>
   paths
     .filter((path) => ((statSync(path, { throwIfNoEntry: false })?.mode ?? 0) & 0o004) !== 0)

@@ -1,4 +1,4 @@
-/** Carries out `populi rollout`: it gathers the evidence for the gates, takes the steps, and goes back by itself after a violation. */
+/** Implements `populi rollout`: gathers the evidence for the gates, changes stages, and rolls back automatically after a violation. */
 
 import {
   type Clock,
@@ -34,7 +34,7 @@ import { type Evidence, judgeGates, type Surroundings, WEEK_MS } from './gates.t
 import { type Stage, Stages, type StagesInit } from './stages.ts'
 
 const TASK_ENDS: ReadonlySet<string> = new Set(['task:completed', 'task:failed', 'task:cancelled'])
-/** Rules fire and phones return so rarely that one week would say too little. */
+/** Rules fire and phones reconnect so rarely that one week has too few samples. */
 const EVIDENCE_MS = 4 * WEEK_MS
 
 interface RolloutInit extends StagesInit {
@@ -127,11 +127,11 @@ export class Rollout {
   private count(figures: Figures): void {
     this.stages.add(figures)
     const why = figures.owner ?? figures.secrets
-    // The part of the node that has recorded the event is in the middle of a step.
-    if (why !== undefined) this.init.scheduler.after(0, () => this.takeBack(why))
+    // The rollback is deferred, because the module that recorded the event is in the middle of a step.
+    if (why !== undefined) this.init.scheduler.after(0, () => this.rollBack(why))
   }
 
-  private takeBack(why: string): void {
+  private rollBack(why: string): void {
     const { switches, switchControl, audit, events, self, logger } = this.init
     void this.stages.flush()
     if (!switches.isOn('remote')) return

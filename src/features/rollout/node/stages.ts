@@ -1,4 +1,4 @@
-/** The stages of the newest rollout with their figures. They are one value of the store. */
+/** The stages of the newest rollout with their statistics, stored as one value. */
 
 import { z } from 'zod'
 import { type Clock, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
@@ -9,8 +9,8 @@ import { type Canary, canarySchema } from '../spec.ts'
 import { type Figures, figuresSchema, joined, NO_FIGURES } from './figures.ts'
 
 const KEY = 'rollout'
-/** Figures change with every task, and are written together after this time. */
-const LATER_MS = 2000
+/** Statistics change with every task, so writes are batched for this long. */
+const FLUSH_DELAY_MS = 2000
 
 const stageSchema = z.object({
   canary: optional(canarySchema),
@@ -41,7 +41,7 @@ export class Stages {
     this.state = this.load()
   }
 
-  /** The safe side is a stage without any task. It shows as a problem until the owner ends it or starts again. */
+  /** An unreadable rollout fails safe, to a stage without any task. That shows as a problem until the owner ends or restarts it. */
   private load(): z.infer<typeof stateSchema> {
     const saved = this.init.meta.get(KEY)
     try {
@@ -76,14 +76,17 @@ export class Stages {
     const { past, present } = this.state
     if (present === undefined || this.isClosed) return
     this.state = { past, present: { ...present, figures: joined(present.figures, figures) } }
-    this.stopTimer ??= this.init.scheduler.after(LATER_MS, () => void this.flush())
+    this.stopTimer ??= this.init.scheduler.after(FLUSH_DELAY_MS, () => void this.flush())
   }
 
-  /** Never rejects, because no task may fail for its figures. */
+  /** Never rejects, because a failure to save statistics must not fail a task. */
   async flush(): Promise<void> {
     if (this.stopTimer === undefined) return
     await this.save().catch((thrown: unknown) =>
-      this.init.logger.warn({ err: toCodedError(thrown) }, 'the figures of the rollout are not kept on disk'),
+      this.init.logger.warn(
+        { err: toCodedError(thrown) },
+        'the statistics of the rollout could not be saved',
+      ),
     )
   }
 

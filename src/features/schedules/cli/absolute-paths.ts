@@ -26,7 +26,7 @@ export function absolutePathIn(text: string): string | undefined {
 interface AbsolutePath {
   /** The path itself, or the name of the variable that has it, because its value may be a secret. */
   readonly what: string
-  /** Where it stands, as keys of `mesh.toml`. */
+  /** Its location, as keys of `mesh.toml`. */
   readonly keys: readonly string[]
 }
 

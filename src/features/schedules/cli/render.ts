@@ -1,4 +1,4 @@
-/** Describes schedules and their runs for people. All times are in the zone of their schedule. */
+/** Renders schedules and their runs. All times are in the zone of their schedule. */
 
 import { commandLine, LIMITS } from '../../../base/index.ts'
 import { durationText as duration } from '../../../base/values/index.ts'

@@ -15,7 +15,7 @@ import {
 } from '../../../cli/index.ts'
 import type { GivenSchedule } from '../spec.ts'
 
-/** A nightly run is made up for on the following day. */
+/** A missed nightly run can catch up during the following day. */
 const LATE_MS_DEFAULT = 86_400_000
 
 export interface ScheduleOptions extends WorkOptions {

@@ -69,7 +69,7 @@ function addAdd(cli: Cli, group: Command): void {
         '--replace',
       ],
       description:
-        'Each due time begins one run, on a machine that lends itself or on this one. Runs of one schedule never overlap. This machine need not be on, as long as most voters are. The command must be installed where it runs; no folder goes along. Every admin machine stores the command and its variables.',
+        'Each due time begins one run, on a machine that lends itself or on this one. Runs of one schedule never overlap. This machine need not be on, as long as most voters are. The command must be installed where it runs; no folder is uploaded. Every admin machine stores the command and its variables.',
       examples: [
         "populi schedule add photos --cron '30 2 * * *' --on attic -- restic backup /srv/photos",
         "populi schedule add report --cron '0 8 * * mon-fri' --zone Europe/Berlin --late 2h -- sh -c 'report | mail me'",
@@ -211,7 +211,7 @@ function addChanges(cli: Cli, group: Command): void {
   )
 }
 
-/** A thief may have written the schedule of an expelled machine, so a person reads it first. */
+/** An expelled machine may have been stolen, so the user reviews its schedule first. */
 async function adopt(cli: Cli, name: string, yes: boolean): Promise<void> {
   const [schedule] = (await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'show', name })).schedules
   const seen = schedule?.isOrphaned === true ? schedule.version : undefined

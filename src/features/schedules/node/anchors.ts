@@ -11,11 +11,11 @@ import { KEEP_SCHEDULES, type OwnRuns, type OwnSync, SYNC_SCHEDULE } from './own
 import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf } from './schedule-text.ts'
 
-const ANSWER_MS = 2000
+const REQUEST_TIMEOUT_MS = 2000
 
 export class Anchors {
   private readonly context: ScheduleContext
-  /** What the machine of each schedule has confirmed to this leader. */
+  /** The state of each schedule that its anchor has confirmed to this leader. */
   private readonly confirmed = new Map<string, string>()
   /** The names of the schedules that each machine was told to keep. */
   private readonly told = new Map<PeerId, string>()
@@ -24,7 +24,7 @@ export class Anchors {
     this.context = context
   }
 
-  /** A new leader knows nothing of what the machines have. */
+  /** A new leader does not know which copies the machines have. */
   forget(): void {
     this.confirmed.clear()
     this.told.clear()
@@ -43,7 +43,7 @@ export class Anchors {
       if (this.told.get(peer) === list || !this.isThere(peer)) continue
       this.told.set(peer, list)
       const body = { index: machine.appliedIndex, names }
-      node.rpc.request(peer, KEEP_SCHEDULES, body, ANSWER_MS).catch(() => this.told.delete(peer))
+      node.rpc.request(peer, KEEP_SCHEDULES, body, REQUEST_TIMEOUT_MS).catch(() => this.told.delete(peer))
     }
   }
 
@@ -83,7 +83,7 @@ export class Anchors {
       ...(runs && { copy: { version, text, doneUntilUnixMs } }),
     }
     try {
-      return await node.rpc.request(peer, SYNC_SCHEDULE, question, ANSWER_MS)
+      return await node.rpc.request(peer, SYNC_SCHEDULE, question, REQUEST_TIMEOUT_MS)
     } catch (thrown) {
       if (thrown instanceof CodedError) return undefined
       throw thrown

@@ -6,7 +6,7 @@ import { CodedError, LIMITS, type TaskId, taskId, type UnixMs } from '../../../b
 import { PUNCTUAL_MS } from '../spec.ts'
 import type { Reading, Settings } from './schedule-text.ts'
 
-/** A run that is made up for waits for the end of the one before, but not for longer than this. */
+/** A catch-up run waits for the previous one to end, but at most this long. */
 const STAGGER_MS = 60_000
 
 export const lastChanceOf = (dueUnixMs: UnixMs, { lateMs }: Settings): number =>
@@ -20,7 +20,7 @@ export function taskOfDueTime(schedule: string, dueUnixMs: number): TaskId {
 
 export const shortWhy = (text: string): string => text.slice(0, LIMITS.scheduleWhyCharsMax).toWellFormed()
 
-/** Whether a run keeps those of other schedules waiting that are late, too. */
+/** Whether this run delays the catch-up runs of other schedules. */
 export const holdsOthersUp = (
   { dueUnixMs, beganUnixMs }: { dueUnixMs?: UnixMs | undefined; beganUnixMs: UnixMs },
   now: UnixMs,
@@ -45,9 +45,9 @@ export function dueAcrossVersions(
 
 interface Situation {
   readonly now: UnixMs
-  /** What has kept the schedule from running, if this leader has seen it. */
+  /** The reason why the schedule has not run, if this leader has seen it. */
   readonly obstacle: string | undefined
-  /** Whether a run of another schedule is being made up for. */
+  /** Whether another schedule is catching up. */
   readonly isHeldUp: () => boolean
   readonly findPlace: () => RunPlace | undefined
 }

@@ -1,4 +1,4 @@
-/** Commands that the mesh runs by itself at given times (docs/guides/schedules.md). This file puts the parts together. */
+/** Wires up the parts that run scheduled commands (docs/guides/schedules.md). */
 
 import { type Identity, orderKeysOf } from '../../../node/identity/index.ts'
 import { type OrderKeys, type Parts, type TaskIds, unpredictableTaskIds } from '../../../node/index.ts'
@@ -19,7 +19,7 @@ interface SchedulesInit extends Omit<ScheduleContext, 'self' | 'keys' | 'meta' |
   readonly orderKeys?: OrderKeys
 }
 
-/** It needs so little of a host that simulations run it too. */
+/** Takes less than a whole `Host`, so that simulations can run it too. */
 export function create(
   init: SchedulesInit,
 ): Parts<typeof SCHEDULE_CALLS> & { readonly service: ScheduleRequests } {

@@ -1,4 +1,4 @@
-/** Which machine gets a run, and what keeps a run from starting. The leader decides by this, and every admin explains by it. */
+/** Places a run, and explains why one cannot start. The leader's decisions and every admin's explanations use this same code. */
 
 import type { RunPlace, Schedule, ScheduleVersion } from '../../../authority/index.ts'
 import { CodedError, isLimitObstacle, LIMITS, type PeerId, REASONS } from '../../../base/index.ts'
@@ -43,8 +43,8 @@ function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate)
 }
 
 /**
- * Machines that lend themselves gladly come first. Among them the leader is the last, because a run that is lost together with
- * the leader has to wait for the end of its lease.
+ * Machines that lend without reservation are preferred. The leader comes last among them, because a run that is lost
+ * together with the leader has to wait until its lease expires.
  */
 export function placeFor(context: ScheduleContext, wish: Wish): RunPlace | undefined {
   const [task, candidates, policy] = questionOf(context, wish)
@@ -61,7 +61,7 @@ export function placeFor(context: ScheduleContext, wish: Wish): RunPlace | undef
 interface Prospects {
   /** The machines that can take the run now, or later without a change by a person. */
   readonly machines: readonly string[]
-  /** Why none can take it now. */
+  /** The reason why none can take it now. */
   readonly obstacle: string | undefined
 }
 
@@ -93,7 +93,7 @@ export function absentAnchorOf(context: ScheduleContext, { anchor }: Schedule): 
   return isAway && book.isAdmitted(anchor) ? context.book.nameOf(anchor) : undefined
 }
 
-/** A thief may have written it, so a version ends with the membership of its author. */
+/** A version is valid only while its author is a member, because an expelled machine may have been stolen. */
 export function authorGone(
   context: ScheduleContext,
   name: string,

@@ -17,7 +17,7 @@ import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf } from './schedule-text.ts'
 
 const TICK_MS = 500
-/** A leader that is there begins a run within this time, or says why it does not. */
+/** A live leader begins a run within this time, or reports why it does not. */
 const LEADER_SILENT_MS = 5000
 /** After a start, a leader gets this long to say that a schedule was paused or removed meanwhile. */
 const AFTER_START_MS = 10_000
@@ -85,7 +85,7 @@ export class OwnSchedules {
     })
   }
 
-  /** The journal is loaded. */
+  /** Must be called after the journal has been loaded. */
   start(): void {
     this.startedAt = this.context.scheduler.now()
     this.keepTime()

@@ -1,6 +1,7 @@
 /**
- * The machine that has a run submits it to itself, as a detached task. So the run needs no other machine but a majority of the
- * voters, or none at all if the schedule names this machine, and its result and output are on this disk. The leader asks about a run until it has ended, and its first question starts it.
+ * The machine that hosts a run submits it to itself as a detached task, and keeps its result and output. The run therefore
+ * needs only a majority of the voters, or no other machine at all if the schedule names this one. The leader polls the run
+ * until it has ended, and the first request starts it.
  */
 
 import { z } from 'zod'
@@ -25,7 +26,7 @@ const questionSchema = z.object({
   cancels: z.boolean(),
   /** The version of the schedule. Leaders before 0.3 do not send it. */
   version: z.int().positive().optional(),
-  /** `--late` does not apply to such a run. Leaders before 0.3 do not tell. */
+  /** `--late` does not apply to a manual run. Leaders before 0.3 do not send this field. */
   isByHand: z.boolean().optional(),
 })
 export type RunQuestion = z.output<typeof questionSchema>
@@ -64,7 +65,6 @@ export class RunHost {
     context.book.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
   }
 
-  /** Remote work was switched off, also for tasks that run. */
   endRunsOfOthers(): void {
     this.cancelRunsOf((author) => author !== this.context.self)
   }

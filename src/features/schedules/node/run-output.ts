@@ -1,4 +1,4 @@
-/** Reads the output of a run from the machine that has it, piece by piece. That machine keeps nothing for a reader. */
+/** Reads the output of a run in chunks from the machine that has it. That machine keeps no state for a reader. */
 
 import { z } from 'zod'
 import type { EndedRun, OpenRun, RunPlace, Schedule } from '../../../authority/index.ts'
@@ -17,7 +17,7 @@ import type { ScheduleContext } from './schedule-context.ts'
 import type { ScheduleRequests } from './schedule-requests.ts'
 import { runsOf } from './schedule-views.ts'
 
-const ANSWER_MS = 10_000
+const REQUEST_TIMEOUT_MS = 10_000
 const FOLLOW_EVERY_MS = 250
 /** An answer has to fit into one message, even if the command printed single bytes. */
 const PIECES_MAX = 4096
@@ -56,7 +56,6 @@ export class RunOutput {
     context.node.rpc.handle(READ_OUTPUT, (question) => this.serve(question))
   }
 
-  /** Answers the control call `scheduleLogs`. */
   async read(request: ScheduleLogRequest, report: Report, signal: AbortSignal): Promise<void> {
     await this.requests.catchUp()
     const { number } = runOf(this.requests.find(request.name), request.run, request.follow)
@@ -92,7 +91,7 @@ export class RunOutput {
         peer,
         READ_OUTPUT,
         question,
-        ANSWER_MS,
+        REQUEST_TIMEOUT_MS,
       )
       for (const event of events) await report(event)
       positions.set(id, { from: next })

@@ -1,6 +1,6 @@
 /**
- * The leader's care for one open run: it asks the machine of the run, and decides whether the run ends or moves. Nothing here has to
- * survive a change of leader, because the next one asks the same machine the same question.
+ * The leader polls the machine of an open run, and decides whether the run ends or moves. This state need not survive a
+ * change of leader, because the next leader sends the same request to the same machine.
  */
 
 import {
@@ -19,12 +19,12 @@ import { HOST_RUN, type RunAnswer, type RunQuestion } from './run-host.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf } from './schedule-text.ts'
 
-const ANSWER_MS = 2000
+const REQUEST_TIMEOUT_MS = 2000
 /** A machine that had a lease may have the result. It gets this long to connect, so that the run is not repeated needlessly. */
-const RESULT_PATIENCE_MS = 5000
-/** A machine that gave the run up gets it again after this time, which doubles with each failure. */
-const AGAIN_MS_MIN = 1000
-const AGAIN_MS_MAX = 300_000
+const RESULT_TIMEOUT_MS = 5000
+/** A machine that gave the run up is tried again with exponential backoff. */
+const BACKOFF_MS_MIN = 1000
+const BACKOFF_MS_MAX = 300_000
 
 type Heard = RunAnswer | { readonly type: 'silent'; readonly why: string }
 
@@ -70,7 +70,7 @@ export class RunWatch {
 
   private mayHaveResult({ leases }: OpenRun): boolean {
     if (leases === 0 || this.silentSince === undefined) return false
-    return this.context.scheduler.now() - this.silentSince < RESULT_PATIENCE_MS
+    return this.context.scheduler.now() - this.silentSince < RESULT_TIMEOUT_MS
   }
 
   private move(name: string, run: OpenRun): ScheduleStep | undefined {
@@ -94,7 +94,7 @@ export class RunWatch {
     const now = this.context.scheduler.now()
     const { peer, taskId } = place
     const before = this.failures.get(peer)
-    const pauseMs = before === undefined ? AGAIN_MS_MIN : Math.min(2 * before.pauseMs, AGAIN_MS_MAX)
+    const pauseMs = before === undefined ? BACKOFF_MS_MIN : Math.min(2 * before.pauseMs, BACKOFF_MS_MAX)
     if (before?.taskId !== taskId) this.failures.set(peer, { taskId, pauseMs, at: now })
     const resting = [...this.failures].flatMap(([one, failure]) =>
       now < failure.at + failure.pauseMs ? [one] : [],
@@ -120,7 +120,7 @@ export class RunWatch {
       isByHand: run.dueUnixMs === undefined,
     }
     try {
-      const answer = await node.rpc.request(peer, HOST_RUN, question, ANSWER_MS)
+      const answer = await node.rpc.request(peer, HOST_RUN, question, REQUEST_TIMEOUT_MS)
       this.silentSince = undefined
       return answer
     } catch (thrown) {

@@ -1,6 +1,6 @@
 /**
- * The leader's part of schedules: it looks at each one, and proposes its next step. It looks with the tick of the autopilot, which
- * also covers clocks that are set and machines that slept, and sets a timer only for the last second before a due time.
+ * The leader checks each schedule and proposes its next step. It polls on the autopilot's tick, which also covers clock
+ * changes and suspended machines, and sets a timer only for the last second before a due time.
  */
 
 import {
@@ -22,9 +22,9 @@ import { type Reading, readingOf } from './schedule-text.ts'
 /** Longer than the time between two ticks. */
 const TIMER_AHEAD_MS = 1000
 
-/** What this leader remembers of a schedule. */
-interface Care {
-  /** There is one question or proposal at a time. `again`: something has happened meanwhile. */
+/** The leader's in-memory state for one schedule. */
+interface Tracked {
+  /** Only one request or proposal is in flight. `again` means that something has changed meanwhile. */
   state: 'idle' | 'busy' | 'again'
   next?: { readonly of: Schedule; readonly dueUnixMs: number }
   stopTimer?: StopTimer
@@ -36,7 +36,7 @@ interface Care {
 
 export class ScheduleLeader {
   private readonly context: ScheduleContext
-  private readonly cares = new Map<string, Care>()
+  private readonly byName = new Map<string, Tracked>()
   private readonly anchors: Anchors
   private leads = false
 
@@ -48,46 +48,46 @@ export class ScheduleLeader {
   lead(on: boolean): void {
     if (on === this.leads) return
     this.leads = on
-    for (const { stopTimer } of this.cares.values()) stopTimer?.()
-    this.cares.clear()
+    for (const { stopTimer } of this.byName.values()) stopTimer?.()
+    this.byName.clear()
     this.anchors.forget()
     this.tick()
   }
 
   tick(): void {
     const { machine } = this.context.node.authority
-    for (const name of this.cares.keys()) if (machine.schedule(name) === undefined) this.cares.delete(name)
-    for (const { name } of machine.schedules()) this.look(name)
+    for (const name of this.byName.keys()) if (machine.schedule(name) === undefined) this.byName.delete(name)
+    for (const { name } of machine.schedules()) this.check(name)
     if (this.leads) this.anchors.tick()
   }
 
   heard(event: AuthorityEvent): void {
-    if (event.type === 'schedule-changed') this.look(event.name)
-    if (event.type !== 'lease-ended' || this.cares.size === 0) return
+    if (event.type === 'schedule-changed') this.check(event.name)
+    if (event.type !== 'lease-ended' || this.byName.size === 0) return
     const { holder, scopeKey } = event.lease
     for (const { name, open } of this.context.node.authority.machine.schedules())
-      if (open?.place?.peer === holder && keyOfPlace(open.place) === scopeKey) this.look(name)
+      if (open?.place?.peer === holder && keyOfPlace(open.place) === scopeKey) this.check(name)
   }
 
   /** Whether `peer` should not lead, because it would begin runs at wrong times. */
   isUnfit(peer: PeerId): boolean {
-    return this.cares.size > 0 && hasWrongClock(this.context, peer)
+    return this.byName.size > 0 && hasWrongClock(this.context, peer)
   }
 
-  private look(name: string): void {
+  private check(name: string): void {
     if (!this.leads) return
-    const care = this.cares.get(name) ?? { state: 'idle' }
-    this.cares.set(name, care)
-    if (care.state === 'idle') void this.attend(name, care)
-    else care.state = 'again'
+    const tracked = this.byName.get(name) ?? { state: 'idle' }
+    this.byName.set(name, tracked)
+    if (tracked.state === 'idle') void this.advance(name, tracked)
+    else tracked.state = 'again'
   }
 
-  private async attend(name: string, care: Care): Promise<void> {
+  private async advance(name: string, tracked: Tracked): Promise<void> {
     const { node, logger } = this.context
-    care.state = 'busy'
+    tracked.state = 'busy'
     try {
-      const step = await this.stepOf(name, care)
-      if (step !== undefined && this.cares.get(name) === care) {
+      const step = await this.stepOf(name, tracked)
+      if (step !== undefined && this.byName.get(name) === tracked) {
         const answer = await node.authority.proposeOwn(step)
         if (answer.ok) this.record(step)
       }
@@ -98,76 +98,76 @@ export class ScheduleLeader {
         'a step of a schedule failed, and is tried again',
       )
     }
-    this.finish(name, care)
+    this.finish(name, tracked)
   }
 
-  private finish(name: string, care: Care): void {
-    const { state } = care
-    care.state = 'idle'
-    if (state === 'again') this.look(name)
+  private finish(name: string, tracked: Tracked): void {
+    const { state } = tracked
+    tracked.state = 'idle'
+    if (state === 'again') this.check(name)
   }
 
-  private async stepOf(name: string, care: Care): Promise<ScheduleStep | undefined> {
+  private async stepOf(name: string, tracked: Tracked): Promise<ScheduleStep | undefined> {
     const { machine } = this.context.node.authority
     const row = machine.schedule(name)
-    care.run = row?.open
+    tracked.run = row?.open
     // During the wait, a run may still execute under a lease that this log lacks.
     if (row === undefined || machine.takeoverWait !== undefined) return undefined
-    const ofAnchor = await this.anchors.step(row, this.isWaiting(row, care))
-    if (ofAnchor === 'wait') care.obstacle = 'its machine had not reported its own runs'
-    if (ofAnchor !== undefined) return ofAnchor === 'wait' ? undefined : ofAnchor
+    const anchorStep = await this.anchors.step(row, this.isWaiting(row, tracked))
+    if (anchorStep === 'wait') tracked.obstacle = 'its machine had not reported its own runs'
+    if (anchorStep !== undefined) return anchorStep === 'wait' ? undefined : anchorStep
     if (machine.schedule(name) !== row) return undefined
-    if (row.open === undefined) return this.stepWhileIdle(row, care)
-    if (care.watch?.number !== row.open.number) care.watch = new RunWatch(this.context, row.open.number)
-    care.obstacle = `run ${row.open.number} had not ended`
-    return await care.watch.step(row, row.open)
+    if (row.open === undefined) return this.stepWhileIdle(row, tracked)
+    if (tracked.watch?.number !== row.open.number) tracked.watch = new RunWatch(this.context, row.open.number)
+    tracked.obstacle = `run ${row.open.number} had not ended`
+    return await tracked.watch.step(row, row.open)
   }
 
-  private stepWhileIdle(row: Schedule, care: Care): ScheduleStep | undefined {
+  private stepWhileIdle(row: Schedule, tracked: Tracked): ScheduleStep | undefined {
     const { clock, self } = this.context
-    care.watch = undefined
+    tracked.watch = undefined
     const reading = readingOf(row.versions[0].text)
     const now = clock.wall()
     if (row.isPaused || reading instanceof CodedError) return undefined
-    if (!this.isDue(row, reading, care, now) || this.isUnfit(self)) return undefined
+    if (!this.isDue(row, reading, tracked, now) || this.isUnfit(self)) return undefined
     const step = stepWhenDue(row, reading, {
       now,
-      obstacle: care.obstacle,
-      isHeldUp: () => [...this.cares.values()].some(({ run }) => run && holdsOthersUp(run, now)),
-      findPlace: () => this.findPlace(row, reading, care),
+      obstacle: tracked.obstacle,
+      isHeldUp: () => [...this.byName.values()].some(({ run }) => run && holdsOthersUp(run, now)),
+      findPlace: () => this.findPlace(row, reading, tracked),
     })
-    if (step?.type === 'schedule.begin') care.run = { dueUnixMs: step.dueUnixMs, beganUnixMs: now }
+    if (step?.type === 'schedule.begin') tracked.run = { dueUnixMs: step.dueUnixMs, beganUnixMs: now }
     return step
   }
 
   /** Whether a due time of a schedule with an anchor waits for a run. */
-  private isWaiting(row: Schedule, care: Care): boolean {
+  private isWaiting(row: Schedule, tracked: Tracked): boolean {
     if (row.anchor === undefined || row.isPaused || row.open !== undefined) return false
     const reading = readingOf(row.versions[0].text)
-    return !(reading instanceof CodedError) && this.isDue(row, reading, care, this.context.clock.wall())
+    return !(reading instanceof CodedError) && this.isDue(row, reading, tracked, this.context.clock.wall())
   }
 
   /** Sets the timer if the schedule is due soon. */
-  private isDue(row: Schedule, { timetable }: Reading, care: Care, now: UnixMs): boolean {
-    if (care.next?.of !== row) care.next = { of: row, dueUnixMs: timetable.next(row.doneUntilUnixMs) }
-    const leftMs = care.next.dueUnixMs - now
-    care.stopTimer?.()
+  private isDue(row: Schedule, { timetable }: Reading, tracked: Tracked, now: UnixMs): boolean {
+    if (tracked.next?.of !== row) tracked.next = { of: row, dueUnixMs: timetable.next(row.doneUntilUnixMs) }
+    const leftMs = tracked.next.dueUnixMs - now
+    tracked.stopTimer?.()
     if (leftMs <= 0) return true
-    care.obstacle = undefined
+    tracked.obstacle = undefined
     if (leftMs <= TIMER_AHEAD_MS)
-      care.stopTimer = this.context.scheduler.after(leftMs, () => this.look(row.name))
+      tracked.stopTimer = this.context.scheduler.after(leftMs, () => this.check(row.name))
     return false
   }
 
   private findPlace(
     { name, versions: [version] }: Schedule,
     { settings }: Reading,
-    care: Care,
+    tracked: Tracked,
   ): RunPlace | undefined {
     const wish = { name, settings, author: version.text.author }
     const gone = authorGone(this.context, name, version)
     const place = gone === undefined ? placeFor(this.context, wish) : undefined
-    if (place === undefined) care.obstacle = gone?.message ?? prospectsOf(this.context, wish).obstacle
+    if (place === undefined) tracked.obstacle = gone?.message ?? prospectsOf(this.context, wish).obstacle
     return place
   }
 

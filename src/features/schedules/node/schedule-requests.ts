@@ -15,9 +15,9 @@ import { planOf } from './schedule-plan.ts'
 import { readingOf, type Settings, settingsOf, signSettings } from './schedule-text.ts'
 import { scheduleView, withComingTimes } from './schedule-views.ts'
 
-/** Longer than an election, and short enough for a person who waits. */
-const READ_MS = 2000
-const CHANGE_MS = 4000
+/** The timeouts are longer than an election, and short enough for an interactive command. */
+const READ_TIMEOUT_MS = 2000
+const CHANGE_TIMEOUT_MS = 4000
 
 type Change = Exclude<ScheduleRequest, { does: 'list' | 'plan' }>
 type Draft = Extract<ScheduleRequest, { does: 'add' | 'plan' }>
@@ -25,7 +25,7 @@ type Draft = Extract<ScheduleRequest, { does: 'add' | 'plan' }>
 export class ScheduleRequests {
   private readonly context: ScheduleContext
   private noLeaderSince: UnixMs | undefined
-  /** What the last `catchUp` has found. */
+  /** The result of the last `catchUp`. */
   private isLeaderless = false
 
   private readonly own: Pick<OwnSchedules, 'withOwnRuns'>
@@ -36,14 +36,13 @@ export class ScheduleRequests {
     this.noLeaderSince = context.clock.wall()
   }
 
-  /** The leader may have changed. */
+  /** Called when the leader may have changed. */
   observe(): void {
     const { node, clock } = this.context
     this.noLeaderSince =
       node.authority.leader === undefined ? (this.noLeaderSince ?? clock.wall()) : undefined
   }
 
-  /** Answers the control call `schedules`. */
   async ask(request: ScheduleRequest): Promise<SchedulesView> {
     const { client, authority } = this.context.node
     const isCurrent = await this.catchUp()
@@ -59,7 +58,10 @@ export class ScheduleRequests {
     if (wrong !== undefined && (command.type === 'schedule.put' || command.type === 'schedule.pause'))
       throw wrong
     const before = this.named(request.name)
-    await client.execute(command.type === 'schedule.put' ? this.withDue(before, command) : command, CHANGE_MS)
+    await client.execute(
+      command.type === 'schedule.put' ? this.withDue(before, command) : command,
+      CHANGE_TIMEOUT_MS,
+    )
     const unheardBy = before && request.does !== 'run' ? await this.silentAnchorOf(before) : undefined
     const unheard = unheardBy === undefined ? {} : { unheardBy }
     if (request.does === 'remove') return { ...this.view([], true), ...unheard }
@@ -107,7 +109,7 @@ export class ScheduleRequests {
   async catchUp(): Promise<boolean> {
     const { client, authority } = this.context.node
     try {
-      await authority.applied(await client.readIndex(READ_MS), READ_MS)
+      await authority.applied(await client.readIndex(READ_TIMEOUT_MS), READ_TIMEOUT_MS)
       this.isLeaderless = false
     } catch (thrown) {
       if (!(thrown instanceof CodedError && thrown.code === 'authority.no_leader')) throw thrown
@@ -146,12 +148,12 @@ export class ScheduleRequests {
     }
   }
 
-  /** All schedules as this node's own copy has them, without a question to the leader. */
+  /** Reads the local replica without asking the leader. */
   known(): SchedulesView['schedules'] {
     return this.view([...this.context.node.authority.machine.schedules()], true).schedules
   }
 
-  /** `undefined`: there is nothing to change. */
+  /** @returns `undefined` if there is nothing to change. */
   private commandOf(request: Change): ClientCommand | undefined {
     if (request.does === 'add') return this.add(request)
     const { name, versions } = this.find(request.name)
@@ -217,7 +219,7 @@ export class ScheduleRequests {
     const { row, name, settings } = this.checked(request)
     const signed = this.sign(name, settings)
     const present = row?.versions[0]
-    // A script that sets a machine up can be run again.
+    // Adding is idempotent, so that a setup script can be run again.
     if (
       present?.text.json === signed.json &&
       (present.text.author === this.context.self || !request.replaces)

@@ -1,4 +1,4 @@
-/** A row of the replicated state as people see it. */
+/** Builds the views of a schedule from its row in the replicated state. */
 
 import {
   type EndedRun,

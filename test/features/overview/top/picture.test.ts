@@ -80,7 +80,7 @@ describe('old data looks old', () => {
 
   test('one machine does not answer: its row has the age of the figures', () => {
     const silent = machine('attic', { figures: { from: 'told', ageMs: 12_000, silence: 'no_answer' } })
-    expect(screen(of({ machines: [silent] }), START, size).join()).toContain('figures are 12 s old')
+    expect(screen(of({ machines: [silent] }), START, size).join()).toContain('metrics are 12 s old')
     expect(screen(of({ machines: [machine('attic')] }), START, size).join()).not.toContain('figures')
   })
 })

@@ -12,7 +12,7 @@ import { apply } from './apply.ts'
 import type { MeshFile, WantedSchedule } from './read-mesh-file.ts'
 
 const PRIVATE = 0o700
-const OF_OTHERS = 0o077
+const GROUP_AND_OTHER_BITS = 0o077
 
 /** The node talks to no other one, and leaves the usual ports to the machine's real node. */
 const OFFLINE: ConfigFlags = { meshEnabled: false, peerPort: 0, facadePort: 0, facadeLegacy: false }
@@ -47,7 +47,10 @@ function prepareFolder(
     // Git makes links and folders that others can read. A populi.toml from a repository could run commands.
     const [outer, inner] = [around, dataDir].map((path) => lstatSync(path, { throwIfNoEntry: false }))
     if (outer?.isDirectory() === false) throw new CodedError('dev.foreign_folder', { path: around })
-    if (inner !== undefined && ((inner.mode & OF_OTHERS) !== 0 || inner.uid !== (io.account ?? inner.uid)))
+    if (
+      inner !== undefined &&
+      ((inner.mode & GROUP_AND_OTHER_BITS) !== 0 || inner.uid !== (io.account ?? inner.uid))
+    )
       throw new CodedError('dev.foreign_folder', { path: dataDir })
     mkdirSync(dataDir, { recursive: true, mode: PRIVATE })
     // This comes before the first key, and no line of the project's own .gitignore can undo it.
@@ -79,7 +82,7 @@ async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
   await deps.startDetached(['up', '--json', '--data-dir', dataDir], logOf(dataDir), cli.untilEnd, env)
 }
 
-/** This machine stands for all others. A schedule that was resumed by hand makes up for nothing after a restart. */
+/** This machine stands in for all others. `lateMs` is 0, so that a manually resumed schedule does not catch up after a restart. */
 async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedSchedule> {
   const { name } = wanted
   const asked = wanted.settings.demand?.resources ?? {}

@@ -16,7 +16,7 @@ import { shellLine } from './shell-line.ts'
 export interface WantedSchedule {
   readonly name: string
   readonly settings: GivenSchedule
-  /** `undefined`: a pause by hand stays. */
+  /** If this is `undefined`, a manual pause stays. */
   readonly paused: boolean | undefined
   readonly section: Section
 }
@@ -26,7 +26,7 @@ export interface MeshFile {
   readonly schedules: readonly WantedSchedule[]
   /** The error for `--prune` with a file that does not mention schedules, such as an empty one that a failed script has left. */
   readonly pruneRefusal: CodedError | undefined
-  /** By their names, and as they are written. */
+  /** The paths by name, not yet resolved. */
   readonly devPaths: ReadonlyMap<string, string>
 }
 

@@ -5,7 +5,7 @@ import { orderText, sentencesOf } from '../../../cli/render/index.ts'
 import type { MeshMachineView, MeshTaskView } from '../../overview/spec.ts'
 import type { PageCalls } from '../spec.ts'
 import { call } from './calls.ts'
-import type { Deed, Scene } from './scene.ts'
+import type { Action, Scene } from './scene.ts'
 
 async function told<Name extends keyof PageCalls>(
   name: Name,
@@ -16,15 +16,20 @@ async function told<Name extends keyof PageCalls>(
   return answer.failure === undefined ? success(answer.value) : sentencesOf(answer.failure)
 }
 
-function DeedButton({
+function ActionButton({
   scene,
   of,
   title,
-  ...deed
-}: Deed & { scene: Scene; of: string; title?: string }): VNode {
+  ...action
+}: Action & { scene: Scene; of: string; title?: string }): VNode {
   return (
-    <button type="button" title={title} aria-label={`${deed.label} ${of}`} onClick={() => scene.begin(deed)}>
-      {deed.label}
+    <button
+      type="button"
+      title={title}
+      aria-label={`${action.label} ${of}`}
+      onClick={() => scene.begin(action)}
+    >
+      {action.label}
     </button>
   )
 }
@@ -36,7 +41,7 @@ export function Stop({ task, scene }: { task: MeshTaskView; scene: Scene }): VNo
   const question = `Stop "${name}"${node === undefined ? '' : ` on ${node}`}?`
   const done = (): string => `"${name}" ${isOwn ? 'was stopped' : 'is being stopped'}.`
   const run = (): Promise<string> => told('stop', { taskId, node: submitter }, done)
-  return <DeedButton scene={scene} label="Stop" of={name} question={question} run={run} />
+  return <ActionButton scene={scene} label="Stop" of={name} question={question} run={run} />
 }
 
 export function Drain({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode | null {
@@ -45,7 +50,7 @@ export function Drain({ machine, scene }: { machine: MeshMachineView; scene: Sce
   const on = !orders.maintenance
   const run = (): Promise<string> => told('drain', { node, on }, (order) => `${orderText(order)}.`)
   const title = on ? 'Give it no new tasks. Running ones may finish.' : 'Give it tasks again.'
-  return <DeedButton scene={scene} title={title} label={on ? 'Drain' : 'Resume'} of={node} run={run} />
+  return <ActionButton scene={scene} title={title} label={on ? 'Drain' : 'Resume'} of={node} run={run} />
 }
 
 export function StopLending({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode | null {
@@ -58,11 +63,11 @@ export function StopLending({ machine, scene }: { machine: MeshMachineView; scen
         ? `The page cannot change this, because ${because.join(' and ')}.`
         : `${nodeId} takes no more tasks of other machines.`,
     )
-  return <DeedButton scene={scene} label="Stop lending" of={nodeId} question={question} run={run} />
+  return <ActionButton scene={scene} label="Stop lending" of={nodeId} question={question} run={run} />
 }
 
 export function SignOut({ scene }: { scene: Scene }): VNode {
   const question = 'Sign this browser out? `populi dashboard` signs it in again.'
   const run = (): Promise<string> => told('sign-out', {}, () => 'This browser is signed out.')
-  return <DeedButton scene={scene} label="Sign out" of="this browser" question={question} run={run} />
+  return <ActionButton scene={scene} label="Sign out" of="this browser" question={question} run={run} />
 }
