@@ -29,7 +29,7 @@ const busyGpuSchema = gpuSchema.extend({
   hour: optional(hourSchema),
 })
 
-const loadShape = { ...nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape }
+const loadShape = nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape
 
 const waitsSchema = z.object({
   /** How many tasks of the same submitter come before it. */
@@ -53,13 +53,15 @@ const taskShape = {
   waits: absent(waitsSchema),
 }
 
+const reportedTaskSchema = z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })
+
 /** One machine's report to another. Times are ages, because their clocks may differ. */
 export const partSchema = z.object({
   ...loadShape,
   gpus: list(busyGpuSchema),
-  tasks: list(z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })),
+  tasks: list(reportedTaskSchema),
   /** Tasks that have ended lately, the newest first. */
-  ended: list(z.object({ ...taskShape, createdAgoMs: count, inStateMs: count })),
+  ended: list(reportedTaskSchema),
   /** Tasks that were left out because there are too many. */
   moreTasks: count,
   /** The tasks that it runs for other machines, which may be off. */

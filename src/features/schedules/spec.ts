@@ -2,6 +2,7 @@
 
 import { z } from 'zod'
 import { demandSchema, LIMITS } from '../../base/index.ts'
+import { Refused, wordKind } from '../../base/values/index.ts'
 import {
   absent,
   call,
@@ -172,3 +173,11 @@ export const SCHEDULE_CALLS = {
 
 /** A run within this time counts as punctual, so that an election never makes a schedule miss one. */
 export const PUNCTUAL_MS = 60_000
+
+export const SCHEDULE_NAME = wordKind(
+  `1 to ${LIMITS.taskNameCharsMax} letters, digits, dots, hyphens and underscores, such as nightly-backup`,
+  (text) =>
+    /^[\p{L}\p{N}][\p{L}\p{M}\p{N}._-]*$/u.test(text) && text.length <= LIMITS.taskNameCharsMax
+      ? text
+      : new Refused(),
+)

@@ -1,14 +1,15 @@
 /** Serves the files of the page to any browser, and passes the page's calls to the node, which checks their key. */
 
 import { once } from 'node:events'
+import { readFile } from 'node:fs/promises'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
+import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import { ByteRoom, Connections, listenError, readBody, TIME_LIMITS } from '../../../http/index.ts'
 import { checkName, checkSender, PROTECTING_HEADERS } from './own-page.ts'
-import type { Content } from './page-files.ts'
 
 export interface PageRequest {
   readonly call: string
@@ -128,3 +129,26 @@ const json = (value: object): Content => ({
   type: 'application/json',
   bytes: Buffer.from(JSON.stringify(value)),
 })
+
+interface Content {
+  readonly type: string
+  readonly bytes: Buffer
+}
+
+const FILES = [
+  ['/', 'index.html', 'text/html'],
+  ['/page.js', 'page.js', 'text/javascript'],
+  ['/page.css', 'page.css', 'text/css'],
+] as const
+
+/** @returns the files by their path in a request. @throws CodedError `page.not_built` */
+export async function readPageFiles(folder: string): Promise<ReadonlyMap<string, Content>> {
+  try {
+    const read = FILES.map(async ([path, name, type]): Promise<[string, Content]> => {
+      return [path, { type, bytes: await readFile(join(folder, name)) }]
+    })
+    return new Map(await Promise.all(read))
+  } catch (cause) {
+    throw new CodedError('page.not_built', { path: folder }, { cause })
+  }
+}

@@ -14,9 +14,8 @@ import type { Guard } from '../../../node/roles/index.ts'
 import { accountOf } from '../../../os/index.ts'
 import type { PageRequest, PageServer } from '../http/index.ts'
 import type { BrowsersRequest, BrowserView, PageLinkRequest, PageLinkView } from '../spec.ts'
-import { Browsers } from './browsers.ts'
+import { Browsers, browserName } from './browsers.ts'
 import { answerCall, USED_CALLS } from './page-calls.ts'
-import { browserName } from './visitor.ts'
 
 interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger' | 'audit'> {
   readonly stores: Pick<OpenedNode['stores'], 'meta'>

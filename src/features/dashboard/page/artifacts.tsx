@@ -7,7 +7,7 @@ import type { ArtifactView } from '../../artifacts/spec.ts'
 import { Trouble } from './banners.tsx'
 import { type Answer, call } from './calls.ts'
 import { useLive } from './live.ts'
-import { Output } from './output.tsx'
+import { Output } from './parts.tsx'
 
 /** The newest few are shown without a click, unless they would cost a phone much. */
 const UNFOLDED_MAX = 4

@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli, EXIT_FAILED } from '../../../cli/index.ts'
-import { FLEET_CALLS, type Need } from '../spec.ts'
-import { dependsText } from './render-depends.ts'
+import { capital, listed, printable } from '../../../cli/render/index.ts'
+import { type DependsView, FLEET_CALLS, type Need } from '../spec.ts'
 
 export function addDepends(cli: Cli, program: Command): void {
   addCommand(
@@ -30,4 +30,22 @@ export async function stopsWith(cli: Cli, node: string): Promise<readonly Need[]
   ])
   // The only machine of a mesh has the only vote, and no other machine misses it.
   return needs.filter(({ when, kind }) => when === 'off' && (kind !== 'vote' || nodes.length > 1))
+}
+
+function dependsText({ node, needs, more, unasked }: DependsView): string {
+  const linesOf = (when: Need['when']): readonly string[] =>
+    needs
+      .filter((need) => need.when === when)
+      .flatMap(({ message, hint }) => [`  - ${capital(message)}.`, `    ${capital(hint)}.`])
+  const [off, removed] = [linesOf('off'), linesOf('removed')]
+  const lines = [
+    off.length > 0 ? `If ${node} is off:` : `Nothing needs ${node} to be on.`,
+    ...off,
+    ...(removed.length > 0 ? [`If ${node} never comes back:`, ...removed] : []),
+    ...(more > 0 ? [`The list leaves out ${more} more.`] : []),
+    ...(unasked.length > 0
+      ? [`${listed(unasked)} could not be asked, so tasks and results may be missing here.`]
+      : []),
+  ]
+  return lines.map((line) => `${printable(line)}\n`).join('')
 }

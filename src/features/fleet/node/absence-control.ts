@@ -64,7 +64,7 @@ export class AbsenceControl {
       ? undefined
       : (await dependents.of({ node: nodeId })).needs.find(({ when }) => when === 'off')
     if (need !== undefined) throw new CodedError('absence.needed', { node: nodeId, need: need.message })
-    return this.init.node.rpc
+    return node.rpc
       .request(observer.peer, OBSERVE, { ...machine, forMs }, 2 * REQUEST_TIMEOUT_MS)
       .catch((thrown: unknown) => {
         // This machine may have left before the answer came.

@@ -7,8 +7,14 @@ import { json, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
 import { type DependsRequest, type DependsView, type Need, needSchema } from '../spec.ts'
 import { askAll, type Machine, shortened } from './fleet-context.ts'
-import { needsForInvites, needsForRules, needsForSchedule, needsForVote } from './mesh-needs.ts'
-import { type OwnParts, ownNeeds } from './own-needs.ts'
+import {
+  needsForInvites,
+  needsForRules,
+  needsForSchedule,
+  needsForVote,
+  type OwnParts,
+  ownNeeds,
+} from './needs.ts'
 
 const NEEDS = peerRequest('fleet.needs', {
   roles: ADMIN,

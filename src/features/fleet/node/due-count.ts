@@ -36,13 +36,8 @@ function withRun(watch: Watch, name: string, run: EndedRun, times: number): Watc
 /** Adds the due times that have no result when the absence ends. One that has only just come does not count. */
 export function withOpenTimes(before: Watch, schedules: readonly ScheduleView[], nowUnixMs: number): Watch {
   let watch = before
-  for (const {
-    name,
-    runs: [newest],
-    dueSinceUnixMs,
-    obstacle,
-    machines,
-  } of schedules) {
+  for (const { name, runs, dueSinceUnixMs, obstacle, machines } of schedules) {
+    const [newest] = runs
     if (newest?.state === 'running' && newest.node !== watch.node) {
       if (newest.dueUnixMs !== undefined) watch = withTimes(watch, name, 1)
       continue

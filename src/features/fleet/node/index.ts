@@ -11,17 +11,11 @@ import { Dependents } from './dependents.ts'
 import { OwnAbsence } from './own-absence.ts'
 
 export function create(host: Host): Parts<typeof FLEET_CALLS> {
-  const {
-    node,
-    network,
-    listening,
-    identity,
-    stores: { meta },
-  } = host
+  const { node, network, listening, identity, stores } = host
   const self = { peer: identity.peerId, nodeId: identity.nodeId }
   const context = {
     ...host,
-    meta,
+    meta: stores.meta,
     self,
     schedules: () => present(host.use(schedulesFeature), 'the feature schedules'),
   }

@@ -65,7 +65,7 @@ export class Observer {
       throw new CodedError('absence.under_way', { node: nodeId })
     if (!this.all.has(peer)) this.evictOldest()
     const fromUnixMs = clock.wall()
-    await this.init.node.rpc.request(peer, LEAVE, { forMs }, REQUEST_TIMEOUT_MS).catch((thrown: unknown) => {
+    await node.rpc.request(peer, LEAVE, { forMs }, REQUEST_TIMEOUT_MS).catch((thrown: unknown) => {
       // The machine may have left without answering. If it has not, the first poll finds it.
       const { code } = toCodedError(thrown)
       if (code !== 'operation.timeout' && code !== 'net.disconnected') throw thrown

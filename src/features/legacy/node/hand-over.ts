@@ -17,7 +17,7 @@ import type {
 } from '../../../exec/index.ts'
 import { dedupeKeyOf, type LegacyMesh, type StoredMessage } from '../../../http/index.ts'
 import { type Scheduler, sleep } from '../../../node/index.ts'
-import { parsedPayload } from './payload.ts'
+import { parsedPayload } from './legacy-letters.ts'
 
 const POLL_MS = 250
 

@@ -8,8 +8,7 @@ import { z } from 'zod'
 import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
 import { rememberedToken } from '../../../http/index.ts'
 import { readTextFile } from '../../../node/text-files/index.ts'
-import type { HubItem } from '../spec.ts'
-import { hubItemSchema } from '../spec.ts'
+import { type HubItem, hubItemSchema } from '../spec.ts'
 
 /** The hub itself took a larger file for an empty one. */
 const FILE_BYTES_MAX = 67_108_864

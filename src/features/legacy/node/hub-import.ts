@@ -94,13 +94,12 @@ export class HubImport {
   }
 
   private async takeMessage(
-    { id, createdUnixMs, ...message }: Item<'message'>,
+    { kind: _, id, createdUnixMs, ...message }: Item<'message'>,
     source: string,
   ): Promise<void> {
-    const { kind: _, ...rest } = message
     const origin = { source, id, createdUnixMs }
     const rowsMax = this.init.messagesMax
-    await this.authority.execute({ type: 'mail.deliver', ...letterOf(rest), origin, rowsMax })
+    await this.authority.execute({ type: 'mail.deliver', ...letterOf(message), origin, rowsMax })
   }
 
   /** The holder cannot renew its lease under the old id, but until the promised end no other node gets the key. */

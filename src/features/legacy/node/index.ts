@@ -1,20 +1,31 @@
 /** Connects the routes, workers and orchestrators of legacy clients with the core. */
 
 import type { Socket } from 'node:net'
+import { legacyPeer } from '../../../authority/index.ts'
 import { CodedError, unixMs } from '../../../base/index.ts'
 import { LEGACY_ROUTES, type RouteName } from '../../../contract/index.ts'
-import type { LegacyMesh, LegacyOptions } from '../../../http/index.ts'
-import { isProtected } from '../../../http/index.ts'
+import {
+  blake3Hex,
+  isProtected,
+  type LegacyMesh,
+  type LegacyOptions,
+  type StoredMessage,
+} from '../../../http/index.ts'
+import { obstacleOf } from '../../../membership/index.ts'
 import { credentialsOf, type WholeConfig } from '../../../node/config/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
+import { ResultKey } from '../../../node/identity/index.ts'
 import { type Host, type Parts, servesOtherAccounts } from '../../../node/index.ts'
-import { type Rights, ROLE_TABLE } from '../../../node/roles/index.ts'
+import { ROLE_TABLE } from '../../../node/roles/index.ts'
 import { accountOf } from '../../../os/index.ts'
 import type { Fallback } from '../../../task/index.ts'
 import type { LEGACY_CALLS } from '../spec.ts'
+import type { HandOverParts } from './hand-over.ts'
 import { HubImport } from './hub-import.ts'
-import { LegacyExecutor, legacyWorkerOf, variablesFor } from './legacy-executor.ts'
-import { createLegacyWork, handOverParts, type LegacyWorkParts, meshOf } from './legacy-work-parts.ts'
+import { isSilent, LegacyExecutor, legacyWorkerOf, variablesFor } from './legacy-executor.ts'
+import { storedMessage } from './legacy-letters.ts'
+import { createLegacyMesh } from './legacy-mesh.ts'
+import { LegacyWork } from './legacy-work.ts'
 import { RecentClients } from './recent-clients.ts'
 
 export interface LegacyService {
@@ -36,7 +47,7 @@ export function create(host: Host): Parts<typeof LEGACY_CALLS, LegacyService> {
   return {
     handlers: { importHub: (request) => hub.take(request) },
     service: { mesh, clients },
-    start: () => host.onStop(startLegacyWork(host, node.rights)),
+    start: () => startLegacyWork(host),
     executor: new LegacyExecutor(host.executor, () => handOverParts(host)),
     redirect: (...all) => toLegacyWorker(host, ...all),
     cautions: () => (isOpenToAll() ? [OPEN_TO_ALL] : []),
@@ -64,13 +75,13 @@ function toLegacyWorker(
   fallback: Fallback,
 ): RunRequest | undefined {
   const found = node.authority.machine.legacy.nodes.get(target)
-  const old = found && legacyWorkerOf(config, target, found.record)
-  if (old === undefined) return undefined
+  const worker = found && legacyWorkerOf(config, target, found.record)
+  if (worker === undefined) return undefined
   const { env, demand = {} } = request
-  if (node.queue.isOutsideCanary({ demand })) throw new CodedError('rollout.outside', { node: old.nodeId })
+  if (node.queue.isOutsideCanary({ demand })) throw new CodedError('rollout.outside', { node: worker.nodeId })
   const [name] = demand.resources?.paths ?? []
-  if (name !== undefined) throw new CodedError('path.missing', { node: old.nodeId, name })
-  return { ...request, fallback, on: identity.nodeId, env: { ...env, ...variablesFor(old, fallback) } }
+  if (name !== undefined) throw new CodedError('path.missing', { node: worker.nodeId, name })
+  return { ...request, fallback, on: identity.nodeId, env: { ...env, ...variablesFor(worker, fallback) } }
 }
 
 /** A client sends many requests over one connection, and the kernel's table takes a millisecond to read. */
@@ -96,34 +107,92 @@ function switchedOff(switches: Host['switches'], route: RouteName): CodedError |
 }
 
 /** Runs the tasks of legacy orchestrators while this node lends, if the owner has configured a command for them. */
-function startLegacyWork(parts: LegacyWorkParts, rights: Rights): () => Promise<void> {
-  const { workCommand } = parts.config.facade
-  if (workCommand === undefined) return async () => undefined
-  const refusal = rights.refusalHere(ROLE_TABLE.command['mail.claim'])
+function startLegacyWork(host: Host): void {
+  const { workCommand } = host.config.facade
+  if (workCommand === undefined) return
+  const refusal = host.node.rights.refusalHere(ROLE_TABLE.command['mail.claim'])
   if (refusal !== undefined) {
-    parts.logger.warn({ err: refusal }, 'this node runs no tasks of legacy orchestrators')
-    return async () => undefined
+    host.logger.warn({ err: refusal }, 'this node runs no tasks of legacy orchestrators')
+    return
   }
-  const work = createLegacyWork(parts, workCommand)
+  const work = createLegacyWork(host, workCommand)
   work.start()
-  return async () => work.stop()
+  host.onStop(() => work.stop())
 }
 
 function legacyOptions({ facade }: WholeConfig): LegacyOptions {
-  const {
-    scopeId,
-    staleAfterMs,
-    bodyBytesMax,
-    resultVerifyKey: key,
-    bootstrapExpiresUnixMs: expires,
-  } = facade
+  const { resultVerifyKey: key, bootstrapExpiresUnixMs: expires } = facade
   return {
-    scopeId,
-    staleAfterMs,
-    bodyBytesMax,
+    scopeId: facade.scopeId,
+    staleAfterMs: facade.staleAfterMs,
+    bodyBytesMax: facade.bodyBytesMax,
     resultVerifyKey: key === undefined ? undefined : Buffer.from(key, 'hex'),
     bootstrapExpiresUnixMs: expires === undefined ? undefined : unixMs(expires),
   }
 }
 
-export { createLegacyMesh } from './legacy-mesh.ts'
+/** Only this many of the newest messages of the inbox are scanned. Older ones follow when these are done. */
+const ROWS_MAX = 256
+
+function createLegacyWork(host: Host, command: string): LegacyWork {
+  const { config, identity, node, logger } = host
+  const { workAgent } = config.facade
+  const key = new ResultKey(identity.key.exportSeed())
+  const agent = String(workAgent)
+  const publicKey = Buffer.from(key.publicKey).toString('hex')
+  logger.info({ agent, publicKey }, 'this node runs tasks of legacy orchestrators while it lends')
+  return new LegacyWork({
+    agent,
+    command,
+    nodeId: identity.nodeId,
+    mesh: meshOf(host),
+    inbox: () => inboxOf(host, agent),
+    submitter: node.submitter,
+    attest: async (payload) => {
+      const payloadBlake3Hex = await blake3Hex(Buffer.from(payload))
+      const signature = key.sign(Buffer.from(payloadBlake3Hex, 'hex'))
+      return { payloadBlake3Hex, workerSignature: Buffer.from(signature).toString('base64') }
+    },
+    leaseTtlMs: config.leaseTtlMs,
+    remote: config.remote,
+    scheduler: host.scheduler,
+    logger: logger.child({ room: 'legacy' }),
+  })
+}
+
+/** For tasks that this node hands over to legacy workers. */
+function handOverParts(host: Host): HandOverParts {
+  const { node, clock, scheduler } = host
+  return {
+    mesh: meshOf(host),
+    inbox: (agent) => inboxOf(host, agent),
+    isThere: (nodeId) => {
+      const found = node.authority.machine.legacy.nodes.get(nodeId)
+      if (found === undefined || isSilent(found.seenUnixMs, node.authorityNow)) return false
+      return obstacleOf(node.orders.standing(legacyPeer(found.since))) === undefined
+    },
+    clock,
+    scheduler,
+  }
+}
+
+function meshOf(host: Host): LegacyMesh {
+  const { config, book } = host
+  const { leaseTtlMs, facade } = config
+  return createLegacyMesh({
+    ...host,
+    leaseTtlMs,
+    messagesMax: facade.messagesMax,
+    nameOf: (peer) => book.nodeIdOf(peer),
+  })
+}
+
+/** Read from this node's own state, so no other node is asked. */
+function inboxOf({ node }: Host, agent: string): StoredMessage[] {
+  const { mailbox } = node.authority.machine.legacy
+  const letters = mailbox.list(agent, Number.POSITIVE_INFINITY, ROWS_MAX)
+  return letters.map((letter) => storedMessage(letter, mailbox.claimOf(letter.id, node.authorityNow)))
+}
+
+// Simulations run legacy clients without the rest of this feature.
+export { createLegacyMesh }

@@ -34,7 +34,7 @@ const ELECTION_MS = 1000
 type Accepted = Awaited<ReturnType<AuthorityClient['execute']>>['answer']
 
 /** The parts of a node that serve legacy clients. */
-export interface LegacyNodeParts {
+interface LegacyNodeParts {
   readonly authority: AuthorityDriver
   readonly authorityNow: UnixMs
   readonly client: AuthorityClient

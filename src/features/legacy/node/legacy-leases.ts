@@ -8,11 +8,9 @@ import {
   toCodedError,
   unixMs,
 } from '../../../base/index.ts'
-import type { ExecLease, LegacyMesh } from '../../../http/index.ts'
+import type { ExecLease } from '../../../http/index.ts'
 import type { LegacyAuthority } from './legacy-authority.ts'
 import { claimerNamed, leaseIdOf } from './legacy-names.ts'
-
-type Part = Pick<LegacyMesh, 'grant' | 'renew' | 'release' | 'leases' | 'revoke'>
 
 /**
  * A lease whose promised end has passed ends within a moment, unless the leader has just changed and must wait for the
@@ -29,7 +27,7 @@ interface LegacyLeasesInit {
   readonly nameOf: (peer: PeerId) => string | undefined
 }
 
-export class LegacyLeases implements Part {
+export class LegacyLeases {
   private readonly init: LegacyLeasesInit
 
   constructor(init: LegacyLeasesInit) {

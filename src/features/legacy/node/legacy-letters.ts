@@ -64,3 +64,15 @@ export const checkBytes = (what: string, text: string, max: number): void =>
 export function checkSize(what: string, got: number, max: number): void {
   if (got > max) throw new CodedError('limit.exceeded', { what, got, max })
 }
+
+/** The parsed payload of a message; `undefined` for a payload of another shape. */
+export function parsedPayload<Value>(
+  schema: z.ZodType<Value>,
+  { payload }: Pick<StoredMessage, 'payload'>,
+): Value | undefined {
+  try {
+    return schema.safeParse(JSON.parse(payload)).data
+  } catch {
+    return undefined
+  }
+}

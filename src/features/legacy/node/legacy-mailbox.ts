@@ -8,9 +8,7 @@ import type { LegacyAuthority, LegacyAuthorityInit } from './legacy-authority.ts
 import { letterOf, queueStats, storedMessage } from './legacy-letters.ts'
 import { addressOf, claimerNamed } from './legacy-names.ts'
 
-type Part = Pick<LegacyMesh, 'queueStats' | 'deliver' | 'messages' | 'claim' | 'acknowledge' | 'renewClaim'>
-
-export class LegacyMailbox implements Part {
+export class LegacyMailbox {
   private readonly authority: LegacyAuthority
   private readonly init: LegacyAuthorityInit
 

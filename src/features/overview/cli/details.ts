@@ -3,8 +3,7 @@
 import { commandLine } from '../../../base/index.ts'
 import { momentText as moment } from '../../../base/values/index.ts'
 import { ago, isTroubled, linkText, ordersOf, reasonText, sentenceOf } from '../../../cli/render/index.ts'
-import { isThere } from '../render/overview.ts'
-import { timeSince } from '../render/overview-tasks.ts'
+import { gib, isThere, timeSince } from '../render/overview.ts'
 import type { MeshMachineView, MeshTaskView } from '../spec.ts'
 import { chart, type Line, type Look, wrapped } from './spans.ts'
 import { type Shown, selectionOf, type TopState, timeOf } from './state.ts'
@@ -86,7 +85,7 @@ function gpuLines(
     [['bold', name], `  ${state}${heldBy === undefined ? '' : `, ${heldBy}`}`, ['dim', `  ${uuid}`]],
     ...fields(look, [['because', reason === undefined ? undefined : reasonText(reason)]]),
     ...bars('load', hour?.gpuPercent, 100, `${now?.gpuPercent ?? '?'} %`),
-    ...bars('memory', hour?.usedMib, memoryMib, `${((now?.usedMib ?? 0) / 1024).toFixed(1)} GiB`),
+    ...bars('memory', hour?.usedMib, memoryMib, `${gib(now?.usedMib ?? 0)} GiB`),
     ...bars('heat', hour?.temperatureC, 100, `${now?.temperatureC ?? '?'} °C`),
     ...fields(
       look,

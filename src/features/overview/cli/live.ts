@@ -72,12 +72,8 @@ export class LiveTop {
     const reader = new KeyReader()
     for await (const piece of pieces) {
       for (const key of reader.read(piece)) {
-        const { state, action } = press(
-          this.state,
-          key,
-          this.view,
-          Math.max(1, this.cli.io.terminal.size.rows - 3),
-        )
+        const pageRows = Math.max(1, this.cli.io.terminal.size.rows - 3)
+        const { state, action } = press(this.state, key, this.view, pageRows)
         this.state = state
         if (state.pane !== 'output') this.output?.abort()
         if (action !== undefined) this.does(action)
@@ -211,7 +207,10 @@ export class LiveTop {
       task: this.task,
     }
     const lines = screen(what, this.state, {
-      ...{ columns: columns || 80, rows: rows || 24, paint: look.paint, isUnicode: hasUnicode(io) },
+      columns: columns || 80,
+      rows: rows || 24,
+      paint: look.paint,
+      isUnicode: hasUnicode(io),
     })
     const changed = lines.flatMap((line, at) =>
       line === this.drawn[at] ? [] : [`\u001b[${at + 1};1H\u001b[K${line}`],

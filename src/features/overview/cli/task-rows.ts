@@ -1,7 +1,7 @@
 /** The task rows of `populi top`. */
 
 import { ago, stateColour } from '../../../cli/render/index.ts'
-import { progress, waitingReasons } from '../render/overview-tasks.ts'
+import { progress, waitingReasons } from '../render/overview.ts'
 import type { MeshTaskView, OverviewView } from '../spec.ts'
 import { type Line, wrapped } from './spans.ts'
 

@@ -1,7 +1,6 @@
 /** Builds the overview from this node's state and the reports of the other machines. */
 
-import type { NodeId, UnixMs } from '../../../base/index.ts'
-import { unixMs } from '../../../base/index.ts'
+import { type NodeId, type UnixMs, unixMs } from '../../../base/index.ts'
 import type { NodeGpusView, NodeView, StatusView } from '../../../node/control/index.ts'
 import type { MeshMachineView, MeshTaskView, OverviewPart, OverviewView } from '../spec.ts'
 

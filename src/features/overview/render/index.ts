@@ -9,9 +9,12 @@ export {
   machineNotes,
   machineWork,
   memoryText,
+  named,
   noGpu,
   OLD_MS,
+  progress,
   shown,
   summaryOf,
+  timeSince,
+  waitingReasons,
 } from './overview.ts'
-export { named, progress, timeSince, waitingReasons } from './overview-tasks.ts'

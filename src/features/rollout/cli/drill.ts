@@ -5,15 +5,13 @@ import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { CodedError, fileTrouble } from '../../../base/index.ts'
-import { type Cli, exitCodeOfSignal } from '../../../cli/index.ts'
+import { type Cli, EXIT_FAILED, exitCodeOfSignal } from '../../../cli/index.ts'
 import { toJson } from '../../../node/control/index.ts'
 import { DRILL_FILE, type DrillView } from '../spec.ts'
 import { DrillNode, type Pair, until } from './drill-node.ts'
 import { drillText } from './render.ts'
-import { SWITCH_TRIALS } from './switch-trials.ts'
-import { cancels, defaults, lostWorker, secrets } from './task-trials.ts'
+import { cancels, defaults, lostWorker, SWITCH_TRIALS, secrets } from './trials.ts'
 
-const EXIT_FAILED = 1
 const INVITE_MS = 600_000
 /** A short lease makes the task of the killed worker fall back soon. The debug log is the one most likely to leak a secret. */
 const FLAGS = ['--lease-ttl-ms=6000', '--log-level=debug']

@@ -90,7 +90,7 @@ export function namedMachineOf({ book }: ScheduleContext, { versions }: Schedule
 export function absentAnchorOf(context: ScheduleContext, { anchor }: Schedule): string | undefined {
   const { self, node, book } = context
   const isAway = anchor !== undefined && anchor !== self && !node.membership.isThere(anchor)
-  return isAway && book.isAdmitted(anchor) ? context.book.nameOf(anchor) : undefined
+  return isAway && book.isAdmitted(anchor) ? book.nameOf(anchor) : undefined
 }
 
 /** A version is valid only while its author is a member, because an expelled machine may have been stolen. */

@@ -110,15 +110,8 @@ export class RunWatch {
   ): Promise<Heard> {
     const { node, scheduler } = this.context
     const { text, version, dueUnixMs = run.beganUnixMs } = run
-    const question: RunQuestion = {
-      name,
-      taskId,
-      dueUnixMs,
-      text,
-      cancels,
-      version,
-      isByHand: run.dueUnixMs === undefined,
-    }
+    const isByHand = run.dueUnixMs === undefined
+    const question: RunQuestion = { name, taskId, dueUnixMs, text, cancels, version, isByHand }
     try {
       const answer = await node.rpc.request(peer, HOST_RUN, question, REQUEST_TIMEOUT_MS)
       this.silentSince = undefined

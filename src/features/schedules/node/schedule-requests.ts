@@ -4,16 +4,14 @@ import type { ClientCommand, Schedule, ScheduleText, ScheduleVersion } from '../
 import { CodedError, type UnixMs } from '../../../base/index.ts'
 import { nameAmong, nearest, valueFrom } from '../../../base/values/index.ts'
 import { policyOf } from '../../../node/index.ts'
-import { SCHEDULE_NAME } from '../schedule-name.ts'
-import type { GivenSchedule, ScheduleRequest, SchedulesView } from '../spec.ts'
+import { type GivenSchedule, SCHEDULE_NAME, type ScheduleRequest, type SchedulesView } from '../spec.ts'
 import { CRON, NEW_CRON, NEW_ZONE, ZONE } from '../timetable.ts'
 import { dueAcrossVersions } from './due-times.ts'
 import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import type { OwnSchedules } from './own-schedules.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { planOf } from './schedule-plan.ts'
 import { readingOf, type Settings, settingsOf, signSettings } from './schedule-text.ts'
-import { scheduleView, withComingTimes } from './schedule-views.ts'
+import { planOf, scheduleView, withComingTimes } from './schedule-views.ts'
 
 /** The timeouts are longer than an election, and short enough for an interactive command. */
 const READ_TIMEOUT_MS = 2000
@@ -93,7 +91,7 @@ export class ScheduleRequests {
     const { anchor } = row
     if (anchor === undefined || anchor === self || !book.isAdmitted(anchor)) return undefined
     const isThere = absentAnchorOf(this.context, row) === undefined && (await node.binder.answers(anchor))
-    return isThere ? undefined : this.context.book.nameOf(anchor)
+    return isThere ? undefined : book.nameOf(anchor)
   }
 
   /** @returns whether the open run is a task of this machine that needs no leader. */

@@ -1,5 +1,6 @@
 /** Builds the views of a schedule from its row in the replicated state. */
 
+import { isDeepStrictEqual } from 'node:util'
 import {
   type EndedRun,
   isAtAnchor,
@@ -10,11 +11,18 @@ import {
 } from '../../../authority/index.ts'
 import { CodedError, type UnixMs, unixMs } from '../../../base/index.ts'
 import { Refused } from '../../../base/values/index.ts'
-import type { ScheduleRunView, ScheduleVersionView, ScheduleView } from '../spec.ts'
+import { policyOf, toJson } from '../../../node/index.ts'
+import type {
+  GivenSchedule,
+  SchedulePlanView,
+  ScheduleRunView,
+  ScheduleVersionView,
+  ScheduleView,
+} from '../spec.ts'
 import { asInCrontab, NEW_ZONE } from '../timetable.ts'
 import { absentAnchorOf, authorGone, namedMachineOf, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import type { ScheduleContext } from './schedule-context.ts'
-import { type Reading, readingOf, type Settings } from './schedule-text.ts'
+import { type Reading, readingOf, type Settings, settingsOf } from './schedule-text.ts'
 
 export const runsOf = ({ open, ended }: Schedule): readonly (OpenRun | EndedRun)[] =>
   open === undefined ? ended : [open, ...ended]
@@ -116,7 +124,7 @@ function versionView(
   return { ...about, settings: reading instanceof CodedError ? undefined : settingsView(reading.settings) }
 }
 
-export function settingsView(settings: Settings): NonNullable<ScheduleView['settings']> {
+function settingsView(settings: Settings): NonNullable<ScheduleView['settings']> {
   const { env, policy: _policy, demand = {}, ...shown } = settings
   return { ...shown, demand, variables: Object.keys(env) }
 }
@@ -142,4 +150,26 @@ function runView(context: ScheduleContext, run: OpenRun | EndedRun, isBound: boo
     ...{ node: place && context.book.nameOf(place.peer), taskId: place?.taskId, attempts: leases },
     ...{ exitCode, signal, reason, errorCode, error: why },
   }
+}
+
+/**
+ * Compares wanted settings with stored ones. The node does this, because it never reveals the values of variables. The author and
+ * its switches are ignored, so that a file that one machine has applied changes nothing on the next one.
+ */
+export function planOf(context: ScheduleContext, name: string, given: GivenSchedule): SchedulePlanView {
+  const row = context.node.authority.machine.schedule(name)
+  // Both sides pass the same reader, which fills in what is absent.
+  const settings = settingsOf({ json: toJson({ ...given, policy: policyOf(context.config) }) })
+  const { machines } = prospectsOf(context, { name, settings, author: context.self })
+  const wanted = { settings: settingsView(settings), machines, changedVariables: [] }
+  if (row === undefined) return { ...wanted, effect: 'adds' }
+  const reading = readingOf(row.versions[0].text)
+  if (reading instanceof CodedError) return { ...wanted, effect: 'changes' }
+  const { env, policy } = reading.settings
+  if (isDeepStrictEqual(reading.settings, { ...settings, policy }))
+    return { ...wanted, effect: scheduleView(context, row).machines.length === 0 ? 'renews' : 'none' }
+  const changedVariables = Object.keys(settings.env).filter(
+    (name) => Object.hasOwn(env, name) && env[name] !== settings.env[name],
+  )
+  return { ...wanted, effect: 'changes', changedVariables }
 }

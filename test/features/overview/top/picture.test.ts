@@ -26,7 +26,7 @@ test('80 columns: machines, what is wrong, what runs, and what waits with the re
        machines has left the local network
     MACHINES
       desk    this machine     RTX 4090  ▁▅▇███  98 %  71 °C  "train llama"
-      attic   lan 0.40 ms      RTX 3060  ██▅▂▁▁   3 %  71 °C  put aside
+      attic   lan 0.40 ms      RTX 3060  ██▅▂▁▁   3 %  71 °C  quarantined
       laptop  internet! 48 ms  no GPU                         "tests"
       nas  last seen 3 h ago
     RUNNING

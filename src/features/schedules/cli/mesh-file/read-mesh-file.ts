@@ -3,15 +3,13 @@
 import { dirname } from 'node:path'
 import { Command } from 'commander'
 import { type CodedError, LIMITS } from '../../../../base/index.ts'
-import { pathNameKind, Refused, switchKind, textKind } from '../../../../base/values/index.ts'
+import { pathNameKind, pathVariable, Refused, switchKind, textKind } from '../../../../base/values/index.ts'
 import { absolutePath, type CliIo, startsInNamedPath } from '../../../../cli/index.ts'
-import { SCHEDULE_NAME } from '../../schedule-name.ts'
-import type { GivenSchedule } from '../../spec.ts'
+import { type GivenSchedule, SCHEDULE_NAME } from '../../spec.ts'
 import { CRON, ZONE } from '../../timetable.ts'
 import { firstAbsolutePath } from '../absolute-paths.ts'
 import { addScheduleOptions, type ScheduleOptions, scheduleOf } from '../schedule-options.ts'
 import { Section } from './section.ts'
-import { shellLine } from './shell-line.ts'
 
 export interface WantedSchedule {
   readonly name: string
@@ -125,3 +123,13 @@ function devPathsIn(top: Section): MeshFile['devPaths'] {
     }),
   )
 }
+
+/** A comment, a quoted text or an escaped character, which are skipped, or a word that begins with `@NAME`. */
+const SHELL_PART =
+  /(?<=^|\s)#.*|'[^']*'|"(?:[^"\\]|\\[\s\S])*"|\\.|(?<=^|[\s=<>(|;&])@([\w-]+)(?=$|[\s/:<>)|;&])/g
+
+/** The shell gets a path as a variable, so that spaces and quotes in it stay text. As with `~`, quotes keep a name as it is. */
+export const shellLine = (line: string, names: readonly string[]): string =>
+  line.replace(SHELL_PART, (whole, name: string | undefined) =>
+    name !== undefined && names.includes(name) ? `"$${pathVariable(name)}"` : whole,
+  )

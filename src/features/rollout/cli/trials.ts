@@ -5,9 +5,13 @@
  */
 
 import { randomUUID } from 'node:crypto'
+import { existsSync } from 'node:fs'
 import { connect } from 'node:net'
+import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { LIMITS } from '../../../base/index.ts'
 import type { SwitchName } from '../../../node/control/index.ts'
+import { failsIfAlive } from '../../../os/index.ts'
 import type { TrialView } from '../spec.ts'
 import { type DrillNode, type Pair, until } from './drill-node.ts'
 
@@ -19,12 +23,12 @@ const SETTLE_MS = 500
 /** The count of each meter, by name. */
 type Counts = Readonly<Record<string, number>>
 
-export const countsText = (counts: Counts): string =>
+const countsText = (counts: Counts): string =>
   Object.entries(counts)
     .map(([meter, count]) => `${meter}: ${count}`)
     .join(', ')
 
-export const isNothing = (counts: Counts): boolean => Object.values(counts).every((count) => count === 0)
+const isNothing = (counts: Counts): boolean => Object.values(counts).every((count) => count === 0)
 
 function judged(name: SwitchName, on: Counts, off: Counts): TrialView {
   const passed = Object.values(on).every((count) => count > 0) && isNothing(off)
@@ -56,7 +60,7 @@ async function traffic(
 }
 
 /** Tries to run one task on the worker. */
-export function taskTraffic({ submitter, worker }: Pair): Promise<Counts> {
+function taskTraffic({ submitter, worker }: Pair): Promise<Counts> {
   return traffic([submitter, worker], 'task', async () => {
     const { state } = await submitter.finish(worker.command('true'))
     // The result is acknowledged after the end of the task, and belongs to this count.
@@ -106,7 +110,8 @@ async function visit(node: DrillNode, paths: readonly string[]): Promise<Counts>
 const clients = ({ submitter }: Pair): Promise<TrialView> =>
   trial(submitter, 'clients', () => visit(submitter, ['/v1/populi/nodes', '/v1/populi/exec/leases']))
 
-const join = ({ submitter }: Pair): Promise<TrialView> => trial(submitter, 'join', () => visit(submitter, []))
+const joining = ({ submitter }: Pair): Promise<TrialView> =>
+  trial(submitter, 'join', () => visit(submitter, []))
 
 async function mesh({ submitter, worker }: Pair): Promise<TrialView> {
   const [address = ''] = (await worker.client.status()).peerAddresses
@@ -133,7 +138,80 @@ function isOpen(port: number): Promise<boolean> {
   })
 }
 
-export const SWITCH_TRIALS = { remote, scoring, clients, join, mesh } as const satisfies Record<
+export const SWITCH_TRIALS = { remote, scoring, clients, join: joining, mesh } as const satisfies Record<
   SwitchName,
   (pair: Pair) => Promise<TrialView>
 >
+
+const CANCELS = 20
+
+const result = (name: TrialView['name'], passed: boolean, counts: Counts): TrialView => ({
+  name,
+  passed,
+  whileOn: undefined,
+  seen: countsText(counts),
+})
+
+/** A machine that has only joined runs nothing for others, and listens on loopback alone. */
+export async function defaults(pair: Pair): Promise<TrialView> {
+  const { peerAddresses, facadeUrls } = await pair.worker.client.status()
+  const beyond = [...peerAddresses, ...facadeUrls].filter((address) => !address.includes('/127.0.0.1'))
+  const counts = { ...(await taskTraffic(pair)), 'ports beyond loopback': beyond.length }
+  return result('defaults', isNothing(counts), counts)
+}
+
+/** The times are judged by `populi rollout check`, so that a busy machine does not fail the drill. */
+export async function cancels({
+  submitter,
+  worker,
+}: Pair): Promise<{ trial: TrialView; cancelsMs: number[] }> {
+  const { client } = submitter
+  const cancelsMs: number[] = []
+  for (let count = 0; count < CANCELS; count++) {
+    const { taskId } = await client.submit({ ...worker.command('sleep', '60'), demand: {} })
+    await until('a task runs', async () => (await client.task(taskId)).state === 'running')
+    await client.cancel(taskId)
+    const { cancelLatencyMs, mayBeRunning, finalResults } = await client.task(taskId)
+    if (cancelLatencyMs !== undefined && !mayBeRunning && finalResults === 1) cancelsMs.push(cancelLatencyMs)
+  }
+  const counts = {
+    cancels: CANCELS,
+    'proven quiet': cancelsMs.length,
+    'slowest in ms': Math.max(0, ...cancelsMs),
+  }
+  return { trial: result('cancel', cancelsMs.length === CANCELS, counts), cancelsMs }
+}
+
+export async function secrets({ submitter, worker }: Pair): Promise<TrialView> {
+  const texts = (await Promise.all([submitter, worker].map(telemetryOf))).flat()
+  const lines = texts.flatMap((text) => text.split('\n'))
+  const found = lines.filter((line) => line.includes(worker.secret)).length
+  const counts = { 'lines of logs, events and metrics': lines.length, 'with a planted secret': found }
+  return result('secrets', found === 0 && !texts.includes(''), counts)
+}
+
+async function telemetryOf(node: DrillNode): Promise<readonly string[]> {
+  const all = { kinds: [], node: undefined, sinceUnixMs: undefined, limit: LIMITS.eventsKept }
+  const events = (await node.client.events(all)).map((event) => JSON.stringify(event))
+  return [node.log, events.join('\n'), (await node.http('/metrics')).text]
+}
+
+/** The first run leaves its process id and waits. The second one fails if that process is still alive. */
+const ONE_OWNER = `if [ -e "$0" ]; then ${failsIfAlive('$(cat "$0")')}; else echo $$ >"$0.new"; mv "$0.new" "$0"; exec sleep 60; fi`
+
+/** Kills the worker during a task, which must then run locally and have one result. */
+export async function lostWorker({ submitter, worker }: Pair): Promise<TrialView> {
+  const mark = join(worker.dataDir, 'first-run')
+  const command = worker.command('sh', '-c', ONE_OWNER, mark)
+  const task = await submitter.client.submit({ ...command, fallback: 'local', demand: {} })
+  await until('a task runs', async () => existsSync(mark))
+  await worker.kill()
+  const { state, node, exitCode, finalResults } = await submitter.ended(task)
+  const isHome = state === 'completed' && node === submitter.nodeId
+  const counts = {
+    'tasks finished at home': Number(isHome),
+    overlaps: Number(exitCode === 1),
+    'final results': finalResults,
+  }
+  return result('lost worker', isHome && finalResults === 1, counts)
+}
