@@ -18,7 +18,7 @@ import { SERVICE_ERRORS } from './errors-of/service.ts'
 import { STORE_ERRORS } from './errors-of/store.ts'
 import { TASK_ERRORS } from './errors-of/task.ts'
 
-/** The operating errors, grouped by the room that reports them. `npm run rewrite` writes `docs/reference/errors.md` from this table. */
+/** The operating errors, grouped by the module that reports them. `npm run rewrite` writes `docs/reference/errors.md` from this table. */
 export const ERRORS = {
   // base
   internal: entry(
@@ -58,7 +58,7 @@ export const ERRORS = {
     'malformed {what}: {reason}',
     400,
     4,
-    'the sender may run another version of populi: compare them with `populi nodes`',
+    'the sender may run another version of populi: compare them with `populi nodes --wide`',
   ),
   'wire.unknown_type': entry(
     'unknown {what} "{got}"',
@@ -150,7 +150,7 @@ export const ERRORS = {
     'populi {version} on {node} is too old for this mesh, which uses {features}: update populi on {node} and start it again',
     409,
     4,
-    'the node keeps its data and continues after the update; `populi nodes` on another machine shows all versions',
+    'the node keeps its data and continues after the update; `populi nodes --wide` on another machine shows all versions',
   ),
   'lease.held': entry(
     '{holder} already holds lease {leaseId} for {scopeKey}',

@@ -3,7 +3,7 @@
  * add types.
  */
 
-/** What each kind of event is about, and what `node`, `reason` and `detail` contain. */
+/** Describes each kind of event, and what `node`, `reason` and `detail` contain. */
 export const EVENT_KINDS = {
   node: 'This node itself. `node` is this node. `reason` of a failure is the code of the error.',
   member:
@@ -105,7 +105,7 @@ export const EVENT_TYPES = {
   'task:ended':
     'had a task on this node that has ended; `quiet` tells whether all of its processes are proven to be gone',
   'task:result_given_up':
-    'did not fetch the result of its task, which was deleted to make room for newer ones',
+    'did not fetch the result of its task, which was deleted to free space for newer ones',
   'task:schedule_ended': 'has recorded, as the leader, how a run of a schedule ended',
   'task:schedule_missed': 'has recorded, as the leader, that a schedule missed due times',
   'task:files_deleted':

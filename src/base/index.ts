@@ -1,5 +1,5 @@
 /**
- * base: code that every room may import, and that imports no room. It has branded ids, the two clocks, seeded randomness,
+ * base: code that every module may import, and that imports no other module. It has branded ids, the two clocks, seeded randomness,
  * invariants, the registries of errors, reasons and events, the codec, and the limits.
  */
 export { assert, InvariantError, present, unreachable } from './assert.ts'

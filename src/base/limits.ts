@@ -28,7 +28,7 @@ import { KiB, MiB } from './units.ts'
 export const LIMITS = {
   /** The `maxLength` of `scope_key` in the legacy HTTP interface. */
   scopeKeyBytesMax: 2048,
-  /** Peer ids have 52 characters and invite ids 26, so both fit with some room. */
+  /** Peer ids have 52 characters and invite ids 26, so both fit with a margin. */
   idBytesMax: 128,
   /** Name of a file or folder on Linux and macOS. */
   fileNameBytesMax: 255,
@@ -62,7 +62,7 @@ export const LIMITS = {
   revokeReasonBytesMax: 512,
   /** The statement of a credential, which has about 250 bytes, or its signature. */
   credentialBytesMax: 1024,
-  /** The key that is derived from the secret of an invite: 32 bytes, with room for a longer one. */
+  /** The key that is derived from the secret of an invite: 32 bytes, with space for a longer one. */
   inviteKeyBytesMax: 64,
   /** The state of the lease authority when everything in it is at its limit: 10,000 leases of 3 KiB, 8192 answers of 2.5 KiB, 1000 roster entries of 10 KiB, a full mailbox and 500 legacy nodes. A receiver refuses a larger snapshot with `limit.exceeded`. */
   snapshotBytesMax: 128 * MiB,
@@ -91,21 +91,21 @@ export const LIMITS = {
   /** Time that an ending process waits for a slow reader of its log. After it, the last lines are lost. */
   logFlushMsMax: 1000,
 
-  // node/doctor
+  // doctor and sleep locks
   ...DOCTOR_LIMITS,
   ...AWAKE_LIMITS,
 
-  // node/submitter
+  // arrays and groups
   ...BATCH_LIMITS,
   ...GROUP_LIMITS,
 
-  // node/backup
+  // backup
   ...BACKUP_LIMITS,
 
-  // node/schedules
+  // schedules
   ...SCHEDULE_LIMITS,
 
-  // node/metrics
+  // reactions, metrics and models
   ...REACTION_LIMITS,
   ...METRICS_LIMITS,
   ...MODELS_LIMITS,
@@ -123,7 +123,7 @@ export const LIMITS = {
   controlAnswerBytesMax: 64 * MiB,
   /** CLI commands that one node serves at a time, running tasks included. Above the limit, new ones are refused with `limit.exceeded`. */
   controlCallsMax: 256,
-  /** What one machine tells of itself for the overview of the mesh: 64 GPUs with their last hour take 100 KiB, and 200 tasks about as much. Above the limit, a machine leaves tasks out and says how many. A larger answer of another machine is refused. */
+  /** The report of one machine for the overview of the mesh: 64 GPUs with their last hour take 100 KiB, and 200 tasks about as much. Above the limit, a machine leaves tasks out and says how many. A larger answer of another machine is refused. */
   overviewBytesMax: 256 * KiB,
   /** Machines that are asked for one overview. Each needs a connection, and all answers together must fit into `controlAnswerBytesMax`. In a larger mesh, the others are shown from their records. */
   overviewMachinesMax: 64,
@@ -173,7 +173,7 @@ export const LIMITS = {
   // membership
   /** The record in which a node describes itself has about 2 KiB with 16 addresses and all fields. The node refuses to publish a larger one, with `limit.exceeded`. */
   nodeRecordBytesMax: 6 * KiB,
-  /** A node record with room for the rest of the message. Larger messages are refused with `limit.exceeded`, because gossip is for short announcements. */
+  /** A node record with space for the rest of the message. Larger messages are refused with `limit.exceeded`, because gossip is for short announcements. */
   gossipMessageBytesMax: 8 * KiB,
   /** Nesting of lists and objects in the unknown fields of a node record. The known fields need 3 levels. A deeper record is refused with `wire.malformed`. */
   nodeRecordDepthMax: 8,
@@ -233,7 +233,7 @@ export const LIMITS = {
   errorTextBytesMax: 4096,
   /** The field `priority` of the legacy HTTP interface has 8 bits. A larger value is refused with `input.invalid`. */
   taskPriorityMax: 255,
-  /** The default of the legacy HTTP interface, which leaves equal room above and below. */
+  /** The default of the legacy HTTP interface, which leaves an equal margin above and below. */
   taskPriorityDefault: 128,
   /** How long smaller tasks may overtake a waiting task that does not fit on any node yet. After this time, the node that is closest to fitting is reserved for the waiting task. */
   passedOverMsMax: 10 * 60_000,
@@ -325,10 +325,10 @@ export const LIMITS = {
   // artifacts
   ...ARTIFACT_LIMITS,
 
-  // node/fleet
+  // fleet
   ...FLEET_LIMITS,
 
-  // page
+  // rollout and dashboard
   ...ROLLOUT_LIMITS,
   ...PAGE_LIMITS,
 

@@ -13,7 +13,7 @@ interface ReasonEntry {
 const reason = (sentence: string, hint: string): ReasonEntry => ({ sentence, hint })
 
 const NOTHING_TO_DO = 'nothing to do'
-const FIND_CAUSE = '`populi doctor` finds the cause and says what mends it'
+const FIND_CAUSE = '`populi doctor` finds the cause and says how to fix it'
 const RESTART_DRIVER =
   '`populi gpus` on that node shows which GPU it is; restart its driver or the machine to free it'
 const CHECK_EVIDENCE =
@@ -61,7 +61,7 @@ export const REASONS = {
   ),
   worker_not_connected: reason(
     'the node has no connection to the node where the task was submitted',
-    '`populi nodes` shows the connections; check the network between the two machines',
+    '`populi nodes --wide` shows the connections; check the network between the two machines',
   ),
   worker_outdated: reason(
     'the node runs a version of populi that is too old for this mesh',
@@ -104,7 +104,7 @@ export const REASONS = {
     'update populi on that node, or use `populi run` without `-t`',
   ),
   files_missing: reason(
-    'the node runs an older version of populi, which takes no files along with commands',
+    'the node runs an older version of populi, which cannot receive files with commands',
     'update populi on that node',
   ),
   groups_missing: reason(
@@ -112,8 +112,8 @@ export const REASONS = {
     'update populi on that node',
   ),
   room_missing: reason(
-    'the node has too little room for the files that go along with the task',
-    '`populi files --on NODE` shows what the node keeps, and how much room it has',
+    'the node has too little free space for the files of the task',
+    '`populi files --on NODE` shows what the node keeps, and how much free space it has',
   ),
   closed_by_worker: reason(
     'the node has closed the command, because it no longer lends itself, or because the task around the command has ended',
@@ -299,7 +299,7 @@ export const REASONS = {
     'check its cooling and its power supply; `populi gpus` shows the evidence',
   ),
 
-  // What else is wrong with a node. The overview shows these beside the reasons above.
+  // Other problems of a node. The overview shows these beside the reasons above.
   link_faulty: reason(
     'the connection to the node is broken in one or both directions, although other nodes reach it',
     FIND_CAUSE,
@@ -317,7 +317,7 @@ export const REASONS = {
     FIND_CAUSE,
   ),
 
-  // What happened to a task after it was placed.
+  // Reasons that arise after a task was placed.
   lease_unavailable: reason(
     'the lease authority did not grant a lease',
     '`populi status` shows whether the authority has a leader, and what is missing if it has none',
@@ -345,7 +345,7 @@ export const REASONS = {
   ),
   lease_expired: reason(
     'the lease expired before the task ended',
-    '`populi nodes` shows the connections; check those between worker, leader and submitter',
+    '`populi nodes --wide` shows the connections; check those between worker, leader and submitter',
   ),
   drain_deadline: reason(
     'the task was ended because the deadline for draining its node had passed',
@@ -378,7 +378,7 @@ export const REASONS = {
   ),
   group_not_agreed: reason(
     'the machines of the task did not all agree to start it',
-    '`populi task` names the machine, and `populi nodes` there shows its connections',
+    '`populi task` names the machine, and `populi nodes --wide` there shows its connections',
   ),
   member_failed: reason(
     'the task has failed or was lost on one of its machines',

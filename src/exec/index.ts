@@ -1,7 +1,7 @@
 /**
  * exec: runs commands under the node's guardian, a small second process that owns the process groups. A command ends
  * when it is done, on order, at its deadline, or when the node is gone. Its end is reported only after it is proven
- * that no process of it is left. This room decides nothing about what runs. Decision:
+ * that no process of it is left. This module decides nothing about what runs. Decision:
  * `docs/decisions/0006-guardian.md`.
  *
  *   GuardianClient ── GuardianProcess ══ pipes ══ guardian-main ── Guardian ── GuardedExecution

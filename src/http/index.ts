@@ -1,5 +1,5 @@
 /**
- * http: the façade. It executes the routes of `contract/` and passes each request to the mesh. The only decisions made
+ * http: the HTTP server (the façade). It executes the routes of `contract/` and passes each request to the mesh. The only decisions made
  * here are which clients may call a route, and which requests are too large, too frequent or malformed.
  */
 

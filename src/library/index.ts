@@ -1,4 +1,4 @@
-/** node/embedding: the node as a library. `docs/guides/embedding.md` is the guide, ADR 0014 says why functions run as they do. */
+/** library: the node as a library. `docs/guides/embedding.md` is the guide, ADR 0014 says why functions run as they do. */
 export {
   type CommandCall,
   createNode,

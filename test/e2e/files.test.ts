@@ -92,7 +92,7 @@ it('2 nodes: a folder for which the other node has no room is refused before any
   )
   expect(code).toBe(4)
   const anywhere = await populi('run', '--with', 'data', '--', 'cat', 'notes.md')
-  expect(anywhere.stderr).toContain('the node has too little room for the files that go along with the task')
+  expect(anywhere.stderr).toContain('the node has too little free space for the files of the task')
   expect(anywhere.code).toBe(1)
 })
 

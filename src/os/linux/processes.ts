@@ -1,5 +1,5 @@
 /**
- * Everything that this room asks of the operating system besides starting processes: which processes live, in which
+ * Everything that this module asks of the operating system besides starting processes: which processes live, in which
  * group, since when, and with which environment. The answers come from `/proc`, so this works on Linux only.
  *
  * On macOS, `sysctl(KERN_PROC)` and `KERN_PROCARGS2` offer the same facts and could go into a second file beside this
