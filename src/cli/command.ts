@@ -36,7 +36,7 @@ export class Cli {
   exitCode = 0
   /** Whether the last output did not end with a line break, so that the cursor is in the middle of a line. */
   isLineOpen = false
-  /** What a `populi.project.toml` has set. Errors name it, because the person may not remember that file. */
+  /** The options that a `populi.project.toml` has set. Errors name them, because the person may not remember that file. */
   project: string | undefined
   /** For calls that follow something until the program ends. It never aborts, because a signal ends the program itself. */
   readonly untilEnd = new AbortController().signal

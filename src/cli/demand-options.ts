@@ -113,7 +113,7 @@ export function addDemandOptions(command: Command): Command {
       '`interrupt` ends the earlier tasks of the session; `collect` waits for them, and replaces an equal command that still waits (default: parallel)',
       choiceOption('--queue', QUEUE_MODES),
     )
-    .option('--no-wait', 'fail instead of waiting if no node has room now')
+    .option('--no-wait', 'fail instead of waiting if no node has free capacity now')
 }
 
 export function demandOf(options: DemandOptions): Demand {

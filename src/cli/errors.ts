@@ -1,11 +1,12 @@
 /** Prints errors for people: one sentence and one hint, without a stack trace. */
 import type { Command, CommanderError } from 'commander'
-import { type CodedError, toCodedError } from '../base/index.ts'
+import { type CodedError, commandLine, toCodedError } from '../base/index.ts'
 import { nearest } from '../base/values/index.ts'
 import { toJson } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
-import { guessedLines } from './help/guesses.ts'
+import { commandTexts, withSubcommands, wordsOf } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
+import type { MeshOptions } from './profiles.ts'
 import { paintFor } from './render/paint.ts'
 import { printable } from './render/text.ts'
 
@@ -39,7 +40,7 @@ function lines(io: CliIo, sentence: string, hint: string): string {
   return `${paint('red', 'populi:')} ${printable(sentence)}\n  ${paint('dim', 'hint:')} ${printable(hint)}\n`
 }
 
-/** What a `populi.project.toml` has set may be the reason why a call is wrong or was refused. */
+/** An option from a `populi.project.toml` may be the reason why a call is wrong or was refused. */
 function projectLine({ io, project }: Cli, { code, exitCode }: CodedError): string {
   if (project === undefined || code === 'store.absent' || ![2, 3, 4].includes(exitCode)) return ''
   return `  ${paintFor(io, io.stderr)('dim', 'project:')} ${printable(project)}\n`
@@ -119,4 +120,18 @@ function meantBy(sentence: string, command: Command): string | undefined {
     typed,
     command.options.flatMap(({ long }) => long ?? []),
   )
+}
+
+/** The command lines that may be meant by the unknown command which `program` has just refused, such as `kill 42`. */
+function guessedLines(program: Command): readonly string[] {
+  const [typed = '', ...args] = program.args
+  if (program.commands.some((one) => one.name() === typed)) return []
+  const { dataDir, profile } = program.opts<MeshOptions>()
+  const mesh = [...(dataDir ? ['--data-dir', dataDir] : []), ...(profile ? ['--profile', profile] : [])]
+  return withSubcommands(program).flatMap((command) => {
+    const guesses = Object.entries(commandTexts.get(command)?.guessedAs ?? {})
+    // A subcommand may have been typed without its parent, as in `quarantine attic`.
+    const meant = command.name() === typed ? args : guesses.find(([name]) => name === typed)?.[1](args)
+    return meant === undefined ? [] : [commandLine([...wordsOf(command), ...mesh, ...meant])]
+  })
 }

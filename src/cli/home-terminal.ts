@@ -26,7 +26,7 @@ export interface HomeTerminal {
 
 /** The terminal while it belongs to a command elsewhere. */
 export interface PassedTerminal {
-  /** What is typed while standard input comes from a pipe or a file. */
+  /** The keys that are typed while standard input comes from a pipe or a file. */
   readonly keys?: AsyncIterable<Uint8Array>
   /** @param isCutOff whether the command had no chance to leave the terminal in order. */
   restore(isCutOff: boolean): void

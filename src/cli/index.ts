@@ -1,6 +1,6 @@
 /**
  * cli: the program `populi`, with one file for each command. The shell starts `main.ts`. Most commands talk to the running node through its
- * control socket. Only `init`, `join`, `up`, `store` and `import-hub` load code of the node itself.
+ * control socket. Only commands that start a node or work on a stopped one load the node's code. Features add their own commands.
  */
 
 export { addRetriesOption } from './batch-options.ts'

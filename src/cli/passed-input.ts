@@ -25,7 +25,7 @@ export const streamedInput = (pieces: AsyncIterable<Uint8Array>): PassedInput =>
 
 interface Parts {
   readonly waiting: WaitingInput
-  /** What follows after the part that was looked at. */
+  /** The input after the part that was peeked at. */
   readonly rest: () => AsyncIterable<Uint8Array>
   readonly pause: (ms: number) => Promise<void>
 }

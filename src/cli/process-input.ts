@@ -1,4 +1,4 @@
-/** Decides what of this process's standard input goes along with a command. */
+/** Decides which part of this process's standard input is sent with a command. */
 
 import { fstatSync, type Stats } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'

@@ -27,7 +27,7 @@ interface Profile {
 /** Beside the usual data directory, because that one is moved away when the machine leaves its mesh. */
 const profilesFolder = (io: CliIo): string => `${usualDataDirectory(io)}-profiles`
 
-/** A folder named `.populi` never goes along with a task. */
+/** A folder named `.populi` is never uploaded with a task. */
 export const devDataDirectory = (project: string): string => join(project, '.populi', DEV_PROFILE)
 
 /** Options win over variables. @throws CodedError `input.invalid`, `profile.no_dev` */

@@ -21,15 +21,17 @@ function settle(): void {
   process.getBuiltinModule('node:v8').setFlagsFromString('--heap-growing-percent=100')
 }
 
+const loadNode = () => import('../node/index.ts')
+
 const deps: CliDeps = {
   version: (
     JSON.parse(readFileSync(new URL('../../package.json', import.meta.url), 'utf8')) as { version: string }
   ).version,
-  init: async (options) => (await import('../node/index.ts')).initNode(options, FEATURES),
-  join: async (options) => (await import('../node/index.ts')).joinNode(options, FEATURES),
-  inviteForWords: async (options) => (await import('../node/index.ts')).inviteForWords(options),
+  init: async (options) => (await loadNode()).initNode(options, FEATURES),
+  join: async (options) => (await loadNode()).joinNode(options, FEATURES),
+  inviteForWords: async (options) => (await loadNode()).inviteForWords(options),
   start: async (options) => {
-    const { startNode } = await import('../node/index.ts')
+    const { startNode } = await loadNode()
     boundLog(options.dataDir)
     const node = await supervised(() => startNode({ ...options, features: FEATURES }), process.env)
     collectAtRest()
@@ -37,14 +39,14 @@ const deps: CliDeps = {
     setTimeout(settle, SETTLED_MS).unref()
     return node
   },
-  lendAtRest: async (options) => (await import('../node/index.ts')).lendAtRest(options, FEATURES),
-  switchAtRest: async (...asked) => (await import('../node/index.ts')).switchAtRest(...asked, FEATURES),
-  checkStore: async (dataDir) => (await import('../node/index.ts')).checkStore(dataDir),
-  machineAtRest: async (dataDir) => (await import('../node/index.ts')).machineAtRest(dataDir),
-  setAside: async (dataDir) => (await import('../node/index.ts')).setAside(dataDir),
-  isInUse: async (dataDir) => (await import('../node/index.ts')).isInUse(dataDir),
+  lendAtRest: async (options) => (await loadNode()).lendAtRest(options, FEATURES),
+  switchAtRest: async (...asked) => (await loadNode()).switchAtRest(...asked, FEATURES),
+  checkStore: async (dataDir) => (await loadNode()).checkStore(dataDir),
+  machineAtRest: async (dataDir) => (await loadNode()).machineAtRest(dataDir),
+  setAside: async (dataDir) => (await loadNode()).setAside(dataDir),
+  isInUse: async (dataDir) => (await loadNode()).isInUse(dataDir),
   startDetached,
-  rejoinStore: async (dataDir, options) => (await import('../node/index.ts')).rejoinStore(dataDir, options),
+  rejoinStore: async (dataDir, options) => (await loadNode()).rejoinStore(dataDir, options),
   connect,
   service: serviceOfThisMachine(FEATURES),
 }

@@ -5,14 +5,13 @@ import type { Cli } from './command.ts'
 import { RunSession } from './commands/run-session.ts'
 import { exitCodeOf } from './exit-code.ts'
 import type { PassedTerminal } from './home-terminal.ts'
-import { KeptKeys } from './kept-keys.ts'
 import { type PassedInput, streamedInput } from './passed-input.ts'
 import { endOf } from './render/task.ts'
-import { type Escape, typedKeys } from './typed-keys.ts'
+import { type Escape, KeptKeys, typedKeys } from './typed-keys.ts'
 
 type Asked = Omit<RunRequest, 'cwd' | 'timeoutMs'> & Partial<Pick<RunRequest, 'cwd' | 'timeoutMs'>>
 
-/** What a window that is opened again shows of the past. */
+/** A window that is opened again shows this much earlier output. */
 const SHOWN_BYTES = 8192
 /** The node of this machine stops, or has stopped. */
 const IS_AWAY: ReadonlySet<string> = new Set([

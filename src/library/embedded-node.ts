@@ -21,12 +21,14 @@ import {
   datedTimeKind,
   durationKind,
   nameAmong,
+  nearest,
   textKind,
   valueFrom,
 } from '../base/values/index.ts'
 import { checkFunctionName, type FunctionHandler, jsonText, type OutputReader } from '../exec/index.ts'
 import { ALL_CALLS, FEATURES } from '../features/index.ts'
 import type { OverviewView } from '../features/overview/spec.ts'
+import { unknownKey } from '../node/config/index.ts'
 import {
   type Client,
   CORE_CALLS,
@@ -45,7 +47,6 @@ import {
 } from '../node/index.ts'
 import type { Fallback, Work } from '../task/index.ts'
 import { type CommandResult, type MeshTask, SubmittedMeshTask } from './mesh-task.ts'
-import { refuseMisspelt } from './misspelt.ts'
 import { flagsOf, type NodeSettings } from './settings.ts'
 
 export interface NodeOptions {
@@ -65,7 +66,7 @@ export interface NodeOptions {
 
 /** Options of every task. */
 interface TaskOptions {
-  /** What lists call the task, also on other machines. The default is the name of its program or function. */
+  /** The name of the task in lists, also on other machines. The default is the name of its program or function. */
   readonly name?: string
   /** The name of the node that shall run the task. Without it the mesh chooses. */
   readonly on?: string
@@ -110,7 +111,7 @@ export interface CommandCall extends TaskOptions {
   readonly env?: Readonly<Record<string, string>>
 }
 
-/** What an invited machine becomes. */
+/** The role and the settings that an invited machine gets. */
 export interface InvitedMembership {
   /** The default is `admin`. */
   readonly role?: Role
@@ -156,7 +157,7 @@ export interface EmbeddedNode {
   whenProvided(name: string, timeoutMs: number): Promise<readonly NodeId[]>
   status(): Promise<StatusView>
   nodes(): Promise<readonly NodeView[]>
-  /** What the whole mesh does: machines, GPUs, tasks, what waits and why, and what is wrong. Each call asks the other machines. */
+  /** An overview of the whole mesh: machines, GPUs, tasks, what waits and why, and what is wrong. Each call asks the other machines. */
   overview(): Promise<OverviewView>
   /**
    * Makes an invite for another machine, whose program passes it to `joinNode`.
@@ -186,7 +187,7 @@ export async function createNode(options: NodeOptions): Promise<EmbeddedNode> {
   return new RunningEmbeddedNode(running)
 }
 
-/** Records travel within a heartbeat, and a look costs nothing. */
+/** Records travel within a heartbeat, and a poll costs nothing. */
 const PROVIDERS_LOOK_MS = 50
 
 class RunningEmbeddedNode implements EmbeddedNode {
@@ -357,3 +358,15 @@ function commandWork({ command: argv, cwd, env = {}, timeoutMs }: CommandCall): 
 const MEMBERSHIP = durationKind({ maxMs: LIMITS.credentialValidityMs, takesMs: true })
 const NAME = textKind(`1 to ${LIMITS.taskNameCharsMax} characters`, LIMITS.taskNameCharsMax)
 const TIMEOUT = durationKind({ maxMs: LIMITS.commandTimeoutMsMax, takesMs: true })
+
+/**
+ * Programs without types can misspell an option, which would then count as left out. A name that resembles no option
+ * may be a field of the program's own.
+ * @throws CodedError `config.unknown_key`
+ */
+function refuseMisspelt(given: object, known: readonly string[], where: string): void {
+  for (const key of Object.keys(given)) {
+    const meant = known.includes(key) ? undefined : nearest(key, known)
+    if (meant !== undefined && !Object.hasOwn(given, meant)) throw unknownKey(key, where, known)
+  }
+}

@@ -67,7 +67,7 @@ export class SubmittedMeshTask implements MeshTask<never> {
   async *states(): AsyncIterable<TaskChange> {
     let told: TaskChange | undefined
     for (;;) {
-      // Asked for before the look, so that a later change settles it.
+      // Asked for before the state is read, so that a later change settles it.
       const news = this.submission.news()
       const { isSettled } = this.submission
       const { history } = this.submission.task.record

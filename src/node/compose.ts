@@ -1,22 +1,28 @@
 /** Connects the core with the adapters of a real machine, and the features with the core. It starts nothing. */
 
 import { CodedError, LIMITS, PROTOCOL_FEATURES } from '../base/index.ts'
+import { sizeOfRanges } from '../base/values/index.ts'
 import type { Delegation } from '../exec/index.ts'
 import { auditedEnrol, createFacade, type Facade } from '../http/index.ts'
+import { answerSearches } from '../mdns/index.ts'
 import type { NodeRecord } from '../membership/index.ts'
 import { freePort, type MeshNetwork } from '../net/index.ts'
 import { reachableAddresses } from '../net/interfaces/index.ts'
-import type { KeepAwake } from './awake/keep-awake.ts'
+import { isOnBattery } from '../os/index.ts'
+import { isArrayAtWork, type TaskRecord } from '../task/index.ts'
+import { KeepAwake } from './awake/keep-awake.ts'
+import { takeLock } from './awake/sleep-locks.ts'
 import type { WholeConfig } from './config/load-config.ts'
 import { Control } from './control/control.ts'
 import { CORE_CALLS } from './control/core-calls.ts'
 import { withheldFields } from './devices/withheld-devices.ts'
-import { createEnrolment, createShownInvite } from './enrolling.ts'
-import { seenBefore } from './events/last-seen.ts'
+import { seenBefore } from './events/event-log.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import type { Host, NodeFeature } from './host.ts'
 import { keepRootKey } from './identity/key-file.ts'
 import { recordSigner } from './identity/record-signer.ts'
+import { Enrolment } from './joining/enrolment.ts'
+import { ShownInvite, standingOf } from './joining/shown-invite.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import { Listening } from './listening.ts'
 import { LocalControl } from './local/local-control.ts'
@@ -27,7 +33,6 @@ import { createNetwork, followMeshSwitch, keepConnected } from './networking.ts'
 import type { OpenedNode } from './open-node.ts'
 import { createSwitchControl } from './policy/switching.ts'
 import { ROLE_TABLE } from './roles/role-table.ts'
-import { createKeepAwake } from './staying-awake.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
 import { VERSION } from './version.ts'
 
@@ -162,4 +167,64 @@ function ownRecord(
     features: Object.keys(PROTOCOL_FEATURES),
     ...withheldFields(execution.devices.withheld()),
   }
+}
+
+function createEnrolment(
+  opened: OpenedNode,
+  node: MeshNode,
+  where: { readonly ownAddresses: () => readonly string[]; readonly urls: () => readonly string[] },
+): Enrolment {
+  return new Enrolment({
+    ...opened,
+    ...where,
+    heldRootKey: () => node.rootKeys.rootKey,
+    authority: node.client,
+    driver: node.authority,
+    members: () => node.membership.members(),
+    isRetired: (peer) => node.orders.standing(peer).isRetired,
+    isOut: node.orders.isOut,
+    expulsions: node.expulsions,
+    addresses: node.addresses,
+    authorityNow: () => node.authorityNow,
+    logger: opened.logger.child({ room: 'enrolment' }),
+  })
+}
+
+function createShownInvite(opened: OpenedNode, node: MeshNode, urls: () => readonly string[]): ShownInvite {
+  const { identity, book, logger } = opened
+  const { expulsions, authority } = node
+  const known = { self: identity.peerId, machine: authority.machine, book, expulsions }
+  return new ShownInvite({
+    ...opened,
+    urls,
+    standing: (invite) => standingOf(invite, known),
+    answerSearches,
+    logger: logger.child({ room: 'enrolment' }),
+  })
+}
+
+/** Connects the sleep locks with the parts of the node that have work. */
+function createKeepAwake(
+  { config, scheduler, logger, events }: OpenedNode,
+  { worker, submitter }: MeshNode,
+): KeepAwake {
+  const awake = new KeepAwake({
+    ...{ isOn: config.keepsAwake, scheduler, takeLock, isOnBattery, beforeSleep: async () => undefined },
+    logger: logger.child({ room: 'awake' }),
+    runsTasks: () => worker.running > 0,
+    hasOpenTasks: () => submitter.unfinishedCount > 0,
+    hasWaitingTasks: () => submitter.unfinished().some(({ task }) => hasYetToStart(task.record)),
+  })
+  events.listen(({ kind }) => {
+    if (kind === 'task') awake.notice()
+  })
+  return awake
+}
+
+/** An array is `queued` until its last member has ended, but needs this node only until it has made that member. */
+function hasYetToStart(record: TaskRecord): boolean {
+  const { state, array } = record
+  return array !== undefined && isArrayAtWork(record)
+    ? array.next < sizeOfRanges(array.indices)
+    : state !== 'running'
 }

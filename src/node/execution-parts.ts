@@ -1,20 +1,17 @@
 /**
- * What executes commands on a real machine: the guardian, and around it the GPUs' part of the proof that nothing is
+ * The parts that execute commands on a real machine: the guardian, and around it the GPUs' part of the proof that nothing is
  * left.
  */
 
 import { join } from 'node:path'
-import { type Clock, type CodedError, type Logger, type NodeId, toCodedError } from '../base/index.ts'
+import { toCodedError } from '../base/index.ts'
 import { commandDefaults, type Delegation, FunctionRegistry, GuardianClient } from '../exec/index.ts'
 import { DriverClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
-import type { MetaStore } from '../store/index.ts'
-import type { NodeConfig } from './config/index.ts'
 import { DeviceWatch } from './devices/device-watch.ts'
 import { Gpus } from './devices/gpus.ts'
 import { MachineRecord } from './devices/machine-record.ts'
-import type { EventSink } from './events/node-events.ts'
-import type { Scheduler } from './transport/ports.ts'
+import type { OpenedNode } from './open-node.ts'
 import { ProvenExecutor } from './worker/proven-executor.ts'
 import { PROOF_MS } from './worker/worker-context.ts'
 
@@ -32,20 +29,8 @@ export interface ExecutionParts {
   readonly functions: FunctionRegistry
 }
 
-interface ExecutionPartsInit {
-  readonly dataDir: string
-  readonly config: NodeConfig
-  readonly identity: { readonly nodeId: NodeId }
-  readonly clock: Clock
-  readonly scheduler: Scheduler
-  readonly logger: Logger
-  readonly stores: { readonly meta: MetaStore }
-  readonly events: EventSink
-  readonly fatal: (error: CodedError) => void
-}
-
 /** Starts nothing. */
-export function createExecutionParts(init: ExecutionPartsInit, delegation: Delegation): ExecutionParts {
+export function createExecutionParts(init: OpenedNode, delegation: Delegation): ExecutionParts {
   const { config, clock, scheduler, events, identity } = init
   const execLogger = init.logger.child({ room: 'exec' })
   const guardian = new GuardianClient({

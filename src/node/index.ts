@@ -1,6 +1,6 @@
 /**
- * node: composes a running node. Drivers carry out the decisions of the pure cores over the adapters. `mesh-node.ts`
- * shows how the parts are connected, `start-node.ts` how a node starts on a real machine.
+ * node: composes a running node. Drivers carry out the decisions of the pure cores over the adapters. `mesh/mesh-node.ts`
+ * shows how the parts are connected, `start-node.ts` how a node starts on a real machine, and `host.ts` what a feature gets.
  */
 
 export { Audit } from './audit/audit.ts'
@@ -14,10 +14,10 @@ export {
   initNode,
   joinNode,
   type MadeFolder,
+  servesOtherAccounts,
   storePath,
 } from './data-dir/folder.ts'
 export { checkFolder } from './data-dir/folder-access.ts'
-export { servesOtherAccounts } from './data-dir/own-account.ts'
 export { type AsideFolder, machineAtRest, setAside } from './data-dir/set-aside.ts'
 export { checkStore, isInUse, rejoinStore } from './data-dir/store-care.ts'
 export { QUIET_FOR_MS } from './devices/foreign-use.ts'
@@ -29,8 +29,14 @@ export type { ModelUse, OfferedGpu } from './devices/offered-gpus.ts'
 export { EventCounts } from './events/event-counts.ts'
 export { EventLog } from './events/event-log.ts'
 export type { TaskTracer } from './events/event-sources.ts'
-export { Histogram } from './events/histogram.ts'
-export { byOutcome, type Family, type Labels, type Outcomes, type Sample } from './events/metric-family.ts'
+export {
+  byOutcome,
+  type Family,
+  Histogram,
+  type Labels,
+  type Outcomes,
+  type Sample,
+} from './events/metric-family.ts'
 export type { EventSink } from './events/node-events.ts'
 export { CAUSED_BY_VARIABLE, nameOfWork } from './events/task-facts.ts'
 export { type Host, type NodeFeature, type Parts, peerContextOf } from './host.ts'
@@ -41,20 +47,20 @@ export { problemOf } from './local/banners.ts'
 export { countMembers } from './local/views.ts'
 export { warningsOf } from './local/warnings.ts'
 export { AddressBook, saveAddresses } from './members/address-book.ts'
+export { loadOrders, saveOrders } from './members/create-orders.ts'
 export { keepLife, lifeAfterLoss } from './members/life-store.ts'
 export { MembershipDriver } from './members/membership-driver.ts'
 export type { NewOrder } from './members/new-order.ts'
 export { obstacleOfRefusal } from './members/order-bars.ts'
 export type { OrderKeys } from './members/order-judge.ts'
 export { OrdersDriver } from './members/orders-driver.ts'
-export { loadOrders, saveOrders } from './members/orders-store.ts'
 export { noSuchNode, RosterBook } from './members/roster-book.ts'
 export { LIST_ROSTER } from './members/roster-exchange.ts'
 export { saveRoster } from './members/roster-store.ts'
 export { Expelling } from './mesh/expelling.ts'
 export { HookSet } from './mesh/hooks.ts'
+export type { MeshNodeInit } from './mesh/mesh-node.ts'
 export { MeshNode } from './mesh/mesh-node.ts'
-export type { MeshNodeInit } from './mesh/mesh-node-init.ts'
 export { followMeshSwitch } from './networking.ts'
 export type { OpenedNode } from './open-node.ts'
 export { Rpc } from './peers/rpc.ts'

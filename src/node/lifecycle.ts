@@ -1,10 +1,10 @@
 import { type CodedError, toCodedError } from '../base/index.ts'
 import type { NodeConfig } from './config/index.ts'
 
-/** What must be undone when the node stops, and whether that succeeded. */
+/** Keeps the steps that run when the node stops, and reports whether they succeeded. */
 export class Lifecycle {
   readonly stopped: Promise<void>
-  readonly patience: () => Promise<void>
+  readonly stopTimeout: () => Promise<void>
   private readonly undo: (() => void | Promise<void>)[] = []
   private stopping: Promise<void> | undefined
   private settle: (failure: CodedError | undefined) => void = () => undefined
@@ -14,8 +14,8 @@ export class Lifecycle {
       this.settle = (failure) => (failure === undefined ? resolve() : reject(failure))
     })
     this.stopped.catch(() => undefined)
-    // Time for TERM, grace, KILL and the proof that nothing is left, and for a commit or two that return leases.
-    this.patience = () => new Promise((resolve) => setTimeout(resolve, config.stopGraceMs + 3000).unref())
+    // The timeout covers TERM, grace, KILL and the proof that nothing is left, and a commit or two that return leases.
+    this.stopTimeout = () => new Promise((resolve) => setTimeout(resolve, config.stopGraceMs + 3000).unref())
   }
 
   onStop(undo: () => void | Promise<void>): void {

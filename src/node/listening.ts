@@ -37,7 +37,7 @@ interface ListeningInit {
 }
 
 /** The node opens and closes listeners this long after its addresses have changed, at the latest. */
-const LOOK_EVERY_MS = 2000
+const POLL_MS = 2000
 /** Longer than a router or a tunnel needs to reconnect. */
 const KEPT_MS = 30_000
 
@@ -48,12 +48,12 @@ export class Listening {
     readonly open: Set<string>
     readonly ownHosts: readonly string[]
   }[] = []
-  /** The addresses of the agreed interfaces, with the number of looks for which each has been missing. */
-  private readonly missedLooks = new Map<string, number>()
+  /** The addresses of the agreed interfaces, with the number of polls for which each has been missing. */
+  private readonly missedPolls = new Map<string, number>()
   /** Why the node does not listen on an address that is there. */
   private readonly failures = new Map<string, CodedError>()
-  private stopLooking: StopTimer = () => undefined
-  private looking: Promise<void> = Promise.resolve()
+  private stopPolling: StopTimer = () => undefined
+  private polling: Promise<void> = Promise.resolve()
 
   constructor(init: ListeningInit) {
     this.init = init
@@ -76,17 +76,17 @@ export class Listening {
   }
 
   start(): void {
-    this.stopLooking = this.init.scheduler.every(LOOK_EVERY_MS, () => void this.lookNow())
+    this.stopPolling = this.init.scheduler.every(POLL_MS, () => void this.lookNow())
   }
 
   lookNow(): Promise<void> {
-    this.looking = this.looking.then(() => this.look())
-    return this.looking
+    this.polling = this.polling.then(() => this.poll())
+    return this.polling
   }
 
   async stop(): Promise<void> {
-    this.stopLooking()
-    await this.looking
+    this.stopPolling()
+    await this.polling
   }
 
   /** Where the node should listen and does not, and the switches that keep others out. */
@@ -107,7 +107,7 @@ export class Listening {
     return (this.init.interfaces ?? ownInterfaces)()
   }
 
-  private async look(): Promise<void> {
+  private async poll(): Promise<void> {
     this.observe()
     this.failures.clear()
     for (const door of this.doors) await this.follow(door)
@@ -116,16 +116,16 @@ export class Listening {
   private observe(): void {
     const { peerOn } = this.init.config
     if (peerOn.length === 0) return
-    for (const [address, looks] of this.missedLooks) {
-      if (looks * LOOK_EVERY_MS >= KEPT_MS) this.missedLooks.delete(address)
-      else this.missedLooks.set(address, looks + 1)
+    for (const [address, polls] of this.missedPolls) {
+      if (polls * POLL_MS >= KEPT_MS) this.missedPolls.delete(address)
+      else this.missedPolls.set(address, polls + 1)
     }
     for (const { name, addresses } of this.interfaces())
-      if (peerOn.includes(name)) for (const address of addresses) this.missedLooks.set(address, 0)
+      if (peerOn.includes(name)) for (const address of addresses) this.missedPolls.set(address, 0)
   }
 
   private async follow({ door, open, ownHosts }: (typeof this.doors)[number]): Promise<void> {
-    const agreed = [...ownHosts, ...this.missedLooks.keys()]
+    const agreed = [...ownHosts, ...this.missedPolls.keys()]
     const wanted = new Set(this.init.isolation?.isCut() ? withoutMesh(door, agreed) : agreed)
     for (const host of open) {
       if (wanted.has(host)) continue

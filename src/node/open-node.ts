@@ -1,21 +1,21 @@
 /** Opens everything that a node has on its disk: identity, stores, events, and the roster of its mesh. */
 
 import { randomBytes } from 'node:crypto'
-import { type Clock, type CodedError, type Logger, type NodeId, Random, SystemClock } from '../base/index.ts'
+import type { RosterEntry } from '../authority/index.ts'
+import { type Clock, CodedError, type Logger, type NodeId, Random, SystemClock } from '../base/index.ts'
 import type { SettingsOwner } from '../base/values/index.ts'
 import { type MetaStore, type NodeStores, openStores } from '../store/index.ts'
 import { createLogger } from '../telemetry/index.ts'
 import { Audit } from './audit/audit.ts'
 import { tellIdleVariables, type WholeConfig } from './config/index.ts'
-import { eventsPath, storePath } from './data-dir/folder.ts'
+import { credentialOf, eventsPath, storePath } from './data-dir/folder.ts'
 import { FolderWatch } from './data-dir/folder-watch.ts'
 import { EventLog } from './events/event-log.ts'
-import { type Identity, loadIdentity } from './identity/index.ts'
-import { rosterFacts } from './joining/roster-facts.ts'
+import { endOfCredential, type Identity, loadIdentity, roleOfCredential } from './identity/index.ts'
 import type { Lifecycle } from './lifecycle.ts'
 import type { Isolation } from './listening.ts'
 import { nextLife } from './members/life-store.ts'
-import { RosterBook } from './members/roster-book.ts'
+import { type Facts, RosterBook } from './members/roster-book.ts'
 import { loadRoster, saveRoster } from './members/roster-store.ts'
 import { TraitBook } from './members/trait-book.ts'
 import { HookSet } from './mesh/hooks.ts'
@@ -117,4 +117,14 @@ function createBook(identity: Identity, meta: MetaStore, logger: Logger): Roster
   })
   for (const { toldBy, ...entry } of loadRoster(meta, logger)) book.add([entry], toldBy)
   return book
+}
+
+/** Reads the credential of a roster entry for the roster book. @throws CodedError `credential.invalid` */
+export function rosterFacts(identity: Identity, entry: RosterEntry): Facts {
+  const credential = credentialOf(identity, entry)
+  const { peerId, nodeId, notBeforeUnixMs, notAfterUnixMs, issuer } = credential
+  if (peerId !== entry.peer || nodeId !== entry.nodeId)
+    throw new CodedError('credential.invalid', { peer: entry.peer, reason: `it was issued to ${nodeId}` })
+  const role = roleOfCredential(credential)
+  return { role, notBeforeUnixMs, notAfterUnixMs, endUnixMs: endOfCredential(credential), issuer }
 }

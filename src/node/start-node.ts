@@ -98,7 +98,7 @@ async function bringUp(
   lifecycle.onStop(() => awake.stop())
   await node.start(await executor.proveLeftovers(leftovers))
   awake.notice()
-  lifecycle.onStop(() => node.stop(lifecycle.patience()))
+  lifecycle.onStop(() => node.stop(lifecycle.stopTimeout()))
   for (const start of hooks.all('start')) await start()
   // A change of the GPUs is announced at once, and not with the next refresh of the record.
   gpus.onChanged(() => node.membership.refreshRecord())

@@ -44,7 +44,7 @@ test('store rejoin: where the old store is, what was lost, and what comes next',
 
 test('store rejoin: what its owner must know before it begins anew all the same', async () => {
   const forced: boolean[] = []
-  const rejoinStore: CliDeps['rejoinStore'] = async (path, { force }) => {
+  const rejoinStore: CliDeps['rejoinStore'] = async (path, { force = false } = {}) => {
     forced.push(force)
     if (!force) throw new CodedError('store.needs_this_vote', { path })
     return { movedTo: undefined, store: SOUND, lost: [] }

@@ -1,8 +1,7 @@
 import { expect, test } from 'vitest'
 import type { LeaseId } from '../../src/base/index.ts'
 import type { HomeTerminal } from '../../src/cli/home-terminal.ts'
-import { KeptKeys } from '../../src/cli/kept-keys.ts'
-import { typedKeys } from '../../src/cli/typed-keys.ts'
+import { KeptKeys, typedKeys } from '../../src/cli/typed-keys.ts'
 import { ATTIC, DETAIL, DONE, FakeControl, result, stateEvent } from '../node/control/fake-control.ts'
 import { cli } from './support.ts'
 

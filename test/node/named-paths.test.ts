@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { expect, it } from 'vitest'
 import { valueFrom } from '../../src/base/values/index.ts'
 import { SETTINGS } from '../../src/node/config/index.ts'
-import { withPaths } from '../../src/node/worker/named-paths.ts'
+import { withPaths } from '../../src/node/worker/attempt-execution.ts'
 
 const HERE = { photos: '/my $& photos', file: '/other' }
 const read = (given: unknown) => valueFrom(SETTINGS.paths.kind, 'paths', given)

@@ -5,7 +5,7 @@ import { CodedError } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { printable } from '../render/text.ts'
 
-const LOOK_EVERY_MS = 200
+const POLL_MS = 200
 const STOPS_NAMED_MAX = 5
 
 export function addDown(cli: Cli, program: Command): void {
@@ -41,7 +41,7 @@ export function addDown(cli: Cli, program: Command): void {
   )
 }
 
-/** What needs this machine to be on. A node that cannot tell is stopped all the same. */
+/** The work that needs this machine to be on. A node that cannot tell is stopped all the same. */
 async function whatStops(cli: Cli): Promise<{ stops: readonly { message: string }[]; runningHere: number }> {
   try {
     const { nodeId, runningHere } = await cli.client.status()
@@ -68,5 +68,5 @@ export async function stopNode(cli: Cli, isStopped: boolean): Promise<void> {
     if (isStopped && thrown instanceof CodedError && thrown.code === 'node.not_running') return
     throw thrown
   }
-  while (await cli.deps.isInUse(cli.dataDir)) await cli.io.pause(LOOK_EVERY_MS)
+  while (await cli.deps.isInUse(cli.dataDir)) await cli.io.pause(POLL_MS)
 }

@@ -70,7 +70,7 @@ async function join(cli: Cli, options: JoinOptions, given: string): Promise<void
   const obstacle = service && deps.service.obstacle()
   if (obstacle) throw obstacle
   const invite = await inviteFor(cli, given === '-' ? await readInvite(cli.io) : given, at)
-  // As with `populi up`: beyond loopback, the older HTTP routes would need a secret.
+  // As with `populi up`: beyond loopback, the legacy HTTP routes would need a secret.
   const settings = { ...(on && { peerOn: on.join(), facadeLegacy: false }), ...(lend && { lend }) }
   const joined = await deps.join({
     dataDir,

@@ -2,9 +2,9 @@ import type { Command } from 'commander'
 import { taskId, unreachable } from '../../base/index.ts'
 import { type LogEvent, type LogRequest, toJson } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { jsonOutput } from '../json-output.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { attemptOption, tailOption } from '../options.ts'
+import { jsonOutput } from './run-session.ts'
 import { sayIfAway } from './wait.ts'
 
 interface LogsOptions {

@@ -16,13 +16,11 @@ import { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from '../exit-code.ts'
 import { FilesLine } from '../files-line.ts'
 import type { HomeTerminal } from '../home-terminal.ts'
 import type { EndingSignal } from '../io.ts'
-import { jsonOutput } from '../json-output.ts'
 import type { PassedInput } from '../passed-input.ts'
 import { alongText, homeRemarks, homeText, staysText } from '../render/files.ts'
 import { type Colour, paintFor } from '../render/paint.ts'
 import { endOf, hintFor, leftText, reasonText, stateColour } from '../render/task.ts'
 import { printable, printableLines } from '../render/text.ts'
-import { trainingRisk } from '../training-risk.ts'
 
 type StateEvent = Extract<RunEvent, { type: 'state' }>
 
@@ -37,7 +35,7 @@ const USUAL_REASONS: ReadonlySet<string> = new Set<Reason>([
 interface SessionOptions {
   readonly quiet: boolean
   readonly input: PassedInput | undefined
-  /** What is typed in the window of a command with a terminal. */
+  /** The keys that are typed in the window of a command with a terminal. */
   readonly keys?: AsyncIterable<Uint8Array> | undefined
   readonly terminal?: HomeTerminal | undefined
 }
@@ -289,4 +287,18 @@ export class RunSession {
     const { io } = this.cli
     await this.cli.say(`${paintFor(io, io.stderr)(colour, 'populi:')} ${text}\n`)
   }
+}
+
+/** JSON has no bytes, so output is encoded as base64. */
+export function jsonOutput({ type, stream, chunk }: Extract<RunEvent, { type: 'output' }>): unknown {
+  return { type, stream, base64: Buffer.from(chunk).toString('base64') }
+}
+
+/** Warns of long work far away that would be lost as a whole; `undefined` when there is no such risk, or the task has no node yet. */
+export async function trainingRisk(cli: Cli, request: RunRequest, id: TaskId): Promise<string | undefined> {
+  if (request.demand?.workType !== 'training' || request.folder?.checkpoint !== undefined) return undefined
+  // The task goes on without this warning.
+  const { node, surface } = (await cli.client.task(id).catch(() => undefined)) ?? {}
+  if (surface !== 'overlay' && surface !== 'cloud') return undefined
+  return `a lost connection to ${node}, or the loss of that machine, costs all work of the task; \`--checkpoint FOLDER\` prevents that`
 }

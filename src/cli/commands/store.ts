@@ -1,7 +1,7 @@
 import type { Command } from 'commander'
 import { LIMITS } from '../../base/index.ts'
+import type { RebuildReport, StoreReport } from '../../store/index.ts'
 import { addCommand, addParentCommand, type Cli } from '../command.ts'
-import type { RebuildReport, StoreReport } from '../deps.ts'
 import { renderFields } from '../render/table.ts'
 
 /** The exit code for damaged data, as in `ERRORS`. */

@@ -10,8 +10,8 @@ import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
 import { alongText, unsavedText } from '../render/files.ts'
 import { duration } from '../render/time.ts'
-import { trainingRisk } from '../training-risk.ts'
 import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
+import { trainingRisk } from './run-session.ts'
 
 /** Says which machines have to stay on for the task. */
 function needText(task: TaskView, { on, retries = 0, folder }: RunRequest): string | undefined {
@@ -114,7 +114,7 @@ export function addRetry(cli: Cli, program: Command): void {
     group: 'tasks',
     summary: 'submit a task again, or the failed members of an array',
     description:
-      'Prints the id of a new task with the same command and options, except --after and --deadline. A folder goes along as it is now.',
+      'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now.',
     examples: ['populi retry 4711', 'populi retry --failed 4711'],
   }
   addCommand<{ failed?: boolean; force?: boolean }>(

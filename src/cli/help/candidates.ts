@@ -21,7 +21,7 @@ const tasks: Values = async (clientOf) =>
 
 const profiles: Values = async (_, io) => profilesOf(io).map(({ profile }) => profile)
 
-/** What a command has declared, else the choices of the parser, else what the placeholder says. */
+/** The values that a command has declared, else the choices of the parser, else those that the placeholder implies. */
 function valuesOf(command: Command, taker: Argument | Option): Values {
   const key = taker instanceof Argument ? taker.name() : (taker.long ?? '')
   const declared = commandTexts.get(command)?.values?.[key]

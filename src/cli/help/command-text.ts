@@ -1,4 +1,4 @@
-/** What a command declares about itself. Help, completion, manual pages and hints are all derived from it. */
+/** The description that a command declares. Help, completion, manual pages and hints are all derived from it. */
 
 import type { Command } from 'commander'
 import type { Calls, Client } from '../../node/control/index.ts'
@@ -19,7 +19,7 @@ export const GROUPS = {
 
 export type Candidate = string | readonly [value: string, description: string]
 
-/** What the shell completes an argument with. A function that fails or is slow completes nothing. */
+/** The values with which the shell completes an argument. A function that fails or is slow completes nothing. */
 export type Values =
   | 'files'
   | readonly Candidate[]

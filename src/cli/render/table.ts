@@ -31,12 +31,12 @@ export function renderTable<Row>(
   const widths = columns.map((_, at) => Math.max(...lines.map((line) => textWidth(line[at]?.text ?? ''))))
   const last = columns.length - 1
   const before = widths.slice(0, last).reduce((sum, each) => sum + each + GAP.length, 0)
-  const room =
+  const widthLeft =
     width === undefined ? Number.POSITIVE_INFINITY : Math.max(width - before, LAST_COLUMN_WIDTH_MIN)
   const rendered = lines.map((line) =>
     line
       .map(({ text, colour }, at) => {
-        const shown = at === last ? cutText(text, room) : text
+        const shown = at === last ? cutText(text, widthLeft) : text
         const painted = colour === undefined ? shown : paint(colour, shown)
         const padding = ' '.repeat(Math.max(0, (widths[at] ?? 0) - textWidth(shown)))
         if (columns[at]?.align === 'right') return padding + painted

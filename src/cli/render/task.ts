@@ -92,7 +92,7 @@ export function endText(task: TaskView, now?: number): string {
 
 export type EarlierView = NonNullable<TaskDetailView['earlierAttempts']>[number]
 
-/** What an attempt that was given up has left, and the commands that fetch it. */
+/** The files that an abandoned attempt has left, and the commands that fetch them. */
 export function earlierText(
   { taskId, folder }: TaskView,
   { attempt, node, end, files, home }: EarlierView,

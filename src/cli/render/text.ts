@@ -54,7 +54,7 @@ export function listed(names: readonly string[]): string {
   return names.length < 2 ? last : `${names.slice(0, -1).join(', ')} and ${last}`
 }
 
-/** What an error says and what to do about it, as two sentences for people who have asked for them. */
+/** The message and the hint of an error, as two sentences for people who have asked for them. */
 export const sentencesOf = ({ message, hint }: { readonly message: string; readonly hint: string }): string =>
   `${capital(message)}. ${capital(hint)}.`
 

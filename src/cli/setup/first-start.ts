@@ -143,7 +143,7 @@ interface NewMachine extends EnrolledNode {
 }
 
 async function make(cli: Cli, { invite, nodeId, settings: given }: Plan): Promise<NewMachine> {
-  // Only older programs need the older HTTP routes, and beyond loopback these would need a secret.
+  // Only legacy clients need the legacy HTTP routes, and beyond loopback these would need a secret.
   const settings = { facadeLegacy: false, ...given }
   const options = { dataDir: cli.dataDir, nodeId, settings }
   const made = await (invite === undefined

@@ -17,7 +17,7 @@ export interface Person {
 /** Gets the invite for three words from the machine that shows them. @throws CodedError `enrol.*`, `input.invalid` */
 export type InviteForWords = (words: string) => Promise<string>
 
-/** What is known without asking. */
+/** The answers that are known without asking. */
 interface Known {
   readonly forWords: InviteForWords
   readonly interfaces: readonly ProposedInterface[]

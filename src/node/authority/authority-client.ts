@@ -61,7 +61,7 @@ interface AuthorityClientInit {
   /** The leader as this node's own Raft core knows it. */
   readonly knownLeader: () => PeerId | undefined
   /** As `AuthorityDriver.leaderNews`. */
-  readonly leaderNews: (notLeader: PeerId | undefined, patienceMs: number) => Promise<void>
+  readonly leaderNews: (notLeader: PeerId | undefined, timeoutMs: number) => Promise<void>
   /** `undefined`: this peer never leads. */
   readonly answerHere?: AnswerHere
   /** Only peers that follow the log know who leads. Absent where all do. */

@@ -31,7 +31,6 @@ import {
 } from '../../base/index.ts'
 import { type Entry, type ProposeResult, RAFT_DEFAULTS, type RaftCore } from '../../raft/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import { AppliedWaits } from './applied-waits.ts'
 import type { FeatureGate } from './feature-gate.ts'
 
 interface PendingProposal {
@@ -101,12 +100,12 @@ export class AuthorityDriver {
   }
 
   /**
-   * Resolves when another leader than `notLeader` is known, or after `patienceMs`. A caller that asks during an
+   * Resolves when another leader than `notLeader` is known, or after `timeoutMs`. A caller that asks during an
    * election therefore hears of its end, and need not ask again and again.
    */
-  leaderNews(notLeader: PeerId | undefined, patienceMs: number): Promise<void> {
+  leaderNews(notLeader: PeerId | undefined, timeoutMs: number): Promise<void> {
     if (this.leaderWaits.size >= LIMITS.leaderWaitsMax) return Promise.resolve()
-    const waitMs = this.isNews(notLeader) ? Math.min(patienceMs, KNOWN_LEADER_MS) : patienceMs
+    const waitMs = this.isNews(notLeader) ? Math.min(timeoutMs, KNOWN_LEADER_MS) : timeoutMs
     return new Promise((resolve) => {
       const end = (): void => {
         cancel()
@@ -174,8 +173,8 @@ export class AuthorityDriver {
   }
 
   /** Resolves when this node has applied everything up to `index`. @throws CodedError `operation.timeout` */
-  applied(index: LogIndex, patienceMs: number): Promise<void> {
-    return this.appliedWaits.until(index, patienceMs)
+  applied(index: LogIndex, timeoutMs: number): Promise<void> {
+    return this.appliedWaits.until(index, timeoutMs)
   }
 
   /**
@@ -357,5 +356,44 @@ function refusal(reason: Exclude<ProposeResult, { accepted: true }>['reason'], s
       return new CodedError('authority.not_leader', { peer: self })
     default:
       return unreachable(reason)
+  }
+}
+
+interface Wait {
+  readonly index: LogIndex
+  readonly end: () => void
+}
+
+/** Callers that wait until this node's state machine has applied an entry, in order to read from it. */
+class AppliedWaits {
+  private readonly scheduler: Scheduler
+  private readonly waits = new Set<Wait>()
+  private applied: LogIndex
+
+  constructor(scheduler: Scheduler, applied: LogIndex) {
+    this.scheduler = scheduler
+    this.applied = applied
+  }
+
+  /** @throws CodedError `operation.timeout`: this node is behind, or does not follow the log. */
+  until(index: LogIndex, timeoutMs: number): Promise<void> {
+    if (index <= this.applied) return Promise.resolve()
+    return new Promise((resolve, reject) => {
+      const give = (settle: () => void) => (): void => {
+        cancel()
+        this.waits.delete(wait)
+        settle()
+      }
+      const late = (): void =>
+        reject(new CodedError('operation.timeout', { what: 'catching up with the authority', ms: timeoutMs }))
+      const wait: Wait = { index, end: give(resolve) }
+      const cancel = this.scheduler.after(timeoutMs, give(late))
+      this.waits.add(wait)
+    })
+  }
+
+  reached(applied: LogIndex): void {
+    this.applied = applied
+    for (const { index, end } of this.waits) if (index <= applied) end()
   }
 }

@@ -45,7 +45,7 @@ interface AuthorityServiceInit {
 }
 
 /** Longer than an election on a LAN, and shorter than one try of a requester. */
-const LEADER_PATIENCE_MS = 500
+const LEADER_TIMEOUT_MS = 500
 
 /**
  * Answers the authority's rpc methods at this node. A node that does not lead names the leader.
@@ -67,7 +67,7 @@ export function serveAuthority(
     }
     const refusal = init.rights.refusal(from, ROLE_TABLE.command[command.type])
     if (refusal !== undefined) throw refusal
-    if (driver.leader === undefined) await driver.leaderNews(undefined, LEADER_PATIENCE_MS)
+    if (driver.leader === undefined) await driver.leaderNews(undefined, LEADER_TIMEOUT_MS)
     if (core.role !== 'leader') return redirect()
     init.refuseOutdated(from)
     init.refuseBarred(from, command)

@@ -38,7 +38,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlaceInit, 'rpc' | 'member'> {
   readonly isBarred: (peer: PeerId) => boolean
   /** Only admins that are not expelled have a place in the configuration. */
   readonly mayFollow: (peer: PeerId) => boolean
-  /** What else the leader sees to, several times a second. */
+  /** Other duties of the leader, which run several times a second. */
   readonly duties: () => void
   /** Called when the core was asked for something, because the Raft driver then has something to do. */
   readonly kick: () => void

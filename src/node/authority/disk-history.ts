@@ -1,5 +1,5 @@
 /**
- * What other nodes remember of this node's disk, and what this node remembers of theirs (ADR 0027). It connects the
+ * Nodes remember the state of each other's disks (ADR 0027). This file connects the
  * questions to peers (`introductions.ts`), the memory of peers (`peer-lives.ts`) and the return after a loss
  * (`rejoining.ts`).
  */

@@ -13,8 +13,8 @@ import { ADMIN } from '../roles/role-table.ts'
 
 const TIMEOUT_MS = 2000
 const ASK_EVERY_MS = 5000
-/** Number of successive looks that must find a nearer voter, so that a briefly slow path moves no leader. */
-const LOOKS = 3
+/** Number of successive polls that must find a nearer voter, so that a briefly slow path moves no leader. */
+const POLLS = 3
 
 const ROUND_TRIPS = peerRequest('authority.round_trips', {
   roles: ADMIN,
@@ -67,7 +67,7 @@ export class LeaderPlace {
     const answers = await Promise.all(others.map((peer) => this.askOne(peer)))
     const nearer = nearerVoter(distanceMs, new Map(answers.flat()), voters.length)
     this.found = nearer === undefined ? 0 : this.found + 1
-    if (this.found < LOOKS) return
+    if (this.found < POLLS) return
     this.found = 0
     this.nearer = nearer
   }

@@ -47,7 +47,7 @@ export class OpenKeys {
     if (wait === undefined || this.known.has(scopeKey)) return undefined
     const current = machine.leaseOf(scopeKey)
     if (current !== undefined) {
-      // An older program gets its own lease again.
+      // A legacy client gets its own lease again.
       if (command.type === 'exec.grant' && current.client?.nodeId === command.claimer) return undefined
       // A proposal could follow the release of this lease. But the old leader may have had that release, too, and granted the key again.
       throw refusalBy(current)

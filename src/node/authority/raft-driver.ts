@@ -33,8 +33,7 @@ import {
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { FeatureGate } from './feature-gate.ts'
 import { RaftTicks } from './raft-ticks.ts'
-import { decodeSnapshotFrame, encodeSnapshotFrame } from './snapshot-frames.ts'
-import { SnapshotReceiver } from './snapshot-receiver.ts'
+import { decodeSnapshotFrame, encodeSnapshotFrame, SnapshotReceiver } from './snapshot-frames.ts'
 import { SnapshotSender } from './snapshot-sender.ts'
 
 interface RaftDriverInit {
@@ -374,7 +373,7 @@ export class RaftDriver {
     for (const peer of peers) {
       // An update closes the connection, after which the snapshot is asked for again.
       if (!this.init.features.canReadState(peer)) continue
-      if (!this.sender.hasRoom) {
+      if (!this.sender.hasCapacity) {
         // Sent again when the peer answers the next heartbeat.
         this.core.snapshotFailed(peer)
         continue

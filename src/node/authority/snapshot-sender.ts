@@ -39,7 +39,7 @@ export class SnapshotSender {
   }
 
   /** Whether another snapshot may be made. Each one under way is held in memory. */
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     let active = 0
     for (const { message } of this.transfers.values()) if (message.byteLength > 0) active++
     return active < LIMITS.snapshotsSentAtOnceMax

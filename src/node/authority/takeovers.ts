@@ -172,7 +172,7 @@ export class Takeovers {
     return (peer) => without.includes(peer) || orders.isOut(peer)
   }
 
-  /** Older programs may have leases from the old leader without any node between them. */
+  /** Legacy clients may have leases from the old leader without any node between them. */
   private contactAgoMs(voters: readonly PeerId[]): number {
     const { transport, clock } = this.init
     const hasClients = !this.mesh.authority.machine.legacy.nodes.values().next().done

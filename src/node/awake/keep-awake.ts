@@ -4,7 +4,6 @@
  */
 import { LIMITS, type Logger } from '../../base/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import { Demand } from './demand.ts'
 import type { LockKind, TakeLock } from './sleep-locks.ts'
 
 interface KeepAwakeInit {
@@ -134,5 +133,24 @@ export class KeepAwake {
         logger.warn({ err: error }, 'the tasks could not be prepared for the suspend'),
       )
       .then(letSleep)
+  }
+}
+
+/** Turns signs of work into one period with a lock, so that many short tasks share it. Pure. */
+class Demand {
+  private firstAt = Number.NEGATIVE_INFINITY
+  private lastAt = Number.NEGATIVE_INFINITY
+
+  note(now: number): void {
+    if (!this.isRecent(now)) this.firstAt = now
+    this.lastAt = now
+  }
+
+  isRecent(now: number): boolean {
+    return now - this.lastAt < LIMITS.sleepLockLingerMsMax
+  }
+
+  needsLock(now: number): boolean {
+    return this.isRecent(now) && this.lastAt - this.firstAt >= LIMITS.sleepLockWorkMsMin
   }
 }

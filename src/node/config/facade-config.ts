@@ -4,7 +4,7 @@ import { FACADE_SETTINGS } from './facade-settings.ts'
 
 /** Settings that only the façade uses. Its addresses are among the node's other addresses. */
 export interface FacadeConfig {
-  /** Whether clients of the older contract are served. */
+  /** Whether legacy clients are served. */
   readonly legacy: boolean
   /** Whether they may join and send heartbeats. */
   readonly join: boolean

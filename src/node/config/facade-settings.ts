@@ -52,7 +52,7 @@ export const FACADE_SETTINGS = {
     flag: 'facade-legacy',
     kind: switchKind,
     default: true,
-    doc: 'Whether clients of the older `populi` may use the HTTP interface. If this is off, machines can still join, and no secret is needed to listen beyond loopback.',
+    doc: 'Whether legacy clients may use the HTTP interface. If this is off, machines can still join, and no secret is needed to listen beyond loopback.',
   }),
   facadeJoin: setting({
     key: 'facade.join',
@@ -61,7 +61,7 @@ export const FACADE_SETTINGS = {
     kind: switchKind,
     default: true,
     older: olderOff,
-    doc: 'Whether clients of the older `populi` may join and send heartbeats here. Machines with an invite can join either way.',
+    doc: 'Whether legacy clients may join and send heartbeats here. Machines with an invite can join either way.',
   }),
   facadeOtherAccounts: setting<boolean | undefined>({
     key: 'facade.otherAccounts',
@@ -70,7 +70,7 @@ export const FACADE_SETTINGS = {
     kind: switchKind,
     default: undefined,
     defaultText: 'false, and true in a data directory that version 0.1 or 0.2 has made',
-    doc: 'Whether other accounts of this machine may use the routes of the older `populi` while no token is set. The account of the node and root always may.',
+    doc: 'Whether other accounts of this machine may use the legacy routes while no token is set. The account of the node and root always may.',
   }),
   facadeScopeId: setting<string | undefined>({
     key: 'facade.scopeId',
@@ -79,7 +79,7 @@ export const FACADE_SETTINGS = {
     kind: textKind('any text'),
     default: undefined,
     defaultText: 'none, which accepts any scope',
-    doc: 'Scope that nodes of the older `populi` must name when they join over HTTP. It is not the scope id of this mesh, which comes from its root key.',
+    doc: 'Scope that legacy nodes must name when they join over HTTP. It is not the scope id of this mesh, which comes from its root key.',
   }),
   facadeBodyBytesMax: setting({
     key: 'facade.bodyBytesMax',
@@ -124,7 +124,7 @@ export const FACADE_SETTINGS = {
     kind: textKind('a command line for `/bin/sh`'),
     default: undefined,
     defaultText: 'none, which runs no such tasks',
-    doc: 'Command that runs the tasks which orchestrators of the older `populi` send to `facade.workAgent`. It reads the task as JSON from its standard input and prints the result. It runs only while this node lends (`populi lend on`).',
+    doc: 'Command that runs the tasks which legacy orchestrators send to `facade.workAgent`. It reads the task as JSON from its standard input and prints the result. It runs only while this node lends (`populi lend on`).',
   }),
   facadeWorkAgent: setting({
     key: 'facade.workAgent',

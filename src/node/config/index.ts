@@ -1,6 +1,5 @@
 /** node/config: the settings of a node, read from flags, environment, `populi.toml` and defaults, checked as a whole. */
-export { changeLend } from './change-lend.ts'
-export { settingsToKeep } from './keep-settings.ts'
+export { changeLend, settingsToKeep } from './keep-settings.ts'
 export {
   type ConfigFlags,
   configAtRest,
@@ -14,6 +13,6 @@ export { credentialsOf, filled, fromFile, loadSecrets, secretFiles } from './sec
 export { allSettings, SETTINGS } from './settings.ts'
 export { PRESETS } from './timings.ts'
 export type { TomlFile } from './toml-file.ts'
-export { unknownKey } from './unknown-key.ts'
+export { unknownKey } from './toml-file.ts'
 export { tellIdleVariables } from './variables.ts'
 export { replaceFile, writeSettings } from './write-settings.ts'

@@ -1,6 +1,7 @@
 import type { SettingsOwner } from '../../base/values/index.ts'
-import { type ConfigFlags, loadConfig } from './load-config.ts'
-import { allSettings } from './settings.ts'
+import { type ConfigFlags, loadConfig, type WholeConfig } from './load-config.ts'
+import type { RemoteUse } from './remote-use.ts'
+import { allSettings, SETTINGS } from './settings.ts'
 import type { TomlValue } from './toml-edit.ts'
 import { writeSettings } from './write-settings.ts'
 
@@ -31,4 +32,20 @@ function valueInFile(value: unknown): TomlValue {
         `${name}=${typeof one === 'object' && !Array.isArray(one) ? JSON.stringify(one) : one}`,
     )
     .join('\n')
+}
+
+/**
+ * Keeps in `populi.toml` whether this node lends itself, unless it is a witness, which never does. Without `on`, it only reads.
+ * @param read loads the configuration as the node does.
+ * @throws CodedError `config.*`
+ */
+export function changeLend(
+  dataDir: string,
+  on: boolean | undefined,
+  read: () => Pick<WholeConfig, 'witness' | 'remote'>,
+): RemoteUse {
+  const { witness, remote } = read()
+  if (on === undefined || witness) return remote
+  writeSettings(dataDir, { [SETTINGS.lend.key]: on })
+  return read().remote
 }

@@ -5,10 +5,17 @@ import { CodedError } from '../../base/index.ts'
 import type { Setting, Settings, SettingsOwner, ValuesOf } from '../../base/values/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
-import { FLEET_DEFAULTS, type FleetRole } from './fleet-role.ts'
 import { type Layers, readSetting, sourceOf } from './read-setting.ts'
 import { type RemoteUse, readRemoteUse } from './remote-use.ts'
-import { allSettings, type Lending, SETTINGS, STOP_GRACE_PART_MAX, type VoterPolicy } from './settings.ts'
+import {
+  allSettings,
+  FLEET_DEFAULTS,
+  type FleetRole,
+  type Lending,
+  SETTINGS,
+  STOP_GRACE_PART_MAX,
+  type VoterPolicy,
+} from './settings.ts'
 import { PRESETS, type Preset, type Timings } from './timings.ts'
 import { readTomlFile, type TomlFile } from './toml-file.ts'
 
@@ -22,7 +29,7 @@ export interface NodeConfig {
   readonly facadeHost: string
   readonly facadePort: number
   readonly announceUrls: readonly string[]
-  /** The name of the timing preset; `timings` has its figures for Raft. */
+  /** The name of the timing preset; `timings` has its values for Raft. */
   readonly preset: Preset
   readonly timings: Timings
   readonly leaseTtlMs: number
@@ -181,7 +188,7 @@ function interfacesOf(flags: ConfigFlags, layers: Layers): readonly string[] {
 }
 
 /**
- * The grace between TERM and KILL must leave room inside the lease for renewals and for the proof that nothing is left
+ * The grace between TERM and KILL must leave time inside the lease for renewals and for the proof that nothing is left
  * (`STOP_GRACE_PART_MAX`).
  */
 function fittingGrace(chosenMs: number | undefined, leaseTtlMs: number): number {

@@ -4,7 +4,7 @@ import { readTextFile } from '../text-files/index.ts'
 import type { FacadeConfig } from './facade-config.ts'
 
 /**
- * The variables of the older `populi` and their purposes. With `_FILE` behind its name, a variable holds the path of a
+ * The variables of the legacy server and their purposes. With `_FILE` behind its name, a variable holds the path of a
  * file instead.
  */
 export const SECRETS = {

@@ -24,10 +24,29 @@ import {
 } from '../../base/values/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
-import { FLEET_ROLE } from './fleet-role.ts'
 import { PATHS_SETTING } from './paths-setting.ts'
 import { PRESETS, type Preset } from './timings.ts'
 import { folderKind, interfacesKind, peerAddressesKind, portKind, variablesKind } from './value-kinds.ts'
+
+/** The defaults that each fleet role gives to other settings. */
+export const FLEET_DEFAULTS = {
+  production: { voterPolicy: 'always', lending: 'first' },
+  workstation: { voterPolicy: 'never', lending: 'last' },
+  legacy: { voterPolicy: 'auto', lending: 'last' },
+} as const
+
+export type FleetRole = keyof typeof FLEET_DEFAULTS
+
+/** The fleet role says what a machine is for (docs/operating/fleet.md). It has nothing to do with the role in its credential, which says what it may do. */
+const FLEET_ROLE = setting<FleetRole | undefined>({
+  key: 'node.role',
+  env: ['POPULI_NODE_ROLE'],
+  flag: 'fleet-role',
+  kind: choiceKind(Object.keys(FLEET_DEFAULTS) as FleetRole[]),
+  default: undefined,
+  defaultText: 'none',
+  doc: 'The [fleet role](../operating/fleet.md#fleet-roles), which says what this machine is for. It changes the defaults of `authority.voter` and `remote.lending`, and which schedules run here. It gives no rights: those come from the role in the invite (admin, worker or submitter).',
+})
 
 const LOG_LEVELS = ['debug', 'info', 'warn', 'error', 'silent'] as const satisfies readonly LogLevel[]
 
@@ -100,7 +119,7 @@ export const SETTINGS = {
     default: 120_000,
     environmentClamp: [LIMITS.leaseTtlMsMin, LIMITS.leaseTtlMsMax],
     older: olderTrimmedNumber,
-    doc: 'How long a lease is valid without renewal. After a node is lost, its tasks wait this long before they start again elsewhere. A number from the environment that is out of range is moved into the range, as in the older `populi`.',
+    doc: 'How long a lease is valid without renewal. After a node is lost, its tasks wait this long before they start again elsewhere. A number from the environment that is out of range is moved into the range, as in the legacy server.',
   }),
   bindsTasks: setting({
     key: 'lease.bind',
@@ -302,7 +321,7 @@ export const SETTINGS = {
     kind: nameKind,
     default: undefined,
     defaultText: 'none',
-    doc: 'Kind of machine, such as `workstation`. It is shown to people and to older programs. It also replaces the detection of a battery for votes and rules: with `laptop` the machine counts as having one, and with any other value as having none.',
+    doc: 'Kind of machine, such as `workstation`. It is shown to people and to legacy clients. It also replaces the detection of a battery for votes and rules: with `laptop` the machine counts as having one, and with any other value as having none.',
   }),
   advertiseGpu: setting<boolean | undefined>({
     key: 'advertise.gpu',

@@ -1,6 +1,6 @@
 /**
  * The timing presets for the authority: for Raft, which counts time in ticks, and for the autopilot. `membership/` has
- * its own figures under the same names. People choose a preset and not its numbers, because the numbers only work
+ * its own values under the same names. People choose a preset and not its numbers, because the numbers only work
  * together. test/node/config/timings.test.ts holds them to these rules:
  *
  *     heartbeat interval ≥ the usual round trip                   otherwise heartbeats queue up
@@ -80,7 +80,7 @@ export const PRESETS = {
     shrinkVotersMs: 24 * 3_600_000,
   },
   /**
-   * For trials and tests with all nodes on one machine. Consensus uses the figures of `lan`; membership has its own.
+   * For trials and tests with all nodes on one machine. Consensus uses the values of `lan`; membership has its own.
    */
   local: LAN,
 } as const satisfies Record<string, Timings>

@@ -1,8 +1,8 @@
 /** `populi.toml` as dotted keys: `[peer]` with `port = 9846` becomes `peer.port` → `9846`. */
 import { parse, type TomlTable } from 'smol-toml'
 import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
+import { nearest } from '../../base/values/index.ts'
 import { isTable, parseToml, readTextFile } from '../text-files/index.ts'
-import { unknownKey } from './unknown-key.ts'
 
 export interface TomlFile {
   readonly path: string
@@ -84,4 +84,16 @@ function* leaves(
     if (isTable(value) && !tables.has(key)) yield* leaves(value, `${key}.`, tables)
     else yield [key, value]
   }
+}
+
+/** @param where the place of the key, for people. */
+export function unknownKey(key: string, where: string, known: Iterable<string>): CodedError {
+  const names = [...known].sort()
+  const meant = nearest(key, names)
+  return new CodedError('config.unknown_key', {
+    key,
+    path: where,
+    known: names.join(', '),
+    ...(meant !== undefined && { meant }),
+  })
 }

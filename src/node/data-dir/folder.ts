@@ -19,8 +19,8 @@ import {
 } from '../../base/index.ts'
 import type { SettingsOwner } from '../../base/values/index.ts'
 import { bootstrapLog } from '../../raft/index.ts'
-import { type NodeStores, openStores, removeStores } from '../../store/index.ts'
-import { type ConfigFlags, loadConfig, settingsToKeep } from '../config/index.ts'
+import { type MetaStore, type NodeStores, openStores, removeStores } from '../../store/index.ts'
+import { type ConfigFlags, loadConfig, settingsToKeep, type WholeConfig } from '../config/index.ts'
 import { configAtRest } from '../config/load-config.ts'
 import {
   type Credential,
@@ -37,13 +37,12 @@ import {
 } from '../identity/index.ts'
 import { saveRoster } from '../members/roster-store.ts'
 import { checkFolder } from './folder-access.ts'
-import { markOwnAccountOnly } from './own-account.ts'
 
 export interface MadeFolder {
   readonly nodeId: NodeId
   readonly scopeId: ScopeId
   readonly peerId: PeerId
-  /** What the machine may do in the mesh. */
+  /** The rights of the machine in the mesh. */
   readonly role: Role
   /** Until when it belongs to the mesh, if the invite has set an end. */
   readonly untilUnixMs?: UnixMs
@@ -216,3 +215,11 @@ function made({ nodeId, scopeId, peerId, credential }: Identity, dataDir: string
   const role = roleOfCredential(credential)
   return { nodeId, scopeId, peerId, role, ...(untilUnixMs && { untilUnixMs }), dataDir }
 }
+
+const KEY = 'own-account-only'
+
+/** Data directories from 0.3 on serve legacy clients without a token only to the node's account. Older ones stay as they were. */
+const markOwnAccountOnly = (meta: MetaStore): Promise<void> => meta.put(KEY, Uint8Array.of(1))
+
+export const servesOtherAccounts = ({ facade }: WholeConfig, meta: MetaStore): boolean =>
+  facade.otherAccounts ?? meta.get(KEY) === undefined

@@ -1,4 +1,4 @@
-/** What an owner can do with the store of a stopped node: check it, and begin again when it is damaged. */
+/** Checks the store of a stopped node, and rebuilds it when it is damaged. */
 import { resolve } from 'node:path'
 import { CodedError, type ErrorCode, type PeerId, SystemClock } from '../../base/index.ts'
 import { hasQuorum } from '../../raft/index.ts'

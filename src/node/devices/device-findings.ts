@@ -1,5 +1,5 @@
 /**
- * What a look at the driver says against giving a device back after the processes of an execution have ended. A kernel
+ * The findings of a probe that speak against giving a device back after the processes of an execution have ended. A kernel
  * on the device can outlive its process: while the driver still lists a process, it still works for it, whatever the
  * process table says.
  */

@@ -5,7 +5,7 @@
  * still lists one then, the end is not proven: the lease runs out by itself, and the device is withheld, with the
  * reason shown, until the driver no longer lists the process.
  *
- * One proof costs one look of a few milliseconds, and nothing on a machine without a driver. A driver that was found
+ * One proof costs one probe of a few milliseconds, and nothing on a machine without a driver. A driver that was found
  * silent does not delay the following ends: they count as unproven at once, until it answers.
  *
  * Two things are not proven here: memory that the driver charges to no process, and processes behind NVIDIA's MPS,
@@ -31,7 +31,7 @@ export interface DeviceDriver {
   readonly power: DevicePower
   /** Nothing will be asked for a while, so the devices may sleep. */
   rest(): void
-  /** Never rejects. Returns a look that began after the call. */
+  /** Never rejects. Returns the result of a probe that began after the call. */
   look(): Promise<DriverLook>
   stop(): void
 }
@@ -46,7 +46,7 @@ interface DeviceWatchInit {
   readonly self: NodeId
   /** The start time of the process that has this pid now. */
   readonly livesAs: (pid: number) => number | undefined
-  /** Between two looks while nothing waits for an answer. */
+  /** The interval between two probes while nothing waits for an answer. */
   readonly lookEveryMs: number
   readonly desktopMib: number
   /** Called with every answer of the driver. */
@@ -57,21 +57,21 @@ interface DeviceWatchInit {
   readonly failed: (thrown: unknown) => void
 }
 
-/** Between two looks at a device that is not quiet. It starts short, because most drivers need only a moment. */
+/** The interval between two probes of a device that is not quiet. It starts short, because most drivers need only a moment. */
 const FIRST_PAUSE_MS = 5
 const PAUSE_MS_MAX = 100
 /** Enough time for an unused device to fall asleep. */
 const FALLING_ASLEEP_MS = 30_000
-/** Enough for at least one look, however late the execution ended. */
+/** Enough for at least one probe, however late the execution ended. */
 const PROOF_MS_MIN = 100
 export class DeviceWatch {
   private readonly init: DeviceWatchInit
   private readonly held: WithheldDevices
-  /** Devices of the last look that showed any. */
+  /** Devices of the last probe that showed any. */
   private known: readonly string[] = []
   private lastState = ''
-  private cancelLooks: StopTimer | undefined
-  private isLooking = false
+  private cancelProbes: StopTimer | undefined
+  private isProbing = false
   /** Until this time the devices are not asked, so that they can fall asleep. */
   private restsUntil = 0
   private stopped = false
@@ -86,13 +86,13 @@ export class DeviceWatch {
    * before the restart.
    */
   start(): void {
-    this.cancelLooks = this.init.scheduler.every(this.init.lookEveryMs, () => void this.lookAgain())
-    void this.lookAgain()
+    this.cancelProbes = this.init.scheduler.every(this.init.lookEveryMs, () => void this.probeAgain())
+    void this.probeAgain()
   }
 
   stop(): void {
     this.stopped = true
-    this.cancelLooks?.()
+    this.cancelProbes?.()
     this.init.driver.stop()
   }
 
@@ -102,15 +102,15 @@ export class DeviceWatch {
    */
   withheld(): readonly WithheldDevice[] {
     const held = this.held.list()
-    if (!this.isLooking || this.lastState !== '' || held.some(({ uuid }) => uuid === EVERY_DEVICE))
+    if (!this.isProbing || this.lastState !== '' || held.some(({ uuid }) => uuid === EVERY_DEVICE))
       return held
     const finding = { uuid: EVERY_DEVICE, reason: 'gpu_driver_silent', detail: 'no answer yet' } as const
     return [...held, { ...finding, sinceUnixMs: this.init.clock.wall(), processes: [] }]
   }
 
-  /** Looks at the devices for a person, or before one is given out. After `patienceMs` the older facts must do. */
-  async renew(patienceMs: number): Promise<void> {
-    if (this.init.driver.isThere && !this.isSilent) await this.lookUntil(this.init.clock.now() + patienceMs)
+  /** Probes the devices for a person, or before one is given out. After `timeoutMs` the older facts must do. */
+  async renew(timeoutMs: number): Promise<void> {
+    if (this.init.driver.isThere && !this.isSilent) await this.probeUntil(this.init.clock.now() + timeoutMs)
   }
 
   /**
@@ -131,7 +131,7 @@ export class DeviceWatch {
     )
     let seen: readonly Finding[] | undefined
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
-      const look = this.isSilent ? undefined : await this.lookUntil(end)
+      const look = this.isSilent ? undefined : await this.probeUntil(end)
       if (this.stopped) return false
       if (look === undefined || look.state === 'silent') return this.unproven(seen, processes)
       if (look.state !== 'ready') return true
@@ -150,19 +150,19 @@ export class DeviceWatch {
   }
 
   /** `undefined`: no answer in time. */
-  private lookUntil(end: number): Promise<DriverLook | undefined> {
+  private probeUntil(end: number): Promise<DriverLook | undefined> {
     return new Promise((resolve) => {
       const cancel = this.init.scheduler.after(Math.max(0, end - this.init.clock.now()), () =>
         resolve(undefined),
       )
-      void this.look().then((look) => {
+      void this.probe().then((look) => {
         cancel()
         resolve(look)
       })
     })
   }
 
-  private async look(): Promise<DriverLook> {
+  private async probe(): Promise<DriverLook> {
     const look = await this.init.driver.look()
     if (look.state === 'ready' && look.devices.length > 0) this.known = look.devices.map(uuidOf)
     if (look.state !== this.lastState) this.report(look)
@@ -201,13 +201,13 @@ export class DeviceWatch {
   }
 
   /** Also finds a driver that was installed after the node started, and notices one that was removed. */
-  private async lookAgain(): Promise<void> {
+  private async probeAgain(): Promise<void> {
     const wasThere = this.lastState === 'ready' || this.isSilent
     const isWanted = this.init.driver.isThere || wasThere || this.held.list().length > 0
-    if (this.isLooking || !isWanted || this.letsSleep()) return
-    this.isLooking = true
-    const look = await this.look()
-    this.isLooking = false
+    if (this.isProbing || !isWanted || this.letsSleep()) return
+    this.isProbing = true
+    const look = await this.probe()
+    this.isProbing = false
     if (this.stopped) return
     this.mayRest(look)
     if (look.state === 'absent') for (const { uuid } of this.held.list()) this.release(uuid)
@@ -216,7 +216,7 @@ export class DeviceWatch {
       this.withhold([{ uuid: EVERY_DEVICE, reason: 'gpu_driver_updated', detail: look.reason }], [])
   }
 
-  /** While the same devices sleep, the last look is still right. A device that has woken up is looked at. */
+  /** While the same devices sleep, the last probe result is still right. A device that has woken up is probed. */
   private letsSleep(): boolean {
     const { driver, clock } = this.init
     if (this.held.list().length > 0 || this.lastState !== 'ready' || driver.power === 'always-on')

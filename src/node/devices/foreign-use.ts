@@ -14,7 +14,7 @@ import type { DeviceProcess } from '../../gpu/index.ts'
 import { type GpuUser, isDesktop, isLarge, nameOf, type UserRules, usersOf } from './gpu-users.ts'
 import type { Gpu } from './inventory.ts'
 
-/** Three looks at the usual interval. */
+/** Three probes at the usual interval. */
 export const QUIET_FOR_MS = 15_000
 
 /**

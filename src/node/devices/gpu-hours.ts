@@ -1,6 +1,6 @@
 /**
- * The last hour of each GPU, minute by minute. Each look at the driver adds to the current minute, so nothing here asks a device
- * or needs a timer. A minute without a look stays empty.
+ * The last hour of each GPU, minute by minute. Each probe of the driver adds to the current minute, so nothing here asks a device
+ * or needs a timer. A minute without a probe stays empty.
  */
 import type { GpuHour } from '../control/views/gpu-view.ts'
 import type { Gpu } from './inventory.ts'
@@ -17,8 +17,8 @@ const MEASURES = {
 } satisfies Record<keyof GpuHour, (gpu: Gpu) => number | undefined>
 const NAMES = Object.keys(MEASURES) as (keyof GpuHour)[]
 
-/** The looks of one minute. */
-type Sums = Map<keyof GpuHour, { sum: number; looks: number }>
+/** The probe results of one minute. */
+type Sums = Map<keyof GpuHour, { sum: number; probes: number }>
 
 export class GpuHours {
   /** By uuid, and then by the number of the minute. */
@@ -53,10 +53,10 @@ export class GpuHours {
 
 function add(sums: Sums, name: keyof GpuHour, value: number | undefined): void {
   if (value === undefined) return
-  const { sum, looks } = sums.get(name) ?? { sum: 0, looks: 0 }
-  sums.set(name, { sum: sum + value, looks: looks + 1 })
+  const { sum, probes } = sums.get(name) ?? { sum: 0, probes: 0 }
+  sums.set(name, { sum: sum + value, probes: probes + 1 })
 }
 
 /** Rounded, because a picture needs no more. */
-const meanOf = (sums: { readonly sum: number; readonly looks: number } | undefined): number | undefined =>
-  sums && Math.round(sums.sum / sums.looks)
+const meanOf = (sums: { readonly sum: number; readonly probes: number } | undefined): number | undefined =>
+  sums && Math.round(sums.sum / sums.probes)

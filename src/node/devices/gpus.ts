@@ -1,5 +1,5 @@
 /**
- * The GPUs of this machine, for tasks that need some, for the other nodes, and for people. Each look at the driver
+ * The GPUs of this machine, for tasks that need some, for the other nodes, and for people. Each probe of the driver
  * renews what is known (`observe`). A device that was given to a task counts as taken from that moment. Only `renewFor`
  * waits for the driver, so a device that hangs makes the facts older and delays no other caller.
  */
@@ -15,9 +15,8 @@ import {
   type Reason,
 } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
-import { type DriverLook, findSystemGpus, type SystemGpu } from '../../gpu/index.ts'
-import type { MetaStore } from '../../store/index.ts'
-import { savedItems } from '../../store/index.ts'
+import { type Device, type DriverLook, findSystemGpus, type SystemGpu } from '../../gpu/index.ts'
+import { type MetaStore, savedItems } from '../../store/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
 import type { EventSink } from '../events/node-events.ts'
 import { executionIdOf } from '../worker/execution-spec.ts'
@@ -27,11 +26,9 @@ import { DeviceLedger } from './device-ledger.ts'
 import { ForeignUse } from './foreign-use.ts'
 import { GpuHealth, healthEntrySchema } from './gpu-health.ts'
 import { GpuHours } from './gpu-hours.ts'
-import { type Gpu, inventoryOf } from './inventory.ts'
-import { LastXids } from './last-xids.ts'
+import { type Gpu, inventoryOf, type Variables, visibleDevices } from './inventory.ts'
 import type { MachineFacts } from './machine-record.ts'
 import { type ModelUse, type OfferedGpu, offerOf } from './offered-gpus.ts'
-import { type Variables, visibleDevices } from './visible-devices.ts'
 import type { WithheldDevice } from './withheld-devices.ts'
 
 const KEY = 'gpu-health'
@@ -67,7 +64,7 @@ export class Gpus implements TaskDevices {
   private readonly health: GpuHealth
   private readonly foreign: ForeignUse
   private look: DriverLook | undefined
-  /** Devices of the last look that showed any. */
+  /** Devices of the last probe that showed any. */
   private found: readonly Gpu[] = []
   private offered: readonly OfferedGpu[] = []
   private others: readonly SystemGpu[] = []
@@ -108,7 +105,7 @@ export class Gpus implements TaskDevices {
   }
 
   /**
-   * `handler` is called with each execution that has to leave a device to the owner, again at each look, until it has
+   * `handler` is called with each execution that has to leave a device to the owner, again at each probe, until it has
    * ended.
    */
   onYielded(handler: (execution: ExecutionId) => void): void {
@@ -235,5 +232,22 @@ export class Gpus implements TaskDevices {
 
   private save(): void {
     this.init.meta.put(KEY, encode(this.health.list())).catch(this.init.failed)
+  }
+}
+
+/** Each probe reports only new critical errors (Xid). This keeps the last one of each device until the node stops. */
+class LastXids {
+  private readonly last = new Map<string, number>()
+
+  observe(devices: readonly Device[]): void {
+    for (const { uuid, xids } of devices) {
+      const xid = 'value' in xids ? xids.value.at(-1) : undefined
+      if (xid !== undefined && 'value' in uuid) this.last.set(uuid.value, xid)
+    }
+  }
+
+  /** 0 when the device had none. */
+  of(uuid: string): number {
+    return this.last.get(uuid) ?? 0
   }
 }

@@ -1,5 +1,5 @@
 /**
- * What a node says of its machine in its record: the fields that the older HTTP contract defines, and the GPUs one by
+ * The description of a machine in its node's record: the fields that the legacy HTTP contract defines, and the GPUs one by
  * one. Three layers are kept apart: the devices that a probe has found, the part of them that a new task may have, and
  * the owner's own settings. A setting can take a GPU out of the offer and never adds one. Flags that no probe can check
  * (Vulkan, WebGPU, an NPU) are passed on as claims of the owner.
@@ -136,7 +136,7 @@ export const troubleOf = (look: Exclude<DriverLook, { state: 'ready' }>): string
 
 const ARCH: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64' }
 
-/** The names of systems that the older `populi` knows, and `unknown` for all others. */
+/** The names of systems that the legacy server knows, and `unknown` for all others. */
 function hostTriple(): string {
   const known = ['x86_64-unknown-linux-gnu', 'aarch64-unknown-linux-gnu', 'aarch64-apple-darwin']
   const system = { linux: 'unknown-linux-gnu', darwin: 'apple-darwin' }[process.platform as string] ?? ''

@@ -1,5 +1,5 @@
 /**
- * What a new task may have of each device. When several things keep a device from tasks, the decisive one is reported.
+ * Decides how much of each device a new task may have. When several things keep a device from tasks, the decisive one is reported.
  * Uncertainty about the device comes first, then evidence against it, then the task that has it, then the owner's
  * program. The task comes before the program, because the program may well belong to the task, for instance in a
  * container.
@@ -38,7 +38,7 @@ export interface ModelUse {
   changed(): void
 }
 
-/** Everything that is known besides the look itself. */
+/** Everything that is known besides the probe result. */
 interface GpuFacts {
   readonly ledger: DeviceLedger
   readonly withheld: readonly WithheldDevice[]

@@ -25,7 +25,7 @@ export function recordedGpu(gpu: OfferedGpu): RecordedGpu {
   }
 }
 
-/** Everything of the view except the figures that only the GPU's own node knows. */
+/** Everything of the view except the metrics that only the GPU's own node knows. */
 export function gpuOfRecord(gpu: RecordedGpu, freeMib: number) {
   return {
     uuid: gpu.uuid,

@@ -2,7 +2,7 @@
  * Notices that this machine slept or that this process stood still. The lost connections and ended leases that it finds
  * afterwards are not the fault of another node, and the owner is told so.
  *
- * A look that comes too late shows both, because the boot clock counts suspended time. Every question looks first,
+ * A poll that comes too late shows both, because the boot clock counts suspended time. Every query polls first,
  * because after waking up the first lost connection may be noticed before the first timer runs.
  */
 
@@ -10,7 +10,7 @@ import type { BootMs, Clock, NodeId } from '../../base/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { EventSink } from './node-events.ts'
 
-const LOOK_EVERY_MS = 1000
+const POLL_MS = 1000
 /** A busy machine is late by less, and no connection is lost in a shorter time. */
 const ABSENT_MS_MIN = 5000
 /** After this time the connections that died meanwhile are closed, and the workers have reported on their tasks. */
@@ -25,32 +25,32 @@ interface AbsencesInit {
 
 export class Absences {
   private readonly init: AbsencesInit
-  private lookedAt: BootMs
+  private polledAt: BootMs
   private last: { readonly ms: number; readonly endedAt: BootMs } | undefined
-  private cancelLooks: StopTimer | undefined
+  private cancelPolls: StopTimer | undefined
 
   constructor(init: AbsencesInit) {
     this.init = init
-    this.lookedAt = init.clock.now()
+    this.polledAt = init.clock.now()
   }
 
   start(): void {
-    this.lookedAt = this.init.clock.now()
-    this.cancelLooks = this.init.scheduler.every(LOOK_EVERY_MS, () => void this.recentMs())
+    this.polledAt = this.init.clock.now()
+    this.cancelPolls = this.init.scheduler.every(POLL_MS, () => void this.recentMs())
   }
 
   stop(): void {
-    this.cancelLooks?.()
-    this.cancelLooks = undefined
+    this.cancelPolls?.()
+    this.cancelPolls = undefined
   }
 
   /** The length of the absence that may explain current losses; `undefined`: there was none. */
   readonly recentMs = (): number | undefined => {
     const now = this.init.clock.now()
-    const passedMs = now - this.lookedAt
-    this.lookedAt = now
-    // There are no looks before the start and after the stop.
-    if (this.cancelLooks !== undefined && passedMs >= ABSENT_MS_MIN) this.cameBack(Math.round(passedMs), now)
+    const passedMs = now - this.polledAt
+    this.polledAt = now
+    // There are no polls before the start and after the stop.
+    if (this.cancelPolls !== undefined && passedMs >= ABSENT_MS_MIN) this.cameBack(Math.round(passedMs), now)
     return this.last !== undefined && now - this.last.endedAt <= EXPLAINS_MS ? this.last.ms : undefined
   }
 

@@ -1,10 +1,10 @@
 /**
- * What has happened since the start of the node, in numbers for `/metrics`. The event log forgets and leaves out events
+ * Counts the events since the start of the node for `/metrics`. The event log forgets and leaves out events
  * of a busy mesh, so it cannot be counted afterwards. Each event costs one addition.
  */
 import { LIMITS, type WorkType, workTypeOf } from '../../base/index.ts'
 import { cancelLatencyMs, isFinal, type TaskChange, type TaskRecord } from '../../task/index.ts'
-import { Histogram } from './histogram.ts'
+import { Histogram } from './metric-family.ts'
 
 /** In seconds. */
 const GRANT_BOUNDS = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5]

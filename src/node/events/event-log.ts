@@ -2,7 +2,7 @@
  * The log of events: what happened to this node and what it saw of the others, for its owner.
  *
  * Events go into rings in memory, which answer questions and feed followers, and from there to disk. Three lanes keep
- * rare events from being displaced by frequent ones: a busy hour of leases and tasks takes no room from the hour in
+ * rare events from being displaced by frequent ones: a busy hour of leases and tasks takes no space from the hour in
  * which a member died. Readers and the disk each have a position in the rings, so nothing is queued for them. A reader
  * that falls behind by a whole ring misses the oldest events and is told how many.
  *
@@ -16,11 +16,14 @@
  */
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { EventKind } from '../../base/index.ts'
-import { type Clock, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
+import { type Clock, type EventKind, LIMITS, type Logger, toCodedError } from '../../base/index.ts'
 import { LineRing } from '../../store/index.ts'
-import type { EventNotice, EventQuery, NodeEvent } from '../control/views/event-view.ts'
-import { eventSchema } from '../control/views/event-view.ts'
+import {
+  type EventNotice,
+  type EventQuery,
+  eventSchema,
+  type NodeEvent,
+} from '../control/views/event-view.ts'
 import { fromJson } from '../transport/json.ts'
 import { EventCursor, EventRing } from './event-ring.ts'
 import type { EventSink, NewEvent } from './node-events.ts'
@@ -133,7 +136,7 @@ export class EventLog implements EventSink {
 
   /**
    * Reports the same, and then every matching event when it happens. Settles after `signal` has aborted and all earlier
-   * events were reported. `report` settles when the reader has room for the next event; the reader may miss some
+   * events were reported. `report` settles when the reader is ready for the next event; the reader may miss some
    * meanwhile, and is told so.
    */
   async follow(
@@ -248,4 +251,33 @@ function plain(detail: NonNullable<NewEvent['detail']>): NodeEvent['detail'] {
     if (value !== undefined)
       kept[name] = typeof value === 'string' ? value.slice(0, LIMITS.eventTextCharsMax) : value
   return kept
+}
+
+const THERE = ['member:alive', 'member:renewed']
+const GONE = ['member:suspect', 'member:dead', 'member:left']
+
+/** Reads the log when it is first asked. */
+/** Membership forgets at a restart when it last saw each machine. The events of earlier runs still tell. */
+export function seenBefore(events: Pick<EventLog, 'query'>): (node: string) => number | undefined {
+  let times: ReadonlyMap<string, number> | undefined
+  return (node) => {
+    times ??= lastSeenIn(
+      events.query({ kinds: [], node: undefined, sinceUnixMs: undefined, limit: LIMITS.eventsKept }),
+    )
+    return times.get(node)
+  }
+}
+
+function lastSeenIn(
+  events: readonly Pick<NodeEvent, 'type' | 'node' | 'atUnixMs'>[],
+): ReadonlyMap<string, number> {
+  const times = new Map<string, number>()
+  const there = new Set<string>()
+  for (const { type, node = '', atUnixMs } of events) {
+    if (type === 'node:started') there.clear()
+    if (THERE.includes(type)) there.add(node)
+    for (const name of there) times.set(name, atUnixMs)
+    if (GONE.includes(type)) there.delete(node)
+  }
+  return times
 }

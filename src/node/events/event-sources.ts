@@ -4,7 +4,15 @@
  */
 
 import type { AuthorityEvent, LegacyNode } from '../../authority/index.ts'
-import type { EventType, KindOf, LeaseId, NodeId, PeerId, Reason } from '../../base/index.ts'
+import {
+  type EventType,
+  type KindOf,
+  type LeaseId,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  type Reason,
+} from '../../base/index.ts'
 import type { MemberChanged } from '../../membership/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
 import type { RejoinReason } from '../../store/index.ts'
@@ -18,7 +26,6 @@ import {
 } from '../../task/index.ts'
 import type { Scheduler } from '../transport/ports.ts'
 import { EventCounts } from './event-counts.ts'
-import { LeaseTurnover } from './lease-turnover.ts'
 import type { EventSink } from './node-events.ts'
 import { arrayIndexOf, causeOf, nameOfWork, taskFacts } from './task-facts.ts'
 
@@ -46,7 +53,7 @@ const TASK_STATES: Readonly<Record<TaskChange['state'], TypeOf<'task'>>> = {
   cancelled: 'task:cancelled',
 }
 
-/** The states of a task in which its run reaches another state of the older HTTP contract. */
+/** The states of a task in which its run reaches another state of the legacy HTTP contract. */
 const RUN_STATES: Readonly<Partial<Record<TaskChange['state'], string>>> = {
   running: 'start',
   completed: 'complete',
@@ -260,7 +267,7 @@ export class EventSources {
     })
   }
 
-  /** The submitter never fetched the result, and there is no room for more of them. */
+  /** The submitter never fetched the result, and there is no space for more of them. */
   resultGivenUp(attempt: AttemptAt): void {
     this.atWorker('task:result_given_up', attempt)
   }
@@ -303,5 +310,55 @@ function memberType({ from, to }: MemberChanged): TypeOf<'member'> {
       return 'member:left'
     case 'unseen':
       return 'member:forgotten'
+  }
+}
+
+interface Turnover {
+  readonly granted: number
+  readonly released: number
+}
+
+const NOTHING: Turnover = { granted: 0, released: 0 }
+const SECOND_MS = 1000
+
+/**
+ * Keeps a flood of leases out of the event log. A busy mesh grants and ends thousands of leases a second, and every
+ * node sees all of them. Recorded one by one, they would displace an hour of other events within two seconds, and cost
+ * a tenth of a follower's work. So the first grants and releases of each second are recorded one by one, and the others
+ * as a number. Revoked, expired and forced leases are always recorded.
+ */
+class LeaseTurnover {
+  private readonly scheduler: Scheduler
+  private readonly tell: (counted: Turnover) => void
+  private secondEndsAt = Number.NEGATIVE_INFINITY
+  private told = 0
+  private counted = NOTHING
+
+  /** @param tell called at the end of each second in which leases were counted. */
+  constructor(scheduler: Scheduler, tell: (counted: Turnover) => void) {
+    this.scheduler = scheduler
+    this.tell = tell
+  }
+
+  /** @returns whether this lease is recorded by itself; otherwise it was counted. */
+  admits(what: keyof Turnover): boolean {
+    const now = this.scheduler.now()
+    if (now >= this.secondEndsAt && this.counted === NOTHING) {
+      this.secondEndsAt = now + SECOND_MS
+      this.told = 0
+    }
+    if (this.told < LIMITS.leaseEventsPerSecondMax) {
+      this.told += 1
+      return true
+    }
+    if (this.counted === NOTHING) this.scheduler.after(this.secondEndsAt - now, () => this.endSecond())
+    this.counted = { ...this.counted, [what]: this.counted[what] + 1 }
+    return false
+  }
+
+  private endSecond(): void {
+    const { counted } = this
+    this.counted = NOTHING
+    this.tell(counted)
   }
 }

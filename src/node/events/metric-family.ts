@@ -1,5 +1,4 @@
 /** The series that features add to `/metrics`, before they are written as text. */
-import type { Histogram } from './histogram.ts'
 
 /** A label whose value is `undefined` is left out. */
 export type Labels = Readonly<Record<string, string | undefined>>
@@ -23,3 +22,24 @@ export const byOutcome = (label: string, all: Outcomes = new Map()): readonly Sa
   [...all].flatMap(([name, counts]) =>
     Object.entries(counts).map(([outcome, value]) => ({ labels: { [label]: name, outcome }, value })),
   )
+
+/** Counts values by size, as Prometheus reads them. A value costs one short search and two additions. */
+export class Histogram {
+  /** Upper bounds of the classes, which a value may reach. */
+  readonly bounds: readonly number[]
+  /** One number for each bound, and one for everything above. */
+  readonly counts: number[]
+  sum = 0
+
+  constructor(bounds: readonly number[]) {
+    this.bounds = bounds
+    this.counts = [...bounds, Number.POSITIVE_INFINITY].map(() => 0)
+  }
+
+  observe(value: number): void {
+    const at = this.bounds.findIndex((bound) => value <= bound)
+    const place = at === -1 ? this.bounds.length : at
+    this.counts[place] = (this.counts[place] ?? 0) + 1
+    this.sum += value
+  }
+}

@@ -1,4 +1,4 @@
-/** What events tell of a task beyond its id. Other machines may learn these facts, so they contain no argument of its command. */
+/** The facts that events report about a task beyond its id. Other machines may learn these facts, so they contain no argument of its command. */
 import { basename } from 'node:path'
 import { LIMITS } from '../../base/index.ts'
 import { sizeOfRanges } from '../../base/values/index.ts'

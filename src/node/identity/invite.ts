@@ -33,7 +33,14 @@ import {
   toBase64url,
 } from '../../contract/index.ts'
 import { base32, rootFingerprintOf, scopeIdOfFingerprint } from './scope.ts'
-import { type Traits, traitsSchema } from './traits.ts'
+
+/** The settings that `populi invite --like` hands on. They give no rights, so they travel in the text of the invite. */
+export const traitsSchema = z.object({
+  labels: z.array(z.string().max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly(),
+  /** The successor of a machine on its way out is not `legacy` itself. */
+  fleetRole: z.enum(['production', 'workstation']).optional().catch(undefined),
+})
+export type Traits = z.output<typeof traitsSchema>
 
 const PREFIX = /^populi(\d{1,4})\./
 /** For a mesh with a root key, and for one in which each machine admits others with its own key. */

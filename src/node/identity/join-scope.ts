@@ -1,10 +1,16 @@
-import { type Clock, CodedError, type NodeId } from '../../base/index.ts'
-import { type BackOff, systemBackOff, withBackOff } from './back-off.ts'
+import {
+  type Clock,
+  CodedError,
+  type ErrorDetails,
+  LIMITS,
+  type NodeId,
+  nodeId,
+  trySideBySide,
+} from '../../base/index.ts'
+import { type BackOff, retryAfterOf, systemBackOff, withBackOff } from './back-off.ts'
 import { type Enrolled, verifyEnrolAnswer } from './enrol-answer.ts'
-import { tryEachUrl } from './enrol-attempts.ts'
 import { postEnrolRequest } from './enrol-client.ts'
 import { createEnrolRequest } from './enrol-request.ts'
-import { withFreeName } from './free-name.ts'
 import { commitIdentity, type Identity, refuseIfEnrolled } from './identity-file.ts'
 import { chooseNodeId, type Prepare } from './init-scope.ts'
 import { parseInvite } from './invite.ts'
@@ -67,3 +73,78 @@ async function refuseIfInitUnfinished(dataDir: string): Promise<void> {
   const rootKey = await loadKey(rootKeyPath(dataDir))
   if (rootKey !== undefined) throw new CodedError('store.unfinished_init', { path: dataDir })
 }
+
+/** A node id has at most 63 characters. The rest is for the number. */
+const KEPT_CHARS = 60
+
+/**
+ * Another machine of the mesh may have the same host name, such as `ubuntu`.
+ * Joins as `name`, else as `name-2`, `name-3` and so on. A refused name does not use up the invite.
+ * @throws CodedError `enrol.node_id_taken` after `LIMITS.nodeNamesMax` names; as `join`
+ */
+async function withFreeName<Result>(name: NodeId, join: (name: NodeId) => Promise<Result>): Promise<Result> {
+  let wanted = name
+  for (let count = 2; ; count++) {
+    try {
+      return await join(wanted)
+    } catch (thrown) {
+      if (!(thrown instanceof CodedError) || count > LIMITS.nodeNamesMax) throw thrown
+      // The mesh has admitted this machine before, and the answer was lost.
+      const known = thrown.code === 'enrol.other_node_id' ? thrown.details['node'] : undefined
+      if (typeof known === 'string') wanted = nodeId(known)
+      else if (thrown.code === 'enrol.node_id_taken') wanted = nodeId(`${name.slice(0, KEPT_CHARS)}-${count}`)
+      else throw thrown
+    }
+  }
+}
+
+/**
+ * Tries the URLs of an invite at the same time; the first success ends all tries. A failure of one URL does not, not
+ * even a refusal, because the machine at that address may no longer belong to the mesh. The same request may reach the
+ * mesh twice: the same peer gets the same answer, and the invite is used up once.
+ *
+ * When all fail, the caller gets the most helpful error: a refusal first, because it says what to do, then "try again
+ * later". That an address did not answer matters only when none did.
+ *
+ * @throws CodedError `operation.cancelled`, or as above; `enrol.unreachable` when no address answered.
+ */
+export async function tryEachUrl<Result>(
+  urls: readonly string[],
+  attempt: (url: string, signal: AbortSignal) => Promise<Result>,
+  signal: AbortSignal | undefined,
+): Promise<Result> {
+  try {
+    return await trySideBySide(urls, attempt, signal)
+  } catch (thrown) {
+    if (!(thrown instanceof AggregateError)) throw thrown
+    throw mostHelpful(thrown.errors, urls, signal)
+  }
+}
+
+function mostHelpful(
+  thrown: readonly unknown[],
+  urls: readonly string[],
+  signal: AbortSignal | undefined,
+): unknown {
+  if (signal?.aborted === true) return new CodedError('operation.cancelled', { what: 'joining' })
+  const failures = thrown.filter((failure) => failure instanceof CodedError)
+  if (failures.length < thrown.length) return thrown.find((failure) => !(failure instanceof CodedError))
+  return (
+    failures.find(isRefusal) ??
+    failures.find((failure) => failure.code !== 'enrol.unreachable') ??
+    new CodedError('enrol.unreachable', {
+      reason: failures.map((failure) => failure.details.reason ?? failure.message).join('; '),
+      urls: urls.join(', '),
+      ...soonest(failures),
+    })
+  )
+}
+
+/** The shortest pause for which one of the servers has asked. */
+function soonest(failures: readonly CodedError[]): ErrorDetails {
+  const asked = failures.flatMap((failure) => retryAfterOf(failure) ?? [])
+  return asked.length === 0 ? {} : { retryAfterMs: Math.min(...asked) }
+}
+
+/** Exit code 4 in the registry means a refusal: asking again changes nothing. */
+const isRefusal = (failure: CodedError): boolean => failure.exitCode === 4

@@ -1,5 +1,5 @@
 /**
- * Signs node records and checks their signatures, because records are passed on by other nodes than their authors: see
+ * Signs node records, admin orders and schedules and checks their signatures, because other nodes than their authors pass them on: see
  * `membership/signed-record.ts`.
  */
 import type { PeerId } from '../../base/index.ts'
@@ -11,12 +11,19 @@ export interface RecordSigner {
   verify(peer: PeerId, statement: Uint8Array, signature: Uint8Array): boolean
 }
 
-export function recordSigner(key: SigningKey): RecordSigner {
+export const recordSigner = (key: SigningKey): RecordSigner => signerFor(key, 'node-record')
+
+export const orderKeysOf = (
+  key: SigningKey,
+  purpose: 'admin-order' | 'schedule' = 'admin-order',
+): RecordSigner => signerFor(key, purpose)
+
+function signerFor(key: SigningKey, purpose: Parameters<SigningKey['sign']>[0]): RecordSigner {
   return {
-    sign: (statement) => key.sign('node-record', statement),
-    verify: (peer, statement, signature) => {
-      const publicKey = publicKeyOfPeerId(peer)
-      return publicKey !== undefined && verifySignature(publicKey, 'node-record', statement, signature)
+    sign: (statement) => key.sign(purpose, statement),
+    verify: (issuer, statement, signature) => {
+      const publicKey = publicKeyOfPeerId(issuer)
+      return publicKey !== undefined && verifySignature(publicKey, purpose, statement, signature)
     },
   }
 }

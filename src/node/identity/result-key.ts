@@ -1,5 +1,5 @@
 /**
- * Signs the results of tasks for clients of the older contract, which expect an Ed25519 signature over a bare digest.
+ * Signs the results of tasks for legacy clients, which expect an Ed25519 signature over a bare digest.
  * Such a digest could belong to anything, so the key is derived from the node's key and is not that key itself.
  */
 import { createHmac, createPrivateKey, createPublicKey, type KeyObject, sign } from 'node:crypto'

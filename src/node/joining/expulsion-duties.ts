@@ -1,5 +1,5 @@
 /**
- * What an expulsion changes in the replicated state. The leader sees to it, because an expulsion itself is no entry of the
+ * Applies an expulsion to the replicated state. The leader does this, because an expulsion itself is no entry of the
  * log: the leases of the expelled machine are revoked, and all invites that were open are used up, because the machine may
  * have read their keys. Both take commands that every version knows.
  */

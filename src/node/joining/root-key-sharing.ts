@@ -26,8 +26,8 @@ import type { Rpc } from '../peers/rpc.ts'
 import { ADMIN } from '../roles/role-table.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 
-/** What this does is rare, and nothing waits for it. */
-const LOOK_MS = 2000
+/** This work is rare, and nothing waits for it. */
+const POLL_MS = 2000
 const TIMEOUT_MS = 5000
 
 const ROOT_KEY = peerRequest('identity.root-key', {
@@ -86,15 +86,15 @@ export class RootKeySharing {
   }
 
   start(): void {
-    this.look()
-    this.cancel = this.init.scheduler.every(LOOK_MS, () => this.look())
+    this.poll()
+    this.cancel = this.init.scheduler.every(POLL_MS, () => this.poll())
   }
 
   stop(): void {
     this.cancel?.()
   }
 
-  private look(): void {
+  private poll(): void {
     if (this.isOver) this.init.book.endRootKey()
     if (this.isBusy) return
     this.isBusy = true

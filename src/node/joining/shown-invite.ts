@@ -3,6 +3,7 @@
  * answers machines that search for one, and gives the invite to a machine that proves that it knows the words.
  */
 import { randomBytes, randomInt } from 'node:crypto'
+import type { AuthorityStateMachine } from '../../authority/index.ts'
 import {
   type BootMs,
   bootMs,
@@ -10,6 +11,7 @@ import {
   CodedError,
   LIMITS,
   type Logger,
+  type PeerId,
   type UnixMs,
   unixMs,
 } from '../../base/index.ts'
@@ -18,8 +20,10 @@ import type { WordsHandler } from '../../http/index.ts'
 import type { answerSearches } from '../../mdns/index.ts'
 import { randomWords, SCALAR_BYTES, ShownWords } from '../../words/index.ts'
 import type { WordsRequest, WordsView } from '../control/views/words-view.ts'
+import { parseInvite } from '../identity/index.ts'
+import type { RosterBook } from '../members/roster-book.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import type { InviteStanding } from './invite-standing.ts'
+import type { ExpulsionDuties } from './expulsion-duties.ts'
 import { sealInvite } from './sealed-invite.ts'
 import { addressesIn, placesIn, SERVICE_TYPE } from './words-places.ts'
 
@@ -147,4 +151,27 @@ export class ShownInvite implements WordsHandler {
     if (shown === undefined || this.endOf(shown) !== undefined) throw new CodedError('enrol.words_void')
     return shown
   }
+}
+
+interface Known {
+  readonly self: PeerId
+  readonly machine: AuthorityStateMachine
+  readonly book: Pick<RosterBook, 'nameOf'>
+  readonly expulsions: Pick<ExpulsionDuties, 'hasEnded'>
+}
+
+interface InviteStanding {
+  readonly expiresUnixMs: UnixMs
+  /** The machine that has joined with it. */
+  readonly usedBy: string | undefined
+}
+
+/** How an invite stands that this node has made. @throws CodedError `enrol.invite_malformed` */
+export function standingOf(invite: string, { self, machine, book, expulsions }: Known): InviteStanding {
+  const { inviteId, expiresUnixMs } = parseInvite(invite)
+  // A follower may not have the invite yet, and then nobody has used it.
+  const peer = machine.invite(inviteId)?.usedBy
+  // After an expulsion, a member uses up all invites.
+  if (peer === self || expulsions.hasEnded(inviteId)) return { expiresUnixMs: unixMs(0), usedBy: undefined }
+  return { expiresUnixMs, usedBy: peer && book.nameOf(peer) }
 }

@@ -10,7 +10,7 @@ export const SERVICE_TYPE = '_populi._tcp'
 const LOOPBACK = /^(127\.|localhost$|\[::1\]$)/
 const USUAL_PORT = String(SETTINGS.facadePort.default)
 
-/** What a person can type after `--at` for these URLs. Empty if only this machine reaches them. */
+/** The addresses that a person can type after `--at` for these URLs. Empty if only this machine reaches them. */
 export const addressesIn = (urls: readonly string[]): readonly string[] =>
   urls
     .map((url) => new URL(url))

@@ -1,16 +1,25 @@
 /** The handlers of the core's control calls. */
 
-import type { NodeId } from '../../base/index.ts'
-import { CodedError, LIMITS, type TaskId, taskId } from '../../base/index.ts'
+import {
+  type Clock,
+  CodedError,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  type ScopeId,
+  type TaskId,
+  taskId,
+} from '../../base/index.ts'
 import { nameAmong } from '../../base/values/index.ts'
-import { changeLend, type WholeConfig } from '../config/index.ts'
+import { changeLend, type NodeConfig, type WholeConfig } from '../config/index.ts'
 import type { Handlers } from '../control/call.ts'
 import type { CORE_CALLS } from '../control/core-calls.ts'
 import type { EventNotice, EventQuery } from '../control/views/event-view.ts'
 import type { ExplanationView } from '../control/views/explanation-view.ts'
 import type { NodeGpusView } from '../control/views/gpu-view.ts'
-import type { RevokeRequest } from '../control/views/lease-view.ts'
+import type { LeaseView, RevokeRequest } from '../control/views/lease-view.ts'
 import type { LendRequest, LendView } from '../control/views/lend-view.ts'
+import type { AuthorityView, BannerView, NodeView, StatusView } from '../control/views/node-view.ts'
 import type { OrderRequest, OrderView } from '../control/views/order-view.ts'
 import type {
   CancelOptions,
@@ -24,13 +33,15 @@ import type {
 import type { DeviceWatch } from '../devices/device-watch.ts'
 import { gpusOfMesh, ownGpu } from '../devices/gpu-views.ts'
 import type { Gpus } from '../devices/gpus.ts'
+import { withheldView } from '../devices/withheld-devices.ts'
 import type { EventLog } from '../events/event-log.ts'
 import type { Enrolment } from '../joining/enrolment.ts'
 import type { ShownInvite } from '../joining/shown-invite.ts'
 import { newOrder, orderView } from '../members/order-views.ts'
-import { noSuchNode } from '../members/roster-book.ts'
+import { noSuchNode, type RosterBook } from '../members/roster-book.ts'
 import type { Expelling } from '../mesh/expelling.ts'
 import type { TaskFolders } from '../mesh/hooks.ts'
+import type { MeshNode } from '../mesh/mesh-node.ts'
 import type { SwitchControl } from '../policy/switch-control.ts'
 import type { Switches } from '../policy/switches.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
@@ -38,17 +49,53 @@ import { explanationView, stateText } from '../submitter/explaining.ts'
 import { acceptedGroup, groupFields } from '../submitter/group-request.ts'
 import { checkRequestedNode, fallbackOf } from '../submitter/placing.ts'
 import { repeatedTask } from '../submitter/repeated-task.ts'
+import type { Submission } from '../submitter/submission.ts'
 import { dependenceOf, untilStarted } from '../submitter/task-dependence.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
 import { readTaskLog } from '../submitter/task-log-reader.ts'
 import { taskDetailView, taskView } from '../submitter/task-views.ts'
 import { workOf } from '../submitter/task-work.ts'
-import { TerminalWindows } from '../submitter/terminal-windows.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import { LocalStatus, type LocalStatusInit, VIEW_DEADLINE_MS } from './local-status.ts'
+import { bannersOf } from './banners.ts'
+import {
+  authorityView,
+  clocksApart,
+  countMembers,
+  distantAuthorityView,
+  endWarnings,
+  leaseViews,
+  legacyNodeViews,
+  nodeView,
+  remoteExecuteView,
+} from './views.ts'
+import { warningsOf } from './warnings.ts'
 
-/** When the driver takes longer, its last look is shown. */
-const GPU_PATIENCE_MS = 1000
+/**
+ * A terminal, or a command with files, ends when nobody reads it any more, unless it was left open or this node is being
+ * restarted.
+ */
+class TerminalWindows {
+  private readonly leftOpen = new Set<TaskId>()
+
+  leaveOpen({ task }: Submission): void {
+    if (!task.record.attached) this.leftOpen.add(task.taskId)
+  }
+
+  /** The reader of a task has gone. @param reason why its signal aborted. */
+  readerGone(submission: Submission, reason: unknown): void {
+    const { record, taskId } = submission.task
+    const isRestart = reason instanceof CodedError && reason.code === 'node.stopping'
+    const isLeft = this.leftOpen.delete(taskId) || isRestart
+    if (!record.attached && isLeft) submission.leave()
+    else submission.abandon()
+  }
+}
+
+/** Longer than an election, and short enough for a person who waits. */
+const VIEW_DEADLINE_MS = 2000
+
+/** When the driver takes longer, its last probe result is shown. */
+const GPU_TIMEOUT_MS = 1000
 
 type CoreHandlers = Handlers<typeof CORE_CALLS>
 
@@ -61,26 +108,145 @@ const NO_FOLDERS: TaskFolders = {
   measure: async (request) => request,
 }
 
-interface LocalControlInit extends LocalStatusInit {
+interface LocalControlInit {
   readonly devices: Pick<DeviceWatch, 'withheld' | 'renew'>
   readonly gpus: Pick<Gpus, 'facts' | 'release'>
-
+  /** When a machine was last seen before this node started. */
+  readonly seenBefore: (node: NodeId) => number | undefined
+  readonly node: MeshNode
+  readonly book: RosterBook
+  readonly config: NodeConfig
+  readonly clock: Clock
+  readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId; readonly scopeId: ScopeId }
+  readonly version: string
+  readonly dataDir: string
+  readonly listening: { warnings(): readonly CodedError[] }
+  readonly facadeUrls: () => readonly string[]
+  readonly peerAddresses: () => readonly string[]
   readonly enrolment: Enrolment
   readonly words: ShownInvite
   readonly expelling: Expelling
   readonly switches: Switches
   readonly switchControl: SwitchControl
   readonly events: EventLog
-
   /** Loads the configuration as at the start. Only `remote` of it counts while the node runs. */
   readonly readConfig: () => WholeConfig
   readonly scheduler: Scheduler
   readonly stop: () => void
 }
 
-export class LocalControl extends LocalStatus<LocalControlInit> implements CoreHandlers {
-  private logReaders = 0
+export class LocalControl implements CoreHandlers {
+  private readonly init: LocalControlInit
   private readonly windows = new TerminalWindows()
+  private logReaders = 0
+  private readonly startedAt: number
+
+  constructor(init: LocalControlInit) {
+    this.init = init
+    this.startedAt = init.clock.now()
+  }
+
+  async status(deadlineMs = VIEW_DEADLINE_MS): Promise<StatusView> {
+    const { node, config, clock, self, version, dataDir } = this.init
+    const { nodeId, peerId, scopeId } = self
+    const authority = await this.authority(deadlineMs)
+    const warnings = [
+      ...endWarnings(this.init),
+      ...warningsOf(node, this.init.listening).map(({ text }) => text),
+      ...node.hooks.all('warnings').flatMap((more) => more()),
+    ]
+    return {
+      nodeId,
+      peerId,
+      scopeId,
+      ...{ version, pid: process.pid, dataDir, role: node.rights.role },
+      upMs: Math.round(clock.now() - this.startedAt),
+      facadeUrls: this.init.facadeUrls(),
+      peerAddresses: this.init.peerAddresses(),
+      labels: this.init.config.labels,
+      authority,
+      members: countMembers(node.membership.members()),
+      unfinishedTasks: node.submitter.unfinished().length,
+      runningHere: node.worker.running,
+      remoteExecute: remoteExecuteView(config),
+      gpusWithheld: this.init.devices.withheld().map(withheldView),
+      ...clocksApart(node),
+      warnings,
+      problems: this.problems({ authority, warnings }),
+    }
+  }
+
+  async nodes(): Promise<readonly NodeView[]> {
+    return this.nodesUnder(await this.authority(VIEW_DEADLINE_MS))
+  }
+
+  orders(): readonly OrderView[] {
+    const { orders } = this.init.node
+    return orders
+      .list()
+      .map(({ says }) => orderView({ says: orders.says(says.subject, says.field) ?? says }, this.nameOf))
+  }
+
+  private problems(status: Pick<StatusView, 'authority' | 'warnings'>): readonly BannerView[] {
+    const { node, gpus, clock } = this.init
+    const gpusOf = new Map(
+      gpusOfMesh(node.membership.members(), gpus.facts).map((one) => [one.nodeId, one.gpus]),
+    )
+    const machines = this.nodesUnder(status.authority).map((one) => ({
+      ...one,
+      gpus: gpusOf.get(one.nodeId) ?? [],
+    }))
+    return [
+      ...bannersOf({ now: clock.wall(), status, orders: this.orders(), machines }),
+      ...node.hooks.all('problems').flatMap((more) => more()),
+    ]
+  }
+
+  private nodesUnder(authority: AuthorityView): readonly NodeView[] {
+    const { node, clock, book } = this.init
+    const { standing } = node.orders
+    const linkOf = (peer: PeerId) => node.links.linkOf(peer)
+    const diskOf = (peer: PeerId) => node.disks.stateOf(peer)
+    const updateOf = (peer: PeerId) => node.features.updateOf(peer)
+    const losesLong = (peer: PeerId) => node.hooks.all('losesLongMessagesTo').some((loses) => loses(peer))
+    const views = { linkOf, losesLong, standing, clocks: node.wallClocks, diskOf, updateOf, book }
+    const mesh = { now: clock.now(), authority, runningHere: node.worker.running, ...views }
+    const machines = node.membership.members().map((member) => {
+      const view = nodeView(member, mesh)
+      const seenUnixMs = view.lastSeenAgoMs === undefined ? this.init.seenBefore(view.nodeId) : undefined
+      return seenUnixMs === undefined
+        ? view
+        : { ...view, lastSeenAgoMs: Math.max(0, clock.wall() - seenUnixMs) }
+    })
+    return [...machines, ...legacyNodeViews(node, machines, standing)]
+  }
+
+  async leases(): Promise<readonly LeaseView[]> {
+    return leaseViews(await this.init.node.client.view(VIEW_DEADLINE_MS), this.nameOf)
+  }
+
+  /** A node that waits to be taken back has no vote, whatever the configuration says. */
+  private async authority(deadlineMs: number): Promise<AuthorityView> {
+    const view = await this.configuredAuthority(deadlineMs)
+    const barred = new Set(this.init.node.disks.barred().map((peer) => this.nameOf(peer)))
+    return { ...view, voters: view.voters.filter((name) => !barred.has(name)) }
+  }
+
+  private async configuredAuthority(deadlineMs: number): Promise<AuthorityView> {
+    const { core, authority, autopilot, client } = this.init.node
+    const { status } = core
+    const { voters, learners } = status.configuration
+    const isMember = [...voters, ...learners].includes(status.self)
+    if (status.role === 'leader')
+      return authorityView(status, authority.machine.appliedIndex, autopilot.advice, this.nameOf)
+    if (isMember && status.leader === undefined)
+      return authorityView(status, authority.machine.appliedIndex, undefined, this.nameOf)
+    const view = await client.view(deadlineMs).catch(() => undefined)
+    if (isMember) return authorityView(status, authority.machine.appliedIndex, view?.advice, this.nameOf)
+    return distantAuthorityView(view, this.nameOf)
+  }
+
+  private readonly nameOf = (peer: PeerId): NodeId | undefined => this.init.node.orders.nameOf(peer)
 
   tasks(): readonly TaskView[] {
     return this.init.node.submitter.records().map(taskView)
@@ -102,19 +268,19 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements CoreH
   }
 
   async input(id: TaskId, pieces: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.init.node.submitter.find(taskId(id)).input?.take(pieces)
+    await this.submission(id).input?.take(pieces)
   }
 
   async keys(id: TaskId, pieces: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.init.node.submitter.find(taskId(id)).type(pieces)
+    await this.submission(id).type(pieces)
   }
 
   leave(id: TaskId): void {
-    this.windows.leaveOpen(this.init.node.submitter.find(taskId(id)))
+    this.windows.leaveOpen(this.submission(id))
   }
 
   async wait(id: TaskId, signal: AbortSignal): Promise<TaskView> {
-    const { home, task } = this.init.node.submitter.find(taskId(id))
+    const { home, task } = this.submission(id)
     const aborted = new Promise<never>((_, reject) => {
       const stop = (): void => reject(new CodedError('node.stopping'))
       if (signal.aborted) stop()
@@ -130,7 +296,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements CoreH
     report: (event: LogEvent) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> {
-    const submission = this.init.node.submitter.find(taskId(id))
+    const submission = this.submission(id)
     const max = LIMITS.logReadersMax
     if (this.logReaders >= max)
       throw new CodedError('limit.exceeded', {
@@ -197,14 +363,13 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements CoreH
   readonly words: CoreHandlers['words'] = (request) => this.init.words.show(request)
   readonly events: CoreHandlers['events'] = (query) => this.init.events.query(this.aboutExisting(query))
   readonly releaseGpu: CoreHandlers['releaseGpu'] = ({ uuid }) => ownGpu(this.init.gpus.release(uuid))
-  readonly window: CoreHandlers['window'] = (id, size) =>
-    this.init.node.submitter.find(taskId(id)).resize(size)
+  readonly window: CoreHandlers['window'] = (id, size) => this.submission(id).resize(size)
   readonly switches: CoreHandlers['switches'] = (request) => this.init.switchControl.ask(request)
   readonly expulsionPlan: CoreHandlers['expulsionPlan'] = (request) => this.init.expelling.plan(request)
   readonly expel: CoreHandlers['expel'] = (request) => this.init.expelling.expel(request)
 
   explain(id: TaskId): ExplanationView {
-    const { record } = this.init.node.submitter.find(taskId(id)).task
+    const { record } = this.submission(id).task
     const { plan, ahead } = this.init.node.queue.explain(record)
     return explanationView(plan, stateText(record), ahead)
   }
@@ -222,7 +387,7 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements CoreH
 
   async gpus(): Promise<readonly NodeGpusView[]> {
     const { node, devices, gpus } = this.init
-    await devices.renew(GPU_PATIENCE_MS)
+    await devices.renew(GPU_TIMEOUT_MS)
     return gpusOfMesh(node.membership.members(), gpus.facts)
   }
 
@@ -266,10 +431,14 @@ export class LocalControl extends LocalStatus<LocalControlInit> implements CoreH
   }
 
   readonly retry: CoreHandlers['retry'] = async (id, request) => {
-    const { task, homecoming } = this.init.node.submitter.find(taskId(id))
+    const { task, homecoming } = this.submission(id)
     const repeated = repeatedTask(task.record, request)
     await homecoming.checkpoints(true)
     return this.submit(repeated)
+  }
+
+  private submission(id: TaskId): Submission {
+    return this.init.node.submitter.find(taskId(id))
   }
 
   private get folders(): TaskFolders {

@@ -1,4 +1,4 @@
-/** What a node warns its owner of, for `populi status` in one text, and for `populi doctor` with a code and a remedy. */
+/** The warnings of a node, for `populi status` in one text, and for `populi doctor` with a code and a remedy. */
 import type { CodedError, NodeId, PeerId } from '../../base/index.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 

@@ -1,12 +1,11 @@
-import type { MetaStore } from '../../store/index.ts'
-import type { Identity } from '../identity/index.ts'
-import { orderKeysOf } from '../identity/index.ts'
+import { encode, type Logger } from '../../base/index.ts'
+import { type SignedOrder, signedOrderSchema } from '../../membership/index.ts'
+import { type MetaStore, savedItems } from '../../store/index.ts'
+import { type Identity, orderKeysOf } from '../identity/index.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { LegacySubjects } from './legacy-subjects.ts'
 import type { OrderKeys } from './order-judge.ts'
-import type { OrdersDriverInit } from './orders-driver.ts'
-import { OrdersDriver } from './orders-driver.ts'
-import { loadOrders, saveOrders } from './orders-store.ts'
+import { OrdersDriver, type OrdersDriverInit } from './orders-driver.ts'
 import type { RosterBook } from './roster-book.ts'
 
 /** Creates the driver from the parts of a node. */
@@ -33,4 +32,18 @@ export function createOrders(
     saved: loadOrders(stores.meta, logger),
     save: (orders) => saveOrders(stores.meta, orders),
   })
+}
+
+const KEY = 'orders'
+
+/** The orders that held when this node stopped. It follows them before it can ask another node. */
+export const loadOrders = (meta: MetaStore, logger: Logger): readonly SignedOrder[] =>
+  savedItems(meta, KEY, signedOrderSchema, 'admin order', logger)
+
+/**
+ * All orders are in one record: they are few, and change only when a person gives one. @throws CodedError
+ * `store.write_failed`
+ */
+export async function saveOrders(meta: MetaStore, orders: readonly SignedOrder[]): Promise<void> {
+  await meta.put(KEY, encode([...orders]))
 }

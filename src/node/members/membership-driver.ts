@@ -294,12 +294,12 @@ export class MembershipDriver {
   }
 
   /** A message that cannot be sent is like a lost probe: the core notices that no answer came. */
-  private send({ peer, message, patienceMs }: Extract<MembershipEffect, { type: 'send' }>): void {
+  private send({ peer, message, patienceMs: timeoutMs }: Extract<MembershipEffect, { type: 'send' }>): void {
     const { transport } = this.init
     const bytes = encodeStreamMessage(message)
     if (transport.isConnected(peer)) transport.send(peer, 'membership', bytes)
-    else if (patienceMs > 0 && this.outbox.send(peer, bytes, patienceMs) === 'disconnected')
-      this.outbox.hold(peer, bytes, patienceMs)
+    else if (timeoutMs > 0 && this.outbox.send(peer, bytes, timeoutMs) === 'disconnected')
+      this.outbox.hold(peer, bytes, timeoutMs)
   }
 
   /**

@@ -40,7 +40,7 @@ export function refuseBarredHolder(from: PeerId, command: ClientCommand, orders:
       return refuse(orders.nameOf(from), obstacleOf(orders.standing(from)))
     case 'lease.renew':
       return refuse(orders.nameOf(from), endOf(orders.standing(from), orders.now))
-    // The older HTTP contract has no drain: a node in maintenance cannot renew either.
+    // The legacy HTTP contract has no drain: a node in maintenance cannot renew either.
     case 'exec.grant':
     case 'exec.renew':
     case 'mail.claim':

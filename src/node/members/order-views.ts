@@ -7,7 +7,7 @@ import type { OrderRequest, OrderView } from '../control/views/order-view.ts'
 import type { NewOrder } from './new-order.ts'
 
 /**
- * What a node's record says of the orders that it follows. Legacy clients know no retired nodes, so these appear as
+ * The fields in which a node's record reports the orders that it follows. Legacy clients know no retired nodes, so these appear as
  * quarantined.
  */
 export function ownOrderFields({

@@ -62,7 +62,7 @@ const RELAY_SPREAD_MS = 500
  */
 const AUDIT_EVERY_MS = 1000
 
-/** Besides the judge's objections: the order cannot be read, a later one holds, or there is no room. */
+/** Besides the judge's objections: the order cannot be read, a later one holds, or the limit of orders is reached. */
 type Refusal = Objection | 'malformed' | 'older' | 'full'
 
 export interface OrdersDriverInit extends OrderJudgeInit {
@@ -208,16 +208,13 @@ export class OrdersDriver {
   }
 
   /**
-   * Like `give`; resolves when every connected peer has the order or has not answered for `patienceMs`.
+   * Like `give`; resolves when every connected peer has the order or has not answered for `timeoutMs`.
    * @returns the order, and the peers that have it.
    */
-  async giveToAll(
-    wanted: NewOrder,
-    patienceMs: number,
-  ): Promise<{ order: Order; having: readonly PeerId[] }> {
+  async giveToAll(wanted: NewOrder, timeoutMs: number): Promise<{ order: Order; having: readonly PeerId[] }> {
     const having: PeerId[] = []
     const { order, told } = await this.issue(wanted, (peer) => having.push(peer))
-    await Promise.race([told, sleep(this.init.scheduler, patienceMs)])
+    await Promise.race([told, sleep(this.init.scheduler, timeoutMs)])
     return { order, having: [...having] }
   }
 

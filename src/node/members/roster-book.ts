@@ -25,9 +25,8 @@ import {
 } from '../../base/index.ts'
 import { nameAmong, nearest } from '../../base/values/index.ts'
 import type { Expulsion } from '../../membership/index.ts'
-import { outlastsTeller } from './told-machines.ts'
 
-/** What a credential says about its holder. */
+/** The facts that a credential states about its holder. */
 export interface Facts {
   readonly role: Role
   /** The later of two credentials holds. */
@@ -335,4 +334,28 @@ const isSame = (one: RosterEntry, other: RosterEntry): boolean =>
 export function noSuchNode(node: string, known: readonly string[]): CodedError {
   const meant = nearest(node, known)
   return new CodedError('task.no_such_node', { node, ...(meant === undefined ? {} : { meant }) })
+}
+
+/** For each machine that is not confirmed, the member that told of it. */
+type Tellers = ReadonlyMap<PeerId, PeerId>
+
+/**
+ * Decides whether a machine that a former member has told of stays in the roster (ADR 0047).
+ * A worker may know all remaining admins only from the machine that is gone. So they stay if that machine has left by itself. A machine
+ * also stays if the expulsion rests on it, because dropping it would bring the expelled one back.
+ */
+function outlastsTeller(peer: PeerId, tellers: Tellers, expulsions: readonly Expulsion[]): boolean {
+  const teller = tellers.get(peer)
+  const issuers = expulsions.flatMap(({ issuer, subject }) => (subject === teller ? [issuer] : []))
+  if (teller === undefined || issuers.length === 0) return false
+  const chains = issuers.filter((issuer) => issuer !== teller).map((issuer) => chainOf(issuer, tellers))
+  if (chains.length === 0) return true
+  return chains.every((chain) => chain.has(teller)) && chains.some((chain) => chain.has(peer))
+}
+
+/** The machine, the member that told of it, the member that told of that one, and so on. */
+function chainOf(peer: PeerId, tellers: Tellers): ReadonlySet<PeerId> {
+  const chain = new Set([peer])
+  for (const link of chain) chain.add(tellers.get(link) ?? link)
+  return chain
 }

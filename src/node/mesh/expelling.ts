@@ -179,7 +179,7 @@ export class Expelling {
       .filter(({ self, peer }) => !self && !subjects.includes(peer) && !orders.standing(peer).isRetired)
   }
 
-  /** What ends with the expulsion. It is looked up before, because it ends at once. */
+  /** The things that end with the expulsion. They are looked up before, because they end at once. */
   private effectsOf(
     subjects: readonly PeerId[],
   ): Pick<ExpulsionView, 'tasks' | 'invites' | 'leasesEndInMs' | 'orders' | 'returning'> {

@@ -4,23 +4,50 @@
  * lowest layer, and `stop` ends with it.
  */
 
-import { type AuthorityEvent, AuthorityStateMachine, expirySpanMs } from '../../authority/index.ts'
-import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../base/index.ts'
+import {
+  type AuthorityEvent,
+  AuthorityStateMachine,
+  decodeSnapshot,
+  expirySpanMs,
+  type LogFeatures,
+  type SavedState,
+} from '../../authority/index.ts'
+import {
+  type Clock,
+  CodedError,
+  type LimitObstacle,
+  type Logger,
+  type PeerId,
+  present,
+  type Random,
+  toCodedError,
+  type UnixMs,
+} from '../../base/index.ts'
 import type { Leftover } from '../../exec/index.ts'
-import { isFrozen, membershipTimings } from '../../membership/index.ts'
-import type { RaftCore } from '../../raft/index.ts'
+import { isFrozen, membershipTimings, type NodeRecord, obstacleOf } from '../../membership/index.ts'
+import {
+  RAFT_DEFAULTS,
+  RaftCore,
+  type RaftOptions,
+  type ReadyWrite,
+  type SavedLog,
+} from '../../raft/index.ts'
+import type { NodeStores } from '../../store/index.ts'
+import type { Audit } from '../audit/audit.ts'
 import { AuthorityClient } from '../authority/authority-client.ts'
 import { AuthorityDriver } from '../authority/authority-driver.ts'
 import { serveAuthority } from '../authority/authority-service.ts'
-import { AUTOPILOT_TICK_MS, type AutopilotDriver } from '../authority/autopilot-driver.ts'
+import { AUTOPILOT_TICK_MS, AutopilotDriver } from '../authority/autopilot-driver.ts'
 import { DiskHistory } from '../authority/disk-history.ts'
 import { FeatureGate } from '../authority/feature-gate.ts'
-import { createRaftCore } from '../authority/raft-core.ts'
 import { RaftDriver } from '../authority/raft-driver.ts'
 import { Takeovers } from '../authority/takeovers.ts'
-import { writeLog } from '../authority/write-log.ts'
+import { kindOf, type VoterWish, voterWish, wishOfRecord } from '../authority/voter-wish.ts'
+import type { NodeConfig } from '../config/index.ts'
 import { Absences } from '../events/absences.ts'
 import { EventSources } from '../events/event-sources.ts'
+import type { EventSink } from '../events/node-events.ts'
+import type { Identity, RecordSigner, SigningKey } from '../identity/index.ts'
 import type { ExpulsionDuties } from '../joining/expulsion-duties.ts'
 import { RootKeySharing } from '../joining/root-key-sharing.ts'
 import { AddressBook } from '../members/address-book.ts'
@@ -28,9 +55,12 @@ import { createOrders } from '../members/create-orders.ts'
 import { LegacySubjects } from '../members/legacy-subjects.ts'
 import { LinkWatch } from '../members/link-watch.ts'
 import { MembershipDriver } from '../members/membership-driver.ts'
+import type { OrderKeys } from '../members/order-judge.ts'
 import { ownOrderFields } from '../members/order-views.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
+import type { RosterBook } from '../members/roster-book.ts'
 import { RosterExchange } from '../members/roster-exchange.ts'
+import type { TraitBook } from '../members/trait-book.ts'
 import { Rpc } from '../peers/rpc.ts'
 import { StreamRouter } from '../peers/stream-router.ts'
 import { WallClocks } from '../peers/wall-clocks.ts'
@@ -41,18 +71,77 @@ import { PlacementQueue } from '../submitter/placement-queue.ts'
 import { RollCall } from '../submitter/roll-call.ts'
 import { Submitter } from '../submitter/submitter.ts'
 import { NO_HOMECOMINGS } from '../submitter/submitter-context.ts'
+import type { TaskIds } from '../submitter/task-ids.ts'
 import { guardedTransport } from '../transport/guarded-transport.ts'
 import { groupOf, LinkWishes } from '../transport/link-wishes.ts'
-import type { ByteStreams, StopTimer } from '../transport/ports.ts'
+import type { ByteStreams, Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import { TaskLink } from '../transport/task-link.ts'
 import { GroupSeats } from '../worker/group-seats.ts'
 import { Worker } from '../worker/worker.ts'
-import { NO_DEVICES, NO_FILES, NO_FUNCTIONS, PROOF_MS } from '../worker/worker-context.ts'
+import {
+  type Executor,
+  type FunctionExecutor,
+  NO_DEVICES,
+  NO_FILES,
+  NO_FUNCTIONS,
+  PROOF_MS,
+  type TaskDevices,
+} from '../worker/worker-context.ts'
 import { spreadNews } from './authority-news.ts'
-import { createAutopilot } from './create-autopilot.ts'
 import { followExpulsions } from './expulsion-effects.ts'
 import type { HookSet } from './hooks.ts'
-import type { MeshNodeInit } from './mesh-node-init.ts'
+
+/** Everything that a node is composed of and that touches the world. */
+export interface MeshNodeInit {
+  /** The folder of the node's files, for messages to its owner. Absent in a simulation. */
+  readonly dataDir?: string
+  readonly identity: Identity
+  readonly config: NodeConfig
+  readonly stores: NodeStores
+  readonly savedLog: SavedLog
+  readonly savedState: SavedState
+  readonly transport: Transport
+  /** Absent in a simulation. */
+  readonly streams?: ByteStreams
+  /** Finds a TCP port for a command. Absent in a simulation. */
+  readonly freePort?: () => Promise<number>
+  readonly executor: Executor
+  /** Absent in a simulation, which enforces no limits. */
+  readonly limitObstacles?: readonly LimitObstacle[]
+  /** Absent when no program embeds the node. */
+  readonly functions?: FunctionExecutor
+  /** Absent for a machine without GPUs. */
+  readonly devices?: TaskDevices
+  /** Features add to it after the node is constructed. */
+  readonly hooks: HookSet
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly random: Random
+  readonly taskIds: TaskIds
+  /** Replaces the defaults. A simulation lets the log be cut after a few entries. */
+  readonly raftOptions?: Partial<RaftOptions>
+  /** Replaces the features of this version, so that tests can simulate other versions. */
+  readonly features?: LogFeatures
+  readonly logger: Logger
+  readonly events: EventSink
+  /** Absent in a simulation. */
+  readonly audit?: Pick<Audit, 'record'>
+  /** The number of this run of the node: higher than in every earlier run, and on disk. */
+  readonly life: number
+  /** Resolves when the higher number is on disk. */
+  readonly keepLife: (life: number) => Promise<void>
+  readonly recordSigner: RecordSigner
+  readonly book: RosterBook
+  /** Absent in a simulation. */
+  readonly traits?: TraitBook
+  readonly ownRecord: (runningTasks: number) => NodeRecord
+  /** Replaces the identity's key, because a simulation has no keys. */
+  readonly orderKeys?: OrderKeys
+  /** `undefined` deletes it. */
+  readonly keepRootKey: (rootKey: SigningKey | undefined) => Promise<void>
+  /** Called when the node cannot go on: a store failed, or an invariant is broken. */
+  readonly fatal: (error: CodedError) => void
+}
 
 const NO_STREAMS: ByteStreams = {
   onStream: () => undefined,
@@ -187,15 +276,15 @@ export class MeshNode {
   }
 
   /** Ends the work first, while leases can still be returned and results sent. */
-  async stop(patience: Promise<void>): Promise<void> {
+  async stop(timeout: Promise<void>): Promise<void> {
     this.stopping = true
     for (const tell of this.hooks.all('onWorkStop').toReversed()) tell()
     this.disks.stop()
-    await this.submitter.stop(patience)
+    await this.submitter.stop(timeout)
     this.binder.stop()
     this.queue.stop()
-    await Promise.race([this.worker.stop(), patience])
-    await Promise.race([this.autopilot.handOver(), patience])
+    await Promise.race([this.worker.stop(), timeout])
+    await Promise.race([this.autopilot.handOver(), timeout])
     this.membership.stop()
     this.wishes.stop()
     this.orders.stop()
@@ -269,7 +358,7 @@ export class MeshNode {
     const { orders, submitter, worker } = this
     spreadNews(event, { machine: this.authority.machine, book: this.init.book, orders, submitter, worker })
     for (const tell of this.hooks.all('onAuthorityEvent')) tell(event)
-    // Another node may have room now.
+    // Another node may have free capacity now.
     if (event.type === 'lease-ended') this.queue.changed()
   }
 
@@ -308,7 +397,7 @@ export class MeshNode {
       scheduler,
       random: random.fork(),
       knownLeader: () => this.authority.leader,
-      leaderNews: (notLeader, patienceMs) => this.authority.leaderNews(notLeader, patienceMs),
+      leaderNews: (notLeader, timeoutMs) => this.authority.leaderNews(notLeader, timeoutMs),
       answerHere: (request) => this.answer(transport.self, request),
       mayKnowLeader: (peer) => this.init.book.isAdmin(peer),
       refuseForOldLeader: (leader, command) => this.features.refuseForOldLeader(leader, command),
@@ -438,4 +527,87 @@ function guardedInit(given: MeshNodeInit): { readonly init: MeshNodeInit; readon
   })
   const guarded = guardedTransport(transport, rights, logger.child({ room: 'net' }))
   return { init: { ...given, transport: guarded }, rights }
+}
+
+/** @param node some of its parts are made later than the autopilot. */
+function createAutopilot(
+  { clock, logger, config, identity, book }: MeshNodeInit,
+  node: MeshNode,
+  raft: () => Pick<RaftDriver, 'kick' | 'readBarrier'>,
+): AutopilotDriver {
+  const { stableLearnerMs, deadVoterMs, shrinkVotersMs } = config.timings
+  const wishOf = (peer: PeerId): VoterWish => {
+    const standing = node.orders.standing(peer)
+    if (peer === identity.peerId)
+      return voterWish({ policy: config.voterPolicy, isWitness: config.witness }, standing)
+    return voterWish(wishOfRecord(node.membership.member(peer)?.record), standing)
+  }
+  return new AutopilotDriver({
+    core: node.core,
+    machine: node.authority.machine,
+    clock,
+    logger: logger.child({ room: 'authority' }),
+    options: {
+      stabilizationMs: stableLearnerMs,
+      deadVoterDelayMs: deadVoterMs,
+      shrinkDelayMs: shrinkVotersMs,
+    },
+    // A peer without a record, such as a client of the authority, is no machine that can keep the log.
+    isConnected: (peer) => node.membership.isThere(peer) && node.features.canReadState(peer),
+    wishOf,
+    kindOf: (peer) =>
+      kindOf(
+        node.membership.member(peer)?.record,
+        node.orders.standing(peer),
+        book.endOf(peer) !== undefined,
+      ),
+    isBarred: (peer) =>
+      obstacleOf(node.orders.standing(peer)) !== undefined ||
+      node.hooks.all('isUnfitToLead').some((isUnfit) => isUnfit(peer)),
+    mayFollow: (peer) => book.isAdmin(peer) && !node.orders.isOut(peer),
+    duties: () => {
+      node.expulsions.tick()
+      for (const tick of node.hooks.all('onLeaderTick')) tick()
+      node.authority.enableIfKnown('own_keys')
+    },
+    rpc: node.rpc,
+    member: (peer) => node.membership.member(peer),
+    kick: () => raft().kick(),
+    readBarrier: () => raft().readBarrier(),
+  })
+}
+
+/** Creates the Raft core of a node from the state on its disk and the timings of its configuration. */
+function createRaftCore(init: MeshNodeInit): RaftCore {
+  const { identity, savedLog, savedState, config, random, raftOptions } = init
+  const { raftElectionTicks, raftHeartbeatTicks, raftLearnerHeartbeatTicks } = config.timings
+  const { raftIdlePace, raftIdleHeartbeatTicks } = config.timings
+  return new RaftCore({
+    self: identity.peerId,
+    saved: savedLog,
+    appliedIndex: savedState.appliedIndex,
+    options: {
+      ...RAFT_DEFAULTS,
+      commitNews: 'each-tick',
+      heartbeats: 'when-silent',
+      ...raftOptions,
+      electionTicks: raftElectionTicks,
+      heartbeatTicks: raftHeartbeatTicks,
+      learnerHeartbeatTicks: raftLearnerHeartbeatTicks,
+      idlePace: raftIdlePace,
+      idleHeartbeatTicks: raftIdleHeartbeatTicks,
+    },
+    random: random.fork(),
+  })
+}
+
+/** One durable step of consensus. A snapshot replaces the log and the state's records at once. */
+function writeLog(stores: NodeStores, { snapshot, hardState, entries }: ReadyWrite): Promise<void> {
+  if (snapshot === undefined) return stores.log.append({ hardState, entries })
+  const { index, term, configuration, data } = snapshot
+  return stores.installSnapshot({
+    hardState: present(hardState, 'hard state of an installed snapshot'),
+    base: { index, term, configuration },
+    records: decodeSnapshot(data),
+  })
 }

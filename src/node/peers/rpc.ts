@@ -17,7 +17,7 @@ import {
   toCodedError,
 } from '../../base/index.ts'
 import { FULL_RIGHTS, type Guard } from '../roles/rights.ts'
-import { DEMAND_PATIENCE_MS, DemandQueue } from '../transport/demand-queue.ts'
+import { DEMAND_TIMEOUT_MS, DemandQueue } from '../transport/demand-queue.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import { type PeerRequest, peerErrorSchema } from './request.ts'
 
@@ -124,7 +124,7 @@ export class Rpc {
       const unreachable = (): void =>
         failed(new CodedError('net.peer_unreachable', { peer: this.nameOf(peer) }))
       const frame = encode({ kind: 'request', id, method, body })
-      const sent = this.demand.send(peer, frame, DEMAND_PATIENCE_MS, unreachable)
+      const sent = this.demand.send(peer, frame, DEMAND_TIMEOUT_MS, unreachable)
       if (sent === 'full') failed(new CodedError('net.queue_full', { peer: this.nameOf(peer) }))
       else if (sent === 'disconnected') unreachable()
     })

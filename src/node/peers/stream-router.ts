@@ -42,7 +42,7 @@ export class StreamRouter implements Pick<ByteStreams, 'open'> {
   private async route(from: PeerId, stream: Duplex): Promise<void> {
     const header = (await firstBytes(stream, HEADER_CHARS))?.toString('latin1') ?? ''
     const route = this.routes.get(header) ?? this.routes.get(undefined)
-    // A stream has no room for a reason. The other node gets it with its next request.
+    // A stream has no field for a reason. The other node gets it with its next request.
     if (route === undefined || this.rights.refusal(from, route.kind.roles) !== undefined)
       return refuseStream(stream, ANSWERS.unknown)
     await route.handler(from, stream, header)

@@ -16,7 +16,7 @@ export const CHECK_MS = 200
 /** Several checks long, so that one missed check closes no connection between the nodes. */
 export const WANTED_MS = 5000
 
-/** What one machine uses of another. Each use has errors with words of its own. */
+/** The ways in which one machine uses another. Each use has errors with words of its own. */
 const ERRORS = {
   forward: { offHere: 'forward.off_here', notLent: 'forward.not_lent', barred: 'forward.barred' },
   files: { offHere: 'files.off_here', notLent: 'files.not_lent', barred: 'files.barred' },

@@ -13,7 +13,7 @@ import type { Transport } from '../transport/ports.ts'
 import { type SwitchOrder, switchOrderSchema } from './switches.ts'
 
 /** A machine that is slower counts as away. It still obeys when it reads the order. */
-const PATIENCE_MS = 5000
+const TIMEOUT_MS = 5000
 
 /** Answered with the newest order that the asked machine knows. */
 export const SWITCH_ORDER = peerRequest('switch.order', {
@@ -90,7 +90,7 @@ export class SwitchOrders {
   private async tell(peer: PeerId, order: SwitchOrder): Promise<Answer> {
     const { rpc, book, clock, isTooOld } = this.init
     try {
-      const theirs = await rpc.request(peer, SWITCH_ORDER, order, PATIENCE_MS)
+      const theirs = await rpc.request(peer, SWITCH_ORDER, order, TIMEOUT_MS)
       if (!isNewer(theirs, order)) return { outcome: 'obeyed', error: undefined, obeyedAt: clock.now() }
       const error = `it follows a newer order of ${theirs.by}`
       return { outcome: 'failed', error, newerSerial: book.isAdmin(peer) ? theirs.serial : 0 }

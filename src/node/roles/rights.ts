@@ -2,7 +2,7 @@
 import { CodedError, type PeerId, type Role } from '../../base/index.ts'
 import type { Roles } from './role-table.ts'
 
-/** What the parts that receive messages need of `Rights`. */
+/** The subset of `Rights` for the parts that receive messages. */
 export type Guard = Pick<Rights, 'refusal' | 'refusalHere'>
 
 /** Where all machines are admins. */

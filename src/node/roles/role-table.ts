@@ -100,7 +100,7 @@ const order = {
 } as const satisfies Record<OrderField | `own ${OrderField}`, Roles>
 
 /**
- * Routes of the façade, by the role of the machine that serves them. Those of the older contract need the replicated state, which only admins have.
+ * Routes of the façade, by the role of the machine that serves them. Those of the legacy contract need the replicated state, which only admins have.
  */
 const route = {
   'GET /health': ALL,

@@ -1,4 +1,4 @@
-/** What a caller says about a task that it submits. */
+/** The fields with which a caller describes a task that it submits. */
 import { CodedError, type Demand, type TaskId, type UnixMs } from '../../base/index.ts'
 import { type Fallback, newArray, type TaskRecord, takesTurns, type Work } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
@@ -7,7 +7,7 @@ type Batch = Pick<TaskRecord, 'retries' | 'after' | 'array'>
 
 export interface NewTask extends Batch {
   readonly work: Work
-  /** What people call it. */
+  /** The name that people see. */
   readonly name?: string | undefined
   readonly channel?: TaskRecord['channel']
   /** The name of a node; `undefined`: any node. */

@@ -1,10 +1,10 @@
 /**
- * Finds places for the tasks of this node, and looks again for tasks that must wait.
+ * Finds places for the tasks of this node, and scans the queue for tasks that must wait.
  *
  * The queue is made of the tasks in state `queued` in the journal. Nothing else is written, and a restart finds them
- * there. All waiting tasks are looked at together, in the order of their turns (`placement/waiting.ts`), whenever
- * something about the mesh or a task has changed (`look-basis.ts`). Changes that no event announces, such as the end of
- * a maintenance, are noticed within a second. A task that has a place is not looked at again.
+ * there. All waiting tasks are scanned together, in the order of their turns (`placement/waiting.ts`), whenever
+ * something about the mesh or a task has changed (`ScanBasis`). Changes that no event announces, such as the end of
+ * a maintenance, are noticed within a second. A task that has a place is not scanned again.
  */
 
 import { type Clock, LIMITS, type PeerId, REASONS, type TaskId } from '../../base/index.ts'
@@ -13,6 +13,7 @@ import {
   type Candidate,
   type Choice,
   choose,
+  type Device,
   explain,
   gpusToClear,
   hasModelOnGpu,
@@ -25,12 +26,15 @@ import {
   type Surface,
   type Waiting,
   weightOf,
+  withTask,
 } from '../../placement/index.ts'
 import {
   hasPlace,
   heldBack,
   holdOf,
   isHeld,
+  membershipOf,
+  membersOf,
   type SubmitterEvent,
   type TaskRecord,
   takesTurns,
@@ -45,15 +49,13 @@ import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
 import { candidatesOf } from './candidates.ts'
-import { LookBasis } from './look-basis.ts'
-import { withPlacedTasks } from './placed-gpus.ts'
 import { type AboutTask, avoidingFailures, placementTaskOf, policyOf } from './placing.ts'
 import type { Submitter } from './submitter.ts'
 
-const LOOK_MS = 1000
-/** Changes come in bursts, and one look serves all of them. */
+const SCAN_MS = 1000
+/** Changes come in bursts, and one scan serves all of them. */
 const SOON_MS = 10
-/** After each look the queue rests for this many times as long as the look took. */
+/** After each scan the queue rests for this many times as long as the scan took. */
 const REST_FACTOR = 9
 /** A node that refused a task is asked again when its record has changed, or after this time. */
 const REFUSAL_MS = 30_000
@@ -94,12 +96,12 @@ export class PlacementQueue {
   private readonly refusals = new Map<TaskId, ReadonlyMap<PeerId, Refusal>>()
   /** Nodes that are reserved for a task that has waited for long. */
   private reserved: ReadonlyMap<PeerId, TaskId> = new Map()
-  private basis = new LookBasis()
+  private basis = new ScanBasis()
   private readonly lastTurns = new Map<string, number>()
   private turn = 0
   /** GPUs that waiting tasks would get if the models left them. */
   private toClear: ReadonlyMap<PeerId, readonly string[]> = new Map()
-  /** The next look; `undefined` while no task waits. */
+  /** The next scan; `undefined` while no task waits. */
   private next: { readonly at: number; readonly cancel: StopTimer } | undefined
   private restsUntil = 0
 
@@ -123,17 +125,17 @@ export class PlacementQueue {
       return { type: 'unplaceable', reason: choice.reason, detail }
     }
     if (hold !== undefined) {
-      this.lookIn(LOOK_MS)
+      this.scanIn(SCAN_MS)
       return { type: 'must-wait', ...hold }
     }
     if (before !== undefined) {
       void this.node.submitter.find(before).ended.then(() => this.changed())
-      this.lookIn(LOOK_MS)
+      this.scanIn(SCAN_MS)
       return behind(before)
     }
     if (choice.surface === 'none') {
       this.remember(record.taskId, exclude)
-      this.lookIn(candidates.some(hasModelOnGpu) ? SOON_MS : LOOK_MS)
+      this.scanIn(candidates.some(hasModelOnGpu) ? SOON_MS : SCAN_MS)
     }
     // Turns matter only while other tasks wait.
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
@@ -143,7 +145,7 @@ export class PlacementQueue {
     return { ...event, detail: missing && `runs here, because ${missing}` }
   }
 
-  /** What placement says of a task now, in whatever state it is, and how many waiting tasks come before it. */
+  /** The verdict of placement on a task now, in whatever state it is, and how many waiting tasks come before it. */
   explain(about: AboutTask & Pick<TaskRecord, 'retries'>): {
     readonly plan: PlacementPlan
     readonly ahead: number | undefined
@@ -151,7 +153,7 @@ export class PlacementQueue {
     const candidates = this.candidates(true, about.taskId)
     const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
     const records = this.records()
-    const waiting = waitingForRoom(records).map((record) => this.waitingOf(record))
+    const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
     const { turns } = placeWaiting(waiting, candidates, policy, this.shares(records))
     const at = turns.findIndex((turn) => turn.waiting.task.id === about.taskId)
     const task = this.taskOf(about)
@@ -159,10 +161,10 @@ export class PlacementQueue {
     return { plan, ahead: at < 0 ? undefined : at }
   }
 
-  /** What placement says of the first tasks that wait, in the order of their turns. */
+  /** The verdicts of placement on the first tasks that wait, in the order of their turns. */
   waiting(max: number): readonly { readonly taskId: TaskId; readonly plan: PlacementPlan }[] {
     const records = this.records()
-    const queued = waitingForRoom(records)
+    const queued = waitingForCapacity(records)
     if (queued.length === 0) return []
     const candidates = this.candidates(true)
     const policy = policyOf(this.init.config)
@@ -173,7 +175,7 @@ export class PlacementQueue {
     })
   }
 
-  /** What placement says of a task without a look at the queue. */
+  /** The verdict of placement on a task, without a scan of the queue. */
   planFor(about: AboutTask): PlacementPlan {
     return place(this.taskOf(about), this.members(), { ...policyOf(this.init.config), exclude: new Set() })
   }
@@ -185,12 +187,12 @@ export class PlacementQueue {
 
   /** Something about the mesh has changed. */
   changed(): void {
-    if (this.next !== undefined) this.lookIn(SOON_MS)
+    if (this.next !== undefined) this.scanIn(SOON_MS)
   }
 
   /** The same nodes may be judged differently from now on. */
   policyChanged(): void {
-    this.basis = new LookBasis()
+    this.basis = new ScanBasis()
     this.changed()
   }
 
@@ -199,7 +201,7 @@ export class PlacementQueue {
     this.next = undefined
   }
 
-  private lookIn(delayMs: number): void {
+  private scanIn(delayMs: number): void {
     const { scheduler } = this.init
     const now = scheduler.now()
     const at = Math.max(now + delayMs, this.restsUntil)
@@ -207,12 +209,12 @@ export class PlacementQueue {
     this.next?.cancel()
     const cancel = scheduler.after(at - now, () => {
       this.next = undefined
-      this.look()
+      this.scan()
     })
     this.next = { at, cancel }
   }
 
-  private look(): void {
+  private scan(): void {
     const { scheduler, config } = this.init
     const from = scheduler.now()
     for (const one of this.node.submitter.unfinished())
@@ -229,7 +231,7 @@ export class PlacementQueue {
     this.reserved = new Map()
     // A task that waits for its session may have reached its deadline.
     for (const [held, before] of heldBack(records)) this.node.submitter.find(held).handle(behind(before))
-    const waiting = waitingForRoom(records).map((record) => this.waitingOf(record))
+    const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
     const nodes = this.candidates(true)
     const { turns, reserved } = placeWaiting(waiting, nodes, policyOf(config), this.shares(records))
     this.reserved = reserved
@@ -248,7 +250,7 @@ export class PlacementQueue {
 
   private goOnWaiting(): void {
     for (const [peer, uuids] of this.toClear) this.init.onGpusWanted(peer, uuids)
-    this.lookIn(LOOK_MS)
+    this.scanIn(SCAN_MS)
   }
 
   private records(): readonly TaskRecord[] {
@@ -349,8 +351,8 @@ const behind = (before: TaskId): SubmitterEvent => ({
   detail: `task ${before} of its session comes first`,
 })
 
-/** The tasks that wait for nothing but room on a node. */
-function waitingForRoom(records: readonly TaskRecord[]): readonly TaskRecord[] {
+/** The tasks that wait for nothing but free capacity on a node. */
+function waitingForCapacity(records: readonly TaskRecord[]): readonly TaskRecord[] {
   const held = heldBack(records)
   return records.filter((one) => one.state === 'queued' && !held.has(one.taskId) && !isHeld(one))
 }
@@ -362,4 +364,97 @@ function eventOf(choice: Choice): SubmitterEvent {
   const { nodeId, reasons } = choice.nearest ?? { nodeId: undefined, reasons: [reason] }
   const sentences = reasons.map((one) => REASONS[one].sentence).join('; ')
   return { type: 'must-wait', reason, detail: nodeId === undefined ? sentences : `${nodeId}: ${sentences}` }
+}
+
+/**
+ * Remembers the inputs of the last scan of the queue. The next scan would find the same as long as no task, node or
+ * refusal has changed and no time has come that matters to a waiting task. A long queue therefore costs nothing while
+ * nothing happens.
+ */
+class ScanBasis {
+  private tasks: readonly (TaskRecord | string)[] = []
+  private nodes = ''
+  private dueUnixMs = 0
+
+  /**
+   * Whether another scan could find something new. A caller that gets `true` must scan.
+   * @param records of all unfinished tasks
+   */
+  isNew(records: readonly TaskRecord[], nodes: readonly Candidate[], nowUnixMs: number): boolean {
+    const tasks = records.map(taskPart)
+    const nodesText = JSON.stringify(nodes, withoutNoise)
+    const isSame =
+      nowUnixMs < this.dueUnixMs &&
+      nodesText === this.nodes &&
+      tasks.length === this.tasks.length &&
+      tasks.every((task, at) => task === this.tasks[at])
+    if (isSame) return false
+    this.tasks = tasks
+    this.nodes = nodesText
+    this.dueUnixMs = Math.min(...records.flatMap(timesOf).filter((at) => at > nowUnixMs))
+    return true
+  }
+}
+
+/**
+ * Records are replaced, never changed. The record of a running task is replaced with each piece of output, but only its
+ * place matters here.
+ */
+const taskPart = (record: TaskRecord): TaskRecord | string =>
+  record.state === 'queued' ? record : `${record.taskId} ${record.attempt?.peer}`
+
+/** Round trips are measured all the time, and no task waits because of them. */
+const withoutNoise = (key: string, value: unknown): unknown => (key === 'rttMs' ? undefined : value)
+
+/** The times at which something about a waiting task changes by itself. */
+function timesOf({ state, createdUnixMs, deadlineUnixMs }: TaskRecord): readonly number[] {
+  if (state !== 'queued') return []
+  return [createdUnixMs + LIMITS.passedOverMsMax, deadlineUnixMs ?? Number.POSITIVE_INFINITY]
+}
+
+/** @param except the task to judge as if it had no place yet. */
+/** Counts the GPUs of tasks that have a place, also before their workers have reported them. */
+function withPlacedTasks(
+  candidates: readonly Candidate[],
+  unfinished: readonly TaskRecord[],
+  except: TaskId | undefined,
+): readonly Candidate[] {
+  const nodes = new Map(candidates.map((node) => [node.peer, node]))
+  for (const record of unfinished) {
+    if (!hasPlace(record) || (record.demand.resources?.gpus ?? 0) === 0) continue
+    const isExcepted = except === record.taskId || except === (membershipOf(record.work) ?? record).taskId
+    for (const { peer, taskId } of placesOf(record, unfinished)) {
+      const node = nodes.get(peer)
+      if (node === undefined) continue
+      if (isExcepted) nodes.set(peer, freedOf(node, taskId))
+      else if (node.machine?.gpus.some((device) => isHeldBy(device, taskId)) !== true)
+        nodes.set(peer, withTask(node, placementTaskOf(record)))
+    }
+  }
+  return [...nodes.values()]
+}
+
+/** A group that gathers its machines stands in for the members that it has not made yet. */
+function placesOf(
+  record: TaskRecord,
+  unfinished: readonly TaskRecord[],
+): readonly { readonly peer: PeerId; readonly taskId: TaskId }[] {
+  const { attempt, taskId, state } = record
+  if (attempt !== undefined) return [{ peer: attempt.peer, taskId }]
+  if (state !== 'leasing') return []
+  return membersOf(record).filter((member) => !unfinished.some((one) => one.taskId === member.taskId))
+}
+
+const isHeldBy = ({ state, heldBy }: Device, taskId: TaskId): boolean =>
+  (state === 'leased' || state === 'shared') && heldBy?.split(' ').includes(taskId) === true
+
+/** The node as it would be without the task. */
+function freedOf<Node extends Candidate>(node: Node, taskId: TaskId): Node {
+  const { machine } = node
+  const gpus = machine?.gpus.map((device) =>
+    device.heldBy === taskId && isHeldBy(device, taskId)
+      ? { ...device, state: 'free' as const, heldBy: undefined, freeMib: device.memoryMib }
+      : device,
+  )
+  return { ...node, machine: machine && { ...machine, gpus: gpus ?? [] } }
 }

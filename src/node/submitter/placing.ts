@@ -43,7 +43,7 @@ export function placementTaskOf({
   }
 }
 
-/** A retry goes to another node that has room and has not failed, because the fault may be that of the machine. */
+/** A retry goes to another node that has free capacity and has not failed, because the fault may be that of the machine. */
 export function avoidingFailures(
   { retries }: Pick<TaskRecord, 'retries'>,
   task: PlacementTask,

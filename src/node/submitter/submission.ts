@@ -35,14 +35,13 @@ import {
 import type { FilesMoved, WindowSize } from '../control/views/task-view.ts'
 import type { StopTimer } from '../transport/ports.ts'
 import { LateOutput, type ReadableLog } from './late-output.ts'
-import { canSend, SETTLING_MS, type SubmitterContext } from './submitter-context.ts'
+import { canSend, reach, SETTLING_MS, type SubmitterContext, wakeAt } from './submitter-context.ts'
 import { needsNewLook, TaskHomecoming } from './task-homecoming.ts'
 import { TaskInput } from './task-input.ts'
 import { TaskLease } from './task-lease.ts'
 import { gapText, type Output, TaskOutput } from './task-output.ts'
 import { type Report, TaskReader } from './task-reader.ts'
 import { taskView } from './task-views.ts'
-import { reach, wakeAt } from './task-waits.ts'
 
 /** The parts of the node that a submission uses, and a callback to its submitter. */
 export interface SubmissionContext extends SubmitterContext {
@@ -144,7 +143,7 @@ export class Submission {
     await this.homecoming.afterEnd()
   }
 
-  /** The folder goes along as it is now. @throws CodedError */
+  /** The folder is uploaded as it is now. @throws CodedError */
   async lookAgain(): Promise<void> {
     const git = await this.context.homecomings().lookAgain(this.task.record)
     if (git !== undefined) this.handle({ type: 'folder-noted', change: { git } })

@@ -1,4 +1,5 @@
 import {
+  type BootMs,
   type Clock,
   type CodedError,
   type Logger,
@@ -49,7 +50,7 @@ export interface Homecomings {
   bringSoFar(record: TaskRecord, report: (progress: FilesProgress) => void): Promise<ComeHome | undefined>
   /** Puts the checkpoints of a task that has ended into its folder. @returns `undefined` when there are none. @throws CodedError */
   bringCheckpoints(record: TaskRecord): Promise<ComeHome | undefined>
-  /** The folder of a task that no node executes goes along as it is now. @throws CodedError */
+  /** The folder of a task that no node executes is uploaded as it is now. @throws CodedError */
   lookAgain(record: TaskRecord): Promise<Git>
   /** A member gets the folder of its group. @throws CodedError */
   share(group: TaskRecord, member: TaskId): Promise<void>
@@ -133,4 +134,27 @@ export const NO_HOMECOMINGS: Homecomings = {
   later: () => undefined,
   lookAgain: async () => undefined,
   forget: () => undefined,
+}
+
+type Tell = (event: SubmitterEvent) => void
+
+/** Waits for a time, and tells the task with an event. */
+export function wakeAt({ clock, scheduler }: SubmitterContext, at: BootMs, tell: Tell): void {
+  const look = (): void => {
+    const leftMs = at - clock.now()
+    // A timer may fire slightly early, and does not count the time that this machine slept.
+    if (leftMs > 0) scheduler.after(Math.ceil(leftMs), look)
+    else tell({ type: 'span-over' })
+  }
+  look()
+}
+
+/** Waits for a connection, and tells the task with an event. */
+export function reach({ transport, scheduler }: SubmitterContext, peer: PeerId, tell: Tell): void {
+  const isThere = (): boolean => peer === transport.self || transport.isConnected(peer)
+  if (isThere()) return tell({ type: 'peer-connected', peer })
+  transport.want(peer, SETTLING_MS)
+  scheduler.after(SETTLING_MS, () => {
+    if (!isThere()) tell({ type: 'peer-lost', peer })
+  })
 }

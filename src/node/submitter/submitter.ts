@@ -34,7 +34,6 @@ import {
 import type { RunRequest } from '../control/views/task-view.ts'
 import type { Rights } from '../roles/rights.ts'
 import { ArrayMembers } from './array-members.ts'
-import { followDependency } from './dependencies.ts'
 import { memberReader } from './group-output.ts'
 import { groupFields } from './group-request.ts'
 import { driveGroup } from './group-round.ts'
@@ -42,7 +41,7 @@ import { lateLogKey } from './late-output.ts'
 import { LeaseReturns } from './lease-returns.ts'
 import { batchFields, type NewTask } from './new-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
-import { SETTLING_MS } from './submitter-context.ts'
+import { SETTLING_MS, type SubmitterContext } from './submitter-context.ts'
 import type { TaskIds } from './task-ids.ts'
 import type { Report } from './task-reader.ts'
 import { checkLimits, checkSize, workBytes, workOf } from './task-work.ts'
@@ -156,13 +155,13 @@ export class Submitter {
     if (this.stage !== 'running') throw new CodedError('node.stopping')
     for (const { taskId } of task.after ?? []) this.find(taskId)
     const count = this.open.size
-    // An array needs room for a member, or it and the tasks after it would wait for ever.
+    // An array needs space for a member, or it and the tasks after it would wait for ever.
     const isAwaiting = task.array !== undefined || task.after !== undefined
     if (count + Number(isAwaiting) >= LIMITS.submitterTasksMax && !isMember(task.work))
       throw new CodedError('task.too_many', { count, max: LIMITS.submitterTasksMax })
     checkSize(task.work)
     checkLimits(task.work, task.demand)
-    this.makeRoomFor(task.work)
+    this.freeSpaceFor(task.work)
     const { taskIds, scope, clock, random } = this.init
     const record = newTaskRecord({
       ...task,
@@ -248,24 +247,24 @@ export class Submitter {
 
   /**
    * Attached tasks end with their submitter. Detached tasks are bound and go on, and this node continues them after its restart.
-   * Resolves when all attached tasks have ended, or have been asked to and `patience` has passed. After that nothing
+   * Resolves when all attached tasks have ended, or have been asked to and `timeout` has passed. After that nothing
    * new begins.
    */
-  async stop(patience: Promise<void>): Promise<void> {
+  async stop(timeout: Promise<void>): Promise<void> {
     this.stage = 'stopping'
     const attached = this.unfinished().filter(({ task }) => task.record.attached)
     for (const submission of attached) submission.cancel()
     const ends = attached.map(({ ended }) => ended)
-    await Promise.race([Promise.all([this.init.binder.bindAll(), ...ends]), patience])
+    await Promise.race([Promise.all([this.init.binder.bindAll(), ...ends]), timeout])
     this.stage = 'stopped'
     this.context.returns.flush()
   }
 
   /**
-   * Removes ended tasks early to make room for the new one. @throws CodedError `task.too_large` when the unfinished
-   * ones leave no room.
+   * Removes ended tasks early to free space for the new one. @throws CodedError `task.too_large` when the unfinished
+   * ones leave no space.
    */
-  private makeRoomFor(work: Work): void {
+  private freeSpaceFor(work: Work): void {
     const max = LIMITS.commandsKeptBytesMax - workBytes(work)
     while (this.commandBytes > max && this.over.size > 0) this.forgetOldest()
     if (this.commandBytes <= max) return
@@ -374,5 +373,45 @@ export class Submitter {
       .catch((error: unknown) =>
         logger.warn({ err: error }, 'old tasks could not be deleted from the journal'),
       )
+  }
+}
+
+type Dependency = NonNullable<TaskRecord['after']>[number]
+
+/** @param earlier `undefined` when its record was lost. */
+/** Tells a task of the end of those that it comes after. */
+async function followDependency(
+  context: SubmitterContext,
+  later: Submission,
+  dependency: Dependency,
+  earlier: Submission | undefined,
+): Promise<void> {
+  const { taskId } = dependency
+  const failure =
+    earlier === undefined
+      ? `task ${taskId} is not known any more`
+      : await failureOf(context, later, dependency, earlier)
+  later.handle({ type: 'dependency-ended', taskId, failure })
+}
+
+async function failureOf(
+  { homecomings }: SubmitterContext,
+  later: Submission,
+  { taskId, anyEnd }: Dependency,
+  earlier: Submission,
+): Promise<string | undefined> {
+  await earlier.ended
+  const { state } = earlier.task.record
+  if (state !== 'completed' && !anyEnd)
+    return `task ${taskId} ${state === 'failed' ? 'has failed' : 'was cancelled'}`
+  // The later task usually needs the files that the earlier one has made.
+  await earlier.home()
+  while (earlier.homecoming.isExpected && !later.isEnded)
+    await new Promise<void>((resolve) => homecomings().later(resolve))
+  try {
+    if (!later.isEnded) await later.lookAgain()
+    return undefined
+  } catch (thrown) {
+    return `its folder cannot be uploaded after task ${taskId}: ${toCodedError(thrown).message}`
   }
 }

@@ -38,7 +38,7 @@ export class TaskHomecoming {
     this.init = init
   }
 
-  /** Whether files wait at the worker that are meant to come home. */
+  /** Whether files wait at the worker that are still to be downloaded. */
   get isExpected(): boolean {
     const { outcome, folder } = this.init.record()
     const isMissing = folder !== undefined && (folder.home === undefined || folder.home.state === 'waiting')

@@ -16,7 +16,7 @@ export class TaskInput {
   private readonly isTyped: boolean
   private isClosed = false
   private send: ((piece: Piece) => void) | undefined
-  private room: PromiseWithResolvers<void> | undefined
+  private space: PromiseWithResolvers<void> | undefined
 
   /**
    * @param isTyped the input comes from a terminal, which has no end: another window may follow.
@@ -43,7 +43,7 @@ export class TaskInput {
     if (!this.isTyped) this.end()
   }
 
-  /** Resolves when there is room for more. */
+  /** Resolves when the buffer has space for more. */
   private async write(chunk: Uint8Array): Promise<void> {
     for (let start = 0; start < chunk.length; start += LIMITS.inputPieceBytesMax) {
       const piece = chunk.subarray(start, start + LIMITS.inputPieceBytesMax)
@@ -52,8 +52,8 @@ export class TaskInput {
       this.keptBytes += piece.length
       this.send?.({ offset, chunk: piece, end: false })
       while (this.keptBytes > LIMITS.inputWindowBytesMax - LIMITS.inputPieceBytesMax && !this.isClosed) {
-        this.room ??= Promise.withResolvers()
-        await this.room.promise
+        this.space ??= Promise.withResolvers()
+        await this.space.promise
       }
     }
   }
@@ -91,22 +91,22 @@ export class TaskInput {
       else this.kept.shift()
       left -= Math.min(left, first.length)
     }
-    this.makeRoom()
+    this.wakeWriter()
   }
 
-  /** The task has ended. Nobody needs to wait for room any more. */
+  /** The task has ended. Nobody needs to wait for space any more. */
   close(): void {
     this.isClosed = true
     this.kept = []
-    this.makeRoom()
+    this.wakeWriter()
   }
 
   private sendEnd(): void {
     this.send?.({ offset: this.readBytes + this.keptBytes, chunk: new Uint8Array(), end: true })
   }
 
-  private makeRoom(): void {
-    this.room?.resolve()
-    this.room = undefined
+  private wakeWriter(): void {
+    this.space?.resolve()
+    this.space = undefined
   }
 }

@@ -1,9 +1,10 @@
 /** Translates the work of a task between a user's request and the envelope that carries it. */
 
+import { createHash } from 'node:crypto'
+import { basename } from 'node:path'
 import { CodedError, type Demand, hasLimits, KiB, LIMITS, refuseUnstorable } from '../../base/index.ts'
-import type { Command, Work } from '../../task/index.ts'
+import type { Command, FilesAlong, Work } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
-import { filesAlong } from './files-along.ts'
 
 /** The input is JSON within JSON, which may double its size. */
 const CALL_BYTES_MAX = LIMITS.envelopeBytesMax / 2 - KiB
@@ -75,4 +76,20 @@ function checkArguments({ argv, env }: Command): void {
 
 function checkBytes(what: string, got: number, max: number): void {
   if (got > max) throw new CodedError('task.too_large', { what, got, max })
+}
+
+/** How the envelope names the folder. The worker learns no more of its path than the last name. */
+function filesAlong(
+  { path, inside, setup, checkpoint }: NonNullable<RunRequest['folder']>,
+  bytes: number | undefined,
+): FilesAlong {
+  const workspace = createHash('sha256').update(path).digest('hex').slice(0, 16)
+  return {
+    workspace,
+    name: basename(path) || 'root',
+    ...(bytes === undefined ? {} : { bytes }),
+    ...(inside === undefined ? {} : { inside }),
+    ...(checkpoint === undefined ? {} : { checkpoint }),
+    ...(setup === undefined ? {} : { setup: { run: setup.run, when: [...setup.when] } }),
+  }
 }

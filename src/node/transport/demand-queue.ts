@@ -8,7 +8,7 @@ import type { Protocol } from '../../net/index.ts'
 import type { Scheduler, SendResult, StopTimer, Transport } from './ports.ts'
 
 /** A dial and its handshakes take a few round trips. A peer that has not answered after this time is away. */
-export const DEMAND_PATIENCE_MS = 2000
+export const DEMAND_TIMEOUT_MS = 2000
 
 interface Waiting {
   readonly message: Uint8Array
@@ -33,29 +33,29 @@ export class DemandQueue {
   }
 
   /**
-   * Like `Transport.send`, but a message that would have to wait for a dial is kept here for at most `patienceMs`, and
+   * Like `Transport.send`, but a message that would have to wait for a dial is kept here for at most `timeoutMs`, and
    * counts as queued.
    */
   send(
     peer: PeerId,
     message: Uint8Array,
-    patienceMs: number,
+    timeoutMs: number,
     dropped: () => void = () => undefined,
   ): Exclude<SendResult, 'dialling'> {
     const sent = this.waiting.has(peer) ? 'dialling' : this.transport.send(peer, this.protocol, message)
-    return sent === 'dialling' ? this.hold(peer, message, patienceMs, dropped) : sent
+    return sent === 'dialling' ? this.hold(peer, message, timeoutMs, dropped) : sent
   }
 
   /** Keeps a message for a peer that is being dialled already. */
   hold(
     peer: PeerId,
     message: Uint8Array,
-    patienceMs: number,
+    timeoutMs: number,
     dropped: () => void = () => undefined,
   ): 'queued' | 'full' {
     const queue = this.waiting.get(peer) ?? []
     if (queue.length >= LIMITS.demandQueueMessagesMax) return 'full'
-    const cancelTimer = this.scheduler.after(patienceMs, () => this.drop(peer, entry))
+    const cancelTimer = this.scheduler.after(timeoutMs, () => this.drop(peer, entry))
     const entry: Waiting = { message, dropped, cancelTimer }
     queue.push(entry)
     this.waiting.set(peer, queue)

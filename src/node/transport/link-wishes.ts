@@ -8,9 +8,9 @@ import type { RaftStatus } from '../../raft/index.ts'
 import type { Scheduler, StopTimer, Transport } from './ports.ts'
 
 /** How soon a change of the group or of a task is noticed. A message that is sent earlier makes its own connection. */
-const LOOK_MS = 1000
-/** Several looks long, so that one missed look closes no connection. */
-const WANTED_MS = 5 * LOOK_MS
+const POLL_MS = 1000
+/** This spans several polls, so that one missed poll closes no connection. */
+const WANTED_MS = 5 * POLL_MS
 
 interface LinkWishesInit {
   readonly transport: Transport
@@ -28,15 +28,15 @@ export class LinkWishes {
   }
 
   start(): void {
-    this.look()
-    this.cancel = this.init.scheduler.every(LOOK_MS, () => this.look())
+    this.poll()
+    this.cancel = this.init.scheduler.every(POLL_MS, () => this.poll())
   }
 
   stop(): void {
     this.cancel?.()
   }
 
-  private look(): void {
+  private poll(): void {
     const { transport, needs } = this.init
     for (const need of needs)
       for (const peer of need()) if (peer !== transport.self) transport.want(peer, WANTED_MS)

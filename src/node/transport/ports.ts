@@ -1,5 +1,5 @@
 /**
- * What the drivers need of the world, so that a simulation can run the same drivers over a virtual network and clock.
+ * The drivers reach the world through these interfaces, so that a simulation can run the same drivers over a virtual network and clock.
  * `MeshNetwork` in `net/` implements `Transport` as it is.
  */
 import type { Duplex } from 'node:stream'

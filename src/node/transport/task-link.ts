@@ -10,7 +10,7 @@ import type { CodedError, Logger, PeerId, Reason } from '../../base/index.ts'
 import { decodeTaskMessage, encodeTaskMessage, type TaskMessage } from '../../task/index.ts'
 import { FULL_RIGHTS, type Guard } from '../roles/rights.ts'
 import { ROLE_TABLE } from '../roles/role-table.ts'
-import { DEMAND_PATIENCE_MS, DemandQueue } from './demand-queue.ts'
+import { DEMAND_TIMEOUT_MS, DemandQueue } from './demand-queue.ts'
 import type { Scheduler, Transport } from './ports.ts'
 
 const RETRY_MS = 20
@@ -84,7 +84,7 @@ export class TaskLink {
     const bytes = encodeTaskMessage(message)
     const queue = this.waiting.get(to)
     if (queue !== undefined) queue.push(bytes)
-    else if (this.demand.send(to, bytes, DEMAND_PATIENCE_MS, unsent) === 'full') this.wait(to, bytes)
+    else if (this.demand.send(to, bytes, DEMAND_TIMEOUT_MS, unsent) === 'full') this.wait(to, bytes)
   }
 
   private sendHeld(to: PeerId): void {

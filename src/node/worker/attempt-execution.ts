@@ -1,6 +1,7 @@
 /** The single execution that an attempt can have, from the last check before the start to the outcome. */
 
 import { CodedError, type Logger, present } from '../../base/index.ts'
+import { pathVariable, withPath } from '../../base/values/index.ts'
 import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader } from '../../exec/index.ts'
 import {
   type Command,
@@ -20,7 +21,6 @@ import type { AttemptOutput } from './attempt-output.ts'
 import type { AttemptWatch } from './attempt-watch.ts'
 import { commandSpec, executionIdOf, functionSpec, outcomeOf, overruledNotes } from './execution-spec.ts'
 import type { GroupSeat } from './group-seat.ts'
-import { withPaths } from './named-paths.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 interface AttemptExecutionInit {
@@ -229,4 +229,30 @@ function within(around: OfferRecord | undefined, command: Command): Command {
   if (other === undefined) return command
   const { cwd, at_home } = command.cwd === undefined ? other : command
   return { ...command, cwd, at_home, env: { ...other.env, ...command.env } }
+}
+
+/**
+ * The command with this machine's paths in place of the names that its task has asked for. Every other `@` stays as it is.
+ * @throws CodedError `path.missing` when a name was removed after the task was placed.
+ */
+export function withPaths(
+  command: Command,
+  asked: readonly string[] | undefined,
+  here: Readonly<Record<string, string>>,
+): Command {
+  if (asked === undefined) return command
+  const paths = new Map(Object.entries(here).filter(([name]) => asked.includes(name)))
+  const missing = asked.find((name) => !paths.has(name))
+  if (missing !== undefined) throw new CodedError('path.missing', { node: 'the machine', name: missing })
+  const placed = (word: string): string => withPath(word, paths)
+  const [program, ...rest] = command.argv
+  return {
+    ...command,
+    argv: [placed(program), ...rest.map(placed)],
+    cwd: command.cwd && placed(command.cwd),
+    env: Object.fromEntries([
+      ...Object.entries(command.env).map(([name, value]) => [name, placed(value)]),
+      ...Array.from(paths, ([name, path]) => [pathVariable(name), path]),
+    ]),
+  }
 }

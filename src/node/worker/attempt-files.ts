@@ -1,6 +1,6 @@
 /**
- * The folder that goes along with an attempt. It is brought here before the command starts, while the lease is held and
- * renewed. After the proven end, what the command has made or changed is put aside for the submitter.
+ * The folder of an attempt. It is copied here before the command starts, while the lease is held and
+ * renewed. After the proven end, what the command has made or changed is kept for the submitter.
  */
 import { type CodedError, toCodedError } from '../../base/index.ts'
 import {
@@ -50,7 +50,7 @@ export class AttemptFiles {
   private readonly leaving = new AbortController()
   private readonly unwanted = new AbortController()
   private readonly settled = Promise.withResolvers<void>()
-  /** What the user should know about the copy before the output of the command. */
+  /** Notes about the copy that the user sees before the output of the command. */
   notes = ''
   private stopped: StopCause | 'stopped' | undefined
 
@@ -117,7 +117,7 @@ export class AttemptFiles {
       return files === undefined ? outcome : { ...outcome, files }
     } catch (thrown) {
       const error = toCodedError(thrown)
-      context.logger.error({ err: error }, 'the files of a task could not be put aside')
+      context.logger.error({ err: error }, 'the files of a task could not be kept')
       // A task that is completed without its results would never run again.
       return { ...outcome, cause: 'files-missing', error: error.message, errorCode: error.code }
     }

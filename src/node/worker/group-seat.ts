@@ -21,7 +21,7 @@ import type { Rpc } from '../peers/rpc.ts'
 import { GIVES, RUNS } from '../roles/role-table.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 
-const LOOK_MS = 1000
+const POLL_MS = 1000
 const ANSWER_MS = 5000
 
 export interface SeatContext {
@@ -59,7 +59,7 @@ export class GroupSeat {
   private readonly membership: Membership
   private readonly gpus: number
   private readonly stop: (cause: StopCause) => void
-  private readonly stopLooking: StopTimer
+  private readonly stopPolling: StopTimer
   private readonly takenAt: number
   /** The other members that have not completed, with the time of their last answer. */
   private readonly others: Map<GroupMember, number>
@@ -77,8 +77,8 @@ export class GroupSeat {
     this.ledAt = this.takenAt
     const { members, rank } = this.membership
     this.others = new Map(members.toSpliced(rank, 1).map((other) => [other, this.takenAt]))
-    this.stopLooking = context.scheduler.every(LOOK_MS, () => this.look())
-    this.look()
+    this.stopPolling = context.scheduler.every(POLL_MS, () => this.poll())
+    this.poll()
   }
 
   /** The command has everything that it needs on this machine. */
@@ -90,7 +90,7 @@ export class GroupSeat {
   close(): boolean {
     const wasHeld = this.launch !== undefined
     this.launch = undefined
-    this.stopLooking()
+    this.stopPolling()
     this.others.clear()
     return wasHeld
   }
@@ -133,7 +133,7 @@ export class GroupSeat {
     launch()
   }
 
-  private look(): void {
+  private poll(): void {
     for (const { peer } of this.others.keys()) this.context.transport.want(peer, ANSWER_MS)
     if (this.variables !== undefined) for (const other of this.others.keys()) void this.watch(other)
     else if (this.isLongAgo(this.ledAt)) this.stop('submitter-lost')

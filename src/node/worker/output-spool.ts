@@ -172,11 +172,11 @@ export class OutputSpool implements AttemptOutput {
 
   private async sendFrom(log: OutputLog): Promise<void> {
     while (this.init.isConnected() && !this.isUnwanted && this.handledBytes < log.end) {
-      const room = this.window.bytes - (this.sentBytes - this.acknowledgedBytes)
-      if (room <= 0) return
+      const freeBytes = this.window.bytes - (this.sentBytes - this.acknowledgedBytes)
+      if (freeBytes <= 0) return
       const { turn } = this
       const { end } = log
-      const pieces = await log.read(Math.max(this.sentBytes, log.begin), room)
+      const pieces = await log.read(Math.max(this.sentBytes, log.begin), freeBytes)
       if (turn !== this.turn) continue
       // Skipped bytes do not count as sent: the submitter would never acknowledge them, and they would fill the window.
       if (pieces.length === 0) this.emptyBytes = end

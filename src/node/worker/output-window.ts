@@ -27,12 +27,12 @@ export class OutputWindow implements AttemptOutput {
   }
 
   async take(stream: OutputPiece['stream'], chunk: Uint8Array): Promise<void> {
-    while (!this.isClosed && !this.hasRoom(chunk.length)) {
+    while (!this.isClosed && !this.hasSpace(chunk.length)) {
       await new Promise<void>((resolve) => this.waiters.push(resolve))
     }
     const piece = { stream, offset: this.takenBytes, chunk }
-    // While a command is being stopped, its last output is taken only as far as there is room.
-    const isDropped = !this.hasRoom(chunk.length)
+    // While a command is being stopped, its last output is taken only as far as the window has space.
+    const isDropped = !this.hasSpace(chunk.length)
     this.takenBytes += chunk.length
     if (isDropped) return
     this.unacknowledged.push(piece)
@@ -70,7 +70,7 @@ export class OutputWindow implements AttemptOutput {
   }
 
   /** A single piece always fits, however large it is. */
-  private hasRoom(bytes: number): boolean {
+  private hasSpace(bytes: number): boolean {
     const inFlight = this.takenBytes - this.acknowledgedBytes
     return inFlight === 0 || inFlight + bytes <= this.window.bytes
   }

@@ -4,7 +4,7 @@ import { type Clock, LIMITS } from '../../base/index.ts'
  * A good line fills a window in much less time than this many times the shortest acknowledgement. A reader that takes
  * the output slowly needs more, and then a larger window would only fill its memory.
  */
-const PATIENCE = 4
+const ROUND_TRIPS_IN_FLIGHT = 4
 /**
  * The best of this many measurements counts. A lost packet holds back all acknowledgements for some round trips,
  * although the line is as fast as before.
@@ -52,7 +52,7 @@ export class SendWindow {
     const tookMs = Math.max(1, this.clock.now() - measured.sentAt)
     this.shortestMs = Math.min(tookMs, this.shortestMs)
     this.bytesPerMs = [...this.bytesPerMs, (total - measured.before) / tookMs].slice(-MEASUREMENTS)
-    const wanted = Math.max(...this.bytesPerMs) * this.shortestMs * PATIENCE
+    const wanted = Math.max(...this.bytesPerMs) * this.shortestMs * ROUND_TRIPS_IN_FLIGHT
     this.size = Math.min(Math.max(wanted, LIMITS.outputWindowBytesMin), LIMITS.outputWindowBytesMax)
   }
 }

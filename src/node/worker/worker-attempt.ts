@@ -28,7 +28,7 @@ import {
   type WorkerEffect,
   type WorkerEvent,
 } from '../../task/index.ts'
-import { DEMAND_PATIENCE_MS } from '../transport/demand-queue.ts'
+import { DEMAND_TIMEOUT_MS } from '../transport/demand-queue.ts'
 import { AttemptExecution } from './attempt-execution.ts'
 import { attemptFiles } from './attempt-files.ts'
 import { AttemptInput } from './attempt-input.ts'
@@ -275,7 +275,7 @@ export class WorkerAttempt {
     this.tell()
     const { submitter } = this.task
     if (this.isReachable()) link.send(submitter, message)
-    else transport.want(submitter, DEMAND_PATIENCE_MS)
+    else transport.want(submitter, DEMAND_TIMEOUT_MS)
   }
 
   private isReachable(): boolean {

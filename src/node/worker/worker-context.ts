@@ -62,7 +62,7 @@ export const NO_DEVICES: TaskDevices = {
   environmentOf: () => ({}),
 }
 
-/** The folders that go along with commands. */
+/** The folders that are uploaded with commands. */
 export interface TaskFiles {
   /** Makes the copy of the submitter's folder equal to it. @returns sentences for the user where it is not. @throws CodedError */
   bring(

@@ -391,7 +391,7 @@ export class Worker {
   }
 
   private adopt(record: OfferRecord, hasSpool = false): WorkerAttempt {
-    this.makeRoom()
+    this.freeSpace()
     const task = new OfferedTask(record, () => ++this.lastEndNumber)
     const attempt = new WorkerAttempt(this.context, task, hasSpool)
     this.book.add(attempt)
@@ -414,7 +414,7 @@ export class Worker {
    * Removes the oldest results that no submitter has fetched. A submitter that returns later offers the task again, is
    * refused, and runs it elsewhere.
    */
-  private makeRoom(): void {
+  private freeSpace(): void {
     const [oldest] = this.book.ended
     if (oldest === undefined || this.book.ended.size < LIMITS.endedOffersKeptMax) return
     const { record } = oldest.task

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
 import { textOf } from '../../../src/features/metrics/node/text-format.ts'
-import { Histogram } from '../../../src/node/events/histogram.ts'
 import type { Family } from '../../../src/node/events/metric-family.ts'
+import { Histogram } from '../../../src/node/events/metric-family.ts'
 import { parseStrictly } from './strict-parser.ts'
 
 const family = (more: Partial<Family>): Family => ({

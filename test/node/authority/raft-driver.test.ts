@@ -5,8 +5,8 @@ import {
   chunkAt,
   encodeSnapshotFrame,
   type SnapshotFrame,
+  SnapshotReceiver,
 } from '../../../src/node/authority/snapshot-frames.ts'
-import { SnapshotReceiver } from '../../../src/node/authority/snapshot-receiver.ts'
 import { decodeMessages } from '../../../src/raft/index.ts'
 import { type Frame, gate, ids, RaftGroup } from '../support/raft-group.ts'
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { seenBefore } from '../../../src/node/events/last-seen.ts'
+import { seenBefore } from '../../../src/node/events/event-log.ts'
 
 test('the events of earlier runs tell when a machine was last there', () => {
   const events = [

@@ -6,7 +6,6 @@ import { join } from 'node:path'
 import { afterEach, describe, expect, it } from 'vitest'
 import { CodedError, type ErrorCode, Random } from '../../../src/base/index.ts'
 import { createFacade, type EnrolHandler, type Facade } from '../../../src/http/index.ts'
-import { tryEachUrl } from '../../../src/node/identity/enrol-attempts.ts'
 import {
   createEnrolAnswer,
   initScope,
@@ -14,6 +13,7 @@ import {
   loadIdentity,
   type Prepare,
 } from '../../../src/node/identity/index.ts'
+import { tryEachUrl } from '../../../src/node/identity/join-scope.ts'
 import { LogCapture } from '../../http/support/fixtures.ts'
 import { VirtualTime } from '../support/virtual-time.ts'
 import {

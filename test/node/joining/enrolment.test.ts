@@ -19,8 +19,8 @@ import { type Identity, issueCredential, parseInvite, SigningKey } from '../../.
 import { scopeIdOfRoot } from '../../../src/node/identity/scope.ts'
 import { peerIdOfPublicKey } from '../../../src/node/identity/signing-key.ts'
 import { Enrolment } from '../../../src/node/joining/enrolment.ts'
-import { rosterFacts } from '../../../src/node/joining/roster-facts.ts'
 import { RosterBook } from '../../../src/node/members/roster-book.ts'
+import { rosterFacts } from '../../../src/node/open-node.ts'
 import { TestClock } from '../identity/fixtures.ts'
 
 const MINUTE = 60_000

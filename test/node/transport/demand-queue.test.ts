@@ -25,8 +25,8 @@ function queue() {
     for (const handler of handlers) handler({ type: 'connected', peer: PEER })
   }
   const dropped: number[] = []
-  const send = (number: number, patienceMs = 1000) =>
-    demand.send(PEER, Uint8Array.of(number), patienceMs, () => dropped.push(number))
+  const send = (number: number, timeoutMs = 1000) =>
+    demand.send(PEER, Uint8Array.of(number), timeoutMs, () => dropped.push(number))
   return { time, line, sent, dropped, demand, connect, send }
 }
 
@@ -43,7 +43,7 @@ describe('what is sent to a peer that has to be connected to first', () => {
     expect(dropped).toEqual([])
   })
 
-  it('is given up after its patience, each by itself, and whoever sent it is told', async () => {
+  it('is given up after its timeout, each by itself, and whoever sent it is told', async () => {
     const { time, sent, dropped, connect, send } = queue()
     send(1, 100)
     send(2, 300)

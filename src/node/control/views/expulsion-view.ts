@@ -5,7 +5,7 @@ import { absent, count, list, nodeIdField, number, optional, text, unixMsField }
 
 const names = list(nodeIdField)
 
-/** What happens to the lease authority without the expelled machines. `stopped`: no majority of its voters can be reached. */
+/** The state of the lease authority without the expelled machines. `stopped`: no majority of its voters can be reached. */
 const votes = z.enum(['enough', 'stopped'])
 
 /**
@@ -36,7 +36,7 @@ export const expulsionRequestSchema = z.object({
 })
 export type ExpulsionRequest = z.infer<typeof expulsionRequestSchema>
 
-/** What an expulsion would mean. */
+/** The consequences that an expulsion would have. */
 export const expulsionPlanSchema = z.object({
   machines: list(
     z.object({

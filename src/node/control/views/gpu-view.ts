@@ -29,7 +29,7 @@ export const gpuSchema = z.object({
   isHolderSmall: z.boolean().optional(),
   nvlinkGroup: absent(count),
   computeCapability: absent(text),
-  /** The device has no memory of its own: the figures are those of the machine's memory. */
+  /** The device has no memory of its own: the values are those of the machine's memory. */
   isSystemMemory: z.boolean().default(false),
   /** Only the node itself knows this. */
   now: absent(nowSchema),

@@ -4,7 +4,7 @@ import { list, optional, text, unixMsField } from './fields.ts'
 
 export const inviteRequestSchema = z.object({
   ttlMs: z.int().positive(),
-  /** What the new machine may do. The default is `admin`. */
+  /** The rights of the new machine. The default is `admin`. */
   role: optional(z.enum(ROLES)),
   /** How long it belongs to the mesh. By default, until it leaves or is expelled. */
   forMs: optional(z.int().positive().max(LIMITS.credentialValidityMs)),
@@ -18,7 +18,7 @@ export const inviteSchema = z.object({
   invite: text,
   expiresUnixMs: unixMsField,
   urls: list(text),
-  /** What the request's `like` hands on. */
+  /** The settings that the request's `like` passes on. */
   like: optional(z.object({ role: z.enum(ROLES), labels: list(text), fleetRole: optional(text) })),
 })
 export type InviteView = z.infer<typeof inviteSchema>

@@ -65,7 +65,7 @@ export const statusSchema = z.object({
   peerId: peerIdField,
   scopeId: scopeIdField,
   version: text,
-  /** What this machine may do in the mesh. Absent when an older node answers. */
+  /** The rights of this machine in the mesh. Absent when an older node answers. */
   role: optional(z.enum(ROLES)),
   pid: number,
   dataDir: text,

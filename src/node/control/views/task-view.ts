@@ -35,7 +35,7 @@ const fallback = z.enum(['local', 'none', 'wait'])
 
 const filesCount = { files: count, bytes: count }
 
-/** What became of the files that the command has made or changed in the folder that went along. */
+/** The state of the files that the command has made or changed in the uploaded folder. */
 const comeHomeSchema = z.object({
   /** `kept`: they wait at the node until `populi files ID --get` asks for them. `waiting`: they come when they can. */
   state: z.enum(['home', 'kept', 'waiting']),
@@ -72,11 +72,11 @@ const leftOutSchema = z.object({
 })
 export type LeftOutView = z.infer<typeof leftOutSchema>
 
-/** What goes along with the command, and what does not. */
+/** The files that are uploaded with the command, and those that are left out. */
 const sentFolderSchema = z.object({
   ...filesCount,
   leftOut: list(leftOutSchema),
-  /** What is not in the snapshot of the task, and goes along as it is at the upload. */
+  /** Files that are not in the snapshot of the task, and are sent as they are at the time of the upload. */
   unsaved: optional(z.object(filesCount)),
 })
 
@@ -93,7 +93,7 @@ export const taskSchema = z.object({
   taskId: taskIdField,
   /** For a call of a function: the name of the function. */
   argv: list(text),
-  /** What its owner calls it. */
+  /** The name that its owner gave it. */
   name: optional(text),
   /** An attached task ends with the command that started it. A detached task (`populi submit`) goes on without one. */
   attached: z.boolean(),
@@ -120,7 +120,7 @@ export const taskSchema = z.object({
   error: absent(text),
   /** The code of `error` when the command could not be started, such as `exec.not_found`. */
   errorCode: optional(text),
-  /** What the command had left running at its end, and what was ended for this reason. */
+  /** The processes that the command had left running at its end, and that were ended for this reason. */
   left: optional(list(z.object({ pid: number, command: text }))),
   /** The task has ended, but nothing proves that all of its processes have. `error` names them, if they are known. */
   mayBeRunning: optional(z.literal(true)),
@@ -131,7 +131,7 @@ export const taskSchema = z.object({
   needsThisNode: optional(z.enum(['runs_here', 'waits_here', 'only_voter'])),
   /** With `only_voter`: when this node sleeps for longer, the other one has to end the task. */
   endsWithinMs: optional(count),
-  /** The folder that goes along with the command. */
+  /** The folder that is uploaded with the command. */
   folder: optional(
     z.object({
       path: text,
@@ -148,7 +148,7 @@ export const taskSchema = z.object({
       checkpoint: optional(z.object({ path: text, atUnixMs: unixMsField, home: optional(comeHomeSchema) })),
       /** The files of the last attempt that was interrupted, if the task has ended without any others. */
       unfetched: optional(z.object({ node: nodeIdField, ...filesCount })),
-      /** What the command has written that stays in the copy, because it is `machine`, `kept`, `leads_out`, `too_deep` or `outside`. */
+      /** Files that the command has written and that stay in the copy, because they are `machine`, `kept`, `leads_out`, `too_deep` or `outside`. */
       stays: optional(list(z.object({ path: text, because: text }))),
     }),
   ),
@@ -226,7 +226,7 @@ interface OutputEvent {
 export const runEventSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('state'), taskId: taskIdField, ...stateFields }),
   z.object({ type: z.literal('result'), task: taskSchema }),
-  /** What goes along with the command, and what does not. */
+  /** The files that are uploaded with the command, and those that are left out. */
   sentFolderSchema.extend({ type: z.literal('folder') }),
   filesMovedSchema.extend({ type: z.literal('files') }),
   /** The command has read this many bytes of its standard input in all. */
@@ -260,7 +260,7 @@ const indicesSchema = z
   .readonly()
 
 export const runRequestSchema = z.object({
-  /** What the owner calls the task, for lists. Other machines see it. Absent: they see the name of its program. */
+  /** The owner's name for the task, for lists. Other machines see it. Absent: they see the name of its program. */
   name: optional(withoutNul.min(1).max(LIMITS.taskNameCharsMax)),
   /** Program and arguments; at least one. */
   argv: z
@@ -304,11 +304,11 @@ export const runRequestSchema = z.object({
   inside: optional(text.max(LIMITS.idBytesMax)),
   /** The command gets a terminal for these of its streams, and starts only once. Only for `run`. */
   terminal: optional(windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])).min(1) })),
-  /** A folder of this machine that goes along with the command. What the command makes or changes in it comes home. */
+  /** A folder of this machine that is uploaded with the command. Files that the command makes or changes in it are downloaded. */
   folder: optional(
     z.object({
       path: withoutNul.min(1),
-      /** Paths in it that go along although a `.gitignore` names them. */
+      /** Paths in it that are uploaded although a `.gitignore` names them. */
       also: z.array(withoutNul).readonly(),
       /** The same for paths that need not exist. */
       alsoIfThere: optional(z.array(withoutNul).readonly()),
@@ -331,9 +331,9 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   readonly mayBind?: boolean | undefined
   /** Chosen before the task, because its folder is looked at first. */
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey: string } | undefined
-  /** The size of `folder`, after a look at it. */
+  /** The size of `folder`, after a scan of it. */
   readonly folderBytes?: number | undefined
-  /** What the record of the task says about `folder` besides. */
+  /** Further facts about `folder` for the record of the task. */
   readonly folderSeen?:
     | {
         readonly git?: { commit: string; isDirty: boolean } | undefined

@@ -16,7 +16,7 @@ export const wordsSchema = z.object({
   /** The machine that has joined with the invite. */
   joined: absent(text),
   expiresUnixMs: unixMsField,
-  /** What a person types on a machine that does not find this one. */
+  /** The addresses that a person types on a machine that does not find this one. */
   addresses: list(text),
 })
 export type WordsView = z.infer<typeof wordsSchema>
