@@ -11,7 +11,7 @@ import { reachableAddresses } from '../net/interfaces/index.ts'
 import { isOnBattery } from '../os/index.ts'
 import { isArrayAtWork, type TaskRecord } from '../task/index.ts'
 import { KeepAwake } from './awake/keep-awake.ts'
-import { takeLock } from './awake/sleep-locks.ts'
+import { type TakeLock, takeLock } from './awake/sleep-locks.ts'
 import type { WholeConfig } from './config/load-config.ts'
 import { Control } from './control/control.ts'
 import { CORE_CALLS } from './control/core-calls.ts'
@@ -69,7 +69,7 @@ export async function compose(
   const words = createShownInvite(opened, node, facadeUrls)
   lifecycle.onStop(() => words.stop())
   keepConnected(network, node, opened)
-  const awake = createKeepAwake(opened, node)
+  const awake = createKeepAwake(opened, node, takeLock)
   const listening = new Listening(opened)
   const switchControl = createSwitchControl(opened, node, network, () => followMeshSwitch(network, listening))
   const core = new LocalControl({
@@ -205,11 +205,13 @@ function createShownInvite(opened: OpenedNode, node: MeshNode, urls: () => reado
 
 /** Connects the sleep locks with the parts of the node that have work. */
 function createKeepAwake(
-  { config, scheduler, logger, events }: OpenedNode,
-  { worker, submitter }: MeshNode,
+  { config, scheduler, logger, events }: Pick<OpenedNode, 'config' | 'scheduler' | 'logger' | 'events'>,
+  { worker, submitter, binder }: MeshNode,
+  takeLock: TakeLock,
 ): KeepAwake {
   const awake = new KeepAwake({
-    ...{ isOn: config.keepsAwake, scheduler, takeLock, isOnBattery, beforeSleep: async () => undefined },
+    ...{ isOn: config.keepsAwake, scheduler, takeLock, isOnBattery },
+    beforeSleep: () => binder.bindAll(),
     logger: logger.child({ room: 'awake' }),
     runsTasks: () => worker.running > 0,
     hasOpenTasks: () => submitter.unfinishedCount > 0,

@@ -1,8 +1,9 @@
 /** Promise P10 on whole nodes in virtual time. Tasks are submitted on `a`, and a lease lasts 3 s. */
 import { afterEach, describe, expect, it } from 'vitest'
 import { LOG_FEATURES } from '../../src/authority/index.ts'
-import { nodeId, present, unixMs } from '../../src/base/index.ts'
+import { nodeId, present, silentLogger, unixMs } from '../../src/base/index.ts'
 import { figuresOfTask } from '../../src/features/rollout/node/figures.ts'
+import { createKeepAwake } from '../../src/node/compose.ts'
 import { cancelAndWait } from '../../src/node/submitter/cancelling.ts'
 import { stateText } from '../../src/node/submitter/explaining.ts'
 import { fallbackOf } from '../../src/node/submitter/placing.ts'
@@ -135,7 +136,23 @@ describe('a running task', () => {
   it('3 voters: a submitter that is about to sleep binds it', async () => {
     await start()
     const task = await running(['sleep', '30000'])
-    await done(scene.mesh, scene.mesh.get('a').node.binder.bindAll())
+    const { node, time } = scene.mesh.get('a')
+    const parts = {
+      config: { keepsAwake: true },
+      scheduler: time,
+      logger: silentLogger,
+      events: { listen: () => undefined },
+    }
+    let announce: (() => void) | undefined
+    createKeepAwake(parts as never, node, (kind, { sleepAnnounced }) => {
+      if (kind === 'delay') announce = sleepAnnounced
+      return () => {
+        if (kind === 'delay') announce = undefined
+      }
+    }).notice()
+    await scene.mesh.time.until('the node can delay a suspend', () => announce !== undefined)
+    announce?.()
+    await scene.mesh.time.until('the machine may sleep', () => announce === undefined)
     const others = ['a', places(task)[0] === 'b' ? 'c' : 'b']
     for (const name of others) scene.mesh.stop(name)
     await run(40_000)
