@@ -3,7 +3,7 @@
 import { nodeId, unixMs } from '../../src/base/index.ts'
 import { dcgmFamilies } from '../../src/features/metrics/node/dcgm-series.ts'
 import { gpuFamilies } from '../../src/features/metrics/node/gpu-series.ts'
-import { meshFamilies, nodeInfo } from '../../src/features/metrics/node/mesh-series.ts'
+import { meshFamilies, nodeInfo, problemFamilies } from '../../src/features/metrics/node/mesh-series.ts'
 import { exportFamily } from '../../src/features/otel/node/index.ts'
 import { ruleFamilies } from '../../src/features/reactions/node/rule-series.ts'
 import type { DriverLook } from '../../src/gpu/index.ts'
@@ -26,6 +26,7 @@ function populiFamilies(): readonly Family[] {
       changes: new Map([['task.cancel', { done: 1, failed: 0 }]]),
       traffic: { rpc: { messagesSent: 0, bytesSent: 0 } },
     }),
+    ...problemFamilies([{ code: '', node: undefined, subject: undefined, fault: '', remedy: undefined }]),
     exportFamily(new Map([['traces', { sent: 1 }]])),
     ...ruleFamilies({
       rules: [{ name: '', when: '', does: '', counts: { fired: 0 } }],
