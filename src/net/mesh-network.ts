@@ -2,7 +2,9 @@
  * The network as the node sees it: connected peers, messages to and from them, and gossip. It decides nothing: the node tells it which
  * peers are admitted and which to connect to. See `index.ts` for its promises.
  */
+
 import { multiaddr } from '@multiformats/multiaddr'
+import type { Clock, Random, ScopeId } from '../base/index.ts'
 import { assert, CodedError, LIMITS, type Logger, type PeerId, present } from '../base/index.ts'
 import { AddressWatch } from './address-watch.ts'
 import { listenAddress } from './addresses.ts'
@@ -24,7 +26,6 @@ import { localEndOf, pathOf } from './link-path.ts'
 import { LinkTable } from './link-table.ts'
 import { locate } from './locate.ts'
 import { LogThrottle } from './log-throttle.ts'
-import type { MeshNetworkInit } from './mesh-network-init.ts'
 import { NearerPaths } from './nearer-paths.ts'
 import { rankOfAddress, rankOfConnection } from './nearness.ts'
 import type { LinkFacts, SendResult } from './peer-facts.ts'
@@ -394,4 +395,21 @@ export class MeshNetwork {
       this.logger.debug({ peer, reason: reasonOf(failure) }, 'identify failed')
     }
   }
+}
+
+export interface MeshNetworkInit {
+  /** The 32-byte seed of the node's Ed25519 key. */
+  readonly privateKeySeed: Uint8Array
+  readonly scopeId: ScopeId
+  /** TCP multiaddrs, e.g. `/ip4/127.0.0.1/tcp/0`. */
+  readonly listen: readonly string[]
+  /** Addresses to announce besides those listened on. */
+  readonly announce?: readonly string[]
+  /** Called for each connection in both directions, right after Noise. Must not throw. */
+  readonly isAdmitted: (peer: PeerId) => boolean
+  readonly logger: Logger
+  readonly random: Random
+  readonly clock: Clock
+  /** Overrides for tests, such as smaller limits and shorter times. */
+  readonly settings?: Partial<NetSettings>
 }

@@ -10,6 +10,7 @@
  * Peers may crash, repeat and reorder messages, and send nonsense, which is refused and changes nothing. A peer that lies consistently is
  * not handled (Raft is not Byzantine-tolerant); the connection gate keeps such peers out.
  */
+
 import {
   assert,
   LIMITS,
@@ -20,7 +21,6 @@ import {
   type Random,
   unreachable,
 } from '../base/index.ts'
-import { onAppendAccepted, onAppendRejected, onHeartbeatResponse } from './answers.ts'
 import type { Configuration, WantedConfiguration } from './configuration.ts'
 import { encodeConfiguration } from './configuration-codec.ts'
 import {
@@ -46,19 +46,26 @@ import {
 } from './leading.ts'
 import type { LogBase } from './log-base.ts'
 import type { SavedLog } from './log-store.ts'
-import type { AppendAccepted, RaftMessage, StepResult } from './messages.ts'
+import type {
+  AppendAccepted,
+  AppendRejected,
+  HeartbeatResponse,
+  RaftMessage,
+  StepResult,
+} from './messages.ts'
 import { checkOptions, type RaftOptions } from './options.ts'
 import { Pledges } from './pledges.ts'
 import type { ProposeResult, ReadResult, TransferResult } from './proposal.ts'
-import { requestRead } from './reading.ts'
+import { confirmReads, requestRead } from './reading.ts'
 import type { Ready, Role, RoleChange } from './ready.ts'
 import { answerStale, impossibility } from './reception.ts'
 import { hasMessagesToSend, sendMessages, sendSnapshot } from './replication.ts'
 import { restore } from './restore.ts'
 import type { RaftState } from './state.ts'
+import { HANDLED } from './state.ts'
 import { type RaftStatus, statusOf } from './status.ts'
 import { type Takeover, takeOver } from './takeover.ts'
-import { startTransfer } from './transfer.ts'
+import { continueTransfer, startTransfer } from './transfer.ts'
 import { Writes } from './writes.ts'
 
 interface RaftCoreInit {
@@ -397,4 +404,48 @@ export class RaftCore {
       state.role.role !== reported.role || state.term !== reported.term || state.leader !== reported.leader
     )
   }
+}
+
+/** How a leader handles the answers of its followers (§5.3). */
+function onAppendAccepted(
+  state: RaftState,
+  leadership: Leadership,
+  response: AppendAccepted,
+): StepResult {
+  const progress = leadership.progress.get(response.from)
+  if (progress === undefined) return { outcome: 'ignored', reason: 'unknown-peer' }
+  if (response.matchIndex > state.log.lastIndex) return { outcome: 'refused', reason: 'beyond-log' }
+  progress.active = true
+  if (progress.accepted(response.matchIndex, state.log.baseIndex)) {
+    continueTransfer(state, leadership)
+    advanceCommit(state, leadership)
+  }
+  return HANDLED
+}
+
+function onAppendRejected(
+  state: RaftState,
+  leadership: Leadership,
+  response: AppendRejected,
+): StepResult {
+  const progress = leadership.progress.get(response.from)
+  if (progress === undefined) return { outcome: 'ignored', reason: 'unknown-peer' }
+  if (response.rejectedIndex > state.log.lastIndex) return { outcome: 'refused', reason: 'beyond-log' }
+  progress.active = true
+  progress.rejected(response.rejectedIndex, state.log.lastNotAfter(response.hintIndex, response.hintTerm))
+  return HANDLED
+}
+
+function onHeartbeatResponse(
+  state: RaftState,
+  leadership: Leadership,
+  response: HeartbeatResponse,
+): StepResult {
+  const progress = leadership.progress.get(response.from)
+  if (progress === undefined) return { outcome: 'ignored', reason: 'unknown-peer' }
+  if (response.round > leadership.heartbeatRound) return { outcome: 'refused', reason: 'beyond-log' }
+  progress.active = true
+  progress.answeredHeartbeat(state.log.lastIndex, response.round)
+  confirmReads(state, leadership)
+  return HANDLED
 }

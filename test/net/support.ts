@@ -1,4 +1,5 @@
 /** Real nodes on loopback, and a plain libp2p peer that misbehaves. `stopAll` stops all of them. */
+
 import { gossipsub } from '@libp2p/gossipsub'
 import { identify } from '@libp2p/identify'
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
@@ -19,13 +20,8 @@ import {
 } from '../../src/base/index.ts'
 import { CreditAccount, encodeCredit } from '../../src/net/frame.ts'
 import { peerIdOfSeed, privateKeyOfSeed } from '../../src/net/identity.ts'
-import {
-  MeshNetwork,
-  type MeshNetworkInit,
-  type NetSettings,
-  type PeerEvent,
-  type Protocol,
-} from '../../src/net/index.ts'
+import { MeshNetwork, type NetSettings, type PeerEvent, type Protocol } from '../../src/net/index.ts'
+import type { MeshNetworkInit } from '../../src/net/mesh-network.ts'
 import { muxer } from '../../src/net/muxer.ts'
 import { gossipTopic, PROTOCOLS, protocolName, servicePrefix } from '../../src/net/protocols.ts'
 
