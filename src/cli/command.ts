@@ -98,8 +98,10 @@ export function addCommand<Options>(
   cli: Cli,
   program: Command,
   usage: string,
-  text: CommandText,
-  action: (options: Options, args: readonly string[]) => Promise<void>,
+  {
+    run,
+    ...text
+  }: CommandText & { readonly run: (options: Options, args: readonly string[]) => Promise<void> },
 ): Command {
   const description = text.description === undefined ? text.summary : `${text.summary}\n\n${text.description}`
   const examples = text.examples.map((line) => `  $ ${line}\n`).join('')
@@ -121,7 +123,7 @@ export function addCommand<Options>(
         const note = cli.json || options.quiet ? undefined : meshNote(command.name(), mesh, cli.io)
         if (note !== undefined) await cli.say(note)
       }
-      await action(options as Options, command.args)
+      await run(options as Options, command.args)
     })
   commandTexts.set(command, text)
   if (text.group !== undefined) command.helpGroup(GROUPS[text.group])

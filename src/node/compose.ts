@@ -204,7 +204,7 @@ function createShownInvite(opened: OpenedNode, node: MeshNode, urls: () => reado
 }
 
 /** Connects the sleep locks with the parts of the node that have work. */
-function createKeepAwake(
+export function createKeepAwake(
   { config, scheduler, logger, events }: Pick<OpenedNode, 'config' | 'scheduler' | 'logger' | 'events'>,
   { worker, submitter, binder }: MeshNode,
   takeLock: TakeLock,

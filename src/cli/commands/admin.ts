@@ -32,37 +32,27 @@ const REACH =
   'This node signs the order, and its credential must have the role admin or mesh. The order takes effect at once on every node that can be reached, even if the lease authority has no leader, and on the other nodes when they are back.'
 
 function addQuarantine(cli: Cli, admin: Command): void {
-  const command = addCommand<OrderOptions>(
-    cli,
-    admin,
-    'quarantine',
-    {
-      summary: 'give a node no new tasks, and let its leases expire',
-      description: `${REACH}\n\nThe leases of the node are not renewed, so its running tasks end when their leases expire.`,
-      examples: [
-        'populi admin quarantine attic --reason "smells of smoke"',
-        'populi admin quarantine attic --off',
-      ],
-    },
-    async (options, [node = '']) => give(cli, { ...orderOf(node, options), field: 'quarantine' }),
-  )
+  const command = addCommand<OrderOptions>(cli, admin, 'quarantine', {
+    summary: 'give a node no new tasks, and let its leases expire',
+    description: `${REACH}\n\nThe leases of the node are not renewed, so its running tasks end when their leases expire.`,
+    examples: [
+      'populi admin quarantine attic --reason "smells of smoke"',
+      'populi admin quarantine attic --off',
+    ],
+    run: async (options, [node = '']) => give(cli, { ...orderOf(node, options), field: 'quarantine' }),
+  })
   orderOptions(command)
 }
 
 function addMaintenance(cli: Cli, admin: Command): void {
-  const command = addCommand<MaintenanceOptions>(
-    cli,
-    admin,
-    'maintenance',
-    {
-      summary: 'give a node no new tasks, and let its running tasks finish',
-      description: `${REACH}\n\nTasks that still run at the deadline get the signal TERM, and KILL after their grace period. \`populi drain\` gives the same order and can wait until the node is drained.`,
-      examples: [
-        'populi admin maintenance attic --for 2h --deadline 30m',
-        'populi admin maintenance attic --off',
-      ],
-    },
-    async (options, [node = '']) => {
+  const command = addCommand<MaintenanceOptions>(cli, admin, 'maintenance', {
+    summary: 'give a node no new tasks, and let its running tasks finish',
+    description: `${REACH}\n\nTasks that still run at the deadline get the signal TERM, and KILL after their grace period. \`populi drain\` gives the same order and can wait until the node is drained.`,
+    examples: [
+      'populi admin maintenance attic --for 2h --deadline 30m',
+      'populi admin maintenance attic --off',
+    ],
+    run: async (options, [node = '']) => {
       const { until, deadline } = options
       if (options.off === true && [until, options.for, deadline].some((value) => value !== undefined))
         throw new CodedError('input.invalid', {
@@ -73,7 +63,7 @@ function addMaintenance(cli: Cli, admin: Command): void {
       const end = endOf(until, options.for)
       await give(cli, { ...orderOf(node, options), field: 'maintenance', until: end, drainMs: deadline })
     },
-  )
+  })
   const span = LIMITS.orderSpanMsMax
   orderOptions(command)
     .addOption(
@@ -94,16 +84,11 @@ function addMaintenance(cli: Cli, admin: Command): void {
 }
 
 function addFreeze(cli: Cli, admin: Command): void {
-  const command = addCommand<OrderOptions>(
-    cli,
-    admin,
-    'freeze',
-    {
-      summary: 'give a node only the new tasks that name it',
-      description: `${REACH}\n\nThe node keeps its running tasks, its vote, and the schedules that no other node takes. \`populi depends\` shows what still needs it.`,
-      examples: ['populi admin freeze attic --reason "to be sold"', 'populi admin freeze attic --off'],
-    },
-    async (options, [node = '']) => {
+  const command = addCommand<OrderOptions>(cli, admin, 'freeze', {
+    summary: 'give a node only the new tasks that name it',
+    description: `${REACH}\n\nThe node keeps its running tasks, its vote, and the schedules that no other node takes. \`populi depends\` shows what still needs it.`,
+    examples: ['populi admin freeze attic --reason "to be sold"', 'populi admin freeze attic --off'],
+    run: async (options, [node = '']) => {
       const order = await cli.client.order({ ...orderOf(node, options), field: 'freeze' })
       const nodes = order.on ? [] : await cli.client.nodes()
       const text = nodes.some(({ nodeId, fleetRole }) => nodeId === order.node && fleetRole === 'legacy')
@@ -111,21 +96,16 @@ function addFreeze(cli: Cli, admin: Command): void {
         : orderText(order)
       await cli.answer(order, () => `${text}.\n`)
     },
-  )
+  })
   orderOptions(command)
 }
 
 function addRetire(cli: Cli, admin: Command): void {
-  const command = addCommand<OrderOptions & { readonly yes?: boolean }>(
-    cli,
-    admin,
-    'retire',
-    {
-      summary: 'take a node out of service for good',
-      description: `${REACH}\n\nThe node is treated as in quarantine and also loses its vote. A new machine can join with its node id. \`--off\` takes the order back.`,
-      examples: ['populi admin retire attic --yes', 'populi admin retire attic --off'],
-    },
-    async (options, [node = '']) => {
+  const command = addCommand<OrderOptions & { readonly yes?: boolean }>(cli, admin, 'retire', {
+    summary: 'take a node out of service for good',
+    description: `${REACH}\n\nThe node is treated as in quarantine and also loses its vote. A new machine can join with its node id. \`--off\` takes the order back.`,
+    examples: ['populi admin retire attic --yes', 'populi admin retire attic --off'],
+    run: async (options, [node = '']) => {
       if (options.off !== true && options.yes !== true)
         throw new CodedError('input.invalid', {
           field: 'order to retire',
@@ -134,26 +114,21 @@ function addRetire(cli: Cli, admin: Command): void {
         })
       await give(cli, { ...orderOf(node, options), field: 'retire' })
     },
-  )
+  })
   orderOptions(command).option('--yes', 'confirm that the node is to be retired')
 }
 
 function addOrders(cli: Cli, admin: Command): void {
-  addCommand(
-    cli,
-    admin,
-    'orders',
-    {
-      summary: 'list the orders that this node knows',
-      description:
-        'Shows the newest order of each kind for each node, including orders that took an earlier one back.',
-      examples: ['populi admin orders'],
-    },
-    async () =>
+  addCommand(cli, admin, 'orders', {
+    summary: 'list the orders that this node knows',
+    description:
+      'Shows the newest order of each kind for each node, including orders that took an earlier one back.',
+    examples: ['populi admin orders'],
+    run: async () =>
       cli.answer(await cli.client.orders(), (orders) =>
         orders.length === 0 ? 'No orders.\n' : renderTable(columns(cli.io.now()), orders, cli.look),
       ),
-  )
+  })
 }
 
 function orderOptions(command: Command): Command {

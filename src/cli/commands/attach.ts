@@ -6,18 +6,13 @@ import { renderTable } from '../render/table.ts'
 import { attachTerminal } from '../terminal-session.ts'
 
 export function addAttach(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'attach',
-    {
-      group: 'tasks',
-      summary: 'return to a shell that was left open',
-      description:
-        'A shell stays open when you leave it with Enter, ~ and d. Without an id, the command lists the open ones. They end after a week in which nobody has opened them.',
-      examples: ['populi attach', 'populi attach 4711'],
-    },
-    async (_, [id]) => {
+  addCommand(cli, program, 'attach', {
+    group: 'tasks',
+    summary: 'return to a shell that was left open',
+    description:
+      'A shell stays open when you leave it with Enter, ~ and d. Without an id, the command lists the open ones. They end after a week in which nobody has opened them.',
+    examples: ['populi attach', 'populi attach 4711'],
+    run: async (_, [id]) => {
       if (id !== undefined) {
         cli.exitCode = await attachTerminal(cli, taskId(id))
         return
@@ -29,7 +24,7 @@ export function addAttach(cli: Cli, program: Command): void {
         all.length === 0 ? 'No shell is open.\n' : renderTable(COLUMNS, all, cli.look),
       )
     },
-  ).argument('[id]', 'id of the task')
+  }).argument('[id]', 'id of the task')
 }
 
 const COLUMNS = [

@@ -14,18 +14,13 @@ interface Entry {
 }
 
 export function addAudit(cli: Cli, program: Command): void {
-  const command = addCommand<Period>(
-    cli,
-    program,
-    'audit',
-    {
-      group: 'inspect',
-      summary: 'show who changed what through this node',
-      description:
-        'Each line is one change, the oldest first. The outcome is "done" or the code of an error. To follow new changes, use `populi events --follow --kind control`.',
-      examples: ['populi audit', 'populi audit --since 7d --json'],
-    },
-    async (period) => {
+  const command = addCommand<Period>(cli, program, 'audit', {
+    group: 'inspect',
+    summary: 'show who changed what through this node',
+    description:
+      'Each line is one change, the oldest first. The outcome is "done" or the code of an error. To follow new changes, use `populi events --follow --kind control`.',
+    examples: ['populi audit', 'populi audit --since 7d --json'],
+    run: async (period) => {
       const events = await cli.client.events(queryOf(cli, { ...period, kind: ['control'] }))
       const entries = events.map(({ atUnixMs, reason, detail: { who, action, subject } }) => ({
         ...{ atUnixMs, who: `${who}`, action: `${action}`, subject: `${subject}` },
@@ -35,7 +30,7 @@ export function addAudit(cli: Cli, program: Command): void {
         entries.length === 0 ? 'No changes are recorded.\n' : renderTable(COLUMNS, entries, cli.look),
       )
     },
-  )
+  })
   addPeriodOptions(cli, command, 'changes')
 }
 

@@ -11,24 +11,19 @@ function idsIn(args: readonly string[]): readonly string[] | undefined {
 }
 
 export function addCancel(cli: Cli, program: Command): void {
-  addCommand<{ force?: boolean }>(
-    cli,
-    program,
-    'cancel',
-    {
-      group: 'run',
-      summary: 'cancel tasks and wait until they have ended',
-      guessedAs: { kill: (args) => idsIn(args) ?? ['ID'], stop: idsIn },
-      description:
-        'Several tasks are cancelled at the same time. If a task is bound to a node that is out of reach, the cancel is recorded for later and the command exits with 5. Any other task on such a node counts as ended when its lease expires. Ctrl-C ends the waiting, but the tasks are still cancelled. With --json, each task is one line.',
-      examples: ['populi cancel 4711', 'populi cancel 4711 4712'],
-    },
-    async ({ force }, ids) => {
+  addCommand<{ force?: boolean }>(cli, program, 'cancel', {
+    group: 'run',
+    summary: 'cancel tasks and wait until they have ended',
+    guessedAs: { kill: (args) => idsIn(args) ?? ['ID'], stop: idsIn },
+    description:
+      'Several tasks are cancelled at the same time. If a task is bound to a node that is out of reach, the cancel is recorded for later and the command exits with 5. Any other task on such a node counts as ended when its lease expires. Ctrl-C ends the waiting, but the tasks are still cancelled. With --json, each task is one line.',
+    examples: ['populi cancel 4711', 'populi cancel 4711 4712'],
+    run: async ({ force }, ids) => {
       await refuseOlderNode(cli, { '--force': force }, '0.3')
       const codes = await Promise.all(ids.map((id) => cancel(cli, id, force === true)))
       cli.exitCode = codes.find((code) => code !== 0) ?? 0
     },
-  )
+  })
     .argument('<id...>', 'ids of the tasks, from `populi tasks`')
     .option(
       '--force',

@@ -55,9 +55,11 @@ export function addCompletion(cli: Cli, program: Command): void {
     ],
     hasOwnMesh: true,
   }
-  addCommand(cli, program, 'completion', text, (_, [shell = '']) =>
-    cli.answer({ script: COMPLETION_SCRIPTS[shellOf(shell)] }, ({ script }) => script),
-  ).argument('<shell>', 'bash, zsh or fish', shellOf)
+  addCommand(cli, program, 'completion', {
+    ...text,
+    run: (_, [shell = '']) =>
+      cli.answer({ script: COMPLETION_SCRIPTS[shellOf(shell)] }, ({ script }) => script),
+  }).argument('<shell>', 'bash, zsh or fish', shellOf)
   program.command('__complete <line>', { hidden: true }).action(async (line: string) => {
     const { candidates } = await import('../help/candidates.ts')
     await cli.io.stdout.write(await candidates(cli, program, line))

@@ -9,19 +9,14 @@ const POLL_MS = 200
 const STOPS_NAMED_MAX = 5
 
 export function addDown(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'down',
-    {
-      group: 'mesh',
-      summary: 'stop the node of this machine in good order',
-      guessedAs: { stop: (args) => (args.length === 0 ? [] : undefined) },
-      description:
-        'The command returns when the node has ended, and says what stops with it. The node ends the tasks that run on this machine; to let them finish first, use `populi drain NODE --wait`. A service starts again with the machine.',
-      examples: ['populi down'],
-    },
-    async () => {
+  addCommand(cli, program, 'down', {
+    group: 'mesh',
+    summary: 'stop the node of this machine in good order',
+    guessedAs: { stop: (args) => (args.length === 0 ? [] : undefined) },
+    description:
+      'The command returns when the node has ended, and says what stops with it. The node ends the tasks that run on this machine; to let them finish first, use `populi drain NODE --wait`. A service starts again with the machine.',
+    examples: ['populi down'],
+    run: async () => {
       const service = await cli.deps.service.status()
       const isService = service?.dataDir === cli.dataDir
       const isServed = isService && service.state !== 'stopped' && service.state !== 'failed'
@@ -38,7 +33,7 @@ export function addDown(cli: Cli, program: Command): void {
         runningHere === 0 ? '' : `, and has ended ${runningHere === 1 ? '1 task' : `${runningHere} tasks`}`
       await cli.answer(answer, () => `The node has stopped${ended}.${stopsText(stops)}${next}\n`)
     },
-  )
+  })
 }
 
 /** The work that needs this machine to be on. A node that cannot tell is stopped all the same. */

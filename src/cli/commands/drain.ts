@@ -20,21 +20,16 @@ interface DrainOptions {
 }
 
 export function addDrain(cli: Cli, program: Command): void {
-  addCommand<DrainOptions>(
-    cli,
-    program,
-    'drain',
-    {
-      group: 'machines',
-      summary: 'give a node no new tasks, and optionally wait until it is idle',
-      guessedAs: {
-        stop: (args) => (args.length === 0 || args.some((word) => /^\d+$/.test(word)) ? undefined : args),
-      },
-      description:
-        'This is the same order as `populi admin maintenance`, and `populi admin maintenance NODE --off` takes it back. With --wait, the progress is printed on standard error. The exit code is then 0 when the node runs no tasks any more, and 1 when the deadline passes first, after which the node ends the remaining tasks. Ctrl-C ends the waiting, but the order stays in force.',
-      examples: ['populi drain attic --wait', 'populi drain attic --deadline 30m --wait && ssh attic reboot'],
+  addCommand<DrainOptions>(cli, program, 'drain', {
+    group: 'machines',
+    summary: 'give a node no new tasks, and optionally wait until it is idle',
+    guessedAs: {
+      stop: (args) => (args.length === 0 || args.some((word) => /^\d+$/.test(word)) ? undefined : args),
     },
-    async ({ deadline, wait, reason }, [node = '']) => {
+    description:
+      'This is the same order as `populi admin maintenance`, and `populi admin maintenance NODE --off` takes it back. With --wait, the progress is printed on standard error. The exit code is then 0 when the node runs no tasks any more, and 1 when the deadline passes first, after which the node ends the remaining tasks. Ctrl-C ends the waiting, but the order stays in force.',
+    examples: ['populi drain attic --wait', 'populi drain attic --deadline 30m --wait && ssh attic reboot'],
+    run: async ({ deadline, wait, reason }, [node = '']) => {
       const request = {
         node,
         field: 'maintenance',
@@ -52,7 +47,7 @@ export function addDrain(cli: Cli, program: Command): void {
         wait === true ? `${order.node} is drained.\n` : `${orderText(order)}.\n`,
       )
     },
-  )
+  })
     .argument('<node>', 'name of the node, from `populi nodes`')
     .option(
       '--deadline <duration>',

@@ -26,24 +26,19 @@ interface EventsOptions extends Period {
 
 export function addEvents(cli: Cli, program: Command): void {
   const kinds = Object.keys(EVENT_KINDS).join(', ')
-  const command = addCommand<EventsOptions>(
-    cli,
-    program,
-    'events',
-    {
-      group: 'inspect',
-      summary: 'show the events that this node recorded',
-      description:
-        'Each event is one line with its time (UTC), its type, the node that it is about, a description, the reason and details. With --json, each event is one object per line. --follow prints new events until the node stops or you press Ctrl-C. docs/reference/events.md lists all types.',
-      examples: ['populi events --since 10m', 'populi events --follow --kind member --kind authority --json'],
-    },
-    async (options) => {
+  const command = addCommand<EventsOptions>(cli, program, 'events', {
+    group: 'inspect',
+    summary: 'show the events that this node recorded',
+    description:
+      'Each event is one line with its time (UTC), its type, the node that it is about, a description, the reason and details. With --json, each event is one object per line. --follow prints new events until the node stops or you press Ctrl-C. docs/reference/events.md lists all types.',
+    examples: ['populi events --since 10m', 'populi events --follow --kind member --kind authority --json'],
+    run: async (options) => {
       const query = queryOf(cli, options)
       if (options.follow === true)
         await cli.client.followEvents(query, (notice) => tell(cli, notice), cli.untilEnd)
       else await tellAll(cli, query)
     },
-  )
+  })
     .option('-f, --follow', 'also print new events as they happen')
     .option('--kind <kind>', `print only events of this kind (${kinds}); can be repeated`, kindOption)
     .option('--node <node>', 'print only events about this node')

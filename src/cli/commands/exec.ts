@@ -12,18 +12,13 @@ interface ExecOptions {
 }
 
 export function addExec(cli: Cli, program: Command): void {
-  addCommand<ExecOptions>(
-    cli,
-    program,
-    'exec',
-    {
-      group: 'tasks',
-      summary: 'run a command inside a running task, to look at it',
-      description:
-        'The command runs on the machine of the task, in its folder, with its variables and its GPUs, and ends with the task at the latest.',
-      examples: ['populi exec 4711 -- nvidia-smi', 'populi exec -t 4711 -- bash'],
-    },
-    async ({ tty, env = {} }, [id = '', ...words]) => {
+  addCommand<ExecOptions>(cli, program, 'exec', {
+    group: 'tasks',
+    summary: 'run a command inside a running task, to look at it',
+    description:
+      'The command runs on the machine of the task, in its folder, with its variables and its GPUs, and ends with the task at the latest.',
+    examples: ['populi exec 4711 -- nvidia-smi', 'populi exec -t 4711 -- bash'],
+    run: async ({ tty, env = {} }, [id = '', ...words]) => {
       // The separator stays in the arguments when another one stands before it.
       const argv = words[0] === '--' ? words.slice(1) : words
       const task = await cli.client.task(taskId(id))
@@ -40,7 +35,7 @@ export function addExec(cli: Cli, program: Command): void {
       const session = new RunSession(cli, { quiet: true, input: await cli.io.passedInput(false) })
       cli.exitCode = await session.run({ ...request, cwd: undefined, timeoutMs: undefined })
     },
-  )
+  })
     .argument('<id>', 'id of the task, from `populi tasks`')
     .argument('<command...>', 'program and its arguments; put -- before them')
     .option('-t, --tty', 'give the command a terminal')

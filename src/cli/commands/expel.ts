@@ -8,18 +8,13 @@ import { listed, printable } from '../render/text.ts'
 import { ago, duration } from '../render/time.ts'
 
 export function addExpel(cli: Cli, program: Command): void {
-  addCommand<{ readonly yes?: boolean }>(
-    cli,
-    program,
-    'expel',
-    {
-      group: 'machines',
-      summary: 'take a lost or stolen machine out of the mesh for good',
-      description:
-        'All other machines close their connections to it and take nothing from it any more: no tasks, orders, invites or connections to their ports and files. Machines that are off hear of it when they meet another one. It takes effect at once where it is typed, and cannot be taken back: the machine can only join again with a new key. If more than half of the votes are lost with it, another machine takes over the leases. Before it acts, the command shows what the machine could do, and asks.',
-      examples: ['populi expel attic', 'populi expel attic gadget --yes'],
-    },
-    async ({ yes = false }, nodes) => {
+  addCommand<{ readonly yes?: boolean }>(cli, program, 'expel', {
+    group: 'machines',
+    summary: 'take a lost or stolen machine out of the mesh for good',
+    description:
+      'All other machines close their connections to it and take nothing from it any more: no tasks, orders, invites or connections to their ports and files. Machines that are off hear of it when they meet another one. It takes effect at once where it is typed, and cannot be taken back: the machine can only join again with a new key. If more than half of the votes are lost with it, another machine takes over the leases. Before it acts, the command shows what the machine could do, and asks.',
+    examples: ['populi expel attic', 'populi expel attic gadget --yes'],
+    run: async ({ yes = false }, nodes) => {
       const plan = await cli.client.expulsionPlan({ nodes })
       const own = plan.machines.find(({ self }) => self)
       if (own !== undefined)
@@ -40,7 +35,7 @@ export function addExpel(cli: Cli, program: Command): void {
       const answer: object = Object.assign({}, outcome, ...ends.map(({ fields }) => fields))
       await cli.answer(answer, () => outcomeText(outcome, cli.io.now()) + endsText)
     },
-  )
+  })
     .argument('<nodes...>', 'as `populi nodes` lists them')
     .option('--yes', 'do not ask')
 }

@@ -5,18 +5,13 @@ import { renderExplanation } from '../render/explanation.ts'
 import { printableLines } from '../render/text.ts'
 
 export function addExplain(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'explain',
-    {
-      group: 'tasks',
-      summary: 'explain why a task waits, or why it runs where it does',
-      description:
-        'Shows the state of the task, where it would be placed now, and the reasons for and against every node. For each node that cannot run the task it shows what must change. `populi run --dry-run` explains the same for a command without running it. With the name of a model, the command says where a request for it would go.',
-      examples: ['populi explain 4711', 'populi explain qwen3:14b'],
-    },
-    async (_, [id = '']) => {
+  addCommand(cli, program, 'explain', {
+    group: 'tasks',
+    summary: 'explain why a task waits, or why it runs where it does',
+    description:
+      'Shows the state of the task, where it would be placed now, and the reasons for and against every node. For each node that cannot run the task it shows what must change. `populi run --dry-run` explains the same for a command without running it. With the name of a model, the command says where a request for it would go.',
+    examples: ['populi explain 4711', 'populi explain qwen3:14b'],
+    run: async (_, [id = '']) => {
       if (!/^\d*$/.test(id)) for (const feature of cli.features) if (await feature.explain?.(cli, id)) return
       await cli.answer(await cli.client.explain(taskId(id)), (view) => {
         const ahead = view.ahead ?? 0
@@ -26,5 +21,5 @@ export function addExplain(cli: Cli, program: Command): void {
         return `Task ${id} ${now}${end}${queue}\n${renderExplanation(cli, view)}`
       })
     },
-  ).argument('<id>', 'id of the task, from `populi tasks`, or name of a model')
+  }).argument('<id>', 'id of the task, from `populi tasks`, or name of a model')
 }

@@ -13,41 +13,30 @@ const WATCH_EVERY_MS = 1000
 const CLEAR = '\u001b[H\u001b[J'
 
 export function addGpus(cli: Cli, program: Command): void {
-  const command = addCommand<{ readonly watch?: boolean }>(
-    cli,
-    program,
-    'gpus',
-    {
-      group: 'mesh',
-      summary: 'list the GPUs of the mesh, what uses them, and their errors',
-      description:
-        'With --watch, the command shows the GPUs of this node once a second until you press Ctrl-C. docs/guides/gpus.md explains the states.',
-      examples: ['populi gpus', 'populi gpus --watch', 'populi gpus release GPU-1f2e3d4c'],
-    },
-    async ({ watch }) => {
+  const command = addCommand<{ readonly watch?: boolean }>(cli, program, 'gpus', {
+    group: 'mesh',
+    summary: 'list the GPUs of the mesh, what uses them, and their errors',
+    description:
+      'With --watch, the command shows the GPUs of this node once a second until you press Ctrl-C. docs/guides/gpus.md explains the states.',
+    examples: ['populi gpus', 'populi gpus --watch', 'populi gpus release GPU-1f2e3d4c'],
+    run: async ({ watch }) => {
       if (watch === true) await watchOwn(cli)
       else await cli.answer(await cli.client.gpus(), (nodes) => renderMesh(cli, nodes))
     },
-  ).option('-w, --watch', 'show the GPUs of this node and update the list every second')
-  addCommand(
-    cli,
-    command,
-    'release',
-    {
-      summary: 'end the quarantine or probation of a GPU of this node',
-      values: {
-        uuid: async (clientOf) =>
-          (await clientOf(CORE_CALLS).gpus()).flatMap(({ self, gpus }) =>
-            self ? gpus.map(({ uuid }) => uuid) : [],
-          ),
-      },
-      description:
-        'The recorded errors of the GPU are forgotten. The first characters of its uuid are enough.',
-      examples: ['populi gpus release GPU-1f2e3d4c'],
+  }).option('-w, --watch', 'show the GPUs of this node and update the list every second')
+  addCommand(cli, command, 'release', {
+    summary: 'end the quarantine or probation of a GPU of this node',
+    values: {
+      uuid: async (clientOf) =>
+        (await clientOf(CORE_CALLS).gpus()).flatMap(({ self, gpus }) =>
+          self ? gpus.map(({ uuid }) => uuid) : [],
+        ),
     },
-    async (_, [uuid = '']) =>
+    description: 'The recorded errors of the GPU are forgotten. The first characters of its uuid are enough.',
+    examples: ['populi gpus release GPU-1f2e3d4c'],
+    run: async (_, [uuid = '']) =>
       cli.answer(await cli.client.releaseGpu({ uuid }), (gpu) => `${printable(gpu.uuid)} is ${gpu.state}.\n`),
-  ).argument('<uuid>', 'uuid of the GPU, from `populi gpus`')
+  }).argument('<uuid>', 'uuid of the GPU, from `populi gpus`')
 }
 
 /** Until Ctrl-C ends the program. */

@@ -5,21 +5,16 @@ import { roleText } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
 
 export function addInit(cli: Cli, program: Command): void {
-  addCommand<{ nodeId?: string }>(
-    cli,
-    program,
-    'init',
-    {
-      group: 'setup',
-      summary: 'found a new mesh with this machine as its first node',
-      examples: ['populi init', 'populi init --node-id desk'],
-    },
-    async ({ nodeId }) => {
+  addCommand<{ nodeId?: string }>(cli, program, 'init', {
+    group: 'setup',
+    summary: 'found a new mesh with this machine as its first node',
+    examples: ['populi init', 'populi init --node-id desk'],
+    run: async ({ nodeId }) => {
       const made = await cli.deps.init({ dataDir: cli.dataDir, nodeId })
       await cli.answer(made, () => enrolled(cli, made))
       if (!cli.json) await cli.say('Start the node with `populi up`.\n')
     },
-  ).option('--node-id <name>', 'name of this machine in the mesh (default: its host name)')
+  }).option('--node-id <name>', 'name of this machine in the mesh (default: its host name)')
 }
 
 /** The output of `init` and `join`. */

@@ -10,23 +10,18 @@ import { duration } from '../render/time.ts'
 import { showWords } from '../setup/shown-words.ts'
 
 export function addInvite(cli: Cli, program: Command): void {
-  addCommand<{ ttl: number; role?: Role; for?: number; like?: string }>(
-    cli,
-    program,
-    'invite',
-    {
-      group: 'mesh',
-      summary: 'print an invite that lets one more machine join',
-      description:
-        'The invite is a secret. It admits one machine, once, until it expires. An `admin` may do everything, a `worker` runs commands of the others, and a `submitter` gives commands to the others. Only the invite is written to standard output, so that it can be piped. On a terminal, the command also shows three words that can be typed instead, and waits until the machine has joined.',
-      examples: [
-        'populi invite',
-        'populi invite --ttl 1h | ssh attic populi join -',
-        'populi invite --role worker --for 7d',
-        'populi invite --like attic',
-      ],
-    },
-    async ({ ttl, role, for: forMs, like }) => {
+  addCommand<{ ttl: number; role?: Role; for?: number; like?: string }>(cli, program, 'invite', {
+    group: 'mesh',
+    summary: 'print an invite that lets one more machine join',
+    description:
+      'The invite is a secret. It admits one machine, once, until it expires. An `admin` may do everything, a `worker` runs commands of the others, and a `submitter` gives commands to the others. Only the invite is written to standard output, so that it can be piped. On a terminal, the command also shows three words that can be typed instead, and waits until the machine has joined.',
+    examples: [
+      'populi invite',
+      'populi invite --ttl 1h | ssh attic populi join -',
+      'populi invite --role worker --for 7d',
+      'populi invite --like attic',
+    ],
+    run: async ({ ttl, role, for: forMs, like }) => {
       await refuseOlderNode(cli, {
         '--role': role === 'admin' ? undefined : role,
         '--for': forMs,
@@ -43,7 +38,7 @@ export function addInvite(cli: Cli, program: Command): void {
       const { isStdinTerminal, stdout, stderr } = cli.io
       if (isStdinTerminal && stdout.isTerminal && stderr.isTerminal) await showWords(cli, made.invite)
     },
-  )
+  })
     .option(
       '--ttl <duration>',
       'how long the invite is valid',

@@ -25,25 +25,19 @@ interface JoinOptions {
 }
 
 export function addJoin(cli: Cli, program: Command): void {
-  addCommand<JoinOptions>(
-    cli,
-    program,
-    'join',
-    {
-      group: 'mesh',
-      summary: 'join a mesh with an invite or three words',
-      description:
-        'Both are shown by `populi invite`. With `-` the invite is read from standard input. This is safer, because every user of the machine can see arguments, and the shell keeps them in its history.',
-      examples: [
-        'populi join tiger maple canoe',
-        'populi join -',
-        'ssh desk populi invite | populi join - --node-id attic',
-        'ssh desk populi invite --like attic | populi join - --on eth0 --lend --service --wait-ready',
-      ],
-    },
-    // An invite that was pasted with line breaks arrives as several words.
-    (options, words) => join(cli, options, words.join(' ')),
-  )
+  addCommand<JoinOptions>(cli, program, 'join', {
+    group: 'mesh',
+    summary: 'join a mesh with an invite or three words',
+    description:
+      'Both are shown by `populi invite`. With `-` the invite is read from standard input. This is safer, because every user of the machine can see arguments, and the shell keeps them in its history.',
+    examples: [
+      'populi join tiger maple canoe',
+      'populi join -',
+      'ssh desk populi invite | populi join - --node-id attic',
+      'ssh desk populi invite --like attic | populi join - --on eth0 --lend --service --wait-ready',
+    ],
+    run: (options, words) => join(cli, options, words.join(' ')), // An invite that was pasted with line breaks arrives as several words.
+  })
     .argument(
       '<invite...>',
       'text or three words that `populi invite` printed, or - to read them from standard input',

@@ -5,16 +5,15 @@ import { type Column, renderTable } from '../render/table.ts'
 import { ago, duration } from '../render/time.ts'
 
 export function addLeases(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'leases',
-    { group: 'inspect', summary: 'list the live leases of the mesh', examples: ['populi leases'] },
-    async () =>
+  addCommand(cli, program, 'leases', {
+    group: 'inspect',
+    summary: 'list the live leases of the mesh',
+    examples: ['populi leases'],
+    run: async () =>
       cli.answer(await cli.client.leases(), (leases) =>
         leases.length === 0 ? 'No leases.\n' : renderTable(columns(cli.io.now()), leases, cli.look),
       ),
-  )
+  })
 }
 
 const columns = (now: number): readonly Column<LeaseView>[] => [

@@ -12,24 +12,19 @@ interface Answer extends LendView {
 }
 
 export function addLend(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'lend',
-    {
-      group: 'machines',
-      summary: 'let your other machines run tasks on this one, or end that',
-      description:
-        'Without on or off, the command tells how it stands. Off is the default. Tasks of other machines can do everything that the account of the node can do. The choice is kept as one line in populi.toml, and a running node follows at once: after `off`, it takes no new tasks, and running ones may finish. Using other machines needs no permission here. The exit code is 1 if another setting keeps the command from having an effect.',
-      examples: ['populi lend on', 'populi lend'],
-    },
-    async (_, [word]) => {
+  addCommand(cli, program, 'lend', {
+    group: 'machines',
+    summary: 'let your other machines run tasks on this one, or end that',
+    description:
+      'Without on or off, the command tells how it stands. Off is the default. Tasks of other machines can do everything that the account of the node can do. The choice is kept as one line in populi.toml, and a running node follows at once: after `off`, it takes no new tasks, and running ones may finish. Using other machines needs no permission here. The exit code is 1 if another setting keeps the command from having an effect.',
+    examples: ['populi lend on', 'populi lend'],
+    run: async (_, [word]) => {
       const on = word === undefined ? undefined : valueFrom(switchKind, 'argument', word)
       const answer = await changed(cli, on)
       if (on !== undefined && answer.lends !== on) cli.exitCode = EXIT_WITHOUT_EFFECT
       await cli.answer(answer, textOf)
     },
-  ).argument('[on|off]', 'whether this machine runs tasks of the others')
+  }).argument('[on|off]', 'whether this machine runs tasks of the others')
 }
 
 async function changed(cli: Cli, on: boolean | undefined): Promise<Answer> {

@@ -14,25 +14,20 @@ interface LogsOptions {
 }
 
 export function addLogs(cli: Cli, program: Command): void {
-  addCommand<LogsOptions>(
-    cli,
-    program,
-    'logs',
-    {
-      group: 'run',
-      summary: 'print or follow the output of a task',
-      description:
-        'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
-      examples: ['populi logs -f 4711', 'populi logs --tail 20 4711'],
-    },
-    async ({ follow = false, tail, attempt }, [id = '']) => {
+  addCommand<LogsOptions>(cli, program, 'logs', {
+    group: 'run',
+    summary: 'print or follow the output of a task',
+    description:
+      'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
+    examples: ['populi logs -f 4711', 'populi logs --tail 20 4711'],
+    run: async ({ follow = false, tail, attempt }, [id = '']) => {
       await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
       const task = taskId(id)
       const request = { follow, tail, ...(attempt === undefined ? {} : { attempt }) }
       if (follow) await sayIfAway(cli, task)
       await cli.client.logs(task, request, (event) => printLog(cli, `task ${task}`, event), cli.untilEnd)
     },
-  )
+  })
     .argument('<id>', 'id of the task, from `populi tasks`')
     .option('-f, --follow', 'follow the output until the task has ended')
     .option(

@@ -11,24 +11,19 @@ import { ago, clockText } from '../render/time.ts'
 import { unlessSlow } from '../unless-slow.ts'
 
 export function addNodes(cli: Cli, program: Command): void {
-  addCommand<{ readonly wide?: boolean }>(
-    cli,
-    program,
-    'nodes',
-    {
-      group: 'mesh',
-      summary: 'list your machines: state, cores, memory, GPUs and what runs',
-      description:
-        'More columns appear when a machine has something to report. In the column LINK, ! marks a connection that has become worse or fails.',
-      examples: ['populi nodes', 'populi nodes --wide'],
-      guessedAs: { ls: () => [] },
-    },
-    async ({ wide = false }) => {
+  addCommand<{ readonly wide?: boolean }>(cli, program, 'nodes', {
+    group: 'mesh',
+    summary: 'list your machines: state, cores, memory, GPUs and what runs',
+    description:
+      'More columns appear when a machine has something to report. In the column LINK, ! marks a connection that has become worse or fails.',
+    examples: ['populi nodes', 'populi nodes --wide'],
+    guessedAs: { ls: () => [] },
+    run: async ({ wide = false }) => {
       const nodes = await cli.client.nodes()
       const rows = cli.json ? [] : await rowsOf(cli, nodes)
       await cli.answer(nodes, () => renderTable(columns(rows, wide), rows, cli.look))
     },
-  ).option('--wide', 'also show votes, connections, versions and addresses')
+  }).option('--wide', 'also show votes, connections, versions and addresses')
 }
 
 interface Row extends NodeView {

@@ -24,18 +24,21 @@ export function addProfiles(cli: Cli, program: Command): void {
     summary: 'list the meshes of this account that --profile can choose',
     examples: ['populi profiles'],
   }
-  addCommand(cli, program, 'profiles', text, async () => {
-    const asked = profilesOf(cli.io).map(async ({ profile, dataDir }): Promise<Row> => {
-      const status = await cli.deps
-        .connect(dataDir, CORE_CALLS)
-        .status()
-        .catch(() => undefined)
-      return { profile, dataDir, chosen: dataDir === cli.dataDir, running: status !== undefined }
-    })
-    await cli.answer(await Promise.all(asked), (rows) =>
-      rows.length === 0
-        ? 'No profiles. `populi up --profile NAME` sets one up.\n'
-        : renderTable(COLUMNS, rows, cli.look),
-    )
+  addCommand(cli, program, 'profiles', {
+    ...text,
+    run: async () => {
+      const asked = profilesOf(cli.io).map(async ({ profile, dataDir }): Promise<Row> => {
+        const status = await cli.deps
+          .connect(dataDir, CORE_CALLS)
+          .status()
+          .catch(() => undefined)
+        return { profile, dataDir, chosen: dataDir === cli.dataDir, running: status !== undefined }
+      })
+      await cli.answer(await Promise.all(asked), (rows) =>
+        rows.length === 0
+          ? 'No profiles. `populi up --profile NAME` sets one up.\n'
+          : renderTable(COLUMNS, rows, cli.look),
+      )
+    },
   })
 }

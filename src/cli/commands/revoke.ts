@@ -4,21 +4,16 @@ import { CORE_CALLS } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 
 export function addRevoke(cli: Cli, program: Command): void {
-  addCommand<{ force?: boolean }>(
-    cli,
-    program,
-    'revoke',
-    {
-      group: 'machines',
-      summary: 'revoke a lease',
-      values: {
-        id: async (clientOf) => (await clientOf(CORE_CALLS).leases()).map(({ leaseId }) => String(leaseId)),
-      },
-      description:
-        'The holder is told to end its work, and the lease cannot be renewed. The task can be leased again as soon as the holder has stopped, or when the lease expires.',
-      examples: ['populi revoke 4711'],
+  addCommand<{ force?: boolean }>(cli, program, 'revoke', {
+    group: 'machines',
+    summary: 'revoke a lease',
+    values: {
+      id: async (clientOf) => (await clientOf(CORE_CALLS).leases()).map(({ leaseId }) => String(leaseId)),
     },
-    async ({ force = false }, [id = '']) => {
+    description:
+      'The holder is told to end its work, and the lease cannot be renewed. The task can be leased again as soon as the holder has stopped, or when the lease expires.',
+    examples: ['populi revoke 4711'],
+    run: async ({ force = false }, [id = '']) => {
       const leaseId = leaseIdOf(id)
       await cli.client.revoke({ leaseId, force })
       const how = force
@@ -26,7 +21,7 @@ export function addRevoke(cli: Cli, program: Command): void {
         : '; its holder is ending the work'
       await cli.answer({ leaseId, force }, () => `Lease ${leaseId} was revoked${how}.\n`)
     },
-  )
+  })
     .argument('<id>', 'id of the lease, from `populi leases`')
     .option(
       '--force',

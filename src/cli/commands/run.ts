@@ -18,38 +18,33 @@ interface RunOptions extends WorkOptions {
 }
 
 export function addRun(cli: Cli, program: Command): void {
-  const command: Command = addCommand<RunOptions>(
-    cli,
-    program,
-    'run',
-    {
-      group: 'run',
-      summary: 'run a command on a node of the mesh and stream its output',
-      usualOptions: [
-        '--on',
-        '--gpus',
-        '--min-vram',
-        '--files',
-        '--with',
-        '--env',
-        '--name',
-        '--timeout',
-        '--tty',
-        '--dry-run',
-      ],
-      guessedAs: {
-        ssh: ([node = '', ...words]) =>
-          words.length === 0 || node.startsWith('-') ? undefined : ['--on', node, '--', ...words],
-      },
-      description:
-        'Prints the output of the command and returns its exit code: 128 + signal number if a signal ended it, 124 if it reached its time limit, 127 if the node has no such program, or 126 if the program cannot be started. Messages about the task are printed on standard error. Standard input from a pipe or a file is passed on, and what the command does not read of the first 16 KiB is still there afterwards. Put `< /dev/null` behind the command to pass none. Ctrl-C sends SIGINT to the command and waits until it has ended; after 30 seconds it gets SIGTERM. A second Ctrl-C returns at once, and the command keeps that time. Closing the terminal cancels it with SIGTERM. To start a command that keeps running after you log out, use `populi submit`.',
-      examples: [
-        'populi run -- nvidia-smi',
-        'tar c photos | populi run --on attic -- tar x',
-        'populi run --on attic --env STEPS=500 --timeout 2h -- python3 train.py --fast',
-      ],
+  const command: Command = addCommand<RunOptions>(cli, program, 'run', {
+    group: 'run',
+    summary: 'run a command on a node of the mesh and stream its output',
+    usualOptions: [
+      '--on',
+      '--gpus',
+      '--min-vram',
+      '--files',
+      '--with',
+      '--env',
+      '--name',
+      '--timeout',
+      '--tty',
+      '--dry-run',
+    ],
+    guessedAs: {
+      ssh: ([node = '', ...words]) =>
+        words.length === 0 || node.startsWith('-') ? undefined : ['--on', node, '--', ...words],
     },
-    async (typed, argv) => {
+    description:
+      'Prints the output of the command and returns its exit code: 128 + signal number if a signal ended it, 124 if it reached its time limit, 127 if the node has no such program, or 126 if the program cannot be started. Messages about the task are printed on standard error. Standard input from a pipe or a file is passed on, and what the command does not read of the first 16 KiB is still there afterwards. Put `< /dev/null` behind the command to pass none. Ctrl-C sends SIGINT to the command and waits until it has ended; after 30 seconds it gets SIGTERM. A second Ctrl-C returns at once, and the command keeps that time. Closing the terminal cancels it with SIGTERM. To start a command that keeps running after you log out, use `populi submit`.',
+    examples: [
+      'populi run -- nvidia-smi',
+      'tar c photos | populi run --on attic -- tar x',
+      'populi run --on attic --env STEPS=500 --timeout 2h -- python3 train.py --fast',
+    ],
+    run: async (typed, argv) => {
       const options = await withProject(cli, command, typed)
       const request = requestOf(cli.io, options, argv)
       await refuseForOlderNode(cli, request)
@@ -65,7 +60,7 @@ export function addRun(cli: Cli, program: Command): void {
       const session = new RunSession(cli, { quiet: options.quiet === true, input })
       cli.exitCode = await session.run(request)
     },
-  )
+  })
   addWorkOptions(command)
     .option('-t, --tty', 'give the command a terminal, for editors, prompts and progress bars')
     .option('-i, --interactive', 'also pass on what you type in a terminal, line by line')

@@ -25,17 +25,12 @@ export function addService(cli: Cli, program: Command): void {
 }
 
 function addInstall(cli: Cli, service: Command): void {
-  addCommand(
-    cli,
-    service,
-    'install',
-    {
-      summary: 'start the node now and whenever this machine starts',
-      description:
-        'The node comes back after a failure. It runs with your account, and finds the programs that are on the PATH of this shell. Its settings are in populi.toml in the data directory. Run the command again to bring the service up to date, for example after a change of your PATH.',
-      examples: ['populi service install'],
-    },
-    async () => {
+  addCommand(cli, service, 'install', {
+    summary: 'start the node now and whenever this machine starts',
+    description:
+      'The node comes back after a failure. It runs with your account, and finds the programs that are on the PATH of this shell. Its settings are in populi.toml in the data directory. Run the command again to bring the service up to date, for example after a change of your PATH.',
+    examples: ['populi service install'],
+    run: async () => {
       const installed = await cli.deps.service.install(cli.dataDir)
       await cli.answer(installed, () => renderService(cli, installed, undefined))
       if (cli.json) return
@@ -45,40 +40,30 @@ function addInstall(cli: Cli, service: Command): void {
         )
       await cli.say(bootAdvice(cli, installed))
     },
-  )
+  })
 }
 
 function addStatus(cli: Cli, service: Command): void {
-  addCommand(
-    cli,
-    service,
-    'status',
-    {
-      summary: 'show whether the service runs, and its last failure',
-      examples: ['populi service status'],
-    },
-    async () => {
+  addCommand(cli, service, 'status', {
+    summary: 'show whether the service runs, and its last failure',
+    examples: ['populi service status'],
+    run: async () => {
       const view = await cli.deps.service.status()
       if (view === undefined) throw new CodedError('service.absent')
       const lastFailure = await lastFailureOf(cli, view)
       await cli.answer({ ...view, lastFailure }, () => renderService(cli, view, lastFailure))
       if (!cli.json) await cli.say(bootAdvice(cli, view))
     },
-  )
+  })
 }
 
 function addRestart(cli: Cli, service: Command): void {
-  addCommand<{ now?: boolean }>(
-    cli,
-    service,
-    'restart',
-    {
-      summary: 'start the node again when its tasks have ended',
-      description:
-        'The node gets no new tasks meanwhile. Tasks of `populi submit` that were started here and run on other machines go on during the restart. Ctrl-C ends the waiting, and the node goes on as before.',
-      examples: ['populi service restart', 'populi service restart --now'],
-    },
-    async ({ now = false }) => {
+  addCommand<{ now?: boolean }>(cli, service, 'restart', {
+    summary: 'start the node again when its tasks have ended',
+    description:
+      'The node gets no new tasks meanwhile. Tasks of `populi submit` that were started here and run on other machines go on during the restart. Ctrl-C ends the waiting, and the node goes on as before.',
+    examples: ['populi service restart', 'populi service restart --now'],
+    run: async ({ now = false }) => {
       const { dataDir, state } = await ownService(cli)
       // A mistake in populi.toml must not end a running node.
       await cli.deps.service.check(dataDir)
@@ -86,19 +71,14 @@ function addRestart(cli: Cli, service: Command): void {
       const view = now || state !== 'running' ? await restart() : await finishWork(cli, dataDir, restart)
       if (view !== undefined) await cli.answer(view, () => renderService(cli, view, undefined))
     },
-  ).option('--now', 'do not wait for tasks: the node ends those that run on this machine')
+  }).option('--now', 'do not wait for tasks: the node ends those that run on this machine')
 }
 
 function addRemove(cli: Cli, service: Command): void {
-  addCommand(
-    cli,
-    service,
-    'remove',
-    {
-      summary: 'stop the node and remove the service; the data stay',
-      examples: ['populi service remove'],
-    },
-    async () => {
+  addCommand(cli, service, 'remove', {
+    summary: 'stop the node and remove the service; the data stay',
+    examples: ['populi service remove'],
+    run: async () => {
       const { dataDir } = await ownService(cli)
       await cli.deps.service.remove()
       await cli.answer(
@@ -106,7 +86,7 @@ function addRemove(cli: Cli, service: Command): void {
         () => `The service is removed. The data of the node are still in ${dataDir}.\n`,
       )
     },
-  )
+  })
 }
 
 /**

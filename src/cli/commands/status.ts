@@ -8,13 +8,12 @@ import { reasonText } from '../render/task.ts'
 import { clocksText, duration } from '../render/time.ts'
 
 export function addStatus(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'status',
-    { group: 'mesh', summary: 'show the state of this node and of the mesh', examples: ['populi status'] },
-    async () => cli.answer(await cli.client.status(), (status) => renderStatus(cli, status)),
-  )
+  addCommand(cli, program, 'status', {
+    group: 'mesh',
+    summary: 'show the state of this node and of the mesh',
+    examples: ['populi status'],
+    run: async () => cli.answer(await cli.client.status(), (status) => renderStatus(cli, status)),
+  })
 }
 
 function renderStatus(cli: Cli, status: StatusView): string {

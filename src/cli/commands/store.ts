@@ -9,38 +9,28 @@ const DAMAGED = 6
 
 export function addStore(cli: Cli, program: Command): void {
   const store = addParentCommand(program, 'store', 'data', 'check or repair the data of a stopped node')
-  addCommand(
-    cli,
-    store,
-    'check',
-    {
-      summary: 'read the whole store of a stopped node and list all damage',
-      description: 'The command changes nothing. Its exit code is 6 when something is damaged.',
-      examples: ['populi store check'],
-    },
-    async () => {
+  addCommand(cli, store, 'check', {
+    summary: 'read the whole store of a stopped node and list all damage',
+    description: 'The command changes nothing. Its exit code is 6 when something is damaged.',
+    examples: ['populi store check'],
+    run: async () => {
       const report = await cli.deps.checkStore(cli.dataDir)
       if (report.damage.length > 0) cli.exitCode = DAMAGED
       await cli.answer(report, () => renderReport(cli, report))
     },
-  )
-  addCommand<{ force?: boolean }>(
-    cli,
-    store,
-    'rejoin',
-    {
-      summary: 'replace a damaged store with a new one',
-      description:
-        'The new store keeps the identity of this node and its task journals, but not the log, the votes and the replicated state. When the node starts, the other nodes send it these data and then give it its vote back. The old store is moved to another folder and not deleted. The command refuses to replace an undamaged store. It also refuses if the other voters have no majority without this node, so the only voter of a mesh cannot rejoin.',
-      examples: ['populi store rejoin'],
-    },
-    async ({ force = false }) => {
+  })
+  addCommand<{ force?: boolean }>(cli, store, 'rejoin', {
+    summary: 'replace a damaged store with a new one',
+    description:
+      'The new store keeps the identity of this node and its task journals, but not the log, the votes and the replicated state. When the node starts, the other nodes send it these data and then give it its vote back. The old store is moved to another folder and not deleted. The command refuses to replace an undamaged store. It also refuses if the other voters have no majority without this node, so the only voter of a mesh cannot rejoin.',
+    examples: ['populi store rejoin'],
+    run: async ({ force = false }) => {
       const report = await cli.deps.rejoinStore(cli.dataDir, { force })
       await cli.answer(report, () => renderRebuild(report))
       if (!cli.json)
         await cli.say('Start the node with `populi up`; it then asks the other nodes to take it back.\n')
     },
-  ).option(
+  }).option(
     '--force',
     'replace the store even if it is undamaged or if the other voters have no majority without this node; in the latter case the mesh loses its leader and grants no lease and no invite',
   )

@@ -51,35 +51,30 @@ async function doomText(cli: Cli, { after = [] }: RunRequest): Promise<string | 
 const idLine = (task: TaskView): string => `${task.taskId}\n`
 
 export function addSubmit(cli: Cli, program: Command): void {
-  const command: Command = addCommand<WorkOptions & BatchOptions>(
-    cli,
-    program,
-    'submit',
-    {
-      group: 'run',
-      summary: 'run a command in the background and print the id of its task',
-      usualOptions: [
-        '--on',
-        '--gpus',
-        '--min-vram',
-        '--files',
-        '--with',
-        '--env',
-        '--name',
-        '--timeout',
-        '--checkpoint',
-        '--retries',
-        '--after',
-        '--array',
-      ],
-      description:
-        'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. A line on standard error says which machines have to stay on. The command gets no standard input.',
-      examples: [
-        'populi submit --on attic -- python3 train.py',
-        'id=$(populi submit --deadline 8h -- make all) && populi logs -f $id && populi wait $id',
-      ],
-    },
-    async (options, argv) => {
+  const command: Command = addCommand<WorkOptions & BatchOptions>(cli, program, 'submit', {
+    group: 'run',
+    summary: 'run a command in the background and print the id of its task',
+    usualOptions: [
+      '--on',
+      '--gpus',
+      '--min-vram',
+      '--files',
+      '--with',
+      '--env',
+      '--name',
+      '--timeout',
+      '--checkpoint',
+      '--retries',
+      '--after',
+      '--array',
+    ],
+    description:
+      'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. A line on standard error says which machines have to stay on. The command gets no standard input.',
+    examples: [
+      'populi submit --on attic -- python3 train.py',
+      'id=$(populi submit --deadline 8h -- make all) && populi logs -f $id && populi wait $id',
+    ],
+    run: async (options, argv) => {
       const request = {
         ...requestOf(cli.io, await withProject(cli, command, options), argv),
         ...batchOf(options),
@@ -105,7 +100,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       if (sent !== undefined && task.members === undefined && cli.io.stderr.isTerminal)
         await followFiles(cli, task)
     },
-  )
+  })
   addBatchOptions(addWorkOptions(command))
 }
 
@@ -117,18 +112,15 @@ export function addRetry(cli: Cli, program: Command): void {
       'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now.',
     examples: ['populi retry 4711', 'populi retry --failed 4711'],
   }
-  addCommand<{ failed?: boolean; force?: boolean }>(
-    cli,
-    program,
-    'retry',
-    text,
-    async (options, [id = '']) => {
+  addCommand<{ failed?: boolean; force?: boolean }>(cli, program, 'retry', {
+    ...text,
+    run: async (options, [id = '']) => {
       const { failed: onlyFailed = false, force } = options
       await refuseOlderNode(cli, { '--force': force }, '0.3')
       if (force === true) await giveUp(cli, taskId(id))
       await cli.answer(await cli.client.retry(taskId(id), { onlyFailed }), idLine)
     },
-  )
+  })
     .argument('<id>', 'id of a task or array that has ended, from `populi tasks`')
     .option('--failed', 'repeat only what failed, was cancelled or never started')
     .option(

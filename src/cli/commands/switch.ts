@@ -11,19 +11,14 @@ const EXIT_WITHOUT_EFFECT = 1
 export type Reach = Pick<SwitchChange, 'everywhere' | 'now'>
 
 export function addSwitch(cli: Cli, program: Command): void {
-  const command = addCommand<Reach>(
-    cli,
-    program,
-    'switch',
-    {
-      group: 'machines',
-      summary: 'show or set the kill switches of this machine',
-      values: { switch: SWITCH_NAMES },
-      description:
-        'A switch counts at once, needs no leader, and stays as it is after a restart. It can only take away: `on` does not allow anything that a setting forbids. The exit code is 1 if a setting keeps the switch off, or if a machine cannot follow --everywhere.',
-      examples: ['populi switch', 'populi switch remote off', 'populi switch remote on --everywhere'],
-    },
-    async ({ everywhere, now }, [named, word]) => {
+  const command = addCommand<Reach>(cli, program, 'switch', {
+    group: 'machines',
+    summary: 'show or set the kill switches of this machine',
+    values: { switch: SWITCH_NAMES },
+    description:
+      'A switch counts at once, needs no leader, and stays as it is after a restart. It can only take away: `on` does not allow anything that a setting forbids. The exit code is 1 if a setting keeps the switch off, or if a machine cannot follow --everywhere.',
+    examples: ['populi switch', 'populi switch remote off', 'populi switch remote on --everywhere'],
+    run: async ({ everywhere, now }, [named, word]) => {
       const name = named === undefined ? undefined : valueFrom(choiceKind(SWITCH_NAMES), 'switch', named)
       const on = word === undefined ? undefined : valueFrom(switchKind, 'position of the switch', word)
       if (everywhere && (name !== 'remote' || on === undefined))
@@ -34,7 +29,7 @@ export function addSwitch(cli: Cli, program: Command): void {
       const switches = view.switches.filter((one) => one.name === (name ?? one.name))
       await cli.answer({ ...view, switches }, () => switchesTable(switches, cli.look.paint))
     },
-  )
+  })
   reachOptions(command).argument('[switch]', SWITCH_NAMES.join(', ')).argument('[on|off]', 'its new position')
 }
 

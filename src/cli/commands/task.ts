@@ -17,17 +17,13 @@ import {
 import { ago, duration } from '../render/time.ts'
 
 export function addTask(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'task',
-    {
-      group: 'tasks',
-      summary: 'show where a task ran, why, and what happened to it',
-      examples: ['populi task 4711'],
-    },
-    async (_, [id = '']) => cli.answer(await cli.client.task(taskId(id)), (task) => renderTask(cli, task)),
-  ).argument('<id>', 'id of the task, from `populi tasks`')
+  addCommand(cli, program, 'task', {
+    group: 'tasks',
+    summary: 'show where a task ran, why, and what happened to it',
+    examples: ['populi task 4711'],
+    run: async (_, [id = '']) =>
+      cli.answer(await cli.client.task(taskId(id)), (task) => renderTask(cli, task)),
+  }).argument('<id>', 'id of the task, from `populi tasks`')
 }
 
 function renderTask(cli: Cli, task: TaskDetailView): string {

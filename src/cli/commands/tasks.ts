@@ -16,18 +16,13 @@ interface TasksOptions {
 }
 
 export function addTasks(cli: Cli, program: Command): void {
-  addCommand<TasksOptions>(
-    cli,
-    program,
-    'tasks',
-    {
-      group: 'run',
-      summary: 'list the tasks that were submitted on this node',
-      guessedAs: { ps: (args) => (args.some((word) => /^-*a/.test(word)) ? ['--all'] : []), ls: () => [] },
-      description: `The list starts with the oldest task. It contains all unfinished tasks and the ${ENDED_LISTED} newest of those that have ended.`,
-      examples: ['populi tasks', 'populi tasks --state running --state offered', 'populi tasks --all --json'],
-    },
-    async (options) => {
+  addCommand<TasksOptions>(cli, program, 'tasks', {
+    group: 'run',
+    summary: 'list the tasks that were submitted on this node',
+    guessedAs: { ps: (args) => (args.some((word) => /^-*a/.test(word)) ? ['--all'] : []), ls: () => [] },
+    description: `The list starts with the oldest task. It contains all unfinished tasks and the ${ENDED_LISTED} newest of those that have ended.`,
+    examples: ['populi tasks', 'populi tasks --state running --state offered', 'populi tasks --all --json'],
+    run: async (options) => {
       const tasks = await cli.client.tasks()
       const listed = filtered(tasks, options)
       await cli.answer(listed, () =>
@@ -37,7 +32,7 @@ export function addTasks(cli: Cli, program: Command): void {
       if (older > 0 && options.state === undefined && !cli.json)
         await cli.say(`populi: ${older} older tasks are not listed; --all lists them\n`)
     },
-  )
+  })
     .option('--all', 'also list older tasks that have ended, as long as the node remembers them')
     .option(
       '--state <state>',

@@ -19,30 +19,25 @@ interface Flag {
 
 export function addUp(cli: Cli, program: Command): void {
   let flags: readonly Flag[] = []
-  const command: Command = addCommand<UpOptions>(
-    cli,
-    program,
-    'up',
-    {
-      group: 'mesh',
-      summary: 'start the node of this machine; the first time, set it up',
-      usualOptions: ['--join', '--new', '--node-id', '--lend', '--on', '--detach', '--no-service'],
-      values: { '--join': 'files' },
-      loadOptions: async () => {
-        flags = await settingFlags(cli)
-        for (const { option } of flags) command.addOption(option)
-      },
-      description:
-        'On a new machine, the command asks three questions and installs the service; scripts use --join or --new instead, and the settings that they give are kept in populi.toml. Otherwise, a setting is taken from the flags, then from the environment, then from populi.toml in the data directory. The log is written to standard error as JSON lines. SIGINT, SIGTERM and SIGHUP stop the node in good order. With --json, the node prints one line when it is ready: {"event":"ready", …} with the fields of `populi status --json`.',
-      examples: [
-        'populi up',
-        'populi up --join "tiger maple canoe" --lend',
-        'ssh desk populi invite | populi up --join - --lend',
-        'populi up --on enp3s0 --on wg0',
-      ],
+  const command: Command = addCommand<UpOptions>(cli, program, 'up', {
+    group: 'mesh',
+    summary: 'start the node of this machine; the first time, set it up',
+    usualOptions: ['--join', '--new', '--node-id', '--lend', '--on', '--detach', '--no-service'],
+    values: { '--join': 'files' },
+    loadOptions: async () => {
+      flags = await settingFlags(cli)
+      for (const { option } of flags) command.addOption(option)
     },
-    (options) => start(cli, options, flags),
-  )
+    description:
+      'On a new machine, the command asks three questions and installs the service; scripts use --join or --new instead, and the settings that they give are kept in populi.toml. Otherwise, a setting is taken from the flags, then from the environment, then from populi.toml in the data directory. The log is written to standard error as JSON lines. SIGINT, SIGTERM and SIGHUP stop the node in good order. With --json, the node prints one line when it is ready: {"event":"ready", …} with the fields of `populi status --json`.',
+    examples: [
+      'populi up',
+      'populi up --join "tiger maple canoe" --lend',
+      'ssh desk populi invite | populi up --join - --lend',
+      'populi up --on enp3s0 --on wg0',
+    ],
+    run: (options) => start(cli, options, flags),
+  })
     .option(
       '--join <invite>',
       'set this machine up with three words, the invite in a file, or - for standard input',

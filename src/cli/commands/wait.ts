@@ -6,21 +6,16 @@ import { homeRemarks, staysText } from '../render/files.ts'
 import { awayText, endText } from '../render/task.ts'
 
 export function addWait(cli: Cli, program: Command): void {
-  addCommand<{ quiet?: boolean }>(
-    cli,
-    program,
-    'wait',
-    {
-      group: 'run',
-      summary: 'wait until tasks have ended, and return their exit code',
-      description:
-        'The exit code is the same as that of `populi run`: 128 + signal number if a signal ended the command, 124 if it reached its time limit, 127 or 126 if it could not be started, and 1 if it could not be run to its end. For several tasks it is the exit code of the first one in the list that failed. Ctrl-C ends only the waiting, not the tasks. With --json, each task is one line.',
-      examples: ['populi wait 4711', 'populi wait 4711 4712 || echo one of them failed'],
-    },
-    async ({ quiet = false }, ids) => {
+  addCommand<{ quiet?: boolean }>(cli, program, 'wait', {
+    group: 'run',
+    summary: 'wait until tasks have ended, and return their exit code',
+    description:
+      'The exit code is the same as that of `populi run`: 128 + signal number if a signal ended the command, 124 if it reached its time limit, 127 or 126 if it could not be started, and 1 if it could not be run to its end. For several tasks it is the exit code of the first one in the list that failed. Ctrl-C ends only the waiting, not the tasks. With --json, each task is one line.',
+    examples: ['populi wait 4711', 'populi wait 4711 4712 || echo one of them failed'],
+    run: async ({ quiet = false }, ids) => {
       cli.exitCode = await wait(cli, ids, quiet)
     },
-  )
+  })
     .argument('<id...>', 'ids of the tasks, from `populi tasks`')
     .option('-q, --quiet', 'print nothing')
 }

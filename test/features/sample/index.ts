@@ -49,9 +49,11 @@ export const greetFeature = defineFeature({
   commands: [
     (cli, program) => {
       const text = { group: 'inspect', summary: 'greet a machine', examples: ['populi greet attic'] } as const
-      addCommand(cli, program, 'greet', text, async (_, [node = '']) =>
-        cli.answer(await cli.clientOf(GREET_CALLS).greet({ node }), (answer) => `${answer}\n`),
-      ).argument('<node>', 'the machine')
+      addCommand(cli, program, 'greet', {
+        ...text,
+        run: async (_, [node = '']) =>
+          cli.answer(await cli.clientOf(GREET_CALLS).greet({ node }), (answer) => `${answer}\n`),
+      }).argument('<node>', 'the machine')
     },
   ],
 })

@@ -6,18 +6,13 @@ import { readArtifact } from '../read-artifact.ts'
 import { ARTIFACT_CALLS, type ArtifactView } from '../spec.ts'
 
 export function addArtifacts(cli: Cli, program: Command): void {
-  addCommand<{ readonly add?: string }>(
-    cli,
-    program,
-    'artifacts',
-    {
-      group: 'tasks',
-      summary: 'list, print or add small results of a task, such as a loss curve',
-      description:
-        'A command writes them into the folder $POPULI_ARTIFACTS. They come to this machine while it runs, and `populi dashboard` shows them.',
-      examples: ['populi artifacts 4711', 'populi artifacts 4711 loss.png > loss.png'],
-    },
-    async ({ add }, [typed = '', name]) => {
+  addCommand<{ readonly add?: string }>(cli, program, 'artifacts', {
+    group: 'tasks',
+    summary: 'list, print or add small results of a task, such as a loss curve',
+    description:
+      'A command writes them into the folder $POPULI_ARTIFACTS. They come to this machine while it runs, and `populi dashboard` shows them.',
+    examples: ['populi artifacts 4711', 'populi artifacts 4711 loss.png > loss.png'],
+    run: async ({ add }, [typed = '', name]) => {
       const id = taskId(typed)
       const view = await cli
         .clientOf(ARTIFACT_CALLS)
@@ -30,7 +25,7 @@ export function addArtifacts(cli: Cli, program: Command): void {
         cli.json ? `${JSON.stringify({ name, base64: bytes.toString('base64') })}\n` : bytes,
       )
     },
-  )
+  })
     .argument('<id>', 'id of the task, from `populi tasks`')
     .argument('[name]', 'print this artifact')
     .option('--add <file>', 'keep a file of this machine with the task')

@@ -24,21 +24,16 @@ const asking = (cli: Cli, use: 'seal' | 'open', file: string | undefined) => asy
   (await import('./passphrase.ts')).passphraseFor(cli, use, file)
 
 export function addBackup(cli: Cli, program: Command): void {
-  addCommand<Options>(
-    cli,
-    program,
-    'backup',
-    {
-      group: 'data',
-      summary: 'save the state of the mesh in an encrypted file',
-      description:
-        'The file contains the machines, schedules, leases and orders of the mesh, and the key and settings of this machine. It contains no tasks and no output. You need it only when all machines with the role admin are lost. An earlier backup with the same name is replaced.',
-      examples: [
-        'populi backup /mnt/usb/mesh.backup',
-        'pass show mesh | populi backup mesh.backup --passphrase-file -',
-      ],
-    },
-    async ({ passphraseFile }, [file = '']) => {
+  addCommand<Options>(cli, program, 'backup', {
+    group: 'data',
+    summary: 'save the state of the mesh in an encrypted file',
+    description:
+      'The file contains the machines, schedules, leases and orders of the mesh, and the key and settings of this machine. It contains no tasks and no output. You need it only when all machines with the role admin are lost. An earlier backup with the same name is replaced.',
+    examples: [
+      'populi backup /mnt/usb/mesh.backup',
+      'pass show mesh | populi backup mesh.backup --passphrase-file -',
+    ],
+    run: async ({ passphraseFile }, [file = '']) => {
       // A stopped node is reported before the person types anything.
       const [{ writeBackup }] = await Promise.all([import('../file/index.ts'), cli.client.orders()])
       const summary = await writeBackup(absolutePath(cli.io, file), {
@@ -50,24 +45,19 @@ export function addBackup(cli: Cli, program: Command): void {
         'Keep the file on another disk. Together with its passphrase, it gives full control of the mesh.'
       await cli.answer(summary, () => `${summaryText(cli, summary)}${advice}\n`)
     },
-  )
+  })
     .argument('<file>', 'where to write the backup')
     .option(...PASSPHRASE_FILE)
 }
 
 export function addRestore(cli: Cli, program: Command): void {
-  addCommand<Options>(
-    cli,
-    program,
-    'restore',
-    {
-      group: 'data',
-      summary: 'restore a mesh from a backup, after all its admins were lost',
-      description:
-        'This machine becomes the one on which the backup was made, and the only voter. It needs an empty data directory. The command looks for the other machines first, and refuses if an admin answers. Then it shows what will happen, and asks. It prints the same rows and digest as `populi backup` did, or changes nothing.',
-      examples: ['populi restore /mnt/usb/mesh.backup', 'populi restore --check mesh.backup'],
-    },
-    async ({ passphraseFile, check, yes }, [file = '']) => {
+  addCommand<Options>(cli, program, 'restore', {
+    group: 'data',
+    summary: 'restore a mesh from a backup, after all its admins were lost',
+    description:
+      'This machine becomes the one on which the backup was made, and the only voter. It needs an empty data directory. The command looks for the other machines first, and refuses if an admin answers. Then it shows what will happen, and asks. It prints the same rows and digest as `populi backup` did, or changes nothing.',
+    examples: ['populi restore /mnt/usb/mesh.backup', 'populi restore --check mesh.backup'],
+    run: async ({ passphraseFile, check, yes }, [file = '']) => {
       const { readBackup } = await import('../file/index.ts')
       const backup = await readBackup(absolutePath(cli.io, file), asking(cli, 'open', passphraseFile))
       const { summary } = backup
@@ -86,7 +76,7 @@ export function addRestore(cli: Cli, program: Command): void {
           `${summaryText(cli, restored)}${planText(plan, 'were')}${nodeId} is restored. Start it with \`${up}\`. New tasks then start at once. Schedules and tasks that were running wait for ${duration(plan.waitMs)}.\n`,
       )
     },
-  )
+  })
     .argument('<file>', 'a file of `populi backup`')
     .option(...PASSPHRASE_FILE)
     .option('--check', 'only open the backup and print its rows and digest')

@@ -35,21 +35,16 @@ const LINK_OPTIONS = ['link', 'on', 'via', 'may', 'port']
 const COMPANION_RIGHTS = 'see,artifacts,stop'
 
 export function addDashboard(cli: Cli, program: Command): void {
-  addCommand<Options>(
-    cli,
-    program,
-    'dashboard',
-    {
-      group: 'inspect',
-      summary: 'show the mesh in your browser, or on your phone',
-      values: { '--sign-out': ['all'] },
-      description:
-        'The page shows what `populi top` shows. It can stop tasks and drain machines, but it cannot start a command. A link signs one browser in; after that, a bookmark is enough. On a machine without a desktop, the link is printed.',
-      examples: ['populi dashboard', 'populi dashboard --on tailscale0', 'populi dashboard --sign-out all'],
-    },
-    (options) =>
+  addCommand<Options>(cli, program, 'dashboard', {
+    group: 'inspect',
+    summary: 'show the mesh in your browser, or on your phone',
+    values: { '--sign-out': ['all'] },
+    description:
+      'The page shows what `populi top` shows. It can stop tasks and drain machines, but it cannot start a command. A link signs one browser in; after that, a bookmark is enough. On a machine without a desktop, the link is printed.',
+    examples: ['populi dashboard', 'populi dashboard --on tailscale0', 'populi dashboard --sign-out all'],
+    run: (options) =>
       options.list === true || options.signOut !== undefined ? list(cli, options) : open(cli, options),
-  )
+  })
     .option('--link', 'print the link instead of opening a browser')
     .option('--on <interface>', 'make a link for another device in this WireGuard or Tailscale network')
     .addOption(new Option('--via <url>', 'make a link through your own proxy with TLS').conflicts('on'))

@@ -23,23 +23,18 @@ interface Diagnosis {
 }
 
 export function addDoctor(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'doctor',
-    {
-      group: 'mesh',
-      summary: 'find what is wrong with a machine or its connections',
-      description:
-        'The command checks this machine and its connections to all other nodes, in both directions. With a node, it checks that one in more detail. For each problem it prints the command that fixes it. It changes nothing. Its exit code is 1 when something is wrong.',
-      examples: ['populi doctor', 'populi doctor attic'],
-    },
-    async (_, [about]) => {
+  addCommand(cli, program, 'doctor', {
+    group: 'mesh',
+    summary: 'find what is wrong with a machine or its connections',
+    description:
+      'The command checks this machine and its connections to all other nodes, in both directions. With a node, it checks that one in more detail. For each problem it prints the command that fixes it. It changes nothing. Its exit code is 1 when something is wrong.',
+    examples: ['populi doctor', 'populi doctor attic'],
+    run: async (_, [about]) => {
       const diagnosis = await diagnose(cli, about)
       if (diagnosis.findings.length > 0) cli.exitCode = EXIT_FAILED
       await cli.answer(diagnosis, () => renderDiagnosis(cli, diagnosis))
     },
-  ).argument('[node]', 'as `populi nodes` lists it')
+  }).argument('[node]', 'as `populi nodes` lists it')
 }
 
 async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis> {

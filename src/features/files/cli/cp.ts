@@ -9,24 +9,19 @@ import { type CopyNotice, type CopyRequestView, FILES_CALLS } from '../spec.ts'
 type End = CopyRequestView['from']
 
 export function addCp(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'cp',
-    {
-      group: 'access',
-      summary: 'copy files and folders between machines and tasks',
-      values: { source: 'files', target: 'files' },
-      description:
-        'Relative paths on another machine begin in its home folder, and those of a task where its command runs. A target that is a folder gets the copy into it. Only what differs from the target is sent. If the connection breaks, the copy continues when it is back; after Ctrl-C, the same command continues it. The other machine must lend itself (`populi lend on`).',
-      examples: [
-        'populi cp attic:models/llama.gguf .',
-        'populi cp data nas:',
-        'populi cp attic:runs/7 nas:backup/',
-        'populi cp 4711:runs/loss.csv .',
-      ],
-    },
-    async (_, paths) => {
+  addCommand(cli, program, 'cp', {
+    group: 'access',
+    summary: 'copy files and folders between machines and tasks',
+    values: { source: 'files', target: 'files' },
+    description:
+      'Relative paths on another machine begin in its home folder, and those of a task where its command runs. A target that is a folder gets the copy into it. Only what differs from the target is sent. If the connection breaks, the copy continues when it is back; after Ctrl-C, the same command continues it. The other machine must lend itself (`populi lend on`).',
+    examples: [
+      'populi cp attic:models/llama.gguf .',
+      'populi cp data nas:',
+      'populi cp attic:runs/7 nas:backup/',
+      'populi cp 4711:runs/loss.csv .',
+    ],
+    run: async (_, paths) => {
       const sources = paths.slice(0, -1).map((typed) => sourceOf(cli.io, typed))
       const target = paths.at(-1) ?? ''
       if (target === '' || target === '-') throw refused('target', target, 'a path, such as . or attic:')
@@ -37,7 +32,7 @@ export function addCp(cli: Cli, program: Command): void {
         sources.length === 1 || /(^|\/)$/.test(to.path) ? to : { ...to, path: `${to.path}/` },
       )
     },
-  )
+  })
     .argument('<source>', 'a path here, NODE:PATH or TASK:PATH; a name with a colon here is written ./a:b')
     .argument(
       '<target...>',

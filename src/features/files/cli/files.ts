@@ -25,22 +25,17 @@ interface FilesOptions {
 }
 
 export function addFiles(cli: Cli, program: Command): void {
-  addCommand<FilesOptions>(
-    cli,
-    program,
-    'files',
-    {
-      group: 'access',
-      summary: 'show the folders and results of tasks that a machine keeps',
-      description:
-        'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when it needs the space. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get downloads them. For a running task, --get fetches what it has made so far.',
-      examples: ['populi files --on nas', 'populi files 62290318 --get'],
-    },
-    async (options, [task]) => {
+  addCommand<FilesOptions>(cli, program, 'files', {
+    group: 'access',
+    summary: 'show the folders and results of tasks that a machine keeps',
+    description:
+      'A machine keeps the copy of a folder in which commands of `populi run --files` ran, so that the next one starts sooner. It deletes copies by itself when it needs the space. With a task, the command shows the files that the task has made. Those of a cancelled task wait on the other machine until --get downloads them. For a running task, --get fetches what it has made so far.',
+    examples: ['populi files --on nas', 'populi files 62290318 --get'],
+    run: async (options, [task]) => {
       if (task === undefined) await showKept(cli, options)
       else await showResults(cli, taskId(task), options)
     },
-  )
+  })
     .argument('[task]', 'id of a task that was submitted here')
     .option('--on <node>', 'show what this machine keeps, instead of the own one')
     .option('--get', 'download the files of the task')

@@ -25,19 +25,14 @@ interface AbsenceOptions {
 
 export function addAbsence(cli: Cli, program: Command): void {
   const span = durationKind({ minMs: LIMITS.absenceMsMin, maxMs: LIMITS.absenceMsMax })
-  addCommand<AbsenceOptions>(
-    cli,
-    program,
-    'absence',
-    {
-      group: 'machines',
-      summary: 'test whether the mesh works without a node',
-      description:
-        'With --for, the node closes its connections to the mesh, and opens them again by itself. Another admin watches schedules, leases and waiting tasks meanwhile. Without options, the command shows the newest absence of the node. The exit code is 0 if it has passed, 1 if it has failed, and 5 while it has no verdict.',
-      examples: ['populi absence laptop --for 24h', 'populi absence laptop', 'populi absence laptop --end'],
-    },
-    (options, [node = '']) => absence(cli, node, options),
-  )
+  addCommand<AbsenceOptions>(cli, program, 'absence', {
+    group: 'machines',
+    summary: 'test whether the mesh works without a node',
+    description:
+      'With --for, the node closes its connections to the mesh, and opens them again by itself. Another admin watches schedules, leases and waiting tasks meanwhile. Without options, the command shows the newest absence of the node. The exit code is 0 if it has passed, 1 if it has failed, and 5 while it has no verdict.',
+    examples: ['populi absence laptop --for 24h', 'populi absence laptop', 'populi absence laptop --end'],
+    run: (options, [node = '']) => absence(cli, node, options),
+  })
     .argument('<node>', 'name of the node, from `populi nodes`')
     .option(
       '--for <duration>',

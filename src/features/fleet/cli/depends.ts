@@ -4,23 +4,18 @@ import { capital, listed, printable } from '../../../cli/render/index.ts'
 import { type DependsView, FLEET_CALLS, type Need } from '../spec.ts'
 
 export function addDepends(cli: Cli, program: Command): void {
-  addCommand(
-    cli,
-    program,
-    'depends',
-    {
-      group: 'inspect',
-      summary: 'list what would stop or be lost without a node',
-      description:
-        'Looks at votes, schedules, tasks, results, invites, HTTP clients, models and rules. The exit code is 1 if something needs the node to be on.',
-      examples: ['populi depends laptop', 'populi depends attic && ssh attic poweroff'],
-    },
-    async (_, [node = '']) => {
+  addCommand(cli, program, 'depends', {
+    group: 'inspect',
+    summary: 'list what would stop or be lost without a node',
+    description:
+      'Looks at votes, schedules, tasks, results, invites, HTTP clients, models and rules. The exit code is 1 if something needs the node to be on.',
+    examples: ['populi depends laptop', 'populi depends attic && ssh attic poweroff'],
+    run: async (_, [node = '']) => {
       const view = await cli.clientOf(FLEET_CALLS).depends({ node })
       await cli.answer(view, dependsText)
       if (view.needs.some(({ when }) => when === 'off')) cli.exitCode = EXIT_FAILED
     },
-  ).argument('<node>', 'name of the node, from `populi nodes`')
+  }).argument('<node>', 'name of the node, from `populi nodes`')
 }
 
 export async function stopsWith(cli: Cli, node: string): Promise<readonly Need[]> {

@@ -19,19 +19,14 @@ interface LeaveOptions {
 const BLOCKING: ReadonlySet<Need['kind']> = new Set(['schedule', 'task', 'results'])
 
 export function addLeave(cli: Cli, program: Command): void {
-  addCommand<LeaveOptions>(
-    cli,
-    program,
-    'leave',
-    {
-      group: 'machines',
-      summary: 'take this machine out of its mesh for good, before you sell it',
-      description:
-        'The command refuses while a task, a result or a schedule needs this machine, or no other one can take its vote. Otherwise the others refuse the machine from now on, its node stops, its service is removed, and its name is free. The data stay on the disk until you delete them. The machine can only join again with a new key.',
-      examples: ['populi leave', 'populi leave --archive /mnt/usb/attic'],
-    },
-    (options) => leave(cli, options),
-  )
+  addCommand<LeaveOptions>(cli, program, 'leave', {
+    group: 'machines',
+    summary: 'take this machine out of its mesh for good, before you sell it',
+    description:
+      'The command refuses while a task, a result or a schedule needs this machine, or no other one can take its vote. Otherwise the others refuse the machine from now on, its node stops, its service is removed, and its name is free. The data stay on the disk until you delete them. The machine can only join again with a new key.',
+    examples: ['populi leave', 'populi leave --archive /mnt/usb/attic'],
+    run: (options) => leave(cli, options),
+  })
     .option(
       '--archive <folder>',
       'first copy tasks, output, artifacts, events and settings into this new folder',

@@ -34,28 +34,23 @@ const portsKind: ValueKind<Ports> = wordKind(
 )
 
 export function addForward(cli: Cli, program: Command): void {
-  addCommand<{ readonly socket?: string }>(
-    cli,
-    program,
-    'forward',
-    {
-      group: 'access',
-      summary: 'make a port of another machine available on this one',
-      description:
-        'Opens the port on localhost until you press Ctrl-C. Connections to it lead to the same port on localhost of the other machine, over the encrypted connections of the mesh. With the id of a task, they lead to the machine that runs it, until the task ends. The other machine must lend itself (`populi lend on`). Programs there can be restarted meanwhile. Every user and every web page of this machine can use the port; with --socket, only your account can.',
-      examples: [
-        'populi forward attic 8888',
-        'populi forward attic 8080:8888',
-        'populi forward 4711 8888',
-        'populi forward attic 5432 --socket ./postgres.sock',
-      ],
-    },
-    async ({ socket }, [to = '', ports = '']) => {
+  addCommand<{ readonly socket?: string }>(cli, program, 'forward', {
+    group: 'access',
+    summary: 'make a port of another machine available on this one',
+    description:
+      'Opens the port on localhost until you press Ctrl-C. Connections to it lead to the same port on localhost of the other machine, over the encrypted connections of the mesh. With the id of a task, they lead to the machine that runs it, until the task ends. The other machine must lend itself (`populi lend on`). Programs there can be restarted meanwhile. Every user and every web page of this machine can use the port; with --socket, only your account can.',
+    examples: [
+      'populi forward attic 8888',
+      'populi forward attic 8080:8888',
+      'populi forward 4711 8888',
+      'populi forward attic 5432 --socket ./postgres.sock',
+    ],
+    run: async ({ socket }, [to = '', ports = '']) => {
       const { port, localPort } = valueFrom(portsKind, 'port', ports)
       const path = socket === undefined ? undefined : absolutePath(cli.io, socket)
       await keepOpen(cli, { to, port, localPort, socket: path })
     },
-  )
+  })
     .argument('<machine>', 'name of the machine, or id of a task')
     .argument('<port>', 'port of the other machine; 8080:8888 opens port 8080 here, and 0:8888 any free port')
     .option('--socket <path>', 'open a unix socket for your account instead of a port')

@@ -27,18 +27,13 @@ interface Row {
 }
 
 export function addImportHub(cli: Cli, program: Command): void {
-  addCommand<{ apply?: boolean; source: string }>(
-    cli,
-    program,
-    'import-hub',
-    {
-      group: 'data',
-      summary: 'import the data of a former hub from its JSON files',
-      description:
-        'Without --apply the command only shows what it would import. Nothing is imported twice, so you can repeat the command, for example after an interruption. Stop the hub first.',
-      examples: ['populi import-hub ~/.vox/cache/populi', 'populi import-hub ~/.vox/cache/populi --apply'],
-    },
-    async ({ apply = false, source }, [folder = '']) => {
+  addCommand<{ apply?: boolean; source: string }>(cli, program, 'import-hub', {
+    group: 'data',
+    summary: 'import the data of a former hub from its JSON files',
+    description:
+      'Without --apply the command only shows what it would import. Nothing is imported twice, so you can repeat the command, for example after an interruption. Stop the hub first.',
+    examples: ['populi import-hub ~/.vox/cache/populi', 'populi import-hub ~/.vox/cache/populi --apply'],
+    run: async ({ apply = false, source }, [folder = '']) => {
       const { readHub } = await import('../node/hub-files.ts')
       const { items, leftOut } = await readHub(folder, unixMs(cli.io.now()))
       const rows: Row[] = []
@@ -50,7 +45,7 @@ export function addImportHub(cli: Cli, program: Command): void {
         rows.push({ what, count: number, outcome: `left: ${why}` })
       await cli.answer({ folder, source, isTrial: !apply, rows }, () => render(cli, rows, apply))
     },
-  )
+  })
     .argument('<folder>', 'folder with a2a-store.json and the other files of the hub')
     .option('--apply', 'import the data; without this option nothing is changed')
     .option('--source <name>', 'name of the hub, if there was more than one', 'hub')

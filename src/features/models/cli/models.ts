@@ -11,48 +11,33 @@ const KEPT =
   'The choice is kept in populi.toml. The node follows at once, and reads its other settings for models again. Open requests go on, unless what they use is switched off.'
 
 export function addModels(cli: Cli, program: Command): void {
-  const command = addCommand(
-    cli,
-    program,
-    'models',
-    {
-      group: 'access',
-      summary: 'list the language models of the mesh, and the proxy URL',
-      description:
-        'With the name of a model, the command says where a request would go, and why. docs/guides/models.md explains the model proxy.',
-      examples: ['populi models', 'populi models qwen3:14b', 'populi models on', 'populi models share on'],
-    },
-    async (_, [model]) =>
+  const command = addCommand(cli, program, 'models', {
+    group: 'access',
+    summary: 'list the language models of the mesh, and the proxy URL',
+    description:
+      'With the name of a model, the command says where a request would go, and why. docs/guides/models.md explains the model proxy.',
+    examples: ['populi models', 'populi models qwen3:14b', 'populi models on', 'populi models share on'],
+    run: async (_, [model]) =>
       cli.answer(await cli.clientOf(MODELS_CALLS).models({ model }), (view) =>
         (model === undefined ? renderModels : renderModelChoice)(view, cli.look),
       ),
-  ).argument('[model]', 'name of a model, or MODEL@NODE')
+  }).argument('[model]', 'name of a model, or MODEL@NODE')
   for (const [word, verb] of [
     ['on', 'start'],
     ['off', 'stop'],
   ] as const)
-    addCommand(
-      cli,
-      command,
-      word,
-      {
-        summary: `${verb} the model proxy on this machine`,
-        description: KEPT,
-        examples: [`populi models ${word}`],
-      },
-      () => change(cli, 'enabled', word === 'on'),
-    )
-  addCommand(
-    cli,
-    command,
-    'share',
-    {
-      summary: 'let your other machines use the models of this one, or end that',
+    addCommand(cli, command, word, {
+      summary: `${verb} the model proxy on this machine`,
       description: KEPT,
-      examples: ['populi models share on'],
-    },
-    (_, [word]) => change(cli, 'share', valueFrom(switchKind, 'argument', word)),
-  ).argument('<on|off>', 'whether the other machines may send requests')
+      examples: [`populi models ${word}`],
+      run: () => change(cli, 'enabled', word === 'on'),
+    })
+  addCommand(cli, command, 'share', {
+    summary: 'let your other machines use the models of this one, or end that',
+    description: KEPT,
+    examples: ['populi models share on'],
+    run: (_, [word]) => change(cli, 'share', valueFrom(switchKind, 'argument', word)),
+  }).argument('<on|off>', 'whether the other machines may send requests')
 }
 
 async function change(cli: Cli, name: 'enabled' | 'share', on: boolean): Promise<void> {

@@ -6,18 +6,13 @@ import { OVERVIEW_CALLS } from '../spec.ts'
 const COLUMNS = 100
 
 export function addTop(cli: Cli, program: Command): void {
-  addCommand<{ readonly once?: boolean }>(
-    cli,
-    program,
-    'top',
-    {
-      group: 'mesh',
-      summary: 'watch GPUs, tasks and problems of all machines',
-      description:
-        'The screen is refreshed every two seconds. Arrows select, Enter opens, `l` shows the output of a task, `c` stops it, `d` drains a machine, `/` filters, `?` lists the keys, and `q` leaves. Without a terminal, one snapshot is printed.',
-      examples: ['populi top', 'populi top --once', 'populi top --json'],
-    },
-    async ({ once }) => {
+  addCommand<{ readonly once?: boolean }>(cli, program, 'top', {
+    group: 'mesh',
+    summary: 'watch GPUs, tasks and problems of all machines',
+    description:
+      'The screen is refreshed every two seconds. Arrows select, Enter opens, `l` shows the output of a task, `c` stops it, `d` drains a machine, `/` filters, `?` lists the keys, and `q` leaves. Without a terminal, one snapshot is printed.',
+    examples: ['populi top', 'populi top --once', 'populi top --json'],
+    run: async ({ once }) => {
       const { io, look, json } = cli
       const view = await cli.clientOf(OVERVIEW_CALLS).overview()
       const isLive = once !== true && !json && io.stdout.isTerminal && io.env['TERM'] !== 'dumb'
@@ -34,5 +29,5 @@ export function addTop(cli: Cli, program: Command): void {
       const size = { columns: look.width ?? COLUMNS, paint: look.paint, isUnicode: hasUnicode(io) }
       await cli.answer(view, () => `${wholePicture({ view, heardAt: now, now }, size).join('\n')}\n`)
     },
-  ).option('--once', 'print one snapshot and exit')
+  }).option('--once', 'print one snapshot and exit')
 }

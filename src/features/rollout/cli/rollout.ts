@@ -41,73 +41,50 @@ export function addRollout(cli: Cli, program: Command): void {
 }
 
 function addDrill(cli: Cli, rollout: Command): void {
-  addCommand(
-    cli,
-    rollout,
-    'drill',
-    {
-      summary: 'prove that the kill switches of this version work',
-      description:
-        'The drill starts two nodes on loopback, and does not touch your mesh. For each switch it must count traffic while the switch is on, and none at either end while it is off. It also cancels tasks, kills a worker, and searches the logs for planted secrets. The exit code is 1 if a trial fails.',
-      examples: ['populi rollout drill'],
-    },
-    async () => (await import('./drill.ts')).drill(cli),
-  )
+  addCommand(cli, rollout, 'drill', {
+    summary: 'prove that the kill switches of this version work',
+    description:
+      'The drill starts two nodes on loopback, and does not touch your mesh. For each switch it must count traffic while the switch is on, and none at either end while it is off. It also cancels tasks, kills a worker, and searches the logs for planted secrets. The exit code is 1 if a trial fails.',
+    examples: ['populi rollout drill'],
+    run: async () => (await import('./drill.ts')).drill(cli),
+  })
 }
 
 function addCheck(cli: Cli, rollout: Command): void {
-  addCommand(
-    cli,
-    rollout,
-    'check',
-    {
-      summary: 'show go, not yet or no-go for each gate, with its evidence',
-      values: { feature: GATED_FEATURES },
-      description:
-        'The evidence comes from the tasks and events of this machine, and from the last drill. The exit code is 0 for go, 5 for not yet and 4 for no-go.',
-      examples: ['populi rollout check', 'populi rollout check reactions --json'],
-    },
-    async (_, [named]) => {
+  addCommand(cli, rollout, 'check', {
+    summary: 'show go, not yet or no-go for each gate, with its evidence',
+    values: { feature: GATED_FEATURES },
+    description:
+      'The evidence comes from the tasks and events of this machine, and from the last drill. The exit code is 0 for go, 5 for not yet and 4 for no-go.',
+    examples: ['populi rollout check', 'populi rollout check reactions --json'],
+    run: async (_, [named]) => {
       const feature = named === undefined ? undefined : choiceOption('feature', GATED_FEATURES)(named)
       const view = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check', feature })
       if (view.verdict !== 'go') cli.exitCode = new CodedError(`rollout.${view.verdict}`).exitCode
       await cli.answer(view, () => checkText(view, cli.look.paint))
     },
-  ).argument('[feature]', `${GATED_FEATURES.join(', ')} (default: remote, and the others that are in use)`)
+  }).argument('[feature]', `${GATED_FEATURES.join(', ')} (default: remote, and the others that are in use)`)
 }
 
 function addStart(cli: Cli, rollout: Command): void {
-  const command = addCommand<StepOptions>(
-    cli,
-    rollout,
-    'start',
-    {
-      summary: 'let only some tasks of this machine use the other machines',
-      description:
-        'All other tasks run here, or fail if they need another machine. During a rollout, the command begins a new stage with these options alone, and counts its evidence from zero.',
-      examples: ['populi rollout start --session nightly', 'populi rollout start --share 10 --channel cli'],
-    },
-    (options) => step(cli, { does: 'start', wish: wishOf(options) }),
-  )
+  const command = addCommand<StepOptions>(cli, rollout, 'start', {
+    summary: 'let only some tasks of this machine use the other machines',
+    description:
+      'All other tasks run here, or fail if they need another machine. During a rollout, the command begins a new stage with these options alone, and counts its evidence from zero.',
+    examples: ['populi rollout start --session nightly', 'populi rollout start --share 10 --channel cli'],
+    run: (options) => step(cli, { does: 'start', wish: wishOf(options) }),
+  })
   stepOptions(command)
 }
 
 function addNext(cli: Cli, rollout: Command): void {
-  const command = addCommand<StepOptions>(
-    cli,
-    rollout,
-    'next',
-    {
-      summary: 'go on to a wider stage, if every gate of remote work says go',
-      description:
-        'Without options, the stages are 10 %, 50 % and all of the sessions, then all channels, and then the rollout ends. Sessions and channels that are in stay in.',
-      examples: [
-        'populi rollout next',
-        'populi rollout next --share 25 --anyway "few tasks in the holidays"',
-      ],
-    },
-    (options) => step(cli, { does: 'next', wish: wishOf(options), anyway: options.anyway }),
-  )
+  const command = addCommand<StepOptions>(cli, rollout, 'next', {
+    summary: 'go on to a wider stage, if every gate of remote work says go',
+    description:
+      'Without options, the stages are 10 %, 50 % and all of the sessions, then all channels, and then the rollout ends. Sessions and channels that are in stay in.',
+    examples: ['populi rollout next', 'populi rollout next --share 25 --anyway "few tasks in the holidays"'],
+    run: (options) => step(cli, { does: 'next', wish: wishOf(options), anyway: options.anyway }),
+  })
   const reason = textKind(
     `a reason of 1 to ${LIMITS.orderReasonCharsMax} characters`,
     LIMITS.orderReasonCharsMax,
@@ -124,26 +101,24 @@ function addCompare(cli: Cli, rollout: Command): void {
     summary: 'show the statistics of each stage, and of the week before',
     examples: ['populi rollout compare'],
   }
-  const command = addCommand(cli, rollout, 'compare', text, async () => {
-    const { stages } = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check' })
-    await cli.answer(stages, () => compareText(stages, cli.look.paint))
+  const command = addCommand(cli, rollout, 'compare', {
+    ...text,
+    run: async () => {
+      const { stages } = await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'check' })
+      await cli.answer(stages, () => compareText(stages, cli.look.paint))
+    },
   })
   withFeatureArgument(command)
 }
 
 function addBack(cli: Cli, rollout: Command): void {
-  const command = addCommand<Reach>(
-    cli,
-    rollout,
-    'back',
-    {
-      summary: 'switch remote work off at once',
-      description:
-        'With --everywhere, all connected machines follow at once, even without a leader, and the others when they are back.',
-      examples: ['populi rollout back', 'populi rollout back --everywhere --now'],
-    },
-    ({ everywhere, now }) => turn(cli, { name: 'remote', on: false, everywhere, now }),
-  )
+  const command = addCommand<Reach>(cli, rollout, 'back', {
+    summary: 'switch remote work off at once',
+    description:
+      'With --everywhere, all connected machines follow at once, even without a leader, and the others when they are back.',
+    examples: ['populi rollout back', 'populi rollout back --everywhere --now'],
+    run: ({ everywhere, now }) => turn(cli, { name: 'remote', on: false, everywhere, now }),
+  })
   reachOptions(withFeatureArgument(command))
 }
 
@@ -152,7 +127,12 @@ function addEnd(cli: Cli, rollout: Command): void {
     summary: 'end the rollout, so that no stage limits the tasks any more',
     examples: ['populi rollout end'],
   }
-  withFeatureArgument(addCommand(cli, rollout, 'end', text, () => step(cli, { does: 'end' })))
+  withFeatureArgument(
+    addCommand(cli, rollout, 'end', {
+      ...text,
+      run: () => step(cli, { does: 'end' }),
+    }),
+  )
 }
 
 const step = async (cli: Cli, request: RolloutRequest): Promise<void> =>

@@ -24,24 +24,19 @@ const COLUMNS: readonly Column<Reaction>[] = [
 export function addWrongReaction(cli: Cli, program: Command): void {
   const reactions = program.commands.find((command) => command.name() === 'reactions')
   if (reactions === undefined) return
-  addCommand(
-    cli,
-    reactions,
-    'wrong',
-    {
-      summary: 'mark a message or action of a rule as a mistake',
-      values: { id: [] },
-      description:
-        'Without an id, the command lists the newest reactions of this machine. `populi rollout check reactions` counts the marks.',
-      examples: ['populi reactions wrong', 'populi reactions wrong 4711'],
-    },
-    async (_, [typed]) => {
+  addCommand(cli, reactions, 'wrong', {
+    summary: 'mark a message or action of a rule as a mistake',
+    values: { id: [] },
+    description:
+      'Without an id, the command lists the newest reactions of this machine. `populi rollout check reactions` counts the marks.',
+    examples: ['populi reactions wrong', 'populi reactions wrong 4711'],
+    run: async (_, [typed]) => {
       if (typed === undefined) return list(cli)
       const id = numberOption('id', Number.MAX_SAFE_INTEGER)(typed)
       await cli.clientOf(ROLLOUT_CALLS).rollout({ does: 'wrong', id })
       await cli.answer({ id, isWrong: true }, () => `Reaction ${id} is marked as wrong.\n`)
     },
-  ).argument('[id]', 'as this command lists it')
+  }).argument('[id]', 'as this command lists it')
 }
 
 async function list(cli: Cli): Promise<void> {

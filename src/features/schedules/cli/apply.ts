@@ -23,15 +23,18 @@ export function addApply(cli: Cli, program: Command): void {
     description: 'The whole file is checked before anything changes. A second call changes nothing.',
     examples: ['populi apply', 'populi apply mesh.toml --prune --yes'],
   }
-  addCommand<ApplyOptions>(cli, program, 'apply', text, async (options, [file]) => {
-    if (cli.profile === DEV_PROFILE) {
-      const accepts = 'another one, because `populi dev` applies the file to the mesh for development'
-      throw new CodedError('input.invalid', { field: 'profile', got: DEV_PROFILE, accepts })
-    }
-    const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
-    const { schedules, pruneRefusal } = readMeshFile(cli.io, file)
-    if (options.prune === true && pruneRefusal !== undefined) throw pruneRefusal
-    await cli.answer(await apply(cli, schedules, options), appliedText)
+  addCommand<ApplyOptions>(cli, program, 'apply', {
+    ...text,
+    run: async (options, [file]) => {
+      if (cli.profile === DEV_PROFILE) {
+        const accepts = 'another one, because `populi dev` applies the file to the mesh for development'
+        throw new CodedError('input.invalid', { field: 'profile', got: DEV_PROFILE, accepts })
+      }
+      const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
+      const { schedules, pruneRefusal } = readMeshFile(cli.io, file)
+      if (options.prune === true && pruneRefusal !== undefined) throw pruneRefusal
+      await cli.answer(await apply(cli, schedules, options), appliedText)
+    },
   })
     .argument(...FILE)
     .option('-y, --yes', 'make the changes')
@@ -48,15 +51,18 @@ export function addDev(cli: Cli, program: Command): void {
     examples: ['populi dev', 'populi --profile dev schedule run -f photos', 'populi --profile dev down'],
     hasOwnMesh: true,
   }
-  addCommand<MeshOptions>(cli, program, 'dev', text, async ({ dataDir, profile = DEV_PROFILE }, [file]) => {
-    if (dataDir !== undefined || profile !== DEV_PROFILE)
-      throw new CodedError('input.invalid', {
-        field: dataDir === undefined ? '--profile' : '--data-dir',
-        got: dataDir ?? profile,
-        accepts: 'none, because `populi dev` keeps its data beside the file',
-      })
-    const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
-    const { dev } = await import('./mesh-file/dev.ts')
-    await dev(cli, readMeshFile(cli.io, file))
+  addCommand<MeshOptions>(cli, program, 'dev', {
+    ...text,
+    run: async ({ dataDir, profile = DEV_PROFILE }, [file]) => {
+      if (dataDir !== undefined || profile !== DEV_PROFILE)
+        throw new CodedError('input.invalid', {
+          field: dataDir === undefined ? '--profile' : '--data-dir',
+          got: dataDir ?? profile,
+          accepts: 'none, because `populi dev` keeps its data beside the file',
+        })
+      const { readMeshFile } = await import('./mesh-file/read-mesh-file.ts')
+      const { dev } = await import('./mesh-file/dev.ts')
+      await dev(cli, readMeshFile(cli.io, file))
+    },
   }).argument(...FILE)
 }

@@ -51,38 +51,33 @@ export function addSchedule(cli: Cli, program: Command): void {
 }
 
 function addAdd(cli: Cli, group: Command): void {
-  const command = addCommand<ScheduleOptions & { replace?: boolean }>(
-    cli,
-    group,
-    'add',
-    {
-      summary: 'add a schedule, or with --replace its next version',
-      usualOptions: [
-        '--cron',
-        '--zone',
-        '--on',
-        '--gpus',
-        '--min-vram',
-        '--env',
-        '--timeout',
-        '--retries',
-        '--replace',
-      ],
-      description:
-        'Each due time begins one run, on a machine that lends itself or on this one. Runs of one schedule never overlap. This machine need not be on, as long as most voters are. The command must be installed where it runs; no folder is uploaded. Every admin machine stores the command and its variables.',
-      examples: [
-        "populi schedule add photos --cron '30 2 * * *' --on attic -- restic backup /srv/photos",
-        "populi schedule add report --cron '0 8 * * mon-fri' --zone Europe/Berlin --late 2h -- sh -c 'report | mail me'",
-      ],
-    },
-    async (options, [name = '', ...words]) => {
+  const command = addCommand<ScheduleOptions & { replace?: boolean }>(cli, group, 'add', {
+    summary: 'add a schedule, or with --replace its next version',
+    usualOptions: [
+      '--cron',
+      '--zone',
+      '--on',
+      '--gpus',
+      '--min-vram',
+      '--env',
+      '--timeout',
+      '--retries',
+      '--replace',
+    ],
+    description:
+      'Each due time begins one run, on a machine that lends itself or on this one. Runs of one schedule never overlap. This machine need not be on, as long as most voters are. The command must be installed where it runs; no folder is uploaded. Every admin machine stores the command and its variables.',
+    examples: [
+      "populi schedule add photos --cron '30 2 * * *' --on attic -- restic backup /srv/photos",
+      "populi schedule add report --cron '0 8 * * mon-fri' --zone Europe/Berlin --late 2h -- sh -c 'report | mail me'",
+    ],
+    run: async (options, [name = '', ...words]) => {
       const settings = scheduleOf(cli.io, options, words)
       refuseWhatWouldFail(settings, options)
       const replaces = options.replace === true
       await ask(cli, { does: 'add', name, settings, replaces }, outlookText)
       await sayUnreplaced(cli, settings)
     },
-  )
+  })
     .argument('<name>', 'name of the schedule')
     .argument('<command...>', 'program and its arguments; put -- before them')
     .option('--replace', 'replace the schedule of this name; its last versions are kept')
@@ -103,10 +98,13 @@ function addList(cli: Cli, parent: Command, name: string): void {
     summary: 'list the schedules of the mesh with their next and last runs',
     examples: [`populi ${name === 'list' ? 'schedule list' : name}`],
   }
-  addCommand(cli, parent, name, text, async () => {
-    const view = await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'list' })
-    await cli.answer(view, ({ schedules }) => renderSchedules(schedules, cli.look))
-    await sayObstacles(cli, view)
+  addCommand(cli, parent, name, {
+    ...text,
+    run: async () => {
+      const view = await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'list' })
+      await cli.answer(view, ({ schedules }) => renderSchedules(schedules, cli.look))
+      await sayObstacles(cli, view)
+    },
   })
 }
 
@@ -121,15 +119,14 @@ function addNamed<Options>(
   action: (name: string, options: Options) => Promise<unknown>,
 ): Command {
   const examples = [`populi schedule ${verb} photos ${example}`.trim()]
-  return addCommand<Options>(
-    cli,
-    group,
-    verb,
-    { summary, examples, values: { name: scheduleNames } },
-    async (options, [name = '']) => {
+  return addCommand<Options>(cli, group, verb, {
+    summary,
+    examples,
+    values: { name: scheduleNames },
+    run: async (options, [name = '']) => {
       await action(name, options)
     },
-  ).argument('<name>', 'name of the schedule, from `populi schedules`')
+  }).argument('<name>', 'name of the schedule, from `populi schedules`')
 }
 
 function addRuns(cli: Cli, group: Command): void {
