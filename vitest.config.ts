@@ -2,31 +2,21 @@ import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
-/** Tests of these folders leave nothing behind in their process, so the next file can use it and its loaded modules. */
-const LIGHT = [
-  'authority',
-  'base',
-  'cli',
-  'contract',
-  'features',
-  'http',
-  'mdns',
-  'membership',
-  'net',
-  'node',
-  'placement',
-  'raft',
-  'simulations',
-  'store',
-  'task',
-  'telemetry',
-  'tidy',
-  'words',
-].map((room) => `test/${room}/**/*.test.ts`)
+/** These files replace modules, which needs vite. */
+const MOCKING = [
+  'test/features/doctor/cli.test.ts',
+  'test/features/legacy/import-hub.test.ts',
+]
+
+/** These files change their process, so each gets one of its own. All others share one, and load the sources once. */
+const ISOLATED = ['test/{exec,gpu,smoke}/**/*.test.ts', 'test/pins/start-and-stop.test.ts']
+
+/** Node.js runs the sources itself, which is a tenth faster than through vite. */
+const NATIVE = { experimental: { viteModuleRunner: false, nodeLoader: false } }
 
 /**
- * `npm test` leaves these files out, so that it ends within four minutes on two idle cores. `npm run test:long` runs them, and
- * `npm run test:all` and CI run all tests. A new test belongs here when it starts nodes as processes, or when its file takes more than fifteen seconds.
+ * `npm test` leaves these files out, so that it ends in about two minutes on two idle cores. `npm run test:long` runs them, and
+ * `npm run test:all` and CI run all tests. A new test belongs here when it starts nodes as processes, or when its file takes more than five seconds.
  */
 const LONG = [
   // Whole nodes as processes; test/smoke shows their main job in `npm test`.
@@ -35,14 +25,29 @@ const LONG = [
   'test/exec/losses.test.ts',
   'test/exec/functions/hosts.test.ts',
   'test/exec/functions/inline.test.ts',
+  // Real timeouts of seconds, with real processes and sockets.
+  'test/exec/{command-starter,ending,hanging,orphans,output}.test.ts',
+  'test/node/worker/proven-executor.test.ts',
+  'test/cli/{process,up-process}.test.ts',
+  'test/gpu/device-facts.test.ts',
+  'test/features/forward/forwards.test.ts',
+  'test/features/files/process/{results,transfer}.test.ts',
+  'test/http/facade.test.ts',
+  'test/net/{connections,demand}.test.ts',
+  // Many random histories or inputs, of code whose single cases `npm test` has.
+  'test/raft/safety.test.ts',
+  'test/authority/{autopilot-properties,timing-world}.test.ts',
+  'test/node/{nonsense,random-faults,virtual-members}.test.ts',
+  'test/store/{level-processes,log-runs}.test.ts',
+  'test/features/files/process/{as-at-home,cut-connections,ignored}.test.ts',
+  'test/features/schedules/due-times.test.ts',
   // The short form of the benchmarks.
   'test/bootstrap/bench/bench.test.ts',
   'test/bootstrap/bench/load-process.test.ts',
   // A thousand damaged stores, each opened.
   'test/store/two-bytes.test.ts',
-  // More seeds, and runs that failed once; test/simulations/runs.test.ts has a seed of each scenario.
-  'test/simulations/corpus.test.ts',
-  'test/simulations/more-runs.test.ts',
+  // Whole simulations: some seeds of each scenario, and runs that failed once. `npm test` has whole nodes in virtual time in test/node.
+  'test/simulations/{corpus,more-runs,runs}.test.ts',
   'test/node/group-faults.test.ts',
   // Ten thousand cron patterns, against another implementation.
   'test/features/schedules/crontab.test.ts',
@@ -89,15 +94,18 @@ export default defineConfig({
       TZ: 'UTC',
     },
     projects: [
-      { extends: true, test: { name: 'rooms', include: LIGHT, exclude: LONG, isolate: false } },
       {
         extends: true,
         test: {
-          name: 'programs',
+          name: 'modules',
           include: ['test/**/*.test.ts'],
-          exclude: [...LIGHT, ...LONG, UPGRADE, PACKAGES, PAGE],
+          exclude: [...MOCKING, ...ISOLATED, ...LONG, UPGRADE, PACKAGES, PAGE],
+          isolate: false,
+          ...NATIVE,
         },
       },
+      { extends: true, test: { name: 'programs', include: ISOLATED, exclude: LONG, ...NATIVE } },
+      { extends: true, test: { name: 'mocking', include: MOCKING, isolate: false } },
       { extends: true, test: { name: 'long', include: LONG } },
       { extends: true, test: { name: 'upgrade', include: [UPGRADE] } },
       // After the others, because some of them build `dist` anew.

@@ -1,5 +1,5 @@
 /**
- * `bench models`: what the address for models costs, on the machine with the server and on another one. The ways to the
+ * `bench models`: what the model proxy costs, on the machine with the server and on another one. The ways to the
  * same server take turns, so that a busy moment hits all of them.
  */
 

@@ -23,7 +23,7 @@ export const USAGE = `npm run bench -- NAME [options]
   backup    time to save and to restore 10,000 rows of one node
   scrape    time in which a node gives Prometheus its figures, and those of another node
   tracing   grants and tasks per second of a mesh that sends traces, compared with one that does not
-  models    delay of the first token and tokens per second at the address for models, compared with the server itself
+  models    delay of the first token and tokens per second at the model proxy, compared with the server itself
 
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000

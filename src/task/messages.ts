@@ -222,7 +222,7 @@ export const outcomeSchema = z.object({
   ranMs: count.optional(),
   /** Additive: how long the worker slept or stood still shortly before this end. */
   sleptMs: z.number().int().positive().optional(),
-  /** Additive: what the command made or changed in the folder that went along. The worker keeps it for the submitter. */
+  /** Additive: what the command made or changed in the uploaded folder. The worker keeps it for the submitter. */
   files: z
     .object({
       ...{ files: count, bytes: count, deleted: count },

@@ -122,20 +122,20 @@ const earlierSchema = attemptSchema
   })
 export type EarlierAttempt = Readonly<z.output<typeof earlierSchema>>
 
-/** The folder that goes along with a task. */
+/** The folder that is uploaded with a task. */
 const folderSchema = z.object({
   path: z.string(),
   /** Whether files that the command deleted are deleted here as well. */
   deletes: z.boolean(),
-  /** Paths that go along although they are ignored, for another look at the folder. */
+  /** Paths that are uploaded although they are ignored, for another scan of the folder. */
   also: z.array(z.string()).readonly().optional(),
   keep: z.array(z.string()).readonly().optional(),
-  /** The first and last ids of the tasks that it comes after, directly or not. Their results go along whatever their size. */
+  /** The first and last ids of the tasks that it comes after, directly or not. Their results are uploaded whatever their size. */
   after: z
     .array(z.tuple([z.number(), z.number()]).readonly())
     .readonly()
     .optional(),
-  /** The commit with which the folder went along. */
+  /** The commit with which the folder was uploaded. */
   git: z.object({ commit: z.string(), isDirty: z.boolean() }).optional(),
   /** The newest checkpoint that this node has fetched. `home` is set once they were put into the folder. */
   checkpoint: z

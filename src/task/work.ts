@@ -4,7 +4,7 @@ import { LIMITS, type NodeId, type PeerId, type TaskId } from '../base/index.ts'
 
 const side = z.number().int().min(0).max(LIMITS.terminalSideMax)
 
-/** A folder of the submitter that goes along with the command. What the command makes or changes in it comes back. */
+/** A folder of the submitter that is uploaded with the command. Files that the command makes or changes in it are downloaded. */
 const filesSchema = z.object({
   /** The same for every command from the same folder, so that its copy at the worker is used again. */
   workspace: z.string().min(1).max(LIMITS.idBytesMax),

@@ -49,7 +49,7 @@ const labelsOf = ({ samples }: Family): string =>
 
 export function metricsPage(own = populiFamilies(), nvidia = nvidiaFamilies()): string {
   return page('Metrics', [
-    'The figures that every node serves at `/metrics` for Prometheus. [Metrics](../operating/metrics.md) shows how to collect them.',
+    'The metrics that every node serves at `/metrics` for Prometheus. [Metrics](../operating/metrics.md) shows how to collect them.',
     '',
     '## Of the mesh',
     '',

@@ -168,7 +168,7 @@ export function configurationPage(
       `- Environment: ${setting.env.map((name) => `\`${name}\``).join(', then ')}`,
       ...(setting.older !== undefined
         ? [
-            '- Under its name `VOX_…` only what the older `populi` understood; anything else counts as not set',
+            '- Under its name `VOX_…` only what the legacy `populi` understood; anything else counts as not set',
           ]
         : []),
       '',

@@ -79,7 +79,7 @@ function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Read
 }
 
 /** A table `[models.start.NAME]` as written: a model server that the node starts on demand. */
-interface StartTable {
+type StartTable = {
   readonly command: readonly string[]
   readonly gpus?: number
   readonly min_vram?: string

@@ -1,4 +1,4 @@
-/** Asks the address for models of a real node. */
+/** Asks the model proxy of a real node. */
 import { controlClient } from '../../../bootstrap/control-client.ts'
 import type { DemoNode } from '../../../bootstrap/demo/demo-node.ts'
 

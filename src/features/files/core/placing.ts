@@ -31,11 +31,11 @@ export function decidePlacing(here: HereNow | undefined): Placing {
   return relation === 'beginning_of_result' && here.mayHaveGrown ? 'replace' : 'beside'
 }
 
-const POPULI_FILES: ReadonlySet<string> = new Set(['.populiignore', 'populi.project.toml', 'mesh.toml'])
+const CONFIG_FILES: ReadonlySet<string> = new Set(['.populiignore', 'populi.project.toml', 'mesh.toml'])
 const GIT_FILES: ReadonlySet<string> = new Set(['.gitignore', '.gitattributes', '.gitmodules'])
 
 export const isSteeringName = (name: string): boolean =>
-  POPULI_FILES.has(name.toLowerCase()) || GIT_FILES.has(name.toLowerCase())
+  CONFIG_FILES.has(name.toLowerCase()) || GIT_FILES.has(name.toLowerCase())
 
 /**
  * Whether such a result may be placed under its own name anyway. Many tools write a `.gitignore`, and lines without `!`
