@@ -2,27 +2,27 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { type Plugin, rolldown } from 'rolldown'
+import { chunkNames } from './chunks.ts'
 import { licencesOf } from './licences.ts'
 import { bundlePage } from './page.ts'
 
 /**
- * `main` is the command line; the library is `index`. The others are processes that a node starts, and looks for in the folder of the file that
- * starts them.
+ * A node starts these as processes, and looks for them in the folder of the file that starts them.
  */
-const ENTRIES = {
-  main: 'src/cli/main.ts',
-  index: 'src/index.ts',
+const PROCESSES = {
   'guardian-main': 'src/exec/guardian-main.ts',
   'host-main': 'src/exec/functions/host-main.ts',
   'probe-main': 'src/gpu/probe-main.ts',
   'files-main': 'src/features/files/process/files-main.ts',
 }
+const ENTRIES = { main: 'src/cli/main.ts', index: 'src/index.ts', ...PROCESSES }
 
 export async function bundleProgram(root: string, folder: string): Promise<void> {
   const bundle = await rolldown({
     cwd: root,
     input: ENTRIES,
     platform: 'node',
+    preserveEntrySignatures: 'allow-extension',
     external: ['koffi'],
     plugins: [databaseBinary],
   })
@@ -31,6 +31,10 @@ export async function bundleProgram(root: string, folder: string): Promise<void>
     // Everything but the entry of the shell lies in one folder, two levels below package.json like the sources that read it.
     entryFileNames: ({ name }) => (name === 'main' ? 'cli/main.js' : 'program/[name].js'),
     chunkFileNames: 'program/[name]-[hash].js',
+    codeSplitting: {
+      includeDependenciesRecursively: false,
+      groups: [{ debugName: 'layers', name: chunkNames(root, Object.values(PROCESSES)) }],
+    },
     comments: false,
   })
   const chunks = output.filter((file) => file.type === 'chunk')

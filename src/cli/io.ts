@@ -10,7 +10,7 @@ import { hasBattery, ownArgumentBytes } from '../os/index.ts'
 import { exitCodeOfSignal } from './exit-code.ts'
 import { type HomeTerminal, homeTerminal } from './home-terminal.ts'
 import type { PassedInput } from './passed-input.ts'
-import { processInput } from './process-input.ts'
+import { hasUnreadInput, processInput } from './process-input.ts'
 
 export interface CliIo {
   readonly env: Readonly<Record<string, string | undefined>>
@@ -84,7 +84,7 @@ export function processIo(): ProcessIo {
     get stdin() {
       return process.stdin
     },
-    hasUnreadInput: async () => (await import('./process-input.ts')).hasUnreadInput(),
+    hasUnreadInput,
     isStdinTerminal: isatty(0),
     terminal: homeTerminal(),
     passedInput: processInput,
