@@ -3,10 +3,7 @@ import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** These files replace modules, which needs vite. */
-const MOCKING = [
-  'test/features/doctor/cli.test.ts',
-  'test/features/legacy/import-hub.test.ts',
-]
+const MOCKING = ['test/features/doctor/cli.test.ts', 'test/features/legacy/import-hub.test.ts']
 
 /** These files change their process, so each gets one of its own. All others share one, and load the sources once. */
 const ISOLATED = ['test/{exec,gpu,smoke}/**/*.test.ts', 'test/pins/start-and-stop.test.ts']

@@ -407,11 +407,7 @@ export class RaftCore {
 }
 
 /** How a leader handles the answers of its followers (§5.3). */
-function onAppendAccepted(
-  state: RaftState,
-  leadership: Leadership,
-  response: AppendAccepted,
-): StepResult {
+function onAppendAccepted(state: RaftState, leadership: Leadership, response: AppendAccepted): StepResult {
   const progress = leadership.progress.get(response.from)
   if (progress === undefined) return { outcome: 'ignored', reason: 'unknown-peer' }
   if (response.matchIndex > state.log.lastIndex) return { outcome: 'refused', reason: 'beyond-log' }
@@ -423,11 +419,7 @@ function onAppendAccepted(
   return HANDLED
 }
 
-function onAppendRejected(
-  state: RaftState,
-  leadership: Leadership,
-  response: AppendRejected,
-): StepResult {
+function onAppendRejected(state: RaftState, leadership: Leadership, response: AppendRejected): StepResult {
   const progress = leadership.progress.get(response.from)
   if (progress === undefined) return { outcome: 'ignored', reason: 'unknown-peer' }
   if (response.rejectedIndex > state.log.lastIndex) return { outcome: 'refused', reason: 'beyond-log' }
