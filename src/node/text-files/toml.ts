@@ -18,7 +18,7 @@ const ODD_SPACE = /[^\S \t\r\n]|[\u200b-\u200d\u2060]/u
 export function parseToml(text: string, refused: (flaw: TomlFlaw) => CodedError): TomlTable {
   const flaw = (line: number, why: string, expected?: string): CodedError => {
     const got = (text.split(/\r\n?|\n/)[line - 1] ?? '').trim().slice(0, GOT_CHARS_MAX).toWellFormed()
-    return refused({ line, got, why, expected: expected ?? causeIn(text, line) })
+    return refused({ line, got, why, expected: expected ?? causeIn(text, line, why) })
   }
   let table: TomlTable
   try {
@@ -49,8 +49,13 @@ function isTooDeep(table: TomlTable): boolean {
 }
 
 /** Causes that cannot be seen in an editor, or that come from copying. */
-function causeIn(text: string, line: number): string | undefined {
+function causeIn(text: string, line: number, why: string): string | undefined {
   const written = text.split('\n')[line - 1] ?? ''
+  const table = /^\s*\[+([\w.-]+)\]/.exec(written)?.[1]
+  if (why.includes('redefine'))
+    return table === undefined
+      ? 'each key once; keep one of the two lines'
+      : `each table once; move the lines below this one up to the other settings of ${table}, in the same form`
   const odd = ODD_SPACE.exec(written)?.[0].codePointAt(0)
   if (/\r(?!$)/.test(written))
     return 'lines that end with LF or CRLF, but these end with CR alone; save the file with Unix line ends'

@@ -1,3 +1,6 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
 /** `populi doctor` as a table: facts in, findings out. `test/e2e/doctor.test.ts` breaks real networks. */
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
@@ -303,6 +306,16 @@ describe('no node answers here', () => {
     obstacle.mockResolvedValue(taken)
     expect(await codeOf({ control })).toEqual(['net.port_in_use'])
     expect(await codeOf({ control: broken('control.socket_unusable') })).toEqual(['control.socket_unusable'])
+  })
+})
+
+test('a populi.toml with which the running node would not start again is a finding that names the cause', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'populi-doctor-'))
+  onTestFinished(() => rm(dataDir, { recursive: true }))
+  await writeFile(join(dataDir, 'populi.toml'), 'models.share = true\n[models]\nlisten = [9849]\n')
+  expect(await cli(['doctor', '--data-dir', dataDir], { control: controlOf({}) })).toMatchObject({
+    code: 1,
+    out: expect.stringMatching(/line 2 of .*populi\.toml.*each table once; move the lines below/),
   })
 })
 

@@ -57,7 +57,9 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis>
   }
   const facts =
     status.authority.leader === first.status.authority.leader ? first : await examine(cli, about, status)
-  const findings = findingsOf(facts)
+  const { flawInSettings } = await import('../node/at-rest.ts')
+  const flaw = flawInSettings(cli.dataDir, cli.features)
+  const findings = [...findingsOf(facts), ...(flaw === undefined ? [] : [findingOf(status.nodeId, flaw)])]
   return { findings, checked: checkedText(facts), notes: notesOf(facts, findings) }
 }
 

@@ -3,10 +3,10 @@
 import { once } from 'node:events'
 import { createServer } from 'node:net'
 import { resolve } from 'node:path'
-import { CodedError, isErrorCode, SystemClock, silentLogger } from '../../../base/index.ts'
+import { CodedError, isErrorCode, SystemClock, silentLogger, toCodedError } from '../../../base/index.ts'
 import type { SettingsOwner } from '../../../base/values/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'
-import { configAtRest, type WholeConfig } from '../../../node/config/index.ts'
+import { configAtRest, readConfigFile, type WholeConfig } from '../../../node/config/index.ts'
 import { loadIdentity } from '../../../node/identity/index.ts'
 import { checkFolder, EventLog, eventsPath, storePath } from '../../../node/index.ts'
 import { isDiskFull, requireFree } from '../../../store/index.ts'
@@ -30,6 +30,16 @@ export async function obstacleAtRest(
   } catch (thrown) {
     if (thrown instanceof CodedError) return thrown
     throw thrown
+  }
+}
+
+/** A running node keeps its settings when populi.toml becomes invalid, but would not start again. */
+export function flawInSettings(dataDir: string, features: readonly SettingsOwner[]): Obstacle | undefined {
+  try {
+    readConfigFile(dataDir, features)
+    return undefined
+  } catch (thrown) {
+    return toCodedError(thrown)
   }
 }
 
