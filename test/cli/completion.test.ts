@@ -39,7 +39,8 @@ test.each([
   ['populi completion ', 'bash zsh fish'],
   ['populi run --name "a b" --on ', 'desk attic nas'],
   ['populi shell attic ', ''],
-  ['populi cancel 41 ', '51 41'],
+  ['populi wait 41 ', '51 41'],
+  ['populi cancel ', '41'],
   ['populi schedule pause ', 'photos'],
   ['populi schedule add ', ''],
   ['populi backup ', 'files'],
@@ -82,6 +83,8 @@ const TYPED = [
   ['populi schedule show ', 'populi schedule show photos'],
   ['populi restore sav', 'populi restore saved.bin'],
   ['populi restore --passphrase-file=sav', 'populi restore --passphrase-file=saved.bin'],
+  ['populi restore my\\ f', 'populi restore my file'],
+  ['populi restore ~/sav', 'populi restore ~/saved.bin'],
   ['populi status sav', 'populi status sav'],
 ] as const
 
@@ -117,7 +120,7 @@ describe('in real shells', () => {
     await writeFile(join(folder, 'populi'), `#!/bin/sh\ncase $3 in\n${cases.join('\n')}\nesac\n`, {
       mode: 0o755,
     })
-    await writeFile(join(folder, 'saved.bin'), '')
+    for (const name of ['saved.bin', 'my file']) await writeFile(join(folder, name), '')
     for (const [shell, name] of Object.entries({ bash: 'for.bash', zsh: '_populi', fish: 'for.fish' }))
       await writeFile(join(folder, name), (await cli(['completion', shell])).out)
   })
@@ -129,7 +132,7 @@ describe('in real shells', () => {
     ['zsh -f', 'bindkey -e; fpath=(~ $fpath); autoload compinit; compinit -u -D'],
   ])('%s after `%s` (needs zsh)', async (shell, setup) => {
     const lines = await run('zsh', '-fc', ON_TERMINAL, 'zsh', shell, setup, ...TYPED.map(([line]) => line))
-    expect(lines).toEqual(TYPED.map(([, line]) => line))
+    expect(lines).toEqual(TYPED.map(([, line]) => line.replace('~', folder)))
   })
 
   test.skipIf(!has('fish'))('fish (needs fish)', async () => {
@@ -137,7 +140,7 @@ describe('in real shells', () => {
       'source for.fish; for line in $argv; echo (complete -C $line | string split -f1 \\t) .; end'
     const words = await run('fish', '--no-config', '-c', script, ...TYPED.map(([line]) => line))
     expect(words).toEqual(
-      TYPED.map(([line, after]) => (line === after ? '.' : `${after.split(' ').at(-1)} .`)),
+      TYPED.map(([line, after]) => (line === after ? '.' : `${after.split(/(?<!my) /).at(-1)} .`)),
     )
   })
 })

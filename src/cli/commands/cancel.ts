@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { taskId } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { reportError } from '../errors.ts'
+import { taskValues } from '../help/command-text.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { endText } from '../render/task.ts'
 
@@ -15,6 +16,7 @@ export function addCancel(cli: Cli, program: Command): void {
     group: 'run',
     summary: 'cancel tasks and wait until they have ended',
     guessedAs: { kill: (args) => idsIn(args) ?? ['ID'], stop: idsIn },
+    values: { id: taskValues(({ endedUnixMs }) => endedUnixMs === undefined) },
     description:
       'Several tasks are cancelled at the same time. If a task is bound to a node that is out of reach, the cancel is recorded for later and the command exits with 5. Any other task on such a node counts as ended when its lease expires. Ctrl-C ends the waiting, but the tasks are still cancelled. With --json, each task is one line.',
     examples: ['populi cancel 4711', 'populi cancel 4711 4712'],

@@ -26,16 +26,13 @@ _populi() {
 }
 if [[ $funcstack[1] == _populi ]]; then _populi "$@"; else compdef _populi populi; fi
 `,
-  fish: `function __populi_complete
+  fish: `function __populi_has_words
   set -l lines (command populi __complete -- (commandline -cp | string collect) 2>/dev/null)
-  set -l token (commandline -ct)
-  set -l option (string match -r -- '^--[^=]*=' "$token")
-  if test "$lines[1]" = files
-    set lines files (__fish_complete_path (string replace -r -- '^--[^=]*=' '' "$token"))
-  end
-  string join \\n -- "$option"$lines[2..]
+  set -l option (string match -r -- '^--[^=]*=' (commandline -ct))
+  set -g __populi_words "$option"$lines[2..]
+  test "$lines[1]" != files
 end
-complete -c populi -f -k -a '(__populi_complete)'
+complete -c populi -n __populi_has_words -f -k -a '$__populi_words'
 `,
 } as const
 

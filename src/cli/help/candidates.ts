@@ -6,18 +6,12 @@ import type { Cli } from '../command.ts'
 import { chosenMesh, profilesOf } from '../profiles.ts'
 import { cutText, printable } from '../render/text.ts'
 import { unlessSlow } from '../unless-slow.ts'
-import { type Candidate, commandTexts, subcommandsOf, type Values } from './command-text.ts'
+import { type Candidate, commandTexts, subcommandsOf, taskValues, type Values } from './command-text.ts'
 
 const DESCRIPTION_WIDTH = 65
 
 const machines: Values = async (clientOf) =>
   (await clientOf(CORE_CALLS).nodes()).map((one) => [one.nodeId, one.status])
-
-/** The newest first. */
-const tasks: Values = async (clientOf) =>
-  (await clientOf(CORE_CALLS).tasks())
-    .map(({ taskId, state, name, argv }): Candidate => [taskId, `${state}: ${name ?? argv.join(' ')}`])
-    .reverse()
 
 const profiles: Values = async (_, io) => profilesOf(io).map(({ profile }) => profile)
 
@@ -30,7 +24,7 @@ function valuesOf(command: Command, taker: Argument | Option): Values {
   if (taker.parseArg !== undefined && 'choices' in taker.parseArg) return taker.parseArg.choices as Values
   const placeholder = taker instanceof Argument ? key : (/[<[](.*)[>\]]/.exec(taker.flags)?.[1] ?? '')
   if (/^(nodes?|machine)$/.test(placeholder)) return machines
-  if (/^(id|task)$/.test(placeholder)) return tasks
+  if (/^(id|task)$/.test(placeholder)) return taskValues(() => true)
   if (/^(file|folder|path|command)$/.test(placeholder)) return 'files'
   return placeholder.includes('|') ? placeholder.split('|') : []
 }

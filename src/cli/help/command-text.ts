@@ -1,7 +1,7 @@
 /** The description that a command declares. Help, completion, manual pages and hints are all derived from it. */
 
 import type { Command } from 'commander'
-import type { Calls, Client } from '../../node/control/index.ts'
+import { type Calls, type Client, CORE_CALLS, type TaskView } from '../../node/control/index.ts'
 import type { CliIo } from '../io.ts'
 
 /** The headings of `populi --help`, in its order. The first two groups must fit on a screen of 24 lines. */
@@ -24,6 +24,15 @@ export type Values =
   | 'files'
   | readonly Candidate[]
   | ((clientOf: <Of extends Calls>(calls: Of) => Client<Of>, io: CliIo) => Promise<readonly Candidate[]>)
+
+/** The newest first. */
+export const taskValues =
+  (fits: (task: TaskView) => boolean): Values =>
+  async (clientOf) =>
+    (await clientOf(CORE_CALLS).tasks())
+      .filter(fits)
+      .map(({ taskId, state, name, argv }): Candidate => [taskId, `${state}: ${name ?? argv.join(' ')}`])
+      .reverse()
 
 export interface CommandText {
   /** Every command directly below `populi` has one. */
@@ -71,3 +80,9 @@ export const withSubcommands = (command: Command): readonly Command[] => [
   command,
   ...subcommandsOf(command).flatMap(withSubcommands),
 ]
+
+/** The innermost command that `words` name, and the words after its name. */
+export function descend(command: Command, words: readonly string[]): readonly [Command, readonly string[]] {
+  const inner = command.commands.find((one) => one.name() === words[0])
+  return inner === undefined ? [command, words] : descend(inner, words.slice(1))
+}
