@@ -143,12 +143,12 @@ nas          unseen   never        -         -  -                        off    
   )
 })
 
-test('nodes --wide on a terminal: all columns, and the last one is cut to fit', async () => {
+test('nodes --wide on a terminal: all columns, and whole addresses', async () => {
   const { out } = await cli(['nodes', '--wide'], { columns: 160, env: { NO_COLOR: '1' } })
   expect(out).toMatch(
     / AUTHORITY +REMOTE +RUNNING +LINK +TASKS +VERSION +ADDRESSES\n.* voter .* train llama /,
   )
-  expect(out).toMatch(/^attic .{153}…$/m)
+  expect(out).toMatch(/^attic .*\/ip4\/100\.64\.0\.2\/tcp\/9846$/m)
 })
 
 test('nodes on a terminal: coloured, and the colours do not shift the columns', async () => {
@@ -194,6 +194,16 @@ test('tasks: an end by signal and an error; control characters of others do not 
     `TASK  STATE   NODE   LEASE  CREATED    OUTCOME               COMMAND
   81  failed  attic     17  1 min ago  ended by SIGKILL      '\\u001b[2Jevil\\n' '\\u202e'
   81  failed  attic     17  1 min ago  command not found: x  x
+`,
+  )
+})
+
+test('tasks on a terminal: a long outcome shares the width with the command', async () => {
+  const control = new FakeControl()
+  control.tasks = () => [{ ...DONE, state: 'failed', error: 'attic had to stop: '.repeat(5) }]
+  expect((await cli(['tasks'], { control, columns: 80, env: { NO_COLOR: '1' } })).out).toBe(
+    `TASK  STATE   NODE   LEASE  CREATED    OUTCOME               COMMAND
+  81  failed  attic     17  1 min ago  attic had to stop: …  python3 'train mod…
 `,
   )
 })

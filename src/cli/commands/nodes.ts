@@ -17,11 +17,12 @@ export function addNodes(cli: Cli, program: Command): void {
     description:
       'More columns appear when a machine has something to report. In the column LINK, ! marks a connection that has become worse or fails.',
     examples: ['populi nodes', 'populi nodes --wide'],
-    guessedAs: { ls: () => [] },
+    guessedAs: { ls: () => [], list: () => [] },
     run: async ({ wide = false }) => {
       const nodes = await cli.client.nodes()
       const rows = cli.json ? [] : await rowsOf(cli, nodes)
-      await cli.answer(nodes, () => renderTable(columns(rows, wide), rows, cli.look))
+      const look = wide ? { ...cli.look, width: undefined } : cli.look
+      await cli.answer(nodes, () => renderTable(columns(rows, wide), rows, look))
     },
   }).option('--wide', 'also show votes, connections, versions and addresses')
 }
@@ -42,7 +43,9 @@ async function rowsOf(cli: Cli, nodes: readonly NodeView[]): Promise<readonly Ro
   return nodes.map((node) => ({
     ...node,
     gpus: gpus.find(({ nodeId }) => nodeId === node.nodeId),
-    taskNames: running.filter((task) => task.node === node.nodeId).map(({ name }) => name),
+    taskNames: running
+      .filter((task) => task.node === node.nodeId && node.status !== 'dead')
+      .map(({ name }) => name),
   }))
 }
 

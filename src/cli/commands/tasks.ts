@@ -19,7 +19,11 @@ export function addTasks(cli: Cli, program: Command): void {
   addCommand<TasksOptions>(cli, program, 'tasks', {
     group: 'run',
     summary: 'list the tasks that were submitted on this node',
-    guessedAs: { ps: (args) => (args.some((word) => /^-*a/.test(word)) ? ['--all'] : []), ls: () => [] },
+    guessedAs: {
+      ps: (args) => (args.some((word) => /^-*a/.test(word)) ? ['--all'] : []),
+      ls: () => [],
+      list: () => [],
+    },
     description: `The list starts with the oldest task. It contains all unfinished tasks and the ${ENDED_LISTED} newest of those that have ended.`,
     examples: ['populi tasks', 'populi tasks --state running --state offered', 'populi tasks --all --json'],
     run: async (options) => {
@@ -56,7 +60,11 @@ const columns = (now: number): readonly Column<TaskView>[] => [
   { title: 'LEASE', align: 'right', cell: (task) => task.leaseId },
   { title: 'CREATED', cell: (task) => ago(now - task.createdUnixMs) },
   // Only the first line fits into a table. `populi task` shows all of them.
-  { title: 'OUTCOME', cell: (task) => task.waits ?? awayText(task) ?? outcome(task)?.split('\n')[0] },
+  {
+    title: 'OUTCOME',
+    shrinks: true,
+    cell: (task) => task.waits ?? awayText(task) ?? outcome(task)?.split('\n')[0],
+  },
   {
     title: 'COMMAND',
     cell: ({ name, argv }) => `${name === undefined ? '' : `${name}: `}${commandLine(argv)}`,

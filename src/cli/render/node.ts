@@ -21,7 +21,7 @@ export function linkText(node: NodeView): string | undefined {
   const { link } = node
   if (link === undefined) return undefined
   const path = `${link.path ?? 'none'}${isTroubled(node) ? '!' : ''}`
-  const rtt = link.rttMs === undefined ? '' : ` ${milliseconds(link.rttMs)}`
+  const rtt = link.rttMs === undefined || link.path === undefined ? '' : ` ${milliseconds(link.rttMs)}`
   return `${path}${rtt}${link.losesLong === true ? ', loses long messages: MTU?' : ''}`
 }
 

@@ -4,14 +4,16 @@ import { cutText, printable, textWidth } from './text.ts'
 export interface Column<Row> {
   readonly title: string
   readonly align?: 'right'
+  /** On a terminal that is too narrow, this column and the last one share the width that is left. */
+  readonly shrinks?: true
   /** `undefined` is shown as `-`. */
   cell(row: Row): string | number | undefined
   colour?(row: Row): Colour | undefined
 }
 
 const GAP = '  '
-/** The last column is never cut below this width, because nothing useful would be left. Longer lines then wrap. */
-const LAST_COLUMN_WIDTH_MIN = 12
+/** A column is never cut below this width, because nothing useful would be left. Longer lines then wrap. */
+const CUT_WIDTH_MIN = 12
 
 /** A table with aligned columns. On a terminal (`width`) the last column is cut to fit. */
 export function renderTable<Row>(
@@ -30,13 +32,20 @@ export function renderTable<Row>(
   ]
   const widths = columns.map((_, at) => Math.max(...lines.map((line) => textWidth(line[at]?.text ?? ''))))
   const last = columns.length - 1
-  const before = widths.slice(0, last).reduce((sum, each) => sum + each + GAP.length, 0)
-  const widthLeft =
-    width === undefined ? Number.POSITIVE_INFINITY : Math.max(width - before, LAST_COLUMN_WIDTH_MIN)
+  const leftForLast = (): number =>
+    widths.slice(0, last).reduce((left, each) => left - each - GAP.length, width ?? Number.POSITIVE_INFINITY)
+  const shrinking = columns.findIndex(({ shrinks }) => shrinks)
+  const natural = widths[shrinking]
+  if (natural !== undefined) {
+    const both = natural + leftForLast()
+    const share = Math.max(both - (widths[last] ?? 0), Math.ceil(both / 2), CUT_WIDTH_MIN)
+    widths[shrinking] = Math.min(natural, share)
+  }
+  widths[last] = Math.min(widths[last] ?? 0, Math.max(leftForLast(), CUT_WIDTH_MIN))
   const rendered = lines.map((line) =>
     line
       .map(({ text, colour }, at) => {
-        const shown = at === last ? cutText(text, widthLeft) : text
+        const shown = at === last || at === shrinking ? cutText(text, widths[at] ?? 0) : text
         const painted = colour === undefined ? shown : paint(colour, shown)
         const padding = ' '.repeat(Math.max(0, (widths[at] ?? 0) - textWidth(shown)))
         if (columns[at]?.align === 'right') return padding + painted
