@@ -38,6 +38,7 @@ import { addVersion } from './commands/version.ts'
 import { addWait } from './commands/wait.ts'
 import type { CliDeps } from './deps.ts'
 import { calledName, reportError, reportUsage } from './errors.ts'
+import { commandTexts, descend } from './help/command-text.ts'
 import { formatHelp } from './help/layout.ts'
 import type { CliIo } from './io.ts'
 
@@ -77,7 +78,7 @@ export async function main(
   )
   try {
     checkArguments(argv, io.commandLine)
-    await program.parseAsync(withHelpOption(argv), { from: 'user' })
+    await program.parseAsync(withHelpOption(program, argv), { from: 'user' })
     await Promise.all(written)
     return cli.exitCode
   } catch (thrown) {
@@ -88,11 +89,24 @@ export async function main(
   }
 }
 
-/** `populi help schedule add` is `populi schedule add --help`. Commander's own command knows only one level. */
-function withHelpOption(argv: readonly string[]): readonly string[] {
+/**
+ * `populi help schedule add` is `populi schedule add --help`, because commander's own command knows only one level. For an unknown
+ * command the option is dropped, so that commander reports the mistake instead of printing the general help.
+ */
+function withHelpOption(program: Command, argv: readonly string[]): readonly string[] {
   const isValue = (at: number): boolean => argv[at - 1] === '--data-dir' || argv[at - 1] === '--profile'
-  const first = argv.findIndex((word, at) => !word.startsWith('-') && !isValue(at))
-  return argv[first] === 'help' ? [...argv.toSpliced(first, 1), '--help'] : argv
+  const isName = (word: string, at: number): boolean => !word.startsWith('-') && !isValue(at)
+  const isHelp = argv.find(isName) === 'help'
+  const called = isHelp ? argv.toSpliced(argv.findIndex(isName), 1).filter((word) => word !== '--all') : argv
+  const [command, [unknown]] = descend(program, argv.filter(isName).slice(isHelp ? 1 : 0))
+  if (
+    unknown !== undefined &&
+    unknown !== 'help' &&
+    command.commands.length > 0 &&
+    !commandTexts.has(command)
+  )
+    return called.filter((word) => word !== '--help' && word !== '-h')
+  return isHelp ? [...called, '--help'] : called
 }
 
 export function buildProgram(

@@ -4,7 +4,7 @@ import { type CodedError, commandLine, toCodedError } from '../base/index.ts'
 import { nearest } from '../base/values/index.ts'
 import { toJson } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
-import { commandTexts, withSubcommands, wordsOf } from './help/command-text.ts'
+import { commandTexts, descend, withSubcommands, wordsOf } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
 import type { MeshOptions } from './profiles.ts'
 import { paintFor } from './render/paint.ts'
@@ -71,7 +71,8 @@ export async function reportUsage(
   if (thrown.code === 'commander.help') return EXIT_USAGE
   const guessed = thrown.code === 'commander.unknownCommand' ? guessedLines(program) : []
   // The arguments of a guessed command, as in `ssh attic top`, name no command.
-  const path = guessed.length > 0 ? [program] : commandPath(program, argv)
+  const refused = guessed.length > 0 ? wordsOf(descend(program, program.args)[0]) : argv
+  const path = commandPath(program, refused)
   const sentence = thrown.message.replace(/^error: /, '')
   const meant = guessed.map((line) => `\`${line}\``).join(' or ') || meantBy(sentence, path.at(-1) ?? program)
   const suggestion = onlyForSubmit(sentence, path) ?? (meant === undefined ? '' : `Did you mean ${meant}? `)
@@ -110,28 +111,26 @@ function onlyForSubmit(sentence: string, [program, called]: readonly Command[]):
 /** The command or option whose name is closest to the unknown one. */
 function meantBy(sentence: string, command: Command): string | undefined {
   const [, kind, typed = ''] = /^unknown (command|option) '([^'=]+)/.exec(sentence) ?? []
-  if (kind === 'command')
-    return nearest(
-      typed,
-      command.commands.map((one) => one.name()),
-    )
-  if (kind !== 'option' || !typed.startsWith('--')) return undefined
-  return nearest(
-    typed,
-    command.options.flatMap(({ long }) => long ?? []),
-  )
+  if (kind === 'command') return nearest(typed, [...command.commands.map((one) => one.name()), 'help'])
+  const options = command.options.flatMap(({ long }) => long ?? [])
+  if (typed === '-v' && options.includes('--version')) return '--version'
+  return typed.startsWith('--') ? nearest(typed, options) : undefined
 }
 
 /** The command lines that may be meant by the unknown command which `program` has just refused, such as `kill 42`. */
 function guessedLines(program: Command): readonly string[] {
-  const [typed = '', ...args] = program.args
-  if (program.commands.some((one) => one.name() === typed)) return []
+  const [parent, [typed = '', ...args]] = descend(program, program.args)
   const { dataDir, profile } = program.opts<MeshOptions>()
   const mesh = [...(dataDir ? ['--data-dir', dataDir] : []), ...(profile ? ['--profile', profile] : [])]
-  return withSubcommands(program).flatMap((command) => {
+  const found = withSubcommands(parent).flatMap((command) => {
     const guesses = Object.entries(commandTexts.get(command)?.guessedAs ?? {})
+    const fits = command.registeredArguments.length > 0 || (args[0]?.startsWith('-') ?? true)
     // A subcommand may have been typed without its parent, as in `quarantine attic`.
-    const meant = command.name() === typed ? args : guesses.find(([name]) => name === typed)?.[1](args)
-    return meant === undefined ? [] : [commandLine([...wordsOf(command), ...mesh, ...meant])]
+    const meant =
+      command.name() === typed && fits ? args : guesses.find(([name]) => name === typed)?.[1](args)
+    const line = meant && commandLine([...wordsOf(command), ...mesh, ...meant])
+    return line === undefined || command === parent ? [] : [{ line, isNear: command.parent === parent }]
   })
+  const near = found.filter(({ isNear }) => isNear)
+  return (near.length > 0 ? near : found).map(({ line }) => line)
 }

@@ -41,7 +41,12 @@ test.each([
   expect(out).toContain('\n  --on <')
   expect(out).not.toContain(`\n  ${rare}`)
   expect(out).toContain(`\`populi ${name} --help --all\` shows`)
-  for (const line of [`${name} --help --all`, `${name} --all -h`, `help ${name} --all`]) {
+  for (const line of [
+    `${name} --help --all`,
+    `${name} --all -h`,
+    `help ${name} --all`,
+    `help --all ${name}`,
+  ]) {
     const all = await cli(line.split(' '))
     expect(all).toMatchObject({ code: 0, out: expect.stringContaining(`\n  ${rare}`) })
     expect(all.out).not.toContain('--help --all')
@@ -50,6 +55,11 @@ test.each([
 
 test.each([
   ['ps', 'tasks'],
+  ['help ps', 'tasks'],
+  ['ps --help', 'tasks'],
+  ['start', 'up'],
+  ['list', 'nodes` or `populi tasks'],
+  ['remove attic', 'admin retire attic` or `populi schedule remove attic'],
   ['ps -a', 'tasks --all'],
   ['ls', 'nodes` or `populi tasks'],
   ['ssh attic', 'shell attic'],
@@ -63,4 +73,16 @@ test.each([
   const { code, out, err } = await cli(typed.split(' '))
   expect({ code, out }).toStrictEqual({ code: 2, out: '' })
   expect(err).toContain(`hint: Did you mean \`populi ${meant}\`? \`populi --help\``)
+})
+
+test.each([
+  ['admin unfreeze desk', '`populi admin freeze desk --off`? `populi admin --help`'],
+  ['schedule ls', '`populi schedule list`?'],
+  ['schedule rm x', '`populi schedule remove x`?'],
+  ['help schedule ad', 'add?'],
+  ['hlep', 'help?'],
+  ['-v', '--version?'],
+])('populi %s is answered with: Did you mean %s', async (typed, meant) => {
+  const err = expect.stringContaining(`Did you mean ${meant}`)
+  expect(await cli(typed.split(' '))).toStrictEqual({ code: 2, out: '', err })
 })

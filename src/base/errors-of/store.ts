@@ -54,7 +54,7 @@ export const STORE_ERRORS = {
     'there is no node in {path}',
     404,
     3,
-    'run `populi init` to found a mesh, or `populi join INVITE` to join one',
+    'run `populi up` to found a mesh or to join one; scripts use `populi init` or `populi join INVITE`',
   ),
   'store.exists': entry(
     '{path} already belongs to node {node} of the mesh {scope}',

@@ -86,6 +86,7 @@ function addMaintenance(cli: Cli, admin: Command): void {
 function addFreeze(cli: Cli, admin: Command): void {
   const command = addCommand<OrderOptions>(cli, admin, 'freeze', {
     summary: 'give a node only the new tasks that name it',
+    guessedAs: { unfreeze: (args) => [...args, '--off'] },
     description: `${REACH}\n\nThe node keeps its running tasks, its vote, and the schedules that no other node takes. \`populi depends\` shows what still needs it.`,
     examples: ['populi admin freeze attic --reason "to be sold"', 'populi admin freeze attic --off'],
     run: async (options, [node = '']) => {
@@ -103,6 +104,7 @@ function addFreeze(cli: Cli, admin: Command): void {
 function addRetire(cli: Cli, admin: Command): void {
   const command = addCommand<OrderOptions & { readonly yes?: boolean }>(cli, admin, 'retire', {
     summary: 'take a node out of service for good',
+    guessedAs: { remove: (args) => args, rm: (args) => args },
     description: `${REACH}\n\nThe node is treated as in quarantine and also loses its vote. A new machine can join with its node id. \`--off\` takes the order back.`,
     examples: ['populi admin retire attic --yes', 'populi admin retire attic --off'],
     run: async (options, [node = '']) => {

@@ -10,7 +10,7 @@ import { duration } from '../render/time.ts'
 import { showWords } from '../setup/shown-words.ts'
 
 export function addInvite(cli: Cli, program: Command): void {
-  addCommand<{ ttl: number; role?: Role; for?: number; like?: string }>(cli, program, 'invite', {
+  addCommand<{ ttl?: number; role?: Role; for?: number; like?: string }>(cli, program, 'invite', {
     group: 'mesh',
     summary: 'print an invite that lets one more machine join',
     description:
@@ -21,7 +21,7 @@ export function addInvite(cli: Cli, program: Command): void {
       'populi invite --role worker --for 7d',
       'populi invite --like attic',
     ],
-    run: async ({ ttl, role, for: forMs, like }) => {
+    run: async ({ ttl = 15 * 60_000, role, for: forMs, like }) => {
       await refuseOlderNode(cli, {
         '--role': role === 'admin' ? undefined : role,
         '--for': forMs,
@@ -41,9 +41,8 @@ export function addInvite(cli: Cli, program: Command): void {
   })
     .option(
       '--ttl <duration>',
-      'how long the invite is valid',
+      'how long it is valid (default: 15m)',
       durationOption('--ttl', LIMITS.inviteTtlMsMax),
-      900_000,
     )
     .option(
       '--role <role>',

@@ -23,6 +23,7 @@ export function addUp(cli: Cli, program: Command): void {
     group: 'mesh',
     summary: 'start the node of this machine; the first time, set it up',
     usualOptions: ['--join', '--new', '--node-id', '--lend', '--on', '--detach', '--no-service'],
+    guessedAs: { start: () => [] },
     values: { '--join': 'files' },
     loadOptions: async () => {
       flags = await settingFlags(cli)

@@ -60,7 +60,10 @@ export function renderModelChoice(view: ModelsView, look: Look): string {
   const awaited = view.models.find(({ mayWait }) => mayWait)
   const otherwise =
     awaited === undefined ? 'fails, because no server can take it' : `waits for ${awaited.node}`
-  const outcome = chosen === undefined ? otherwise : `goes to ${chosen.server} on ${chosen.node}`
+  const outcome =
+    chosen === undefined
+      ? otherwise
+      : `goes to ${chosen.server.replace(/^other\b/, 'the server')} on ${chosen.node}`
   // The reasons are in the last column, which must not be cut here.
   return (
     lines([`A request ${outcome}.`, '']) +

@@ -86,7 +86,7 @@ function addMuting(cli: Cli, reactions: Command): void {
   addCommand(cli, reactions, 'mute', {
     summary: 'mute the rules of all machines for a while',
     description:
-      'Events during this time are counted, but not reported later. The command names machines that it could not mute. Only an admin can mute other machines.',
+      'Events during this time are counted, but only problems that still last are reported afterwards. The command names machines that it could not mute. Only an admin can mute other machines.',
     examples: ['populi reactions mute 8h'],
     run: (_, [span = '1h']) => mute(durationOption('duration', LIMITS.ruleSpanMsMax)(span)),
   }).argument('[duration]', 'how long, such as 30m (default: 1h)')

@@ -94,7 +94,7 @@ function refuseWhatWouldFail(settings: GivenSchedule, { on, absolutePaths = fals
 
 function addList(cli: Cli, parent: Command, name: string): void {
   const text: CommandText = {
-    ...(parent.parent === null && { group: 'automation' }),
+    ...(parent.parent === null ? { group: 'automation' } : { guessedAs: { ls: () => [] } }),
     summary: 'list the schedules of the mesh with their next and last runs',
     examples: [`populi ${name === 'list' ? 'schedule list' : name}`],
   }
@@ -123,6 +123,7 @@ function addNamed<Options>(
     summary,
     examples,
     values: { name: scheduleNames },
+    guessedAs: verb === 'remove' ? { rm: (args) => args, delete: (args) => args } : {},
     run: async (options, [name = '']) => {
       await action(name, options)
     },
