@@ -42,7 +42,7 @@ export const SCHEDULE_ERRORS = {
     'no machine can run the schedule {name} for {author} ({why})',
     409,
     4,
-    'a machine runs what was typed on another one only after `populi lend on`; `populi nodes` and `populi gpus` show what the machines have',
+    '`populi nodes` shows the paths, labels and GPUs of the machines, and which of them lend themselves to the others (`populi lend on`)',
   ),
   'schedule.machine_gone': entry(
     'the schedule {name} runs only on {node}, which does not belong to the mesh any more',
