@@ -6,7 +6,7 @@ const OBEYS = 'remoteExecute: false, lends: false'
 registerHooks({
   load(url, context, next) {
     const loaded = next(url, context)
-    if (!url.endsWith('/rollout/switches.ts')) return loaded
+    if (!url.endsWith('/policy/switches.ts')) return loaded
     const source = String(loaded.source)
     if (!source.includes(OBEYS)) throw new Error(`${url} does not contain "${OBEYS}"`)
     return { ...loaded, source: source.replace(OBEYS, 'lends: false') }
