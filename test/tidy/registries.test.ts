@@ -27,7 +27,7 @@ test('every limit is read', () => {
 test('every type of event is recorded', () => {
   // What the CLI says about a type does not make it happen.
   const files = repositoryFiles().filter(({ path }) => !path.startsWith('src/cli/'))
-  expect(checkCodesUsed(Object.keys(EVENT_TYPES), 'src/node/events/event-types.ts', files)).toEqual([])
+  expect(checkCodesUsed(Object.keys(EVENT_TYPES), 'src/base/event-types.ts', files)).toEqual([])
 })
 
 test('every room has an index that says what it is for', () => {
