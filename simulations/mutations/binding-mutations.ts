@@ -50,6 +50,12 @@ export const BINDING_MUTATIONS: readonly Mutation[] = [
         find: 'if (bindCause !== undefined) this.bind(bindCause)',
         replace: '',
       },
+      // A worker that cannot renew its lease asks for the binding, which would hide the first edit.
+      {
+        file: 'src/task/bound-attempt.ts',
+        find: "if (this.unrenewed === this.attempt.current.number) this.bind('not_renewed')",
+        replace: '',
+      },
     ],
     scenarios: HOUSEHOLDS,
   },
