@@ -122,6 +122,22 @@ describe('a running task', () => {
     expect(await scene.finish(task)).toMatchObject({ state: 'completed', starts: 1 })
   })
 
+  it('3 voters: a restarted submitter does not move it, because its journal may lack a binding', async () => {
+    await start()
+    scene.mesh.facts.set('c', { remote_execute: false })
+    await run(2000)
+    const task = await running(['forever'])
+    await run(2000)
+    expect([places(task), recordOf(task).attempt?.bound]).toEqual([['b'], undefined])
+    scene.mesh.kill('a')
+    scene.mesh.stop('b')
+    await scene.mesh.boot('a')
+    await run(40_000)
+    expect(places(task)).toEqual(['b'])
+    scene.mesh.goOn('b')
+    await run(10_000)
+  })
+
   it('3 voters: it is bound when its worker reaches the submitter, but gets no renewal', async () => {
     await start()
     const task = await running(['sleep', '30000'])
