@@ -1,4 +1,5 @@
 import { type ErrorEntry, entry } from './error-entry.ts'
+import { ANYWHERE_ERRORS } from './errors-of/anywhere.ts'
 import { BACKUP_ERRORS } from './errors-of/backup.ts'
 import { DOCTOR_ERRORS } from './errors-of/doctor.ts'
 import { ENROLMENT_ERRORS } from './errors-of/enrolment.ts'
@@ -222,6 +223,7 @@ export const ERRORS = {
   ),
   // task and exec
   ...TASK_ERRORS,
+  ...ANYWHERE_ERRORS,
   // files
   ...FILES_ERRORS,
   ...PROBLEM_ERRORS,

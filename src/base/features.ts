@@ -31,6 +31,8 @@ export const PROTOCOL_FEATURES = {
     'The node keeps results in its copy of a folder, and serves the files and checkpoints of a running task one by one.',
   models: 'The node can answer requests of other nodes with its model servers.',
   model_routes: 'The node also passes on the own routes of llama-server and vLLM, such as `/infill`.',
+  shared_tasks: 'The node lists its tasks for admins on other machines, and answers their calls about them.',
+  keepers: 'The node takes over tasks that were typed on a machine that sleeps.',
 } as const satisfies Record<string, string>
 
 export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES

@@ -3,6 +3,7 @@
  * `npm run rewrite` writes `docs/reference/limits.md` from these comments.
  */
 
+import { ANYWHERE_LIMITS } from './limits-of/anywhere.ts'
 import { ARTIFACT_LIMITS } from './limits-of/artifact.ts'
 import { AWAKE_LIMITS } from './limits-of/awake.ts'
 import { BACKUP_LIMITS } from './limits-of/backup.ts'
@@ -97,6 +98,7 @@ export const LIMITS = {
 
   // arrays and groups
   ...BATCH_LIMITS,
+  ...ANYWHERE_LIMITS,
   ...GROUP_LIMITS,
 
   // backup

@@ -57,6 +57,16 @@ export {
   type SwitchRequest,
 } from './views/switch-view.ts'
 export {
+  type TaskCursor,
+  type TaskNameRequest,
+  type TaskPage,
+  type TaskQuery,
+  taskNameRequestSchema,
+  taskPageSchema,
+  taskQuerySchema,
+  type Unasked,
+} from './views/task-list-view.ts'
+export {
   type ComeHomeView,
   type FilesMoved,
   type LeftOutView,

@@ -1,12 +1,13 @@
 /** The points at which a feature plugs into the core. The core calls each hook of all features in the order of their list. */
 
 import type { AuthorityEvent } from '../../authority/index.ts'
-import { assert, type CodedError, type PeerId } from '../../base/index.ts'
+import { assert, type CodedError, type PeerId, type TaskId } from '../../base/index.ts'
 import type { FacadeParts } from '../../http/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
-import type { Fallback } from '../../task/index.ts'
+import type { Fallback, TaskRecord } from '../../task/index.ts'
+import type { Call } from '../control/call.ts'
 import type { BannerView } from '../control/views/node-view.ts'
-import type { RunEvent, RunRequest } from '../control/views/task-view.ts'
+import type { RunEvent, RunRequest, TaskView } from '../control/views/task-view.ts'
 import type { Family } from '../events/metric-family.ts'
 import type { Homecomings } from '../submitter/submitter-context.ts'
 import type { ArtifactFolders, Executor, TaskFiles } from '../worker/worker-context.ts'
@@ -49,7 +50,14 @@ export interface Hooks {
   /** Whether this node runs the scheduled tasks that this machine has written. */
   readonly runsSchedulesOf?: (author: PeerId) => boolean
 
+  /** Answers a call about a task that is not in this node's journal. The first feature that returns a promise has it. */
+  readonly answerForTask?: (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
+  /** The journal is about to drop these ended tasks. */
+  readonly onTasksForgotten?: (records: readonly TaskRecord[]) => void
+
   // Only one feature can have each of the following.
+  /** Gives a new task to another machine. Returns a sentence or `undefined` when it stays here. */
+  readonly handOver?: (request: RunRequest) => Promise<TaskView | string | undefined>
   /** Runs commands in place of `host.executor`. */
   readonly executor?: Executor
   /** Turns a request for a target that is no machine of the mesh into one that this node can submit. */

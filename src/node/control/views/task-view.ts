@@ -102,6 +102,16 @@ export const taskSchema = z.object({
   leaseId: absent(leaseIdField),
   /** For a task on several machines: its task on each of them, by rank. Empty while it waits. */
   members: optional(list(z.object({ taskId: taskIdField, node: nodeIdField }))),
+  /** For a member: its array or group. */
+  partOf: optional(taskIdField),
+  /** For an array: the numbers of its members. */
+  array: optional(z.object({ size: count, completed: count, failed: count, unfinished: count })),
+  /** The machine that decides about the task. Absent: the machine that was asked. */
+  submitter: optional(nodeIdField),
+  /** For a task of a keeper: the machine on which it was typed. */
+  typedOn: optional(nodeIdField),
+  /** The source of this view if it is not the submitter's journal: the `worker`, the `history`, or the `note` of a hand-over. */
+  source: optional(z.enum(['worker', 'history', 'note'])),
   /** For people: the task, the retry or the members that it waits for. */
   waits: optional(text),
   /** Why the task is bound to its node, as a code such as `named_node`. It then needs no lease authority, and does not move. */

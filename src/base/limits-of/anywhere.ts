@@ -1,0 +1,21 @@
+import { MiB } from '../units.ts'
+
+const DAY_MS = 86_400_000
+
+/** The part of the limits about tasks of other machines, the history, and keepers. */
+export const ANYWHERE_LIMITS = {
+  /** Tasks in the history of one node, and as many members of arrays. The oldest ones are deleted. */
+  historyTasksMax: 100_000,
+  /** The age at which a task is deleted from the history. */
+  historyKeptMs: 90 * DAY_MS,
+  /** Characters of a command in the history and in lists. The rest is cut off. */
+  listedCommandCharsMax: 1000,
+  /** Tasks on one page of a list. A higher number is refused. */
+  taskPageMax: 500,
+  /** One page of a list as it crosses between two nodes. A longer page is cut, and the next one has the rest. */
+  taskPageBytesMax: MiB / 2,
+  /** Characters of a search text. A longer one is refused. */
+  taskSearchCharsMax: 200,
+  /** The wait for another machine's list of tasks. A machine that takes longer is named in the answer. */
+  taskSearchTimeoutMs: 2500,
+} as const
