@@ -33,6 +33,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     timings: PRESETS[preset],
     leaseTtlMs: LEASE_TTL_MS,
     bindsTasks: true,
+    hasPrivateTasks: false,
     driftRatio: DRIFT_RATIO,
     stopGraceMs: 300,
     voterPolicy: 'auto',

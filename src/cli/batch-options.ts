@@ -1,11 +1,12 @@
 /** The options of `submit` for retries, dependencies and arrays. */
+
 import type { Command } from 'commander'
-import { CodedError, LIMITS, taskId } from '../base/index.ts'
+import { CodedError, LIMITS, type TaskId } from '../base/index.ts'
 import { type Ranges, Refused, rangesKind, valueFrom, wordKind } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { numberOption } from './options.ts'
 
-type Dependencies = NonNullable<RunRequest['after']>
+type Dependencies = readonly { readonly typed: string; readonly anyEnd: boolean }[]
 
 export interface BatchOptions {
   readonly retries?: number
@@ -28,7 +29,7 @@ export function addBatchOptions(command: Command): Command {
   return addRetriesOption(command)
     .option(
       '--after <id>',
-      'start when this task of this node has completed, or with ID:any when it has ended; can be repeated',
+      'start when this task has completed, or with ID:any when it has ended; can be repeated',
       afterOption,
     )
     .option(
@@ -53,34 +54,41 @@ function arrayOption(text: string): BatchOptions['array'] {
 
 /** Slurm's `afterok:1:2` and `afterany:1:2` in our form. */
 function fromSlurm(part: string): readonly string[] {
-  const [kind, ...ids] = part.split(':')
+  const [kind, ...ids] = part.toLowerCase().split(':')
   if (ids.length === 0 || (kind !== 'afterok' && kind !== 'afterany')) return [part]
   return ids.map((id) => (kind === 'afterany' ? `${id}:any` : id))
 }
 
-const DEPENDENCIES = wordKind('the id of a task from `populi tasks`, such as 4711 or 4711:any', (text) => {
-  const parts = text.toLowerCase().split(/[ ,]+/).flatMap(fromSlurm)
-  if (!parts.every((part) => /^\d+(:any)?$/.test(part))) return new Refused()
-  return parts.map((part) => ({ id: part.replace(':any', ''), anyEnd: part.endsWith(':any') }))
+const DEPENDENCIES = wordKind('a task from `populi tasks`, such as 4711, download or last:any', (text) => {
+  const parts = text.split(/[ ,]+/).flatMap(fromSlurm)
+  if (!parts.every((part) => /^[^:]+(:any)?$/i.test(part))) return new Refused()
+  return parts.map((part) => ({ typed: part.replace(/:.*/, ''), anyEnd: part.includes(':') }))
 })
 
 function afterOption(text: string, before: Dependencies = []): Dependencies {
-  const all = new Map(before.map((one) => [one.taskId, one.anyEnd]))
-  for (const { id, anyEnd } of valueFrom(DEPENDENCIES, '--after', text))
-    all.set(taskId(id), anyEnd && all.get(taskId(id)) !== false)
+  const all = [...before, ...valueFrom(DEPENDENCIES, '--after', text)]
+  const got = new Set(all.map(({ typed }) => typed)).size
   const max = LIMITS.dependenciesMax
-  if (all.size > max)
-    throw new CodedError('limit.exceeded', { what: 'the number of tasks in --after', got: all.size, max })
-  return Array.from(all, ([id, anyEnd]) => ({ taskId: id, anyEnd }))
+  if (got > max) throw new CodedError('limit.exceeded', { what: 'the number of tasks in --after', got, max })
+  return all
+}
+
+type Find = (typed: string) => Promise<TaskId>
+
+async function found(after: Dependencies, find: Find): Promise<RunRequest['after']> {
+  const all = new Map<TaskId, boolean>()
+  for (const { typed, anyEnd } of after) {
+    const id = await find(typed)
+    all.set(id, anyEnd && all.get(id) !== false)
+  }
+  return Array.from(all, ([taskId, anyEnd]) => ({ taskId, anyEnd }))
 }
 
 /** @throws CodedError `input.invalid` */
-export function batchOf({
-  retries,
-  after,
-  array,
-  atOnce,
-}: BatchOptions): Pick<RunRequest, 'retries' | 'after' | 'array'> {
+export async function batchOf(
+  { retries, after, array, atOnce }: BatchOptions,
+  find: Find,
+): Promise<Pick<RunRequest, 'retries' | 'after' | 'array'>> {
   if (atOnce !== undefined && array === undefined)
     throw new CodedError('input.invalid', {
       field: '--at-once',
@@ -89,7 +97,7 @@ export function batchOf({
     })
   return {
     ...(retries === undefined ? {} : { retries }),
-    ...(after && { after }),
+    ...(after && { after: await found(after, find) }),
     ...(array && { array: { indices: array.indices, atOnce: atOnce ?? array.atOnce ?? AT_ONCE_DEFAULT } }),
   }
 }

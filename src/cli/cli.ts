@@ -32,7 +32,6 @@ import { addStore } from './commands/store.ts'
 import { addRetry, addSubmit } from './commands/submit.ts'
 import { addSwitch } from './commands/switch.ts'
 import { addTask } from './commands/task.ts'
-import { addTasks } from './commands/tasks.ts'
 import { addUp } from './commands/up.ts'
 import { addVersion } from './commands/version.ts'
 import { addWait } from './commands/wait.ts'
@@ -154,7 +153,6 @@ const COMMANDS = [
   addGpus,
   addLeases,
   addRevoke,
-  addTasks,
   addTask,
   addExplain,
   addLogs,

@@ -1,6 +1,7 @@
 /** The common parts of all commands: `--json`, `--data-dir`, `--profile`, examples, and how an answer is printed. */
 
 import type { Command } from 'commander'
+import { type TaskId, taskId } from '../base/index.ts'
 import type { SettingsOwner } from '../base/values/index.ts'
 import {
   type Calls,
@@ -53,6 +54,12 @@ export class Cli {
 
   clientOf<Of extends Calls>(calls: Of): Client<Of> {
     return this.deps.connect(this.dataDir, calls)
+  }
+
+  /** The id of the task that a person has named. @param ends the command ends or deletes something. */
+  async task(typed: string, ends = false): Promise<TaskId> {
+    const find = this.features.find(({ findTask }) => findTask)?.findTask
+    return (await find?.(this, typed, ends)) ?? taskId(typed)
   }
 
   /** The option that other commands need to find this node. */
@@ -144,6 +151,8 @@ export const addParentCommand = (
 /** The commands of a feature, and its additions to commands of the core. */
 export interface CliFeature extends SettingsOwner {
   readonly commands?: readonly ((cli: Cli, program: Command) => void)[]
+  /** Finds a task by a name or the beginning of its id. @returns `undefined` to take the word as a whole id. */
+  findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
   /** `populi explain` with a word that is no task id. @returns whether the feature has answered. */
   explain?(cli: Cli, name: string): Promise<boolean>
   /** `populi nodes`: the tasks that run in the mesh. */

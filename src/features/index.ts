@@ -1,6 +1,7 @@
 /** features: the one list of the parts that plug into the core. Only the entries of the program and of the library import it. */
 
 import { CORE_CALLS } from '../node/control/index.ts'
+import { anywhereFeature } from './anywhere/index.ts'
 import { artifactsFeature } from './artifacts/index.ts'
 import { backupFeature } from './backup/index.ts'
 import { dashboardFeature } from './dashboard/index.ts'
@@ -22,6 +23,7 @@ import { schedulesFeature } from './schedules/index.ts'
 export const FEATURES = [
   filesFeature,
   artifactsFeature,
+  anywhereFeature,
   forwardFeature,
   legacyFeature,
   fleetFeature,

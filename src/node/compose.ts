@@ -78,7 +78,14 @@ export async function compose(
     expelling: new Expelling({ ...opened, node }),
     stop: () => void lifecycle.stop(),
   })
-  const control = new Control(opened.audit)
+  const control = new Control(opened.audit, (id, call, args) => {
+    if (node.submitter.get(id) !== undefined) return undefined
+    for (const answer of hooks.all('answerForTask')) {
+      const answered = answer(id, call, args)
+      if (answered !== undefined) return answered
+    }
+    return undefined
+  })
   control.add(CORE_CALLS, core)
   const services = new Map<NodeFeature, unknown>()
   const host = {

@@ -22,9 +22,9 @@ export interface Host extends OpenedNode, ExecutionParts {
   readonly awake: Pick<KeepAwake, 'during'>
   readonly switchControl: SwitchControl
   /** Makes control calls under a name that the audit log records. */
-  readonly control: Pick<Control, 'as'>
+  readonly control: Omit<Control, 'add'>
   /** The node's own work, which the audit log leaves out. */
-  readonly core: Pick<LocalControl, 'status' | 'nodes' | 'run' | 'existing'>
+  readonly core: Pick<LocalControl, 'status' | 'nodes' | 'run' | 'existing' | 'accepted' | 'submitHere'>
   readonly features: readonly NodeFeature[]
   /** The addresses on which the façade really listens, and all that the node announces for it. */
   readonly facadeUrls: (which?: 'listening') => readonly string[]

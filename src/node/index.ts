@@ -8,6 +8,7 @@ export { AuthorityClient } from './authority/authority-client.ts'
 export { AuthorityDriver } from './authority/authority-driver.ts'
 export { FeatureGate } from './authority/feature-gate.ts'
 export { isBlockingDenied } from './awake/sleep-locks.ts'
+export { ControlServer } from './control/control-server.ts'
 export {
   credentialOf,
   eventsPath,
@@ -38,7 +39,7 @@ export {
   type Sample,
 } from './events/metric-family.ts'
 export type { EventSink } from './events/node-events.ts'
-export { CAUSED_BY_VARIABLE, nameOfWork } from './events/task-facts.ts'
+export { CAUSED_BY_VARIABLE, causeOf, nameOfWork } from './events/task-facts.ts'
 export { type Host, type NodeFeature, type Parts, peerContextOf } from './host.ts'
 export { saveEndedInvites } from './joining/expulsion-duties.ts'
 export { inviteForWords } from './joining/invite-for-words.ts'
@@ -107,4 +108,5 @@ export {
 export { PACKAGE_URL, VERSION } from './version.ts'
 export { executionIdOf } from './worker/execution-spec.ts'
 export { Worker } from './worker/worker.ts'
+export type { WorkerAttempt } from './worker/worker-attempt.ts'
 export type { Executor, TaskFiles } from './worker/worker-context.ts'

@@ -44,7 +44,8 @@ export class AttemptOutcome {
     const { book, attempt } = this.parts
     const { outcome } = result
     // The worker of a member cancels it when another member is gone.
-    const mayBeCancelled = book.record.cancelRequested || isMember(book.record.work)
+    const mayBeCancelled =
+      book.record.cancelRequested || isMember(book.record.work) || outcome.isCancelledHere === true
     // A cancel because of a stale lease ends only the attempt, not the task.
     const isFinal = isAboutTheTask(outcome.cause) && (outcome.cause !== 'cancelled' || mayBeCancelled)
     if (!isFinal) attempt.change({ outcome })
@@ -83,7 +84,7 @@ export class AttemptOutcome {
     book.update({ outcome })
     const { cause, error, exitCode } = outcome
     const unproven = outcome.quiet ? undefined : error
-    if (cause === 'cancelled') return book.cancelled(unproven)
+    if (cause === 'cancelled') return book.cancelled(outcome.isCancelledHere ? error : unproven)
     if (cause === 'timeout') return book.finish('failed', { reason: 'timed_out', error, agoMs })
     if (cause === 'spawn-failed') return book.finish('failed', { reason: 'cannot_start', error })
     if (outcome.outOfMemory) return book.finish('failed', { reason: 'out_of_memory', error, agoMs })

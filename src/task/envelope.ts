@@ -1,21 +1,19 @@
 import { z } from 'zod'
-import {
-  bootMs,
-  CodedError,
-  type PeerId,
-  type Resources,
-  resourcesSchema,
-  type UnixMs,
-} from '../base/index.ts'
+import { bootMs, CodedError, type PeerId, resourcesSchema, type UnixMs } from '../base/index.ts'
 import { attemptNameIn } from './attempt-name.ts'
 import type { Envelope, TaskMessage } from './messages.ts'
 import type { OfferRecord } from './offer-record.ts'
+import { sharedFactsSchema } from './shared-facts.ts'
 import type { TaskTime } from './submitter-events.ts'
-import { type Work, workSchema } from './work.ts'
+import { workSchema } from './work.ts'
 
 /** `resources` is an additive field. A worker of a version that does not know it reserves no device for the task. */
 const payloadSchema = z
-  .object({ task_description: z.string(), resources: resourcesSchema.optional() })
+  .object({
+    task_description: z.string(),
+    resources: resourcesSchema.optional(),
+    shared: sharedFactsSchema.optional().catch(undefined),
+  })
   .and(workSchema)
 
 /**
@@ -69,7 +67,7 @@ export function offerFromCancel(
   }
 }
 
-function payloadOf(payload: string): { work: Work; resources: Resources | undefined } {
+function payloadOf(payload: string): Pick<OfferRecord, 'work' | 'resources' | 'shared'> {
   let value: unknown
   try {
     value = JSON.parse(payload)
@@ -80,7 +78,7 @@ function payloadOf(payload: string): { work: Work; resources: Resources | undefi
   if (parsed.success) {
     const { data } = parsed
     const work = 'command' in data ? { command: data.command } : { function: data.function }
-    return { work, resources: data.resources }
+    return { work, resources: data.resources, ...(data.shared && { shared: data.shared }) }
   }
   const issue = parsed.error.issues[0]
   const where = issue?.path.join('.') ?? ''

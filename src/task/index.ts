@@ -28,6 +28,7 @@ export {
   type Envelope,
   encodeTaskMessage,
   type FilesProgress,
+  isAboutTheTask,
   type Outcome,
   type TaskMessage,
 } from './messages.ts'

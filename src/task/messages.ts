@@ -202,6 +202,8 @@ export const outcomeSchema = z.object({
   error: z.string().max(LIMITS.errorTextBytesMax).optional(),
   /** Additive: the code of `error` in the registry of errors, when nothing could be started. */
   errorCode: z.string().max(LIMITS.idBytesMax).optional(),
+  /** Additive: an admin has cancelled the task at its worker, and the submitter does not know it yet. */
+  isCancelledHere: z.literal(true).optional(),
   /** Additive: the kernel ended the command for lack of memory. */
   outOfMemory: z.literal(true).optional(),
   /** Additive: the processes that the command had left running, and that were ended for this reason. */

@@ -46,6 +46,8 @@ export interface Home {
   readonly spanMs: (ttlMs: number) => number
   /** This node only gives tasks to others, because of its role. */
   readonly runsNothing: boolean
+  /** Workers may answer admins about its tasks. */
+  readonly sharesTasks?: boolean | undefined
 }
 
 /** Whether the node is only one candidate among others for its task, and none if it cannot run it. */
@@ -307,6 +309,7 @@ export class NewestAttempt {
     // A copy of this node must not bind an attempt by repeating its offer.
     const terms = {
       isRemote: !this.isAtHome,
+      isShared: this.home.sharesTasks === true || record.typedOn !== undefined,
       isBound: bound !== undefined && bound !== 'submitter_restarted',
     }
     this.send(envelopeMessage(record, this.current, terms, now.wall))

@@ -4,6 +4,7 @@ import { leaseStartSchema } from './lease-start.ts'
 import { outcomeSchema } from './messages.ts'
 import { decodeRecord, encodeRecord } from './record-codec.ts'
 import { runChangeSchema } from './run-states.ts'
+import { sharedFactsSchema } from './shared-facts.ts'
 import { STOPS, type StopCause } from './stop-causes.ts'
 import { workSchema } from './work.ts'
 
@@ -34,6 +35,7 @@ const recordSchema = z.object({
   work: workSchema.optional(),
   /** The resources of this machine that the task needs. */
   resources: resourcesSchema.optional(),
+  shared: sharedFactsSchema.optional(),
   state: z.enum(OFFER_STATES),
   stopCause: z.enum(Object.keys(STOPS) as [StopCause, ...StopCause[]]).optional(),
   outcome: outcomeSchema.optional(),

@@ -177,20 +177,21 @@ export class OfferedTask {
   }
 
   private onStop(cause: StopCause): void {
+    const isCancel = cause === 'cancelled' || cause === 'cancelled-here'
     switch (this.current.state) {
       case 'new':
-        if (cause === 'cancelled') this.enter('cancel_requested')
+        if (isCancel) this.enter('cancel_requested')
         return this.conclude({ ...STOPS[cause], quiet: true, outputBytes: 0 })
       case 'starting':
       case 'running':
-        if (cause === 'cancelled') this.enter('cancel_requested')
+        if (isCancel) this.enter('cancel_requested')
         this.current = { ...this.current, stopCause: cause }
         this.effects.push({ type: 'end-execution' })
         return this.become('ending', 'note')
       case 'ending':
         // The execution is already ending and keeps its cause. The request is recorded all the same, so that the time
         // until the cancel took effect is known.
-        if (cause === 'cancelled' && !this.has('cancel_requested')) this.enter('cancel_requested')
+        if (isCancel && !this.has('cancel_requested')) this.enter('cancel_requested')
         if (this.isInterrupted) this.effects.push({ type: 'end-execution' })
         this.isInterrupted = false
         return
@@ -243,8 +244,9 @@ export class OfferedTask {
   get keepsLease(): boolean {
     const { state, leaseId, outcome } = this.current
     if (state !== 'ended' || leaseId === undefined || outcome?.quiet !== true) return false
-    // A cancelled task does not run again, so its lease is not needed.
-    return isAboutTheTask(outcome.cause) && outcome.cause !== 'cancelled' && !this.isReleased
+    // A task that its submitter has cancelled does not run again, so its lease is not needed.
+    const isKnown = outcome.cause === 'cancelled' && outcome.isCancelledHere !== true
+    return isAboutTheTask(outcome.cause) && !isKnown && !this.isReleased
   }
 
   private releaseKept(): void {

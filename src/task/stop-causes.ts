@@ -1,8 +1,9 @@
-import type { EndCause } from './messages.ts'
+import type { Outcome } from './messages.ts'
 
 /** Why a worker stops an execution: the cause that its result names, and the sentence for people. */
 export const STOPS = {
   cancelled: { cause: 'cancelled', error: 'cancelled' },
+  'cancelled-here': { cause: 'cancelled', error: 'cancelled at its worker', isCancelledHere: true },
   'lease-lost': {
     cause: 'lease-lost',
     error: 'the lease could not be kept, so the command was ended in time',
@@ -34,6 +35,6 @@ export const STOPS = {
     cause: 'drain-deadline',
     error: 'the owner of the worker started to use the GPU of the task',
   },
-} as const satisfies Readonly<Record<string, { readonly cause: EndCause; readonly error: string }>>
+} as const satisfies Readonly<Record<string, Pick<Outcome, 'cause' | 'error' | 'isCancelledHere'>>>
 
 export type StopCause = keyof typeof STOPS

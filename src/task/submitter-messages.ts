@@ -1,6 +1,7 @@
 import type { UnixMs } from '../base/index.ts'
 import { type AttemptName, attemptFields, sameAttempt } from './attempt-name.ts'
 import type { TaskMessage } from './messages.ts'
+import { sharedFactsOf } from './shared-facts.ts'
 import { type Attempt, maySave, type TaskRecord } from './task-record.ts'
 import { describeWork } from './work.ts'
 
@@ -8,11 +9,12 @@ import { describeWork } from './work.ts'
  * @param isRemote whether the worker is another node. Only then can submitter and worker lose each other, so only then
  * is there a second lease.
  * @param isBound whether the worker may be told that the attempt is bound.
+ * @param isShared whether the worker may show the task to admins.
  */
 export function envelopeMessage(
   task: TaskRecord,
   attempt: Attempt,
-  { isRemote, isBound }: { readonly isRemote: boolean; readonly isBound: boolean },
+  { isRemote, isBound, isShared }: Readonly<{ isRemote: boolean; isBound: boolean; isShared?: boolean }>,
   now: UnixMs,
 ): TaskMessage {
   return {
@@ -26,6 +28,7 @@ export function envelopeMessage(
       ...task.work,
       resources: task.demand.resources,
       session_id: task.demand.session,
+      shared: isShared ? sharedFactsOf(task, attempt) : undefined,
     }),
     populi_scope_id: task.scope,
     submitted_unix_ms: task.createdUnixMs,

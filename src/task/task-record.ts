@@ -175,6 +175,10 @@ const recordSchema = z.object({
   work: workSchema,
   /** What the user calls the task. */
   name: z.string().optional(),
+  /** The array or group of which it is a member. */
+  partOf: branded<TaskId>().optional(),
+  /** The machine that has handed the task over to this one. */
+  typedOn: branded<NodeId>().optional(),
   /** The task is a run of this schedule, and gets a lease only while this machine has that run. */
   schedule: z
     .object({
@@ -313,6 +317,8 @@ export function newTaskRecord(init: {
   scope: string
   work: TaskRecord['work']
   name?: string | undefined
+  partOf?: TaskId | undefined
+  typedOn?: NodeId | undefined
   channel?: TaskRecord['channel']
   on: string | undefined
   demand: Demand

@@ -1,14 +1,12 @@
 /** What the commands say and keep while the worker, the submitter or the voters are away. */
 
-import { once } from 'node:events'
 import { existsSync } from 'node:fs'
 import { mkdtemp, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, processesOf, TestMesh } from './support/mesh.ts'
+import { PATIENT, processesOf, TestMesh, typedIn } from './support/mesh.ts'
 
 /** Works until the file `$0` exists. */
 const TRAIN = 'echo m > model.pt; echo begun; until [ -e "$0" ]; do sleep 0.1; done; echo trained; exit $1'
@@ -39,12 +37,7 @@ beforeEach(async () => {
 const task = (id: string) => controlClient(laptop.dataDir).task(id as never)
 const becomes = (id: string, fields: object) => expect.poll(() => task(id), PATIENT).toMatchObject(fields)
 
-async function typed(node: DemoNode, ...args: readonly string[]) {
-  const child = node.start(args, project)
-  child.stdin.end()
-  const [out, err, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
-  return { out, err, code }
-}
+const typed = (node: DemoNode, ...args: readonly string[]) => typedIn(project, node, args)
 
 async function train(options: readonly string[], exitCode = 0): Promise<string> {
   const { out } = await typed(

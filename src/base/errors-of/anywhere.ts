@@ -1,4 +1,37 @@
-import type { ErrorEntry } from '../error-entry.ts'
+import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about tasks of other machines, the history, and keepers. */
-export const ANYWHERE_ERRORS = {} as const satisfies Record<string, ErrorEntry>
+export const ANYWHERE_ERRORS = {
+  'task.not_found': entry(
+    'no task has the id or name {typed}{unasked}',
+    404,
+    3,
+    '`populi tasks --mesh` lists the tasks of all machines',
+  ),
+  'task.ambiguous': entry('{typed} fits several tasks:\n{tasks}', 400, 2, 'name one of them by its id'),
+
+  'task.submitter_away': entry(
+    'only {submitter} can do this for task {taskId}, and it cannot be asked now',
+    503,
+    5,
+    'try again when {submitter} is back; `populi task {taskId}` shows what the worker knows',
+  ),
+  'task.asker_barred': entry(
+    '{node} is {how}, so it may not use the tasks of other machines',
+    403,
+    4,
+    '`populi admin orders` shows who ordered that and why',
+  ),
+  'task.no_input_from_others': entry(
+    'task {taskId} runs on {node}, which takes no input from other machines because it does not lend itself',
+    403,
+    4,
+    'type this command on {node}, or run `populi lend on` there',
+  ),
+  'task.only_history': entry(
+    'task {taskId} has ended, and only its short record is kept',
+    410,
+    3,
+    '`populi task {taskId}` shows its command and its outcome',
+  ),
+} as const satisfies Record<string, ErrorEntry>

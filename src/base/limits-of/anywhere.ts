@@ -18,4 +18,6 @@ export const ANYWHERE_LIMITS = {
   taskSearchCharsMax: 200,
   /** The wait for another machine's list of tasks. A machine that takes longer is named in the answer. */
   taskSearchTimeoutMs: 2500,
+  /** How long `wait` and `logs --follow` search for a task whose machine has gone. Then they fail, and name that machine. */
+  taskLostMsMax: 600_000,
 } as const

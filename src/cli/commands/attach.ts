@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { taskId } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { renderTable } from '../render/table.ts'
@@ -14,7 +13,7 @@ export function addAttach(cli: Cli, program: Command): void {
     examples: ['populi attach', 'populi attach 4711'],
     run: async (_, [id]) => {
       if (id !== undefined) {
-        cli.exitCode = await attachTerminal(cli, taskId(id))
+        cli.exitCode = await attachTerminal(cli, await cli.task(id))
         return
       }
       const open = (await cli.client.tasks()).filter(

@@ -1,5 +1,4 @@
 import type { Command } from 'commander'
-import { taskId } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { reportError } from '../errors.ts'
 import { taskValues } from '../help/command-text.ts'
@@ -26,7 +25,7 @@ export function addCancel(cli: Cli, program: Command): void {
       cli.exitCode = codes.find((code) => code !== 0) ?? 0
     },
   })
-    .argument('<id...>', 'ids of the tasks, from `populi tasks`')
+    .argument('<id...>', 'ids or names of the tasks, or `last`')
     .option(
       '--force',
       'end the task even if its node does not answer; the command may run there until that node is back',
@@ -36,7 +35,7 @@ export function addCancel(cli: Cli, program: Command): void {
 /** Reports a failure itself, so that the other tasks are still cancelled. */
 async function cancel(cli: Cli, id: string, force: boolean): Promise<number> {
   try {
-    const ended = await cli.client.cancel(taskId(id), force ? { force } : undefined)
+    const ended = await cli.client.cancel(await cli.task(id, true), force ? { force } : undefined)
     await cli.answer(ended, (task) => endText(task))
     return 0
   } catch (thrown) {

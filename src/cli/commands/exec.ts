@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, taskId } from '../../base/index.ts'
+import { CodedError } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { envOption } from '../options.ts'
 import { refuseGroup } from '../render/task.ts'
@@ -21,9 +21,9 @@ export function addExec(cli: Cli, program: Command): void {
     run: async ({ tty, env = {} }, [id = '', ...words]) => {
       // The separator stays in the arguments when another one stands before it.
       const argv = words[0] === '--' ? words.slice(1) : words
-      const task = await cli.client.task(taskId(id))
+      const task = await cli.client.task(await cli.task(id))
       if (task.state !== 'running')
-        throw new CodedError('task.not_running', { taskId: id, state: task.state })
+        throw new CodedError('task.not_running', { taskId: task.taskId, state: task.state })
       refuseGroup(task)
       // A node of an older version does not name the execution.
       const inside = task.execution ?? `${task.taskId}-${task.leaseId ?? 'local'}`
@@ -36,7 +36,7 @@ export function addExec(cli: Cli, program: Command): void {
       cli.exitCode = await session.run({ ...request, cwd: undefined, timeoutMs: undefined })
     },
   })
-    .argument('<id>', 'id of the task, from `populi tasks`')
+    .argument('<id>', 'id or name of the task, or `last`')
     .argument('<command...>', 'program and its arguments; put -- before them')
     .option('-t, --tty', 'give the command a terminal')
     .option('--env <name=value>', 'set an environment variable for the command; can be repeated', envOption)

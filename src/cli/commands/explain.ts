@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { taskId } from '../../base/index.ts'
+import type { TaskId } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { printableLines } from '../render/text.ts'
@@ -11,9 +11,10 @@ export function addExplain(cli: Cli, program: Command): void {
     description:
       'Shows the state of the task, where it would be placed now, and the reasons for and against every node. For each node that cannot run the task it shows what must change. `populi run --dry-run` explains the same for a command without running it. With the name of a model, the command says where a request for it would go.',
     examples: ['populi explain 4711', 'populi explain qwen3:14b'],
-    run: async (_, [id = '']) => {
-      if (!/^\d*$/.test(id)) for (const feature of cli.features) if (await feature.explain?.(cli, id)) return
-      await cli.answer(await cli.client.explain(taskId(id)), (view) => {
+    run: async (_, [typed = '']) => {
+      const id = await taskOrOther(cli, typed)
+      if (id === undefined) return
+      await cli.answer(await cli.client.explain(id), (view) => {
         const ahead = view.ahead ?? 0
         const queue = ahead === 0 ? '' : ` ${ahead} other ${ahead === 1 ? 'task is' : 'tasks are'} before it.`
         const now = printableLines(view.now ?? '')
@@ -21,5 +22,16 @@ export function addExplain(cli: Cli, program: Command): void {
         return `Task ${id} ${now}${end}${queue}\n${renderExplanation(cli, view)}`
       })
     },
-  }).argument('<id>', 'id of the task, from `populi tasks`, or name of a model')
+  }).argument('<id>', 'id or name of the task, or `last`, or name of a model')
+}
+
+/** A model comes before a task of the same name, as it did before tasks had names. @returns `undefined` when a feature has answered. */
+async function taskOrOther(cli: Cli, typed: string): Promise<TaskId | undefined> {
+  if (/^\d*$/.test(typed)) return cli.task(typed)
+  try {
+    for (const feature of cli.features) if (await feature.explain?.(cli, typed)) return undefined
+  } catch (thrown) {
+    return await cli.task(typed).catch(() => Promise.reject(thrown))
+  }
+  return cli.task(typed)
 }

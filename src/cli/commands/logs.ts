@@ -1,9 +1,10 @@
 import type { Command } from 'commander'
-import { taskId, unreachable } from '../../base/index.ts'
+import { unreachable } from '../../base/index.ts'
 import { type LogEvent, type LogRequest, toJson } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { attemptOption, tailOption } from '../options.ts'
+import { printable } from '../render/text.ts'
 import { jsonOutput } from './run-session.ts'
 import { sayIfAway } from './wait.ts'
 
@@ -19,16 +20,16 @@ export function addLogs(cli: Cli, program: Command): void {
     summary: 'print or follow the output of a task',
     description:
       'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
-    examples: ['populi logs -f 4711', 'populi logs --tail 20 4711'],
+    examples: ['populi logs -f last', 'populi logs --tail 20 4711'],
     run: async ({ follow = false, tail, attempt }, [id = '']) => {
       await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
-      const task = taskId(id)
+      const task = await cli.task(id)
       const request = { follow, tail, ...(attempt === undefined ? {} : { attempt }) }
       if (follow) await sayIfAway(cli, task)
       await cli.client.logs(task, request, (event) => printLog(cli, `task ${task}`, event), cli.untilEnd)
     },
   })
-    .argument('<id>', 'id of the task, from `populi tasks`')
+    .argument('<id>', 'id or name of the task, or `last`')
     .option('-f, --follow', 'follow the output until the task has ended')
     .option(
       '--tail <amount>',
@@ -50,7 +51,7 @@ export async function printLog(cli: Cli, of: string, event: LogEvent): Promise<v
     case 'missing':
       if (cli.json) return cli.io.stdout.write(`${toJson(event)}\n`)
       return cli.say(
-        `populi: ${event.bytes} bytes of the output of ${of} are missing here, because they were deleted\n`,
+        `populi: ${event.bytes} bytes of the output of ${of} are missing here, because ${event.keptOn === undefined ? 'they were deleted' : `they are on ${printable(event.keptOn)}, which cannot be asked`}\n`,
       )
     default:
       return unreachable(event)

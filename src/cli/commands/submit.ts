@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type TaskId, taskId, toCodedError } from '../../base/index.ts'
+import { type TaskId, toCodedError } from '../../base/index.ts'
 import type { RunRequest, TaskView } from '../../node/control/index.ts'
 import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
@@ -77,7 +77,7 @@ export function addSubmit(cli: Cli, program: Command): void {
     run: async (options, argv) => {
       const request = {
         ...requestOf(cli.io, await withProject(cli, command, options), argv),
-        ...batchOf(options),
+        ...(await batchOf(options, (typed) => cli.task(typed))),
         ...(!cli.json && { awaitsStart: true }),
       }
       await refuseForOlderNode(cli, request)
@@ -117,11 +117,12 @@ export function addRetry(cli: Cli, program: Command): void {
     run: async (options, [id = '']) => {
       const { failed: onlyFailed = false, force } = options
       await refuseOlderNode(cli, { '--force': force }, '0.3')
-      if (force === true) await giveUp(cli, taskId(id))
-      await cli.answer(await cli.client.retry(taskId(id), { onlyFailed }), idLine)
+      const task = await cli.task(id, force)
+      if (force === true) await giveUp(cli, task)
+      await cli.answer(await cli.client.retry(task, { onlyFailed }), idLine)
     },
   })
-    .argument('<id>', 'id of a task or array that has ended, from `populi tasks`')
+    .argument('<id>', 'id or name of a task or array that has ended, or `last`')
     .option('--failed', 'repeat only what failed, was cancelled or never started')
     .option(
       '--force',

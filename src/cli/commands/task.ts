@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { commandLine, taskId } from '../../base/index.ts'
+import { commandLine } from '../../base/index.ts'
 import { localIsoText } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
@@ -22,14 +22,15 @@ export function addTask(cli: Cli, program: Command): void {
     summary: 'show where a task ran, why, and what happened to it',
     examples: ['populi task 4711'],
     run: async (_, [id = '']) =>
-      cli.answer(await cli.client.task(taskId(id)), (task) => renderTask(cli, task)),
-  }).argument('<id>', 'id of the task, from `populi tasks`')
+      cli.answer(await cli.client.task(await cli.task(id)), (task) => renderTask(cli, task)),
+  }).argument('<id>', 'id or name of the task, or `last`')
 }
 
 function renderTask(cli: Cli, task: TaskDetailView): string {
   const since = (atUnixMs: number): string => `${ago(cli.io.now() - atUnixMs)} (${localIsoText(atUnixMs)})`
   const { deadlineUnixMs, endedUnixMs, cancelLatencyMs, timeoutMs } = task
   const { git, checkpoint } = task.folder ?? {}
+  const whole = task.source === undefined ? task : undefined
   const fields = renderFields(
     [
       ['task', task.taskId, 'bold'],
@@ -39,10 +40,14 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['outcome', task.waits ?? outcome(task)],
       ['left', leftText(task)],
       ['node', task.node],
+      ['member of', task.partOf],
+      ['typed on', task.typedOn ?? task.submitter],
+      ['keeper', task.typedOn && (task.submitter ?? 'this machine')],
+      ['source', task.source && sourceText(task)],
       ['members', membersText(task)],
       ['lease', task.leaseId],
       ['reason', task.reason === undefined ? undefined : reasonText(task.reason)],
-      ['kind', kindText(task)],
+      ['kind', whole && kindText(whole)],
       ['needs', needsText(task.demand)],
       ['limits', limitsText(task.demand)],
       ['work type', task.demand.workType],
@@ -53,15 +58,15 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['ended', endedUnixMs === undefined ? undefined : since(endedUnixMs)],
       ['timeout', timeoutMs === undefined ? undefined : duration(timeoutMs)],
       ['deadline', deadlineUnixMs === undefined ? undefined : localIsoText(deadlineUnixMs)],
-      ['attempts', task.attempts],
-      ['starts', task.starts],
-      ['results', resultsText(task)],
+      ['attempts', whole?.attempts],
+      ['starts', whole?.starts],
+      ['results', whole && resultsText(whole)],
       ['run', runText(task)],
       [
         'cancel',
         cancelLatencyMs === undefined ? undefined : `${cancelLatencyMs} ms from the request to the end`,
       ],
-      ['output', outputText(task)],
+      ['output', whole || task.source === 'worker' ? outputText(task) : undefined],
       ['commit', git && `${git.commit}${git.isDirty ? ', with uncommitted changes' : ''}`],
       ['checkpoint', checkpoint && `${checkpoint.path}, fetched ${since(checkpoint.atUnixMs)}`],
       ...(task.earlierAttempts ?? []).map(
@@ -71,7 +76,12 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
     ],
     cli.look,
   )
-  return `${fields}\n${renderTable(historyColumns(task), task.history, cli.look)}`
+  return whole ? `${fields}\n${renderTable(historyColumns(task), task.history, cli.look)}` : fields
+}
+
+function sourceText({ source, submitter, node }: TaskDetailView): string {
+  if (source === 'history') return 'the history, which keeps no output'
+  return `${source === 'worker' ? `the worker ${node}` : `the last report of ${submitter}`}, because ${submitter} cannot be asked`
 }
 
 function kindText({ attached, fallback, demand, members, bound, node }: TaskDetailView): string {
@@ -98,10 +108,11 @@ function runText(task: TaskDetailView): string | undefined {
   return task.runs.map(({ state, atUnixMs }) => `${state} ${sinceCreated(task, atUnixMs)}`).join(', ')
 }
 
-function outputText({ taskId: id, outputBytes, outputBytesKept }: TaskDetailView): string {
+function outputText({ taskId: id, outputBytes, outputBytesKept, source, submitter }: TaskDetailView): string {
   if (outputBytes === 0) return 'none'
   const dropped = outputBytes - outputBytesKept
-  const kept = dropped === 0 ? '' : `, of which the first ${dropped} were deleted`
+  const kept =
+    dropped === 0 ? '' : `, of which the first ${dropped} ${source ? `are on ${submitter}` : 'were deleted'}`
   return `${outputBytes} bytes${kept}; \`populi logs ${id}\` prints it`
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { type TaskId, taskId } from '../../base/index.ts'
+import type { TaskId } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOf } from '../exit-code.ts'
 import { homeRemarks, staysText } from '../render/files.ts'
@@ -16,7 +16,7 @@ export function addWait(cli: Cli, program: Command): void {
       cli.exitCode = await wait(cli, ids, quiet)
     },
   })
-    .argument('<id...>', 'ids of the tasks, from `populi tasks`')
+    .argument('<id...>', 'ids or names of the tasks, or `last`')
     .option('-q, --quiet', 'print nothing')
 }
 
@@ -31,9 +31,10 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
   const leave = new AbortController()
   try {
     const codes = await Promise.all(
-      ids.map(async (id) => {
-        if (!quiet) await sayIfAway(cli, taskId(id))
-        const task = await cli.client.wait(taskId(id), leave.signal)
+      ids.map(async (typed) => {
+        const id = await cli.task(typed)
+        if (!quiet) await sayIfAway(cli, id)
+        const task = await cli.client.wait(id, leave.signal)
         if (!quiet) await cli.answer(task, (ended) => endText(ended, cli.io.now()))
         const remarks = quiet || cli.json ? [] : [staysText(task) ?? [], homeRemarks(task)].flat()
         for (const remark of remarks) await cli.say(`populi: ${remark}\n`)

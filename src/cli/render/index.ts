@@ -8,6 +8,15 @@ export { orderText } from './order.ts'
 export { type Colour, type Paint, paintFor, type Span } from './paint.ts'
 export { lines } from './switches.ts'
 export { type Column, renderFields, renderTable } from './table.ts'
-export { type EarlierView, earlierText, reasonText, refuseGroup, sentenceOf, stateColour } from './task.ts'
+export {
+  awayText,
+  type EarlierView,
+  earlierText,
+  outcome,
+  reasonText,
+  refuseGroup,
+  sentenceOf,
+  stateColour,
+} from './task.ts'
 export { capital, cutText, listed, printable, sentencesOf, textWidth } from './text.ts'
 export { ago, clocksText } from './time.ts'

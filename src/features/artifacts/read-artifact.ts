@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises'
 import { CodedError, type TaskId } from '../../base/index.ts'
-import type { ArtifactsView } from './spec.ts'
+import type { Client } from '../../node/control/index.ts'
+import type { ARTIFACT_CALLS, ArtifactsView } from './spec.ts'
 
 /** Reads a listed artifact, on the machine of its node. @throws CodedError `task.no_artifact` */
 export async function readArtifact(
@@ -12,4 +13,18 @@ export async function readArtifact(
   const bytes = path === undefined ? undefined : await readFile(path).catch(() => undefined)
   if (bytes === undefined) throw new CodedError('task.no_artifact', { taskId, name })
   return bytes
+}
+
+/** The content of an artifact of any machine's task. @throws CodedError `task.no_artifact` */
+export async function fetchArtifact(
+  client: Pick<Client<typeof ARTIFACT_CALLS>, 'artifact'>,
+  id: TaskId,
+  name: string,
+): Promise<Buffer> {
+  const chunks: Uint8Array[] = []
+  const take = async (event: { readonly type: string; readonly chunk?: Uint8Array }): Promise<void> => {
+    if (event.chunk !== undefined) chunks.push(event.chunk)
+  }
+  await client.artifact(id, { name }, take, new AbortController().signal)
+  return Buffer.concat(chunks)
 }

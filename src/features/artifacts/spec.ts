@@ -1,12 +1,26 @@
 /** The small results of a task (`populi artifacts`). */
 
 import { z } from 'zod'
-import { absent, call, count, list, optional, text, unixMsField } from '../../node/control/index.ts'
+import {
+  absent,
+  call,
+  count,
+  type LogEvent,
+  list,
+  logEventSchema,
+  NO_AUDIT,
+  optional,
+  streamCall,
+  text,
+  unixMsField,
+} from '../../node/control/index.ts'
 import { GIVES } from '../../node/roles/index.ts'
 
 const artifactsRequestSchema = z.object({
   /** The absolute path of a file on this machine, which becomes an artifact of the task. */
   add: optional(text.min(1)),
+  /** The same in pieces, for a task of another machine. */
+  piece: optional(z.object({ name: text.min(1), size: count, offset: count, base64: z.base64() })),
   /** Whether the worker is first asked to send what it still has. */
   fetches: z.boolean(),
 })
@@ -18,7 +32,7 @@ const artifactSchema = z.object({
   bytes: count,
   /** When its newest version arrived. */
   atUnixMs: unixMsField,
-  /** Where it is stored on this machine. */
+  /** Where it is stored on the machine that has the task. */
   path: text,
 })
 export type ArtifactView = z.infer<typeof artifactSchema>
@@ -37,6 +51,19 @@ export const ARTIFACT_CALLS = {
     input: artifactsRequestSchema,
     output: artifactsSchema,
     isSlow: true,
-    audit: (id, { add }) => (add === undefined ? add : { action: 'artifact.add', subject: id }),
+    atWorker: true,
+    isLocal: (_, { add }) => add !== undefined,
+    audit: (id, { add, piece }) =>
+      (add ?? piece?.offset === 0) ? { action: 'artifact.add', subject: id } : undefined,
+  }),
+  /** The content of one artifact. */
+  artifact: streamCall({
+    route: 'POST /v1/tasks/:id/artifact',
+    roles: GIVES,
+    input: z.object({ name: text }),
+    output: logEventSchema as z.ZodType<LogEvent>,
+    atWorker: true,
+    about: (_, id) => ({ what: `an artifact of task ${id}`, look: `populi artifacts ${id}` }),
+    audit: NO_AUDIT,
   }),
 }

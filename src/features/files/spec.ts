@@ -8,6 +8,7 @@ import {
   call,
   count,
   list,
+  NO_AUDIT,
   nodeIdField,
   optional,
   streamCall,
@@ -18,7 +19,7 @@ import {
 import { ADMIN, ALL, GIVES } from '../../node/roles/index.ts'
 
 const end = z.object({
-  /** A machine, or the id of a task. Absent: this machine, with an absolute path. */
+  /** A machine or a task. Absent: this machine, with an absolute path. */
   node: absent(text),
   path: text.max(LIMITS.copyPathCharsMax).regex(/^[^\0]*$/, 'must not contain NUL'),
 })
@@ -99,6 +100,15 @@ export const FILES_CALLS = {
     output: keptSchema,
     isSlow: true,
     audit: ({ deletes, on }) => (deletes ? { action: 'files.clean', subject: on ?? '' } : undefined),
+  }),
+  /** The machine of a task, and where a path of its command lies there. */
+  taskPath: call({
+    route: 'POST /v1/tasks/:id/path',
+    roles: ADMIN,
+    input: z.object({ path: end.shape.path, use: z.enum(['source', 'target']) }),
+    output: end,
+    atWorker: true,
+    audit: NO_AUDIT,
   }),
   /** Downloads or deletes the results of a task that wait at its worker. */
   results: call({

@@ -72,6 +72,7 @@ export interface NodeConfig {
   readonly commandsEnv: Readonly<Record<string, string>>
   /** `undefined`: commands start in the home folder. */
   readonly commandsCwd: string | undefined
+  readonly hasPrivateTasks: boolean
   readonly logLevel: LogLevel
 }
 
@@ -147,6 +148,7 @@ export function loadConfig(init: {
     stopGraceMs: fittingGrace(stopGraceMs, leaseTtlMs),
     ...partInFleet(flags, layers, witness),
     remote: readRemoteUse(flags, layers, witness),
+    ...read('hasPrivateTasks'),
     ...read('bindsTasks', 'driftRatio', 'meshEnabled', 'keepsAwake', 'gatesOpen', 'hasGroups', 'isScored'),
     ...read('nvmlLibrary', 'gpuLookEveryMs', 'gpuDesktopMib', 'gpuIgnorePrograms', 'gpuYieldAfterMs'),
     ...read('gpuQuarantineMs', 'advertiseGpu', 'advertiseVulkan', 'advertiseWebgpu', 'advertiseNpu'),

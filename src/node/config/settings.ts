@@ -233,6 +233,14 @@ export const SETTINGS = {
     default: true,
     doc: 'Whether this node [keeps its machine from suspending](../operating/service.md#keep-a-machine-awake) while it has work and is not on battery power. If this is off, the node takes no sleep locks at all.',
   }),
+  hasPrivateTasks: setting({
+    key: 'node.privateTasks',
+    env: ['POPULI_PRIVATE_TASKS'],
+    flag: 'private-tasks',
+    kind: switchKind,
+    default: false,
+    doc: 'Whether commands and output of the tasks that are typed here are [hidden from other admins](../guides/anywhere.md#keep-tasks-private). They are then handed to a keeper only with `--keeper`.',
+  }),
   gatesOpen: setting({
     key: 'placement.openGates',
     env: ['VOX_ORCHESTRATOR_MESH_TRAINING_ROUTING_EXPERIMENTAL'],

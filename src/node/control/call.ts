@@ -6,7 +6,7 @@ import { z } from 'zod'
 import type { TaskId } from '../../base/index.ts'
 import type { Roles } from '../roles/role-table.ts'
 
-/** `:id` stands for a task, which is then the first argument of the call. */
+/** `:id` stands for a task, which is then the first argument of the call. An admin can make such a call for the task of any machine. */
 type Route = `${'GET' | 'POST'} /v1/${string}`
 
 /** The audit log leaves this call out, because it changes nothing or belongs to a task that is recorded. */
@@ -36,6 +36,10 @@ interface Declared<Path extends Route, Input, Seen> {
   /** The roles that this machine must have. */
   readonly roles: Roles
   readonly input?: z.ZodType<Input>
+  /** The handler of this call about a task also answers on its worker, while the submitter is away. */
+  readonly atWorker?: true
+  /** This use of a call about a task names something on the caller's machine, so other machines may not make it. */
+  readonly isLocal?: (...asked: Asked<Path, Input>) => boolean
   /** Returns `undefined` for a use that changes nothing. */
   readonly audit: typeof NO_AUDIT | ((...asked: Asked<Path, Input>) => AuditEntry<NoInfer<Seen>> | undefined)
 }
@@ -52,11 +56,15 @@ export interface Call<Args extends readonly unknown[] = never, Result = unknown>
   readonly output?: z.ZodType
   readonly audit: typeof NO_AUDIT | ((...asked: unknown[]) => AuditEntry | undefined)
   readonly isSlow?: true | ((...asked: unknown[]) => boolean)
+  readonly atWorker?: true
+  readonly isLocal?: (...asked: unknown[]) => boolean
   readonly lastEvent?: string
   readonly about?: (task: TaskId | undefined, ...asked: unknown[]) => Interruption
   /** Only carries the types. */
   readonly signature?: (...args: Args) => Result
 }
+
+export const isAboutTask = ({ route }: Call): boolean => route.includes('/:id')
 
 export type Calls = Readonly<Record<string, Call>>
 

@@ -3,8 +3,8 @@
  * failed connection becomes an error that says what it means: no node runs, the node hangs, or the node has stopped.
  */
 
-import type { IncomingMessage } from 'node:http'
-import { Readable } from 'node:stream'
+import type { IncomingMessage, RequestOptions } from 'node:http'
+import { type Duplex, Readable } from 'node:stream'
 import { z } from 'zod'
 import { CodedError, LIMITS, present, type TaskId } from '../../base/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
@@ -42,17 +42,32 @@ export function connect<Of extends Calls>(
   calls: Of,
   silenceMsMax: number = LIMITS.controlSilenceMsMax,
 ): Client<Of> {
-  const caller = new Caller(dataDir, silenceMsMax)
+  const caller = new Caller({
+    open: async () => ({ socketPath: await findControlSocket(dataDir), agent: false }),
+    failure: (cause) => socketFailure(dataDir, cause),
+    silenceMsMax,
+  })
   return clientOf(calls, (call, args) => caller.call(call, args))
 }
 
-class Caller {
-  private readonly dataDir: string
-  private readonly silenceMsMax: number
+/** Makes one call over a stream to another machine, whose owner decides how long it may be silent. */
+export const callOver = (stream: Duplex, peer: string, call: Call, args: unknown[]): Promise<unknown> =>
+  new Caller({
+    open: async () => ({ createConnection: () => stream }),
+    failure: (cause) => new CodedError('net.disconnected', { peer }, { cause }),
+  }).call(call, args)
 
-  constructor(dataDir: string, silenceMsMax: number) {
-    this.dataDir = dataDir
-    this.silenceMsMax = silenceMsMax
+interface Channel {
+  open(): Promise<RequestOptions>
+  failure(cause: unknown): CodedError
+  readonly silenceMsMax?: number
+}
+
+class Caller {
+  private readonly channel: Channel
+
+  constructor(channel: Channel) {
+    this.channel = channel
   }
 
   async call(call: Call, args: unknown[]): Promise<unknown> {
@@ -65,7 +80,7 @@ class Caller {
       pieces: call.input === BYTES ? (input as Outgoing['pieces']) : undefined,
       isSlow: call.isSlow === true || call.isSlow?.(...args) === true,
     }
-    const response = await this.send(outgoing, await findControlSocket(this.dataDir))
+    const response = await this.send(outgoing, await this.channel.open())
     if (response.statusCode !== 200)
       throw CodedError.fromShape(fromJson(errorSchema, await this.text(response), ANSWER))
     if (signal !== undefined) return readFrames(response, call, args, signal)
@@ -73,15 +88,15 @@ class Caller {
     return call.output && answer
   }
 
-  private send(call: Outgoing, socketPath: string): Promise<IncomingMessage> {
+  private send(call: Outgoing, connection: RequestOptions): Promise<IncomingMessage> {
+    const { silenceMsMax } = this.channel
     const body = call.body === undefined ? undefined : Buffer.from(toJson(call.body))
     if (body !== undefined) assertWithin('the request', body.length, LIMITS.controlRequestBytesMax)
     return new Promise((resolve, reject) => {
       const request = process.getBuiltinModule('node:http').request({
-        socketPath,
+        ...connection,
         method: call.method,
         path: call.path,
-        agent: false,
         ...NO_SERVER_NAME,
         headers: {
           ...(body !== undefined && { 'content-type': 'application/json', 'content-length': body.length }),
@@ -89,18 +104,18 @@ class Caller {
         },
         ...(call.signal === undefined ? {} : { signal: call.signal }),
       })
-      if (!call.isSlow)
-        request.setTimeout(this.silenceMsMax, () =>
+      if (!call.isSlow && silenceMsMax !== undefined)
+        request.setTimeout(silenceMsMax, () =>
           request.destroy(
             CodedError.fromShape({
               code: 'operation.timeout',
-              message: `the ${ANSWER} took longer than ${this.silenceMsMax} ms`,
+              message: `the ${ANSWER} took longer than ${silenceMsMax} ms`,
               hint: 'try again; if it stays silent, `ps x` shows the process of `populi up`, and `kill -CONT PID` continues one that is stopped (state T)',
             }),
           ),
         )
       request.once('response', (response) => {
-        request.setTimeout(0)
+        if (silenceMsMax !== undefined) request.setTimeout(0)
         resolve(response)
       })
       request.on('error', (cause) => reject(call.signal?.aborted === true ? aborted() : this.failure(cause)))
@@ -121,19 +136,22 @@ class Caller {
 
   private failure(cause: unknown): CodedError {
     if (cause instanceof CodedError) return cause
-    const code = systemCode(cause)
-    if (code === 'ENOENT' || code === 'ECONNREFUSED')
-      return new CodedError('node.not_running', { path: this.dataDir }, { cause })
-    if (code === 'EACCES' || code === 'EPERM')
-      return new CodedError(
-        'control.socket_unusable',
-        { path: controlSocketPath(this.dataDir), reason: 'it belongs to another user' },
-        { cause },
-      )
-    if (code.startsWith('HPE_'))
-      return new CodedError('wire.malformed', { what: ANSWER, reason: 'not HTTP' }, { cause })
-    return new CodedError('net.disconnected', { peer: `the node on ${this.dataDir}` }, { cause })
+    if (!systemCode(cause).startsWith('HPE_')) return this.channel.failure(cause)
+    return new CodedError('wire.malformed', { what: ANSWER, reason: 'not HTTP' }, { cause })
   }
+}
+
+function socketFailure(dataDir: string, cause: unknown): CodedError {
+  const code = systemCode(cause)
+  if (code === 'ENOENT' || code === 'ECONNREFUSED')
+    return new CodedError('node.not_running', { path: dataDir }, { cause })
+  if (code === 'EACCES' || code === 'EPERM')
+    return new CodedError(
+      'control.socket_unusable',
+      { path: controlSocketPath(dataDir), reason: 'it belongs to another user' },
+      { cause },
+    )
+  return new CodedError('net.disconnected', { peer: `the node on ${dataDir}` }, { cause })
 }
 
 /** When `report` throws, the connection closes and its error comes out here. */

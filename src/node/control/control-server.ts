@@ -6,6 +6,7 @@
 
 import { once } from 'node:events'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
+import type { Duplex } from 'node:stream'
 import { addAbortSignal } from 'node:stream'
 import type { z } from 'zod'
 import {
@@ -20,7 +21,7 @@ import {
 import type { Rights } from '../roles/rights.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { firstIssue, toJson } from '../transport/json.ts'
-import { BYTES } from './call.ts'
+import { BYTES, type Call } from './call.ts'
 import { taskOfCall } from './calling-task.ts'
 import type { Control } from './control.ts'
 import { claimControlSocket, linkControlSocket, systemCode, unlinkControlSocket } from './control-socket.ts'
@@ -46,15 +47,20 @@ interface ControlServerInit {
   readonly onFatal: (error: InvariantError) => void
 }
 
+interface Served {
+  readonly find: Control['find']
+  invoke(who: string, call: Call, args: unknown[]): unknown
+}
+
 /** A server starts and stops once. */
 export class ControlServer {
-  private readonly control: Control
+  private readonly control: Served
   private readonly init: ControlServerInit
   private readonly stopping = new AbortController()
   private listening: { readonly server: Server; readonly path: string } | undefined
   private calls = 0
 
-  constructor(control: Control, init: ControlServerInit) {
+  constructor(control: Served, init: ControlServerInit) {
     this.control = control
     this.init = init
   }
@@ -68,6 +74,13 @@ export class ControlServer {
     await listenPrivately(server, path)
     this.listening = { server, path }
     await linkControlSocket(dataDir, path)
+  }
+
+  /** Answers the call that arrives on a stream from another machine. This needs no `start`. */
+  accept(stream: Duplex, who: string): void {
+    const server = process.getBuiltinModule('node:http').createServer()
+    server.on('request', (request, response) => void this.handle(request, response, who))
+    server.emit('connection', stream)
   }
 
   /** Refuses new calls, aborts the running ones, gives their streams `controlStopMsMax` to end, and removes the socket. */
@@ -84,21 +97,21 @@ export class ControlServer {
     clearTimeout(deadline)
   }
 
-  private async handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  private async handle(request: IncomingMessage, response: ServerResponse, who?: string): Promise<void> {
     this.calls += 1
     response.once('close', () => {
       this.calls -= 1
     })
     try {
       this.refuseBeyondLimits()
-      await this.answer(request, response)
+      await this.answer(request, response, who)
     } catch (thrown) {
       const error = this.coded(thrown)
       send(response, error.httpStatus, error.toShape())
     }
   }
 
-  private async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  private async answer(request: IncomingMessage, response: ServerResponse, peer?: string): Promise<void> {
     const { method = '', url = '' } = request
     const [, tasks, id, rest] = TASK_PATH.exec(url) ?? []
     const call = this.control.find(`${method} ${id === undefined ? url : `${tasks}:id${rest}`}`)
@@ -112,7 +125,7 @@ export class ControlServer {
     if (call.input === BYTES) asked.push(addAbortSignal(this.stopping.signal, request))
     else if (call.input !== undefined) asked.push(checked(call.input, body))
     const task = taskOfCall(request.headers)
-    const who = (task && this.init.callerOfTask?.(task)) ?? 'command line'
+    const who = peer ?? (task && this.init.callerOfTask?.(task)) ?? 'command line'
     const invoke = (...more: unknown[]): unknown => this.control.invoke(who, call, [...asked, ...more])
     if (call.answer === 'value') {
       const result = await invoke()

@@ -1,5 +1,6 @@
 /** The handlers of a node's control calls. Every caller reaches them through here, so that the audit log gets each change with the caller's name. */
-import { assert, CodedError, toCodedError } from '../../base/index.ts'
+
+import { assert, CodedError, type TaskId, toCodedError } from '../../base/index.ts'
 import {
   type AuditEntry,
   type Call,
@@ -7,6 +8,7 @@ import {
   type Client,
   clientOf,
   type Handlers,
+  isAboutTask,
   NO_AUDIT,
   type Report,
 } from './call.ts'
@@ -22,12 +24,18 @@ interface AuditLog {
   attempt<Result>(change: Change, make: () => Result): Result
 }
 
+/** Returns `undefined` for a task that the call's own handler answers for. */
+type Elsewhere = (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
+
 export class Control {
   private readonly audit: AuditLog
   private readonly routes = new Map<string, { readonly call: Call; readonly handler: Handler }>()
 
-  constructor(audit: AuditLog) {
+  private readonly elsewhere: Elsewhere
+
+  constructor(audit: AuditLog, elsewhere: Elsewhere = () => undefined) {
     this.audit = audit
+    this.elsewhere = elsewhere
   }
 
   add<Of extends Calls>(calls: Of, handlers: NoInfer<Handlers<Of>>): void {
@@ -47,10 +55,18 @@ export class Control {
     return clientOf(calls, (call, args) => this.invoke(who, call, args))
   }
 
-  invoke(who: string, call: Call, args: unknown[]): unknown {
-    const handler = this.routes.get(call.route)?.handler
-    if (handler === undefined)
-      throw new CodedError('wire.unknown_type', { what: 'control call', got: call.route })
+  /** The handler for this machine alone, without an entry in the audit log. */
+  handlerOf({ route }: Call): Handler {
+    const handler = this.routes.get(route)?.handler
+    if (handler === undefined) throw new CodedError('wire.unknown_type', { what: 'control call', got: route })
+    return handler
+  }
+
+  /** @param instead answers in place of the call's own handler. */
+  invoke(who: string, call: Call, args: unknown[], instead?: Handler): unknown {
+    const own = this.handlerOf(call)
+    const anywhere: Handler = (...all) => this.elsewhere(all[0] as TaskId, call, all) ?? own(...all)
+    const handler = instead ?? (isAboutTask(call) ? anywhere : own)
     const entry = call.audit === NO_AUDIT ? undefined : call.audit(...args)
     if (entry === undefined) return handler(...args)
     if (entry.doneWith === undefined) return this.audit.attempt({ who, ...entry }, () => handler(...args))

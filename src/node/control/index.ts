@@ -4,9 +4,22 @@
  */
 
 export { toJson } from '../transport/json.ts'
-export { type AuditEntry, aboutThis, type Calls, type Client, call, NO_AUDIT, streamCall } from './call.ts'
+export {
+  type AuditEntry,
+  aboutThis,
+  BYTES,
+  type Call,
+  type Calls,
+  type Client,
+  call,
+  type Handlers,
+  isAboutTask,
+  NO_AUDIT,
+  type Report,
+  streamCall,
+} from './call.ts'
 export { Control } from './control.ts'
-export { connect } from './control-client.ts'
+export { callOver, connect } from './control-client.ts'
 export { controlSocketPath, someoneListens, systemCode } from './control-socket.ts'
 export { CORE_CALLS, type CoreClient } from './core-calls.ts'
 export { type EventNotice, type EventQuery, eventSchema, type NodeEvent } from './views/event-view.ts'

@@ -411,6 +411,12 @@ export class LocalControl implements CoreHandlers {
   readonly stop = (): void => this.init.stop()
 
   async submit(request: RunRequest): Promise<TaskView> {
+    const handed = await this.init.node.hooks.one('handOver')?.(request)
+    if (typeof handed === 'object') return handed
+    return { ...(await this.submitHere(request)), ...(handed && { noKeeper: handed }) }
+  }
+
+  async submitHere(request: RunRequest): Promise<TaskView> {
     const { request: work, sent } = await this.folders.look(this.accepted(request))
     const { node, config, self, scheduler } = this.init
     const submission = node.submitter.submit({ ...work, attached: false, input: false })
@@ -446,7 +452,7 @@ export class LocalControl implements CoreHandlers {
   }
 
   /** @returns the request as this node submits it. */
-  private accepted(asked: RunRequest): RunRequest {
+  accepted(asked: RunRequest): RunRequest {
     const request = { ...asked, on: asked.on === undefined ? undefined : this.existing(asked.on) }
     const { config, book, self } = this.init
     if (config.witness) throw new CodedError('node.witness')

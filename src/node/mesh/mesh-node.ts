@@ -428,6 +428,7 @@ export class MeshNode {
       ignoresFreeze: (peer) =>
         isFrozen(this.orders.standing(identity.peerId), config.fleetRole) &&
         this.features.lacks(peer, 'fleet'),
+      isAdmin: (peer) => this.init.book.isAdmin(peer),
       scope: identity.scopeId,
       remote: config.remote,
     })
@@ -467,6 +468,10 @@ export class MeshNode {
       random: random.fork(),
       spanMs: (ttlMs) => expirySpanMs(ttlMs, config.driftRatio),
       rights: this.rights,
+      sharesTasks: !config.hasPrivateTasks,
+      onForgotten: (records) => {
+        for (const tell of this.hooks.all('onTasksForgotten')) tell(records)
+      },
       place: (record, exclude) => this.queue.place(record, exclude),
       runsSchedulesOf: (author) => this.hooks.all('runsSchedulesOf').some((runs) => runs(author)),
       homecomings: () => this.hooks.one('homecomings') ?? NO_HOMECOMINGS,

@@ -109,6 +109,6 @@ function memberOf(array: TaskRecord, position: number, git: Git): NewTask {
     work: { command: { ...command, env: { ...command.env, POPULI_ARRAY_INDEX: String(index) } } },
     name: name.slice(0, LIMITS.taskNameCharsMax - suffix.length).toWellFormed() + suffix,
     traceparent: array.continuesTrace === true ? array.traceparent : undefined,
-    names: { taskId: memberId(array.taskId, position) },
+    ...{ names: { taskId: memberId(array.taskId, position) }, partOf: array.taskId, typedOn: array.typedOn },
   }
 }

@@ -57,6 +57,7 @@ export function memberTask(group: TaskRecord, rank: number): NewTask {
   const suffix = `[${rank}]`
   return {
     ...{ on, attached, deadlineUnixMs, folder, fallback: 'none', names: { taskId } },
+    ...{ partOf: group.taskId, typedOn: group.typedOn },
     // The group has had its turn in the session.
     demand: { ...group.demand, queue: undefined },
     work: { command: { ...command, group: { taskId: group.taskId, rank, members } } },

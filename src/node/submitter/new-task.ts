@@ -9,6 +9,8 @@ export interface NewTask extends Batch {
   readonly work: Work
   /** The name that people see. */
   readonly name?: string | undefined
+  readonly partOf?: TaskRecord['partOf']
+  readonly typedOn?: TaskRecord['typedOn']
   readonly channel?: TaskRecord['channel']
   /** The name of a node; `undefined`: any node. */
   readonly on: string | undefined

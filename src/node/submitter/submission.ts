@@ -425,7 +425,7 @@ export class Submission {
     const { attempt, outcome } = this.task.record
     // A worker that has renewed the lease returns it itself, or keeps it until the result is acknowledged
     // (`worker-attempt.ts`).
-    const isKept = outcome?.quiet === true && outcome.cause !== 'cancelled'
+    const isKept = outcome?.quiet === true && (outcome.cause !== 'cancelled' || outcome.isCancelledHere)
     if (isKept && attempt?.leaseId !== undefined) this.lease.giveBack(attempt.leaseId)
     const sayResult = (): void => void this.reader.say({ type: 'result', task: taskView(this.task.record) })
     const { record } = this.task

@@ -57,6 +57,8 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'i
   /** The authority's `expirySpanMs`, with this mesh's drift bound. */
   readonly spanMs: (ttlMs: number) => number
   readonly rights: Pick<Rights, 'role'>
+  readonly sharesTasks?: boolean
+  readonly onForgotten?: (records: readonly TaskRecord[]) => void
 }
 
 const lateLogsOf = ({ taskId, earlier = [] }: TaskRecord): readonly string[] =>
@@ -131,7 +133,7 @@ export class Submitter {
    */
   submit(request: RunRequest, reader?: Report): Submission {
     const { on, demand = {}, attached = true, fallback = 'local', traceparent, deadlineUnixMs } = request
-    const { name, names, folder, mayBind } = request
+    const { name, names, folder, mayBind, typedOn } = request
     const work = workOf(request)
     const batch = batchFields(request)
     const followsChanges = Object.keys(batch).length > 0
@@ -139,6 +141,7 @@ export class Submitter {
     return this.submitWork(
       {
         ...task,
+        ...(typedOn && { typedOn }),
         ...batch,
         ...groupFields(request),
         folder: folder && {
@@ -295,11 +298,11 @@ export class Submitter {
   }
 
   private adopt(record: TaskRecord, reader: Report | undefined): Submission {
-    const { self, spanMs, rights } = this.init
+    const { self, spanMs, rights, sharesTasks } = this.init
     const runsNothing = rights.role === 'submitter'
     const submission = new Submission(
       this.context,
-      new SubmittedTask({ ...self, spanMs, runsNothing }, record),
+      new SubmittedTask({ ...self, spanMs, runsNothing, sharesTasks }, record),
       reader ?? memberReader(record, (id) => this.get(id)),
     )
     this.submissions.set(record.taskId, submission)
@@ -357,6 +360,7 @@ export class Submitter {
   }
 
   private forget(oldest: readonly Submission[]): void {
+    this.init.onForgotten?.(oldest.map(({ task }) => task.record))
     for (const submission of oldest) {
       this.over.delete(submission)
       this.submissions.delete(submission.task.taskId)

@@ -28,7 +28,7 @@ const LOOK_BACK_BYTES = 64 * 1024
 export async function readTaskLog(
   log: ReadableLog,
   task: PrintingTask,
-  { follow, tail }: LogRequest,
+  { follow, tail, tellsPosition }: LogRequest,
   report: (event: LogEvent) => Promise<void>,
   signal: AbortSignal,
 ): Promise<void> {
@@ -36,6 +36,7 @@ export async function readTaskLog(
   signal.addEventListener('abort', () => abort(), { once: true })
   const moment = log.end
   let at = await beginning(log, moment, tail)
+  if (tellsPosition) await report({ type: 'missing', bytes: 0, position: at })
   while (!signal.aborted) {
     // Asked for before the end of the log is read: everything before that end is reported now, and everything after it
     // settles this promise.

@@ -1,3 +1,4 @@
+import { sizeOfRanges } from '../../base/values/index.ts'
 import {
   attemptLabel,
   cancelLatencyMs,
@@ -16,12 +17,15 @@ import type { TaskDetailView, TaskView } from '../control/views/task-view.ts'
 
 /** A task as the owner sees it. */
 export function taskView(record: TaskRecord): TaskView {
-  const { attempt, outcome } = record
+  const { attempt, outcome, partOf, typedOn, array } = record
   const hold = record.state === 'queued' ? holdOf(record) : undefined
   return {
     taskId: record.taskId,
     argv: 'command' in record.work ? record.work.command.argv : [record.work.function.name],
     ...(record.name === undefined ? {} : { name: record.name }),
+    ...(partOf && { partOf }),
+    ...(typedOn && { typedOn }),
+    ...(array && { array: countsOf(array) }),
     attached: record.attached,
     ...(hasTerminal(record.work) ? { terminal: true } : {}),
     state: record.state,
@@ -46,6 +50,11 @@ export function taskView(record: TaskRecord): TaskView {
     ...(record.folder && { folder: folderView(record.folder, record) }),
   }
 }
+
+const countsOf = ({ indices, next, open, failed }: NonNullable<TaskRecord['array']>): TaskView['array'] => ({
+  ...{ size: sizeOfRanges(indices), completed: next - open.length - failed.length },
+  ...{ failed: failed.length, unfinished: open.length },
+})
 
 function folderView(
   { path, home, git, checkpoint }: NonNullable<TaskRecord['folder']>,

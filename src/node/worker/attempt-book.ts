@@ -18,9 +18,12 @@ export class AttemptBook {
   /** Attempts whose results wait to be acknowledged, in the order of their ends. */
   readonly ended = new Set<WorkerAttempt>()
 
-  running(execution: string, submitter: PeerId): WorkerAttempt | undefined {
+  /** An execution of the asker, or for an admin also a shared one of another machine. */
+  running(execution: string, asker: PeerId, isAdmin = false): WorkerAttempt | undefined {
     return [...this.live].find(
-      ({ task }) => task.submitter === submitter && executionIdOf(task.record) === execution,
+      ({ task: { submitter, record } }) =>
+        (submitter === asker || (isAdmin && record.shared !== undefined)) &&
+        executionIdOf(record) === execution,
     )
   }
 

@@ -120,7 +120,7 @@ export class OutputSpool implements AttemptOutput {
     void this.pump()
   }
 
-  private opened(): Promise<OutputLog> {
+  opened(): Promise<OutputLog> {
     this.opening ??= this.init.open().then((log) => {
       this.log = log
       this.printedBytes = log.end

@@ -3,6 +3,7 @@
  * (`task/offered-task.ts`) decides. Events are handled one after another, each with its effects in order. Long
  * operations (renewing, executing) run beside them and return as events.
  */
+
 import {
   type BootMs,
   bootMs,
@@ -22,6 +23,7 @@ import {
   encodeOfferRecord,
   hasTerminal,
   type OfferedTask,
+  type OutputLog,
   type StopCause,
   type TaskMessage,
   traceIdOf,
@@ -120,6 +122,13 @@ export class WorkerAttempt {
     await this.handle({ type: 'recovered', quiet, outputBytes: this.output.totalBytes, files })
   }
 
+  /** The output that is still on this machine. Only a detached attempt has any. */
+  async keptOutput(): Promise<Pick<OutputLog, 'begin' | 'end' | 'read'>> {
+    const isKept = this.spool?.isUsed === true && this.task.record.state !== 'finished'
+    const end = this.task.record.outcome?.outputBytes ?? this.output.totalBytes
+    return isKept ? await this.spool.opened() : { begin: end, end, read: async () => [] }
+  }
+
   acknowledgeOutput(bytes: number): void {
     this.output.acknowledge(bytes)
   }
@@ -168,8 +177,8 @@ export class WorkerAttempt {
   }
 
   /** Stops the attempt; resolves when the execution has ended, and the result is in the journal and on its way. */
-  async shutDown(): Promise<void> {
-    await this.stop('node-stopping')
+  async shutDown(cause: StopCause = 'node-stopping'): Promise<void> {
+    await this.stop(cause)
     await this.execution.over
     await this.chain
   }

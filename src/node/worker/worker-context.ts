@@ -131,7 +131,7 @@ export interface WorkerContext {
   readonly leaseTtlMs: number
   /** How the known admin orders affect this node. */
   readonly standing: () => Standing
-  /** The running attempt with this execution, if it has the same submitter. */
+  /** The running attempt with this execution, if that submitter may enter it. */
   readonly taskAround: (execution: string, submitter: PeerId) => OfferRecord | undefined
   readonly fatal: (error: CodedError) => void
 }

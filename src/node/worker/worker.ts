@@ -10,6 +10,7 @@ import {
   limitObjections,
   type PeerId,
   type Reason,
+  type TaskId,
   toCodedError,
 } from '../../base/index.ts'
 import { isFunctionHost, type Leftover } from '../../exec/index.ts'
@@ -62,6 +63,7 @@ interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget'
   readonly remote: { readonly lends: boolean }
   /** This node is frozen, and the submitter is too old to know what that means. */
   readonly ignoresFreeze?: (submitter: PeerId) => boolean
+  readonly isAdmin?: (peer: PeerId) => boolean
 }
 
 export class Worker {
@@ -91,7 +93,8 @@ export class Worker {
         init.devices.giveBack(executionIdOf(attempt.task.record))
       },
       forget: (attempt) => this.forget(attempt),
-      taskAround: (execution, submitter) => this.book.running(execution, submitter)?.task.record,
+      taskAround: (execution, asker) =>
+        this.book.running(execution, asker, init.isAdmin?.(asker) === true)?.task.record,
     }
     init.link.onMessage((from, message) => this.receive(from, message))
     init.transport.onPeer(({ type, peer }) => {
@@ -166,6 +169,22 @@ export class Worker {
   submitterExpelled(peer: PeerId): void {
     for (const attempt of this.book.of(peer))
       void (attempt.ended ? attempt.handle({ type: 'acknowledged' }) : attempt.stop('given-up'))
+  }
+
+  /** The attempts that admins may ask this node about: they run, or their results wait for the submitter. */
+  shared(): readonly WorkerAttempt[] {
+    return [...this.book.ended, ...this.book.live].filter(({ task }) => task.record.shared !== undefined)
+  }
+
+  /** The newest of them for this task. */
+  sharedOf(id: TaskId): WorkerAttempt | undefined {
+    return this.shared().findLast(({ task }) => String(task.record.taskId) === id)
+  }
+
+  /** Resolves when the attempt has ended, and its end is on disk. */
+  async cancelHere(attempt: WorkerAttempt): Promise<void> {
+    await attempt.shutDown('cancelled-here')
+    await this.flush()
   }
 
   /** The ids of the submitter's tasks that have an attempt under way here. */

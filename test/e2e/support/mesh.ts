@@ -1,7 +1,10 @@
 /** Real nodes: processes of the CLI on loopback, each with a data directory of its own. */
+
+import { once } from 'node:events'
 import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
 import { z } from 'zod'
 import { DemoNode, type DemoRunEvent, outputOf, type Status } from '../../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../../bootstrap/demo/scenario.ts'
@@ -132,4 +135,12 @@ export async function processesOf(taskId: string): Promise<number[]> {
 export async function residentMiB(pid: number): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8')
   return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1] ?? 0) / 1024
+}
+
+/** Types a command in a folder, and returns its output whatever its exit code. */
+export async function typedIn(folder: string, node: DemoNode, args: readonly string[]) {
+  const child = node.start(args, folder)
+  child.stdin.end()
+  const [out, err, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
+  return { out, err, code }
 }

@@ -1,4 +1,5 @@
 import { CodedError, nodeId, present, type TaskId, taskId, unixMs } from '../../../src/base/index.ts'
+import { pageOf } from '../../../src/features/anywhere/listing.ts'
 import type { BrowsersRequest, BrowserView, PageLinkRequest } from '../../../src/features/dashboard/spec.ts'
 import type { CopyNotice, CopyRequestView, KeptRequest, KeptView } from '../../../src/features/files/spec.ts'
 import type { ForwardRequest } from '../../../src/features/forward/spec.ts'
@@ -306,11 +307,24 @@ export class FakeControl implements NodeControl {
     return INVITE
   }
 
+  searchTasks: NodeControl['searchTasks'] = async (query) => ({
+    ...pageOf(await this.tasks(), query),
+    unasked: [],
+  })
+
+  /** Its ids are short, so it answers like a node that knows only whole ids. */
+  findTask: NodeControl['findTask'] = () => notKnown('task-name')
+  artifact: NodeControl['artifact'] = () => notKnown('artifact')
+  taskPath: NodeControl['taskPath'] = () => notKnown('path')
+
   run: Run = (request, report, signal) => {
     this.runs.push(request)
     return this.onRun(request, report, signal)
   }
 }
+
+const notKnown = (got: string) =>
+  Promise.reject(new CodedError('wire.unknown_type', { what: 'control call', got }))
 
 /** Settles when `signal` aborts. */
 export function abortOf(signal: AbortSignal): Promise<void> {

@@ -1,9 +1,9 @@
 import type { Command } from 'commander'
-import { sizeText, taskId } from '../../../base/index.ts'
+import { sizeText, type TaskId, toCodedError } from '../../../base/index.ts'
 import { absolutePath, addCommand, type Cli } from '../../../cli/index.ts'
 import { ago, type Column, printable, refuseGroup, renderTable } from '../../../cli/render/index.ts'
-import { readArtifact } from '../read-artifact.ts'
-import { ARTIFACT_CALLS, type ArtifactView } from '../spec.ts'
+import { fetchArtifact, readArtifact } from '../read-artifact.ts'
+import { ARTIFACT_CALLS, type ArtifactsView, type ArtifactView } from '../spec.ts'
 
 export function addArtifacts(cli: Cli, program: Command): void {
   addCommand<{ readonly add?: string }>(cli, program, 'artifacts', {
@@ -13,23 +13,30 @@ export function addArtifacts(cli: Cli, program: Command): void {
       'A command writes them into the folder $POPULI_ARTIFACTS. They come to this machine while it runs, and `populi dashboard` shows them.',
     examples: ['populi artifacts 4711', 'populi artifacts 4711 loss.png > loss.png'],
     run: async ({ add }, [typed = '', name]) => {
-      const id = taskId(typed)
+      const id = await cli.task(typed)
       const view = await cli
         .clientOf(ARTIFACT_CALLS)
         .artifacts(id, { add: add && absolutePath(cli.io, add), fetches: true })
       if (view.artifacts.length === 0) refuseGroup(await cli.client.task(id))
       if (view.trouble !== undefined && !cli.json) await cli.say(`populi: ${printable(view.trouble)}\n`)
       if (name === undefined) return cli.answer(view, ({ artifacts }) => listText(cli, artifacts))
-      const bytes = await readArtifact(id, view, name)
+      const bytes = await contentOf(cli, id, view, name)
       await cli.io.stdout.write(
         cli.json ? `${JSON.stringify({ name, base64: bytes.toString('base64') })}\n` : bytes,
       )
     },
   })
-    .argument('<id>', 'id of the task, from `populi tasks`')
+    .argument('<id>', 'id or name of the task, or `last`')
     .argument('[name]', 'print this artifact')
     .option('--add <file>', 'keep a file of this machine with the task')
 }
+
+/** A node that was not restarted after an update sends no content, and has only artifacts on this machine. */
+const contentOf = (cli: Cli, id: TaskId, view: ArtifactsView, name: string): Promise<Buffer> =>
+  fetchArtifact(cli.clientOf(ARTIFACT_CALLS), id, name).catch((thrown: unknown) => {
+    if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown
+    return readArtifact(id, view, name)
+  })
 
 function listText({ io, look }: Cli, artifacts: readonly ArtifactView[]): string {
   if (artifacts.length === 0)

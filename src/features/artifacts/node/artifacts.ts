@@ -7,6 +7,7 @@ import {
   CodedError,
   type ExecutionId,
   fileTrouble,
+  LIMITS,
   type Logger,
   type PeerId,
   type TaskId,
@@ -20,6 +21,7 @@ import {
   type OrdersDriver,
   type Scheduler,
   type Submitter,
+  type Worker,
 } from '../../../node/index.ts'
 import { EMPTY, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { GIVES, RUNS } from '../../../node/roles/index.ts'
@@ -41,6 +43,7 @@ interface ArtifactsInit {
 interface NodeParts {
   readonly rpc: Rpc
   readonly submitter: Submitter
+  readonly worker: Pick<Worker, 'sharedOf'>
   readonly features: FeatureGate
   readonly orders: Pick<OrdersDriver, 'nameOf'>
   canReach(peer: PeerId): boolean
@@ -96,12 +99,30 @@ export class Artifacts {
   }
 
   /** @throws CodedError `task.unknown`, `limit.exceeded`, `input.invalid`, `store.write_failed` */
-  async of(id: TaskId, { add, fetches }: ArtifactsRequest): Promise<ArtifactsView> {
+  async of(id: TaskId, { add, piece, fetches }: ArtifactsRequest): Promise<ArtifactsView> {
+    const offer = this.node.submitter.get(id) ? undefined : this.node.worker.sharedOf(id)?.task.record
+    if (offer !== undefined) {
+      const submitter = this.node.rpc.nameOf(offer.submitter)
+      if ((add ?? piece) !== undefined) throw new CodedError('task.submitter_away', { taskId: id, submitter })
+      return { artifacts: await this.outbox.list(executionIdOf(offer)), trouble: undefined }
+    }
     const { record } = this.node.submitter.find(id).task
     const missing = fetches ? await this.fetch(record) : undefined
     if (add !== undefined) await this.kept.put(id, await piecesToAdd(add))
+    if (piece !== undefined)
+      await this.kept.put(id, [{ ...piece, bytes: Buffer.from(piece.base64, 'base64') }])
     const { artifacts, trouble = missing } = await this.kept.list(id)
     return { artifacts, trouble }
+  }
+
+  /** @throws CodedError `task.no_artifact`, `limit.exceeded` */
+  async read(id: TaskId, name: string): Promise<readonly Piece[]> {
+    const path = (await this.of(id, { fetches: false })).artifacts.find((one) => one.name === name)?.path
+    const pieces = path === undefined ? undefined : await piecesOf(path, name).catch(() => undefined)
+    if (pieces === undefined) throw new CodedError('task.no_artifact', { taskId: id, name })
+    const [got, max] = [pieces[0]?.size ?? 0, LIMITS.artifactBytesMax]
+    if (got > max) throw new CodedError('limit.exceeded', { what: `the size of ${name} in bytes`, got, max })
+    return pieces
   }
 
   /** The number of tasks whose artifacts are kept here. */
@@ -148,7 +169,7 @@ export class Artifacts {
   }
 }
 
-async function piecesToAdd(path: string): Promise<readonly Piece[]> {
+export async function piecesToAdd(path: string): Promise<readonly Piece[]> {
   try {
     return await piecesOf(await realpath(path), basename(path))
   } catch (cause) {

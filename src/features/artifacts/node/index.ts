@@ -1,12 +1,22 @@
-import { taskId } from '../../../base/index.ts'
+import { type TaskId, taskId } from '../../../base/index.ts'
 import type { Host, Parts } from '../../../node/index.ts'
-import type { ARTIFACT_CALLS } from '../spec.ts'
-import { Artifacts } from './artifacts.ts'
+import { ARTIFACT_CALLS, type ArtifactsRequest, type ArtifactsView } from '../spec.ts'
+import { Artifacts, piecesToAdd } from './artifacts.ts'
 
 export function create(host: Host): Parts<typeof ARTIFACT_CALLS, Artifacts> {
   const artifacts = new Artifacts(host, host.node)
   return {
-    handlers: { artifacts: (id, request) => artifacts.of(taskId(id), request) },
+    handlers: {
+      artifacts: (id, request) => artifacts.of(taskId(id), request),
+      artifact: async (id, { name }, report) => {
+        for (const { bytes } of await artifacts.read(taskId(id), name))
+          await report({ type: 'output', stream: 'stdout', chunk: bytes })
+      },
+    },
+    answerForTask: (id, call, args) => {
+      const { add } = call === ARTIFACT_CALLS.artifacts ? (args[1] as ArtifactsRequest) : { add: undefined }
+      return add === undefined ? undefined : addElsewhere(host, id, add)
+    },
     service: artifacts,
     artifacts: artifacts.outbox,
     start: async () => {
@@ -14,4 +24,14 @@ export function create(host: Host): Parts<typeof ARTIFACT_CALLS, Artifacts> {
       host.onStop(() => artifacts.outbox.stop())
     },
   }
+}
+
+async function addElsewhere({ control }: Host, id: TaskId, path: string): Promise<ArtifactsView> {
+  const client = control.as('node', ARTIFACT_CALLS)
+  for (const { bytes, ...piece } of await piecesToAdd(path))
+    await client.artifacts(id, {
+      fetches: false,
+      piece: { ...piece, base64: Buffer.from(bytes).toString('base64') },
+    })
+  return client.artifacts(id, { fetches: true })
 }

@@ -13,8 +13,10 @@ import {
   type Logger,
   type PeerId,
   toCodedError,
+  unixMs,
 } from '../../../base/index.ts'
 import type { Scheduler, StopTimer } from '../../../node/index.ts'
+import type { ArtifactView } from '../spec.ts'
 import { type Piece, piecesOf } from './piece.ts'
 
 interface OutboxInit {
@@ -93,6 +95,19 @@ export class Outbox {
     if (box?.submitter !== asker) return true
     await box.delivery
     return this.deliver(box)
+  }
+
+  /** The files in the folder of an execution, for admins while its submitter is away. */
+  async list(execution: ExecutionId): Promise<readonly ArtifactView[]> {
+    const box = this.boxes.get(execution)
+    if (box === undefined) return []
+    const views: ArtifactView[] = []
+    for (const name of (await versionsIn(box.path)).keys()) {
+      const path = join(box.path, name)
+      const facts = await lstat(path).catch(() => undefined)
+      if (facts) views.push({ name, path, bytes: facts.size, atUnixMs: unixMs(Math.round(facts.mtimeMs)) })
+    }
+    return views.sort((one, other) => one.atUnixMs - other.atUnixMs)
   }
 
   private add(execution: ExecutionId, submitter: PeerId): Box {

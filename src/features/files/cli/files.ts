@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, type TaskId, taskId } from '../../../base/index.ts'
+import { CodedError, type TaskId } from '../../../base/index.ts'
 import { addCommand, attemptOption, type Cli, FilesLine, refuseOlderNode } from '../../../cli/index.ts'
 import {
   type EarlierView,
@@ -33,10 +33,10 @@ export function addFiles(cli: Cli, program: Command): void {
     examples: ['populi files --on nas', 'populi files 62290318 --get'],
     run: async (options, [task]) => {
       if (task === undefined) await showKept(cli, options)
-      else await showResults(cli, taskId(task), options)
+      else await showResults(cli, await cli.task(task, options.delete), options)
     },
   })
-    .argument('[task]', 'id of a task that was submitted here')
+    .argument('[task]', 'id or name of a task, or `last`')
     .option('--on <node>', 'show what this machine keeps, instead of the own one')
     .option('--get', 'download the files of the task')
     .option('--attempt <n>', 'the files of this earlier attempt, which `populi task` lists', attemptOption)

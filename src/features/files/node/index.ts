@@ -16,8 +16,9 @@ import {
 } from '../../../node/index.ts'
 import { connectStream } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
+import { taskNamed } from '../../anywhere/spec.ts'
 import { FilesClient } from '../process/files-client.ts'
-import type { FILES_CALLS, ResultsRequest } from '../spec.ts'
+import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
 import { CheckpointKeeper, serveCheckpoints } from './checkpoint-keeper.ts'
 import { Copies } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
@@ -28,7 +29,7 @@ import { KeptByNodes } from './kept-by-nodes.ts'
 import { FILES_STREAM } from './messages.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
-import { taskPaths } from './task-paths.ts'
+import { type InTask, type TaskPlace, taskPaths } from './task-paths.ts'
 import { WorkerFiles } from './worker-files.ts'
 
 export function create(host: Host): Parts<typeof FILES_CALLS> {
@@ -71,7 +72,14 @@ export function create(host: Host): Parts<typeof FILES_CALLS> {
     openTasks: () => tasksWithFiles(submitter.records()),
     unfinishedTasks: () => submitter.unfinished().map(({ task }) => task.taskId),
   })
-  const copies = new Copies({ ...parts, paths, inTask: taskPaths(parts) })
+  const pathIn = taskPaths({ ...parts, placeOf: (id) => placeOf(host, id) })
+  const inTask: InTask = async (name, path, use) => {
+    const id = await taskNamed(host.control, name)
+    if (id === undefined) return undefined
+    if (submitter.get(id) !== undefined) return pathIn(id, path, use)
+    return host.control.as('node', FILES_CALLS).taskPath(id, { path, use })
+  }
+  const copies = new Copies({ ...parts, paths, inTask })
   const { checkpointsOf } = taskFiles
   const isAtWork = (execution: string): boolean => taskFiles.needs().executions.includes(execution)
   serveFiles({ ...parts, paths, checkpointsOf, catchUp: keeper.catchUp, isAtWork })
@@ -79,6 +87,10 @@ export function create(host: Host): Parts<typeof FILES_CALLS> {
   return {
     handlers: {
       copy: (...asked) => copies.run(...asked),
+      taskPath: async (id, asked) => {
+        const { node, path } = await pathIn(id, asked.path, asked.use)
+        return { node, path }
+      },
       kept: (request) => kept.ask(request),
       results: (id, request) => results(submitter.find(taskId(id)), request),
     },
@@ -88,6 +100,16 @@ export function create(host: Host): Parts<typeof FILES_CALLS> {
       for (const part of [tunnels, keeper, jobs, paths]) part.stop()
       scheduler.end()
     },
+  }
+}
+
+function placeOf({ node, identity }: Host, id: TaskId): TaskPlace {
+  const offer = node.submitter.get(id) ? undefined : node.worker.sharedOf(id)?.task.record
+  if (offer?.work === undefined) return node.submitter.find(id).task.record
+  const { idempotencyKey, work, submitter, leaseId, serial, starts, outcome } = offer
+  return {
+    ...{ taskId: id, idempotencyKey, work, submitter, state: outcome ? 'fallback' : 'running' },
+    attempt: { peer: identity.peerId, nodeId: identity.nodeId, started: starts > 0, leaseId, serial },
   }
 }
 

@@ -1,9 +1,9 @@
 /** `populi cp 4711:PATH`: finds the machine of a task, and the place there at which a path of its command begins. */
 
 import { posix } from 'node:path'
-import { CodedError, type PeerId, type TaskId, taskId, toCodedError } from '../../../base/index.ts'
+import { CodedError, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
-import { commandOf, type TaskRecord } from '../../../task/index.ts'
+import { type Attempt, commandOf, type TaskRecord } from '../../../task/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import type { CopyRequestView } from '../spec.ts'
 import { LOCATE } from './messages.ts'
@@ -17,7 +17,16 @@ interface TaskPathsInit {
   readonly client: Pick<FilesClient, 'locate' | 'noteCopied'>
   readonly lacksLiveResults: (peer: PeerId) => boolean
   /** @throws CodedError `task.unknown` */
-  readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
+  readonly placeOf: (id: TaskId) => TaskPlace
+}
+
+/** From the journal of the submitter, or of the worker. Only the worker names the `submitter`. */
+export type TaskPlace = Pick<
+  TaskRecord,
+  'taskId' | 'idempotencyKey' | 'state' | 'work' | 'group' | 'folder'
+> & {
+  readonly attempt?: Pick<Attempt, 'peer' | 'nodeId' | 'started' | 'leaseId' | 'serial'> | undefined
+  readonly submitter?: PeerId
 }
 
 export type End = CopyRequestView['from'] & {
@@ -25,17 +34,25 @@ export type End = CopyRequestView['from'] & {
   readonly onCopiedHere?: (place: string) => Promise<void>
 }
 
-/** @returns `undefined` when the name is not a task id. @throws CodedError */
+/** @returns `undefined` when no task has the name. @throws CodedError */
 export type InTask = (name: string, path: string, use: 'source' | 'target') => Promise<End | undefined>
 
 /** Also answers other nodes about the tasks that they run here. */
-export function taskPaths({ rpc, client, lacksLiveResults, findTask }: TaskPathsInit): InTask {
-  rpc.handle(LOCATE, async ({ workspace, ...asked }, from) => ({
-    path: await client.locate({ ...asked, workspace: workspaceOf(from, workspace) }),
-  }))
+export function taskPaths({
+  rpc,
+  client,
+  lacksLiveResults,
+  placeOf,
+}: TaskPathsInit): (id: TaskId, path: string, use: 'source' | 'target') => Promise<End> {
+  const locate = async (
+    asked: Parameters<FilesClient['locate']>[0],
+    submitter: PeerId,
+  ): Promise<{ path: string }> => ({
+    path: await client.locate({ ...asked, workspace: workspaceOf(submitter, asked.workspace) }),
+  })
+  rpc.handle(LOCATE, locate)
   return async (name, typed, use) => {
-    if (!/^\d+$/.test(name)) return undefined
-    const { record } = findTask(taskId(name)).task
+    const record = placeOf(name)
     const { state, attempt, work, group } = record
     const members = group?.members.map((one) => `${one.taskId} on ${one.nodeId}`).join(', ')
     if (members) throw new CodedError('task.is_group', { taskId: name, members })
@@ -56,7 +73,11 @@ export function taskPaths({ rpc, client, lacksLiveResults, findTask }: TaskPaths
         accepts: 'a path in the folder of the task',
       })
     const question = { workspace: files.workspace, execution: resultsIdOf(record, attempt), path }
-    const answer = await rpc.request(peer, LOCATE, question, TIMEOUT_MS).catch((thrown: unknown) => {
+    const asking =
+      record.submitter === undefined
+        ? rpc.request(peer, LOCATE, question, TIMEOUT_MS)
+        : locate(question, record.submitter)
+    const answer = await asking.catch((thrown: unknown) => {
       throw toCodedError(thrown).code === 'files.forgotten'
         ? new CodedError('files.copy_gone', { node, taskId: name })
         : thrown

@@ -8,13 +8,17 @@ import { FORWARD_CLOSED } from './messages.ts'
 import { type ForwardTarget, OpenForward } from './open-forward.ts'
 import { ServedForwards, type ServedInit } from './served-forwards.ts'
 
+export interface ForwardedTask {
+  readonly task: {
+    readonly record: Pick<TaskRecord, 'state'> & { readonly attempt?: { readonly peer: PeerId } | undefined }
+  }
+}
+
 interface ForwardsInit extends PeerContext, Omit<ServedInit, 'ownPorts'> {
   readonly peerOf: (node: string) => PeerId | undefined
   readonly noSuchNode: (node: string) => CodedError
   /** @throws CodedError `task.unknown` */
-  readonly findTask: (id: TaskId) => {
-    readonly task: { readonly record: Pick<TaskRecord, 'state' | 'attempt'> }
-  }
+  readonly findTask: (id: TaskId) => ForwardedTask | Promise<ForwardedTask>
   /** Whether the node is known to run a version without forwards. */
   readonly isTooOld: (peer: PeerId) => boolean
   /** Ports on which the node listens, apart from those of its forwards. */
@@ -45,7 +49,7 @@ export class Forwards {
     report: (notice: ForwardNotice) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> {
-    const target = this.targetOf(request.to)
+    const target = await this.targetOf(request.to)
     const forward = new OpenForward({ ...this.init, request, target, report })
     this.open.add(forward)
     try {
@@ -61,13 +65,13 @@ export class Forwards {
   }
 
   /** @throws CodedError `task.no_such_node`, `task.unknown`, `task.ended` */
-  private targetOf(to: string): () => ForwardTarget {
+  private async targetOf(to: string): Promise<() => ForwardTarget> {
     const { peerOf, noSuchNode, findTask } = this.init
     const peer = peerOf(to)
     if (peer !== undefined) return () => ({ taskId: undefined, peer, hasEnded: false })
     if (!/^\d+$/.test(to)) throw noSuchNode(to)
     const id = taskId(to)
-    const { task } = findTask(id)
+    const { task } = await findTask(id)
     if (isFinal(task.record.state)) throw new CodedError('task.ended', { taskId: id })
     return () => {
       const { state, attempt } = task.record

@@ -1,8 +1,11 @@
 /** Connects `populi forward` with the parts of the node that it uses. */
 
+import type { TaskId } from '../../../base/index.ts'
+import { CORE_CALLS } from '../../../node/control/index.ts'
 import { type Host, noSuchNode, type Parts, peerContextOf } from '../../../node/index.ts'
+import { taskNamed } from '../../anywhere/spec.ts'
 import type { FORWARD_CALLS } from '../spec.ts'
-import { Forwards } from './forwards.ts'
+import { type ForwardedTask, Forwards } from './forwards.ts'
 
 export function create(host: Host): Parts<typeof FORWARD_CALLS> {
   const { config, book, node, network, hooks } = host
@@ -17,17 +20,43 @@ export function create(host: Host): Parts<typeof FORWARD_CALLS> {
     hasTaskHere: (peer) => node.worker.runningFor(peer).length > 0,
     peerOf: (name) => book.peerOf(name),
     noSuchNode: (name) => noSuchNode(name, book.names()),
-    findTask: (id) => node.submitter.find(id),
+    findTask: (id) => node.submitter.get(id) ?? followElsewhere(host, id),
     isTooOld: (peer) => node.features.lacks(peer, 'forwards'),
     nodePorts: () => [config.peerPort, config.facadePort, ...urls().flatMap(portsIn)],
   })
   return {
     handlers: {
-      forward: (request, ...reader) =>
-        forwards.run({ ...request, to: host.core.existing(request.to) }, ...reader),
+      forward: async (request, ...reader) => {
+        const to = host.core.existing(request.to)
+        const task = book.peerOf(to) === undefined ? await taskNamed(host.control, to) : undefined
+        return forwards.run({ ...request, to: task ?? to }, ...reader)
+      },
     },
     start: () => host.onStop(() => forwards.stop()),
   }
+}
+
+/** How old the view of another machine's task may be. */
+const VIEW_AGE_MS = 2000
+
+/** The task of another machine. Reading its record asks for a newer one, so nothing is left to stop. */
+async function followElsewhere({ control, scheduler, book }: Host, id: TaskId): Promise<ForwardedTask> {
+  const client = control.as('node', CORE_CALLS)
+  let view = await client.task(id)
+  let askedAt = scheduler.now()
+  const renew = async (): Promise<void> => {
+    askedAt = Number.POSITIVE_INFINITY
+    view = await client.task(id).catch(() => view)
+    askedAt = scheduler.now()
+  }
+  const task = {
+    get record() {
+      if (scheduler.now() - askedAt > VIEW_AGE_MS) void renew()
+      const peer = view.node && book.peerOf(view.node)
+      return { state: view.state, attempt: peer && { peer } }
+    },
+  }
+  return { task }
 }
 
 /** The port of a multiaddr or URL. */

@@ -1,6 +1,7 @@
 /** Tasks as their owner sees them, and what a caller asks of them. */
+
 import { z } from 'zod'
-import { demandSchema, LIMITS, type TaskId } from '../../../base/index.ts'
+import { demandSchema, LIMITS, type NodeId, type TaskId } from '../../../base/index.ts'
 import { sizeOfRanges } from '../../../base/values/index.ts'
 import {
   absent,
@@ -139,6 +140,8 @@ export const taskSchema = z.object({
    * the voters have no majority without this node, so that nobody else can renew the task's lease.
    */
   needsThisNode: optional(z.enum(['runs_here', 'waits_here', 'only_voter'])),
+  /** In the answer to `submit`: why no keeper has taken a task that needs this machine. */
+  noKeeper: optional(text),
   /** With `only_voter`: when this node sleeps for longer, the other one has to end the task. */
   endsWithinMs: optional(count),
   /** The folder that is uploaded with the command. */
@@ -247,7 +250,14 @@ export const runEventSchema = z.discriminatedUnion('type', [
 export type RunEvent = z.infer<typeof runEventSchema> | OutputEvent
 
 /** The same for `logs`: this many bytes before the next output are no longer kept. */
-export const logEventSchema = z.object({ type: z.literal('missing'), bytes: count })
+export const logEventSchema = z.object({
+  type: z.literal('missing'),
+  bytes: count,
+  /** See `tellsPosition`. */
+  position: optional(count),
+  /** The worker answers, and has sent these bytes to this machine, which is away. */
+  keptOn: optional(nodeIdField),
+})
 export type LogEvent = z.infer<typeof logEventSchema> | OutputEvent
 
 /** The kernel ends arguments and variables at NUL. */
@@ -294,6 +304,8 @@ export const runRequestSchema = z.object({
   fallback: optional(fallback),
   /** `submit` answers only when the task has started or has to wait, so that the answer says which machines it needs. */
   awaitsStart: optional(z.boolean()),
+  /** The machine that becomes the submitter, or `here`. Absent: one is chosen if this machine sleeps. Only for `submit`. */
+  keeper: optional(text.min(1).max(LIMITS.idBytesMax)),
   /** The W3C Trace Context of the caller. Without a valid one, a trace begins with the task. */
   traceparent: optional(text.max(LIMITS.traceparentCharsMax)),
   /** The task is not started after this time, and is ended when it comes. */
@@ -339,6 +351,8 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   /** Set by `run` and `submit` themselves. */
   readonly attached?: boolean | undefined
   readonly mayBind?: boolean | undefined
+  /** Set by a keeper. */
+  readonly typedOn?: NodeId | undefined
   /** Chosen before the task, because its folder is looked at first. */
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey: string } | undefined
   /** The size of `folder`, after a scan of it. */
@@ -367,6 +381,8 @@ export const logRequestSchema = z.object({
   /** The output of this earlier attempt alone. */
   attempt: optional(count),
   follow: z.boolean(),
+  /** The first event has the position at which the output begins, so that the reader can continue at another machine. */
+  tellsPosition: optional(z.boolean()),
   /** Only the newest part, or what follows after a position. Absent: everything that is kept. */
   tail: absent(
     z.union([

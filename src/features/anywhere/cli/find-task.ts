@@ -1,0 +1,25 @@
+import { type TaskId, toCodedError } from '../../../base/index.ts'
+import type { Cli } from '../../../cli/index.ts'
+import { printable } from '../../../cli/render/index.ts'
+import { nameOfTask, unaskedText } from '../listing.ts'
+import { ANYWHERE_CALLS, isWholeId } from '../spec.ts'
+
+/** A node that was not restarted after an update knows only whole ids. */
+export function unlessOlderNode(thrown: unknown): undefined {
+  if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown
+  return undefined
+}
+
+/** @returns `undefined` when the word can only be a whole id. */
+export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined> {
+  if (isWholeId(typed) || typed === '') return undefined
+  const found = await cli.clientOf(ANYWHERE_CALLS).findTask({ typed, ends }).catch(unlessOlderNode)
+  if (found === undefined) return undefined
+  const { task, unasked } = found
+  const isChoice = !task.taskId.startsWith(typed)
+  if (isChoice && !cli.json && cli.io.stderr.isTerminal) {
+    const name = typed === 'last' ? ` (${nameOfTask(task)})` : ''
+    await cli.say(`populi: ${printable(`${typed} is task ${task.taskId}${name}${unaskedText(unasked)}`)}\n`)
+  }
+  return task.taskId
+}

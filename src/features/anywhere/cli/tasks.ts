@@ -1,0 +1,188 @@
+import type { Command } from 'commander'
+import { commandLine, LIMITS, unixMs } from '../../../base/index.ts'
+import {
+  addCommand,
+  type Cli,
+  choiceOption,
+  numberOption,
+  refuseOlderNode,
+  repeated,
+  sinceOption,
+} from '../../../cli/index.ts'
+import {
+  ago,
+  awayText,
+  type Column,
+  outcome,
+  printable,
+  renderTable,
+  stateColour,
+} from '../../../cli/render/index.ts'
+import {
+  TASK_STATES,
+  type TaskPage,
+  type TaskQuery,
+  type TaskState,
+  type TaskView,
+} from '../../../node/control/index.ts'
+import { newestFirst, pageOf } from '../listing.ts'
+import { ANYWHERE_CALLS } from '../spec.ts'
+import { unlessOlderNode } from './find-task.ts'
+
+/** Ended tasks that are listed by default: the list should fit on a screen. */
+const ENDED_LISTED = 20
+/** With --all or --state: more than the journal has, which these options have always listed whole. */
+const MANY_LISTED = 1000
+const SINCE_MS_MAX = 366 * 24 * 3_600_000
+const ENDED: readonly TaskState[] = ['completed', 'failed', 'cancelled']
+
+interface TasksOptions {
+  readonly all?: boolean
+  readonly mesh?: boolean
+  readonly state?: readonly TaskState[]
+  readonly since?: number
+  readonly on?: string
+  readonly members?: string
+  readonly before?: string
+  readonly limit?: number
+}
+
+export function addTasks(cli: Cli, program: Command): void {
+  addCommand<TasksOptions>(cli, program, 'tasks', {
+    group: 'run',
+    summary: 'list or search the tasks of this machine, or of all machines',
+    guessedAs: {
+      ps: (args) => (args.some((word) => /^-*a/.test(word)) ? ['--all'] : []),
+      ls: () => [],
+      list: () => [],
+      history: () => ['--all'],
+    },
+    description: `The list starts with the oldest task. It contains all unfinished tasks and the ${ENDED_LISTED} newest of those that have ended, from the last 90 days. An array is one line. Other commands take a task by its id, a beginning of that, its name, or as \`last\`.`,
+    examples: [
+      'populi tasks',
+      'populi tasks --mesh --state failed --since 7d train',
+      'populi tasks --members sweep',
+      'populi tasks --all --json',
+    ],
+    run: (options, words) => list(cli, options, words),
+  })
+    .argument('[words...]', 'list only tasks whose name or command contains all of these')
+    .option('--mesh', 'list the tasks of all machines')
+    .option('--all', `list up to ${MANY_LISTED} tasks that have ended`)
+    .option(
+      '--state <state>',
+      `list only tasks in this state (${TASK_STATES.join(', ')}); can be repeated`,
+      repeated(choiceOption('--state', TASK_STATES)),
+    )
+    .option(
+      '--since <when>',
+      'leave out tasks that had ended by then, such as 17:30 or 7d',
+      sinceOption('--since', SINCE_MS_MAX, cli.io),
+    )
+    .option('--on <node>', 'list only tasks that run or ran on this machine')
+    .option('--members <task>', 'list the members of this array or group')
+    .option(
+      '--limit <n>',
+      'list this many tasks that have ended',
+      numberOption('--limit', LIMITS.historyTasksMax),
+    )
+    .option('--before <task>', 'list only tasks that were submitted before this one')
+}
+
+async function list(cli: Cli, options: TasksOptions, words: readonly string[]): Promise<void> {
+  const { all, state, mesh = false, members } = options
+  const isMany = all === true || state !== undefined || members !== undefined
+  const { limit = isMany ? MANY_LISTED : ENDED_LISTED } = options
+  const query = await queryOf(cli, options, words)
+  const states = state ?? TASK_STATES
+  const [unfinished, ended] = await Promise.all([
+    collect(cli, { ...query, states: states.filter((one) => !ENDED.includes(one)) }, LIMITS.historyTasksMax),
+    collect(cli, { ...query, states: states.filter((one) => ENDED.includes(one)) }, limit),
+  ])
+  // A task can end between the two questions.
+  const byId = new Map([...unfinished.tasks, ...ended.tasks].map((task) => [task.taskId, task]))
+  const tasks = [...byId.values()].sort(newestFirst).reverse()
+  const unasked = [
+    ...new Map([...unfinished.unasked, ...ended.unasked].map((one) => [one.node, one])).values(),
+  ]
+  await cli.answer(mesh ? { tasks, unasked, next: ended.next } : tasks, () =>
+    tasks.length === 0 ? 'No tasks.\n' : renderTable(columns(cli.io.now(), tasks, mesh), tasks, cli.look),
+  )
+  if (cli.json) return
+  for (const { node, why } of unasked)
+    await cli.say(`populi: ${printable(`the tasks of ${node} are missing, because ${why}`)}\n`)
+  if (ended.next === undefined) return
+  const more = isMany ? '' : '--all lists more, and '
+  await cli.say(
+    `populi: older tasks are not listed; ${more}--before ${ended.next.taskId} continues the list\n`,
+  )
+}
+
+async function queryOf(
+  cli: Cli,
+  options: TasksOptions,
+  words: readonly string[],
+): Promise<Omit<TaskQuery, 'limit'>> {
+  const { mesh, since, on: node, members, before } = options
+  await refuseOlderNode(cli, { '--mesh': mesh, '--members': members }, '0.3')
+  const array = members === undefined ? undefined : await cli.client.task(await cli.task(members))
+  const { createdUnixMs, taskId } =
+    before === undefined ? NO_TASK : await cli.client.task(await cli.task(before))
+  return {
+    ...{ node, text: words.join(' '), partOf: array?.taskId },
+    mesh: mesh === true || array?.submitter !== undefined,
+    // Programs have always got the members, and an array itself runs on no machine.
+    members: (cli.json && mesh !== true) || node !== undefined ? 'all' : 'folded',
+    sinceUnixMs: since === undefined ? undefined : unixMs(cli.io.now() - since),
+    before: taskId && { createdUnixMs, taskId },
+  }
+}
+
+const NO_TASK = { createdUnixMs: undefined, taskId: undefined }
+
+/** Reads pages until it has `limit` tasks. */
+async function collect(cli: Cli, query: Omit<TaskQuery, 'limit'>, limit: number): Promise<TaskPage> {
+  let all: TaskPage = { tasks: [], next: query.before, unasked: [] }
+  if (limit === 0 || query.states?.length === 0) return { ...all, next: undefined }
+  do {
+    const asked = {
+      ...query,
+      before: all.next,
+      limit: Math.min(limit - all.tasks.length, LIMITS.taskPageMax),
+    }
+    const page = (await cli.clientOf(ANYWHERE_CALLS).searchTasks(asked).catch(unlessOlderNode)) ?? {
+      ...pageOf(await cli.client.tasks(), asked),
+      unasked: [],
+    }
+    all = { ...page, tasks: all.tasks.concat(page.tasks), unasked: all.unasked.concat(page.unasked) }
+  } while (all.next !== undefined && all.tasks.length < limit)
+  return all
+}
+
+function columns(now: number, tasks: readonly TaskView[], isMesh: boolean): readonly Column<TaskView>[] {
+  const origin: Column<TaskView> = isMesh
+    ? { title: 'FROM', cell: ({ typedOn, submitter }) => typedOn ?? submitter }
+    : { title: 'LEASE', align: 'right', cell: (task) => task.leaseId }
+  const keeper: Column<TaskView> = {
+    title: 'KEEPER',
+    cell: ({ typedOn, submitter = 'here' }) => typedOn && submitter,
+  }
+  return [
+    { title: 'TASK', align: 'right', cell: (task) => task.taskId },
+    { title: 'STATE', cell: (task) => task.state, colour: (task) => stateColour(task.state) },
+    { title: 'NODE', cell: (task) => task.members?.map(({ node }) => node).join(',') || task.node },
+    origin,
+    ...(tasks.some(({ typedOn }) => typedOn !== undefined) ? [keeper] : []),
+    { title: 'CREATED', cell: (task) => ago(now - task.createdUnixMs) },
+    // Only the first line fits into a table. `populi task` shows all of them.
+    {
+      title: 'OUTCOME',
+      shrinks: true,
+      cell: (task) => task.waits ?? awayText(task) ?? outcome(task)?.split('\n')[0],
+    },
+    {
+      title: 'COMMAND',
+      cell: ({ name, argv }) => `${name === undefined ? '' : `${name}: `}${commandLine(argv)}`,
+    },
+  ]
+}

@@ -1,0 +1,14 @@
+/** Tasks of all machines and of the history: one list, names for them, and calls that reach the machine that has them (ADR 0079). */
+
+import { defineFeature } from '../feature.ts'
+import { findTask } from './cli/find-task.ts'
+import { addTasks } from './cli/tasks.ts'
+import { ANYWHERE_CALLS } from './spec.ts'
+
+export const anywhereFeature = defineFeature({
+  name: 'anywhere',
+  calls: ANYWHERE_CALLS,
+  load: () => import('./node/index.ts'),
+  commands: [addTasks],
+  findTask,
+})

@@ -1,0 +1,84 @@
+/** Which tasks a query lists, in which order, and how the pages of several sources become one. */
+
+import { LIMITS } from '../../base/index.ts'
+import type {
+  TaskCursor,
+  TaskDetailView,
+  TaskPage,
+  TaskQuery,
+  TaskView,
+  Unasked,
+} from '../../node/control/index.ts'
+
+export type Page = Pick<TaskPage, 'tasks' | 'next'>
+
+export const newestFirst = (one: TaskCursor, other: TaskCursor): number =>
+  other.createdUnixMs - one.createdUnixMs || Number(other.taskId) - Number(one.taskId)
+
+const cursorOf = ({ createdUnixMs, taskId }: TaskCursor): TaskCursor => ({ createdUnixMs, taskId })
+
+/** A task without a name has that of its program. */
+export const nameOfTask = ({ name, argv: [program = ''] }: TaskView): string =>
+  name ?? program.slice(program.lastIndexOf('/') + 1)
+
+export const searchTextOf = ({ name = '', argv }: TaskView): string =>
+  `${name} ${argv.join(' ')}`.toLowerCase()
+
+export const wordsOf = ({ text = '' }: TaskQuery): readonly string[] => text.toLowerCase().match(/\S+/g) ?? []
+
+export function fits(task: TaskView, query: TaskQuery): boolean {
+  const { states, sinceUnixMs = 0, name, idPrefix = '', node, members, partOf, before } = query
+  const { taskId, endedUnixMs = Number.POSITIVE_INFINITY } = task
+  // A worker knows no array, so it lists the member.
+  const isOwnLine = task.partOf === undefined || members === 'all' || task.source === 'worker'
+  if (partOf === undefined ? !isOwnLine : task.partOf !== partOf) return false
+  if (states?.includes(task.state) === false || endedUnixMs < sinceUnixMs) return false
+  if (!taskId.startsWith(idPrefix) || (name !== undefined && nameOfTask(task) !== name)) return false
+  if (before !== undefined && newestFirst(before, task) >= 0) return false
+  if (node !== undefined && task.node !== node && !task.members?.some((one) => one.node === node))
+    return false
+  return wordsOf(query).every((word) => taskId.startsWith(word) || searchTextOf(task).includes(word))
+}
+
+/** Lower is better: the journal, the submitter's own history, and then what other machines know. */
+export const rankOf = ({ source }: TaskView): number =>
+  source === undefined ? 0 : { history: 1, worker: 2, note: 3 }[source]
+
+/** A page ends where the first of its sources does, because that one may have more tasks below. */
+export function merged(pages: readonly Page[], limit: number): Page {
+  const best = new Map<string, TaskView>()
+  for (const task of pages
+    .flatMap(({ tasks }) => tasks)
+    .toSorted((one, other) => rankOf(one) - rankOf(other)))
+    if (!best.has(task.taskId)) best.set(task.taskId, task)
+  const [end] = pages.flatMap(({ next }) => next ?? []).toSorted(newestFirst)
+  const all = [...best.values()].filter((task) => !end || newestFirst(task, end) <= 0).sort(newestFirst)
+  const last = all.length > limit ? all[limit - 1] : end
+  return { tasks: all.slice(0, limit), next: last && cursorOf(last) }
+}
+
+export const pageOf = (tasks: readonly TaskView[], query: TaskQuery): Page =>
+  merged([{ tasks: tasks.filter((task) => fits(task, query)), next: undefined }], query.limit)
+
+/** For the history and for other machines. */
+export function shortened(task: TaskView): TaskView {
+  const argv: string[] = []
+  let left: number = LIMITS.listedCommandCharsMax
+  for (const word of task.argv) {
+    argv.push(word.length > left ? `${word.slice(0, Math.max(0, left)).toWellFormed()}…` : word)
+    if (word.length > left) break
+    left -= word.length + 1
+  }
+  return { ...task, argv }
+}
+
+/** Clauses for the end of a sentence. */
+export const unaskedText = (unasked: readonly Unasked[]): string =>
+  unasked.map(({ node, why }) => `; the tasks of ${node} are missing, because ${why}`).join('')
+
+/** The detailed view of a task of which only the short one is known. */
+export const bareDetail = (task: TaskView): TaskDetailView => ({
+  ...{ ...task, history: [], runs: [], demand: {}, fallback: 'none' },
+  ...{ cancelLatencyMs: undefined, timeoutMs: undefined, deadlineUnixMs: undefined, traceparent: undefined },
+  ...{ attempts: 0, starts: 0, finalResults: 0, refusedResults: 0, outputBytes: 0, outputBytesKept: 0 },
+})

@@ -1,0 +1,149 @@
+/** What a worker answers about an attempt while its submitter is away. */
+
+import { CodedError, type NodeId, type TaskId } from '../../../base/index.ts'
+import type { LogEvent, LogRequest, Report, TaskDetailView, TaskView } from '../../../node/control/index.ts'
+import { executionIdOf, type Host, readTaskLog, sleep, type WorkerAttempt } from '../../../node/index.ts'
+import { commandOf, functionOf, isAboutTheTask, type OfferRecord } from '../../../task/index.ts'
+import { bareDetail } from '../listing.ts'
+
+const POLL_MS = 200
+
+/** The state of the task if this end is its last one. The submitter decides about all other ends. */
+function finalStateOf({ outcome, shared }: OfferRecord): TaskView['state'] | undefined {
+  if (outcome === undefined || !isAboutTheTask(outcome.cause)) return undefined
+  if (outcome.cause === 'cancelled') return 'cancelled'
+  if (outcome.cause !== 'exited') return 'failed'
+  if (outcome.exitCode === 0) return 'completed'
+  return shared?.has_retry === true ? undefined : 'failed'
+}
+
+const REASONS: Readonly<Record<string, string>> = { timeout: 'timed_out', 'spawn-failed': 'cannot_start' }
+
+export class AtWorker {
+  private readonly host: Host
+
+  constructor(host: Host) {
+    this.host = host
+  }
+
+  /** The tasks of this node itself are in its journal. */
+  views(): readonly TaskView[] {
+    const { node, identity } = this.host
+    return node.worker
+      .shared()
+      .filter(({ task }) => task.submitter !== identity.peerId)
+      .map(({ task }) => this.view(task.record))
+      .reverse()
+  }
+
+  view(record: OfferRecord): TaskView {
+    const { work, shared, outcome, runs, starts } = record
+    const submitter = this.host.node.rpc.nameOf(record.submitter) as NodeId
+    const final = finalStateOf(record)
+    const command = work && commandOf(work)
+    const { files = 0, bytes = 0 } = outcome?.files ?? {}
+    const home = outcome?.files && {
+      state: 'waiting' as const,
+      files,
+      bytes,
+      names: [],
+      beside: [],
+      stayed: [],
+    }
+    return {
+      ...{ taskId: String(record.taskId) as TaskId, source: 'worker', submitter },
+      ...{ name: shared?.name, partOf: shared?.part_of, typedOn: shared?.typed_on },
+      argv: command?.argv ?? [(work && functionOf(work)?.name) ?? ''],
+      attached: record.attachedTtlMs !== undefined,
+      state: final ?? (outcome ? 'fallback' : starts > 0 ? 'running' : 'offered'),
+      ...(outcome && !final && { waits: `waits for ${submitter}, which decides about another attempt` }),
+      ...{ node: this.host.identity.nodeId, leaseId: record.leaseId },
+      reason: outcome && REASONS[outcome.cause],
+      createdUnixMs: shared?.created_unix_ms ?? this.host.clock.wall(),
+      endedUnixMs: final && runs.at(-1)?.atUnixMs,
+      ...{ exitCode: outcome?.exitCode, signal: outcome?.signal },
+      ...{ error: outcome?.error, errorCode: outcome?.errorCode },
+      ...(command?.files && { folder: { path: command.files.name, home } }),
+    }
+  }
+
+  async task(attempt: WorkerAttempt): Promise<TaskDetailView> {
+    const { record } = attempt.task
+    const kept = await attempt.keptOutput()
+    return {
+      ...bareDetail(this.view(record)),
+      ...{ runs: record.runs, starts: record.starts, execution: executionIdOf(record) },
+      demand: record.resources === undefined ? {} : { resources: record.resources },
+      ...{
+        outputBytes: (record.shared?.output_base ?? 0) + kept.end,
+        outputBytesKept: kept.end - kept.begin,
+      },
+    }
+  }
+
+  async cancel(attempt: WorkerAttempt): Promise<TaskView> {
+    const { record } = attempt.task
+    if (finalStateOf(record) !== undefined) throw new CodedError('task.ended', { taskId: record.taskId })
+    await this.host.node.worker.cancelHere(attempt)
+    // The submitter may have acknowledged the result meanwhile, and then only it has the outcome.
+    if (finalStateOf(attempt.task.record) === undefined) throw this.away(record)
+    return this.view(attempt.task.record)
+  }
+
+  async wait(attempt: WorkerAttempt, signal: AbortSignal): Promise<TaskView> {
+    while (finalStateOf(attempt.task.record) === undefined) await this.pause(attempt, signal)
+    return this.view(attempt.task.record)
+  }
+
+  /** Positions are those of the submitter's log, so that a reader can continue there. */
+  async logs(
+    attempt: WorkerAttempt,
+    request: LogRequest,
+    report: Report<LogEvent>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { record } = attempt.task
+    if (request.attempt !== undefined) throw this.away(record)
+    const base = record.shared?.output_base ?? 0
+    const keptOn = this.view(record).submitter
+    let rest = { ...request, follow: false }
+    for (let position: number | undefined; ; await this.pause(attempt, signal)) {
+      const isOver = finalStateOf(attempt.task.record) !== undefined
+      const kept = await attempt.keptOutput()
+      const log = {
+        ...{ begin: base + kept.begin, end: base + kept.end },
+        read: async (from: number, bytesMax: number) =>
+          (await kept.read(Math.max(0, from - base), bytesMax)).map((one) => ({
+            ...one,
+            offset: one.offset + base,
+          })),
+      }
+      const told: Report<LogEvent> = (event) =>
+        report(event.type === 'missing' ? { ...event, keptOn } : event)
+      await readTaskLog(
+        log,
+        { isSettled: true, news: async () => undefined },
+        rest,
+        told,
+        AbortSignal.any([signal]),
+      )
+      if (isOver || !request.follow) return
+      position = Math.max(log.end, position ?? (rest.tail && 'from' in rest.tail ? rest.tail.from : 0))
+      rest = { follow: false, tail: { from: position } }
+    }
+  }
+
+  away({ taskId, submitter }: OfferRecord): CodedError {
+    return new CodedError('task.submitter_away', { taskId, submitter: this.host.node.rpc.nameOf(submitter) })
+  }
+
+  /** @throws CodedError `task.unknown` when the submitter is back, so that the caller asks it. */
+  private async pause({ task }: WorkerAttempt, signal: AbortSignal): Promise<void> {
+    const { scheduler, node } = this.host
+    await sleep(scheduler, POLL_MS)
+    if (signal.aborted) throw new CodedError('node.stopping')
+    const isBack = node.membership.member(task.submitter)?.status === 'alive' && node.canReach(task.submitter)
+    if (isBack || task.record.state === 'finished')
+      throw new CodedError('task.unknown', { taskId: task.record.taskId })
+  }
+}

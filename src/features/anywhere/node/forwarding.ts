@@ -1,0 +1,176 @@
+/**
+ * Passes a control call about a task on to the machine that has it. The call crosses a byte stream exactly as it crosses the
+ * control socket, so a new call needs no code here.
+ */
+
+import {
+  CodedError,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  type TaskId,
+  toCodedError,
+} from '../../../base/index.ts'
+import {
+  BYTES,
+  type Call,
+  CORE_CALLS,
+  callOver,
+  isAboutTask,
+  type LogEvent,
+  type LogRequest,
+  type Report,
+  type TaskView,
+} from '../../../node/control/index.ts'
+import { ControlServer, type Host, sleep, WANTED_MS } from '../../../node/index.ts'
+import { ignoreFailures, type StreamKind } from '../../../node/peers/index.ts'
+import { ADMIN } from '../../../node/roles/index.ts'
+import { unaskedText } from '../listing.ts'
+import type { KnownTasks } from './known-tasks.ts'
+import type { MeshTasks } from './mesh-tasks.ts'
+
+const CALL_STREAM = {
+  name: 'task call',
+  roles: ADMIN,
+  header: 'populi-task-call',
+} as const satisfies StreamKind
+const CHECK_MS = 500
+const OPEN_TIMEOUT_MS = 5000
+const SEARCH_AGAIN_MS = 1000
+
+/** After these errors, another machine may have the task. */
+const isMoved = ({ code }: CodedError): boolean =>
+  /^(net\.|control\.interrupted|node\.stopping|task\.(unknown|not_found|submitter_away))/.test(code)
+
+export class Forwarding {
+  private readonly host: Host
+  private readonly known: KnownTasks
+  private readonly mesh: MeshTasks
+
+  constructor(host: Host, known: KnownTasks, mesh: MeshTasks) {
+    this.host = host
+    this.known = known
+    this.mesh = mesh
+  }
+
+  /** Call this when the journals are read. */
+  start(): void {
+    const { node, control, fatal } = this.host
+    node.streams.handle(CALL_STREAM, (from, stream) => {
+      const served = {
+        find: (route: string) => [control.find(route)].find((call) => call && isAboutTask(call)),
+        invoke: (who: string, call: Call, args: unknown[]) =>
+          control.invoke(who, call, args, (...all) => this.serve(from, call, all)),
+      }
+      const rights = { refusalHere: (roles: Call['roles']) => node.rights.refusal(from, roles) }
+      const server = new ControlServer(served, {
+        ...this.host,
+        rights,
+        onFatal: (error) => fatal(toCodedError(error)),
+      })
+      server.accept(stream, `machine ${node.rpc.nameOf(from)}`)
+    })
+  }
+
+  /** Makes a call about a task that is not in this node's journal. */
+  forward(call: Call, args: unknown[]): Promise<unknown> {
+    if (call.route === CORE_CALLS.logs.route) return this.logs(args)
+    if (call.route !== CORE_CALLS.wait.route) return this.once(call, args)
+    return this.again(args[1] as AbortSignal, (onFound) => this.once(call, args, onFound))
+  }
+
+  /** Makes the call at this machine, whatever it knows. */
+  async callAt(peer: PeerId, call: Call, args: unknown[]): Promise<unknown> {
+    const { node, network, scheduler } = this.host
+    const name = node.rpc.nameOf(peer)
+    network.want(peer, WANTED_MS)
+    const stream = await node.streams
+      .open(peer, AbortSignal.timeout(OPEN_TIMEOUT_MS))
+      .catch((cause: unknown) => {
+        throw new CodedError('net.peer_unreachable', { peer: name }, { cause })
+      })
+    ignoreFailures(stream).write(CALL_STREAM.header)
+    // A machine that sleeps closes no connection.
+    const stopChecks = scheduler.every(CHECK_MS, () => {
+      network.want(peer, WANTED_MS)
+      if (node.membership.member(peer)?.status === 'dead') stream.destroy(new Error('out of reach'))
+    })
+    try {
+      const answer = await callOver(stream, name, call, args)
+      return isTaskView(answer) ? { ...answer, submitter: answer.submitter ?? (name as NodeId) } : answer
+    } finally {
+      stopChecks()
+      stream.destroy()
+    }
+  }
+
+  private serve(from: PeerId, call: Call, args: unknown[]): Promise<unknown> {
+    const { config, identity } = this.host
+    const taskId = args[0] as TaskId
+    this.mesh.refuseBarred(from)
+    if (call.isLocal?.(...args))
+      throw new CodedError('wire.unknown_type', { what: 'control call', got: call.route })
+    // Keys for a shell are commands.
+    if (call.input === BYTES && !config.remote.lends) {
+      const { node = identity.nodeId } = this.known.get(taskId, 'other machine') ?? {}
+      if (node === identity.nodeId) throw new CodedError('task.no_input_from_others', { taskId, node })
+    }
+    return this.known.answer(call, args, 'other machine')
+  }
+
+  private async once(call: Call, args: unknown[], onFound?: () => void): Promise<unknown> {
+    const taskId = args[0] as TaskId
+    const { holder, unasked } = await this.mesh.locate(taskId)
+    if (holder === undefined) {
+      if (unasked.length === 0) throw new CodedError('task.unknown', { taskId })
+      throw new CodedError('task.not_found', { typed: taskId, unasked: unaskedText(unasked) })
+    }
+    if (holder.task.source !== 'note') onFound?.()
+    if (holder.peer === this.host.identity.peerId) return this.known.answer(call, args, 'mesh')
+    return this.callAt(holder.peer, call, args)
+  }
+
+  /** A reader that follows a task goes from the submitter to the worker and back, and gets each byte once. */
+  private logs([id, asked, report, signal]: unknown[]): Promise<unknown> {
+    const request = asked as LogRequest
+    if (!request.follow) return this.once(CORE_CALLS.logs, [id, asked, report, signal])
+    let from: number | undefined
+    const counted: Report<LogEvent> = async (event) => {
+      if (event.type === 'missing' && event.position !== undefined) from = event.position
+      else {
+        from = (from ?? 0) + (event.type === 'output' ? event.chunk.length : event.bytes)
+        await (report as Report<LogEvent>)(event)
+      }
+    }
+    return this.again(signal as AbortSignal, (onFound) => {
+      const rest = { ...request, tellsPosition: true, tail: from === undefined ? request.tail : { from } }
+      return this.once(CORE_CALLS.logs, [id, rest, counted, signal], onFound)
+    })
+  }
+
+  /** Repeats a call that was interrupted. A task that was never found is not waited for. */
+  private async again(
+    signal: AbortSignal,
+    attempt: (onFound: () => void) => Promise<unknown>,
+  ): Promise<unknown> {
+    const { scheduler } = this.host
+    let lostAt: number | undefined
+    for (;;) {
+      let isFound = false
+      try {
+        return await attempt(() => {
+          isFound = true
+        })
+      } catch (thrown) {
+        const error = toCodedError(thrown)
+        if (isFound) lostAt = scheduler.now()
+        const isPatient = lostAt !== undefined && scheduler.now() - lostAt < LIMITS.taskLostMsMax
+        if (signal.aborted || !isPatient || !isMoved(error)) throw thrown
+      }
+      await sleep(scheduler, SEARCH_AGAIN_MS)
+    }
+  }
+}
+
+const isTaskView = (answer: unknown): answer is TaskView =>
+  typeof answer === 'object' && answer !== null && 'taskId' in answer && 'argv' in answer

@@ -1,0 +1,178 @@
+/**
+ * The short records of tasks that the journal has dropped, in SQLite (ADR 0079). Nothing of it is in memory, and a node that
+ * has dropped no task has no such file. No task depends on the history, so its failures are only logged.
+ */
+
+import { closeSync, existsSync, openSync, renameSync, rmSync } from 'node:fs'
+import type { DatabaseSync, SQLInputValue } from 'node:sqlite'
+import type { Logger } from '../../../base/index.ts'
+import { type Clock, LIMITS, type TaskId } from '../../../base/index.ts'
+import { type TaskQuery, type TaskView, taskSchema } from '../../../node/control/index.ts'
+import { fits, merged, nameOfTask, type Page, searchTextOf, shortened, wordsOf } from '../listing.ts'
+
+/** A key is the time of submission and a serial number, so every index has the order of the list. */
+const KEYS_PER_MS = 4096
+/** Counting takes longer than adding, so the limits are checked once for this many tasks. */
+const TRIM_EVERY = 500
+/** The index of trigrams cannot find shorter words. */
+const INDEXED_CHARS_MIN = 3
+/** SQLITE_CORRUPT and SQLITE_NOTADB. */
+const DAMAGED = [11, 26]
+
+const SCHEMA = `
+  PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -512;
+  CREATE TABLE IF NOT EXISTS tasks (key INTEGER PRIMARY KEY, id TEXT UNIQUE, ended INTEGER, state TEXT, name TEXT, nodes TEXT, part_of TEXT, text TEXT);
+  CREATE TABLE IF NOT EXISTS views (key INTEGER PRIMARY KEY, json TEXT);
+  CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(text, tokenize = 'trigram case_sensitive 1', content = '', contentless_delete = 1);
+  CREATE INDEX IF NOT EXISTS by_name ON tasks (name);
+  CREATE INDEX IF NOT EXISTS by_part ON tasks (part_of);
+  CREATE TRIGGER IF NOT EXISTS removed AFTER DELETE ON tasks BEGIN
+    DELETE FROM views WHERE key = old.key; DELETE FROM words WHERE rowid = old.key;
+  END`
+
+interface HistoryInit {
+  readonly path: string
+  readonly clock: Pick<Clock, 'wall'>
+  readonly logger: Pick<Logger, 'warn'>
+  readonly tasksMax?: number
+}
+
+export class History {
+  private readonly init: HistoryInit
+  private database: DatabaseSync | undefined
+  private untrimmed = TRIM_EVERY
+
+  constructor(init: HistoryInit) {
+    this.init = init
+  }
+
+  /** A task that is there already is replaced. */
+  add(tasks: readonly TaskView[]): void {
+    this.use(true, (database) => {
+      database.exec('BEGIN')
+      insert(database, tasks)
+      this.untrimmed += tasks.length
+      if (this.untrimmed >= TRIM_EVERY) this.trim(database)
+      database.exec('COMMIT')
+    })
+  }
+
+  get(id: TaskId): TaskView | undefined {
+    const task = this.search({ idPrefix: id, members: 'all', limit: 1 }, id).tasks[0]
+    return task?.taskId === id ? task : undefined
+  }
+
+  search(query: TaskQuery, id?: TaskId): Page {
+    const since = Math.max(query.sinceUnixMs ?? 0, this.init.clock.wall() - LIMITS.historyKeptMs)
+    const tasks: TaskView[] = []
+    this.use(false, (database) => {
+      const { sql, values } = selection(query, since, id)
+      for (const { json } of database.prepare(sql).iterate(...values)) {
+        const { data: task } = taskSchema.safeParse(JSON.parse(String(json)))
+        if (task === undefined || !fits(task, query)) continue
+        // Keys do not order the tasks of one millisecond, so all of these are read.
+        if (tasks.length > query.limit && task.createdUnixMs !== tasks.at(-1)?.createdUnixMs) break
+        tasks.push(task)
+      }
+    })
+    return merged([{ tasks, next: undefined }], query.limit)
+  }
+
+  close(): void {
+    this.database?.close()
+    this.database = undefined
+  }
+
+  private trim(database: DatabaseSync): void {
+    const { clock, tasksMax = LIMITS.historyTasksMax } = this.init
+    const oldest = clock.wall() - LIMITS.historyKeptMs
+    database.prepare('DELETE FROM tasks WHERE key < ? AND ended < ?').run(oldest * KEYS_PER_MS, oldest)
+    // One large array must not displace all other tasks.
+    for (const kind of ['part_of IS NULL', 'part_of IS NOT NULL']) {
+      const first = `SELECT key FROM tasks WHERE ${kind} ORDER BY key DESC LIMIT 1 OFFSET ?`
+      database.prepare(`DELETE FROM tasks WHERE ${kind} AND key <= (${first})`).run(tasksMax)
+    }
+    this.untrimmed = 0
+  }
+
+  private use(creates: boolean, work: (database: DatabaseSync) => void): void {
+    const { path, logger } = this.init
+    try {
+      if (this.database === undefined) {
+        if (!creates && !existsSync(path)) return
+        closeSync(openSync(path, 'a', 0o600))
+        this.database = new (process.getBuiltinModule('node:sqlite').DatabaseSync)(path)
+        this.database.exec(SCHEMA)
+      }
+      work(this.database)
+    } catch (err) {
+      logger.warn({ err }, 'the history of tasks cannot be used')
+      // This also rolls back.
+      this.close()
+      if (DAMAGED.includes(Number((err as { errcode?: number }).errcode) & 0xff)) setAside(path)
+    }
+  }
+}
+
+function setAside(path: string): void {
+  try {
+    renameSync(path, `${path}.damaged`)
+    for (const suffix of ['-wal', '-shm']) rmSync(path + suffix, { force: true })
+  } catch {
+    // The next use fails and is logged again.
+  }
+}
+
+function insert(database: DatabaseSync, tasks: readonly TaskView[]): void {
+  const remove = database.prepare('DELETE FROM tasks WHERE id = ?')
+  const nextKey = database.prepare(
+    'SELECT coalesce(max(key) + 1, :first) AS key FROM tasks WHERE key >= :first AND key < :first + :count',
+  )
+  const row = database.prepare('INSERT INTO tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?)')
+  const view = database.prepare('INSERT INTO views VALUES (?, ?)')
+  const words = database.prepare('INSERT INTO words (rowid, text) VALUES (?, ?)')
+  for (const task of tasks.map(shortened)) {
+    const { taskId, createdUnixMs, endedUnixMs = createdUnixMs, state, partOf = null } = task
+    remove.run(taskId)
+    const key = Number(nextKey.get({ first: createdUnixMs * KEYS_PER_MS, count: KEYS_PER_MS })?.['key'])
+    const nodes = [task.node, ...(task.members ?? []).map(({ node }) => node)].join(' ')
+    const text = `${taskId} ${searchTextOf(task)}`
+    row.run(key, taskId, endedUnixMs, state, nameOfTask(task), nodes, partOf, text)
+    view.run(
+      key,
+      JSON.stringify({ source: 'history', ...task }, (_, field: unknown) => field ?? null),
+    )
+    if (partOf === null) words.run(key, text)
+  }
+}
+
+/** Narrows the rows down. `fits` decides. */
+function selection(query: TaskQuery, since: number, id?: TaskId): { sql: string; values: SQLInputValue[] } {
+  const { states, name, idPrefix, node, partOf, members, before } = query
+  const isFolded = partOf === undefined && members !== 'all'
+  const indexed = isFolded ? wordsOf(query).filter((word) => [...word].length >= INDEXED_CHARS_MIN) : []
+  const key = indexed.length > 0 ? 'words.rowid' : 'tasks.key'
+  const conditions: (readonly [string, ...SQLInputValue[]] | false | undefined)[] = [
+    ['ended >= ?', since],
+    indexed.length > 0 && [
+      'words MATCH ?',
+      indexed.map((word) => `"${word.replaceAll('"', '""')}"`).join(' '),
+    ],
+    ...wordsOf(query).map((word) => ['instr(tasks.text, ?)', word] as const),
+    // The plus keeps the planner on the more selective index.
+    isFolded && [`${(name ?? idPrefix) === undefined ? '' : '+'}part_of IS NULL`],
+    partOf && ['part_of = ?', partOf],
+    states && [`state IN (${states.map(() => '?').join()})`, ...states],
+    name !== undefined && ['name = ?', name],
+    id && ['id = ?', id],
+    idPrefix !== undefined && ['id >= ? AND id < ?', idPrefix, `${idPrefix}:`],
+    node !== undefined && ['instr(nodes, ?)', node],
+    before && [`${key} < ?`, BigInt(Math.floor(before.createdUnixMs) + 1) * BigInt(KEYS_PER_MS)],
+  ]
+  const used = conditions.filter((one) => typeof one === 'object')
+  const from = indexed.length > 0 ? 'words CROSS JOIN tasks ON tasks.key = words.rowid' : 'tasks'
+  return {
+    sql: `SELECT (SELECT json FROM views WHERE views.key = tasks.key) AS json FROM ${from} WHERE ${used.map(([text]) => text).join(' AND ')} ORDER BY ${key} DESC`,
+    values: used.flatMap(([, ...values]) => values),
+  }
+}

@@ -1,0 +1,47 @@
+import { join } from 'node:path'
+import type { TaskView } from '../../../node/control/index.ts'
+import { causeOf, type Host, type Parts, taskView } from '../../../node/index.ts'
+import { commandOf } from '../../../task/index.ts'
+import type { ANYWHERE_CALLS } from '../spec.ts'
+import { Forwarding } from './forwarding.ts'
+import { History } from './history.ts'
+import { KnownTasks } from './known-tasks.ts'
+import { MeshTasks } from './mesh-tasks.ts'
+import { findTask } from './task-names.ts'
+
+/** For keepers. */
+export interface Anywhere {
+  readonly history: Pick<History, 'add'>
+  readonly known: Pick<KnownTasks, 'handedOver'>
+  readonly forwarding: Pick<Forwarding, 'forward'>
+  readonly mesh: Pick<MeshTasks, 'locate'>
+}
+
+export function create(host: Host): Parts<typeof ANYWHERE_CALLS, Anywhere> {
+  const history = new History({ ...host, path: join(host.dataDir, 'history.sqlite') })
+  host.onStop(() => history.close())
+  const known = new KnownTasks(host, history)
+  const mesh = new MeshTasks(host, known)
+  const forwarding = new Forwarding(host, known, mesh)
+  const isTyped = ({ taskId, typedOn = host.identity.nodeId }: TaskView): boolean => {
+    const { schedule, work } = host.node.submitter.get(taskId)?.task.record ?? {}
+    const isDerived = (schedule ?? causeOf(work) ?? (work && commandOf(work)?.inside)) !== undefined
+    return typedOn === host.identity.nodeId && !isDerived
+  }
+  const search: MeshTasks['search'] = (query) =>
+    mesh.search({ ...query, node: query.node && host.core.existing(query.node) })
+  return {
+    handlers: {
+      searchTasks: search,
+      findTask: (request) =>
+        findTask({ mesh: mesh.mayAsk, search, isTyped, own: (id) => known.get(id, 'here') }, request),
+    },
+    service: { history, known, forwarding, mesh },
+    onWorkStart: () => {
+      mesh.start()
+      forwarding.start()
+    },
+    answerForTask: (_, call, args) => forwarding.forward(call, args),
+    onTasksForgotten: (records) => history.add(records.map(taskView)),
+  }
+}

@@ -1,0 +1,97 @@
+/** The tasks that this machine knows without asking, and its answers about those that are not in its journal. */
+
+import { CodedError, type TaskId } from '../../../base/index.ts'
+import {
+  type Call,
+  CORE_CALLS,
+  type LogEvent,
+  type LogRequest,
+  type Report,
+  type TaskQuery,
+  type TaskView,
+} from '../../../node/control/index.ts'
+import { type Host, taskView, type WorkerAttempt } from '../../../node/index.ts'
+import { bareDetail, merged, type Page, pageOf } from '../listing.ts'
+import { AtWorker } from './at-worker.ts'
+import type { History } from './history.ts'
+
+/** `mesh`: this machine's own part of a list of all machines. */
+export type Asker = 'here' | 'mesh' | 'other machine'
+
+export class KnownTasks {
+  private readonly host: Host
+  private readonly history: History
+  private readonly worker: AtWorker
+  /** The tasks that were typed here and handed to a keeper. */
+  handedOver: () => readonly TaskView[] = () => []
+
+  constructor(host: Host, history: History) {
+    this.host = host
+    this.history = history
+    this.worker = new AtWorker(host)
+  }
+
+  list(query: TaskQuery, asker: Asker): Page {
+    const own = [...this.host.node.submitter.records().map(taskView), ...this.handedOver()]
+    const current = [
+      ...own.filter((task) => this.isShown(task, asker)),
+      ...(asker === 'here' ? [] : this.worker.views()),
+    ]
+    const old = this.history.search(query)
+    const shown = { ...old, tasks: old.tasks.filter((task) => this.isShown(task, asker)) }
+    return merged([pageOf(current, query), shown], query.limit)
+  }
+
+  get(id: TaskId, asker: Asker): TaskView | undefined {
+    const { submitter, worker } = this.host.node
+    const record = submitter.get(id)?.task.record
+    const own = record === undefined ? this.history.get(id) : taskView(record)
+    if (own !== undefined) return this.isShown(own, asker) ? own : undefined
+    const attempt = worker.sharedOf(id)
+    if (attempt !== undefined) return this.worker.view(attempt.task.record)
+    return this.handedOver().find((task) => task.taskId === id && this.isShown(task, asker))
+  }
+
+  /** Answers with what this machine has, and asks no other. */
+  async answer(call: Call, args: unknown[], asker: Asker): Promise<unknown> {
+    const id = args[0] as TaskId
+    const task = this.get(id, asker)
+    if (task === undefined) throw new CodedError('task.unknown', { taskId: id })
+    const attempt = task.source === 'worker' ? this.host.node.worker.sharedOf(id) : undefined
+    if (task.source === undefined || (attempt && call.atWorker))
+      return this.host.control.handlerOf(call)(...args)
+    return attempt === undefined ? fromRecord(task, call) : this.fromWorker(attempt, call, args)
+  }
+
+  private fromWorker(attempt: WorkerAttempt, call: Call, [, ...rest]: unknown[]): Promise<unknown> {
+    switch (call.route) {
+      case CORE_CALLS.task.route:
+        return this.worker.task(attempt)
+      case CORE_CALLS.cancel.route:
+        return this.worker.cancel(attempt)
+      case CORE_CALLS.wait.route:
+        return this.worker.wait(attempt, rest[0] as AbortSignal)
+      case CORE_CALLS.logs.route:
+        return this.worker.logs(attempt, ...(rest as [LogRequest, Report<LogEvent>, AbortSignal]))
+      default:
+        throw this.worker.away(attempt.task.record)
+    }
+  }
+
+  /** The setting is about the tasks that were typed here. */
+  private isShown({ typedOn }: TaskView, asker: Asker): boolean {
+    const { config, identity } = this.host
+    const isOfAnother = typedOn !== undefined && typedOn !== identity.nodeId
+    return asker !== 'other machine' || !config.hasPrivateTasks || isOfAnother
+  }
+}
+
+function fromRecord(task: TaskView, { route }: Call): unknown {
+  const { taskId, endedUnixMs, submitter = '' } = task
+  if (route === CORE_CALLS.task.route) return bareDetail(task)
+  if (endedUnixMs !== undefined && route === CORE_CALLS.wait.route) return task
+  if (endedUnixMs !== undefined && route === CORE_CALLS.cancel.route)
+    throw new CodedError('task.ended', { taskId })
+  if (task.source === 'note') throw new CodedError('task.submitter_away', { taskId, submitter })
+  throw new CodedError('task.only_history', { taskId })
+}

@@ -1,0 +1,145 @@
+/** Asks all machines for their tasks, and answers them. */
+
+import { z } from 'zod'
+import {
+  CodedError,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  type TaskId,
+  toCodedError,
+} from '../../../base/index.ts'
+import { type MemberView, obstacleOf } from '../../../membership/index.ts'
+import {
+  absent,
+  type TaskPage,
+  type TaskQuery,
+  type TaskView,
+  taskIdField,
+  taskPageSchema,
+  taskQuerySchema,
+  taskSchema,
+  toJson,
+  type Unasked,
+} from '../../../node/control/index.ts'
+import type { Host } from '../../../node/index.ts'
+import { json, peerRequest } from '../../../node/peers/index.ts'
+import { ADMIN } from '../../../node/roles/index.ts'
+import { merged, type Page, rankOf, shortened } from '../listing.ts'
+import type { KnownTasks } from './known-tasks.ts'
+
+const LIST = peerRequest('tasks.list', {
+  roles: ADMIN,
+  input: json(taskQuerySchema),
+  output: json(taskPageSchema.omit({ unasked: true }).extend({ isPrivate: z.boolean() })),
+})
+const LOCATE = peerRequest('tasks.locate', {
+  roles: ADMIN,
+  input: z.object({ taskId: taskIdField }),
+  output: json(z.object({ task: absent(taskSchema) })),
+})
+
+export interface Holder {
+  readonly peer: PeerId
+  readonly task: TaskView
+}
+
+export class MeshTasks {
+  private readonly host: Host
+  private readonly known: KnownTasks
+
+  constructor(host: Host, known: KnownTasks) {
+    this.host = host
+    this.known = known
+  }
+
+  /** Call this when the journals are read. */
+  start(): void {
+    const { node, config } = this.host
+    node.rpc.handle(LIST, (query, from) => {
+      this.refuseBarred(from)
+      const { tasks, next } = this.known.list(query, 'other machine')
+      return { ...fitting({ tasks: tasks.map(shortened), next }), isPrivate: config.hasPrivateTasks }
+    })
+    node.rpc.handle(LOCATE, ({ taskId }, from) => {
+      this.refuseBarred(from)
+      const task = this.known.get(taskId, 'other machine')
+      return { task: task && shortened(task) }
+    })
+  }
+
+  get mayAsk(): boolean {
+    return this.host.node.rights.role === 'admin'
+  }
+
+  refuseBarred(peer: PeerId): void {
+    const { orders, rpc } = this.host.node
+    const obstacle = obstacleOf({ ...orders.standing(peer), maintenance: undefined })
+    if (obstacle !== undefined)
+      throw new CodedError('task.asker_barred', { node: rpc.nameOf(peer), how: obstacle })
+  }
+
+  async search(query: TaskQuery): Promise<TaskPage> {
+    const { node, identity } = this.host
+    if (query.mesh !== true) return { ...this.known.list(query, 'here'), unasked: [] }
+    const refusal = node.rights.refusalHere(ADMIN)
+    if (refusal !== undefined) throw refusal
+    const pages = new Map<NodeId, Page>([[identity.nodeId, this.known.list(query, 'mesh')]])
+    const hidden: Unasked[] = []
+    const unasked = await this.askAll(async ({ peer, nodeId }) => {
+      const page = await node.rpc.request(peer, LIST, query, LIMITS.taskSearchTimeoutMs)
+      pages.set(nodeId, page)
+      if (page.isPrivate) hidden.push({ node: nodeId, why: 'it keeps them private' })
+    })
+    const told = [...pages].map(([from, { tasks, next }]) => ({
+      next,
+      tasks: tasks
+        .map((task) => ({ ...task, submitter: task.submitter ?? from }))
+        // A worker lists only what no submitter can.
+        .filter(({ source, submitter }) => source !== 'worker' || !pages.has(submitter)),
+    }))
+    return { ...merged(told, query.limit), unasked: [...unasked, ...hidden] }
+  }
+
+  /** The machine that knows most about a task. The search ends as soon as the submitter has answered. */
+  async locate(taskId: TaskId): Promise<{ holder: Holder | undefined; unasked: readonly Unasked[] }> {
+    const { node, identity } = this.host
+    const own = this.known.get(taskId, 'mesh')
+    const holders: Holder[] = own === undefined ? [] : [{ peer: identity.peerId, task: own }]
+    if (!this.mayAsk || (own !== undefined && rankOf(own) <= 1)) return { holder: holders[0], unasked: [] }
+    const found = Promise.withResolvers<readonly Unasked[]>()
+    const asking = this.askAll(async ({ peer }) => {
+      const { task } = await node.rpc.request(peer, LOCATE, { taskId }, LIMITS.taskSearchTimeoutMs)
+      if (task?.taskId !== taskId) return
+      holders.push({ peer, task })
+      if (task.source === undefined) found.resolve([])
+    })
+    const unasked = await Promise.race([asking, found.promise])
+    return { holder: holders.toSorted((one, other) => rankOf(one.task) - rankOf(other.task))[0], unasked }
+  }
+
+  private async askAll(ask: (member: MemberView) => Promise<void>): Promise<readonly Unasked[]> {
+    const { membership, orders, features } = this.host.node
+    const whyNot = async (member: MemberView): Promise<string | undefined> => {
+      const { peer, status, record } = member
+      if (!membership.isThere(peer) || status === 'dead') return 'it is out of reach'
+      if (features.lacks(peer, 'shared_tasks')) return `populi ${record?.version} there needs an update`
+      return ask(member).then(
+        () => undefined,
+        (thrown: unknown) => {
+          const { code, message } = toCodedError(thrown)
+          return /^(net|operation)\./.test(code) ? 'it does not answer' : message
+        },
+      )
+    }
+    const others = membership.members().filter(({ self, peer }) => !self && !orders.standing(peer).isRetired)
+    const whys = await Promise.all(others.map(whyNot))
+    return others.flatMap(({ nodeId: node }, at) => (whys[at] === undefined ? [] : [{ node, why: whys[at] }]))
+  }
+}
+
+function fitting(page: Page): Page {
+  const { length } = page.tasks
+  if (length <= 1 || Buffer.byteLength(toJson(page)) <= LIMITS.taskPageBytesMax) return page
+  return fitting(merged([page], Math.floor(length / 2)))
+}

@@ -1,0 +1,71 @@
+/** Finds the task that a person means with `last`, a name, or the beginning of an id. */
+
+import { CodedError, type TaskId } from '../../../base/index.ts'
+import {
+  TASK_STATES,
+  type TaskNameRequest,
+  type TaskPage,
+  type TaskQuery,
+  type TaskView,
+  type Unasked,
+} from '../../../node/control/index.ts'
+import { isFinal } from '../../../task/index.ts'
+import { nameOfTask, unaskedText } from '../listing.ts'
+
+const LISTED_MAX = 10
+const UNFINISHED = TASK_STATES.filter((state) => !isFinal(state))
+
+export interface NameSources {
+  /** Whether this machine may ask the others. */
+  readonly mesh: boolean
+  search(query: TaskQuery): Promise<TaskPage>
+  own(id: TaskId): TaskView | undefined
+  /** False for tasks that no person has typed, and for commands inside other tasks. */
+  isTyped(task: TaskView): boolean
+}
+
+interface Found {
+  readonly task: TaskView
+  readonly unasked: readonly Unasked[]
+}
+
+/** @throws CodedError `task.not_found`, `task.ambiguous` */
+export async function findTask(sources: NameSources, { typed, ends }: TaskNameRequest): Promise<Found> {
+  const search = (query: Partial<TaskQuery>): Promise<TaskPage> =>
+    sources.search({ mesh: sources.mesh, limit: LISTED_MAX, ...query })
+  const isNumber = /^\d{1,16}$/.test(typed)
+  const own =
+    typed === 'last' ? await lastTyped(sources) : isNumber ? sources.own(typed as TaskId) : undefined
+  if (own !== undefined) return { task: own, unasked: [] }
+  if (isNumber) {
+    const page = await search({ idPrefix: typed })
+    const whole = page.tasks.filter(({ taskId }) => taskId === typed)
+    if (page.tasks.length > 0) return onlyOne(typed, whole.length > 0 ? { ...page, tasks: whole } : page)
+  }
+  // Members have names such as `sweep[3]`.
+  const named =
+    typed === 'last' ? {} : ({ name: typed, members: typed.endsWith(']') ? 'all' : 'folded' } as const)
+  const unfinished = ends ? await search({ ...named, states: UNFINISHED }) : undefined
+  if (unfinished?.tasks.length) return onlyOne(typed, unfinished)
+  return onlyOne(typed, await search({ ...named, limit: ends ? LISTED_MAX : 1 }))
+}
+
+async function lastTyped(sources: NameSources): Promise<TaskView | undefined> {
+  for (let before: TaskPage['next']; ; ) {
+    const { tasks, next } = await sources.search({ before, limit: 100 })
+    const task = tasks.find(sources.isTyped)
+    if (task !== undefined || next === undefined) return task
+    before = next
+  }
+}
+
+function onlyOne(typed: string, { tasks, unasked }: TaskPage): Found {
+  const [task, second] = tasks
+  if (task === undefined) throw new CodedError('task.not_found', { typed, unasked: unaskedText(unasked) })
+  if (second === undefined) return { task, unasked }
+  const lines = tasks.map((one) => {
+    const where = one.node === undefined ? '' : ` on ${one.node}`
+    return `  ${one.taskId}  ${nameOfTask(one)}, ${one.state}${where}`
+  })
+  throw new CodedError('task.ambiguous', { typed, tasks: lines.join('\n') })
+}
