@@ -13,6 +13,7 @@ export interface BatchOptions {
   readonly after?: Dependencies
   readonly array?: { readonly indices: Ranges; readonly atOnce: number | undefined }
   readonly atOnce?: number
+  readonly keeper?: string
 }
 
 /** Tasks without GPUs reserve nothing, so a machine would start all that it is given. */
@@ -41,6 +42,10 @@ export function addBatchOptions(command: Command): Command {
       '--at-once <n>',
       `members of the array that may be unfinished at the same time (default: ${AT_ONCE_DEFAULT})`,
       atOnceOption,
+    )
+    .option(
+      '--keeper <node>',
+      'hand the task to this machine, so that it goes on while this one sleeps; `here` keeps it (default: a laptop chooses one)',
     )
 }
 
@@ -86,9 +91,9 @@ async function found(after: Dependencies, find: Find): Promise<RunRequest['after
 
 /** @throws CodedError `input.invalid` */
 export async function batchOf(
-  { retries, after, array, atOnce }: BatchOptions,
+  { retries, after, array, atOnce, keeper }: BatchOptions,
   find: Find,
-): Promise<Pick<RunRequest, 'retries' | 'after' | 'array'>> {
+): Promise<Pick<RunRequest, 'retries' | 'after' | 'array' | 'keeper'>> {
   if (atOnce !== undefined && array === undefined)
     throw new CodedError('input.invalid', {
       field: '--at-once',
@@ -97,6 +102,7 @@ export async function batchOf(
     })
   return {
     ...(retries === undefined ? {} : { retries }),
+    ...(keeper && { keeper }),
     ...(after && { after: await found(after, find) }),
     ...(array && { array: { indices: array.indices, atOnce: atOnce ?? array.atOnce ?? AT_ONCE_DEFAULT } }),
   }

@@ -26,6 +26,7 @@ export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise
   const newest = {
     '--fallback wait': request.fallback === 'wait' || undefined,
     '--keep': request.folder?.keep,
+    '--keeper': request.keeper === 'here' ? undefined : request.keeper,
   }
   await refuseOlderNode(cli, newest, '0.3')
 }

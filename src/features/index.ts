@@ -10,6 +10,7 @@ import type { Feature } from './feature.ts'
 import { filesFeature } from './files/index.ts'
 import { fleetFeature } from './fleet/index.ts'
 import { forwardFeature } from './forward/index.ts'
+import { keepersFeature } from './keepers/index.ts'
 import { legacyFeature } from './legacy/index.ts'
 import { metricsFeature } from './metrics/index.ts'
 import { modelsFeature } from './models/index.ts'
@@ -23,6 +24,7 @@ import { schedulesFeature } from './schedules/index.ts'
 export const FEATURES = [
   filesFeature,
   artifactsFeature,
+  keepersFeature,
   anywhereFeature,
   forwardFeature,
   legacyFeature,

@@ -10,7 +10,7 @@ export type { Engine, HighWaterMark, Operation, Visitor } from './engine.ts'
 export { requireFree } from './level-engine.ts'
 export { removeStores } from './level-folder.ts'
 export { LineRing } from './line-ring.ts'
-export type { MetaStore } from './meta.ts'
+export type { ListedMetaStore, MetaStore } from './meta.ts'
 export {
   type NodeStores,
   type OpenOptions,

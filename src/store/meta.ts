@@ -9,7 +9,15 @@ export interface MetaStore {
   put(key: string, value: Uint8Array): Promise<void>
 }
 
-export class MetaRecords implements MetaStore {
+/** For values that come and go. */
+export interface ListedMetaStore extends MetaStore {
+  /** The values whose keys begin with the prefix. */
+  list(prefix: string): readonly Uint8Array[]
+  /** @throws CodedError `store.write_failed` */
+  remove(keys: readonly string[]): Promise<void>
+}
+
+export class MetaRecords implements ListedMetaStore {
   private readonly writer: BatchWriter
   private readonly records: RecordSet
   private readonly values: Map<string, Uint8Array>
@@ -26,6 +34,16 @@ export class MetaRecords implements MetaStore {
 
   get(key: string): Uint8Array | undefined {
     return this.values.get(key)
+  }
+
+  list(prefix: string): readonly Uint8Array[] {
+    return [...this.values].flatMap(([key, value]) => (key.startsWith(prefix) ? [value] : []))
+  }
+
+  async remove(keys: readonly string[]): Promise<void> {
+    if (keys.length === 0) return
+    await this.writer.write(this.records.change(keys.map((name) => ({ name, value: undefined }))))
+    for (const key of keys) this.values.delete(key)
   }
 
   async put(key: string, value: Uint8Array): Promise<void> {

@@ -13,7 +13,7 @@ import type { Engine } from './engine.ts'
 import { Journal } from './journal.ts'
 import type { Ledger } from './ledger.ts'
 import { openLevelEngine } from './level-engine.ts'
-import { MetaRecords, type MetaStore } from './meta.ts'
+import { type ListedMetaStore, MetaRecords } from './meta.ts'
 import { type OutputFiles, OutputFolder } from './output-files.ts'
 import { SegmentedLogs } from './output-logs.ts'
 import { RaftLog } from './raft-log.ts'
@@ -33,7 +33,7 @@ export interface NodeStores {
    * Files beside the database. They have their own size limits, and damage in them does not keep a node from starting.
    */
   readonly outputs: { readonly submitter: OutputLogs; readonly worker: OutputLogs }
-  readonly meta: MetaStore
+  readonly meta: ListedMetaStore
   readonly rejoin: Rejoin
   /**
    * Replaces the whole log by `base` and the whole state by `records`, the state machine's records as of `base.index`,

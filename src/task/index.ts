@@ -49,6 +49,7 @@ export type {
   SubmitterEvent,
 } from './submitter-events.ts'
 export { indexAt, isArrayAtWork, memberId, newArray, notCompleted } from './task-array.ts'
+export { addHomes } from './task-folder.ts'
 export { isInRound, machinesText, membersOf, obstacleOfMember } from './task-group.ts'
 export {
   type Attempt,

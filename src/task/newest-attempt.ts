@@ -52,7 +52,7 @@ export interface Home {
 
 /** Whether the node is only one candidate among others for its task, and none if it cannot run it. */
 export const isPlacedAnew = (record: TaskRecord, { runsNothing }: Pick<Home, 'runsNothing'>): boolean =>
-  runsNothing || asksForResources(record) || isMember(record.work)
+  runsNothing || record.typedOn !== undefined || asksForResources(record) || isMember(record.work)
 
 export class NewestAttempt {
   private readonly book: RecordKeeper

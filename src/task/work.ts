@@ -8,6 +8,12 @@ const side = z.number().int().min(0).max(LIMITS.terminalSideMax)
 const filesSchema = z.object({
   /** The same for every command from the same folder, so that its copy at the worker is used again. */
   workspace: z.string().min(1).max(LIMITS.idBytesMax),
+  /** From a keeper: the machine whose folder it is. Commands from there and from its keepers use the same copy. */
+  owner: z
+    .string()
+    .regex(/^\w{1,128}$/)
+    .transform((value) => value as PeerId)
+    .optional(),
   /** The name of the folder, which its copy has as well. */
   name: z.string().min(1).max(LIMITS.fileNameBytesMax),
   /** The size of its files, for the choice of a node with enough room. */

@@ -28,6 +28,19 @@ export const ANYWHERE_ERRORS = {
     4,
     'type this command on {node}, or run `populi lend on` there',
   ),
+  'keeper.unfit': entry(
+    '{node} cannot keep the task, because {why}',
+    409,
+    4,
+    'name another machine with `--keeper NODE`, or use `--keeper here` and leave this machine on',
+  ),
+  'keeper.several': entry(
+    'the tasks in --after belong to different machines ({nodes}), and only one machine can decide about this task',
+    409,
+    4,
+    'wait for some of them with `populi wait`, or submit all steps with the same `--keeper NODE`',
+  ),
+  'keeper.withdrawn': entry('task {taskId} was cancelled before its keeper had it', 409, 4, 'nothing to do'),
   'task.only_history': entry(
     'task {taskId} has ended, and only its short record is kept',
     410,

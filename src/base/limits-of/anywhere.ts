@@ -20,4 +20,18 @@ export const ANYWHERE_LIMITS = {
   taskSearchTimeoutMs: 2500,
   /** How long `wait` and `logs --follow` search for a task whose machine has gone. Then they fail, and name that machine. */
   taskLostMsMax: 600_000,
+  /** Tasks of one machine that it has handed over and that are unfinished. Further ones stay with it. */
+  handedOverMax: 1024,
+  /** Tasks about which a keeper reports in one answer. The next request asks about the others. */
+  reportedTasksMax: 50,
+  /** How long a hand-over without an answer is repeated. Then the task fails, because the keeper may forget its answer. */
+  handOverMsMax: 30 * DAY_MS,
+  /** How long a keeper remembers whether it has taken a task. */
+  keeperVerdictsKeptMs: 90 * DAY_MS,
+  /** Such answers at one keeper. The oldest ones are deleted. */
+  keeperVerdictsMax: 10_000,
+  /** How long a keeper keeps its copy of a folder after the last upload or download. */
+  keeperCopyKeptMs: 14 * DAY_MS,
+  /** The same while the copy has results that were not downloaded. */
+  gatheredResultsKeptMs: 90 * DAY_MS,
 } as const

@@ -9,11 +9,26 @@ import { refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
 import { alongText, unsavedText } from '../render/files.ts'
+import { endOf } from '../render/task.ts'
 import { duration } from '../render/time.ts'
 import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
 import { trainingRisk } from './run-session.ts'
 
-/** Says which machines have to stay on for the task. */
+function keeperText(task: TaskView, request: RunRequest): string | undefined {
+  const { submitter, needsThisNode, noKeeper, endedUnixMs } = task
+  if (endedUnixMs !== undefined) return undefined
+  if (submitter === undefined) {
+    const need = needText(task, request)
+    const repeats = (request.retries ?? 0) > 0 || request.folder?.checkpoint !== undefined
+    return need && noKeeper && (needsThisNode || repeats)
+      ? `${need}\npopuli: no other machine keeps it (${noKeeper})`
+      : need
+  }
+  if (needsThisNode === undefined) return `${submitter} keeps this task; this machine may sleep`
+  return `this machine has to stay on until ${submitter} has the task; \`populi task ${task.taskId}\` shows that`
+}
+
+/** Says which machines have to stay on for a task of this one. */
 function needText(task: TaskView, { on, retries = 0, folder }: RunRequest): string | undefined {
   const { needsThisNode, state, node, reason, waits, members, bound, endsWithinMs = 0 } = task
   if (state === 'leasing' && members === undefined)
@@ -89,16 +104,19 @@ export function addSubmit(cli: Cli, program: Command): void {
       const remarks = [
         sent && alongText(sent, request.folder?.inside),
         // A task that comes after others takes the folder as it is then.
-        sent && task.state !== 'running' && task.waits === undefined ? unsavedText(sent) : undefined,
+        sent && task.state !== 'running' && (task.waits ?? task.submitter) === undefined
+          ? unsavedText(sent)
+          : undefined,
         (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
-        (await doomText(cli, request)) ?? needText(task, request),
+        (await doomText(cli, request)) ?? keeperText(task, request),
         await trainingRisk(cli, request, task.taskId),
         // A script needs only the id.
         cli.io.stdout.isTerminal ? `\`populi logs -f ${task.taskId}\` shows its output` : undefined,
       ]
       for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
-      if (sent !== undefined && task.members === undefined && cli.io.stderr.isTerminal)
-        await followFiles(cli, task)
+      if (!cli.io.stderr.isTerminal) return
+      if (task.submitter !== undefined) await followHandOver(cli, task, request)
+      else if (sent !== undefined && task.members === undefined) await followFiles(cli, task)
     },
   })
   addBatchOptions(addWorkOptions(command))
@@ -155,4 +173,22 @@ async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }
     if (folder?.moved !== undefined) await line.show(folder.moved, node)
     await cli.io.pause(LOOK_EVERY_MS)
   }
+}
+
+/** Stays until the keeper has answered. Ctrl-C ends only this, not the hand-over. */
+async function followHandOver(cli: Cli, first: TaskView, request: RunRequest): Promise<void> {
+  if (first.needsThisNode === undefined) return
+  const line = new FilesLine(cli.io)
+  let task = first
+  while (task.source === 'note' && task.needsThisNode !== undefined) {
+    if (task.folder?.moved !== undefined) await line.show(task.folder.moved, task.submitter)
+    await cli.io.pause(LOOK_EVERY_MS)
+    task = await cli.client.task(task.taskId)
+  }
+  await line.clear()
+  const text =
+    task.submitter === undefined
+      ? `${first.submitter} has refused the task, so this machine has to stay on`
+      : keeperText(task, request)
+  await cli.say(`populi: ${text ?? `task ${endOf(task)}`}\n`)
 }

@@ -12,3 +12,5 @@ export const anywhereFeature = defineFeature({
   commands: [addTasks],
   findTask,
 })
+
+export type { Anywhere } from './node/index.ts'

@@ -44,3 +44,5 @@ export async function taskNamed(control: Pick<Control, 'as'>, typed: string): Pr
     return /^[1-9]\d{0,15}$/.test(typed) ? (typed as TaskId) : undefined
   }
 }
+
+export { bareDetail, shortened } from './listing.ts'

@@ -11,3 +11,5 @@ export const filesFeature = defineFeature({
   load: () => import('./node/index.ts'),
   commands: [addCp, addFiles],
 })
+
+export type { KeeperFiles } from './node/keeper-files.ts'

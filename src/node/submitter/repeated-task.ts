@@ -22,6 +22,8 @@ export function repeatedTask(record: TaskRecord, { onlyFailed }: RetryRequest): 
   return {
     ...{ argv, cwd, env, timeoutMs, name, on, demand, fallback },
     ...(group && { machines: group.size, on: group.on?.join(',') }),
+    ...(record.typedOn && { typedOn: record.typedOn }),
+    ...(files?.owner && { copyOf: { owner: files.owner, workspace: files.workspace } }),
     retries: retries?.max,
     folderSeen: folder?.after && { after: folder.after },
     array: array && {

@@ -13,7 +13,16 @@ const CALL_BYTES_MAX = LIMITS.envelopeBytesMax / 2 - KiB
 export function workOf(
   request: Pick<
     RunRequest,
-    'argv' | 'cwd' | 'env' | 'timeoutMs' | 'input' | 'terminal' | 'inside' | 'folder' | 'folderBytes'
+    | 'argv'
+    | 'cwd'
+    | 'env'
+    | 'timeoutMs'
+    | 'input'
+    | 'terminal'
+    | 'inside'
+    | 'folder'
+    | 'folderBytes'
+    | 'copyOf'
   >,
 ): Work {
   const [program, ...rest] = request.argv
@@ -32,7 +41,9 @@ export function workOf(
     ...(request.input === true ? { input: true } : {}),
     ...(request.terminal === undefined ? {} : { terminal: request.terminal }),
     ...(request.inside === undefined ? {} : { inside: request.inside }),
-    ...(request.folder === undefined ? {} : { files: filesAlong(request.folder, request.folderBytes) }),
+    ...(request.folder === undefined
+      ? {}
+      : { files: { ...filesAlong(request.folder, request.folderBytes), ...request.copyOf } }),
   }
   return { command }
 }
@@ -78,14 +89,16 @@ function checkBytes(what: string, got: number, max: number): void {
   if (got > max) throw new CodedError('task.too_large', { what, got, max })
 }
 
+export const workspaceIdOf = (folder: string): string =>
+  createHash('sha256').update(folder).digest('hex').slice(0, 16)
+
 /** How the envelope names the folder. The worker learns no more of its path than the last name. */
 function filesAlong(
   { path, inside, setup, checkpoint }: NonNullable<RunRequest['folder']>,
   bytes: number | undefined,
 ): FilesAlong {
-  const workspace = createHash('sha256').update(path).digest('hex').slice(0, 16)
   return {
-    workspace,
+    workspace: workspaceIdOf(path),
     name: basename(path) || 'root',
     ...(bytes === undefined ? {} : { bytes }),
     ...(inside === undefined ? {} : { inside }),

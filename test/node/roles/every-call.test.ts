@@ -82,6 +82,7 @@ const TREES: { readonly [Kind in keyof typeof TREE_ROLES]: TreeRequest } = {
   checkpoint: { kind: 'checkpoint', execution: '1', name: 'last' },
   made: { kind: 'made', execution: '1' },
   complete: { kind: 'complete', execution: '1', below: 'runs' },
+  gathered: { kind: 'gathered', workspace: '1' },
   path: { kind: 'path', path: '/etc', copy: '1' },
   'given path': { kind: 'path', path: '/given', copy: '1' },
 }

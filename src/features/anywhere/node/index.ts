@@ -11,7 +11,7 @@ import { findTask } from './task-names.ts'
 
 /** For keepers. */
 export interface Anywhere {
-  readonly history: Pick<History, 'add'>
+  readonly history: Pick<History, 'add' | 'get'>
   readonly known: Pick<KnownTasks, 'handedOver'>
   readonly forwarding: Pick<Forwarding, 'forward'>
   readonly mesh: Pick<MeshTasks, 'locate'>

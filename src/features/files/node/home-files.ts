@@ -72,7 +72,7 @@ export class HomeFiles implements Homecomings {
     const { folder, argv, on } = request
     if (folder === undefined) return { request, sent: undefined }
     const { client, taskIds } = this.init
-    const names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() }
+    const { names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() } } = request
     const { path, also, alsoIfThere = [], keep, checkpoint } = folder
     const after = request.folderSeen?.after ?? this.tasksBefore(request)
     // An earlier task may make what `--with` names.

@@ -16,6 +16,7 @@ import {
 } from '../../../node/index.ts'
 import { connectStream } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
+import { isFinal } from '../../../task/index.ts'
 import { taskNamed } from '../../anywhere/spec.ts'
 import { FilesClient } from '../process/files-client.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
@@ -25,6 +26,7 @@ import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATHS } from './copy-paths.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { type FreeSpaces, HomeFiles } from './home-files.ts'
+import { KeeperFiles } from './keeper-files.ts'
 import { KeptByNodes } from './kept-by-nodes.ts'
 import { FILES_STREAM } from './messages.ts'
 import { serveFiles } from './served-files.ts'
@@ -32,7 +34,7 @@ import { ServedPaths } from './served-paths.ts'
 import { type InTask, type TaskPlace, taskPaths } from './task-paths.ts'
 import { WorkerFiles } from './worker-files.ts'
 
-export function create(host: Host): Parts<typeof FILES_CALLS> {
+export function create(host: Host): Parts<typeof FILES_CALLS, KeeperFiles> {
   const { dataDir, book, node } = host
   const { submitter, membership, features, rights, streams } = node
   const logger = host.logger.child({ room: 'files' })
@@ -45,6 +47,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS> {
     ...{ ...host, ...peerContextOf(host), rights, logger, client, tunnels, scheduler, disk: COPY_PATHS },
     isTooOld: (peer: PeerId) => features.lacks(peer, 'files'),
     lacksLiveResults: (peer: PeerId) => features.lacks(peer, 'live_results'),
+    isAdmin: (peer: PeerId) => book.isAdmin(peer),
     findTask: (id: TaskId) => submitter.find(id),
     peerOf: (typed: string) => book.peerOf(nameAmong(typed, book.names()) ?? typed),
     noSuchNode: (typed: string) => noSuchNode(typed, book.names()),
@@ -58,6 +61,8 @@ export function create(host: Host): Parts<typeof FILES_CALLS> {
   }
   const keeper = new CheckpointKeeper({ ...parts, unfinished: () => submitter.unfinished() })
   const home = new HomeFiles({ ...parts, taskIds: unpredictableTaskIds, rooms, catchUp: keeper.catchUp })
+  const keeperFiles = new KeeperFiles(parts)
+  const offered = (): readonly TaskId[] => [...keeperFiles.offered().keys()]
   const paths = new ServedPaths(parts)
   const jobs = new CopyJobs(parts)
   const taskFiles: WorkerFiles = new WorkerFiles({
@@ -69,8 +74,9 @@ export function create(host: Host): Parts<typeof FILES_CALLS> {
     ...parts,
     peers: () => book.list().map(({ peer }) => peer),
     needs: () => taskFiles.needs(),
-    openTasks: () => tasksWithFiles(submitter.records()),
-    unfinishedTasks: () => submitter.unfinished().map(({ task }) => task.taskId),
+    openTasks: () => [...tasksWithFiles(submitter.records()), ...offered()],
+    unfinishedTasks: () => [...submitter.unfinished().map(({ task }) => task.taskId), ...offered()],
+    foldersInUse: () => [...foldersInUse(submitter.records()), ...keeperFiles.updating],
   })
   const pathIn = taskPaths({ ...parts, placeOf: (id) => placeOf(host, id) })
   const inTask: InTask = async (name, path, use) => {
@@ -82,7 +88,8 @@ export function create(host: Host): Parts<typeof FILES_CALLS> {
   const copies = new Copies({ ...parts, paths, inTask })
   const { checkpointsOf } = taskFiles
   const isAtWork = (execution: string): boolean => taskFiles.needs().executions.includes(execution)
-  serveFiles({ ...parts, paths, checkpointsOf, catchUp: keeper.catchUp, isAtWork })
+  const keeperOf = (task: string): PeerId | undefined => keeperFiles.offered().get(task as TaskId)
+  serveFiles({ ...parts, keeperOf, paths, checkpointsOf, catchUp: keeper.catchUp, isAtWork })
   serveCheckpoints(parts, checkpointsOf)
   return {
     handlers: {
@@ -95,6 +102,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS> {
       results: (id, request) => results(submitter.find(taskId(id)), request),
     },
     ...{ taskFiles, homecomings: home, folders: home },
+    service: keeperFiles,
     recordFields: () => ({ files_room_bytes: kept.roomBytes }),
     onWorkStop: () => {
       for (const part of [tunnels, keeper, jobs, paths]) part.stop()
@@ -127,3 +135,11 @@ const tasksWithFiles = (records: readonly TaskRecord[]): readonly TaskId[] =>
   records
     .filter(({ folder }) => folder !== undefined && folder.home?.state !== 'home')
     .map(({ taskId }) => taskId)
+
+/** The folders into which results may still be downloaded. */
+const foldersInUse = (records: readonly TaskRecord[]): ReadonlySet<string> =>
+  new Set(
+    records.flatMap(({ folder, state, outcome }) =>
+      folder && (!isFinal(state) || (outcome?.files && folder.home?.state !== 'home')) ? folder.path : [],
+    ),
+  )

@@ -33,6 +33,8 @@ interface KeptByNodesInit extends OtherNodesInit {
   /** The tasks of this node whose results have not been downloaded yet. */
   readonly openTasks: () => readonly TaskId[]
   readonly unfinishedTasks: () => readonly TaskId[]
+  /** The keeper's copies that tasks need, by their folders or ids. */
+  readonly foldersInUse?: () => readonly string[]
 }
 
 export class KeptByNodes {
@@ -72,6 +74,7 @@ export class KeptByNodes {
       ...needs(),
       tasks: openTasks(),
       unfinished: unfinishedTasks(),
+      folders: this.init.foldersInUse?.(),
       copiesMin,
     })
     for (const execution of done?.results ?? [])

@@ -22,7 +22,7 @@ const inside = path.refine((text) => !text.split('/').includes('..'), 'must not 
 
 /** A path may begin with `../`, because commands write beside their folder too. */
 const locateRequest = z.object({
-  ...{ workspace: id, execution: id },
+  ...{ workspace: id, execution: id, owner: id.optional() },
   path: path.refine(
     (text) => inside.safeParse(text.replace(/^\.\.\//, '')).success,
     'must not lead out of the copy',
@@ -46,6 +46,8 @@ const treeRequest = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('checkpoint'), execution: id, name }),
   /** The checkpoints that the asked node has kept for a task of its own. */
   z.object({ kind: z.literal('checkpoints'), task: id }),
+  /** The results in the asked keeper's copy of a folder of the asking node. `hash` acknowledges a download. */
+  z.object({ kind: z.literal('gathered'), workspace: id, hash: id.optional() }),
   /** A file or folder of the asked node. `copy` names the copy for which it is needed. */
   z.object({ kind: z.literal('path'), path, copy: id }),
 ])
@@ -95,6 +97,7 @@ export const TREE_ROLES = {
   checkpoint: GIVES,
   made: GIVES,
   complete: GIVES,
+  gathered: ADMIN,
   /** Any file, for `populi cp`. */
   path: ADMIN,
   /** A file that the user of the asked machine is copying to the asking one. */

@@ -10,12 +10,16 @@ import type { FilesClient, Served, Tree } from '../process/index.ts'
 import { type PathRequest, RELEASE, SERVE, TREE_ROLES, type TreeRequest } from './messages.ts'
 import type { ServedPaths } from './served-paths.ts'
 
+import { workspaceOf } from './worker-files.ts'
+
 interface ServedFilesInit {
   readonly rpc: Rpc
   readonly transport: Pick<Transport, 'self'>
   readonly rights: Guard
   readonly client: FilesClient
   readonly paths: ServedPaths
+  /** The keeper to which this node is handing the task. */
+  readonly keeperOf?: (task: string) => PeerId | undefined
   /** Where a running execution has its checkpoints. */
   readonly checkpointsOf: (execution: string) => string | undefined
   /** Whether an execution of this life of the node has a copy. */
@@ -36,7 +40,8 @@ export function serveFiles(init: ServedFilesInit): void {
   }
   const refuse = (from: PeerId, tree: TaskTree): void => {
     // Only the submitter of an execution can name it.
-    if ('execution' in tree) return
+    if ('execution' in tree || tree.kind === 'gathered') return
+    if (tree.kind === 'sent' && init.keeperOf?.(tree.task) === from) return
     const { state, attempt, folder } = findTask(taskId(tree.task)).task.record
     const isWorker = !isFinal(state) && attempt?.peer === from && folder !== undefined
     if (!isWorker) throw new CodedError('task.ended', { taskId: tree.task })
@@ -59,8 +64,8 @@ export function serveFiles(init: ServedFilesInit): void {
     if (tree.kind === 'path') return paths.serve(from, tree)
     refuse(from, tree)
     if (tree.kind === 'checkpoints') await catchUp(findTask(taskId(tree.task)).task.record)
-    const answer = await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree))
-    served.set(keyOf(tree), answer.id)
+    const answer = await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree, from))
+    served.set(keyOf(tree, from), answer.id)
     return answer
   })
 
@@ -71,8 +76,10 @@ export function serveFiles(init: ServedFilesInit): void {
     }
     refuseRole(from, tree.kind)
     refuse(from, tree)
-    const id = served.get(keyOf(tree))
-    served.delete(keyOf(tree))
+    const id = served.get(keyOf(tree, from))
+    served.delete(keyOf(tree, from))
+    if (tree.kind === 'gathered' && tree.hash !== undefined)
+      await client.noteDownloaded({ copy: workspaceOf(from, tree.workspace), hash: tree.hash })
     if (id !== undefined) await client.stopServing(id)
     // The record of the uploaded folder is kept, because the download of the results needs it.
     if (tree.kind === 'held') await client.forget({ execution: tree.execution, isHome: tree.isHome })
@@ -82,7 +89,13 @@ export function serveFiles(init: ServedFilesInit): void {
 
 type TaskTree = Exclude<TreeRequest, PathRequest>
 
-const plain = <Asked extends TaskTree>(tree: Asked) =>
-  tree.kind === 'held' ? { kind: tree.kind, execution: tree.execution } : tree
+function plain<Asked extends TaskTree>(
+  tree: Asked,
+  from: PeerId,
+): Exclude<Asked, { kind: 'gathered' }> | Tree {
+  if (tree.kind === 'gathered') return { kind: 'gathered', copy: workspaceOf(from, tree.workspace) }
+  if (tree.kind === 'held') return { kind: 'held', execution: tree.execution }
+  return tree as Exclude<Asked, { kind: 'gathered' }>
+}
 
-const keyOf = (tree: TaskTree): string => JSON.stringify(plain(tree))
+const keyOf = (tree: TaskTree, from: PeerId): string => JSON.stringify(plain(tree, from))

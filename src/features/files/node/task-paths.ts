@@ -45,10 +45,13 @@ export function taskPaths({
   placeOf,
 }: TaskPathsInit): (id: TaskId, path: string, use: 'source' | 'target') => Promise<End> {
   const locate = async (
-    asked: Parameters<FilesClient['locate']>[0],
+    { owner, ...asked }: Parameters<FilesClient['locate']>[0] & { readonly owner?: string | undefined },
     submitter: PeerId,
   ): Promise<{ path: string }> => ({
-    path: await client.locate({ ...asked, workspace: workspaceOf(submitter, asked.workspace) }),
+    path: await client.locate({
+      ...asked,
+      workspace: workspaceOf((owner as PeerId) ?? submitter, asked.workspace),
+    }),
   })
   rpc.handle(LOCATE, locate)
   return async (name, typed, use) => {
@@ -72,7 +75,12 @@ export function taskPaths({
         got: typed,
         accepts: 'a path in the folder of the task',
       })
-    const question = { workspace: files.workspace, execution: resultsIdOf(record, attempt), path }
+    const question = {
+      workspace: files.workspace,
+      owner: files.owner,
+      execution: resultsIdOf(record, attempt),
+      path,
+    }
     const asking =
       record.submitter === undefined
         ? rpc.request(peer, LOCATE, question, TIMEOUT_MS)

@@ -42,6 +42,7 @@ interface WorkerFilesInit extends FileLinks {
   /** Deletes copies that no command needs. @returns whether there were any. */
   readonly makeRoom: () => Promise<boolean>
   readonly onEnded: () => void
+  readonly isAdmin?: (peer: PeerId) => boolean
 }
 
 export class WorkerFiles implements TaskFiles {
@@ -195,11 +196,15 @@ export class WorkerFiles implements TaskFiles {
     signal: AbortSignal,
   ): Promise<readonly string[]> {
     const { client } = this.init
-    const { workspace, name, checkpoint } = present(record.work && filesOf(record.work), 'the folder')
+    const { workspace, owner, name, checkpoint } = present(record.work && filesOf(record.work), 'the folder')
     const tree = { kind: 'sent', task: String(record.taskId) } as const
     const from = await askForFiles(this.init, record.submitter, tree)
     signal.throwIfAborted()
-    const id = workspaceOf(record.submitter, workspace)
+    // Only an admin can be a keeper, and name the copy of another machine.
+    const id = workspaceOf(
+      owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
+      workspace,
+    )
     const results = resultsIdOf(record, record)
     this.taking.set(results, id)
     const filled = await client.fill({ workspace: id, name, execution: results, from }, report, signal)

@@ -36,6 +36,16 @@ interface CopyOrder extends CopyRequest {
   /** A folder for the record that lets the next copy skip unchanged files without reading them. */
   readonly records?: string
   readonly makesParents?: boolean
+  readonly merge?: Merge
+}
+
+/** For a target that has changes of its own. */
+export interface Merge {
+  begin(entries: readonly Entry[]): void
+  /** Whether the target stays as it is at this path. */
+  leaves(entry: Entry, here: Stats | undefined): boolean
+  /** @param isSame the file here has the content already. */
+  beforePut(entry: Entry, isSame: boolean): void
 }
 
 /**
@@ -55,7 +65,8 @@ export async function copyTree(
     throw malformed('a single file is a tree')
   if (order.mustRenew === true && !told.isFile) requireEarlierCopy(order, told.placed.entries)
   if (order.makesParents === true) mkdirSync(dirname(to), { recursive: true })
-  const copy = new Copy(transfer, to, old)
+  order.merge?.begin(told.placed.entries)
+  const copy = new Copy(transfer, to, old, order.merge)
   const { changed, bytes } = await copy.run()
   if (records !== undefined && (told.placed !== old || copy.hasWritten)) {
     mkdirSync(records, { recursive: true })
@@ -96,7 +107,10 @@ class Copy {
   private readonly placed: PlacedTree
   private readonly isNew: boolean
 
-  constructor(transfer: Transfer, to: string, old: PlacedTree | undefined) {
+  private readonly merge: Merge | undefined
+
+  constructor(transfer: Transfer, to: string, old: PlacedTree | undefined, merge: Merge | undefined) {
+    this.merge = merge
     this.transfer = transfer
     this.to = to
     this.old = old
@@ -140,6 +154,7 @@ class Copy {
     for (const [index, entry] of placed.entries.entries()) {
       const location = this.at(entry)
       const here = this.isNew ? undefined : statIfExists(location)
+      if (this.merge?.leaves(entry, here) === true) continue
       if (entry.kind === 'folder' && here !== undefined) requireFolder(location, here)
       else if (
         entry.kind === 'link' &&
@@ -183,6 +198,7 @@ class Copy {
   private put(entry: Entry, staging: Staging, here: Stats | undefined, isSame: boolean): void {
     const [staged, location] = [`${staging.folder}/${entry.path}`, this.at(entry)]
     try {
+      this.merge?.beforePut(entry, isSame)
       if (entry.kind === 'folder')
         return void mkdirSync(location, { recursive: true, mode: entry.isPrivate ? 0o700 : 0o777 })
       if (entry.kind === 'file' && here?.isFile() === true)

@@ -1,4 +1,6 @@
 /** Downloads the results of commands into the user's folders. */
+
+import { createHash } from 'node:crypto'
 import { constants, mkdirSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join, relative } from 'node:path'
@@ -6,14 +8,16 @@ import { CodedError } from '../../../base/index.ts'
 import { type Entry, isMachineName, type Stamps } from '../core/index.ts'
 import type { Checkpoints } from './checkpoints.ts'
 import { statIfExists } from './disk.ts'
+import { isSameVersion } from './keeper-copies.ts'
 import type { KeptTree } from './kept-trees.ts'
-import type { Home, HomeRequest, Request } from './operations.ts'
+import type { Home, HomeRequest, Request, Result } from './operations.ts'
 import { placeHome } from './place-home.ts'
 import { isStillResult, NO_STAMPS, type PlacedResults } from './placed-results.ts'
 import { pull } from './pull.ts'
 import type { SentFolders } from './sent-folders.ts'
 import { Staging } from './staging.ts'
 import type { Running } from './transfer.ts'
+import type { SentEntry } from './versions.ts'
 import { fileEntry, walk } from './walk.ts'
 
 type Arrived = Pick<KeptTree, 'entries' | 'deleted' | 'about'>
@@ -38,6 +42,22 @@ export class Downloads {
     )
     const came = staging.complete ?? staging.finish(await pull(from, staging, running))
     return this.place(request, staging, came)
+  }
+
+  /** Downloads the results that have gathered at a keeper. They replace only versions that the keeper has had. */
+  async bringGathered(request: Request<'bringGathered'>, running: Running): Promise<Result<'bringGathered'>> {
+    const { folder, from } = request
+    const staging = stagingIn(folder, `keeper-${request.node}`)
+    const came = staging.complete ?? staging.finish(await pull(from, staging, running))
+    const seen = new Map<string, SentEntry>()
+    for (const [path, size, mtimeMs] of came.about?.seen ?? []) {
+      const now = path.split('/').includes('..') ? undefined : statIfExists(join(folder, path))
+      if (now?.isFile() === true && isSameVersion(now, { size, mtimeMs }))
+        seen.set(path, { ...fileEntry(now, path, 0), isFresh: false })
+    }
+    const home = this.place({ ...request, deletes: true }, staging, came, seen)
+    const hash = createHash('sha256').update(came.manifest).digest('hex')
+    return { home, hash, isEmpty: came.entries.length + came.deleted.length === 0 }
   }
 
   async placeCheckpoints(request: Request<'placeCheckpoints'>): Promise<Home> {
@@ -69,9 +89,13 @@ export class Downloads {
     return null
   }
 
-  private place(request: Placing, staging: Staging, { entries, deleted, about }: Arrived): Home {
+  private place(
+    request: Placing,
+    staging: Staging,
+    { entries, deleted, about }: Arrived,
+    sent = this.sent.seenBy(request.task, about),
+  ): Home {
     const { task, folder, node = '', deletes, label, isInterim = false } = request
-    const sent = this.sent.seenBy(task, about)
     const results = this.results.of(folder)
     const own = -Number(task)
     // A file that this task delivered while it ran is an earlier version of its own result.

@@ -127,6 +127,25 @@ export class FilesClient {
     return (await this.call('syncCheckpoints', request)) ?? undefined
   }
 
+  updateKeeperCopy(
+    request: Request<'updateKeeperCopy'>,
+    report: (progress: Progress) => void,
+    signal: AbortSignal,
+  ): Promise<Result<'updateKeeperCopy'>> {
+    return this.call('updateKeeperCopy', request, { report, signal })
+  }
+
+  bringGathered(
+    request: Request<'bringGathered'>,
+    report: (progress: Progress) => void,
+  ): Promise<Result<'bringGathered'>> {
+    return this.call('bringGathered', request, { report })
+  }
+
+  async noteDownloaded(request: Request<'noteDownloaded'>): Promise<void> {
+    await this.call('noteDownloaded', request)
+  }
+
   placeCheckpoints(request: Request<'placeCheckpoints'>): Promise<Home> {
     return this.call('placeCheckpoints', request)
   }

@@ -5,7 +5,8 @@ import { Checkpoints, settledIn } from './checkpoints.ts'
 import { copyTree } from './copy.ts'
 import { fullDiskOr } from './disk.ts'
 import { Downloads } from './downloads.ts'
-import { KeptFiles } from './kept-files.ts'
+import { KeeperCopies } from './keeper-copies.ts'
+import { KeptFiles, sizeOnDisk } from './kept-files.ts'
 import {
   type CleanedUp,
   type CleanUpRequest,
@@ -41,6 +42,7 @@ export class FilesWork {
   private readonly folder: string
   private readonly sent: SentFolders
   private readonly copies: WorkerCopies
+  private readonly keeperCopies: KeeperCopies
   private readonly downloads: Downloads
   private readonly kept: KeptFiles
   private readonly checkpoints: Checkpoints
@@ -54,6 +56,9 @@ export class FilesWork {
     serve: (tree) => this.serve(tree),
     stopServing: ({ id }) => this.stopServing(id),
     fill: (request, running) => this.copies.fill(request, running),
+    updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
+    bringGathered: (request, running) => this.downloads.bringGathered(request, running),
+    noteDownloaded: (request) => this.keeperCopies.noteDownloaded(request),
     restore: (request, running) => this.copies.restore(request, running),
     collect: (request) => this.copies.collect(request),
     locate: (request) => this.copies.locate(request),
@@ -69,7 +74,7 @@ export class FilesWork {
     settled: ({ folder }) => [...settledIn(folder, Date.now())],
     keepCheckpoint: (request, running) => this.checkpoints.keep(request, running),
     forget: (what) => this.forget(what),
-    kept: () => this.kept.list(),
+    kept: () => this.list(),
     cleanUp: (request) => this.cleanUp(request),
   }
 
@@ -80,6 +85,7 @@ export class FilesWork {
     this.kept = new KeptFiles(folder)
     this.sent = new SentFolders(folder, results)
     this.copies = new WorkerCopies(folder, this.kept)
+    this.keeperCopies = new KeeperCopies(folder, results)
     this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
     this.downloads = new Downloads(this.sent, results, this.checkpoints)
   }
@@ -98,7 +104,7 @@ export class FilesWork {
     // A lost worker has not released the tree of the earlier scan.
     const earlier = await this.served.get(JSON.stringify({ kind: 'sent', task: request.task }))
     if (earlier !== undefined) await this.stopServing(earlier.id)
-    return await this.sent.look(request)
+    return await this.sent.look(request, this.keeperCopies.gitOf(request.folder))
   }
 
   private serve(tree: Tree): Promise<Served> {
@@ -132,6 +138,8 @@ export class FilesWork {
         return this.copies.checkpointTree(tree.execution, tree.below)
       case 'checkpoints':
         return this.checkpoints.tree(tree.task)
+      case 'gathered':
+        return this.keeperCopies.gathered(tree.copy)
       case 'path':
         return pathTree(tree.path)
     }
@@ -161,9 +169,18 @@ export class FilesWork {
     return null
   }
 
-  private cleanUp(request: CleanUpRequest): Promise<CleanedUp> {
+  private async list(): Promise<Result<'kept'>> {
+    const kept = await this.kept.list()
+    for (const { id, name, place, usedUnixMs, hasResults } of this.keeperCopies.list())
+      kept.copies.push({ id, name, usedUnixMs, isTaken: hasResults, ...(await sizeOnDisk(place)) })
+    return kept
+  }
+
+  private async cleanUp(request: CleanUpRequest): Promise<CleanedUp> {
     this.copies.collectAllBut(request.executions)
     this.sent.snapshots.cleanUp(request.unfinished ?? request.tasks)
-    return this.kept.cleanUp(request)
+    const ofKeeper = await this.keeperCopies.cleanUp(request.folders ?? [], request.copiesMin > 0)
+    const cleaned = await this.kept.cleanUp(request)
+    return { ...cleaned, copies: cleaned.copies + ofKeeper }
   }
 }

@@ -109,7 +109,7 @@ const BLOCK_BYTES = 512
 const STATS_PER_TURN = 500
 
 /** Counts the files in a folder and their disk usage. The folder may change meanwhile. */
-async function sizeOnDisk(folder: string): Promise<{ files: number; bytes: number }> {
+export async function sizeOnDisk(folder: string): Promise<{ files: number; bytes: number }> {
   const folders = [folder]
   const size = { files: 0, bytes: 0 }
   // A command can leave folders that cannot be entered, and paths that are too long.

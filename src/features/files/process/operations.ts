@@ -18,6 +18,8 @@ const treeSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('complete'), execution: z.string(), below: z.string() }),
   /** The checkpoints that are kept for a task of this node. */
   z.strictObject({ kind: z.literal('checkpoints'), task: z.string() }),
+  /** The results in a keeper's copy that the owner of the folder does not have yet. */
+  z.strictObject({ kind: z.literal('gathered'), copy: z.string() }),
   /** A file or folder, for `populi cp`. */
   z.strictObject({ kind: z.literal('path'), path: z.string() }),
 ])
@@ -168,6 +170,24 @@ export const OPERATIONS = {
       notes: paths.optional(),
     }),
   },
+  /** Brings a keeper's copy up to date with a snapshot. Results that were not downloaded stay. */
+  updateKeeperCopy: {
+    request: z.strictObject({
+      ...{ copy: z.string(), name: z.string(), from: sourceSchema },
+      /** Paths and patterns that unfinished tasks need although the snapshot may lack them. */
+      spared: paths,
+      /** Folders whose large earlier results are wanted. */
+      wanted: paths,
+    }),
+    result: z.strictObject({ folder: z.string() }),
+  },
+  /** Downloads a tree of the kind `gathered`. */
+  bringGathered: {
+    request: z.strictObject({ ...homeRequest, from: sourceSchema }),
+    result: z.strictObject({ home: homeSchema, hash: z.string(), isEmpty: z.boolean() }),
+  },
+  /** The owner has placed the tree with this hash. */
+  noteDownloaded: { request: z.strictObject({ copy: z.string(), hash: z.string() }), result: z.null() },
   /** Puts the checkpoints of earlier attempts into the folder `below` of a copy. */
   restore: {
     request: z.strictObject({ execution: z.string(), below: z.string(), from: sourceSchema }),
@@ -257,6 +277,8 @@ export const OPERATIONS = {
       tasks: paths,
       /** Those of them that may still start. */
       unfinished: paths.optional(),
+      /** The folders of unfinished tasks. A keeper's copy among them stays. */
+      folders: paths.optional(),
       /** The number of copies to delete even if there is enough free space. */
       copiesMin: count,
     }),

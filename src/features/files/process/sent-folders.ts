@@ -32,9 +32,10 @@ export class SentFolders {
     this.results = results
   }
 
-  async look(request: ScanRequest): Promise<ScanSummary> {
+  /** @param known what git would say, for a folder that it cannot be asked about. */
+  async look(request: ScanRequest, known?: Awaited<ReturnType<typeof gitViewOf>>): Promise<ScanSummary> {
     const { task, folder, also, alsoIfThere, keep = [], after = [], start } = request
-    const { view, state } = await gitViewOf(folder)
+    const { view, state } = known ?? (await gitViewOf(folder))
     const results = new EarlierResults(this.results.of(folder), after)
     const seen = scanFolder(folder, also, { alsoIfThere, keep, results, git: view })
     const taken = request.isDryRun ? undefined : this.snapshots.take(task, folder, seen.entries)

@@ -1,7 +1,7 @@
 /** Tasks as their owner sees them, and what a caller asks of them. */
 
 import { z } from 'zod'
-import { demandSchema, LIMITS, type NodeId, type TaskId } from '../../../base/index.ts'
+import { demandSchema, LIMITS, type NodeId, type PeerId, type TaskId } from '../../../base/index.ts'
 import { sizeOfRanges } from '../../../base/values/index.ts'
 import {
   absent,
@@ -353,7 +353,9 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   readonly mayBind?: boolean | undefined
   /** Set by a keeper. */
   readonly typedOn?: NodeId | undefined
-  /** Chosen before the task, because its folder is looked at first. */
+  /** Set by a keeper whose `folder` is a copy of this one. */
+  readonly copyOf?: { readonly owner: PeerId; readonly workspace: string } | undefined
+  /** Chosen before the task, because its folder is scanned first, or by the machine that hands it over. */
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey: string } | undefined
   /** The size of `folder`, after a scan of it. */
   readonly folderBytes?: number | undefined

@@ -1,0 +1,72 @@
+/** Which machines sleep, and which one keeps a task. */
+
+import type { NodeId, PeerId } from '../../../base/index.ts'
+import {
+  isFrozen,
+  knowsFeature,
+  type NodeRecord,
+  obstacleOf,
+  type Standing,
+} from '../../../membership/index.ts'
+
+export interface Machine {
+  readonly peer: PeerId
+  readonly name: NodeId
+  readonly isAdmin: boolean
+  readonly isThere: boolean
+  readonly record: NodeRecord | undefined
+  readonly standing: Standing
+}
+
+/** An admin without a vote has said so itself. */
+export const sleeps = (record: NodeRecord | undefined): boolean =>
+  record?.laptop === true || record?.fleet_role === 'workstation' || record?.voter_policy === 'never'
+
+/** Why a machine takes no task at all. */
+export function obstacleToKeeping({ isAdmin, isThere, record, standing }: Machine): string | undefined {
+  if (!isAdmin) return 'it is no admin'
+  if (!isThere || record === undefined) return 'it is out of reach'
+  if (!knowsFeature(record, 'keepers')) return `populi ${record.version} there needs an update`
+  if (record.remote_execute !== true || record.remote_off === true)
+    return 'it does not lend itself (`populi lend on`)'
+  const order = obstacleOf(standing)
+  return order && `it is ${order === 'maintenance' ? 'in maintenance' : order}`
+}
+
+interface Wishes {
+  /** The machines that the task is to run on. */
+  readonly on: readonly string[]
+  /** The keepers of unfinished tasks with the same folder or session. */
+  readonly related: readonly PeerId[]
+}
+
+/** Why it is not chosen without `--keeper`. */
+function obstacleToChoosing(machine: Machine, { on }: Wishes): string | undefined {
+  const { record, name, standing } = machine
+  const obstacle = obstacleToKeeping(machine)
+  if (obstacle !== undefined) return obstacle
+  if (record?.laptop === true) return 'it has a battery'
+  // The task needs the named machine anyway.
+  if (on.includes(name)) return undefined
+  if (isFrozen(standing, record?.fleet_role ?? undefined)) return 'it is frozen'
+  return sleeps(record) ? 'it is a machine that sleeps' : undefined
+}
+
+/** @returns the keeper, or why there is none. */
+export function chooseKeeper(others: readonly Machine[], wishes: Wishes): Machine | string {
+  // People switch machines with GPUs off sooner than a NAS.
+  const merits = ({ peer, name, record }: Machine): readonly boolean[] => [
+    wishes.related.includes(peer),
+    wishes.on.includes(name),
+    record?.fleet_role === 'production',
+    (record?.gpus?.length ?? 0) === 0,
+  ]
+  const rankOf = (machine: Machine): number =>
+    merits(machine).reduce((rank, has) => 2 * rank + Number(has), 0)
+  const sorted = others.toSorted(
+    (one, other) => rankOf(other) - rankOf(one) || (one.name < other.name ? -1 : 1),
+  )
+  const keeper = sorted.find((one) => obstacleToChoosing(one, wishes) === undefined)
+  const whys = sorted.map((one) => `${one.name}: ${obstacleToChoosing(one, wishes)}`)
+  return keeper ?? (whys.join('; ') || 'the mesh has no other machine')
+}

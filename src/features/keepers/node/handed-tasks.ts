@@ -1,0 +1,202 @@
+/** Answers calls about tasks that this machine has handed over. The keeper answers most of them, and this machine adds its folder. */
+
+import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
+import { numbersOf } from '../../../base/values/index.ts'
+import { type Call, CORE_CALLS, type LogRequest, type TaskView } from '../../../node/control/index.ts'
+import { type Host, sleep } from '../../../node/index.ts'
+import type { Anywhere } from '../../anywhere/index.ts'
+import { FILES_CALLS } from '../../files/spec.ts'
+import type { Downloads } from './downloads.ts'
+import type { HandOvers } from './hand-overs.ts'
+import { REPEAT } from './messages.ts'
+import { endedHere, isUnanswered, type Note, resultsMark, seenHere } from './note.ts'
+
+const POLL_MS = 250
+const TIMEOUT_MS = 10_000
+
+interface HandedTasksInit {
+  readonly host: Host
+  readonly anywhere: Pick<Anywhere, 'forwarding'>
+  readonly handOvers: HandOvers
+  readonly downloads: Pick<Downloads, 'now'>
+}
+
+export class HandedTasks {
+  private readonly init: HandedTasksInit
+
+  constructor(init: HandedTasksInit) {
+    this.init = init
+  }
+
+  /** The hook `answerForTask`. */
+  answer(id: TaskId, call: Call, args: unknown[]): Promise<unknown> | undefined {
+    const note = this.noteOf(id)
+    if (note === undefined) return undefined
+    switch (call.route) {
+      case CORE_CALLS.task.route:
+        return this.forward(call, args).then((view) => this.seen(id, view))
+      case CORE_CALLS.wait.route:
+        return this.wait(id, args[1] as AbortSignal)
+      case CORE_CALLS.cancel.route:
+        return this.cancel(note, args)
+      case CORE_CALLS.retry.route:
+        return note.request && this.retry(id, note, note.request, args[1] as { onlyFailed: boolean })
+      case FILES_CALLS.results.route:
+        return this.forward(call, args).then((view) => this.withResults(id, view))
+      case CORE_CALLS.logs.route:
+        return isUnanswered(note) ? this.logs(id, args) : undefined
+      case CORE_CALLS.explain.route:
+        return isUnanswered(note) && note.request ? this.explain(note, note.request) : undefined
+      default:
+        return undefined
+    }
+  }
+
+  /** The note of the task, or of its array or group. */
+  private noteOf(id: TaskId): Note | undefined {
+    const { handOvers } = this.init
+    const hasMember = ({ task }: Note): boolean => {
+      const position = Number(id) - Number(task.taskId)
+      return (
+        (position > 0 && position <= (task.array?.size ?? 0)) ||
+        task.members?.some((one) => one.taskId === id) === true
+      )
+    }
+    return handOvers.get(id) ?? handOvers.all().find(hasMember)
+  }
+
+  /** A refused task is in the journal by now, and `forward` finds it there. */
+  private forward(call: Call, args: unknown[]): Promise<TaskView> {
+    return this.init.anywhere.forwarding.forward(call, args) as Promise<TaskView>
+  }
+
+  private seen(id: TaskId, view: TaskView): TaskView {
+    const note = this.noteOf(id)
+    return note === undefined || view.source === 'note' ? view : seenHere(note, view)
+  }
+
+  private async withResults(id: TaskId, view: TaskView, signal?: AbortSignal): Promise<TaskView> {
+    const { handOvers, downloads } = this.init
+    const keeper = view.source === undefined ? this.noteOf(id)?.keeper.peer : undefined
+    if (keeper === undefined) return this.seen(id, view)
+    await handOvers.sync(keeper)
+    for (
+      let note = this.noteOf(id);
+      note !== undefined && !(await downloads.now(note));
+      note = this.noteOf(id)
+    )
+      await this.pause(signal)
+    await handOvers.sync(keeper)
+    const note = this.noteOf(id)
+    const failed = note?.folder?.home?.state === 'waiting' ? note.folder.home : undefined
+    // An interim download is in the answer and not in the record.
+    const seen =
+      note &&
+      seenHere(
+        {
+          ...note,
+          folder: note.folder && { ...note.folder, downloaded: failed ? undefined : resultsMark(view) },
+        },
+        view,
+      )
+    return seen ?? view
+  }
+
+  /** The task is waited for however long its keeper is away. */
+  private async wait(id: TaskId, signal: AbortSignal): Promise<TaskView> {
+    const { handOvers } = this.init
+    for (; ; await this.pause(signal)) {
+      const note = handOvers.get(id)
+      if (note?.state === 'over') return handOvers.viewOf(note)
+      if (note !== undefined && isUnanswered(note)) continue
+      try {
+        return await this.withResults(id, await this.forward(CORE_CALLS.wait, [id, signal]), signal)
+      } catch (thrown) {
+        if (note === undefined || signal.aborted) throw thrown
+      }
+    }
+  }
+
+  private async cancel({ keeper }: Note, args: unknown[]): Promise<TaskView> {
+    const { handOvers, host } = this.init
+    const [id, { force = false } = {}] = args as [TaskId, { force?: boolean }?]
+    const withdrawn = await handOvers.change(id, (note) =>
+      note.state === 'offered' ? { ...note, state: 'withdrawn' } : note,
+    )
+    const wasUnanswered = withdrawn !== undefined && isUnanswered(withdrawn)
+    if (wasUnanswered) await handOvers.sync(keeper.peer)
+    try {
+      const note = handOvers.get(id)
+      if (note !== undefined && isUnanswered(note))
+        throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
+      if (wasUnanswered) return await this.wait(id, AbortSignal.timeout(LIMITS.taskLostMsMax))
+      const view = await this.forward(CORE_CALLS.cancel, args)
+      if (view.source === undefined) await handOvers.sync(keeper.peer)
+      return this.seen(id, view)
+    } catch (thrown) {
+      if (!force || !/^task\.(cancel_pending|submitter_away)/.test(toCodedError(thrown).code)) throw thrown
+      const error = `given up while its keeper ${keeper.name} was out of reach; it may still run`
+      const note = await handOvers.change(id, (now) => {
+        const ended = endedHere(now, 'cancelled', error, host.clock.wall())
+        return { ...ended, isGivenUp: true, task: { ...ended.task, mayBeRunning: true } }
+      })
+      if (note === undefined) throw thrown
+      return handOvers.viewOf(note)
+    }
+  }
+
+  /** The folder is uploaded as it is now, so the new task begins on this machine. */
+  private async retry(
+    id: TaskId,
+    note: Note,
+    request: NonNullable<Note['request']>,
+    { onlyFailed }: { onlyFailed: boolean },
+  ): Promise<TaskView> {
+    const { host } = this.init
+    const { keeper, task, state } = note
+    // These ends have come about on this machine.
+    const isOwnEnd = state === 'over' && (task.source === 'note' || note.isGivenUp === true)
+    const { array } = isOwnEnd
+      ? request
+      : await host.node.rpc
+          .request(keeper.peer, REPEAT, { taskId: id, onlyFailed }, TIMEOUT_MS)
+          .catch((thrown: unknown) => {
+            const isAway = /^(net|operation)\./.test(toCodedError(thrown).code)
+            if (isAway && state === 'over' && !onlyFailed && id === note.taskId) return request
+            throw isAway
+              ? new CodedError('task.submitter_away', { taskId: id, submitter: keeper.name })
+              : thrown
+          })
+    if (!isOwnEnd && host.node.membership.isThere(keeper.peer)) await this.init.downloads.now(note)
+    const position = Number(id) - Number(note.taskId) - 1
+    const index = request.array && position >= 0 ? numbersOf(request.array.indices)[position] : undefined
+    const again = {
+      ...request,
+      after: undefined,
+      deadlineUnixMs: undefined,
+      keeper: undefined,
+      awaitsStart: false,
+      array,
+    }
+    const member = index === undefined ? {} : { env: { ...request.env, POPULI_ARRAY_INDEX: `${index}` } }
+    return (await host.control.handlerOf(CORE_CALLS.submit)({ ...again, ...member })) as TaskView
+  }
+
+  private async logs(id: TaskId, args: unknown[]): Promise<unknown> {
+    const { handOvers } = this.init
+    if (!(args[1] as LogRequest).follow) return undefined
+    for (let note = handOvers.get(id); note && isUnanswered(note); note = handOvers.get(id))
+      await this.pause(args[3] as AbortSignal)
+    return handOvers.get(id)?.task.source === 'note' ? undefined : this.forward(CORE_CALLS.logs, args)
+  }
+
+  private async explain(note: Note, request: NonNullable<Note['request']>): Promise<unknown> {
+    const plan = await this.init.host.control.as('node', CORE_CALLS).plan({ ...request, folder: undefined })
+    return { ...plan, now: this.init.handOvers.viewOf(note).waits }
+  }
+
+  private async pause(signal: AbortSignal | undefined): Promise<void> {
+    await sleep(this.init.host.scheduler, POLL_MS)
+    if (signal?.aborted) throw new CodedError('node.stopping')
+  }
+}

@@ -1,0 +1,92 @@
+import { type PeerId, present } from '../../../base/index.ts'
+import { obstacleOf } from '../../../membership/index.ts'
+import type { TaskView } from '../../../node/control/index.ts'
+import type { Host, Parts } from '../../../node/index.ts'
+import { anywhereFeature } from '../../anywhere/index.ts'
+import { filesFeature } from '../../files/index.ts'
+import { obstacleToKeeping } from './choice.ts'
+import { Downloads } from './downloads.ts'
+import { HandOvers } from './hand-overs.ts'
+import { HandedTasks } from './handed-tasks.ts'
+import { Keeper } from './keeper.ts'
+import { machineOf, NewTasks } from './new-tasks.ts'
+import { isUnanswered } from './note.ts'
+
+export function create(host: Host): Parts {
+  // The services of other features exist only after `create`.
+  let parts: ReturnType<typeof connect> | undefined
+  return {
+    handlers: {},
+    onWorkStart: () => {
+      parts = connect(host)
+      parts.keeper.start()
+      parts.handOvers.start()
+    },
+    onWorkStop: () => parts?.handOvers.stop(),
+    handOver: async (request) => parts?.newTasks.submit(request),
+    answerForTask: (...asked) => parts?.handedTasks.answer(...asked),
+  }
+}
+
+function connect(host: Host): {
+  keeper: Keeper
+  handOvers: HandOvers
+  newTasks: NewTasks
+  handedTasks: HandedTasks
+} {
+  const { node, core, identity, events, audit } = host
+  const anywhere = present(host.use(anywhereFeature), 'the feature anywhere')
+  const files = present(host.use(filesFeature), 'the feature files')
+  const shared = {
+    ...host,
+    rpc: node.rpc,
+    meta: host.stores.meta,
+    logger: host.logger.child({ room: 'keepers' }),
+  }
+  const keeper = new Keeper({
+    ...{ ...shared, self: identity.nodeId, submitter: node.submitter, files },
+    submit: async (request) => {
+      const { taskId: subject } = await core.submitHere(request)
+      audit.record({ who: `machine ${request.typedOn}`, action: 'task.submit', subject, isFrequent: true })
+    },
+    obstacle: (from) => {
+      const order = obstacleOf({ ...node.orders.standing(from), maintenance: undefined })
+      return order
+        ? `${node.rpc.nameOf(from)} is ${order}`
+        : obstacleToKeeping(machineOf(host, identity.peerId))
+    },
+    remembered: (id) => anywhere.history.get(id),
+  })
+  const handOvers: HandOvers = new HandOvers({
+    ...shared,
+    isThere: (peer) => node.membership.isThere(peer) && node.membership.member(peer)?.status !== 'dead',
+    isGone: (peer) => node.orders.isOut(peer),
+    own: (id) => node.submitter.get(id),
+    submit: (request) => core.submitHere(request),
+    onAnswered: ({ taskId, folder }, refusal) => {
+      if (newTasks.refusals.has(taskId)) newTasks.refusals.set(taskId, refusal)
+      // The hourly clean-up deletes a snapshot that is left.
+      if (folder && !node.submitter.get(taskId)) files.forgetSnapshot(taskId).catch(() => undefined)
+    },
+    download: (note) => downloads.whenFree(note),
+    onFailed: ({ taskId, name }) =>
+      events.record({ kind: 'task', type: 'task:failed', detail: { taskId, name } }),
+    onForgotten: (tasks) => anywhere.history.add(tasks),
+  })
+  const downloads = new Downloads({ ...host, files, handOvers })
+  const newTasks = new NewTasks({ host, anywhere, handOvers, downloads })
+  files.offered = () =>
+    new Map(
+      handOvers
+        .all()
+        .filter(isUnanswered)
+        .map(({ taskId, keeper }): [typeof taskId, PeerId] => [taskId, keeper.peer]),
+    )
+  anywhere.known.handedOver = (): readonly TaskView[] => handOvers.all().map((note) => handOvers.viewOf(note))
+  return {
+    keeper,
+    handOvers,
+    newTasks,
+    handedTasks: new HandedTasks({ host, anywhere, handOvers, downloads }),
+  }
+}

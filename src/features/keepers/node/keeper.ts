@@ -1,0 +1,207 @@
+/**
+ * The keeper's side of a hand-over. It answers only with a verdict that is on disk, and never changes one: a task that it has
+ * refused may run on the other machine, and one that it has taken must not begin again when the journal has dropped it.
+ */
+
+import { z } from 'zod'
+import {
+  type Clock,
+  CodedError,
+  LIMITS,
+  type Logger,
+  type NodeId,
+  type PeerId,
+  type TaskId,
+  toCodedError,
+} from '../../../base/index.ts'
+import { number, optional, type RunRequest, type TaskView, taskIdField } from '../../../node/control/index.ts'
+import {
+  type Rpc,
+  repeatedTask,
+  type Scheduler,
+  type Submitter,
+  sleep,
+  taskView,
+} from '../../../node/index.ts'
+import { peerErrorSchema } from '../../../node/peers/index.ts'
+import type { ListedMetaStore } from '../../../store/index.ts'
+import { type FilesProgress, filesOf, type TaskRecord } from '../../../task/index.ts'
+import { shortened } from '../../anywhere/spec.ts'
+import type { KeeperFiles } from '../../files/index.ts'
+import { type Answer, type Offer, REPEAT, REPORT, TAKE, type TaskReport, WITHDRAW } from './messages.ts'
+import { Saved } from './saved.ts'
+
+/** A request that takes longer gets the answer `pending`. */
+const ANSWER_MS = 500
+
+const verdictSchema = z.object({ taskId: taskIdField, atUnixMs: number, refusal: optional(peerErrorSchema) })
+type Verdict = z.infer<typeof verdictSchema>
+
+export interface KeeperInit {
+  readonly self: NodeId
+  readonly rpc: Rpc
+  readonly meta: ListedMetaStore
+  readonly submitter: Pick<Submitter, 'get' | 'records' | 'unfinished'>
+  readonly clock: Clock
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  /** Resolves when the task is in the journal. */
+  readonly submit: (request: RunRequest) => Promise<unknown>
+  /** Why this machine takes no task of that one now. */
+  readonly obstacle: (from: PeerId) => string | undefined
+  readonly remembered?: (id: TaskId) => TaskView | undefined
+  readonly files?: Pick<KeeperFiles, 'receive'> | undefined
+}
+
+interface Deciding {
+  readonly done: Promise<void>
+  readonly withdrawal: AbortController
+  moved?: FilesProgress
+}
+
+/** The other machine repeats its request after these. */
+const isTransient = ({ code }: CodedError): boolean =>
+  /^(net\.|operation\.|store\.|node\.stopping|files\.(process_lost|changed))/.test(code)
+
+export class Keeper {
+  private readonly init: KeeperInit
+  private readonly verdicts: Saved<Verdict>
+  private readonly deciding = new Map<TaskId, Deciding>()
+
+  constructor(init: KeeperInit) {
+    this.init = init
+    this.verdicts = new Saved(init.meta, 'verdict/', verdictSchema, init.logger)
+  }
+
+  /** Call this when the journal is read, before it can drop a task. */
+  start(): void {
+    const { rpc, submitter, logger } = this.init
+    // A crash has come between the two writes.
+    for (const { taskId, typedOn, partOf } of submitter.records())
+      if (typedOn !== undefined && partOf === undefined && this.verdicts.get(taskId) === undefined)
+        this.answer(taskId, async () => undefined).catch((err: unknown) =>
+          logger.warn({ err }, 'a hand-over could not be noted'),
+        )
+    rpc.handle(TAKE, (offer, from) =>
+      this.answer(offer.taskId, (deciding) => this.take(offer, from, deciding)),
+    )
+    rpc.handle(WITHDRAW, async ({ taskId }, from) => {
+      this.deciding.get(taskId)?.withdrawal.abort()
+      const answer = await this.answer(taskId, () =>
+        Promise.reject(new CodedError('keeper.withdrawn', { taskId })),
+      )
+      const submission = submitter.get(taskId)
+      if (submission !== undefined && !submission.isEnded && this.isOf(from, submission.task.record))
+        submission.cancel()
+      await submission?.written()
+      return answer
+    })
+    rpc.handle(REPORT, async ({ taskIds, newerThanUnixMs = Number.POSITIVE_INFINITY }, from) => {
+      const newer = submitter
+        .records()
+        .filter(
+          (one) => this.isOf(from, one) && one.partOf === undefined && one.createdUnixMs > newerThanUnixMs,
+        )
+        .slice(0, LIMITS.reportedTasksMax)
+      const ids = new Set([...taskIds, ...newer.map(({ taskId }) => taskId)])
+      return { reports: (await Promise.all([...ids].map((id) => this.report(id, from)))).flat() }
+    })
+    rpc.handle(REPEAT, ({ taskId, onlyFailed }, from) => {
+      const record = submitter.get(taskId)?.task.record
+      if (record === undefined || !this.isOf(from, record))
+        throw new CodedError('task.only_history', { taskId })
+      return { array: repeatedTask(record, { onlyFailed }).array }
+    })
+  }
+
+  private async answer(
+    taskId: TaskId,
+    take: (deciding: Omit<Deciding, 'done'>) => Promise<void>,
+  ): Promise<Answer> {
+    if (this.verdicts.get(taskId) === undefined && !this.deciding.has(taskId)) {
+      const state = { withdrawal: new AbortController() }
+      const done = this.decide(taskId, () => take(state)).finally(() => this.deciding.delete(taskId))
+      done.catch(() => undefined)
+      this.deciding.set(taskId, Object.assign(state, { done }))
+    }
+    const deciding = this.deciding.get(taskId)
+    if (deciding !== undefined) await Promise.race([deciding.done, sleep(this.init.scheduler, ANSWER_MS)])
+    const verdict = this.verdicts.get(taskId)
+    if (verdict === undefined) return { verdict: 'pending', moved: deciding?.moved }
+    return verdict.refusal
+      ? { verdict: 'refused', error: verdict.refusal }
+      : { verdict: 'taken', task: this.viewOf(taskId) }
+  }
+
+  private async decide(taskId: TaskId, take: () => Promise<void>): Promise<void> {
+    const { submitter, clock } = this.init
+    let refusal: Verdict['refusal']
+    try {
+      if (submitter.get(taskId) === undefined) await take()
+    } catch (thrown) {
+      const error = toCodedError(thrown)
+      if (isTransient(error)) throw error
+      const { code, message, hint } = error.toShape()
+      refusal = { code, message: message.slice(0, 1000), hint }
+    }
+    const submission = submitter.get(taskId)
+    await submission?.accepted
+    await this.verdicts.put({ taskId, atUnixMs: clock.wall(), refusal: submission ? undefined : refusal })
+    const all = this.verdicts.all()
+    const isOld = ({ atUnixMs }: Verdict, at: number): boolean =>
+      at < all.length - LIMITS.keeperVerdictsMax || clock.wall() - atUnixMs > LIMITS.keeperVerdictsKeptMs
+    await this.verdicts.remove(all.filter(isOld))
+  }
+
+  private async take(offer: Offer, owner: PeerId, deciding: Omit<Deciding, 'done'>): Promise<void> {
+    const { rpc, obstacle, submit, submitter, files } = this.init
+    const { taskId, idempotencyKey, request } = offer
+    const why = obstacle(owner)
+    if (why !== undefined) throw new CodedError('keeper.unfit', { node: this.init.self, why })
+    const own = {
+      ...request,
+      awaitsStart: false,
+      names: { taskId, idempotencyKey },
+      typedOn: rpc.nameOf(owner) as NodeId,
+    }
+    const { folder } = request
+    if (folder === undefined) return void (await submit(own))
+    if (offer.files === undefined || files === undefined)
+      throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
+    const { workspace, wanted } = offer.files
+    const spared = submitter.unfinished().flatMap(({ task: { record } }) => {
+      const along = filesOf(record.work)
+      const isSameFolder = along?.owner === owner && along.workspace === workspace
+      return isSameFolder ? [...(record.folder?.also ?? []), along.checkpoint ?? []].flat() : []
+    })
+    const { signal } = deciding.withdrawal
+    const upload = { owner, taskId, workspace, name: folder.path, spared, wanted }
+    const report = (moved: FilesProgress): void => void Object.assign(deciding, { moved })
+    await files.receive(upload, report, signal, async (path) => {
+      if (signal.aborted) throw new CodedError('keeper.withdrawn', { taskId })
+      await submit({ ...own, folder: { ...folder, path }, copyOf: { owner, workspace } })
+    })
+  }
+
+  private async report(taskId: TaskId, from: PeerId): Promise<readonly TaskReport[]> {
+    const submission = this.init.submitter.get(taskId)
+    const placed =
+      submission?.isEnded === true && submission.home().then(() => !submission.homecoming.isExpected)
+    const isSettled =
+      submission === undefined ||
+      (placed && (await Promise.race([placed, sleep(this.init.scheduler, ANSWER_MS)])))
+    const task = this.viewOf(taskId)
+    if (task === undefined || !this.isOf(from, task)) return []
+    const workspace = submission && filesOf(submission.task.record.work)?.workspace
+    return [{ task, isSettled: isSettled === true, workspace }]
+  }
+
+  private viewOf(taskId: TaskId): TaskView | undefined {
+    const record = this.init.submitter.get(taskId)?.task.record
+    return record === undefined ? this.init.remembered?.(taskId) : shortened(taskView(record))
+  }
+
+  private isOf(peer: PeerId, { typedOn }: Pick<TaskRecord, 'typedOn'>): boolean {
+    return typedOn === this.init.rpc.nameOf(peer)
+  }
+}

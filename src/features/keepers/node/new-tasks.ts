@@ -1,0 +1,293 @@
+/** Decides whether a new task stays on this machine, and begins its hand-over. */
+
+import { basename, isAbsolute, relative } from 'node:path'
+import { CodedError, LIMITS, type PeerId, present, type Reason, type TaskId } from '../../../base/index.ts'
+import { CORE_CALLS, type RunRequest, type TaskView } from '../../../node/control/index.ts'
+import {
+  batchFields,
+  checkSize,
+  type Host,
+  noSuchNode,
+  sleep,
+  taskView,
+  unpredictableTaskIds,
+  workOf,
+  workspaceIdOf,
+} from '../../../node/index.ts'
+import { canPass } from '../../../placement/index.ts'
+import type { Anywhere } from '../../anywhere/index.ts'
+import { shortened } from '../../anywhere/spec.ts'
+import { chooseKeeper, type Machine, obstacleToKeeping, sleeps } from './choice.ts'
+import type { Downloads } from './downloads.ts'
+import type { HandOvers } from './hand-overs.ts'
+import type { Note } from './note.ts'
+
+/** `submit` returns after this time, and the hand-over goes on. */
+const ANSWER_MS_MAX = 10_000
+
+type Dependency = NonNullable<RunRequest['after']>[number] & {
+  readonly peer: PeerId
+  readonly task: TaskView
+}
+
+interface NewTasksInit {
+  readonly host: Host
+  readonly anywhere: Pick<Anywhere, 'mesh'>
+  readonly handOvers: HandOvers
+  readonly downloads: Pick<Downloads, 'inTurn'>
+}
+
+export function machineOf({ node, book }: Host, peer: PeerId): Machine {
+  const { record, status, self = false } = node.membership.member(peer) ?? {}
+  return {
+    ...{ peer, name: book.nameOf(peer) as Machine['name'], record, isAdmin: book.isAdmin(peer) },
+    isThere: self || (status === 'alive' && node.membership.isThere(peer)),
+    standing: node.orders.standing(peer),
+  }
+}
+
+export class NewTasks {
+  private readonly init: NewTasksInit
+  /** The refusals for which `submit` still waits. */
+  readonly refusals = new Map<TaskId, CodedError | undefined>()
+
+  constructor(init: NewTasksInit) {
+    this.init = init
+  }
+
+  /** The hook `handOver`. */
+  async submit(asked: RunRequest): Promise<TaskView | string | undefined> {
+    const { host } = this.init
+    if (asked.typedOn !== undefined) return undefined
+    const before = await this.dependencies(asked)
+    const named = this.namedKeeper(asked)
+    const bound = this.keeperOf(before)
+    if (named !== undefined && bound !== undefined && named !== bound) {
+      const why = `a task in --after belongs to ${host.book.nameOf(bound)}`
+      throw new CodedError('keeper.unfit', { node: host.book.nameOf(named), why })
+    }
+    const wanted = named ?? bound
+    const keeper = wanted === undefined ? await this.choose(asked) : this.required(wanted)
+    // A task that has ended elsewhere is waited for by nobody.
+    const peer = typeof keeper === 'object' ? keeper.peer : host.identity.peerId
+    const kept = before.filter((one) => one.peer === peer && one.task.source !== 'history')
+    const after = kept.map(({ taskId, anyEnd }) => ({ taskId, anyEnd }))
+    const request = { ...asked, after: after.length === 0 ? undefined : after }
+    if (typeof keeper === 'object') return this.handOver(request, keeper, wanted !== undefined, before)
+    const why =
+      keeper ??
+      (named === undefined && bound !== undefined && this.sleeps
+        ? 'a task in --after belongs to this machine'
+        : undefined)
+    if (kept.length === before.length) return why
+    return { ...(await host.core.submitHere(request)), noKeeper: why }
+  }
+
+  private get sleeps(): boolean {
+    const { host } = this.init
+    return host.node.rights.role === 'admin' && sleeps(machineOf(host, host.identity.peerId).record)
+  }
+
+  private namedKeeper({ keeper }: RunRequest): PeerId | undefined {
+    const { core, book, identity } = this.init.host
+    if (keeper === undefined) return undefined
+    const peer = keeper === 'here' ? identity.peerId : book.peerOf(core.existing(keeper))
+    if (peer === undefined) throw noSuchNode(keeper, book.names())
+    return peer
+  }
+
+  /** @returns `undefined` for this machine. */
+  private required(peer: PeerId): Machine | undefined {
+    const { host } = this.init
+    if (peer === host.identity.peerId) return undefined
+    const machine = machineOf(host, peer)
+    const why = this.obstacleHere() ?? obstacleToKeeping(machine)
+    if (why !== undefined) throw new CodedError('keeper.unfit', { node: machine.name, why })
+    return machine
+  }
+
+  private obstacleHere(): string | undefined {
+    const { host, handOvers } = this.init
+    const { remoteExecute, leaseGating } = host.config.remote
+    if (host.node.rights.role !== 'admin') return 'only admins hand tasks over'
+    if (!remoteExecute || !leaseGating) return 'remote work is switched off on this machine'
+    const open = handOvers.all().filter(({ state }) => state !== 'over').length
+    return open < LIMITS.handedOverMax ? undefined : `this machine has ${open} unfinished tasks at keepers`
+  }
+
+  private async dependencies({ after = [] }: RunRequest): Promise<readonly Dependency[]> {
+    const { host, anywhere, handOvers } = this.init
+    const find = async ({ taskId, anyEnd }: Omit<Dependency, 'peer' | 'task'>): Promise<Dependency> => {
+      const note = handOvers.get(taskId)
+      if (note !== undefined && note.state !== 'over')
+        return { taskId, anyEnd, peer: note.keeper.peer, task: handOvers.viewOf(note) }
+      const { holder } = await anywhere.mesh.locate(taskId)
+      if (holder === undefined) throw new CodedError('task.unknown', { taskId })
+      const { task } = holder
+      const hasSucceeded = task.state === 'completed' || (anyEnd && task.endedUnixMs !== undefined)
+      if (task.source === 'history' && !hasSucceeded) throw new CodedError('task.only_history', { taskId })
+      return {
+        taskId,
+        anyEnd,
+        task,
+        peer: (task.submitter && host.book.peerOf(task.submitter)) ?? holder.peer,
+      }
+    }
+    const found: Dependency[] = []
+    for (const one of after) found.push(await find(one))
+    return found
+  }
+
+  /** The machine that has to see the tasks in `--after` to their end. */
+  private keeperOf(before: readonly Dependency[]): PeerId | undefined {
+    const { host, handOvers } = this.init
+    const isDone = ({ task, anyEnd, taskId }: Dependency): boolean => {
+      const hasSucceeded = task.state === 'completed' || (anyEnd && task.endedUnixMs !== undefined)
+      const isArriving =
+        host.node.submitter.get(taskId)?.homecoming.isExpected ??
+        (handOvers.get(taskId)?.state ?? 'over') !== 'over'
+      return hasSucceeded && !isArriving
+    }
+    const peers = [...new Set(before.filter((one) => !isDone(one)).map(({ peer }) => peer))]
+    if (peers.length > 1)
+      throw new CodedError('keeper.several', {
+        nodes: peers.map((peer) => host.book.nameOf(peer)).join(', '),
+      })
+    return peers[0]
+  }
+
+  /** @returns why a task of a machine that sleeps has no keeper, or `undefined` when it needs none. */
+  private async choose(request: RunRequest): Promise<Machine | string | undefined> {
+    const { host, handOvers } = this.init
+    const { node, identity, config, book, core } = host
+    const { folder, demand: { session } = {} } = request
+    const on =
+      request.on
+        ?.split(/[\s,]+/)
+        .filter(Boolean)
+        .map((name) => core.existing(name)) ?? []
+    const isForOthers = on.every((name) => name !== identity.nodeId && book.peerOf(name) !== undefined)
+    // `--fallback local` means this machine.
+    if (!this.sleeps || !isForOthers || request.fallback === 'local' || request.inside !== undefined)
+      return undefined
+    if (config.hasPrivateTasks) return 'the tasks of this machine are private'
+    const obstacle = this.obstacleHere()
+    if (obstacle !== undefined) return obstacle
+    if (
+      session !== undefined &&
+      node.submitter.unfinished().some(({ task }) => task.record.demand.session === session)
+    )
+      return 'an unfinished task of its session belongs to this machine'
+    if (!(await this.fitsElsewhere(request))) return undefined
+    const isRelated = ({ state, request: other, folder: own }: Note): boolean =>
+      state !== 'over' &&
+      ((folder !== undefined && own?.path === folder.path) ||
+        (session !== undefined && other?.demand?.session === session))
+    const related = handOvers
+      .all()
+      .filter(isRelated)
+      .map(({ keeper }) => keeper.peer)
+    const others = node.membership
+      .members()
+      .filter(({ self, peer }) => !self && !node.orders.standing(peer).isRetired)
+    return chooseKeeper(
+      others.map(({ peer }) => machineOf(host, peer)),
+      { on, related },
+    )
+  }
+
+  /** Whether another machine can run the task, now or after a wait. A single task that would start here at once does so. */
+  private async fitsElsewhere(request: RunRequest): Promise<boolean> {
+    const { control, identity } = this.init.host
+    const plan = await control.as('node', CORE_CALLS).plan({ ...request, folder: undefined })
+    const isSingle = request.array === undefined && request.after === undefined
+    if (isSingle && plan.node === identity.nodeId) return false
+    return plan.nodes.some(
+      ({ node, eligible, reasons }) =>
+        node !== identity.nodeId && (eligible || reasons.every((reason) => canPass(reason as Reason))),
+    )
+  }
+
+  private async handOver(
+    asked: RunRequest,
+    keeper: Machine,
+    isRequired: boolean,
+    before: readonly Dependency[],
+  ): Promise<TaskView> {
+    const { host, handOvers, downloads } = this.init
+    const request = { ...asked, keeper: isRequired ? keeper.name : undefined }
+    const names = {
+      taskId: unpredictableTaskIds.newTaskId(),
+      idempotencyKey: unpredictableTaskIds.newIdempotencyKey(),
+    }
+    const { taskId } = names
+    checkSize(workOf(host.core.accepted(request)))
+    batchFields(request)
+    const begin = (): ReturnType<NewTasks['note']> => this.note({ ...request, names }, keeper, before)
+    const sent = await (request.folder === undefined ? begin() : downloads.inTurn(request.folder.path, begin))
+    this.refusals.set(taskId, undefined)
+    const syncing = handOvers.sync(keeper.peer)
+    void host.awake.during(syncing)
+    await Promise.race([syncing, sleep(host.scheduler, ANSWER_MS_MAX)])
+    const refusal = this.refusals.get(taskId)
+    this.refusals.delete(taskId)
+    const [own, note] = [host.node.submitter.get(taskId), handOvers.get(taskId)]
+    if (refusal !== undefined && own === undefined) throw refusal
+    const view: TaskView = own
+      ? { ...taskView(own.task.record), needsThisNode: 'waits_here', noKeeper: refusal?.message }
+      : handOvers.viewOf(present(note, 'the note of a hand-over'))
+    return { ...view, argv: request.argv, folder: view.folder && { ...view.folder, sent } }
+  }
+
+  /** Takes the snapshot, and writes the note. */
+  private async note(
+    { names, ...request }: RunRequest & { readonly names: NonNullable<RunRequest['names']> },
+    { peer, name }: Machine,
+    before: readonly Dependency[],
+  ): Promise<NonNullable<TaskView['folder']>['sent']> {
+    const { host, handOvers } = this.init
+    const { folder, on } = request
+    const { taskId } = names
+    // The results of ended tasks in `--after` are uploaded whatever their size.
+    const after = before.map(
+      ({ task }) => [Number(task.taskId), Number(task.taskId) + (task.array?.size ?? 0)] as const,
+    )
+    const scan = { ...request, names, on: undefined, folderSeen: { after } }
+    const { sent } = (await host.hooks.one('folders')?.look(scan)) ?? {}
+    // The task would have found these results on its machine, and the keeper has those of its own tasks.
+    const isNeeded = ({ madeOn = [] }: { madeOn?: readonly string[] | undefined }): boolean =>
+      madeOn.includes(name) || (on !== undefined && madeOn.includes(host.core.existing(on)))
+    const inside = (path: string): string =>
+      folder && isAbsolute(path) ? relative(folder.path, path) || '.' : path
+    const also = [...(folder?.also ?? []), ...(folder?.alsoIfThere ?? [])].map(inside)
+    const offer = {
+      ...names,
+      request: {
+        ...request,
+        folder: folder && { ...folder, path: basename(folder.path) || 'root', also: [], alsoIfThere: also },
+      },
+      files: folder && {
+        workspace: workspaceIdOf(folder.path),
+        wanted: sent?.leftOut.filter(isNeeded).map(({ path }) => path) ?? [],
+      },
+    }
+    const now = host.clock.wall()
+    const task = shortened({
+      ...{ taskId, argv: request.argv, name: request.name, attached: false, state: 'queued', source: 'note' },
+      ...{ typedOn: host.identity.nodeId, createdUnixMs: now, folder: folder && { path: folder.path } },
+      ...{ node: undefined, leaseId: undefined, reason: undefined, endedUnixMs: undefined },
+      ...{ exitCode: undefined, signal: undefined, error: undefined },
+    })
+    const note = {
+      taskId,
+      atUnixMs: now,
+      keeper: { peer, name },
+      state: 'offered',
+      offer,
+      request,
+      task,
+    } as const
+    await handOvers.add({ ...note, folder: folder && { path: folder.path } })
+    return sent && { ...sent, leftOut: sent.leftOut.filter((one) => !isNeeded(one)) }
+  }
+}

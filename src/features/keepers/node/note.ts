@@ -1,0 +1,87 @@
+/** All that a machine keeps of a task that it has handed over. */
+
+import { z } from 'zod'
+import type { UnixMs } from '../../../base/index.ts'
+import {
+  type ComeHomeView,
+  nodeIdField,
+  number,
+  optional,
+  peerIdField,
+  runRequestSchema,
+  type TaskView,
+  taskIdField,
+  taskSchema,
+  text,
+} from '../../../node/control/index.ts'
+import { offerSchema } from './messages.ts'
+
+const homeSchema = taskSchema.shape.folder.unwrap().in.unwrap().shape.home
+
+export const noteSchema = z.object({
+  taskId: taskIdField,
+  atUnixMs: number,
+  keeper: z.object({ peer: peerIdField, name: nodeIdField }),
+  /**
+   * `offered`: the keeper may or may not have it. `withdrawn`: the same, and the user has cancelled it. `kept`: the keeper has it.
+   * `over`: it has ended, and its results are here.
+   */
+  state: z.enum(['offered', 'withdrawn', 'kept', 'over']),
+  /** `cancel --force` has ended it here, and the keeper has not heard of that. */
+  isGivenUp: optional(z.boolean()),
+  /** While the keeper has not answered. */
+  offer: optional(offerSchema),
+  /** As it was typed. Absent for a task that was repeated at the keeper. */
+  request: optional(runRequestSchema),
+  /** The newest view of the keeper. */
+  task: taskSchema,
+  folder: optional(
+    z.object({
+      path: text,
+      /** `resultsMark` of the view that the last download began with, and the outcome of the downloads. */
+      downloaded: optional(text),
+      home: homeSchema,
+    }),
+  ),
+})
+export type Note = z.infer<typeof noteSchema>
+
+export const isUnanswered = ({ state }: Note): boolean => state === 'offered' || state === 'withdrawn'
+
+export const isGivenUp = (note: Note): boolean => note.isGivenUp === true
+
+/** Changes whenever results of the task reach the keeper's copy. */
+export const resultsMark = ({ folder }: TaskView): string =>
+  JSON.stringify(
+    [folder?.home, folder?.checkpoint?.home].map((home) =>
+      home?.state === 'home' ? [home.atUnixMs, home.files, home.bytes] : 0,
+    ),
+  )
+
+export const NO_RESULTS = resultsMark({} as TaskView)
+
+export const hasNewResults = ({ folder, task }: Note): boolean =>
+  folder !== undefined && resultsMark(task) !== (folder.downloaded ?? NO_RESULTS)
+
+/** A view of the keeper as this machine shows it: with its own folder, in which results are only after the download. */
+export function seenHere<View extends TaskView>(note: Note, view: View): View {
+  const { folder, keeper } = note
+  const submitter = view.submitter ?? keeper.name
+  if (folder === undefined || view.folder === undefined) return { ...view, submitter }
+  const there = view.folder.home
+  const isHere = view.taskId !== note.taskId || resultsMark(view) === folder.downloaded
+  const { beside = [], refused, error } = folder.home ?? {}
+  const home: ComeHomeView | undefined =
+    there?.state !== 'home'
+      ? there
+      : isHere
+        ? { ...there, beside: [...there.beside, ...beside], refused: refused ?? there.refused }
+        : { ...there, state: 'waiting', error }
+  return { ...view, submitter, folder: { ...view.folder, path: folder.path, home } }
+}
+
+/** The end of a task that no keeper reports. */
+export const endedHere = (note: Note, state: 'failed' | 'cancelled', error: string, now: UnixMs): Note => ({
+  ...{ ...note, state: 'over', offer: undefined },
+  task: { ...note.task, state, error, endedUnixMs: now, waits: undefined, needsThisNode: undefined },
+})

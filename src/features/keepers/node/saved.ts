@@ -1,0 +1,45 @@
+import type { z } from 'zod'
+import { type Logger, toCodedError } from '../../../base/index.ts'
+import { fromJson, toJson } from '../../../node/index.ts'
+import type { ListedMetaStore } from '../../../store/index.ts'
+
+/** Records about tasks among the node's small values, one for each task. `get` and `all` show only what is on disk. */
+export class Saved<Item extends { readonly taskId: string; readonly atUnixMs: number }> {
+  private readonly meta: ListedMetaStore
+  private readonly prefix: string
+  private readonly items = new Map<string, Item>()
+
+  constructor(meta: ListedMetaStore, prefix: string, schema: z.ZodType<Item>, logger: Logger) {
+    this.meta = meta
+    this.prefix = prefix
+    const items = meta.list(prefix).flatMap((bytes) => {
+      try {
+        return [fromJson(schema, Buffer.from(bytes).toString(), 'record of a hand-over')]
+      } catch (thrown) {
+        logger.error({ reason: toCodedError(thrown).message }, 'a record of a hand-over cannot be read')
+        return []
+      }
+    })
+    for (const item of items.sort((one, other) => one.atUnixMs - other.atUnixMs))
+      this.items.set(item.taskId, item)
+  }
+
+  get(taskId: string): Item | undefined {
+    return this.items.get(taskId)
+  }
+
+  /** The oldest first. */
+  all(): readonly Item[] {
+    return [...this.items.values()]
+  }
+
+  async put(item: Item): Promise<void> {
+    await this.meta.put(this.prefix + item.taskId, Buffer.from(toJson(item)))
+    this.items.set(item.taskId, item)
+  }
+
+  async remove(items: readonly Item[]): Promise<void> {
+    await this.meta.remove(items.map(({ taskId }) => this.prefix + taskId))
+    for (const { taskId } of items) this.items.delete(taskId)
+  }
+}

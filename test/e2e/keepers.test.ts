@@ -1,0 +1,204 @@
+/** Tasks that are typed on a laptop, and go on at their keeper while it sleeps. */
+
+import { once } from 'node:events'
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
+import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { PATIENT, TestMesh, typedIn } from './support/mesh.ts'
+
+let mesh: TestMesh
+let laptop: DemoNode
+let desk: DemoNode
+let nas: DemoNode
+let project: string
+/** A folder outside the project, in which commands count their starts and wait for files. */
+let outside: string
+
+beforeAll(async () => {
+  const kinds: Record<string, Record<string, string>> = {
+    laptop: { VOX_MESH_DEVICE_CLASS: 'laptop' },
+    nas: { POPULI_NODE_ROLE: 'production' },
+  }
+  mesh = await TestMesh.form(['nas', 'laptop', 'desk'], (name) => kinds[name] ?? {})
+  nas = mesh.get('nas')
+  laptop = mesh.get('laptop')
+  desk = mesh.get('desk')
+})
+
+afterAll(() => mesh?.end())
+
+beforeEach(async () => {
+  project = await mkdtemp(join(mesh.folder, 'project-'))
+  outside = await mkdtemp(join(mesh.folder, 'outside-'))
+  for (const node of mesh.nodes)
+    await expect.poll(async () => (await node.status()).members.alive, PATIENT).toBe(3)
+})
+
+const typed = (node: DemoNode, ...args: readonly string[]) => typedIn(project, node, args)
+const json = async (node: DemoNode, ...args: readonly string[]) =>
+  JSON.parse((await typed(node, ...args, '--json')).out)
+const read = (path: string) => readFile(join(project, path), 'utf8')
+const starts = async () => (await readFile(join(outside, 'starts'), 'utf8')).trim().split('\n').sort()
+const until = (file: string) => `until [ -e "$0/${file}" ]; do sleep 0.1; done`
+
+async function submit(options: readonly string[], script: string, keeper = 'nas'): Promise<string> {
+  const { out, err } = await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)
+  expect(err).toMatch(
+    new RegExp(`${keeper} keeps this task; this machine may sleep|until ${keeper} has the task`),
+  )
+  await expect.poll(async () => (await json(laptop, 'task', out.trim())).source, PATIENT).toBeFalsy()
+  return out.trim()
+}
+
+function sleeps(node: DemoNode): () => void {
+  node.signal('SIGSTOP')
+  onTestFinished(() => node.signal('SIGCONT'))
+  return () => node.signal('SIGCONT')
+}
+
+it('3 real nodes: a pipeline with files ends while the laptop sleeps, and its results are there when it wakes', async () => {
+  await writeFile(join(project, '.gitignore'), 'data/\nruns/\n')
+  await submit(
+    ['--files', '--name', 'download'],
+    `echo download >> "$0/starts"; ${until('night')}; mkdir data; echo corpus > data/in`,
+  )
+  const sweep = await submit(
+    ['--files', '--name', 'sweep', '--after', 'download', '--array', '1-20', '--retries', '1'],
+    `n=$POPULI_ARRAY_INDEX; echo $n >> "$0/starts"; echo member $n
+     [ $n = 3 ] && mkdir "$0/failed" 2>/dev/null && exit 1
+     [ $n = 7 ] && { ${until('never')}; }
+     mkdir -p runs; cat data/in > runs/$n`,
+  )
+  await writeFile(join(project, 'title'), 'written after the first steps\n')
+  await submit(
+    ['--files', '--name', 'report', '--after', 'sweep:any'],
+    'echo report >> "$0/starts"; { cat title; cat runs/* | wc -l; } > report',
+  )
+  const wake = sleeps(laptop)
+  await writeFile(join(outside, 'night'), '')
+
+  await expect.poll(async () => (await typed(desk, 'logs', 'sweep[7]')).out, PATIENT).toBe('member 7\n')
+  expect((await typed(desk, 'tasks', '--mesh')).out).toMatch(
+    /queued +- +laptop +nas .* of 20 members completed.* sweep:/,
+  )
+  expect((await typed(desk, 'cancel', 'sweep[7]')).code).toBe(0)
+  expect((await typed(desk, 'wait', 'report')).code).toBe(0)
+  expect(await readdir(project)).toEqual(['.gitignore', 'title'])
+  wake()
+
+  await expect.poll(() => read('report').catch(() => ''), PATIENT).toBe('written after the first steps\n19\n')
+  const members = Array.from({ length: 20 }, (_, at) => `${at + 1}`)
+  expect(await starts()).toEqual(['download', ...members, '3', 'report'].sort())
+  expect((await typed(laptop, 'wait', 'last')).out).toMatch(/completed on (desk|nas).*report/)
+  expect((await readdir(join(project, 'runs'))).sort()).toEqual(members.filter((n) => n !== '7').sort())
+  expect(await read('data/in')).toBe('corpus\n')
+  const { tasks } = await json(desk, 'tasks', '--mesh', '--members', sweep)
+  expect(new Set(tasks.map(({ node }: { node: string }) => node))).toEqual(new Set(['desk', 'nas']))
+}, 300_000)
+
+it('3 real nodes: the keeper’s copy follows edits and deletions, and loses neither an edit nor a result', async () => {
+  await writeFile(join(project, 'notes'), 'first\n')
+  await writeFile(join(project, 'model'), 'untrained\n')
+  await typed(
+    laptop,
+    'wait',
+    await submit(['--files'], 'echo trained > model; mkdir runs; echo old > runs/1'),
+  )
+  expect(await read('model')).toBe('trained\n')
+
+  await rm(join(project, 'runs'), { recursive: true })
+  const id = await submit(
+    ['--files'],
+    `ls > listing; ${until('go')}; echo again > model; echo by the task > notes`,
+  )
+  await writeFile(join(project, 'notes'), 'edited meanwhile\n')
+  await writeFile(join(outside, 'go'), '')
+  const { err } = await typed(laptop, 'wait', id)
+
+  expect(await read('listing')).toBe('listing\nmodel\nnotes\n')
+  expect(await read('model')).toBe('again\n')
+  expect(await read('notes')).toBe('edited meanwhile\n')
+  const beside = (await readdir(project)).find((name) => name.startsWith('notes.from-nas')) ?? expect.fail()
+  expect(await read(beside)).toBe('by the task\n')
+  expect(err).toContain(beside)
+})
+
+it('3 real nodes: a retry on the laptop uploads the corrected folder, and one elsewhere still brings its results to it', async () => {
+  await writeFile(join(project, 'job.sh'), '[ $POPULI_ARRAY_INDEX = 1 ] && echo 1 > out-1')
+  await submit(['--files', '--name', 'flawed', '--array', '1-2'], 'sh job.sh')
+  expect((await typed(laptop, 'wait', 'flawed')).code).toBe(1)
+
+  await writeFile(join(project, 'job.sh'), `echo $POPULI_TASK_ID > out-$POPULI_ARRAY_INDEX`)
+  await typed(laptop, 'retry', '--failed', 'flawed')
+  expect((await typed(laptop, 'wait', 'flawed')).code).toBe(0)
+  const first = await read('out-2')
+  expect(await read('out-1')).toBe('1\n')
+
+  await typed(desk, 'retry', 'flawed')
+  await expect.poll(() => read('out-2'), PATIENT).not.toBe(first)
+}, 200_000)
+
+it('3 real nodes: a kept task finds what an earlier command from the laptop has left in the worker’s copy', async () => {
+  await typed(
+    laptop,
+    'run',
+    '--files',
+    '--on',
+    'desk',
+    '--',
+    'sh',
+    '-c',
+    'mkdir node_modules; echo left > node_modules/x',
+  )
+  await mkdir(join(project, 'src'))
+
+  const id = await submit(['--files', '--on', 'desk', '--keeper', 'nas'], 'cat node_modules/x')
+
+  expect((await typed(laptop, 'logs', '-f', id)).out).toBe('left\n')
+})
+
+it('3 real nodes: a rule of the laptop fires once for a task that two machines know', async () => {
+  const posts: string[] = []
+  const phone = createServer(async (request, response) =>
+    response.end(void posts.push(await text(request))),
+  ).listen(0, '127.0.0.1')
+  onTestFinished(() => void phone.close())
+  await once(phone, 'listening')
+  const channel = `[[notify]]\nname = "phone"\ntype = "webhook"\nurl = "http://127.0.0.1:${(phone.address() as AddressInfo).port}/"\n`
+  await writeFile(
+    join(laptop.dataDir, 'populi.toml'),
+    `${channel}[[reaction]]\nname = "failed"\non = "task:failed"\ndo.notify = "phone"\n`,
+    { flag: 'a' },
+  )
+  await laptop.cli(['reload'])
+  await expect.poll(async () => (await json(nas, 'reactions')).others, PATIENT).toEqual(['laptop'])
+
+  await typed(laptop, 'wait', await submit(['--name', 'doomed'], 'exit 3'))
+  await expect.poll(() => posts.length, PATIENT).toBeGreaterThan(0)
+  await laptop.cli(['reactions', 'send', 'phone'])
+
+  expect(posts.filter((post) => post.includes('doomed'))).toHaveLength(1)
+})
+
+it('3 real nodes: `submit` says why a task stays, and which keeper cannot have it', async () => {
+  const here = (
+    await typed(laptop, 'submit', '--keeper', 'here', '--', 'sh', '-c', until('go'), outside)
+  ).out.trim()
+  const kept = await submit([], until('go'))
+
+  expect((await typed(laptop, 'submit', '--after', here, '--', 'true')).err).toContain(
+    'no other machine keeps it (a task in --after belongs to this machine)',
+  )
+  expect(await typed(laptop, 'submit', '--after', `${here},${kept}`, '--', 'true')).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('(laptop, nas)'),
+  })
+  const after = await json(desk, 'submit', '--after', kept, '--', 'true')
+  expect(after).toMatchObject({ submitter: 'nas', typedOn: 'desk' })
+  await writeFile(join(outside, 'go'), '')
+  expect((await typed(desk, 'wait', after.taskId)).code).toBe(0)
+})
