@@ -197,7 +197,7 @@ it('3 real nodes: `submit` says why a task stays, and which keeper cannot have i
     code: 4,
     err: expect.stringContaining('(laptop, nas)'),
   })
-  const after = await json(desk, 'submit', '--after', kept, '--', 'true')
+  const after = JSON.parse((await typed(desk, 'submit', '--json', '--after', kept, '--', 'true')).out)
   expect(after).toMatchObject({ submitter: 'nas', typedOn: 'desk' })
   await writeFile(join(outside, 'go'), '')
   expect((await typed(desk, 'wait', after.taskId)).code).toBe(0)
