@@ -64,11 +64,14 @@ function fromSlurm(part: string): readonly string[] {
   return ids.map((id) => (kind === 'afterany' ? `${id}:any` : id))
 }
 
-const DEPENDENCIES = wordKind('a task from `populi tasks`, such as 4711, download or last:any', (text) => {
-  const parts = text.split(/[ ,]+/).flatMap(fromSlurm)
-  if (!parts.every((part) => /^[^:]+(:any)?$/i.test(part))) return new Refused()
-  return parts.map((part) => ({ typed: part.replace(/:.*/, ''), anyEnd: part.includes(':') }))
-})
+const DEPENDENCIES = wordKind(
+  'a task from `populi tasks`, such as 4711, 4711:any, download or last',
+  (text) => {
+    const parts = text.split(/[ ,]+/).flatMap(fromSlurm)
+    if (!parts.every((part) => /^[^:]+(:any)?$/i.test(part))) return new Refused()
+    return parts.map((part) => ({ typed: part.replace(/:.*/, ''), anyEnd: part.includes(':') }))
+  },
+)
 
 function afterOption(text: string, before: Dependencies = []): Dependencies {
   const all = [...before, ...valueFrom(DEPENDENCIES, '--after', text)]

@@ -7,7 +7,7 @@ test('the first screen of --help has the commands of the tutorial, and no line i
   const lines = (await cli(['--help'], { columns: 80 })).out.split('\n')
   const first = lines.slice(0, 24).flatMap((line) => /^ {2}(\S+)/.exec(line)?.[1] ?? [])
   expect(first.join(' ')).toBe(
-    'up down invite join status nodes gpus top doctor run shell submit tasks logs wait cancel',
+    'up down invite join status nodes gpus top doctor run shell submit logs wait cancel tasks',
   )
   expect(lines.filter((line) => line.length > 80 || line.includes('__complete'))).toEqual([])
 })

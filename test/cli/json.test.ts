@@ -36,7 +36,7 @@ test.each([
   [['nodes'], NODES],
   [['gpus'], GPUS],
   [['leases'], LEASES],
-  [['tasks'], [QUEUED, DONE]],
+  [['tasks'], [DONE, QUEUED]],
   [['task', '81'], DETAIL],
   [['explain', '81'], EXPLANATION],
   [['version'], { version: '0.1.0', runtime: process.version }],

@@ -178,8 +178,8 @@ test('leases', async () => {
 test('tasks: how each stands, and the command as one would type it', async () => {
   expect((await cli(['tasks'])).out).toBe(
     `TASK  STATE      NODE   LEASE  CREATED    OUTCOME      COMMAND
-  82  queued     -          -  2 s ago    -            sleep 600
   81  completed  attic     17  1 min ago  exit code 0  python3 'train model.py' --steps=5
+  82  queued     -          -  2 s ago    -            sleep 600
 `,
   )
 })
@@ -188,12 +188,19 @@ test('tasks: an end by signal and an error; control characters of others do not 
   const control = new FakeControl()
   control.tasks = () => [
     { ...DONE, state: 'failed', exitCode: undefined, signal: 'SIGKILL', argv: ['\u001b[2Jevil\n', '\u202e'] },
-    { ...DONE, state: 'failed', exitCode: undefined, error: 'command not found: x', argv: ['x'] },
+    {
+      ...DONE,
+      taskId: taskId('83'),
+      state: 'failed',
+      exitCode: undefined,
+      error: 'command not found: x',
+      argv: ['x'],
+    },
   ]
   expect((await cli(['tasks'], { control })).out).toBe(
     `TASK  STATE   NODE   LEASE  CREATED    OUTCOME               COMMAND
   81  failed  attic     17  1 min ago  ended by SIGKILL      '\\u001b[2Jevil\\n' '\\u202e'
-  81  failed  attic     17  1 min ago  command not found: x  x
+  83  failed  attic     17  1 min ago  command not found: x  x
 `,
   )
 })
@@ -306,13 +313,13 @@ test('tasks: of those that ended the newest 20, all with --all, and one state wi
   control.tasks = () => [{ ...QUEUED, taskId: taskId('99') }, ...ended]
   const idsOf = ({ out }: { out: string }) => JSON.parse(out).map((task: { taskId: string }) => task.taskId)
   expect(idsOf(await cli(['tasks', '--json'], { control }))).toStrictEqual([
-    '99',
     ...ended.slice(5).map((task) => task.taskId),
+    '99',
   ])
   expect(idsOf(await cli(['tasks', '--all', '--json'], { control }))).toHaveLength(26)
   expect(idsOf(await cli(['tasks', '--state', 'queued', '--json'], { control }))).toStrictEqual(['99'])
   expect((await cli(['tasks'], { control })).err).toBe(
-    'populi: 5 older tasks are not listed; --all lists them\n',
+    'populi: older tasks are not listed; --all lists more, and --before 105 continues the list\n',
   )
   expect(await cli(['tasks', '--state', 'lost'], { control })).toMatchObject({ code: 2, out: '' })
 })

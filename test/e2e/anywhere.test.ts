@@ -174,6 +174,6 @@ it('3 real nodes: a name of two unfinished tasks shows the newer one, and cancel
   expect((await json(desk, 'task', 'twin')).taskId).toBe(ids[1])
   const refused = await typed(desk, 'cancel', 'twin')
   expect(refused.code).toBe(2)
-  for (const id of ids) expect(refused.err).toContain(`${id}  twin, running on desk`)
+  for (const id of ids) expect(refused.err).toContain(`${id} (twin, running on desk)`)
   await typed(desk, 'cancel', ...ids)
 })

@@ -202,3 +202,33 @@ it('3 real nodes: `submit` says why a task stays, and which keeper cannot have i
   await writeFile(join(outside, 'go'), '')
   expect((await typed(desk, 'wait', after.taskId)).code).toBe(0)
 })
+
+it('3 real nodes: while its keeper is off, a task is followed at its worker, or given up', async () => {
+  const running = await submit(['--on', 'desk', '--keeper', 'nas'], `echo begun; ${until('go')}`)
+  const waiting = await submit(['--after', running], 'echo second >> "$0/starts"')
+  await expect.poll(async () => (await typed(laptop, 'logs', running)).out, PATIENT).toBe('begun\n')
+  await nas.end('SIGKILL')
+  onTestFinished(async () => void (nas.pid === 0 && (await nas.up())))
+
+  expect(await json(laptop, 'task', running)).toMatchObject({ source: 'worker', state: 'running' })
+  expect(await typed(laptop, 'cancel', waiting)).toMatchObject({
+    code: 5,
+    err: expect.stringContaining('only nas can'),
+  })
+  expect((await typed(laptop, 'cancel', '--force', waiting)).out).toContain('it may still run')
+  await nas.up()
+
+  await expect.poll(async () => (await json(nas, 'task', waiting)).state, PATIENT).toBe('cancelled')
+  await writeFile(join(outside, 'go'), '')
+  expect((await typed(laptop, 'wait', running)).code).toBe(0)
+  expect(await readdir(outside)).toEqual(['go'])
+})
+
+it('3 real nodes: a keeper ends the tasks of a machine that is expelled', async () => {
+  const id = await submit(['--array', '1-8'], until('never'))
+
+  await nas.cli(['expel', 'laptop', '--yes'])
+
+  await typed(nas, 'wait', id)
+  expect(await json(nas, 'task', id)).toMatchObject({ state: 'cancelled' })
+})

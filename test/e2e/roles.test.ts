@@ -88,6 +88,26 @@ it('the worker gives no commands, invites nobody and orders nothing, and says wh
   expect(await desk.cli(['admin', 'orders'])).toBe('No orders.\n')
 })
 
+it('only the admin sees the tasks of other machines, and hands tasks over', async () => {
+  const ofDesk = (await desk.cli(['submit', '--on', 'box', '--name', 'mine', '--', 'sleep', '600'])).trim()
+  const ofCi = (await ci.cli(['submit', '--on', 'box', '--', 'echo', 'built'])).trim()
+
+  expect(await desk.cli(['logs', '-f', ofCi])).toBe('built\n')
+  for (const node of [box, ci]) {
+    await expect(node.cli(['tasks', '--mesh'])).rejects.toThrow('this needs the role admin\n')
+    expect(await node.cli(['tasks', 'mine'])).toBe('No tasks.\n')
+  }
+  for (const command of ['logs', 'task', 'cancel']) {
+    await expect(box.cli([command, ofDesk])).rejects.toThrow('this needs the role admin or submitter')
+    await expect(ci.cli([command, ofDesk])).rejects.toThrow(`there is no task ${ofDesk}`)
+  }
+  await expect(ci.cli(['submit', '--keeper', 'desk', '--', 'true'])).rejects.toThrow(
+    'only admins hand tasks over',
+  )
+  await expect(desk.cli(['submit', '--keeper', 'box', '--', 'true'])).rejects.toThrow('it is no admin')
+  await desk.cli(['cancel', ofDesk])
+})
+
 it('the submitter runs nothing, not even its own commands', async () => {
   await expect(desk.cli(['run', '--on', 'ci', '--', 'true'])).rejects.toThrow(
     'the node has the role submitter',

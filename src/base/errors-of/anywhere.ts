@@ -8,7 +8,7 @@ export const ANYWHERE_ERRORS = {
     3,
     '`populi tasks --mesh` lists the tasks of all machines',
   ),
-  'task.ambiguous': entry('{typed} fits several tasks:\n{tasks}', 400, 2, 'name one of them by its id'),
+  'task.ambiguous': entry('{typed} fits several tasks: {tasks}', 400, 2, 'name one of them by its id'),
 
   'task.submitter_away': entry(
     'only {submitter} can do this for task {taskId}, and it cannot be asked now',

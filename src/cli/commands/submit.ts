@@ -69,20 +69,7 @@ export function addSubmit(cli: Cli, program: Command): void {
   const command: Command = addCommand<WorkOptions & BatchOptions>(cli, program, 'submit', {
     group: 'run',
     summary: 'run a command in the background and print the id of its task',
-    usualOptions: [
-      '--on',
-      '--gpus',
-      '--min-vram',
-      '--files',
-      '--with',
-      '--env',
-      '--name',
-      '--timeout',
-      '--checkpoint',
-      '--retries',
-      '--after',
-      '--array',
-    ],
+    usualOptions: [...USUAL_OPTIONS, '--retries', '--after', '--array', '--keeper'],
     description:
       'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. A line on standard error says which machines have to stay on. The command gets no standard input.',
     examples: [

@@ -72,6 +72,7 @@ describe('layers', () => {
       isScored: true,
       meshEnabled: true,
       keepsAwake: true,
+      hasPrivateTasks: false,
       gpuLookEveryMs: 5000,
       gpuDesktopMib: 1536,
       gpuIgnorePrograms: [],

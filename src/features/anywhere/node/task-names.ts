@@ -65,7 +65,7 @@ function onlyOne(typed: string, { tasks, unasked }: TaskPage): Found {
   if (second === undefined) return { task, unasked }
   const lines = tasks.map((one) => {
     const where = one.node === undefined ? '' : ` on ${one.node}`
-    return `  ${one.taskId}  ${nameOfTask(one)}, ${one.state}${where}`
+    return `${one.taskId} (${nameOfTask(one)}, ${one.state}${where})`
   })
-  throw new CodedError('task.ambiguous', { typed, tasks: lines.join('\n') })
+  throw new CodedError('task.ambiguous', { typed, tasks: lines.join(', ') })
 }

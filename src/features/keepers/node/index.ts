@@ -75,6 +75,16 @@ function connect(host: Host): {
   })
   const downloads = new Downloads({ ...host, files, handOvers })
   const newTasks = new NewTasks({ host, anywhere, handOvers, downloads })
+  // The tasks of an expelled machine end, wherever they are kept.
+  const endExpelled = (): void => {
+    for (const submission of node.submitter.unfinished()) {
+      const { typedOn } = submission.task.record
+      const peer = typedOn && host.book.peerOf(typedOn)
+      if (peer !== undefined && node.orders.isOut(peer)) submission.cancel()
+    }
+  }
+  events.listen(({ kind }) => kind === 'admin' && host.scheduler.after(0, endExpelled))
+  endExpelled()
   files.offered = () =>
     new Map(
       handOvers

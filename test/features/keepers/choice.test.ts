@@ -1,0 +1,38 @@
+import { expect, test } from 'vitest'
+import { chooseKeeper, type Machine } from '../../../src/features/keepers/node/choice.ts'
+
+const FREE = { isQuarantined: false, isRetired: false, maintenance: undefined }
+const machine = (name: string, record: object = {}, more: object = {}) =>
+  ({
+    ...{ peer: name, name, isAdmin: true, isThere: true, standing: FREE, ...more },
+    record: { version: '0.3.0', features: ['keepers'], remote_execute: true, ...record },
+  }) as unknown as Machine
+const chosen = (machines: readonly Machine[], on: string[] = [], related: string[] = []) => {
+  const keeper = chooseKeeper(machines, { on, related: related as never })
+  return typeof keeper === 'string' ? keeper : keeper.name
+}
+
+const desk = machine('desk', { gpus: [{}] })
+const nas = machine('nas')
+
+test('the keeper of related tasks comes first, then the named machine, then one without GPUs', () => {
+  expect(chosen([desk, nas])).toBe('nas')
+  expect(chosen([desk, nas], ['desk'])).toBe('desk')
+  expect(chosen([desk, nas], ['desk'], ['nas'])).toBe('nas')
+})
+
+test('a workstation keeps only tasks that name it, and a laptop none', () => {
+  const sleepers = [machine('pc', { fleet_role: 'workstation' }), machine('thinkpad', { laptop: true })]
+  expect(chosen(sleepers, ['pc'])).toBe('pc')
+  expect(chosen(sleepers, ['thinkpad'])).toBe('thinkpad: it has a battery; pc: it is a machine that sleeps')
+})
+
+test.each([
+  [machine('a', { remote_execute: false }), 'it does not lend itself (`populi lend on`)'],
+  [machine('a', { features: [], version: '0.2.0' }), 'populi 0.2.0 there needs an update'],
+  [machine('a', {}, { isAdmin: false }), 'it is no admin'],
+  [machine('a', {}, { isThere: false }), 'it is out of reach'],
+  [machine('a', {}, { standing: { ...FREE, isQuarantined: true } }), 'it is quarantined'],
+])('a machine that cannot keep a task is named with the reason %#', (one, why) => {
+  expect(chosen([one], ['a'])).toBe(`a: ${why}`)
+})
