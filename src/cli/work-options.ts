@@ -107,3 +107,15 @@ function traceparentOf({ env }: CliIo): string | undefined {
   const given = env['TRACEPARENT']
   return given === undefined || given.length > LIMITS.traceparentCharsMax ? undefined : given
 }
+
+/** The options that the short help of `run` and `submit` shows. */
+export const USUAL_OPTIONS = [
+  '--on',
+  '--gpus',
+  '--min-vram',
+  '--files',
+  '--with',
+  '--env',
+  '--name',
+  '--timeout',
+]

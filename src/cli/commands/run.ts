@@ -7,7 +7,7 @@ import { withProject } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { printable } from '../render/text.ts'
 import { runOnTerminal } from '../terminal-session.ts'
-import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
+import { addWorkOptions, requestOf, USUAL_OPTIONS, type WorkOptions } from '../work-options.ts'
 import { RunSession } from './run-session.ts'
 
 interface RunOptions extends WorkOptions {
@@ -21,18 +21,7 @@ export function addRun(cli: Cli, program: Command): void {
   const command: Command = addCommand<RunOptions>(cli, program, 'run', {
     group: 'run',
     summary: 'run a command on a node of the mesh and stream its output',
-    usualOptions: [
-      '--on',
-      '--gpus',
-      '--min-vram',
-      '--files',
-      '--with',
-      '--env',
-      '--name',
-      '--timeout',
-      '--tty',
-      '--dry-run',
-    ],
+    usualOptions: [...USUAL_OPTIONS, '--tty', '--dry-run'],
     guessedAs: {
       ssh: ([node = '', ...words]) =>
         words.length === 0 || node.startsWith('-') ? undefined : ['--on', node, '--', ...words],

@@ -11,7 +11,7 @@ import { withProject } from '../project/project-options.ts'
 import { alongText, unsavedText } from '../render/files.ts'
 import { endOf } from '../render/task.ts'
 import { duration } from '../render/time.ts'
-import { addWorkOptions, requestOf, type WorkOptions } from '../work-options.ts'
+import { addWorkOptions, requestOf, USUAL_OPTIONS, type WorkOptions } from '../work-options.ts'
 import { trainingRisk } from './run-session.ts'
 
 function keeperText(task: TaskView, request: RunRequest): string | undefined {
@@ -69,7 +69,7 @@ export function addSubmit(cli: Cli, program: Command): void {
   const command: Command = addCommand<WorkOptions & BatchOptions>(cli, program, 'submit', {
     group: 'run',
     summary: 'run a command in the background and print the id of its task',
-    usualOptions: [...USUAL_OPTIONS, '--retries', '--after', '--array', '--keeper'],
+    usualOptions: [...USUAL_OPTIONS, '--checkpoint', '--retries', '--after', '--array', '--keeper'],
     description:
       'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. A line on standard error says which machines have to stay on. The command gets no standard input.',
     examples: [
