@@ -31,6 +31,18 @@ const busyGpuSchema = gpuSchema.extend({
 
 const loadShape = nodeGpusSchema.omit({ nodeId: true, self: true, isThere: true }).shape
 
+const spaceSchema = z.object({ bytes: number, freeBytes: number })
+
+const usageSchema = z.object({
+  cores: count,
+  /** 100 when all cores are busy. */
+  cpuPercent: number,
+  memory: spaceSchema,
+  /** The disk of the node's data directory. */
+  disk: absent(spaceSchema),
+})
+export type UsageView = z.infer<typeof usageSchema>
+
 const waitsSchema = z.object({
   /** How many tasks of the same submitter come before it. */
   ahead: absent(count),
@@ -40,7 +52,7 @@ const waitsSchema = z.object({
 
 const taskShape = {
   taskId: taskIdField,
-  /** From `--name`, else the program without its folder. Other machines never learn arguments, environment and output. */
+  /** From `--name`, else the program without its folder. The overview has no arguments, environment or output. */
   name: text,
   state: taskState,
   node: absent(nodeIdField),
@@ -59,6 +71,7 @@ const reportedTaskSchema = z.object({ ...taskShape, createdAgoMs: count, inState
 export const partSchema = z.object({
   ...loadShape,
   gpus: list(busyGpuSchema),
+  usage: optional(usageSchema),
   tasks: list(reportedTaskSchema),
   /** Tasks that have ended lately, the newest first. */
   ended: list(reportedTaskSchema),
@@ -80,6 +93,8 @@ export type OverviewPart = z.infer<typeof partSchema>
 const machineSchema = nodeSchema.extend({
   ...loadShape,
   gpus: list(busyGpuSchema),
+  /** Absent for a machine that has not reported, or has an older version. */
+  usage: optional(usageSchema),
   /** The source of the machine's GPUs and tasks. */
   figures: z.object({
     /** `told` is the machine's own report. `record` is its gossiped record, which has no load and no tasks. */
@@ -95,7 +110,7 @@ export type MeshMachineView = z.infer<typeof machineSchema>
 
 const meshTaskSchema = z.object({
   ...taskShape,
-  /** The machine on which the task was submitted. Only that machine has its output. */
+  /** The machine that decides about the task: its keeper, or the one on which it was typed. */
   submitter: nodeIdField,
   createdUnixMs: unixMsField,
   /** The time at which it entered its state. */

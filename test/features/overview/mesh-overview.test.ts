@@ -59,7 +59,7 @@ function controlOf(name: string): Handlers<typeof OVERVIEW_CALLS> {
     },
     ...{ facadeUrls: () => [], peerAddresses: () => [], devices: { withheld: () => [] } },
   } as unknown as ConstructorParameters<typeof LocalControl>[0])
-  return create({ ...parts, identity: self, core } as unknown as Host).handlers
+  return create({ ...parts, identity: self, core, dataDir: '/data' } as unknown as Host).handlers
 }
 
 async function settled<Value>(
@@ -105,6 +105,7 @@ it('3 machines: each sees the tasks of all, with their names and without argumen
     expect(view.tasks.find(({ taskId }) => taskId === named)).toMatchObject({ name: 'train llama' })
     expect(JSON.stringify(view)).not.toMatch(/my-password|hunter2|9999/)
     expect(view.machines.map(({ figures }) => figures.from)).toEqual(['told', 'told', 'told'])
+    for (const { usage } of view.machines) expect(usage?.memory.bytes).toBeGreaterThan(0)
     expect(view.banners).toEqual([])
   }
 })

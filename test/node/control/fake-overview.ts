@@ -21,6 +21,10 @@ export const machine = (name: string, more: Partial<MeshMachineView> = {}): Mesh
   },
   ...{ driver: undefined, cuda: undefined, trouble: undefined, gpus: [], others: [] },
   figures: { from: 'told', ageMs: 1000 },
+  usage: {
+    ...{ cores: 16, cpuPercent: 35, memory: { bytes: 64 * 2 ** 30, freeBytes: 52 * 2 ** 30 } },
+    disk: { bytes: 1e12, freeBytes: 412e9 },
+  },
   ...more,
 })
 

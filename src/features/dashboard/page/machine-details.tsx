@@ -2,13 +2,13 @@
 
 import type { VNode } from 'preact'
 import { eventSentence, sentenceOf } from '../../../cli/render/index.ts'
-import { type Gpu, gib, gpuWork, isThere, machineNotes } from '../../overview/render/index.ts'
+import { type Gpu, gib, gpuWork, isThere, machineNotes, metersOf } from '../../overview/render/index.ts'
 import type { MeshMachineView } from '../../overview/spec.ts'
 import { Drain, StopLending } from './actions.tsx'
 import { Banners } from './banners.tsx'
 import { Chart, degrees, percent } from './chart.tsx'
 import { useLive } from './live.ts'
-import { placeOf } from './machines.tsx'
+import { Meters, placeOf } from './machines.tsx'
 import { Facts, Heading, History, Tags } from './parts.tsx'
 import type { Scene } from './scene.ts'
 import { Tasks } from './tasks.tsx'
@@ -43,6 +43,7 @@ export function MachineDetails({ machine, scene }: { machine: MeshMachineView; s
       <Tags spans={machineNotes(machine)} />
       <Banners banners={banners.filter(({ node }) => node === nodeId)} />
       <Facts of={facts} />
+      {isThere(machine) && <Meters of={metersOf(machine)} />}
       {isThere(machine) && gpus.map((gpu) => <GpuDetails key={gpu.uuid} gpu={gpu} scene={scene} />)}
       <Tasks title="Running here" tasks={tasks.filter(({ node }) => node === nodeId)} scene={scene} />
       {history.length > 0 && (

@@ -1,4 +1,4 @@
-/** The list of machines, with a line for each GPU. */
+/** The list of machines, with a line for each GPU and one for CPU, memory and disk. */
 
 import type { VNode } from 'preact'
 import { isTroubled, linkText, shortName } from '../../../cli/render/index.ts'
@@ -7,9 +7,11 @@ import {
   type Gpu,
   gpuWork,
   isThere,
+  type Meter,
   machineNotes,
   machineWork,
   memoryText,
+  metersOf,
   noGpu,
   OLD_MS,
 } from '../../overview/render/index.ts'
@@ -50,7 +52,9 @@ function Machine({ machine, scene }: { machine: MeshMachineView; scene: Scene })
       <div class="subject">
         <i class={`dot ${isAway ? 'hollow' : colour}`} />
         <a href={linkTo('machine', nodeId)}>{nodeId}</a>
-        <p class="dim">{placeOf(machine)}</p>
+        <p class="dim">
+          {[placeOf(machine), !isAway && gpus.length === 0 && noGpu(machine)].filter(Boolean).join(' · ')}
+        </p>
         <Tags spans={machineNotes(machine)} />
       </div>
       {!isAway && (
@@ -58,16 +62,30 @@ function Machine({ machine, scene }: { machine: MeshMachineView; scene: Scene })
           {gpus.map((gpu) => (
             <GpuLine key={gpu.uuid} gpu={gpu} scene={scene} />
           ))}
-          {gpus.length === 0 && (
-            <div class="gpu">
-              <span class="name dim">{noGpu(machine)}</span>
-              <Tags spans={machineWork(machine, scene.view)} />
-            </div>
-          )}
+          <div class="usage">
+            <Meters of={metersOf(machine)} />
+            {gpus.length === 0 && <Tags spans={machineWork(machine, scene.view)} />}
+          </div>
         </div>
       )}
       {!isAway && <Drain machine={machine} scene={scene} />}
     </li>
+  )
+}
+
+export function Meters({ of }: { of: readonly Meter[] }): VNode {
+  return (
+    <div class="meters">
+      {of.map(({ name, text, used = 0, isLow }) => (
+        <span
+          key={name}
+          class={isLow ? 'meter red' : 'meter'}
+          style={{ '--used': `${Math.round(used * 100)}%` }}
+        >
+          <span class="dim">{name}</span> <span>{text}</span>
+        </span>
+      ))}
+    </div>
   )
 }
 
@@ -80,7 +98,7 @@ function GpuLine({ gpu, scene }: { gpu: Gpu; scene: Scene }): VNode {
       {hour && <Chart name="Load" values={hour.gpuPercent} max={100} text={percent} />}
       {now?.gpuPercent !== undefined && <b class="load">{percent(now.gpuPercent)}</b>}
       {now?.temperatureC !== undefined && <span class="heat">{degrees(now.temperatureC)}</span>}
-      <span class="memory" style={{ '--used': `${Math.round(usedShare * 100)}%` }}>
+      <span class="meter memory" style={{ '--used': `${Math.round(usedShare * 100)}%` }}>
         {memoryText(gpu)}
       </span>
       <Tags spans={gpuWork(gpu, scene.view)} />

@@ -1,4 +1,4 @@
-/** The machine rows of `populi top`: one for each GPU, and one for a machine without any. */
+/** The machine rows of `populi top`: one for each GPU or for a machine without any, and one for CPU, memory and disk. */
 import { type Colour, isTroubled, linkText, shortName } from '../../../cli/render/index.ts'
 import {
   awayText,
@@ -10,6 +10,7 @@ import {
   memoryText,
   noGpu,
 } from '../render/overview.ts'
+import { metersOf } from '../render/usage.ts'
 import type { MeshMachineView, OverviewView } from '../spec.ts'
 import { chart, type Line, widthOf } from './spans.ts'
 
@@ -93,20 +94,28 @@ export function machineRows(
     const last = Math.max(...columns.map(({ rank }) => rank))
     columns = columns.filter(({ rank }) => rank !== last)
   }
-  const lines = rows.map(({ machine }, at) => {
+  const lines = rows.flatMap(({ machine }, at) => {
     const line = columns.flatMap(({ cells, width: columnWidth, isRight }, place) => {
       const drawnCell = cells[at] ?? []
       if (place === columns.length - 1) return drawnCell
       const missing = ' '.repeat(columnWidth - widthOf(drawnCell))
       return isRight === true ? [missing, ...drawnCell, GAP_TEXT] : [...drawnCell, missing, GAP_TEXT]
     })
-    return { machine, line }
+    const usage = rows[at + 1]?.machine === machine ? [] : usageLine(machine)
+    const indent = ' '.repeat(Math.min((columns[0]?.width ?? 0) + GAP, Math.max(GAP, width - widthOf(usage))))
+    return [{ machine, line }, ...(usage.length === 0 ? [] : [{ machine, line: [indent, ...usage] }])]
   })
   const away = machines
     .filter((machine) => !isThere(machine))
     .map((machine) => ({ machine, line: awayLine(machine) }))
   return [...lines, ...away]
 }
+
+const usageLine = (machine: MeshMachineView): Line =>
+  metersOf(machine).map(({ name, text, isLow }, at) => [
+    isLow === true ? 'yellow' : 'dim',
+    `${at === 0 ? '' : GAP_TEXT}${name} ${text}`,
+  ])
 
 const WIDE = 120
 const LAST_WIDTH_MIN = 20

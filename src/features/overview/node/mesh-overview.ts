@@ -30,6 +30,7 @@ import { ADMIN, GIVES, type Rights } from '../../../node/roles/index.ts'
 import { type CancelRequest, type OverviewPart, type OverviewView, partSchema } from '../spec.ts'
 import { assemble, type Report } from './assemble.ts'
 import { ownPart } from './own-part.ts'
+import { UsageMeter } from './usage-meter.ts'
 
 const FEATURE: ProtocolFeature = 'overview'
 /** Concurrent viewers share responses that are younger than this. */
@@ -39,6 +40,7 @@ const WAIT_MS = 1000
 const REQUEST_TIMEOUT_MS = 10_000
 
 interface OverviewInit {
+  readonly dataDir: string
   readonly clock: Clock
   readonly scheduler: Scheduler
   readonly self: { readonly peerId: PeerId; readonly nodeId: NodeId }
@@ -78,9 +80,11 @@ const CANCEL_TASK = peerRequest('tasks.cancel', {
 export class MeshOverview {
   private readonly init: OverviewInit
   private readonly asked = new Map<PeerId, Asked>()
+  private readonly usage: UsageMeter
 
   constructor(init: OverviewInit) {
     this.init = init
+    this.usage = new UsageMeter(init.dataDir)
     const { rpc, submitter } = init.node
     rpc.handle(READ_PART, () => this.own())
     rpc.handle(CANCEL_TASK, ({ task }) => {
@@ -119,6 +123,7 @@ export class MeshOverview {
     const members = node.membership.members().filter((member) => member.self)
     return ownPart({
       gpus: gpusOfMesh(members, gpus.facts)[0],
+      usage: this.usage.read(clock.now()),
       hourOf: (uuid) => gpus.hours.of(uuid, clock.now()),
       tasks: node.submitter.records(),
       waiting: node.queue.waiting(LIMITS.overviewExplainedMax),

@@ -1,6 +1,6 @@
 /**
- * This machine's report for the overview: its GPUs with their last hour, the tasks that were submitted here, and those
- * that it runs for others. Other machines learn the name of a task, but never its arguments, environment or output.
+ * This machine's report for the overview: its usage, its GPUs with their last hour, the tasks that were submitted here,
+ * and those that it runs for others. It has the name of a task, but never its arguments, environment or output.
  */
 
 import { LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
@@ -8,12 +8,13 @@ import type { GpuHour, NodeGpusView } from '../../../node/control/index.ts'
 import { nameOfWork, stateText, toJson } from '../../../node/index.ts'
 import { canPass, type PlacementPlan } from '../../../placement/index.ts'
 import { isFinal, type OfferRecord, type TaskRecord } from '../../../task/index.ts'
-import type { OverviewPart } from '../spec.ts'
+import type { OverviewPart, UsageView } from '../spec.ts'
 
 type ToldTask = OverviewPart['tasks'][number]
 
 interface OwnFacts {
   readonly gpus: NodeGpusView | undefined
+  readonly usage?: UsageView
   readonly hourOf: (uuid: string) => GpuHour | undefined
   /** Tasks that were submitted here, the oldest first. */
   readonly tasks: readonly TaskRecord[]
@@ -34,7 +35,7 @@ export function ownPart(facts: OwnFacts): OverviewPart {
     .toSorted((a, b) => Number(a.state === 'queued') - Number(b.state === 'queued'))
   const told = ordered.slice(0, LIMITS.overviewTasksMax).map((record) => toldTask(record, facts))
   return fitting({
-    ...{ driver, cuda, trouble, others },
+    ...{ driver, cuda, trouble, others, usage: facts.usage },
     gpus: gpus.map((gpu) => ({
       ...gpu,
       hour: hourOf(gpu.uuid),

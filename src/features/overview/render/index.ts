@@ -18,3 +18,4 @@ export {
   timeSince,
   waitingReasons,
 } from './overview.ts'
+export { type Meter, metersOf } from './usage.ts'

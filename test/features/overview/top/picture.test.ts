@@ -26,8 +26,11 @@ test('80 columns: machines, what is wrong, what runs, and what waits with the re
        machines has left the local network
     MACHINES
       desk    this machine     RTX 4090  ▁▅▇███  98 %  71 °C  "train llama"
+              CPU 35 % of 16 cores  RAM 12.0 of 64 GiB  Disk 412 GB free
       attic   lan 0.40 ms      RTX 3060  ██▅▂▁▁   3 %  71 °C  quarantined
+              CPU 35 % of 16 cores  RAM 12.0 of 64 GiB  Disk 412 GB free
       laptop  internet! 48 ms  no GPU                         "tests"
+              CPU 35 % of 16 cores  RAM 12.0 of 64 GiB  Disk 412 GB free
       nas  last seen 3 h ago
     RUNNING
       "train llama" on desk for 2 h 10 min  task 81, lease 4711
@@ -44,7 +47,17 @@ test('80 columns: machines, what is wrong, what runs, and what waits with the re
 test('200 columns show what 80 leave out', () => {
   const [narrow, wide] = [80, 200].map((columns) => wholePicture(WHAT, look(columns)).join('\n'))
   expect(wide).toContain('71 °C  0.3 of 24 GiB  "train llama"')
-  expect(narrow).not.toContain('GiB')
+  expect(narrow).not.toContain('24 GiB')
+})
+
+test('a machine of an older version has the cores and free memory of its record, and a full disk is yellow', () => {
+  const old = machine('old', { usage: undefined, cores: 4, freeMemoryBytes: 3 * 2 ** 30 })
+  const space = { bytes: 1e12, freeBytes: 2e9 }
+  const full = machine('full', { usage: { cores: 1, cpuPercent: 0, memory: space, disk: space } })
+  const paint = (colour: string, text: string) => (colour === 'yellow' ? `<${text.trim()}>` : text)
+  const text = wholePicture(of({ machines: [old, full] }), look(80, { paint })).join('\n')
+  expect(text).toContain('CPU 4 cores  RAM 3.0 GiB free\n')
+  expect(text).toContain('<Disk 2.0 GB free>')
 })
 
 test('without Unicode every character is ASCII', () => {

@@ -1,0 +1,67 @@
+/** Measures the CPU, memory and disk of this machine when somebody asks. It has no timer. */
+
+import { statfsSync } from 'node:fs'
+import { availableParallelism, cpus, freemem, loadavg, totalmem } from 'node:os'
+import type { UsageView } from '../spec.ts'
+
+/** The kernel counts CPU time in steps of 10 ms, so a shorter interval is too coarse. */
+const INTERVAL_MS_MIN = 500
+/** The mean over a longer interval says little about the present, so the load average is used instead. */
+const INTERVAL_MS_MAX = 60_000
+
+/** The times of all cores together, since the boot. */
+interface CpuSample {
+  readonly busyMs: number
+  readonly totalMs: number
+  /** The load average of the last minute, for each core. */
+  readonly load: number
+}
+
+export class UsageMeter {
+  private readonly dataDir: string
+  private readonly sampleCpu: () => CpuSample
+  private last: (CpuSample & { readonly atMs: number; readonly percent: number }) | undefined
+
+  constructor(dataDir: string, sampleCpu: () => CpuSample = sampleOfSystem) {
+    this.dataDir = dataDir
+    this.sampleCpu = sampleCpu
+  }
+
+  read(nowMs: number): UsageView {
+    return {
+      cores: availableParallelism(),
+      cpuPercent: this.cpuPercent(nowMs),
+      memory: { bytes: totalmem(), freeBytes: freemem() },
+      disk: diskOf(this.dataDir),
+    }
+  }
+
+  private cpuPercent(nowMs: number): number {
+    const { last } = this
+    if (last !== undefined && nowMs - last.atMs < INTERVAL_MS_MIN) return last.percent
+    const sample = this.sampleCpu()
+    const share =
+      last !== undefined && nowMs - last.atMs <= INTERVAL_MS_MAX && sample.totalMs > last.totalMs
+        ? (sample.busyMs - last.busyMs) / (sample.totalMs - last.totalMs)
+        : sample.load
+    const percent = Math.round(100 * Math.max(0, Math.min(1, share)))
+    this.last = { ...sample, atMs: nowMs, percent }
+    return percent
+  }
+}
+
+function sampleOfSystem(): CpuSample {
+  const cores = cpus().map(({ times }) => times)
+  const busyMs = cores.reduce((sum, { user, nice, sys, irq }) => sum + user + nice + sys + irq, 0)
+  const totalMs = cores.reduce((sum, { idle }) => sum + idle, busyMs)
+  return { busyMs, totalMs, load: (loadavg()[0] ?? 0) / (cores.length || 1) }
+}
+
+function diskOf(path: string): UsageView['disk'] {
+  try {
+    const { blocks, bavail, bsize } = statfsSync(path)
+    return { bytes: blocks * bsize, freeBytes: bavail * bsize }
+  } catch {
+    return undefined
+  }
+}

@@ -1,0 +1,40 @@
+/** Describes the CPU, memory and disk of a machine. */
+
+import { MiB, sizeText } from '../../../base/index.ts'
+import type { MeshMachineView } from '../spec.ts'
+import { counted, gib } from './overview.ts'
+
+export interface Meter {
+  readonly name: 'CPU' | 'RAM' | 'Disk'
+  readonly text: string
+  /** The part that is in use, from 0 to 1. Absent where the machine does not report it. */
+  readonly used?: number
+  /** So little is left that a task may fail. */
+  readonly isLow?: boolean
+}
+
+const LOW_FROM_USED = 0.95
+
+/** A machine of an older version reports no usage, but its record has its cores and free memory. */
+export function metersOf({ usage, cores, freeMemoryBytes }: MeshMachineView): readonly Meter[] {
+  const meters: Meter[] = []
+  // JSON has `null` for a missing value.
+  if (!usage) {
+    if (cores) meters.push({ name: 'CPU', text: counted(cores, 'core') })
+    if (freeMemoryBytes) meters.push({ name: 'RAM', text: `${gib(freeMemoryBytes / MiB)} GiB free` })
+    return meters
+  }
+  const { cpuPercent, memory, disk } = usage
+  const memoryText = `${gib((memory.bytes - memory.freeBytes) / MiB)} of ${Math.round(memory.bytes / MiB / 1024)} GiB`
+  meters.push(
+    { name: 'CPU', text: `${cpuPercent} % of ${counted(usage.cores, 'core')}`, used: cpuPercent / 100 },
+    { name: 'RAM', text: memoryText, ...fillOf(memory) },
+  )
+  if (disk) meters.push({ name: 'Disk', text: `${sizeText(disk.freeBytes)} free`, ...fillOf(disk) })
+  return meters
+}
+
+function fillOf({ bytes, freeBytes }: { bytes: number; freeBytes: number }): Pick<Meter, 'used' | 'isLow'> {
+  const used = 1 - freeBytes / (bytes || 1)
+  return { used, isLow: used >= LOW_FROM_USED }
+}
