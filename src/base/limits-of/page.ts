@@ -1,6 +1,6 @@
 import { KiB } from '../units.ts'
 
-/** The part of the limits about the page of `populi dashboard`. */
+/** The part of the limits about the page of `populi dashboard`, and the lists of `populi top`. */
 export const PAGE_LIMITS = {
   /** Browsers that are signed in. Above the limit, the browser that was unused for longest is signed out. */
   pageKeysMax: 32,
@@ -18,4 +18,6 @@ export const PAGE_LIMITS = {
   pageOutputBytesMax: 64 * KiB,
   /** The newest events that the page shows of a machine. `populi events` has the rest. */
   pageEventsMax: 20,
+  /** The newest tasks that `populi top` lists for a search: ten screens. Another search finds older ones. */
+  topTasksMax: 200,
 } as const

@@ -109,10 +109,8 @@ function taskLines(task: MeshTaskView, what: Shown, look: Look): readonly Line[]
       ],
       ['lease', task.leaseId === undefined ? undefined : String(task.leaseId)],
       ['command', detail && commandLine(detail.argv)],
-      [
-        'more',
-        task.submitter === view.node ? undefined : `\`populi task ${task.taskId}\` on ${task.submitter}`,
-      ],
+      ['error', detail?.error],
+      ['typed on', detail?.typedOn],
     ]),
     ...(waits.length === 0 ? [] : [[], [['bold', 'WHAT MUST CHANGE']] as const, ...waits]),
     ...(detail === undefined ? [] : [[], [['bold', 'HISTORY']] as const]),

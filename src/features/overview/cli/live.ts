@@ -5,13 +5,25 @@ import { type Cli, exitCodeOfSignal } from '../../../cli/index.ts'
 import { orderText } from '../../../cli/render/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { OutputLines } from '../output-lines.ts'
+import { stopsAt } from '../render/overview.ts'
 import { OVERVIEW_CALLS, type OverviewView } from '../spec.ts'
 import { KeyReader } from './keys.ts'
 import { screen } from './picture.ts'
+import { readModels, readSchedules, readTasks } from './read-lists.ts'
 import { hasUnicode } from './spans.ts'
-import { press, START, type TaskText, type TopAction, type TopState } from './state.ts'
+import {
+  type Lists,
+  press,
+  START,
+  type TaskText,
+  type TopAction,
+  type TopState,
+  type TopView,
+} from './state.ts'
 
 const POLL_MS = 2000
+/** Each poll of the models asks every model server. */
+const MODELS_POLL_MS = 10_000
 const PAUSE_MS_MIN = 500
 const DRAW_MS = 1000
 /** Switches to the alternate screen, hides the cursor, and disables line wrapping. */
@@ -26,6 +38,9 @@ export class LiveTop {
   private isOver = false
   private state: TopState = START
   private view: OverviewView
+  private lists: Lists = {}
+  /** The last request for a list. */
+  private listing = { key: '', at: 0, isOpen: false }
   private heardAt: number
   private trouble: string | undefined
   private task: TaskText | undefined
@@ -73,12 +88,13 @@ export class LiveTop {
     for await (const piece of pieces) {
       for (const key of reader.read(piece)) {
         const pageRows = Math.max(1, this.cli.io.terminal.size.rows - 3)
-        const { state, action } = press(this.state, key, this.view, pageRows)
+        const { state, action } = press(this.state, key, this.shownView(), pageRows)
         this.state = state
         if (state.pane !== 'output') this.output?.abort()
         if (action !== undefined) this.does(action)
       }
       if (this.isOver) return
+      this.readList()
       this.draw()
     }
     this.leave()
@@ -105,8 +121,45 @@ export class LiveTop {
   private async tick(): Promise<void> {
     while (!this.isOver) {
       await this.cli.io.pause(DRAW_MS)
+      this.readList()
       this.draw()
     }
+  }
+
+  private shownView(): TopView {
+    return { ...this.view, ...this.lists }
+  }
+
+  /** Reads the list on the screen when the user has chosen another one, or when it is old. */
+  private readList(): void {
+    const { cli, state, view } = this
+    const { pane, listsAll, partOf, filter } = state
+    const key = listsAll ? `tasks ${partOf} ${filter}` : pane
+    const isSame = key === this.listing.key
+    const isFresh = cli.io.now() - this.listing.at < (pane === 'models' ? MODELS_POLL_MS : POLL_MS)
+    // An opened task must not drop out of its list.
+    if (this.isOver || (isSame && (this.listing.isOpen || isFresh || (listsAll && pane !== 'mesh')))) return
+    if (!isSame) this.lists = {}
+    const read = listsAll
+      ? readTasks
+      : pane === 'schedules'
+        ? readSchedules
+        : pane === 'models'
+          ? readModels
+          : undefined
+    const listing = { key, at: cli.io.now(), isOpen: true }
+    this.listing = listing
+    if (read === undefined) return
+    const keep = (lists: Lists): undefined => {
+      if (this.listing === listing) this.lists = lists
+    }
+    this.report(
+      read(cli, state, view)
+        .then(keep)
+        .finally(() => {
+          listing.isOpen = false
+        }),
+    )
   }
 
   private does(action: TopAction): void {
@@ -117,10 +170,12 @@ export class LiveTop {
       case 'redraw':
         return this.redraw()
       case 'stop': {
-        const { taskId, submitter, name } = action.task
-        const isOwn = submitter === this.view.node
-        const stopped = isOwn ? client.cancel(taskId) : client.cancelAt({ taskId, node: submitter })
-        return this.report(stopped.then(() => `"${name}" ${isOwn ? 'was stopped' : 'is being stopped'}`))
+        const { taskId, name } = action.task
+        const node = stopsAt(action.task, this.view)
+        const stopped = node === undefined ? client.cancel(taskId) : client.cancelAt({ taskId, node })
+        return this.report(
+          stopped.then(() => `"${name}" ${node === undefined ? 'was stopped' : 'is being stopped'}`),
+        )
       }
       case 'drain': {
         const { node, on } = action
@@ -200,7 +255,7 @@ export class LiveTop {
     const { io, look } = this.cli
     const { columns, rows } = io.terminal.size
     const what = {
-      view: this.view,
+      view: this.shownView(),
       heardAt: this.heardAt,
       now: io.now(),
       trouble: this.trouble,

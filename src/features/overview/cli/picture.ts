@@ -3,11 +3,21 @@ import { durationText as duration } from '../../../base/values/index.ts'
 import { type Colour, shortName } from '../../../cli/render/index.ts'
 import type { BannerView } from '../../../node/control/index.ts'
 import { counted, shown, summaryOf } from '../render/overview.ts'
-import type { OverviewView } from '../spec.ts'
 import { detailLines } from './details.ts'
+import { listedLine, modelLines, noteLines, scheduleLines } from './list-rows.ts'
 import { machineRows } from './machine-rows.ts'
 import { drawn, type Line, type Look, wrapped } from './spans.ts'
-import { isOld, machineKey, type Shown, type TopState, taskKey, timeOf } from './state.ts'
+import {
+  isOld,
+  machineKey,
+  type Shown,
+  START,
+  type TopState,
+  type TopView,
+  taskKey,
+  taskOf,
+  timeOf,
+} from './state.ts'
 import { endedLine, runningLine, waitingLines } from './task-rows.ts'
 
 /** A line that belongs to something that can be selected. */
@@ -16,12 +26,19 @@ interface Row {
   readonly line: Line
 }
 
-const KEYS = 'arrows select  Enter opens  l output  c stop  d drain  / filter  ? keys  q quit'
+const KEYS = 'Enter open  l output  c stop  t tasks  s schedules  m models  ? keys  q quit'
+const LIST_KEYS = 'arrows select  Enter opens  l output  c stop  / search  Escape goes back'
 
 /** Renders everything without scrolling, for `--once` or a pipe. */
 export function wholePicture(what: Shown, look: Look): readonly string[] {
   const rows = [...bannerRows(what, look, Number.POSITIVE_INFINITY), ...meshRows(what, '', look)]
-  return [title(what), ...rows.map(({ line }) => line)].map((line) => drawn(line, look))
+  const { schedules, models } = what.view
+  return [
+    title(what),
+    ...rows.map(({ line }) => line),
+    ...(schedules?.length ? paneLines(what, { ...START, pane: 'schedules' }, look) : []),
+    ...(models?.models.length ? paneLines(what, { ...START, pane: 'models' }, look) : []),
+  ].map((line) => drawn(line, look))
 }
 
 /** Exactly as many lines as the terminal has, or fewer. */
@@ -92,6 +109,20 @@ function meshRows(what: Shown, filter: string, { columns }: Look): readonly Row[
   ]
 }
 
+function listRows(what: Shown, { partOf }: TopState, { columns }: Look): readonly Row[] {
+  const { found = { tasks: [], notes: [LOADING] }, node } = what.view
+  return [
+    text('bold', partOf === undefined ? 'ALL TASKS' : `MEMBERS OF TASK ${partOf}`),
+    ...found.notes.flatMap((note) => noteLines(note, columns)).map((line) => ({ line })),
+    ...found.tasks.map((task) => ({
+      key: taskKey(task),
+      line: [MARK, ...listedLine(task, node, timeOf(what))],
+    })),
+  ]
+}
+
+const LOADING = 'One moment…'
+
 const text = (colour: Colour, words: string): Row => ({ line: [[colour, words]] })
 const MARK = '  '
 const SELECTED_MARK: Line = [['bold', '> ']]
@@ -100,7 +131,7 @@ const SELECTED_MARK: Line = [['bold', '> ']]
 function meshBody(what: Shown, state: TopState, look: Look, height: number): readonly Line[] {
   // In a small window the machines matter more.
   const kept = bannerRows(what, look, height / 3).slice(0, height / 2)
-  const rows = meshRows(what, state.filter, look)
+  const rows = state.listsAll ? listRows(what, state, look) : meshRows(what, state.filter, look)
   const size = height - kept.length
   const last = rows.findLastIndex(({ key }) => key !== undefined && key === state.selected)
   const from = Math.max(0, Math.min(last + 2 - size, rows.length - size))
@@ -111,18 +142,33 @@ function meshBody(what: Shown, state: TopState, look: Look, height: number): rea
   return [...kept.map(({ line }) => line), ...marked.slice(from, from + size)]
 }
 
+function paneLines(what: Shown, state: TopState, look: Look): readonly Line[] {
+  const { schedules, models } = what.view
+  const loading = noteLines(LOADING, look.columns)
+  switch (state.pane) {
+    case 'help':
+      return HELP
+    case 'schedules':
+      return [[['bold', 'SCHEDULES']], ...(schedules ? scheduleLines(schedules, look.columns) : loading)]
+    case 'models':
+      return [[['bold', 'MODELS']], ...(models ? modelLines(models, look.columns) : loading)]
+    default:
+      return detailLines(what, state, look)
+  }
+}
+
 function paneBody(what: Shown, state: TopState, look: Look, height: number): readonly Line[] {
-  const lines = state.pane === 'help' ? HELP : detailLines(what, state, look)
+  const lines = paneLines(what, state, look)
   const hidden = Math.max(0, lines.length - height)
   const scrolled = Math.min(state.scrolled, hidden)
   const from = state.pane === 'output' ? hidden - scrolled : scrolled
   return lines.slice(from, from + height)
 }
 
-function footer(view: OverviewView, state: TopState): Line {
+function footer(view: TopView, state: TopState): Line {
   const { asksToStop, isTyping, filter, note, pane } = state
   if (asksToStop !== undefined) {
-    const { name, node } = view.tasks.find(({ taskId }) => taskId === asksToStop) ?? { name: asksToStop }
+    const { name, node } = taskOf(view, `task ${asksToStop}`) ?? { name: asksToStop }
     return [
       [
         'bold',
@@ -138,7 +184,7 @@ function footer(view: OverviewView, state: TopState): Line {
   if (note !== undefined) return [['bold', note]]
   if (pane !== 'mesh') return [['dim', 'arrows scroll  Escape goes back  c stop  ? keys']]
   return filter === ''
-    ? [['dim', KEYS]]
+    ? [['dim', state.listsAll ? LIST_KEYS : KEYS]]
     : [
         ['bold', `only "${filter}"  `],
         ['dim', 'Escape shows all'],
@@ -152,6 +198,8 @@ const HELP: readonly Line[] = [
   ['  l                show the output of the selected task, as it comes'],
   ['  c                stop the selected task, after a question'],
   ['  d                give the selected machine no new tasks; again: give it some'],
+  ['  t                list the tasks of all machines, with those that ended long ago'],
+  ['  s, m             list the schedules; list the models'],
   ['  /                show only machines and tasks that contain a text'],
   ['  Escape           go back; show everything again'],
   ['  Ctrl-L           draw the screen again'],

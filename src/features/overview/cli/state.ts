@@ -2,7 +2,10 @@
 
 import type { TaskId } from '../../../base/index.ts'
 import type { TaskDetailView } from '../../../node/control/index.ts'
+import { hasEnded, type ListedTask } from '../render/listed-task.ts'
+import type { ModelsSummary } from '../render/models.ts'
 import { OLD_MS, shown } from '../render/overview.ts'
+import type { ScheduleSummary } from '../render/schedules.ts'
 import type { MeshMachineView, MeshTaskView, OverviewView } from '../spec.ts'
 import type { Key } from './keys.ts'
 
@@ -13,8 +16,17 @@ export interface TaskText {
   readonly lines: readonly string[]
 }
 
+/** Each of these is read only while it is on the screen. */
+export interface Lists {
+  readonly found?: { readonly tasks: readonly ListedTask[]; readonly notes: readonly string[] }
+  readonly schedules?: readonly ScheduleSummary[]
+  readonly models?: ModelsSummary
+}
+
+export type TopView = OverviewView & Lists
+
 export interface Shown {
-  readonly view: OverviewView
+  readonly view: TopView
   /** When the view arrived, and the time now, by the clock of this process. */
   readonly heardAt: number
   readonly now: number
@@ -30,10 +42,15 @@ export const isOld = ({ now, heardAt, trouble }: Shown): boolean =>
 export const timeOf = (what: Shown): number =>
   what.view.atUnixMs + (isOld(what) ? 0 : what.now - what.heardAt)
 
-type Pane = 'mesh' | 'details' | 'output' | 'help'
+/** `mesh` is the list in which the arrows select. */
+type Pane = 'mesh' | 'details' | 'output' | 'help' | 'schedules' | 'models'
 
 export interface TopState {
   readonly pane: Pane
+  /** The list has all tasks with their history, in place of the overview. */
+  readonly listsAll: boolean
+  /** That list has only the members of this array or group. */
+  readonly partOf: TaskId | undefined
   /** `machine attic` or `task 81`; `undefined` until an arrow was pressed. */
   readonly selected: string | undefined
   /** Its place in the list, for when it is gone. */
@@ -50,7 +67,7 @@ export interface TopState {
 
 export const START: TopState = {
   ...{ pane: 'mesh', selected: undefined, place: 0, scrolled: 0, filter: '', isTyping: false },
-  ...{ asksToStop: undefined, note: undefined },
+  ...{ asksToStop: undefined, note: undefined, listsAll: false, partOf: undefined },
 }
 
 /** The effect of a key press. */
@@ -59,7 +76,7 @@ export type TopAction =
   | { readonly type: 'redraw' }
   | { readonly type: 'stop'; readonly task: MeshTaskView }
   | { readonly type: 'drain'; readonly node: string; readonly on: boolean }
-  /** Show the output, or the details that only this node knows. */
+  /** Show the output, or the details that the overview lacks. */
   | { readonly type: 'output' | 'details'; readonly taskId: TaskId }
 
 interface Pressed {
@@ -70,30 +87,35 @@ interface Pressed {
 export const machineKey = ({ nodeId }: MeshMachineView): string => `machine ${nodeId}`
 export const taskKey = ({ taskId }: MeshTaskView): string => `task ${taskId}`
 
-function keysOf(view: OverviewView, filter: string): readonly string[] {
+function keysOf(view: TopView, { filter, listsAll }: TopState): readonly string[] {
+  if (listsAll) return view.found?.tasks.map(taskKey) ?? []
   const { machines, running, waiting, ended } = shown(view, filter)
   return [...machines.map(machineKey), ...[...running, ...waiting, ...ended].map(taskKey)]
 }
 
+export const taskOf = ({ tasks, ended, found }: TopView, key: string | undefined): MeshTaskView | undefined =>
+  [...(found?.tasks ?? []), ...tasks, ...ended].find((one) => taskKey(one) === key)
+
 /** The selected machine or task, if it still exists. */
-export function selectionOf({ selected }: TopState, { machines, tasks, ended }: OverviewView) {
+export function selectionOf({ selected }: TopState, view: TopView) {
   return {
-    machine: machines.find((one) => machineKey(one) === selected),
-    task: [...tasks, ...ended].find((one) => taskKey(one) === selected),
+    machine: view.machines.find((one) => machineKey(one) === selected),
+    task: taskOf(view, selected),
   }
 }
 
 /** @param page how many lines a page has. */
-export function press(before: TopState, key: Key, view: OverviewView, page: number): Pressed {
+export function press(before: TopState, key: Key, view: TopView, page: number): Pressed {
   const state = { ...before, note: undefined }
   if (key === 'ctrl-c') return { state, action: { type: 'leave' } }
   if (key === 'ctrl-l') return { state, action: { type: 'redraw' } }
   if (state.asksToStop !== undefined) return answer(state, key, view)
   if (state.isTyping) return { state: type(state, key) }
   if (key === 'q')
-    return state.pane === 'mesh' ? { state, action: { type: 'leave' } } : { state: toMesh(state) }
-  if (key === 'escape' || key === 'left' || key === 'backspace')
-    return { state: state.pane === 'mesh' ? { ...state, filter: '', selected: undefined } : toMesh(state) }
+    return state.pane === 'mesh' && !state.listsAll
+      ? { state, action: { type: 'leave' } }
+      : { state: back(state) }
+  if (key === 'escape' || key === 'left' || key === 'backspace') return { state: back(state) }
   if (key === '?') return { state: { ...state, pane: state.pane === 'help' ? 'mesh' : 'help', scrolled: 0 } }
   const steps = stepsOf(key, page)
   if (steps !== undefined) return { state: move(state, steps, view) }
@@ -101,6 +123,13 @@ export function press(before: TopState, key: Key, view: OverviewView, page: numb
 }
 
 const toMesh = (state: TopState): TopState => ({ ...state, pane: 'mesh', scrolled: 0 })
+
+function back(state: TopState): TopState {
+  const { pane, filter, partOf } = state
+  if (pane !== 'mesh') return toMesh(state)
+  if (filter !== '') return { ...state, filter: '', selected: undefined }
+  return partOf === undefined ? START : { ...state, partOf: undefined, selected: `task ${partOf}` }
+}
 
 function stepsOf(key: Key, page: number): number | undefined {
   const steps: Readonly<Record<string, number>> = {
@@ -110,13 +139,13 @@ function stepsOf(key: Key, page: number): number | undefined {
   return Object.hasOwn(steps, key) ? steps[key] : undefined
 }
 
-function move(state: TopState, steps: number, view: OverviewView): TopState {
+function move(state: TopState, steps: number, view: TopView): TopState {
   if (state.pane !== 'mesh') {
     // The newest output is at the bottom, and the pane stays there.
     const scrolled = state.scrolled + (state.pane === 'output' ? -steps : steps)
     return { ...state, scrolled: Math.max(0, Math.min(scrolled, SCROLLED_MAX)) }
   }
-  const keys = keysOf(view, state.filter)
+  const keys = keysOf(view, state)
   const at = keys.indexOf(state.selected ?? '')
   // If the selected task is gone, its successor has taken its place.
   const next = at >= 0 ? at + steps : steps > 0 ? state.place + steps - 1 : state.place + steps
@@ -135,39 +164,44 @@ function type(state: TopState, key: Key): TopState {
   return [...key].length === 1 ? { ...state, filter: state.filter + key } : state
 }
 
-function answer(asked: TopState, key: Key, view: OverviewView): Pressed {
+function answer(asked: TopState, key: Key, view: TopView): Pressed {
   const state = { ...asked, asksToStop: undefined }
-  const task = view.tasks.find(({ taskId }) => taskId === asked.asksToStop)
+  const task = taskOf(view, `task ${asked.asksToStop}`)
   if (key !== 'y' && key !== 'Y') return { state: { ...state, note: 'nothing was stopped' } }
-  if (task === undefined) return { state: { ...state, note: 'the task has ended already' } }
+  if (task === undefined || hasEnded(task)) return { state: { ...state, note: 'the task has ended already' } }
   return { state: { ...state, note: `"${task.name}" is being stopped` }, action: { type: 'stop', task } }
 }
 
-function command(state: TopState, key: Key, view: OverviewView): Pressed {
+function command(state: TopState, key: Key, view: TopView): Pressed {
   const { machine, task } = selectionOf(state, view)
   const say = (note: string): Pressed => ({ state: { ...state, note } })
   switch (key) {
     case '/':
       return { state: { ...toMesh(state), isTyping: true } }
+    case 't':
+      return { state: { ...START, listsAll: !state.listsAll } }
+    case 's':
+    case 'm':
+      return { state: { ...START, pane: key === 's' ? 'schedules' : 'models' } }
     case 'enter':
     case 'right':
       if (machine === undefined && task === undefined)
         return say('select a machine or a task with the arrows first')
+      if (view.found?.tasks.some((one) => one === task && one.hasMembers) === true)
+        return { state: { ...START, listsAll: true, partOf: task?.taskId } }
       return {
         state: { ...state, pane: 'details', scrolled: 0 },
-        ...(task?.submitter === view.node ? { action: { type: 'details', taskId: task.taskId } } : {}),
+        ...(task && { action: { type: 'details', taskId: task.taskId } }),
       }
     case 'l':
       if (task === undefined) return say('select a task with the arrows first')
-      if (task.submitter !== view.node)
-        return say(`its output is on ${task.submitter}: use \`populi logs ${task.taskId}\` there`)
       return {
         state: { ...state, pane: 'output', scrolled: 0 },
         action: { type: 'output', taskId: task.taskId },
       }
     case 'c':
       if (task === undefined) return say('select a task with the arrows first')
-      if (!view.tasks.includes(task)) return say('the task has ended already')
+      if (hasEnded(task)) return say('the task has ended already')
       return { state: { ...state, asksToStop: task.taskId } }
     case 'd':
       if (machine === undefined) return say('select a machine with the arrows first')

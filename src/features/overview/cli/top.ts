@@ -10,7 +10,7 @@ export function addTop(cli: Cli, program: Command): void {
     group: 'mesh',
     summary: 'watch GPUs, tasks and problems of all machines',
     description:
-      'The screen is refreshed every two seconds. Arrows select, Enter opens, `l` shows the output of a task, `c` stops it, `d` drains a machine, `/` filters, `?` lists the keys, and `q` leaves. Without a terminal, one snapshot is printed.',
+      'The screen is refreshed every two seconds. Arrows select, Enter opens, `l` shows the output of a task, `c` stops it, `d` drains a machine, `t` lists all tasks, `s` the schedules and `m` the models, `/` filters, `?` lists the keys, and `q` leaves. Without a terminal, one snapshot is printed.',
     examples: ['populi top', 'populi top --once', 'populi top --json'],
     run: async ({ once }) => {
       const { io, look, json } = cli
@@ -21,13 +21,22 @@ export function addTop(cli: Cli, program: Command): void {
         return new LiveTop(cli, view).run()
       }
       // Other commands start faster without this code.
-      const [{ wholePicture }, { hasUnicode }] = await Promise.all([
+      const [{ wholePicture }, { hasUnicode }, { readModels, readSchedules }] = await Promise.all([
         import('./picture.ts'),
         import('./spans.ts'),
+        import('./read-lists.ts'),
       ])
+      // Only an admin may list schedules, and the snapshot is useful without them.
+      const [schedules, models] = await Promise.all(
+        (json ? [] : [readSchedules, readModels]).map((read) => read(cli).catch(() => undefined)),
+      )
       const now = io.now()
       const size = { columns: look.width ?? COLUMNS, paint: look.paint, isUnicode: hasUnicode(io) }
-      await cli.answer(view, () => `${wholePicture({ view, heardAt: now, now }, size).join('\n')}\n`)
+      await cli.answer(
+        view,
+        () =>
+          `${wholePicture({ view: { ...view, ...schedules, ...models }, heardAt: now, now }, size).join('\n')}\n`,
+      )
     },
   }).option('--once', 'print one snapshot and exit')
 }

@@ -166,3 +166,10 @@ function gpuName(start: string, machines: OverviewView['machines']): string | un
   const { name = '' } = gpus.find(isMeant) ?? {}
   return gpus.filter((gpu) => gpu.name === name).length === 1 ? `the ${shortName(name)}` : undefined
 }
+
+/**
+ * The other machine that is asked to stop a task, which works with version 0.2 too. `undefined`: this node is asked,
+ * and finds the worker if the submitter is away.
+ */
+export const stopsAt = ({ submitter }: MeshTaskView, { machines }: OverviewView): string | undefined =>
+  machines.find((one) => one.nodeId === submitter && !one.self && isThere(one))?.nodeId

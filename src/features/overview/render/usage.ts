@@ -18,7 +18,6 @@ const LOW_FROM_USED = 0.95
 /** A machine of an older version reports no usage, but its record has its cores and free memory. */
 export function metersOf({ usage, cores, freeMemoryBytes }: MeshMachineView): readonly Meter[] {
   const meters: Meter[] = []
-  // JSON has `null` for a missing value.
   if (!usage) {
     if (cores) meters.push({ name: 'CPU', text: counted(cores, 'core') })
     if (freeMemoryBytes) meters.push({ name: 'RAM', text: `${gib(freeMemoryBytes / MiB)} GiB free` })

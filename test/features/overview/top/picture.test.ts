@@ -112,7 +112,24 @@ test('text of other machines cannot move the cursor, change colours or break a l
 })
 
 test('in a window of any size every pane fits, and what is selected is on the screen', () => {
-  const keys = ['down', 'up', 'end', 'home', 'enter', 'escape', '?', '/', 'a', 'c', 'l', 'page-down', 'q']
+  const keys = [
+    'down',
+    'up',
+    'end',
+    'home',
+    'enter',
+    'escape',
+    '?',
+    '/',
+    'a',
+    'c',
+    'l',
+    'page-down',
+    'q',
+    't',
+    's',
+    'm',
+  ]
   const tasks = Array.from({ length: 30 }, (_, at) => meshTask(`${100 + at}`, `task 日本 ${at}`))
   const what = of({ tasks })
   fc.assert(

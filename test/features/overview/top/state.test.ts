@@ -2,8 +2,11 @@ import { expect, test } from 'vitest'
 import { nodeId } from '../../../../src/base/index.ts'
 import type { Key } from '../../../../src/features/overview/cli/keys.ts'
 import { press, START, type TopAction, type TopState } from '../../../../src/features/overview/cli/state.ts'
+import { listedTask } from '../../../../src/features/overview/render/listed-task.ts'
 import type { OverviewView } from '../../../../src/features/overview/spec.ts'
+import { DONE } from '../../../node/control/fake-control.ts'
 import { OVERVIEW as WITH_ENDED } from '../../../node/control/fake-overview.ts'
+import { SWEEP } from '../sample-lists.ts'
 
 const OVERVIEW = { ...WITH_ENDED, ended: [] }
 
@@ -63,14 +66,30 @@ test('d drains a machine and takes that back, and never a task', () => {
   })
 })
 
-test('l opens the output of own tasks, and says where that of others is', () => {
+test('l and Enter open the tasks of this machine and of others', () => {
   expect(pressed(['end', 'l'])).toMatchObject({
     ...{ state: { pane: 'output' }, actions: [{ type: 'output', taskId: '84' }] },
   })
-  const { state, actions } = pressed(['end', 'up', 'l'])
-  expect([state.pane, state.note, actions]).toEqual([
-    ...['mesh', 'its output is on laptop: use `populi logs 83` there', []],
+  expect(pressed(['end', 'up', 'enter', 'l']).actions).toEqual([
+    { type: 'details', taskId: '83' },
+    { type: 'output', taskId: '83' },
   ])
+})
+
+test('t lists all tasks, Enter opens an array to its members, and Escape goes back step by step', () => {
+  const tasks = [SWEEP, DONE].map((task) => listedTask(task, OVERVIEW.node))
+  const view = { ...OVERVIEW, found: { tasks, notes: [] } }
+  const at = (...keys: Key[]) => pressed(['t', ...keys], view)
+  expect(at('down', 'enter').state).toMatchObject({ pane: 'mesh', partOf: SWEEP.taskId })
+  expect(at('down', 'enter', 'escape').state).toMatchObject({
+    listsAll: true,
+    partOf: undefined,
+    selected: 'task 90',
+  })
+  expect(at('down', 'enter', 'escape', 'escape').state).toEqual(START)
+  expect(at('down', 'c', 'y').actions).toMatchObject([{ type: 'stop', task: { taskId: '90' } }])
+  expect(at('end', 'c').state.note).toBe('the task has ended already')
+  expect(at('end', 'enter').actions).toEqual([{ type: 'details', taskId: DONE.taskId }])
 })
 
 test('/ types a filter, in which letters are no commands', () => {

@@ -3,6 +3,7 @@ import type { HomeTerminal } from '../../../../src/cli/home-terminal.ts'
 import { overviewSchema } from '../../../../src/features/overview/spec.ts'
 import { calling, cli } from '../../../cli/support.ts'
 import { FakeControl } from '../../../node/control/fake-control.ts'
+import { MODELS, NIGHTLY } from '../sample-lists.ts'
 
 const OPENED = '\u001b[?1049h'
 const CLOSED = '\u001b[?1049l'
@@ -29,6 +30,26 @@ test('--once prints one picture, and so does a pipe; --json prints the data', as
   expect(piped.out).toContain('WAITING, AND WHY')
   expect(overviewSchema.parse(JSON.parse(json.out)).tasks).toHaveLength(3)
   expect([once.code, piped.code, json.code]).toEqual([0, 0, 0])
+})
+
+test('a snapshot has the schedules with their next and last runs, and the models with their machines', async () => {
+  const control = new FakeControl()
+  control.schedules = async () => ({ schedules: [NIGHTLY], noLeaderSinceUnixMs: undefined })
+  control.models = async () => MODELS
+  const { out } = await cli(['top'], { control })
+  expect(out.slice(out.indexOf('SCHEDULES'))).toMatchInlineSnapshot(`
+    "SCHEDULES
+      nightly  next in 5 h on attic  30 2 * * * UTC
+          last: failed on attic with exit code 3, 19 h ago
+    MODELS
+      qwen3:14b  9.3 GB, ollama
+          desk: loaded, 2 requests
+          attic: on disk
+      nomic-embed-text  274 MB, ollama
+          nas: the machine is away
+      Programs reach the models at \`http://127.0.0.1:11435/v1\`.
+    "
+  `)
 })
 
 test('keys: a task of this node and one of another are stopped, a machine is drained, and the terminal is restored', async () => {

@@ -1,0 +1,39 @@
+/** The further lists of `populi top`: all tasks, schedules and models. */
+
+import { ago, stateColour } from '../../../cli/render/index.ts'
+import type { ListedTask } from '../render/listed-task.ts'
+import type { ModelsSummary } from '../render/models.ts'
+import { NO_SCHEDULES, type ScheduleSummary } from '../render/schedules.ts'
+import { type Line, wrapped } from './spans.ts'
+
+export function listedLine(task: ListedTask, self: string, nowUnixMs: number): Line {
+  const { taskId, name, state, now, createdUnixMs, submitter, typedOn = submitter } = task
+  return [
+    [stateColour(state), `"${name}"`],
+    ` ${now}`,
+    [
+      'dim',
+      `  task ${taskId}, ${ago(nowUnixMs - createdUnixMs)}${typedOn === self ? '' : ` from ${typedOn}`}`,
+    ],
+  ]
+}
+
+export const noteLines = (note: string, columns: number): readonly Line[] =>
+  wrapped(note, columns - 2).map((part) => ['  ', ['dim', part]])
+
+export function scheduleLines(schedules: readonly ScheduleSummary[], columns: number): readonly Line[] {
+  if (schedules.length === 0) return noteLines(NO_SCHEDULES, columns)
+  return schedules.flatMap(({ name, when, next, trouble = '', runs: [last] }): Line[] => [
+    ['  ', ['bold', name], `  ${next}`, ['dim', `  ${when}`]],
+    last === undefined ? ['      has not run yet'] : ['      last: ', [last.colour, last.text]],
+    ...wrapped(trouble, columns - 6).map((part): Line => ['      ', ['yellow', part]]),
+  ])
+}
+
+export const modelLines = ({ models, notes }: ModelsSummary, columns: number): readonly Line[] => [
+  ...models.flatMap(({ name, about, machines }): Line[] => [
+    ['  ', ['bold', name], ['dim', `  ${about}`]],
+    ...machines.map((machine) => ['      ', machine]),
+  ]),
+  ...notes.flatMap((note) => noteLines(note, columns)),
+]

@@ -1,0 +1,38 @@
+/** Asks the node for the further lists of `populi top`. */
+
+import { LIMITS } from '../../../base/index.ts'
+import type { Cli } from '../../../cli/index.ts'
+import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
+import { MODELS_CALLS } from '../../models/spec.ts'
+import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
+import { listedTask, unaskedText } from '../render/listed-task.ts'
+import { modelsSummary } from '../render/models.ts'
+import { scheduleSummary } from '../render/schedules.ts'
+import type { OverviewView } from '../spec.ts'
+import type { Lists, TopState } from './state.ts'
+
+export async function readSchedules(cli: Cli): Promise<Lists> {
+  const { schedules } = await cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'list' })
+  return { schedules: schedules.map((one) => scheduleSummary(one, cli.io.now())) }
+}
+
+export const readModels = async (cli: Cli): Promise<Lists> => ({
+  models: modelsSummary(await cli.clientOf(MODELS_CALLS).models({})),
+})
+
+export async function readTasks(
+  cli: Cli,
+  { filter, partOf }: TopState,
+  { node }: OverviewView,
+): Promise<Lists> {
+  const { tasks, next, unasked } = await cli.clientOf(ANYWHERE_CALLS).searchTasks({
+    ...{ mesh: true, partOf, limit: LIMITS.topTasksMax },
+    text: filter.slice(0, LIMITS.taskSearchCharsMax) || undefined,
+  })
+  const notes = [
+    ...unasked.map(unaskedText),
+    ...(tasks.length === 0 ? ['No task was found.'] : []),
+    ...(next === undefined ? [] : [`These are the newest ${tasks.length}. / searches older ones too.`]),
+  ]
+  return { found: { tasks: tasks.map((task) => listedTask(task, node)), notes } }
+}

@@ -1,0 +1,50 @@
+/** Describes a task of the list of all tasks. Like the overview, it quotes neither command nor error. */
+
+import type { NodeId } from '../../../base/index.ts'
+import type { TaskState, TaskView, Unasked } from '../../../node/control/index.ts'
+import type { MeshTaskView } from '../spec.ts'
+import { timeSince } from './overview.ts'
+
+export interface ListedTask extends MeshTaskView, Pick<TaskView, 'array' | 'partOf' | 'typedOn' | 'source'> {
+  /** It is an array, or runs on several machines. */
+  readonly hasMembers: boolean
+}
+
+export const hasEnded = ({ state }: { readonly state: TaskState }): boolean =>
+  state === 'completed' || state === 'failed' || state === 'cancelled'
+
+/** @param asked the machine that has answered. */
+export function listedTask(task: TaskView, asked: NodeId): ListedTask {
+  const { taskId, argv, node, leaseId, reason, createdUnixMs, array, partOf, typedOn, source } = task
+  // An array stays queued while its members run.
+  const state = task.state === 'queued' && (array?.unfinished ?? 0) > 0 ? 'running' : task.state
+  return {
+    ...{ taskId, state, node, leaseId, reason, createdUnixMs, array, partOf, typedOn, source },
+    name: task.name ?? argv[0]?.split('/').at(-1) ?? 'unknown',
+    now: statusText(task),
+    waits: undefined,
+    submitter: task.submitter ?? asked,
+    sinceUnixMs: task.endedUnixMs ?? createdUnixMs,
+    hasMembers: array !== undefined || task.members !== undefined,
+  }
+}
+
+/** Such as `failed on attic with exit code 3 after 2 min`, or `7 of 12 completed, 1 failed`. */
+function statusText(task: TaskView): string {
+  const { state, node, members = [], array, exitCode = 0, createdUnixMs, endedUnixMs } = task
+  if (array !== undefined)
+    return [
+      ...(state === 'cancelled' ? [state] : []),
+      `${array.completed} of ${array.size} completed`,
+      ...(array.failed === 0 ? [] : [`${array.failed} failed or cancelled`]),
+    ].join(', ')
+  const nodes = node ?? members.map((member) => member.node).join(', ')
+  return [
+    state,
+    ...(nodes === '' ? [] : [`on ${nodes}`]),
+    ...(state === 'failed' && exitCode !== 0 ? [`with exit code ${exitCode}`] : []),
+    ...(endedUnixMs === undefined ? [] : [`after ${timeSince(createdUnixMs, endedUnixMs)}`]),
+  ].join(' ')
+}
+
+export const unaskedText = ({ node, why }: Unasked): string => `The tasks of ${node} are missing: ${why}`
