@@ -1,25 +1,36 @@
 /** Bundles the page of `populi dashboard` for browsers. */
-import { copyFile, readFile, writeFile } from 'node:fs/promises'
+import { copyFile, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { rolldown } from 'rolldown'
 
-const STYLES = ['look.css', 'layout.css', 'dialogs.css']
+const SOURCES = 'src/features/dashboard/page'
+const STYLES = {
+  'page.css': ['look.css', 'layout.css', 'dialogs.css'],
+  'later.css': ['later/details.css', 'later/lists.css'],
+}
 
 /** @returns the paths of all bundled files. */
 export async function bundlePage(root: string, folder: string): Promise<readonly string[]> {
   const bundle = await rolldown({
     cwd: root,
-    input: 'src/features/dashboard/page/index.ts',
+    input: `${SOURCES}/index.ts`,
+    // Shared code then stays in the entry, and the first view needs one script.
+    preserveEntrySignatures: false,
     platform: 'browser',
     // The page takes a few functions from `base`. The rest of it is left out, with the parts of Node.js that it needs.
     external: /^node:/,
     treeshake: { moduleSideEffects: false },
   })
-  const { output } = await bundle.write({ file: join(folder, 'page/page.js'), format: 'esm', minify: true })
-  const styles = await Promise.all(
-    STYLES.map((name) => readFile(join(root, 'src/features/dashboard/page', name))),
-  )
-  await writeFile(join(folder, 'page/page.css'), styles)
-  await copyFile(join(root, 'src/features/dashboard/page/index.html'), join(folder, 'page/index.html'))
-  return output[0].moduleIds
+  const dir = join(folder, 'page')
+  await rm(dir, { recursive: true, force: true })
+  // The hash keeps a tab that was opened before an update from loading code that does not fit its own.
+  const names = { entryFileNames: 'page.js', chunkFileNames: 'later-[hash].js' }
+  const { output } = await bundle.write({ dir, ...names, format: 'esm', minify: true })
+  for (const [name, parts] of Object.entries(STYLES))
+    await writeFile(
+      join(dir, name),
+      await Promise.all(parts.map((part) => readFile(join(root, SOURCES, part)))),
+    )
+  await copyFile(join(root, SOURCES, 'index.html'), join(dir, 'index.html'))
+  return output.flatMap((file) => (file.type === 'chunk' ? file.moduleIds : []))
 }

@@ -1,4 +1,4 @@
-import { KiB } from '../units.ts'
+import { KiB, MiB } from '../units.ts'
 
 /** The part of the limits about the page of `populi dashboard`, and the lists of `populi top`. */
 export const PAGE_LIMITS = {
@@ -10,12 +10,32 @@ export const PAGE_LIMITS = {
   pageCodeMsMax: 120_000,
   /** Headers of a request. A browser also sends the cookies of every other program on the same host, whatever its port. More is refused with status 431. */
   pageHeaderBytesMax: 64 * KiB,
-  /** The body of a request names one task or machine. More is refused with `limit.exceeded`. */
+  /** The body of a request names a machine, a search or some tasks. More is refused with `limit.exceeded`. */
   pageRequestBytesMax: 4 * KiB,
   /** Six connections for each of 32 browsers, and a few spare ones. Above the limit, the connection that was idle for longest is closed. */
   pageConnectionsMax: 256,
-  /** The end of a task's output that the page shows. `populi logs` has the rest. */
+  /** The end of a task's output that the page shows. Search and download reach the rest. */
   pageOutputBytesMax: 64 * KiB,
+  /** One piece of a download of output, which the node holds in memory. The browser asks for the next one. */
+  pageDownloadPieceBytesMax: 2 * MiB,
+  /** A line of output, CSV or JSON in which the page searches. A longer one is treated as several. */
+  pageLineCharsMax: 4000,
+  /** The first lines that a search in the output shows. The others are counted. */
+  pageMatchesMax: 500,
+  /** Tasks on one page of the list of all tasks. The next page has more. */
+  pageTasksMax: 30,
+  /** The beginning of a command that the list of all tasks shows. The opened task has the rest. */
+  pageCommandCharsMax: 200,
+  /** Tasks in one chart: six colours, solid and dashed. The page says when it leaves some out. */
+  pageCurvesMax: 12,
+  /** Points of one curve: one for every other pixel. Above the limit, neighbouring values are averaged. */
+  pageCurvePointsMax: 400,
+  /** The end of a task's output that is read for its curves: 50,000 usual lines. The page says when there is more. */
+  pageCurveOutputBytesMax: 4 * MiB,
+  /** CSV and JSONL artifacts of one task that are read for its curves. Further ones are left out. */
+  pageCurveFilesMax: 4,
+  /** Metrics of one file or output that become curves. Further ones are left out. */
+  pageMetricsMax: 32,
   /** The newest events that the page shows of a machine. `populi events` has the rest. */
   pageEventsMax: 20,
   /** The newest tasks that `populi top` lists for a search: ten screens. Another search finds older ones. */

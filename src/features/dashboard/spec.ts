@@ -12,14 +12,17 @@ import {
   type OrderView,
   optional,
   type TaskDetailView,
+  type TaskPage,
+  type TaskQuery,
   text,
   unixMsField,
 } from '../../node/control/index.ts'
 import { ALL } from '../../node/roles/index.ts'
 import type { ArtifactsView } from '../artifacts/spec.ts'
+import type { ListedTask, ModelsSummary, ScheduleSummary } from '../overview/render/index.ts'
 import type { OverviewView } from '../overview/spec.ts'
 
-/** Every browser may `see` the overview. `output` includes the command and history of a task, and `drain` the end of lending. */
+/** Every browser may `see` the overview. `output` includes the command and history of a task, `stop` running it again, and `drain` the end of lending. */
 export const PAGE_RIGHTS = ['see', 'artifacts', 'stop', 'output', 'drain'] as const
 export type PageRight = (typeof PAGE_RIGHTS)[number]
 const rights = list(z.enum(PAGE_RIGHTS))
@@ -66,6 +69,31 @@ const browsersSchema = list(browserSchema)
 const browsersRequestSchema = z.object({ signOut: absent(z.union([count, z.literal('all')])) })
 export type BrowsersRequest = z.infer<typeof browsersRequestSchema>
 
+export interface TaskContent {
+  readonly detail: TaskDetailView
+  readonly explanation: ExplanationView | undefined
+  /** Its end, or a sentence that says why there is none. */
+  readonly output: { readonly lines: readonly string[] } | { readonly missing: string }
+  /** Sentences about the uploaded folder and the results. */
+  readonly files: readonly string[]
+}
+
+export interface Curve {
+  /** The meaning of `x`, such as `step`. */
+  readonly axis: string
+  readonly points: readonly (readonly [x: number, y: number])[]
+  /** The newest value, which is not averaged. */
+  readonly last: number
+}
+
+export interface TaskCurve {
+  readonly taskId: string
+  readonly name: string
+  readonly curve: Curve | undefined
+  /** Why the curve is incomplete or missing. */
+  readonly note: string | undefined
+}
+
 /** The calls of the page. Each is a POST to `api/NAME`. */
 export interface PageCalls {
   'sign-in': { asks: { code: string }; gets: { key: string } }
@@ -73,16 +101,41 @@ export interface PageCalls {
   look: {
     /** After a failed call: the time from its start to the next answer. The link has come back within this time. */
     asks: { backAfterMs?: number }
-    gets: { view: OverviewView; may: Record<Exclude<PageRight, 'see'> | 'stopAny' | 'stopLending', boolean> }
+    gets: {
+      view: OverviewView
+      may: Record<Exclude<PageRight, 'see'> | 'stopAny' | 'runAgain' | 'stopLending', boolean>
+    }
   }
   artifacts: { asks: { taskId: string }; gets: ArtifactsView }
   artifact: { asks: { taskId: string; name: string }; gets: { base64: string } }
   machine: { asks: { node: string }; gets: { events: readonly NodeEvent[] } }
-  task: {
-    asks: { taskId: string }
-    gets: { detail: TaskDetailView; explanation: ExplanationView | undefined; output: readonly string[] }
+  schedules: { asks: object; gets: { schedules: readonly ScheduleSummary[] } }
+  models: { asks: object; gets: ModelsSummary }
+  /** Without the right `output`, no command is shown, and `text` is a whole name. */
+  tasks: {
+    asks: Pick<TaskQuery, 'text' | 'states' | 'before'> & { partOf?: string }
+    gets: Omit<TaskPage, 'tasks'> & { tasks: readonly (ListedTask & { command: string | undefined })[] }
   }
-  stop: { asks: { taskId: string; node: string }; gets: object }
+  task: { asks: { taskId: string }; gets: { task: ListedTask; content: TaskContent | undefined } }
+  /** One piece of the output. `next` is `from` for the next piece, and absent after the last. */
+  output: { asks: { taskId: string; from: number }; gets: { base64: string; next: number | undefined } }
+  search: { asks: { taskId: string; text: string }; gets: { lines: readonly string[]; count: number } }
+  /** An array or group stands for its members. */
+  curves: {
+    asks: { taskIds: readonly string[]; metric: string | undefined }
+    gets: {
+      metrics: readonly string[]
+      metric: string | undefined
+      tasks: readonly TaskCurve[]
+      /** Tasks were left out. */
+      hasMore: boolean
+      /** All tasks have ended, so the curves stay as they are. */
+      isFinal: boolean
+    }
+  }
+  /** `node`: the other machine that is asked to stop its task. */
+  stop: { asks: { taskId: string; node: string | undefined }; gets: object }
+  retry: { asks: { taskId: string; onlyFailed: boolean }; gets: { taskId: string } }
   drain: { asks: { node: string; on: boolean }; gets: OrderView }
   'stop-lending': { asks: object; gets: { lends: boolean; because: readonly string[] } }
 }

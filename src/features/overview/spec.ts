@@ -134,7 +134,7 @@ export const overviewSchema = z.object({
 export type OverviewView = z.infer<typeof overviewSchema>
 
 /** A task that was submitted on another machine. */
-export const cancelRequestSchema = z.object({ taskId: text.min(1), node: text.min(1) })
+const cancelRequestSchema = z.object({ taskId: text.min(1), node: text.min(1) })
 export type CancelRequest = z.infer<typeof cancelRequestSchema>
 
 export const OVERVIEW_CALLS = {

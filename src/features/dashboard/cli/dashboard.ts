@@ -40,7 +40,7 @@ export function addDashboard(cli: Cli, program: Command): void {
     summary: 'show the mesh in your browser, or on your phone',
     values: { '--sign-out': ['all'] },
     description:
-      'The page shows what `populi top` shows. It can stop tasks and drain machines, but it cannot start a command. A link signs one browser in; after that, a bookmark is enough. On a machine without a desktop, the link is printed.',
+      'The page shows what `populi top` shows. It can stop tasks, run them again and drain machines, but it cannot start a new command. A link signs one browser in; after that, a bookmark is enough. On a machine without a desktop, the link is printed.',
     examples: ['populi dashboard', 'populi dashboard --on tailscale0', 'populi dashboard --sign-out all'],
     run: (options) =>
       options.list === true || options.signOut !== undefined ? list(cli, options) : open(cli, options),

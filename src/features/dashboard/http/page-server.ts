@@ -1,10 +1,10 @@
 /** Serves the files of the page to any browser, and passes the page's calls to the node, which checks their key. */
 
 import { once } from 'node:events'
-import { readFile } from 'node:fs/promises'
+import { readdir, readFile } from 'node:fs/promises'
 import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
-import { join } from 'node:path'
+import { extname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
@@ -135,17 +135,21 @@ interface Content {
   readonly bytes: Buffer
 }
 
-const FILES = [
-  ['/', 'index.html', 'text/html'],
-  ['/page.js', 'page.js', 'text/javascript'],
-  ['/page.css', 'page.css', 'text/css'],
-] as const
+const TYPES: Readonly<Record<string, string>> = {
+  '.html': 'text/html',
+  '.js': 'text/javascript',
+  '.css': 'text/css',
+}
 
 /** @returns the files by their path in a request. @throws CodedError `page.not_built` */
 export async function readPageFiles(folder: string): Promise<ReadonlyMap<string, Content>> {
   try {
-    const read = FILES.map(async ([path, name, type]): Promise<[string, Content]> => {
-      return [path, { type, bytes: await readFile(join(folder, name)) }]
+    const read = (await readdir(folder)).map(async (name): Promise<[string, Content]> => {
+      const content = {
+        type: TYPES[extname(name)] ?? 'text/plain',
+        bytes: await readFile(join(folder, name)),
+      }
+      return [name === 'index.html' ? '/' : `/${name}`, content]
     })
     return new Map(await Promise.all(read))
   } catch (cause) {

@@ -90,11 +90,11 @@ export class Dashboard {
       return { key: await this.browsers.signIn(visitor) }
     }
     const browser = this.browsers.use(key)
-    const { audit, events, rights, identity } = this.init
+    const { audit, clock, events, rights, identity } = this.init
     const who = `browser ${browser.id} (${browser.name})`
     const control = this.init.control.as(who, USED_CALLS)
     if (call !== 'sign-out')
-      return answerCall(call, { control, rights, events, browser, self: identity.nodeId, body })
+      return answerCall(call, { control, rights, clock, events, browser, self: identity.nodeId, body })
     await this.browsers.signOut(browser.id)
     audit.record({ who, action: 'page.sign_out', subject: `${browser.id}` })
     // The answer has to leave before its listener closes.

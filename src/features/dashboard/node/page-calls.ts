@@ -1,27 +1,36 @@
 /**
- * The calls of a signed-in browser. It can view the mesh, stop a task, drain a machine, and stop lending this one, but it
- * cannot start a command or invite a machine. Each call needs a right of the browser, and the same role as the equivalent
- * command.
+ * The calls of a signed-in browser. It can view the mesh, stop a task or run it again, drain a machine, and stop lending
+ * this one, but it cannot start a command of its own or invite a machine. Each call needs a right of the browser, and the
+ * same role as the equivalent command.
  */
 
 import { z } from 'zod'
-import { CodedError, LIMITS, type NodeId, type TaskId, taskId } from '../../../base/index.ts'
-import { type Client, CORE_CALLS, type CoreClient } from '../../../node/control/index.ts'
+import { type Clock, CodedError, commandLine, LIMITS, type NodeId, taskId } from '../../../base/index.ts'
+import { type Client, CORE_CALLS, taskQuerySchema } from '../../../node/control/index.ts'
 import { type EventSink, fromJson } from '../../../node/index.ts'
 import type { Guard } from '../../../node/roles/index.ts'
-import { readArtifact } from '../../artifacts/index.ts'
+import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
 import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
-import { OutputLines } from '../../overview/index.ts'
-import { cancelRequestSchema, OVERVIEW_CALLS } from '../../overview/spec.ts'
+import { MODELS_CALLS } from '../../models/spec.ts'
+import { listedTask, modelsSummary, scheduleSummary } from '../../overview/render/index.ts'
+import { OVERVIEW_CALLS } from '../../overview/spec.ts'
+import { SCHEDULE_CALLS } from '../../schedules/spec.ts'
 import type { BrowserView, PageCalls, PageRight } from '../spec.ts'
+import { contentOf } from './task-content.ts'
+import { curvesOf } from './task-curves.ts'
+import { outputPiece, searchOutput } from './task-output.ts'
 
-export const USED_CALLS = { ...CORE_CALLS, ...OVERVIEW_CALLS, ...ARTIFACT_CALLS }
+export const USED_CALLS = {
+  ...{ ...CORE_CALLS, ...OVERVIEW_CALLS, ...ARTIFACT_CALLS },
+  ...{ ...ANYWHERE_CALLS, ...SCHEDULE_CALLS, ...MODELS_CALLS },
+}
 type UsedCall = keyof typeof USED_CALLS
 
 interface Asked {
   readonly control: Client<typeof USED_CALLS>
   readonly rights: Guard
   readonly self: NodeId
+  readonly clock: Clock
   readonly events: EventSink
   readonly browser: BrowserView
   readonly body: string
@@ -32,7 +41,14 @@ type Name = Exclude<keyof PageCalls, 'sign-in' | 'sign-out'>
 const NEEDED: Readonly<Record<Name, PageRight>> = {
   look: 'see',
   machine: 'see',
-  task: 'output',
+  schedules: 'see',
+  models: 'see',
+  tasks: 'see',
+  task: 'see',
+  output: 'output',
+  search: 'output',
+  curves: 'artifacts',
+  retry: 'stop',
   artifacts: 'artifacts',
   artifact: 'artifacts',
   stop: 'stop',
@@ -45,6 +61,12 @@ const machineSchema = z.object({ node: z.string() })
 const drainSchema = machineSchema.extend({ on: z.boolean() })
 const taskSchema = z.object({ taskId: z.string() })
 const artifactSchema = taskSchema.extend({ name: z.string() })
+const outputSchema = taskSchema.extend({ from: z.int().nonnegative() })
+const searchSchema = taskSchema.extend({ text: z.string().min(1) })
+const stopSchema = taskSchema.extend({ node: z.string().min(1).optional() })
+const retrySchema = taskSchema.extend({ onlyFailed: z.boolean() })
+const curvesSchema = z.object({ taskIds: z.array(z.string()), metric: z.string().optional() })
+const listSchema = taskQuerySchema.pick({ text: true, states: true, partOf: true, before: true })
 
 const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call]['gets']> } = {
   look: async (asked) => {
@@ -57,25 +79,72 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   },
   artifact: async (asked) => {
     const { taskId: id, name } = fromJson(artifactSchema, asked.body, 'request')
-    return { base64: (await readArtifact(taskId(id), await CALLS.artifacts(asked), name)).toString('base64') }
+    const chunks: Uint8Array[] = []
+    const { signal } = new AbortController()
+    await allowed(asked, 'artifact').artifact(
+      taskId(id),
+      { name },
+      async ({ chunk }) => void chunks.push(chunk),
+      signal,
+    )
+    return { base64: Buffer.concat(chunks).toString('base64') }
   },
   machine: async (asked) => {
     const { node } = fromJson(machineSchema, asked.body, 'request')
     const query = { kinds: MACHINE_EVENTS, node, sinceUnixMs: undefined, limit: LIMITS.pageEventsMax }
     return { events: await allowed(asked, 'events').events(query) }
   },
+  schedules: async (asked) => {
+    const { schedules } = await allowed(asked, 'schedules').schedules({ does: 'list' })
+    return { schedules: schedules.map((one) => scheduleSummary(one, asked.clock.wall())) }
+  },
+  models: async (asked) => modelsSummary(await allowed(asked, 'models').models({})),
+  tasks: async (asked) => {
+    const { text, ...query } = fromJson(listSchema, asked.body, 'request')
+    // A search in commands would tell what they contain.
+    const seesCommands = asked.browser.may.includes('output')
+    const { tasks, ...page } = await allowed(asked, 'searchTasks').searchTasks({
+      ...{ ...query, mesh: true, limit: LIMITS.pageTasksMax },
+      [seesCommands ? 'text' : 'name']: text || undefined,
+    })
+    const rows = tasks.map((task) => ({
+      ...listedTask(task, asked.self),
+      command: seesCommands ? commandLine(task.argv).slice(0, LIMITS.pageCommandCharsMax) : undefined,
+    }))
+    return { ...page, tasks: rows }
+  },
   task: async (asked) => {
-    const id = taskId(fromJson(taskSchema, asked.body, 'request').taskId)
-    const control = allowed(asked, 'logs')
-    const detail = await control.task(id)
-    const explanation = detail.state === 'queued' ? await control.explain(id) : undefined
-    return { detail, explanation, output: await outputOf(control, id) }
+    const control = allowed(asked, 'task')
+    const detail = await control.task(taskId(fromJson(taskSchema, asked.body, 'request').taskId))
+    const content = abilitiesOf(asked).output ? await contentOf(control, detail) : undefined
+    return { task: listedTask(detail, asked.self), content }
+  },
+  output: (asked) => {
+    const { taskId: id, from } = fromJson(outputSchema, asked.body, 'request')
+    return outputPiece(allowed(asked, 'logs'), taskId(id), from)
+  },
+  search: (asked) => {
+    const { taskId: id, text } = fromJson(searchSchema, asked.body, 'request')
+    return searchOutput(allowed(asked, 'logs'), taskId(id), text)
+  },
+  curves: (asked) => {
+    const { taskIds, metric } = fromJson(curvesSchema, asked.body, 'request')
+    const sources = { control: allowed(asked, 'artifacts'), self: asked.self, may: asked.browser.may }
+    return curvesOf(
+      sources,
+      taskIds.map((id) => taskId(id)),
+      metric,
+    )
   },
   stop: async (asked) => {
-    const request = fromJson(cancelRequestSchema, asked.body, 'request')
-    if (request.node !== asked.self) await allowed(asked, 'cancelAt').cancelAt(request)
-    else await allowed(asked, 'cancel').cancel(taskId(request.taskId))
+    const { taskId: id, node = asked.self } = fromJson(stopSchema, asked.body, 'request')
+    if (node !== asked.self) await allowed(asked, 'cancelAt').cancelAt({ taskId: id, node })
+    else await allowed(asked, 'cancel').cancel(taskId(id))
     return {}
+  },
+  retry: async (asked) => {
+    const { taskId: id, onlyFailed } = fromJson(retrySchema, asked.body, 'request')
+    return { taskId: (await allowed(asked, 'retry').retry(taskId(id), { onlyFailed })).taskId }
   },
   drain: async (asked) => {
     const order = { field: 'maintenance', reason: undefined, until: undefined, drainMs: undefined } as const
@@ -106,6 +175,7 @@ function abilitiesOf({ browser, rights }: Asked): PageCalls['look']['gets']['may
     artifacts: may('artifacts', 'artifacts'),
     stop: may('stop', 'cancel'),
     stopAny: may('stop', 'cancelAt'),
+    runAgain: may('stop', 'retry'),
     drain: may('drain', 'order'),
     stopLending: may('drain', 'lend'),
   }
@@ -122,15 +192,4 @@ function allowed({ rights, control }: Asked, call: UsedCall): Asked['control'] {
   const refusal = rights.refusalHere(USED_CALLS[call].roles)
   if (refusal !== undefined) throw refusal
   return control
-}
-
-async function outputOf(control: CoreClient, id: TaskId): Promise<readonly string[]> {
-  const output = new OutputLines()
-  await control.logs(
-    id,
-    { follow: false, tail: { bytes: LIMITS.pageOutputBytesMax } },
-    async (event) => (event.type === 'output' ? output.add(event.chunk) : undefined),
-    new AbortController().signal,
-  )
-  return output.lines
 }

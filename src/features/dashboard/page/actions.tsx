@@ -2,12 +2,13 @@
 
 import type { VNode } from 'preact'
 import { orderText, sentencesOf } from '../../../cli/render/index.ts'
+import { hasEnded, stopsAt } from '../../overview/render/index.ts'
 import type { MeshMachineView, MeshTaskView } from '../../overview/spec.ts'
 import type { PageCalls } from '../spec.ts'
 import { call } from './calls.ts'
 import type { Action, Scene } from './scene.ts'
 
-async function told<Name extends keyof PageCalls>(
+export async function told<Name extends keyof PageCalls>(
   name: Name,
   asks: PageCalls[Name]['asks'],
   success: (value: PageCalls[Name]['gets']) => string,
@@ -16,7 +17,7 @@ async function told<Name extends keyof PageCalls>(
   return answer.failure === undefined ? success(answer.value) : sentencesOf(answer.failure)
 }
 
-function ActionButton({
+export function ActionButton({
   scene,
   of,
   title,
@@ -37,10 +38,11 @@ function ActionButton({
 export function Stop({ task, scene }: { task: MeshTaskView; scene: Scene }): VNode | null {
   const { taskId, name, node, submitter } = task
   const isOwn = submitter === scene.view.node
-  if (!scene.view.tasks.includes(task) || !(isOwn ? scene.may.stop : scene.may.stopAny)) return null
+  if (hasEnded(task) || !(isOwn ? scene.may.stop : scene.may.stopAny)) return null
   const question = `Stop "${name}"${node === undefined ? '' : ` on ${node}`}?`
-  const done = (): string => `"${name}" ${isOwn ? 'was stopped' : 'is being stopped'}.`
-  const run = (): Promise<string> => told('stop', { taskId, node: submitter }, done)
+  const asked = stopsAt(task, scene.view)
+  const done = (): string => `"${name}" ${asked === undefined ? 'was stopped' : 'is being stopped'}.`
+  const run = (): Promise<string> => told('stop', { taskId, node: asked }, done)
   return <ActionButton scene={scene} label="Stop" of={name} question={question} run={run} />
 }
 

@@ -1,4 +1,4 @@
-/** The root component: problems, machines, tasks, and the open dialog. */
+/** The root component: the navigation, the overview or another view, and the open dialog. */
 
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
@@ -7,16 +7,17 @@ import type { PageCalls } from '../spec.ts'
 import { SignOut } from './actions.tsx'
 import { Banners, Trouble } from './banners.tsx'
 import type { Failure } from './calls.ts'
-import { refresh, useLive, useNow, useOpened } from './live.ts'
-import { MachineDetails } from './machine-details.tsx'
+import { DIALOGS, refresh, useLive, useNow, useOpened } from './live.ts'
 import { Machines } from './machines.tsx'
+import { OnDemand } from './on-demand.tsx'
 import { Dialog, Sentence } from './parts.tsx'
 import type { Action, Scene } from './scene.ts'
-import { TaskDetails } from './task-details.tsx'
 import { Tasks } from './tasks.tsx'
 
 /** Long enough to read an error with its remedy. */
 const NOTE_MS = 10_000
+
+const VIEWS = ['Overview', 'Tasks', 'Schedules', 'Models'] as const
 
 /** @param refusal why the link with which the page was opened did not work. */
 export function App({ refusal }: { refusal: Failure | undefined }): VNode {
@@ -45,7 +46,7 @@ function Mesh({ look, failure, heardAt }: MeshProps): VNode {
   const { begin, question, note } = useActions()
   const isOld = failure !== undefined || now - heardAt >= OLD_MS
   const scene: Scene = { ...look, begin, time: view.atUnixMs + (isOld ? 0 : now - heardAt) }
-  const details = detailsOf(opened, scene)
+  const shownView = VIEWS.find((name) => name.toLowerCase() === opened.get('view')) ?? 'Overview'
   useEffect(() => {
     document.title = `Populi on ${view.node}`
   }, [view.node])
@@ -57,8 +58,10 @@ function Mesh({ look, failure, heardAt }: MeshProps): VNode {
           {isOld ? `not live: ${timeSince(heardAt, now)} old` : 'live'}
         </span>
         <p class="dim">{summaryOf(view).join(' · ')}</p>
+        <Navigation current={shownView} />
         <input
           type="search"
+          hidden={shownView !== 'Overview'}
           placeholder="Filter"
           aria-label="Filter machines and tasks"
           onInput={({ currentTarget }) => setFilter(currentTarget.value.trim())}
@@ -66,8 +69,15 @@ function Mesh({ look, failure, heardAt }: MeshProps): VNode {
       </header>
       <Trouble failure={failure} />
       <main class={isOld ? 'old' : undefined}>
-        <Banners banners={view.banners} />
-        <Lists filter={filter} scene={scene} />
+        {shownView === 'Overview' ? (
+          <Overview filter={filter} scene={scene} />
+        ) : (
+          <OnDemand>
+            {({ AllTasks, Schedules, Models }) =>
+              ({ Tasks: <AllTasks scene={scene} />, Schedules: <Schedules />, Models: <Models /> })[shownView]
+            }
+          </OnDemand>
+        )}
       </main>
       <footer>
         <p class="dim">
@@ -75,26 +85,46 @@ function Mesh({ look, failure, heardAt }: MeshProps): VNode {
         </p>
         <SignOut scene={scene} />
       </footer>
-      {details === undefined ? (
-        note
+      {DIALOGS.some((kind) => opened.has(kind)) ? (
+        <OnDemand>
+          {({ Details }) => (
+            <Details opened={opened} scene={scene} isOld={isOld} onClose={close}>
+              <Trouble failure={failure} />
+              {note}
+            </Details>
+          )}
+        </OnDemand>
       ) : (
-        <Dialog kind="details" label="Details" onClose={close}>
-          <Trouble failure={failure} />
-          <div class={isOld ? 'sheet old' : 'sheet'}>{details}</div>
-          {note}
-        </Dialog>
+        note
       )}
       {question}
     </>
   )
 }
 
-function Lists({ filter, scene }: { filter: string; scene: Scene }): VNode {
+function Navigation({ current }: { current: string }): VNode {
+  return (
+    <nav>
+      {VIEWS.map((name) => (
+        <a
+          key={name}
+          href={`#view=${name.toLowerCase()}`}
+          aria-current={name === current ? 'page' : undefined}
+        >
+          {name}
+        </a>
+      ))}
+    </nav>
+  )
+}
+
+function Overview({ filter, scene }: { filter: string; scene: Scene }): VNode {
   const { machines, running, waiting, ended } = shown(scene.view, filter)
   const more = machines.reduce((sum, { moreTasks }) => sum + moreTasks, 0)
   const none = (text: string): string => (filter === '' ? text : 'No task matches.')
   return (
     <>
+      <Banners banners={scene.view.banners} />
       <Machines machines={machines} scene={scene} />
       <Tasks
         title="Running"
@@ -105,19 +135,12 @@ function Lists({ filter, scene }: { filter: string; scene: Scene }): VNode {
       <Tasks title="Waiting, and why" tasks={waiting} none={none('Nothing waits.')} scene={scene} />
       {more > 0 && (
         <p class="wide dim">
-          <Sentence text={`And ${counted(more, 'task')} more: \`populi tasks\` lists those of a machine.`} />
+          <a href="#view=tasks">And {counted(more, 'task')} more</a>
         </p>
       )}
       <Tasks isWide title="Ended" tasks={ended} scene={scene} />
     </>
   )
-}
-
-function detailsOf(opened: URLSearchParams, scene: Scene): VNode | undefined {
-  const taskId = opened.get('task')
-  if (taskId !== null) return <TaskDetails key={taskId} taskId={taskId} scene={scene} />
-  const machine = scene.view.machines.find(({ nodeId }) => nodeId === opened.get('machine'))
-  return machine && <MachineDetails key={machine.nodeId} machine={machine} scene={scene} />
 }
 
 /** Asks for confirmation if an action needs it, and shows its result. */
@@ -141,7 +164,7 @@ function useActions(): { begin: Scene['begin']; question: VNode | undefined; not
         </p>
         <form method="dialog">
           <button type="submit">Go back</button>
-          <button type="submit" class="danger" onClick={() => run(asked)}>
+          <button type="submit" class={asked.isHarmless ? 'primary' : 'danger'} onClick={() => run(asked)}>
             {asked.label}
           </button>
         </form>

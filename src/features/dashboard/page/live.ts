@@ -18,11 +18,22 @@ interface Live<Name extends keyof PageCalls> {
   readonly heardAt: number
 }
 
+interface Polling<Name extends keyof PageCalls> {
+  readonly pollMs?: number
+  readonly timeoutMs?: number
+  /** Whether this answer needs no further poll. */
+  readonly isFinal?: (value: PageCalls[Name]['gets']) => boolean
+}
+
 /** Makes every `useLive` poll at once. */
 export const refresh = (): void => void document.dispatchEvent(new Event(CHANGED))
 
 /** Polls while the tab is visible, so a hidden tab costs the mesh nothing. */
-export function useLive<Name extends keyof PageCalls>(name: Name, asks: PageCalls[Name]['asks']): Live<Name> {
+export function useLive<Name extends keyof PageCalls>(
+  name: Name,
+  asks: PageCalls[Name]['asks'],
+  { pollMs = POLL_MS, timeoutMs = TIMEOUT_MS, isFinal }: Polling<Name> = {},
+): Live<Name> {
   const [live, setLive] = useState<Live<Name>>({ heardAt: 0 })
   useLayoutEffect(() => {
     let timer = 0
@@ -31,12 +42,13 @@ export function useLive<Name extends keyof PageCalls>(name: Name, asks: PageCall
     let report: PageCalls['look']['asks'] = {}
     const ask = async (): Promise<void> => {
       const [turn, from] = [++newest, Date.now()]
-      const { value, failure } = await call(name, { ...asks, ...report }, TIMEOUT_MS)
+      const { value, failure } = await call(name, { ...asks, ...report }, timeoutMs)
       if (turn !== newest) return
       report = value !== undefined && failedFrom !== undefined ? { backAfterMs: Date.now() - failedFrom } : {}
       failedFrom = value === undefined ? from : undefined
       setLive((last) => (value === undefined ? { ...last, failure } : { value, heardAt: Date.now() }))
-      const pauseMs = Math.min(POLL_MS, POLL_MS - (Date.now() - from))
+      if (value !== undefined && isFinal?.(value) === true) return left.abort()
+      const pauseMs = Math.min(pollMs, pollMs - (Date.now() - from))
       timer = window.setTimeout(askIfSeen, Math.max(PAUSE_MS_MIN, pauseMs))
     }
     const askIfSeen = (): void => {
@@ -66,9 +78,15 @@ export function useNow(): number {
   return Date.now()
 }
 
-export const linkTo = (kind: 'machine' | 'task', id: string): string => `#${kind}=${encodeURIComponent(id)}`
+/** The URL of the present view without a dialog, such as `#view=tasks`. It is empty for the overview. */
+const viewHash = (): string => /^#view=\w+/.exec(location.hash)?.[0] ?? ''
 
-/** The open machine or task is kept in the URL, so that the back button of a phone closes it. */
+export const DIALOGS = ['machine', 'task', 'compare'] as const
+
+export const linkTo = (kind: (typeof DIALOGS)[number], id: string): string =>
+  `${viewHash() === '' ? '#' : `${viewHash()}&`}${kind}=${encodeURIComponent(id)}`
+
+/** The view and the open machine or task are kept in the URL, so that the back button of a phone works. */
 export function useOpened(): readonly [opened: URLSearchParams, close: () => void] {
   const [hash, setHash] = useState(location.hash)
   useLayoutEffect(() => {
@@ -77,8 +95,8 @@ export function useOpened(): readonly [opened: URLSearchParams, close: () => voi
     return () => removeEventListener('hashchange', follow)
   }, [])
   const close = (): void => {
-    history.replaceState(null, '', location.pathname)
-    setHash('')
+    history.replaceState(null, '', location.pathname + viewHash())
+    setHash(location.hash)
   }
   return [new URLSearchParams(hash.slice(1)), close]
 }

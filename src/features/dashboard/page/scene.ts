@@ -6,6 +6,8 @@ export interface Action {
   readonly label: string
   /** Asked first, if the page cannot undo the change. */
   readonly question?: string
+  /** The change destroys nothing. */
+  readonly isHarmless?: boolean
   /** Resolves to the sentence that tells the result. */
   readonly run: () => Promise<string>
 }

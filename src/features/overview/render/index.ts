@@ -1,4 +1,7 @@
 /** The sentences that the dashboard shares with `populi top`. They run in a browser, so they use nothing of Node.js. */
+
+export { hasEnded, type ListedTask, listedTask, unaskedText } from './listed-task.ts'
+export { type ModelsSummary, modelsSummary } from './models.ts'
 export {
   awayText,
   counted,
@@ -14,8 +17,10 @@ export {
   OLD_MS,
   progress,
   shown,
+  stopsAt,
   summaryOf,
   timeSince,
   waitingReasons,
 } from './overview.ts'
+export { NO_SCHEDULES, type RunSummary, type ScheduleSummary, scheduleSummary } from './schedules.ts'
 export { type Meter, metersOf } from './usage.ts'

@@ -1,17 +1,18 @@
 /** An opened machine: its facts, the last hour of its GPUs, and what happened to it. */
 
 import type { VNode } from 'preact'
-import { eventSentence, sentenceOf } from '../../../cli/render/index.ts'
-import { type Gpu, gib, gpuWork, isThere, machineNotes, metersOf } from '../../overview/render/index.ts'
-import type { MeshMachineView } from '../../overview/spec.ts'
-import { Drain, StopLending } from './actions.tsx'
-import { Banners } from './banners.tsx'
-import { Chart, degrees, percent } from './chart.tsx'
-import { useLive } from './live.ts'
-import { Meters, placeOf } from './machines.tsx'
-import { Facts, Heading, History, Tags } from './parts.tsx'
-import type { Scene } from './scene.ts'
-import { Tasks } from './tasks.tsx'
+import { eventSentence, sentenceOf } from '../../../../cli/render/index.ts'
+import { type Gpu, gib, gpuWork, isThere, machineNotes, metersOf } from '../../../overview/render/index.ts'
+import type { MeshMachineView } from '../../../overview/spec.ts'
+import { Drain, StopLending } from '../actions.tsx'
+import { Banners } from '../banners.tsx'
+import { Chart, degrees, percent } from '../chart.tsx'
+import { useLive } from '../live.ts'
+import { Meters, placeOf } from '../machines.tsx'
+import { Tags } from '../parts.tsx'
+import type { Scene } from '../scene.ts'
+import { Tasks } from '../tasks.tsx'
+import { Facts, Heading, History } from './parts.tsx'
 
 export function MachineDetails({ machine, scene }: { machine: MeshMachineView; scene: Scene }): VNode {
   const { nodeId, role = 'admin', authority, gpus, others } = machine

@@ -2,19 +2,17 @@
 
 import type { VNode } from 'preact'
 import { useEffect, useMemo, useState } from 'preact/hooks'
-import { KiB, MiB, sizeText } from '../../../base/index.ts'
-import type { ArtifactView } from '../../artifacts/spec.ts'
-import { Trouble } from './banners.tsx'
-import { type Answer, call } from './calls.ts'
-import { useLive } from './live.ts'
-import { Output } from './parts.tsx'
+import { KiB, MiB, sizeText } from '../../../../base/index.ts'
+import type { ArtifactView } from '../../../artifacts/spec.ts'
+import { Trouble } from '../banners.tsx'
+import { type Answer, call } from '../calls.ts'
+import { useLive } from '../live.ts'
+import { bytesOf, Output, SLOW_TIMEOUT_MS, save } from './parts.tsx'
 
-/** The newest few are shown without a click, unless they would cost a phone much. */
+/** The newest few are shown without a click, unless they are tables or would cost a phone much. */
 const UNFOLDED_MAX = 4
 const UNFOLDED_BYTES_MAX = MiB
 const TEXT_BYTES_MAX = 256 * KiB
-/** The largest artifact over a slow mobile link. */
-const TIMEOUT_MS = 120_000
 
 export function Artifacts({ taskId }: { taskId: string }): VNode | null {
   const { artifacts = [], trouble } = useLive('artifacts', { taskId }).value ?? {}
@@ -37,14 +35,14 @@ export function Artifacts({ taskId }: { taskId: string }): VNode | null {
 type ArtifactProps = ArtifactView & { readonly taskId: string; readonly isNew: boolean }
 
 function Artifact({ taskId, name, bytes, atUnixMs, isNew }: ArtifactProps): VNode {
-  const [isOpen, setOpen] = useState(isNew && bytes <= UNFOLDED_BYTES_MAX)
+  const [isOpen, setOpen] = useState(isNew && bytes <= UNFOLDED_BYTES_MAX && !/\.(csv|jsonl)$/.test(name))
   const [isLoading, setLoading] = useState(false)
   const [got, setGot] = useState<Answer<'artifact'> & { atUnixMs: number }>()
   useEffect(() => {
     if (!isOpen) return setGot(undefined)
     if (isLoading || got?.atUnixMs === atUnixMs) return
     setLoading(true)
-    void call('artifact', { taskId, name }, TIMEOUT_MS).then((answer) => {
+    void call('artifact', { taskId, name }, SLOW_TIMEOUT_MS).then((answer) => {
       setGot({ ...answer, atUnixMs })
       setLoading(false)
     })
@@ -61,19 +59,14 @@ function Artifact({ taskId, name, bytes, atUnixMs, isNew }: ArtifactProps): VNod
 }
 
 function Content({ name, base64 }: { name: string; base64: string }): VNode {
-  const bytes = useMemo(() => Uint8Array.from(atob(base64), (sign) => sign.charCodeAt(0)), [base64])
+  const bytes = useMemo(() => bytesOf(base64), [base64])
   const picture = /\.(png|jpe?g|gif|webp|avif|svg)$/.exec(name.toLowerCase())?.[1]?.replace('svg', 'svg+xml')
   const isText = picture === undefined && bytes.length <= TEXT_BYTES_MAX && !bytes.includes(0)
-  const save = (): void => {
-    const href = URL.createObjectURL(new Blob([bytes], { type: 'application/octet-stream' }))
-    Object.assign(document.createElement('a'), { href, download: name }).click()
-    setTimeout(() => URL.revokeObjectURL(href), TIMEOUT_MS)
-  }
   return (
     <>
       {picture !== undefined && <img alt={name} src={`data:image/${picture};base64,${base64}`} />}
       {isText && <Output text={new TextDecoder().decode(bytes)} />}
-      <button type="button" aria-label={`Save ${name}`} onClick={save}>
+      <button type="button" aria-label={`Save ${name}`} onClick={() => save(name, [bytes])}>
         Save
       </button>
     </>

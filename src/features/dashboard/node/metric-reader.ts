@@ -1,0 +1,93 @@
+/** Finds the metrics of a training in lines of output, CSV or JSON Lines, and turns each into a curve. */
+
+import { LIMITS } from '../../../base/index.ts'
+import type { Curve } from '../spec.ts'
+
+type Row = readonly (readonly [name: string, value: number])[]
+
+/** The names that count the progress, the finest first. */
+const AXES = ['step', 'global_step', 'steps', 'iteration', 'iter', 'epoch']
+const NUMBER = String.raw`[-+]?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?`
+/** Such as `loss=0.31`, `'eval_loss': 0.31`, `val loss 0.31` and `Epoch [3/10]`. */
+const PRINTED = new RegExp(
+  String.raw`(?<![\w/-])((?:(?:train|training|val|valid|validation|eval|test) )?[\w/-]{0,30}loss[\w/-]{0,30}|${AXES.join('|')})['"]?(?: ?[:=] *| +)['"[]?(${NUMBER})`,
+  'gi',
+)
+
+interface Samples {
+  readonly axis: string | undefined
+  readonly steps: number[]
+  readonly values: number[]
+}
+
+export class MetricReader {
+  private readonly metrics = new Map<string, Samples>()
+  private readonly rowOf: (line: string) => Row
+  private columns: readonly string[] | undefined
+
+  constructor(format: 'output' | 'csv' | 'jsonl') {
+    this.rowOf = { output: printedRow, jsonl: jsonRow, csv: (line: string) => this.csvRow(line) }[format]
+  }
+
+  add(line: string): void {
+    const row = new Map(
+      this.rowOf(line).flatMap(([name, value]) =>
+        Number.isFinite(value) ? [[name.toLowerCase(), value]] : [],
+      ),
+    )
+    const axis = AXES.find((name) => row.has(name))
+    for (const [name, value] of row) {
+      if (AXES.includes(name) || name === '') continue
+      if (!this.metrics.has(name) && this.metrics.size < LIMITS.pageMetricsMax)
+        this.metrics.set(name, { axis, steps: [], values: [] })
+      const samples = this.metrics.get(name)
+      samples?.values.push(value)
+      samples?.steps.push(row.get(samples.axis ?? '') ?? Number.NaN)
+    }
+  }
+
+  /** A single value is no curve. */
+  curves(): ReadonlyMap<string, Curve> {
+    return new Map(
+      [...this.metrics].flatMap(([name, samples]) =>
+        samples.values.length < 2 ? [] : [[name, curveOf(samples)]],
+      ),
+    )
+  }
+
+  private csvRow(line: string): Row {
+    const cells = line.split(/[,;\t]/).map((cell) => cell.trim().replace(/^"(.*)"$/, '$1'))
+    this.columns ??= cells
+    return this.columns.flatMap((name, at) =>
+      cells[at] && Number.isNaN(Number(name)) ? [[name, Number(cells[at])] as const] : [],
+    )
+  }
+}
+
+const printedRow = (line: string): Row =>
+  /loss/i.test(line) ? [...line.matchAll(PRINTED)].map(([, name = '', value]) => [name, Number(value)]) : []
+
+function jsonRow(line: string): Row {
+  try {
+    return Object.entries(JSON.parse(line)).filter(
+      (pair): pair is [string, number] => typeof pair[1] === 'number',
+    )
+  } catch {
+    return []
+  }
+}
+
+/** Samples are counted if their steps are missing or begin again. Neighbours are averaged until the curve has few enough points. */
+function curveOf({ axis, steps, values }: Samples): Curve {
+  const rises = steps.every((step, at) => step >= (steps[at - 1] ?? step)) && steps[0] !== steps.at(-1)
+  const xs = rises ? steps : values.map((_, at) => at + 1)
+  const size = Math.ceil(values.length / LIMITS.pageCurvePointsMax)
+  const points = Array.from({ length: Math.ceil(values.length / size) }, (_, at) => {
+    const mean = (all: readonly number[], digits: number): number => {
+      const part = all.slice(at * size, (at + 1) * size)
+      return Number(part.reduce((sum, one) => sum + one / part.length, 0).toPrecision(digits))
+    }
+    return [mean(xs, 9), mean(values, 5)] as const
+  })
+  return { axis: (rises && axis) || 'sample', points, last: values.at(-1) ?? 0 }
+}

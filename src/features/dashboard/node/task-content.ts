@@ -1,0 +1,48 @@
+/** The parts of an opened task that need the right `output`. */
+
+import { sizeText, toCodedError } from '../../../base/index.ts'
+import { capital, homeRemarks, sentencesOf, staysText } from '../../../cli/render/index.ts'
+import type { CoreClient, TaskDetailView } from '../../../node/control/index.ts'
+import { counted } from '../../overview/render/index.ts'
+import type { TaskContent } from '../spec.ts'
+import { lastLines } from './task-output.ts'
+
+export async function contentOf(control: CoreClient, detail: TaskDetailView): Promise<TaskContent> {
+  const { taskId, state, source, array } = detail
+  const waitsForMachine = state === 'queued' && source === undefined && array === undefined
+  const [explanation, output] = await Promise.all([
+    waitsForMachine ? control.explain(taskId) : undefined,
+    outputOf(control, detail),
+  ])
+  return { detail, explanation, output, files: filesOf(detail) }
+}
+
+async function outputOf(
+  control: CoreClient,
+  { taskId, source }: TaskDetailView,
+): Promise<TaskContent['output']> {
+  if (source === 'history') return { missing: 'Its output is no longer kept.' }
+  try {
+    const lines = await lastLines(control, taskId)
+    return lines.length === 0 ? { missing: 'It has printed nothing.' } : { lines }
+  } catch (thrown) {
+    return { missing: sentencesOf(toCodedError(thrown)) }
+  }
+}
+
+function filesOf(task: TaskDetailView): readonly string[] {
+  if (task.folder === undefined) return []
+  const { path, git, home } = task.folder
+  const commit =
+    git === undefined ? '' : `, at commit ${git.commit.slice(0, 8)}${git.isDirty ? ' with changes' : ''}`
+  const names = home?.names.map((name) => `\`${name}\``) ?? []
+  const more = home !== undefined && home.files > names.length ? ` and ${home.files - names.length} more` : ''
+  return [
+    `the folder \`${path}\` is uploaded with it${commit}`,
+    home?.state === 'home' && home.files > 0
+      ? `downloaded ${counted(home.files, 'file')} (${sizeText(home.bytes)}): ${names.join(', ')}${more}`
+      : undefined,
+    ...homeRemarks(task),
+    staysText(task),
+  ].flatMap((line, at) => (line === undefined ? [] : [`${at < 2 ? capital(line) : line}.`]))
+}

@@ -1,0 +1,112 @@
+/** Collects one metric of several tasks, from their artifacts and their output. */
+
+import { LIMITS, type NodeId, type TaskId, toCodedError } from '../../../base/index.ts'
+import type { Client, CoreClient } from '../../../node/control/index.ts'
+import type { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
+import type { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
+import { hasEnded, type ListedTask, listedTask } from '../../overview/render/index.ts'
+import type { Curve, PageCalls, PageRight, TaskCurve } from '../spec.ts'
+import { MetricReader } from './metric-reader.ts'
+import { LineSplitter, readOutput } from './task-output.ts'
+
+interface Sources {
+  readonly control: CoreClient & Client<typeof ARTIFACT_CALLS & typeof ANYWHERE_CALLS>
+  readonly self: NodeId
+  readonly may: readonly PageRight[]
+}
+
+type Curves = ReadonlyMap<string, Curve>
+
+export async function curvesOf(
+  sources: Sources,
+  ids: readonly TaskId[],
+  wanted: string | undefined,
+): Promise<PageCalls['curves']['gets']> {
+  const chosen = await Promise.all(ids.slice(0, LIMITS.pageCurvesMax).map((id) => find(sources, id)))
+  const all = [...new Map(chosen.flatMap(({ tasks }) => tasks).map((one) => [one.taskId, one])).values()]
+  const read = await Promise.all(all.slice(0, LIMITS.pageCurvesMax).map((task) => readTask(sources, task)))
+  const metrics = [...new Set(read.flatMap(({ curves }) => [...curves.keys()]))]
+  const metric =
+    metrics.find((name) => name === wanted) ??
+    metrics.find((name) => name === 'loss') ??
+    metrics.find((name) => name.includes('loss')) ??
+    metrics[0]
+  return {
+    ...{ metrics, metric, hasMore: Math.max(ids.length, all.length) > LIMITS.pageCurvesMax },
+    tasks: read.map(({ curves, hasFailed: _, ...task }) => ({ ...task, curve: curves.get(metric ?? '') })),
+    isFinal: chosen.every(({ isFinal }) => isFinal) && !read.some(({ hasFailed }) => hasFailed),
+  }
+}
+
+type Named = Pick<ListedTask, 'taskId' | 'name'>
+
+/** The task, or its newest members, the oldest of them first. `readTask` reports a task that cannot be found. */
+async function find(
+  { control, self }: Sources,
+  taskId: TaskId,
+): Promise<{ tasks: readonly Named[]; isFinal: boolean }> {
+  try {
+    const task = listedTask(await control.task(taskId), self)
+    if (!task.hasMembers) return { tasks: [task], isFinal: hasEnded(task) }
+    const { tasks } = await control.searchTasks({
+      mesh: true,
+      partOf: taskId,
+      limit: LIMITS.pageCurvesMax + 1,
+    })
+    const members = tasks.map((member) => listedTask(member, self))
+    return { tasks: members.toReversed(), isFinal: hasEnded(task) }
+  } catch {
+    return { tasks: [{ taskId, name: `task ${taskId}` }], isFinal: false }
+  }
+}
+
+/** Never rejects, so that one task whose machine is away does not hide the curves of the others. */
+async function readTask(
+  sources: Sources,
+  { taskId, name }: Named,
+): Promise<Omit<TaskCurve, 'curve'> & { curves: Curves; hasFailed: boolean }> {
+  const { control, may } = sources
+  const none = { taskId, name, curves: new Map(), note: undefined, hasFailed: false }
+  try {
+    const { source, outputBytes, outputBytesKept } = await control.task(taskId)
+    if (source === 'history') return { ...none, note: 'its output is no longer kept' }
+    const written = await fromArtifacts(sources, taskId)
+    if (written.size > 0 || !may.includes('output')) return { ...none, curves: written }
+    const tail = { bytes: LIMITS.pageCurveOutputBytesMax }
+    const curves = await parsed('output', (take) => readOutput(control, taskId, tail, take))
+    const isCut = outputBytes > Math.min(tail.bytes, outputBytesKept)
+    return { ...none, curves, note: isCut ? 'from the end of its output' : undefined }
+  } catch (thrown) {
+    return { ...none, hasFailed: true, note: toCodedError(thrown).message }
+  }
+}
+
+async function fromArtifacts({ control }: Sources, id: TaskId): Promise<Curves> {
+  const { artifacts } = await control.artifacts(id, { fetches: false })
+  const tables = artifacts
+    .filter(({ name }) => /\.(csv|jsonl)$/.test(name))
+    .slice(0, LIMITS.pageCurveFilesMax)
+  const curves = new Map<string, Curve>()
+  for (const { name } of tables) {
+    const found = await parsed(name.endsWith('.csv') ? 'csv' : 'jsonl', (take) =>
+      control.artifact(id, { name }, async ({ chunk }) => take(chunk), new AbortController().signal),
+    )
+    // A table of predictions or of data has numbers too.
+    const isTraining = [...found].some(([metric, { axis }]) => metric.includes('loss') || axis !== 'sample')
+    if (isTraining)
+      for (const [metric, curve] of found)
+        curves.set(curves.has(metric) ? `${metric} (${name})` : metric, curve)
+  }
+  return curves
+}
+
+async function parsed(
+  format: ConstructorParameters<typeof MetricReader>[0],
+  read: (take: (chunk: Uint8Array) => void) => Promise<void>,
+): Promise<Curves> {
+  const reader = new MetricReader(format)
+  const splitter = new LineSplitter((line) => reader.add(line))
+  await read((chunk) => splitter.add(chunk))
+  splitter.end()
+  return reader.curves()
+}

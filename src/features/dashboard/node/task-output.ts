@@ -1,0 +1,102 @@
+/** Reads the output of a task for the page: its end, pieces for a download, and the lines that contain a text. */
+
+import { stripVTControlCharacters } from 'node:util'
+import { LIMITS, type TaskId } from '../../../base/index.ts'
+import type { CoreClient, LogRequest } from '../../../node/control/index.ts'
+import { OutputLines } from '../../overview/index.ts'
+import type { PageCalls } from '../spec.ts'
+
+type Logs = Pick<CoreClient, 'logs'>
+
+export function readOutput(
+  control: Logs,
+  id: TaskId,
+  tail: LogRequest['tail'],
+  take: (chunk: Uint8Array) => void,
+): Promise<void> {
+  return control.logs(
+    id,
+    { follow: false, tail },
+    async (event) => (event.type === 'output' ? take(event.chunk) : undefined),
+    new AbortController().signal,
+  )
+}
+
+export async function lastLines(control: Logs, id: TaskId): Promise<readonly string[]> {
+  const output = new OutputLines()
+  await readOutput(control, id, { bytes: LIMITS.pageOutputBytesMax }, (chunk) => output.add(chunk))
+  return output.lines
+}
+
+export async function outputPiece(
+  control: Logs,
+  id: TaskId,
+  from: number,
+): Promise<PageCalls['output']['gets']> {
+  const full = new AbortController()
+  const chunks: Uint8Array[] = []
+  let [next, bytes] = [from, 0]
+  try {
+    await control.logs(
+      id,
+      { follow: false, tail: { from } },
+      async (event) => {
+        if (full.signal.aborted) return
+        next += event.type === 'output' ? event.chunk.length : event.bytes
+        if (event.type !== 'output') return
+        chunks.push(event.chunk)
+        bytes += event.chunk.length
+        if (bytes >= LIMITS.pageDownloadPieceBytesMax) full.abort()
+      },
+      full.signal,
+    )
+  } catch (thrown) {
+    if (!full.signal.aborted) throw thrown
+  }
+  return { base64: Buffer.concat(chunks).toString('base64'), next: full.signal.aborted ? next : undefined }
+}
+
+export async function searchOutput(
+  control: Logs,
+  id: TaskId,
+  text: string,
+): Promise<PageCalls['search']['gets']> {
+  const wanted = text.toLowerCase()
+  const lines: string[] = []
+  let count = 0
+  const splitter = new LineSplitter((line) => {
+    if (line.toLowerCase().includes(wanted) && ++count <= LIMITS.pageMatchesMax) lines.push(line)
+  })
+  await readOutput(control, id, undefined, (chunk) => splitter.add(chunk))
+  splitter.end()
+  return { lines, count }
+}
+
+/** Passes on each line without colours. Each state of a progress bar is a line, and a very long line is passed in parts. */
+export class LineSplitter {
+  private readonly decoder = new TextDecoder()
+  private readonly take: (line: string) => void
+  private rest = ''
+
+  constructor(take: (line: string) => void) {
+    this.take = take
+  }
+
+  add(chunk: Uint8Array): void {
+    const lines = (this.rest + this.decoder.decode(chunk, { stream: true })).split(/[\r\n]/)
+    this.rest = lines.pop() ?? ''
+    for (const line of lines) this.pass(line)
+    if (this.rest.length > LIMITS.pageLineCharsMax) this.end()
+  }
+
+  end(): void {
+    this.pass(this.rest)
+    this.rest = ''
+  }
+
+  private pass(line: string): void {
+    const max = LIMITS.pageLineCharsMax
+    for (let at = 0; at < line.length; at += max)
+      this.take(stripVTControlCharacters(line.slice(at, at + max)))
+  }
+}

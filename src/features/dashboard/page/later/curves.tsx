@@ -1,0 +1,151 @@
+/** One metric of several tasks in one chart, such as their loss. */
+
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import type { PageCalls, TaskCurve } from '../../spec.ts'
+import { linkTo, useLive } from '../live.ts'
+import { Sentence } from '../parts.tsx'
+import { Refusal, SLOW_TIMEOUT_MS } from './parts.tsx'
+
+/** Each poll reads megabytes of output. */
+const POLL_MS = 10_000
+/** Further curves have the same colours, and are dashed. */
+const COLOURS = ['cyan', 'orange', 'green', 'purple', 'red', 'dim']
+/** The coordinates of the chart run from 0 to this. */
+const SIDE = 1000
+const GRID = [0, 0.25, 0.5, 0.75, 1]
+const HOW =
+  'No curve was found. A task has one if it prints lines such as `step 10 loss 0.31`, or writes a CSV or JSONL file into `$POPULI_ARTIFACTS`.'
+
+const styleOf = (at: number): string =>
+  `${COLOURS[at % COLOURS.length]}${at < COLOURS.length ? '' : ' dashed'}`
+const short = (value: number): string =>
+  value !== 0 && Math.abs(value) < 0.001
+    ? value.toExponential(1)
+    : `${Math.abs(value) < 1000 ? Number(value.toPrecision(3)) : Math.round(value)}`
+
+export function Curves({
+  taskIds,
+  saysIfEmpty = false,
+}: {
+  taskIds: readonly string[]
+  saysIfEmpty?: boolean
+}): VNode | null {
+  const [metric, setMetric] = useState<string>()
+  const [wantsLog, setLog] = useState(false)
+  const isFinal = (value: PageCalls['curves']['gets']): boolean => value.isFinal
+  const { value, failure } = useLive(
+    'curves',
+    { taskIds, metric },
+    { pollMs: POLL_MS, timeoutMs: SLOW_TIMEOUT_MS, isFinal },
+  )
+  if (value?.metric === undefined && !saysIfEmpty) return null
+  if (value === undefined)
+    return failure === undefined ? <p class="dim">Reading…</p> : <Refusal failure={failure} />
+  const { tasks, metrics, hasMore } = value
+  return (
+    <section aria-label="Curves">
+      {value.metric === undefined ? (
+        <p>
+          <Sentence text={HOW} />
+        </p>
+      ) : (
+        <>
+          <div class="tools">
+            <h2>Curves</h2>
+            <select
+              aria-label="Metric"
+              value={metric ?? value.metric}
+              onChange={({ currentTarget }) => setMetric(currentTarget.value)}
+            >
+              {metrics.map((name) => (
+                <option key={name}>{name}</option>
+              ))}
+            </select>
+            <label>
+              <input type="checkbox" onChange={({ currentTarget }) => setLog(currentTarget.checked)} /> Log
+              scale
+            </label>
+          </div>
+          <Plot tasks={tasks} metric={value.metric} isLog={wantsLog} />
+        </>
+      )}
+      <ul class="legend">
+        {tasks.map(({ taskId, name, curve, note }, at) => (
+          <li key={taskId}>
+            <i class={styleOf(at)} />
+            <a href={linkTo('task', taskId)}>{name}</a>{' '}
+            <span class="dim">
+              {[curve === undefined ? 'no values' : short(curve.last), note].filter(Boolean).join(', ')}
+            </span>
+          </li>
+        ))}
+      </ul>
+      {hasMore && (
+        <p class="dim">
+          The chart has only {tasks.length} of the tasks. The list of tasks lets you choose them.
+        </p>
+      )}
+    </section>
+  )
+}
+
+function Plot({
+  tasks,
+  metric,
+  isLog,
+}: {
+  tasks: readonly TaskCurve[]
+  metric: string
+  isLog: boolean
+}): VNode {
+  const lines = tasks.map(({ curve }) =>
+    (curve?.points ?? []).flatMap(([x, y]) =>
+      isLog && y <= 0 ? [] : [[x, isLog ? Math.log10(y) : y] as const],
+    ),
+  )
+  const [xs, ys] = [rangeOf(lines.flat().map(([x]) => x)), rangeOf(lines.flat().map(([, y]) => y))]
+  const place = (value: number, { from, span }: Range): number => Math.round(((value - from) / span) * SIDE)
+  const axes = new Set(tasks.flatMap(({ curve }) => curve?.axis ?? []))
+  return (
+    <div class="plot">
+      <div class="scale dim">
+        {GRID.map((share) => ys.from + share * ys.span).map((y) => (
+          <span key={y}>{short(isLog ? 10 ** y : y)}</span>
+        ))}
+      </div>
+      <svg
+        viewBox={`0 0 ${SIDE} ${SIDE}`}
+        preserveAspectRatio="none"
+        role="img"
+        aria-label={`Chart of ${metric}`}
+      >
+        <path d={GRID.map((share) => `M0 ${share * SIDE}H${SIDE}`).join('')} />
+        {lines.map((points, at) => (
+          <polyline
+            key={tasks[at]?.taskId}
+            class={styleOf(at)}
+            points={points.map(([x, y]) => `${place(x, xs)},${SIDE - place(y, ys)}`).join(' ')}
+          >
+            <title>{tasks[at]?.name}</title>
+          </polyline>
+        ))}
+      </svg>
+      <div class="axis dim">
+        <span>{short(xs.from)}</span>
+        <span>{[...axes].join(' or ')}</span>
+        <span>{short(xs.from + xs.span)}</span>
+      </div>
+    </div>
+  )
+}
+
+interface Range {
+  readonly from: number
+  readonly span: number
+}
+
+function rangeOf(values: readonly number[]): Range {
+  const from = values.length === 0 ? 0 : Math.min(...values)
+  return { from, span: Math.max(from, ...values) - from || 1 }
+}

@@ -1,0 +1,42 @@
+/** The dialog of an opened task, machine or comparison. */
+
+import type { ComponentChildren, VNode } from 'preact'
+import { Dialog } from '../parts.tsx'
+import type { Scene } from '../scene.ts'
+import { Curves } from './curves.tsx'
+import { MachineDetails } from './machine-details.tsx'
+import { Heading } from './parts.tsx'
+import { TaskDetails } from './task-details.tsx'
+
+interface DetailsProps {
+  readonly opened: URLSearchParams
+  readonly scene: Scene
+  readonly isOld: boolean
+  readonly onClose: () => void
+  /** The messages that the dialog would otherwise cover. */
+  readonly children: ComponentChildren
+}
+
+export function Details({ opened, scene, isOld, onClose, children }: DetailsProps): VNode {
+  return (
+    <Dialog kind="details" label="Details" onClose={onClose}>
+      {children}
+      <div class={isOld ? 'sheet old' : 'sheet'}>{contentOf(opened, scene)}</div>
+    </Dialog>
+  )
+}
+
+function contentOf(opened: URLSearchParams, scene: Scene): VNode {
+  const [taskId, compared] = [opened.get('task'), opened.get('compare')]
+  if (taskId !== null) return <TaskDetails key={taskId} taskId={taskId} scene={scene} />
+  if (compared !== null)
+    return (
+      <>
+        <Heading title="Compare tasks" />
+        <Curves taskIds={compared.split(',')} saysIfEmpty />
+      </>
+    )
+  const machine = scene.view.machines.find(({ nodeId }) => nodeId === opened.get('machine'))
+  if (machine === undefined) return <Heading title="The mesh has no such machine" />
+  return <MachineDetails key={machine.nodeId} machine={machine} scene={scene} />
+}

@@ -1,0 +1,65 @@
+/** The end of a task's output, with a search in all of it and a download. */
+
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import { sentencesOf } from '../../../../cli/render/index.ts'
+import { counted } from '../../../overview/render/index.ts'
+import { call } from '../calls.ts'
+import { useLive } from '../live.ts'
+import type { Scene } from '../scene.ts'
+import { bytesOf, Output, Refusal, Search, SLOW_TIMEOUT_MS, save } from './parts.tsx'
+
+interface OutputProps {
+  readonly taskId: string
+  readonly name: string
+  readonly lines: readonly string[]
+  readonly scene: Scene
+}
+
+export function TaskOutput({ taskId, name, lines, scene }: OutputProps): VNode {
+  const [text, setText] = useState('')
+  const run = (): Promise<string> => download(taskId, `${name}-${taskId}.log`)
+  return (
+    <>
+      <div class="tools">
+        <Search label="Search the output" onSearch={setText} />
+        <button type="button" onClick={() => scene.begin({ label: 'Download', run })}>
+          Download
+        </button>
+      </div>
+      {text === '' ? <Output text={lines.join('\n')} /> : <Matches key={text} taskId={taskId} text={text} />}
+    </>
+  )
+}
+
+/** A search reads all output, so it is not repeated. */
+function Matches(asks: { taskId: string; text: string }): VNode {
+  const { value, failure } = useLive('search', asks, { timeoutMs: SLOW_TIMEOUT_MS, isFinal: () => true })
+  if (value === undefined)
+    return failure === undefined ? <p class="dim">Searching…</p> : <Refusal failure={failure} />
+  const { lines, count } = value
+  return (
+    <>
+      <p class="dim">
+        {counted(count, 'line')} found{count > lines.length && `; these are the first ${lines.length}`}
+      </p>
+      {count > 0 && <Output text={lines.join('\n')} follows={false} />}
+    </>
+  )
+}
+
+async function download(taskId: string, file: string): Promise<string> {
+  const pieces: Uint8Array<ArrayBuffer>[] = []
+  for (let from: number | undefined = 0; from !== undefined; ) {
+    const { value, failure }: Awaited<ReturnType<typeof call<'output'>>> = await call(
+      'output',
+      { taskId, from },
+      SLOW_TIMEOUT_MS,
+    )
+    if (value === undefined) return sentencesOf(failure)
+    pieces.push(bytesOf(value.base64))
+    from = value.next
+  }
+  save(file, pieces)
+  return `The output is saved as ${file}.`
+}

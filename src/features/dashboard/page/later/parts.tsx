@@ -1,0 +1,98 @@
+/** Small parts of the details and the further views. */
+import type { ComponentChildren, VNode } from 'preact'
+import { useLayoutEffect, useRef } from 'preact/hooks'
+import { Trouble } from '../banners.tsx'
+import type { Failure } from '../calls.ts'
+
+/** The largest artifact over a slow mobile link. */
+export const SLOW_TIMEOUT_MS = 120_000
+/** A search begins when the user has stopped typing for this long. */
+const TYPING_MS = 300
+
+/** An error of the node. The page as a whole says when the node does not answer. */
+export const Refusal = ({ failure }: { failure: Failure | undefined }): VNode => (
+  <Trouble failure={failure?.code === undefined ? undefined : failure} />
+)
+
+export function Search({ label, onSearch }: { label: string; onSearch: (text: string) => void }): VNode {
+  const timer = useRef(0)
+  const onInput = ({ currentTarget: { value } }: { currentTarget: HTMLInputElement }): void => {
+    clearTimeout(timer.current)
+    timer.current = window.setTimeout(() => onSearch(value.trim()), TYPING_MS)
+  }
+  return <input type="search" placeholder={label} aria-label={label} onInput={onInput} />
+}
+
+export const bytesOf = (base64: string): Uint8Array<ArrayBuffer> =>
+  Uint8Array.from(atob(base64), (sign) => sign.charCodeAt(0))
+
+export function save(name: string, pieces: Uint8Array<ArrayBuffer>[]): void {
+  const href = URL.createObjectURL(new Blob(pieces, { type: 'application/octet-stream' }))
+  Object.assign(document.createElement('a'), { href, download: name }).click()
+  setTimeout(() => URL.revokeObjectURL(href), SLOW_TIMEOUT_MS)
+}
+
+/** Names and values. A missing value takes no line. */
+export function Facts({ of }: { of: Readonly<Record<string, ComponentChildren>> }): VNode {
+  const known = Object.entries(of).filter(([, value]) => value !== undefined && value !== '')
+  return (
+    <dl>
+      {known.map(([name, value]) => (
+        <div key={name}>
+          <dt>{name}</dt>
+          <dd>{value}</dd>
+        </div>
+      ))}
+    </dl>
+  )
+}
+
+const MOMENT: Intl.DateTimeFormatOptions = { dateStyle: 'short', timeStyle: 'medium' }
+let moments: Intl.DateTimeFormat | undefined
+
+/** Times are in the zone of the browser. */
+export function History({ of }: { of: readonly (readonly [atUnixMs: number, text: string])[] }): VNode {
+  moments ??= new Intl.DateTimeFormat(undefined, MOMENT)
+  const { format } = moments
+  return (
+    <ol class="history">
+      {of.map(([atUnixMs, text], at) => (
+        <li key={at}>
+          <time>{format(atUnixMs)}</time> <span>{text}</span>
+        </li>
+      ))}
+    </ol>
+  )
+}
+
+/** The first line of an opened machine or task. @param children its buttons. */
+export function Heading({ title, children }: { title: string; children?: ComponentChildren }): VNode {
+  return (
+    <form method="dialog" class="heading">
+      <h2>{title}</h2>
+      {children}
+      <button type="submit" autofocus>
+        Close
+      </button>
+    </form>
+  )
+}
+
+/** A reader who is this near to the end of the output wants to follow it. */
+const AT_END_PIXELS = 24
+
+/** Follows the end. The text stands still while a person has scrolled up or has selected a part of it. */
+export function Output({ text, follows = true }: { text: string; follows?: boolean }): VNode {
+  const element = useRef<HTMLPreElement>(null)
+  useLayoutEffect(() => {
+    const pre = element.current
+    if (pre === null || pre.textContent === text) return
+    const selection = getSelection()
+    const isSelected = selection?.isCollapsed === false && pre.contains(selection.anchorNode)
+    if (isSelected || pre.scrollHeight - pre.scrollTop - pre.clientHeight > AT_END_PIXELS) return
+    pre.textContent = text
+    if (follows) pre.scrollTop = pre.scrollHeight
+  })
+  // biome-ignore lint/a11y/noNoninteractiveTabindex: The keyboard must be able to scroll it.
+  return <pre ref={element} tabIndex={0} />
+}

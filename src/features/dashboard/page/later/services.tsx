@@ -1,0 +1,93 @@
+/** The views of schedules and of models. */
+
+import type { VNode } from 'preact'
+import { NO_SCHEDULES, type RunSummary, type ScheduleSummary } from '../../../overview/render/index.ts'
+import { linkTo, useLive } from '../live.ts'
+import { Sentence, Tags } from '../parts.tsx'
+import { Reasons } from '../tasks.tsx'
+import { Refusal } from './parts.tsx'
+
+/** Each poll of the models asks every model server. */
+const MODELS_POLL_MS = 10_000
+
+export function Schedules(): VNode {
+  const { value, failure } = useLive('schedules', {})
+  return (
+    <section aria-label="Schedules" class="wide stack">
+      <Refusal failure={failure} />
+      {value && (
+        <ul class="card">
+          {value.schedules.map((schedule) => (
+            <Schedule key={schedule.name} {...schedule} />
+          ))}
+          {value.schedules.length === 0 && (
+            <li class="dim">
+              <Sentence text={NO_SCHEDULES} />
+            </li>
+          )}
+        </ul>
+      )}
+    </section>
+  )
+}
+
+function Schedule({ name, when, next, trouble, runs: [last, ...earlier] }: ScheduleSummary): VNode {
+  return (
+    <li class="service">
+      <div class="subject">
+        <i class={`dot ${last?.colour ?? 'hollow'}`} />
+        <b>{name}</b>
+        <p class="dim">{when}</p>
+      </div>
+      <p>{next}</p>
+      <div>
+        {last === undefined ? <p class="dim">has not run yet</p> : <Run {...last} />}
+        {earlier.length > 0 && (
+          <details>
+            <summary class="dim">Earlier runs</summary>
+            {earlier.map((run) => (
+              <Run key={run.run} {...run} />
+            ))}
+          </details>
+        )}
+        {trouble !== undefined && <Reasons of={[trouble]} />}
+      </div>
+    </li>
+  )
+}
+
+function Run({ run, taskId, text }: RunSummary): VNode {
+  return (
+    <p class="run">
+      {taskId === undefined ? `Run ${run}` : <a href={linkTo('task', taskId)}>Run {run}</a>} {text}
+    </p>
+  )
+}
+
+export function Models(): VNode {
+  const { value, failure } = useLive('models', {}, { pollMs: MODELS_POLL_MS })
+  const { models = [], notes = [] } = value ?? {}
+  return (
+    <section aria-label="Models" class="wide stack">
+      <Refusal failure={failure} />
+      {models.length > 0 && (
+        <ul class="card">
+          {models.map(({ name, about, machines }) => (
+            <li key={name} class="service">
+              <div>
+                <b>{name}</b>
+                <p class="dim">{about}</p>
+              </div>
+              <Tags spans={machines} />
+            </li>
+          ))}
+        </ul>
+      )}
+      {notes.map((note) => (
+        <p key={note} class="dim">
+          <Sentence text={note} />
+        </p>
+      ))}
+    </section>
+  )
+}

@@ -1,0 +1,138 @@
+/** An opened task of any machine. */
+
+import type { VNode } from 'preact'
+import { commandLine } from '../../../../base/index.ts'
+import { ago, sentenceOf } from '../../../../cli/render/index.ts'
+import { hasEnded, type ListedTask, named, waitingReasons } from '../../../overview/render/index.ts'
+import type { TaskContent } from '../../spec.ts'
+import { ActionButton, Stop, told } from '../actions.tsx'
+import { linkTo, useLive } from '../live.ts'
+import { Sentence } from '../parts.tsx'
+import type { Scene } from '../scene.ts'
+import { Reasons } from '../tasks.tsx'
+import { Artifacts } from './artifacts.tsx'
+import { Curves } from './curves.tsx'
+import { TaskOutput } from './output.tsx'
+import { Facts, Heading, History, Refusal } from './parts.tsx'
+import { TaskPages } from './task-list.tsx'
+
+const NO_RIGHT = 'this browser may not read it; `populi dashboard --may` gives the right `output`'
+
+export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene }): VNode {
+  const { view, time, may } = scene
+  const { value, failure } = useLive('task', { taskId })
+  const { task: listed, content } = value ?? {}
+  // The overview also has the tasks of machines that do not share their details.
+  const seen = [...view.tasks, ...view.ended].find((one) => one.taskId === taskId)
+  const task = listed ?? seen
+  const { typedOn, partOf, source, hasMembers } = listed ?? {}
+  const facts = {
+    State: task && named((listed?.array === undefined && seen?.now) || task.now, view),
+    Submitted: task && `${ago(time - task.createdUnixMs)} on ${typedOn ?? task.submitter}`,
+    Keeper: typedOn && task?.submitter,
+    Lease: task?.leaseId,
+    Task: taskId,
+    'Member of': partOf && <a href={linkTo('task', partOf)}>task {partOf}</a>,
+    Command: content && <code class="lines">{commandLine(content.detail.argv)}</code>,
+    Error: content?.detail.error,
+    Output: may.output ? undefined : <Sentence text={NO_RIGHT} />,
+  }
+  const hasResults = may.artifacts && listed !== undefined && source !== 'history' && source !== 'note'
+  return (
+    <>
+      <Heading title={task?.name ?? 'Task'}>
+        {task && <Stop task={task} scene={scene} />}
+        {listed && <RunAgain task={listed} scene={scene} />}
+      </Heading>
+      <Refusal failure={failure} />
+      {source === 'worker' && (
+        <p class="banner yellow">Its submitter is away. This is what its worker has.</p>
+      )}
+      <Facts of={facts} />
+      {content === undefined && seen?.state === 'queued' && <Reasons of={waitingReasons(seen, view)} />}
+      {hasResults && <Curves key={listed.state} taskIds={[taskId]} />}
+      {hasMembers && (
+        <section aria-label="Members">
+          <h2>Members</h2>
+          <TaskPages query={{ partOf: taskId }} scene={scene} />
+        </section>
+      )}
+      {hasResults && <Artifacts taskId={taskId} />}
+      {listed && content && <Course {...content} name={listed.name} scene={scene} />}
+    </>
+  )
+}
+
+function RunAgain({ task, scene }: { task: ListedTask; scene: Scene }): VNode | null {
+  const { taskId, name, array, source } = task
+  if (!scene.may.runAgain || !hasEnded(task) || source !== undefined) return null
+  const button = (label: string, question: string, onlyFailed: boolean): VNode => {
+    const run = (): Promise<string> =>
+      told('retry', { taskId, onlyFailed }, (made) => {
+        location.assign(linkTo('task', made.taskId))
+        return `"${name}" was submitted again as task ${made.taskId}.`
+      })
+    return <ActionButton scene={scene} label={label} of={name} question={question} run={run} isHarmless />
+  }
+  const isPartlyDone = array !== undefined && array.completed > 0 && array.completed < array.size
+  return (
+    <>
+      {isPartlyDone &&
+        button('Run failed again', `Submit the members of "${name}" that did not complete again?`, true)}
+      {button('Run again', `Submit "${name}" again, with the same command and options?`, false)}
+    </>
+  )
+}
+
+function Course({
+  detail,
+  explanation,
+  output,
+  files,
+  name,
+  scene,
+}: TaskContent & { name: string; scene: Scene }): VNode {
+  const changes = (explanation?.nodes ?? []).map(({ node, eligible, conditions }) =>
+    named(`on ${node}: ${eligible ? 'nothing, it fits there' : conditions.join('; ')}`, scene.view),
+  )
+  const history = detail.history.map(({ atUnixMs, state, node, reason }) => {
+    const where = node === undefined ? '' : ` (${node})`
+    return [atUnixMs, `${state}${where}${reason === undefined ? '' : `: ${sentenceOf(reason)}`}`] as const
+  })
+  return (
+    <>
+      {changes.length > 0 && (
+        <section>
+          <h2>What must change</h2>
+          <Reasons of={changes} />
+        </section>
+      )}
+      <section aria-label="Output">
+        <h2>Output</h2>
+        {'missing' in output ? (
+          <p class="dim">
+            <Sentence text={output.missing} />
+          </p>
+        ) : (
+          <TaskOutput taskId={detail.taskId} name={name} lines={output.lines} scene={scene} />
+        )}
+      </section>
+      {files.length > 0 && (
+        <section aria-label="Files">
+          <h2>Files</h2>
+          {files.map((line) => (
+            <p key={line}>
+              <Sentence text={line} />
+            </p>
+          ))}
+        </section>
+      )}
+      {history.length > 0 && (
+        <section>
+          <h2>History</h2>
+          <History of={history} />
+        </section>
+      )}
+    </>
+  )
+}

@@ -1,0 +1,186 @@
+/** The list of the tasks of all machines, with search, a filter for states, and pages. */
+
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import { ago, stateColour } from '../../../../cli/render/index.ts'
+import type { TaskCursor, TaskState } from '../../../../node/control/index.ts'
+import { type ListedTask, unaskedText } from '../../../overview/render/index.ts'
+import type { PageCalls } from '../../spec.ts'
+import { Stop } from '../actions.tsx'
+import { linkTo, useLive } from '../live.ts'
+import { Sentence } from '../parts.tsx'
+import type { Scene } from '../scene.ts'
+import { Refusal, Search } from './parts.tsx'
+
+type Query = PageCalls['tasks']['asks']
+
+const STATES: Readonly<Record<string, readonly TaskState[] | undefined>> = {
+  'All states': undefined,
+  Unfinished: ['queued', 'placing', 'leasing', 'offered', 'running', 'fallback'],
+  Completed: ['completed'],
+  Failed: ['failed'],
+  Cancelled: ['cancelled'],
+}
+
+/** The tasks whose curves are to be compared. */
+interface Choice {
+  readonly taskIds: readonly string[]
+  readonly set: (taskIds: readonly string[]) => void
+}
+
+export function AllTasks({ scene }: { scene: Scene }): VNode {
+  const [text, setText] = useState('')
+  const [state, setState] = useState('')
+  const [taskIds, set] = useState<readonly string[]>([])
+  return (
+    <section aria-label="All tasks" class="wide stack">
+      <div class="tools sticky">
+        <Search
+          label={scene.may.output ? 'Search by name, command or id' : 'Search by whole name'}
+          onSearch={setText}
+        />
+        <select aria-label="State" onChange={({ currentTarget }) => setState(currentTarget.value)}>
+          {Object.keys(STATES).map((name) => (
+            <option key={name}>{name}</option>
+          ))}
+        </select>
+        {taskIds.length > 0 && (
+          <>
+            <button
+              type="button"
+              class="primary"
+              onClick={() => location.assign(linkTo('compare', taskIds.join()))}
+            >
+              Compare {taskIds.length}
+            </button>
+            <button type="button" onClick={() => set([])}>
+              Clear
+            </button>
+          </>
+        )}
+      </div>
+      <TaskPages
+        key={`${state} ${text}`}
+        query={{ text, states: STATES[state] }}
+        scene={scene}
+        choice={scene.may.artifacts ? { taskIds, set } : undefined}
+      />
+    </section>
+  )
+}
+
+interface ListProps {
+  readonly scene: Scene
+  readonly choice?: Choice | undefined
+}
+
+export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNode {
+  const [cursors, setCursors] = useState<readonly TaskCursor[]>([])
+  const { value, failure } = useLive('tasks', { ...query, before: cursors.at(-1) })
+  if (value === undefined) return <Refusal failure={failure} />
+  const { tasks, next, unasked } = value
+  const older = (): void => {
+    // A second click may come before the page that the first one asked for.
+    if (next !== undefined && next.taskId !== cursors.at(-1)?.taskId) setCursors([...cursors, next])
+  }
+  return (
+    <div class="stack">
+      <Refusal failure={failure} />
+      {unasked.map((one) => (
+        <p key={one.node} class="banner yellow">
+          <Sentence text={unaskedText(one)} />
+        </p>
+      ))}
+      <ul class="card">
+        {tasks.map((task) => (
+          <Row key={task.taskId} task={task} {...list} />
+        ))}
+        {tasks.length === 0 && <li class="dim">No task was found.</li>}
+      </ul>
+      {(cursors.length > 0 || next !== undefined) && (
+        <div class="tools pages">
+          <button
+            type="button"
+            disabled={cursors.length === 0}
+            onClick={() => setCursors(cursors.slice(0, -1))}
+          >
+            Newer
+          </button>
+          <span class="dim">Page {cursors.length + 1}</span>
+          <button type="button" disabled={next === undefined} onClick={older}>
+            Older
+          </button>
+        </div>
+      )}
+    </div>
+  )
+}
+
+function Row({ task, ...list }: ListProps & { task: PageCalls['tasks']['gets']['tasks'][number] }): VNode {
+  const { scene, choice } = list
+  const {
+    taskId,
+    name,
+    state,
+    now,
+    command,
+    createdUnixMs,
+    submitter,
+    typedOn = submitter,
+    hasMembers,
+  } = task
+  const [isOpen, setOpen] = useState(false)
+  return (
+    <li class="listed">
+      <div class="task">
+        {choice && <Chooser task={task} {...choice} />}
+        <div class="subject">
+          <i class={`dot ${state === 'queued' ? 'hollow' : stateColour(state)}`} />
+          <a href={linkTo('task', taskId)}>{name}</a> <span class="command dim">{command}</span>
+          <p class="dim">
+            {now} · {ago(scene.time - createdUnixMs)} from {typedOn}
+          </p>
+          {task.array && <Progress {...task.array} />}
+        </div>
+        {hasMembers && (
+          <button
+            type="button"
+            aria-label={`Members of ${name}`}
+            aria-expanded={isOpen}
+            onClick={() => setOpen(!isOpen)}
+          >
+            {isOpen ? 'Fold' : 'Members'}
+          </button>
+        )}
+        <Stop task={task} scene={scene} />
+      </div>
+      {isOpen && <TaskPages query={{ partOf: taskId }} {...list} />}
+    </li>
+  )
+}
+
+function Chooser({ task, taskIds, set }: Choice & { task: ListedTask }): VNode {
+  const { taskId, name } = task
+  const isChosen = taskIds.includes(taskId)
+  return (
+    <label class="chooser" title="Compare its curves">
+      <input
+        type="checkbox"
+        aria-label={`Compare ${name}`}
+        checked={isChosen}
+        onChange={() => set(isChosen ? taskIds.filter((one) => one !== taskId) : [...taskIds, taskId])}
+      />
+    </label>
+  )
+}
+
+function Progress({ size, completed, failed, unfinished }: NonNullable<ListedTask['array']>): VNode {
+  const parts = Object.entries({ green: completed, red: failed, cyan: unfinished })
+  return (
+    <div class="progress">
+      {parts.map(([colour, members]) => (
+        <i key={colour} class={colour} style={{ width: `${(100 * members) / size}%` }} />
+      ))}
+    </div>
+  )
+}
