@@ -61,6 +61,17 @@ test.runIf(isHere)(
     await expect.poll(() => stateOf('attic', other), PATIENT).toBe('cancelled')
     await window.shows('Nothing runs and nothing waits.')
 
+    await window.press('t')
+    await window.shows(/ALL TASKS\n +"tests" cancelled on attic .* from attic\n +"train llama" cancelled/)
+    await window.press('Down', 'l')
+    await window.shows(/Output of "tests"\nhello$/m)
+    await window.press('s')
+    await window.shows('There are no schedules')
+    await window.press('m')
+    await window.shows('The model proxy of this machine is off')
+    await window.press('q')
+    await window.shows(/CPU \d+ % of \d+ cores? +RAM .* GiB +Disk .* free/)
+
     await window.press('q')
     await window.shows(/home>\s*$/)
     expect(await window.modes()).toEqual(IN_ORDER)

@@ -2,8 +2,10 @@
 import { once } from 'node:events'
 import { createServer, request } from 'node:http'
 import { text } from 'node:stream/consumers'
-import { expect, onTestFinished, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { LIMITS } from '../../src/base/index.ts'
+import { NIGHTLY } from '../features/overview/sample-lists.ts'
+import { DETAIL } from '../node/control/fake-control.ts'
 import { served } from './support/served.ts'
 
 async function send(url: string, method: string, headers = {}, body = '') {
@@ -27,6 +29,13 @@ test('no call is answered without a key, and none starts a command or invites a 
     'look',
     'machine',
     'task',
+    'tasks',
+    'output',
+    'search',
+    'curves',
+    'schedules',
+    'models',
+    'retry',
     'artifacts',
     'artifact',
     'stop',
@@ -118,6 +127,9 @@ test('the page of a submitter may stop its own tasks, and change nothing else', 
     expect(await call(url, name, key, { taskId: '83', node: 'laptop', on: true })).toMatchObject({
       code: 'role.not_allowed',
     })
+  const searches = vi.spyOn(control, 'searchTasks')
+  await call(url, 'tasks', key)
+  expect(searches.mock.calls).toMatchObject([[{ mesh: false }]])
   await call(url, 'stop', key, { taskId: '81', node: 'desk' })
   expect(control).toMatchObject({ cancelled: ['81'], cancelledAt: [], ordered: [] })
 })
@@ -167,9 +179,48 @@ test('a browser has the rights of its newest link, and no others', async () => {
   const { key } = await signIn((await dashboard.link({ may: ['see'] })).link)
   const asks = { taskId: '81', node: 'desk', name: 'loss.png', on: true }
   expect(Object.values((await call(url, 'look', key)).may)).not.toContain(true)
-  for (const name of ['task', 'artifacts', 'artifact', 'stop', 'drain', 'stop-lending'])
+  for (const name of [
+    'output',
+    'search',
+    'curves',
+    'artifacts',
+    'artifact',
+    'stop',
+    'retry',
+    'drain',
+    'stop-lending',
+  ])
     expect(await call(url, name, key, asks)).toMatchObject({ code: 'page.no_right' })
   await signIn((await dashboard.link({ may: ['stop'] })).link, key)
   expect(await call(url, 'stop', key, asks)).toEqual({})
   expect(await call(url, 'drain', key, asks)).toMatchObject({ code: 'page.no_right' })
+})
+
+test('without the right output, no command, error or printed value is shown or can be searched for', async () => {
+  const { url, link, dashboard, control } = await served()
+  const { taskId } = DETAIL
+  control.detail = {
+    ...DETAIL,
+    name: 'train',
+    argv: ['train', '--password=hunter2'],
+    error: 'hunter2 is wrong',
+  }
+  control.tasks = () => [control.detail]
+  control.schedules = async () => ({ schedules: [NIGHTLY], noLeaderSinceUnixMs: undefined })
+  control.onLogs = (_, report) =>
+    report({ type: 'output', stream: 'stdout', chunk: Buffer.from('hunter2_loss 2\nhunter2_loss 1\n') })
+  const answers = async (key: string) => {
+    const names = ['tasks', 'task', 'curves', 'schedules']
+    const all = await Promise.all(names.map((name) => call(url, name, key, { taskId, taskIds: [taskId] })))
+    expect(all.filter((answer) => 'code' in answer)).toEqual([])
+    const found = async (text: string) => (await call(url, 'tasks', key, { text })).tasks.length
+    return [
+      names.filter((_, at) => JSON.stringify(all[at]).includes('hunter2')),
+      await found('=hunt'),
+      await found('train'),
+    ]
+  }
+  expect(await answers((await signIn(link)).key)).toEqual([['tasks', 'task', 'curves'], 1, 1])
+  const phone = await signIn((await dashboard.link({ may: ['see', 'artifacts', 'stop'] })).link)
+  expect(await answers(phone.key)).toEqual([[], 0, 1])
 })

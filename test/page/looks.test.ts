@@ -4,11 +4,14 @@ import axe from 'axe-core'
 import type { Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
 import { BreakableLink } from '../../bootstrap/bench/breakable-link.ts'
-import { DETAIL } from '../node/control/fake-control.ts'
+import { LIMITS, taskId, unixMs } from '../../src/base/index.ts'
+import { PATIENT } from '../e2e/support/mesh.ts'
+import { MODELS, NIGHTLY, SWEEP } from '../features/overview/sample-lists.ts'
+import { DETAIL, DONE } from '../node/control/fake-control.ts'
 import { busyGpu, machine, meshTask, OVERVIEW } from '../node/control/fake-overview.ts'
 import { HOUSEHOLD } from './support/household.ts'
 import { served } from './support/served.ts'
-import { region, shows, withChromium } from './support/tabs.ts'
+import { button, region, shows, withChromium } from './support/tabs.ts'
 
 const tab = withChromium()
 const PHONE = { width: 360, height: 740 }
@@ -38,6 +41,11 @@ test.each([
   async (colorScheme, device, viewport) => {
     const { link, control } = await served(HOUSEHOLD)
     control.task = async (taskId) => ({ ...DETAIL, taskId })
+    control.tasks = () => [SWEEP, DONE]
+    control.schedules = async () => ({ schedules: [NIGHTLY], noLeaderSinceUnixMs: undefined })
+    control.models = async () => MODELS
+    control.onLogs = (_, report) =>
+      report({ type: 'output', stream: 'stdout', chunk: Buffer.from('step 1 loss 2\nstep 2 loss 1\n') })
     const page = await tab(link, { colorScheme, viewport })
     await shows(region(page, 'Waiting, and why'), 'must be given back by "train llama"')
     await page.evaluate(axe.source)
@@ -48,9 +56,51 @@ test.each([
     await page.goBack()
     await page.getByRole('link', { name: 'train llama' }).click()
     await shows(page.locator('pre'), 'step 1')
+    await region(page, 'Curves').waitFor()
     await examine(page, `task-${device}`)
+    await button(page, 'Close').click()
+    for (const [view, text] of Object.entries({
+      Tasks: /sweep[\s\S]*7 of 12 completed, 1 failed/,
+      Schedules: /nightly[\s\S]*next in .* on attic[\s\S]*Run 7 failed on attic with exit code 3/,
+      Models: /qwen3:14b[\s\S]*desk: loaded, 2 requests\s+attic: on disk/,
+    })) {
+      await page.getByRole('link', { name: view }).click()
+      await shows(page.locator('main'), text)
+      await examine(page, `${view.toLowerCase()}-${device}`)
+    }
   },
 )
+
+test('the list of all tasks has pages, and a search or a state begins at the first one', async () => {
+  const { link, control } = await served()
+  control.tasks = () =>
+    Array.from({ length: LIMITS.pageTasksMax + 2 }, (_, at) => ({
+      ...{ ...DONE, taskId: taskId(`${900 + at}`), name: `job-${at}`, createdUnixMs: unixMs(at) },
+      state: at === 5 ? 'failed' : 'completed',
+    }))
+  const page = await tab(link)
+  const names = () => expect.poll(() => page.locator('.listed a').allInnerTexts(), PATIENT)
+  await page.getByRole('link', { name: 'Tasks' }).click()
+  await names().toHaveLength(LIMITS.pageTasksMax)
+  await button(page, 'Older').click()
+  await names().toEqual(['job-1', 'job-0'])
+  await button(page, 'Newer').click()
+  await names().toHaveLength(LIMITS.pageTasksMax)
+  await button(page, 'Older').click()
+  await page.getByLabel('State').selectOption('Failed')
+  await names().toEqual(['job-5'])
+  await page.getByLabel('State').selectOption('All states')
+  await page.getByLabel('Search by name').fill('JOB-17')
+  await names().toEqual(['job-17'])
+})
+
+test('a part of the page that cannot be loaded says so, and a reload brings it', async () => {
+  const page = await tab((await served()).link)
+  await page.route(/later-/, (route) => route.abort(), { times: 1 })
+  await page.getByRole('link', { name: 'Schedules' }).click()
+  await button(page, 'Reload').click()
+  await shows(page, 'There are no schedules')
+})
 
 test('the keyboard alone opens a machine, drains it, and stops a task after a question', async () => {
   const { link, control } = await served({ banners: [] })

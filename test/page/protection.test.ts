@@ -79,14 +79,20 @@ test('markup in names, faults and output stays text', async () => {
     tasks: [meshTask(DETAIL.taskId, markup)],
     banners: [{ code: 'warning', node: undefined, subject: markup, fault: markup, remedy: `\`${markup}\`` }],
   })
+  control.detail = { ...DETAIL, name: markup, argv: [markup] }
+  control.tasks = () => [control.detail]
   control.onLogs = (_, report) => report({ type: 'output', stream: 'stdout', chunk: Buffer.from(markup) })
   const page = await tab(link)
   await page.getByRole('link', { name: markup }).click()
   for (const part of ['pre', '.banner', '.machine', '.heading']) await shows(page.locator(part), markup)
   expect(await page.locator('img').count()).toBe(0)
+  await button(page, 'Close').click()
+  await page.getByRole('link', { name: 'Tasks' }).click()
+  await shows(page.locator('.command'), markup)
+  expect(await page.locator('img').count()).toBe(0)
 })
 
-test('the first view takes four requests and less than 45 KiB, all from the node; eight tabs load', async () => {
+test('the first view takes four requests and less than 30 KiB, all from the node; eight tabs load', async () => {
   const { url, link } = await served()
   const first = await tab(link)
   await shows(first, 'train llama')
@@ -100,5 +106,5 @@ test('the first view takes four requests and less than 45 KiB, all from the node
     await shows(page, 'train llama')
   }
   expect([...asked].sort()).toEqual(['', 'api/look', 'page.css', 'page.js'].map((path) => url + path))
-  expect([...bytes.values()].reduce((sum, one) => sum + one)).toBeLessThan(45 * 1024)
+  expect([...bytes.values()].reduce((sum, one) => sum + one)).toBeLessThan(30 * 1024)
 })

@@ -8,8 +8,9 @@ import { z } from 'zod'
 import { type Clock, CodedError, commandLine, LIMITS, type NodeId, taskId } from '../../../base/index.ts'
 import { type Client, CORE_CALLS, taskQuerySchema } from '../../../node/control/index.ts'
 import { type EventSink, fromJson } from '../../../node/index.ts'
-import type { Guard } from '../../../node/roles/index.ts'
+import { ADMIN, type Guard } from '../../../node/roles/index.ts'
 import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
+import { fetchArtifact } from '../../artifacts/index.ts'
 import { ARTIFACT_CALLS } from '../../artifacts/spec.ts'
 import { MODELS_CALLS } from '../../models/spec.ts'
 import { listedTask, modelsSummary, scheduleSummary } from '../../overview/render/index.ts'
@@ -79,15 +80,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   },
   artifact: async (asked) => {
     const { taskId: id, name } = fromJson(artifactSchema, asked.body, 'request')
-    const chunks: Uint8Array[] = []
-    const { signal } = new AbortController()
-    await allowed(asked, 'artifact').artifact(
-      taskId(id),
-      { name },
-      async ({ chunk }) => void chunks.push(chunk),
-      signal,
-    )
-    return { base64: Buffer.concat(chunks).toString('base64') }
+    return { base64: (await fetchArtifact(allowed(asked, 'artifact'), taskId(id), name)).toString('base64') }
   },
   machine: async (asked) => {
     const { node } = fromJson(machineSchema, asked.body, 'request')
@@ -104,7 +97,7 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
     // A search in commands would tell what they contain.
     const seesCommands = asked.browser.may.includes('output')
     const { tasks, ...page } = await allowed(asked, 'searchTasks').searchTasks({
-      ...{ ...query, mesh: true, limit: LIMITS.pageTasksMax },
+      ...{ ...query, mesh: seesMesh(asked), limit: LIMITS.pageTasksMax },
       [seesCommands ? 'text' : 'name']: text || undefined,
     })
     const rows = tasks.map((task) => ({
@@ -129,7 +122,12 @@ const CALLS: { readonly [Call in Name]: (asked: Asked) => Promise<PageCalls[Call
   },
   curves: (asked) => {
     const { taskIds, metric } = fromJson(curvesSchema, asked.body, 'request')
-    const sources = { control: allowed(asked, 'artifacts'), self: asked.self, may: asked.browser.may }
+    const sources = {
+      control: allowed(asked, 'artifacts'),
+      self: asked.self,
+      may: asked.browser.may,
+      mesh: seesMesh(asked),
+    }
     return curvesOf(
       sources,
       taskIds.map((id) => taskId(id)),
@@ -166,6 +164,8 @@ export function answerCall(name: string, asked: Asked): Promise<object> {
   if (right !== 'see' && !asked.browser.may.includes(right)) throw new CodedError('page.no_right', { right })
   return CALLS[name as Name](asked)
 }
+
+const seesMesh = ({ rights }: Asked): boolean => rights.refusalHere(ADMIN) === undefined
 
 function abilitiesOf({ browser, rights }: Asked): PageCalls['look']['gets']['may'] {
   const may = (right: PageRight, call: UsedCall): boolean =>

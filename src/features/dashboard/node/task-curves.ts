@@ -13,6 +13,8 @@ interface Sources {
   readonly control: CoreClient & Client<typeof ARTIFACT_CALLS & typeof ANYWHERE_CALLS>
   readonly self: NodeId
   readonly may: readonly PageRight[]
+  /** Whether this machine may ask the others for their tasks. */
+  readonly mesh: boolean
 }
 
 type Curves = ReadonlyMap<string, Curve>
@@ -42,14 +44,14 @@ type Named = Pick<ListedTask, 'taskId' | 'name'>
 
 /** The task, or its newest members, the oldest of them first. `readTask` reports a task that cannot be found. */
 async function find(
-  { control, self }: Sources,
+  { control, self, mesh }: Sources,
   taskId: TaskId,
 ): Promise<{ tasks: readonly Named[]; isFinal: boolean }> {
   try {
     const task = listedTask(await control.task(taskId), self)
     if (!task.hasMembers) return { tasks: [task], isFinal: hasEnded(task) }
     const { tasks } = await control.searchTasks({
-      mesh: true,
+      mesh,
       partOf: taskId,
       limit: LIMITS.pageCurvesMax + 1,
     })
@@ -89,7 +91,12 @@ async function fromArtifacts({ control }: Sources, id: TaskId): Promise<Curves> 
   const curves = new Map<string, Curve>()
   for (const { name } of tables) {
     const found = await parsed(name.endsWith('.csv') ? 'csv' : 'jsonl', (take) =>
-      control.artifact(id, { name }, async ({ chunk }) => take(chunk), new AbortController().signal),
+      control.artifact(
+        id,
+        { name },
+        async (event) => (event.type === 'output' ? take(event.chunk) : undefined),
+        new AbortController().signal,
+      ),
     )
     // A table of predictions or of data has numbers too.
     const isTraining = [...found].some(([metric, { axis }]) => metric.includes('loss') || axis !== 'sample')

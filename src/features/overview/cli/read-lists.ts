@@ -23,10 +23,11 @@ export const readModels = async (cli: Cli): Promise<Lists> => ({
 export async function readTasks(
   cli: Cli,
   { filter, partOf }: TopState,
-  { node }: OverviewView,
+  { node, machines }: OverviewView,
 ): Promise<Lists> {
+  const isAdmin = machines.some(({ self, role }) => self && role === undefined)
   const { tasks, next, unasked } = await cli.clientOf(ANYWHERE_CALLS).searchTasks({
-    ...{ mesh: true, partOf, limit: LIMITS.topTasksMax },
+    ...{ mesh: isAdmin, partOf, limit: LIMITS.topTasksMax },
     text: filter.slice(0, LIMITS.taskSearchCharsMax) || undefined,
   })
   const notes = [

@@ -47,4 +47,5 @@ function statusText(task: TaskView): string {
   ].join(' ')
 }
 
-export const unaskedText = ({ node, why }: Unasked): string => `The tasks of ${node} are missing: ${why}`
+export const unaskedText = ({ node, why }: Unasked): string =>
+  `The tasks of ${node} are missing, because ${why}.`

@@ -7,7 +7,7 @@ import type { ArtifactView } from '../../../artifacts/spec.ts'
 import { Trouble } from '../banners.tsx'
 import { type Answer, call } from '../calls.ts'
 import { useLive } from '../live.ts'
-import { bytesOf, Output, SLOW_TIMEOUT_MS, save } from './parts.tsx'
+import { ACROSS_MESH, bytesOf, Output, SLOW_TIMEOUT_MS, save } from './parts.tsx'
 
 /** The newest few are shown without a click, unless they are tables or would cost a phone much. */
 const UNFOLDED_MAX = 4
@@ -15,7 +15,7 @@ const UNFOLDED_BYTES_MAX = MiB
 const TEXT_BYTES_MAX = 256 * KiB
 
 export function Artifacts({ taskId }: { taskId: string }): VNode | null {
-  const { artifacts = [], trouble } = useLive('artifacts', { taskId }).value ?? {}
+  const { artifacts = [], trouble } = useLive('artifacts', { taskId }, ACROSS_MESH).value ?? {}
   if (artifacts.length === 0 && trouble === undefined) return null
   const newest = artifacts.slice(-UNFOLDED_MAX)
   const { compare } = new Intl.Collator(undefined, { numeric: true })

@@ -6,6 +6,8 @@ import type { Failure } from '../calls.ts'
 
 /** The largest artifact over a slow mobile link. */
 export const SLOW_TIMEOUT_MS = 120_000
+/** The node waits for machines that do not answer, once for each thing that it asks about a task. */
+export const ACROSS_MESH = { timeoutMs: 20_000 }
 /** A search begins when the user has stopped typing for this long. */
 const TYPING_MS = 300
 

@@ -13,14 +13,14 @@ import { Reasons } from '../tasks.tsx'
 import { Artifacts } from './artifacts.tsx'
 import { Curves } from './curves.tsx'
 import { TaskOutput } from './output.tsx'
-import { Facts, Heading, History, Refusal } from './parts.tsx'
+import { ACROSS_MESH, Facts, Heading, History, Refusal } from './parts.tsx'
 import { TaskPages } from './task-list.tsx'
 
 const NO_RIGHT = 'this browser may not read it; `populi dashboard --may` gives the right `output`'
 
 export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene }): VNode {
   const { view, time, may } = scene
-  const { value, failure } = useLive('task', { taskId })
+  const { value, failure } = useLive('task', { taskId }, ACROSS_MESH)
   const { task: listed, content } = value ?? {}
   // The overview also has the tasks of machines that do not share their details.
   const seen = [...view.tasks, ...view.ended].find((one) => one.taskId === taskId)

@@ -10,7 +10,7 @@ import { Stop } from '../actions.tsx'
 import { linkTo, useLive } from '../live.ts'
 import { Sentence } from '../parts.tsx'
 import type { Scene } from '../scene.ts'
-import { Refusal, Search } from './parts.tsx'
+import { ACROSS_MESH, Refusal, Search } from './parts.tsx'
 
 type Query = PageCalls['tasks']['asks']
 
@@ -76,7 +76,7 @@ interface ListProps {
 
 export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNode {
   const [cursors, setCursors] = useState<readonly TaskCursor[]>([])
-  const { value, failure } = useLive('tasks', { ...query, before: cursors.at(-1) })
+  const { value, failure } = useLive('tasks', { ...query, before: cursors.at(-1) }, ACROSS_MESH)
   if (value === undefined) return <Refusal failure={failure} />
   const { tasks, next, unasked } = value
   const older = (): void => {

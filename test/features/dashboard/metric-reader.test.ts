@@ -1,0 +1,58 @@
+import { expect, test } from 'vitest'
+import { LIMITS } from '../../../src/base/index.ts'
+import { MetricReader } from '../../../src/features/dashboard/node/metric-reader.ts'
+import { LineSplitter } from '../../../src/features/dashboard/node/task-output.ts'
+
+function curvesOf(format: ConstructorParameters<typeof MetricReader>[0], text: string) {
+  const reader = new MetricReader(format)
+  const splitter = new LineSplitter((line) => reader.add(line))
+  for (const piece of text.match(/[\s\S]{1,7}/g) ?? []) splitter.add(Buffer.from(piece))
+  splitter.end()
+  return reader.curves()
+}
+
+const described = (...given: Parameters<typeof curvesOf>): string =>
+  [...curvesOf(...given)]
+    .map(([name, { axis, points }]) => `${name} by ${axis}: ${points.join(' ')}`)
+    .join('; ')
+
+test.each([
+  [
+    'step 0: train loss 4.2, val loss 4.3\nstep 250: train loss 1.9, val loss 2.1',
+    'train loss by step: 0,4.2 250,1.9; val loss by step: 0,4.3 250,2.1',
+  ],
+  [
+    "{'loss': 2.5, 'learning_rate': 5e-05, 'epoch': 0.1}\n{'loss': 1e-3, 'epoch': 0.2}",
+    'loss by epoch: 0.1,2.5 0.2,0.001',
+  ],
+  [
+    'Epoch [1/5], Step [100/600], Loss: 0.5\nEpoch [2/5], Step [50/600], Loss: 0.25',
+    'loss by sample: 1,0.5 2,0.25',
+  ],
+  [
+    '\u001b[32m 10%|#| loss=0.9\u001b[0m\r 20%|##| loss=nan\r 30%|###| loss=.7]',
+    'loss by sample: 1,0.9 2,0.7',
+  ],
+  [
+    '3/3 - 1s - loss: 0.6 - val_loss: 0.7\r\n3/3 - 1s - loss: 0.4 - val_loss: 0.5\r\n',
+    'loss by sample: 1,0.6 2,0.4; val_loss by sample: 1,0.7 2,0.5',
+  ],
+  ['the loss is fine\nfinal loss 0.3\nwrote 3 files\nwrote 4 files', ''],
+])('the output %j', (text, expected) => expect(described('output', text)).toBe(expected))
+
+test('a CSV file may have a byte order mark, quotes, text and empty cells, but needs a header', () => {
+  const text = '\ufeff"Step",loss,val,note\r\n1,3,,a\r\n2,2,5,b\r\n3,1,4,c\r\n'
+  expect(described('csv', text)).toBe('loss by step: 1,3 2,2 3,1; val by step: 2,5 3,4')
+  expect(described('csv', '1,3\n2,2\n3,1\n')).toBe('')
+})
+
+test('lines of JSON that are broken or no objects are skipped', () => {
+  const text = '{"iter":1,"loss":2,"tag":"a"}\nnull\n{"iter":5,"loss":1}\n{"iter":9,"lo'
+  expect(described('jsonl', text)).toBe('loss by iter: 1,2 5,1')
+})
+
+test('a long curve is averaged, and keeps its last value', () => {
+  const lines = Array.from({ length: 2 * LIMITS.pageCurvePointsMax }, (_, at) => `step ${at} loss ${at % 2}`)
+  const { points = [], last } = curvesOf('output', lines.join('\n')).get('loss') ?? {}
+  expect([points.length, points[0], last]).toEqual([LIMITS.pageCurvePointsMax, [0.5, 0.5], 1])
+})
