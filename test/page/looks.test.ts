@@ -94,6 +94,17 @@ test('the list of all tasks has pages, and a search or a state begins at the fir
   await names().toEqual(['job-17'])
 })
 
+test('a task of a machine with an older version says where its output is, and can be stopped', async () => {
+  const { link, control } = await served()
+  const page = await tab(link)
+  await page.getByRole('link', { name: 'tests' }).click()
+  await shows(page.getByRole('dialog'), 'only laptop has the details of this task')
+  await button(page.getByRole('dialog'), 'Stop tests').click()
+  await button(page, 'Stop').click()
+  await shows(page, '"tests" is being stopped')
+  expect(control.cancelledAt).toEqual([{ taskId: '83', node: 'laptop' }])
+})
+
 test('a part of the page that cannot be loaded says so, and a reload brings it', async () => {
   const page = await tab((await served()).link)
   await page.route(/later-/, (route) => route.abort(), { times: 1 })

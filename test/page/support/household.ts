@@ -1,15 +1,32 @@
 /** Made-up load for the pictures: the overview of the other tests, with figures that vary as real ones do. */
-import type { OverviewView } from '../../../src/features/overview/spec.ts'
+import type { OverviewView, UsageView } from '../../../src/features/overview/spec.ts'
 import { OVERVIEW } from '../../node/control/fake-overview.ts'
 
 const training = (minute: number): number => (minute % 13 === 5 ? 35 : 92 + ((minute * 5) % 7))
 const overheated = (minute: number): number =>
   minute < 14 || minute > 51 ? 3 : 99 - Math.max(0, minute - 36) * 3 - (minute % 3)
 
+const usage = (
+  cores: number,
+  cpuPercent: number,
+  gib: number,
+  freeGib: number,
+  freeGb: number,
+): UsageView => ({
+  ...{ cores, cpuPercent, memory: { bytes: gib * 2 ** 30, freeBytes: freeGib * 2 ** 30 } },
+  disk: { bytes: 1e12, freeBytes: freeGb * 1e9 },
+})
+const USAGE: Readonly<Record<string, UsageView>> = {
+  desk: usage(16, 38, 64, 22.6, 412),
+  attic: usage(8, 2, 32, 29.1, 790),
+  laptop: usage(12, 74, 16, 6.2, 35),
+}
+
 export const HOUSEHOLD: Partial<OverviewView> = {
   banners: OVERVIEW.banners.slice(0, 1),
   machines: OVERVIEW.machines.map((machine) => ({
     ...machine,
+    usage: USAGE[machine.nodeId],
     link:
       machine.link?.path === 'internet'
         ? { ...machine.link, path: 'overlay', downgradedFrom: undefined }

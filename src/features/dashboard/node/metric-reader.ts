@@ -30,10 +30,10 @@ export class MetricReader {
   }
 
   add(line: string): void {
+    const found = this.rowOf(line)
+    if (found.length === 0) return
     const row = new Map(
-      this.rowOf(line).flatMap(([name, value]) =>
-        Number.isFinite(value) ? [[name.toLowerCase(), value]] : [],
-      ),
+      found.flatMap(([name, value]) => (Number.isFinite(value) ? [[name.toLowerCase(), value]] : [])),
     )
     const axis = AXES.find((name) => row.has(name))
     for (const [name, value] of row) {

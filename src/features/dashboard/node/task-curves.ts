@@ -26,7 +26,9 @@ export async function curvesOf(
 ): Promise<PageCalls['curves']['gets']> {
   const chosen = await Promise.all(ids.slice(0, LIMITS.pageCurvesMax).map((id) => find(sources, id)))
   const all = [...new Map(chosen.flatMap(({ tasks }) => tasks).map((one) => [one.taskId, one])).values()]
-  const read = await Promise.all(all.slice(0, LIMITS.pageCurvesMax).map((task) => readTask(sources, task)))
+  const read: Awaited<ReturnType<typeof readTask>>[] = []
+  // One task at a time, so that parsing never holds up the node's other work for long.
+  for (const task of all.slice(0, LIMITS.pageCurvesMax)) read.push(await readTask(sources, task))
   const metrics = [...new Set(read.flatMap(({ curves }) => [...curves.keys()]))]
   const metric =
     metrics.find((name) => name === wanted) ??
@@ -40,9 +42,9 @@ export async function curvesOf(
   }
 }
 
-type Named = Pick<ListedTask, 'taskId' | 'name'>
+type Named = Pick<ListedTask, 'taskId' | 'name'> & { readonly failure?: string }
 
-/** The task, or its newest members, the oldest of them first. `readTask` reports a task that cannot be found. */
+/** The task, or its newest members, the oldest of them first. */
 async function find(
   { control, self, mesh }: Sources,
   taskId: TaskId,
@@ -57,18 +59,22 @@ async function find(
     })
     const members = tasks.map((member) => listedTask(member, self))
     return { tasks: members.toReversed(), isFinal: hasEnded(task) }
-  } catch {
-    return { tasks: [{ taskId, name: `task ${taskId}` }], isFinal: false }
+  } catch (thrown) {
+    return {
+      tasks: [{ taskId, name: `task ${taskId}`, failure: toCodedError(thrown).message }],
+      isFinal: false,
+    }
   }
 }
 
 /** Never rejects, so that one task whose machine is away does not hide the curves of the others. */
 async function readTask(
   sources: Sources,
-  { taskId, name }: Named,
+  { taskId, name, failure }: Named,
 ): Promise<Omit<TaskCurve, 'curve'> & { curves: Curves; hasFailed: boolean }> {
   const { control, may } = sources
   const none = { taskId, name, curves: new Map(), note: undefined, hasFailed: false }
+  if (failure !== undefined) return { ...none, hasFailed: true, note: failure }
   try {
     const { source, outputBytes, outputBytesKept } = await control.task(taskId)
     if (source === 'history') return { ...none, note: 'its output is no longer kept' }

@@ -6,6 +6,7 @@ import { call, type Failure } from './calls.ts'
 
 const POLL_MS = 2000
 const PAUSE_MS_MIN = 500
+const COSTLY_PAUSE_FACTOR = 10
 const TICK_MS = 1000
 /** A phone that changes its network never hears that a connection is dead. A node without a leader answers in two seconds. */
 const TIMEOUT_MS = 6000
@@ -21,6 +22,8 @@ interface Live<Name extends keyof PageCalls> {
 interface Polling<Name extends keyof PageCalls> {
   readonly pollMs?: number
   readonly timeoutMs?: number
+  /** The call keeps the node busy, so the pause after it grows with its duration. */
+  readonly isCostly?: boolean
   /** Whether this answer needs no further poll. */
   readonly isFinal?: (value: PageCalls[Name]['gets']) => boolean
 }
@@ -32,7 +35,7 @@ export const refresh = (): void => void document.dispatchEvent(new Event(CHANGED
 export function useLive<Name extends keyof PageCalls>(
   name: Name,
   asks: PageCalls[Name]['asks'],
-  { pollMs = POLL_MS, timeoutMs = TIMEOUT_MS, isFinal }: Polling<Name> = {},
+  { pollMs = POLL_MS, timeoutMs = TIMEOUT_MS, isCostly, isFinal }: Polling<Name> = {},
 ): Live<Name> {
   const [live, setLive] = useState<Live<Name>>({ heardAt: 0 })
   useLayoutEffect(() => {
@@ -48,7 +51,8 @@ export function useLive<Name extends keyof PageCalls>(
       failedFrom = value === undefined ? from : undefined
       setLive((last) => (value === undefined ? { ...last, failure } : { value, heardAt: Date.now() }))
       if (value !== undefined && isFinal?.(value) === true) return left.abort()
-      const pauseMs = Math.min(pollMs, pollMs - (Date.now() - from))
+      const tookMs = Math.max(0, Date.now() - from)
+      const pauseMs = isCostly ? Math.max(pollMs, COSTLY_PAUSE_FACTOR * tookMs) : pollMs - tookMs
       timer = window.setTimeout(askIfSeen, Math.max(PAUSE_MS_MIN, pauseMs))
     }
     const askIfSeen = (): void => {

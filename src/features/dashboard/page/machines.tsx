@@ -52,9 +52,10 @@ function Machine({ machine, scene }: { machine: MeshMachineView; scene: Scene })
       <div class="subject">
         <i class={`dot ${isAway ? 'hollow' : colour}`} />
         <a href={linkTo('machine', nodeId)}>{nodeId}</a>
-        <p class="dim">
-          {[placeOf(machine), !isAway && gpus.length === 0 && noGpu(machine)].filter(Boolean).join(' · ')}
-        </p>
+        <p class="dim">{placeOf(machine)}</p>
+        {!isAway && gpus.length === 0 && (machine.others.length > 0 || status === 'legacy') && (
+          <p class="dim">{noGpu(machine)}</p>
+        )}
         <Tags spans={machineNotes(machine)} />
       </div>
       {!isAway && (
@@ -76,11 +77,11 @@ function Machine({ machine, scene }: { machine: MeshMachineView; scene: Scene })
 export function Meters({ of }: { of: readonly Meter[] }): VNode {
   return (
     <div class="meters">
-      {of.map(({ name, text, used = 0, isLow }) => (
+      {of.map(({ name, text, used, isLow }) => (
         <span
           key={name}
           class={isLow ? 'meter red' : 'meter'}
-          style={{ '--used': `${Math.round(used * 100)}%` }}
+          style={used === undefined ? { background: 'none' } : { '--used': `${Math.round(used * 100)}%` }}
         >
           <span class="dim">{name}</span> <span>{text}</span>
         </span>

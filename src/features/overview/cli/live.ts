@@ -5,7 +5,7 @@ import { type Cli, exitCodeOfSignal } from '../../../cli/index.ts'
 import { orderText } from '../../../cli/render/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { OutputLines } from '../output-lines.ts'
-import { stopsAt } from '../render/overview.ts'
+import { elsewhereText, stopsAt } from '../render/overview.ts'
 import { OVERVIEW_CALLS, type OverviewView } from '../spec.ts'
 import { KeyReader } from './keys.ts'
 import { screen } from './picture.ts'
@@ -19,6 +19,7 @@ import {
   type TopAction,
   type TopState,
   type TopView,
+  taskOf,
 } from './state.ts'
 
 const POLL_MS = 2000
@@ -193,9 +194,9 @@ export class LiveTop {
       }
       case 'details':
         this.task = { taskId: action.taskId, lines: [] }
-        return this.report(this.readDetails(action.taskId))
+        return this.report(this.opening(action.taskId, this.readDetails(action.taskId)))
       case 'output':
-        return this.report(this.follow(action.taskId))
+        return this.report(this.opening(action.taskId, this.follow(action.taskId)))
     }
   }
 
@@ -206,6 +207,14 @@ export class LiveTop {
       this.draw()
     }
     work.then(show, (thrown: unknown) => show(messageOf(thrown)))
+  }
+
+  /** Replaces "no such task" for a task that is on the screen. */
+  private opening(taskId: TaskId, work: Promise<undefined>): Promise<string | undefined> {
+    return work.catch((thrown: unknown) => {
+      const task = taskOf(this.view, `task ${taskId}`)
+      return (task && elsewhereText(task, toCodedError(thrown).code)) ?? messageOf(thrown)
+    })
   }
 
   private async readDetails(taskId: TaskId): Promise<undefined> {

@@ -5,6 +5,7 @@ export { type ModelsSummary, modelsSummary } from './models.ts'
 export {
   awayText,
   counted,
+  elsewhereText,
   type Gpu,
   gib,
   gpuWork,

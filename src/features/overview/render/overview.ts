@@ -173,3 +173,12 @@ function gpuName(start: string, machines: OverviewView['machines']): string | un
  */
 export const stopsAt = ({ submitter }: MeshTaskView, { machines }: OverviewView): string | undefined =>
   machines.find((one) => one.nodeId === submitter && !one.self && isThere(one))?.nodeId
+
+/** For a task of the overview that this node cannot open. `undefined` if the error has another cause. */
+export function elsewhereText(
+  { taskId, submitter }: MeshTaskView,
+  code: string | undefined,
+): string | undefined {
+  if (code !== 'task.unknown' && code !== 'task.not_found') return undefined
+  return `only ${submitter} has the details of this task: \`populi logs ${taskId}\` there shows its output`
+}

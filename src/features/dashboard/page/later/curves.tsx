@@ -13,7 +13,9 @@ const POLL_MS = 10_000
 const COLOURS = ['cyan', 'orange', 'green', 'purple', 'red', 'dim']
 /** The coordinates of the chart run from 0 to this. */
 const SIDE = 1000
-const GRID = [0, 0.25, 0.5, 0.75, 1]
+const INTERVALS_MAX = 6
+/** A value that lies on a tick must not add another one through a rounding error. */
+const ROUNDING = 1e-9
 const HOW =
   'No curve was found. A task has one if it prints lines such as `step 10 loss 0.31`, or writes a CSV or JSONL file into `$POPULI_ARTIFACTS`.'
 
@@ -37,7 +39,7 @@ export function Curves({
   const { value, failure } = useLive(
     'curves',
     { taskIds, metric },
-    { pollMs: POLL_MS, timeoutMs: SLOW_TIMEOUT_MS, isFinal },
+    { pollMs: POLL_MS, isCostly: true, timeoutMs: SLOW_TIMEOUT_MS, isFinal },
   )
   if (value?.metric === undefined && !saysIfEmpty) return null
   if (value === undefined)
@@ -110,8 +112,8 @@ function Plot({
   return (
     <div class="plot">
       <div class="scale dim">
-        {GRID.map((share) => ys.from + share * ys.span).map((y) => (
-          <span key={y}>{short(isLog ? 10 ** y : y)}</span>
+        {ys.ticks.map((y) => (
+          <span key={y}>{isLog ? short(10 ** y) : y}</span>
         ))}
       </div>
       <svg
@@ -120,7 +122,7 @@ function Plot({
         role="img"
         aria-label={`Chart of ${metric}`}
       >
-        <path d={GRID.map((share) => `M0 ${share * SIDE}H${SIDE}`).join('')} />
+        <path d={ys.ticks.map((y) => `M0 ${place(y, ys)}H${SIDE}`).join('')} />
         {lines.map((points, at) => (
           <polyline
             key={tasks[at]?.taskId}
@@ -132,10 +134,11 @@ function Plot({
         ))}
       </svg>
       <div class="axis dim">
-        <span>{short(xs.from)}</span>
-        <span>{[...axes].join(' or ')}</span>
-        <span>{short(xs.from + xs.span)}</span>
+        {xs.ticks.map((x) => (
+          <span key={x}>{x}</span>
+        ))}
       </div>
+      <p class="axis dim">{[...axes].join(' or ')}</p>
     </div>
   )
 }
@@ -143,9 +146,17 @@ function Plot({
 interface Range {
   readonly from: number
   readonly span: number
+  readonly ticks: readonly number[]
 }
 
+/** The smallest range around the values that has round numbers as its ticks. */
 function rangeOf(values: readonly number[]): Range {
-  const from = values.length === 0 ? 0 : Math.min(...values)
-  return { from, span: Math.max(from, ...values) - from || 1 }
+  const [min, max] = values.length === 0 ? [0, 0] : [Math.min(...values), Math.max(...values)]
+  const least = (max - min || Math.abs(max) || 1) / INTERVALS_MAX
+  const power = 10 ** Math.floor(Math.log10(least))
+  const step = power * ([1, 2, 5].find((factor) => factor * power >= least) ?? 10)
+  const first = Math.floor(min / step + ROUNDING)
+  const steps = Math.max(1, Math.ceil(max / step - ROUNDING) - first)
+  const ticks = Array.from({ length: steps + 1 }, (_, at) => Number(((first + at) * step).toPrecision(12)))
+  return { from: first * step, span: steps * step, ticks }
 }

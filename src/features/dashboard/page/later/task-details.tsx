@@ -3,7 +3,13 @@
 import type { VNode } from 'preact'
 import { commandLine } from '../../../../base/index.ts'
 import { ago, sentenceOf } from '../../../../cli/render/index.ts'
-import { hasEnded, type ListedTask, named, waitingReasons } from '../../../overview/render/index.ts'
+import {
+  elsewhereText,
+  hasEnded,
+  type ListedTask,
+  named,
+  waitingReasons,
+} from '../../../overview/render/index.ts'
 import type { TaskContent } from '../../spec.ts'
 import { ActionButton, Stop, told } from '../actions.tsx'
 import { linkTo, useLive } from '../live.ts'
@@ -26,6 +32,8 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene })
   const seen = [...view.tasks, ...view.ended].find((one) => one.taskId === taskId)
   const task = listed ?? seen
   const { typedOn, partOf, source, hasMembers } = listed ?? {}
+  const elsewhere = seen && elsewhereText(seen, failure?.code)
+  const whyNoOutput = elsewhere ?? (may.output ? undefined : NO_RIGHT)
   const facts = {
     State: task && named((listed?.array === undefined && seen?.now) || task.now, view),
     Submitted: task && `${ago(time - task.createdUnixMs)} on ${typedOn ?? task.submitter}`,
@@ -35,7 +43,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene })
     'Member of': partOf && <a href={linkTo('task', partOf)}>task {partOf}</a>,
     Command: content && <code class="lines">{commandLine(content.detail.argv)}</code>,
     Error: content?.detail.error,
-    Output: may.output ? undefined : <Sentence text={NO_RIGHT} />,
+    Output: whyNoOutput && <Sentence text={whyNoOutput} />,
   }
   const hasResults = may.artifacts && listed !== undefined && source !== 'history' && source !== 'note'
   return (
@@ -44,7 +52,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene })
         {task && <Stop task={task} scene={scene} />}
         {listed && <RunAgain task={listed} scene={scene} />}
       </Heading>
-      <Refusal failure={failure} />
+      {elsewhere === undefined && <Refusal failure={failure} />}
       {source === 'worker' && (
         <p class="banner yellow">Its submitter is away. This is what its worker has.</p>
       )}

@@ -86,14 +86,14 @@ export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNo
   return (
     <div class="stack">
       <Refusal failure={failure} />
-      {unasked.map((one) => (
+      {(query.partOf === undefined || tasks.length === 0 ? unasked : []).map((one) => (
         <p key={one.node} class="banner yellow">
           <Sentence text={unaskedText(one)} />
         </p>
       ))}
       <ul class="card">
         {tasks.map((task) => (
-          <Row key={task.taskId} task={task} {...list} />
+          <Row key={task.taskId} task={task} isMember={query.partOf !== undefined} {...list} />
         ))}
         {tasks.length === 0 && <li class="dim">No task was found.</li>}
       </ul>
@@ -116,7 +116,13 @@ export function TaskPages({ query, ...list }: ListProps & { query: Query }): VNo
   )
 }
 
-function Row({ task, ...list }: ListProps & { task: PageCalls['tasks']['gets']['tasks'][number] }): VNode {
+interface RowProps extends ListProps {
+  readonly task: PageCalls['tasks']['gets']['tasks'][number]
+  /** It is listed below its array, which says what all members have in common. */
+  readonly isMember: boolean
+}
+
+function Row({ task, isMember, ...list }: RowProps): VNode {
   const { scene, choice } = list
   const {
     taskId,
@@ -136,9 +142,11 @@ function Row({ task, ...list }: ListProps & { task: PageCalls['tasks']['gets']['
         {choice && <Chooser task={task} {...choice} />}
         <div class="subject">
           <i class={`dot ${state === 'queued' ? 'hollow' : stateColour(state)}`} />
-          <a href={linkTo('task', taskId)}>{name}</a> <span class="command dim">{command}</span>
+          <a href={linkTo('task', taskId)}>{name}</a>{' '}
+          {!isMember && <span class="command dim">{command}</span>}
           <p class="dim">
-            {now} · {ago(scene.time - createdUnixMs)} from {typedOn}
+            {now} · {ago(scene.time - createdUnixMs)}
+            {!isMember && ` from ${typedOn}`}
           </p>
           {task.array && <Progress {...task.array} />}
         </div>
