@@ -29,7 +29,7 @@ const link = (page: Page, name: string) => page.getByRole('link', { name, exact:
 
 test('3 machines: the page of a third one shows the output of a member of an array, cancels that member, and draws the curves of all', async () => {
   await submit(
-    ['--name', 'sweep', '--array', '1-2', '--env', 'TOKEN=hunter2'],
+    ['--name', 'sweep', '--array', '1-2', '--keeper', 'attic', '--env', 'TOKEN=hunter2'],
     'for step in 1 2 3; do echo "step $step loss 0.$POPULI_ARRAY_INDEX$((9-step))"; done; sleep 600',
   )
   const page = await openTasks()
@@ -40,6 +40,7 @@ test('3 machines: the page of a third one shows the output of a member of an arr
   await button(page, 'Members of sweep').click()
   await link(page, 'sweep[1]').click()
   await shows(page.locator('pre'), 'step 3 loss 0.16')
+  await shows(page.getByRole('dialog'), /Submitted\s+.* on laptop\s+Keeper\s+attic/)
   await button(page, 'Close').click()
   await link(page, 'sweep[2]').click()
   await shows(page.locator('pre'), 'step 3 loss 0.26')
@@ -58,7 +59,8 @@ test('3 machines: the page of a third one shows the output of a member of an arr
   const lines = await page
     .locator('polyline')
     .evaluateAll((all) => all.map((one) => one.getAttribute('points')))
-  expect(lines).toEqual(['0,833 500,917 1000,1000', '0,0 500,83 1000,167'])
+  // The y axis runs from 0.30 at the top to 0.15.
+  expect(lines).toEqual(['0,800 500,867 1000,933', '0,133 500,200 1000,267'])
   const received = (await Promise.all(answers)).join()
   expect([received.includes('POPULI_ARRAY_INDEX'), received.includes('hunter2')]).toEqual([true, false])
 })
