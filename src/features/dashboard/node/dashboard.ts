@@ -18,7 +18,7 @@ import { Browsers, browserName } from './browsers.ts'
 import { answerCall, USED_CALLS } from './page-calls.ts'
 
 interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger' | 'audit'> {
-  readonly stores: Pick<OpenedNode['stores'], 'meta'>
+  readonly stores: { readonly meta: Pick<OpenedNode['stores']['meta'], 'get' | 'put'> }
   readonly identity: Pick<OpenedNode['identity'], 'nodeId'>
   readonly rights: Guard
   readonly events: Pick<OpenedNode['events'], 'record'>
