@@ -11,4 +11,4 @@ export const artifactsFeature = defineFeature({
   commands: [addArtifacts],
 })
 
-export { fetchArtifact, readArtifact } from './read-artifact.ts'
+export { fetchArtifact } from './read-artifact.ts'
