@@ -18,6 +18,7 @@ import { SCHEDULE_ERRORS } from './errors-of/schedule.ts'
 import { SERVICE_ERRORS } from './errors-of/service.ts'
 import { STORE_ERRORS } from './errors-of/store.ts'
 import { TASK_ERRORS } from './errors-of/task.ts'
+import { WAKE_ERRORS } from './errors-of/wake.ts'
 
 /** The operating errors, grouped by the module that reports them. `npm run rewrite` writes `docs/reference/errors.md` from this table. */
 export const ERRORS = {
@@ -235,6 +236,7 @@ export const ERRORS = {
   ...SCHEDULE_ERRORS,
   ...FLEET_ERRORS,
   ...FORWARD_ERRORS,
+  ...WAKE_ERRORS,
   ...ROLLOUT_ERRORS,
   ...PAGE_ERRORS,
   ...MODELS_ERRORS,

@@ -31,6 +31,8 @@ export const EVENT_TYPES = {
   'node:switched_on': 'has turned on one of its kill switches',
   'node:rolled_back': 'has switched remote work off, because a gate of its rollout has failed',
   'node:slept': 'was suspended or stood still for `ms` milliseconds, and received nothing from other nodes',
+  'node:suspending':
+    'is about to suspend, because the mesh had woken it and it was idle for `ms` milliseconds',
   'node:companion_back':
     'is seen again by a browser on another device, at most `tookMs` milliseconds after its link was back',
   'node:failed': 'has stopped because of an error',
@@ -43,6 +45,8 @@ export const EVENT_TYPES = {
   'member:suspect': 'does not answer: it keeps its tasks but gets no new ones',
   'member:dead': 'is taken for dead, because it has not answered for too long',
   'member:left': 'has left the mesh in good order',
+  'member:waking': 'is asleep, and the machines named under `by` have sent it the magic packet for this node',
+  'member:not_woken': 'could not be woken; `reason` is the code of the error',
   'member:conflict': 'is a node id that is already taken, so a second machine with this id was refused',
   'member:doubled': 'runs on two machines, because its data directory was copied from one to the other',
   'member:forgotten': 'was gone for so long that this node has forgotten it',

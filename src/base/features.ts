@@ -33,6 +33,7 @@ export const PROTOCOL_FEATURES = {
   model_routes: 'The node also passes on the own routes of llama-server and vLLM, such as `/infill`.',
   shared_tasks: 'The node lists its tasks for admins on other machines, and answers their calls about them.',
   keepers: 'The node takes over tasks that were typed on a machine that sleeps.',
+  waking: 'The node sends the magic packet for a sleeping machine in its network when another node asks.',
 } as const satisfies Record<string, string>
 
 export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES

@@ -23,6 +23,7 @@ import { REACTION_LIMITS } from './limits-of/reaction.ts'
 import { ROLLOUT_LIMITS } from './limits-of/rollout.ts'
 import { SCHEDULE_LIMITS } from './limits-of/schedule.ts'
 import { STORE_LIMITS } from './limits-of/store.ts'
+import { WAKE_LIMITS } from './limits-of/wake.ts'
 import { WORDS_LIMITS } from './limits-of/words.ts'
 import { KiB, MiB } from './units.ts'
 
@@ -95,6 +96,7 @@ export const LIMITS = {
   // doctor and sleep locks
   ...DOCTOR_LIMITS,
   ...AWAKE_LIMITS,
+  ...WAKE_LIMITS,
 
   // arrays and groups
   ...BATCH_LIMITS,

@@ -55,6 +55,14 @@ export const REASONS = {
     'the node does not answer and is taken for dead, or has left',
     'start the node, or wait until it is back',
   ),
+  worker_asleep: reason(
+    'the node is asleep, and is woken for work that needs it',
+    'wait until it is awake, or wake it with `populi wake NODE`',
+  ),
+  worker_not_woken: reason(
+    'the node is asleep and could not be woken',
+    '`populi wake NODE` tries again, and says what is in the way',
+  ),
   worker_suspect: reason(
     'the node did not answer a moment ago, so it gets no new tasks',
     'wait some seconds: the node either answers again or is declared dead',

@@ -16,7 +16,7 @@ export { type Expulsion, judgeExpulsions } from './expulsions.ts'
 export { decodeGossip, encodeGossip, type GossipMessage } from './gossip.ts'
 export { lifeOf } from './incarnation.ts'
 export { Membership } from './membership.ts'
-export { knowsFeature, type NodeRecord } from './node-record.ts'
+export { knowsFeature, type NodeRecord, nodeRecordSchema } from './node-record.ts'
 export { MEMBERSHIP_PRESETS, type MembershipOptions, membershipTimings } from './options.ts'
 export {
   encodeStatement,

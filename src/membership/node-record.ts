@@ -220,6 +220,17 @@ export const nodeRecordSchema = z
     limit_obstacles: texts,
     /** Changes whenever the models that the owner shares do. Missing means that it shares none. */
     models_version: count,
+    /** The network cards through which the owner may be woken, each with its IPv4 address such as `192.168.1.20/24`. Missing means that it may not. */
+    wake_cards: z
+      .array(
+        z.looseObject({
+          mac: z.string().max(LIMITS.addressBytesMax),
+          cidr: z.string().max(LIMITS.addressBytesMax),
+        }),
+      )
+      .max(LIMITS.wakeCardsMax)
+      .readonly()
+      .nullish(),
     /** Names of the features that the owner's version knows (`base/features.ts`). Missing means none: version 0.1. */
     features: texts,
     /** Rises with each change within one incarnation. Set when the record is published. */

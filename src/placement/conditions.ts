@@ -22,7 +22,7 @@ export function conditionsOf(
 /** Conditions that compare the needs of the task with the machine. */
 function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reason, string>> {
   const { resources } = task
-  const { nodeId: node, machine, reservedFor } = candidate
+  const { nodeId: node, machine, reservedFor, sleep } = candidate
   const { gpus = [], driver, cuda, cpus = 'an unknown number', labels = [] } = machine ?? {}
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
   const largest = Math.max(0, ...gpus.map(({ memoryMib }) => memoryMib))
@@ -32,6 +32,7 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
     ...(candidate.isRemoteOff === true && {
       worker_refuses_remote: `remote work must be switched on at ${node}; \`populi switch\` there says why it is off`,
     }),
+    ...(sleep && { worker_asleep: sleep.note, worker_not_woken: sleep.note }),
     ...(task.group && { work_type_out_of_scope: `${node} must be in the same local network` }),
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
     room_missing: `the task brings ${sizeText(task.filesBytes)} of files, but ${node} has room for ${sizeText(candidate.filesRoomBytes ?? 0)}`,

@@ -59,10 +59,12 @@ function objectToWay(
   if (!isMet && otherwise !== undefined) found.push(otherwise)
 }
 
-function objectToWorker(found: Reason[], { status, connected, isOutdated }: Candidate): void {
-  if (status === 'suspect') found.push('worker_suspect')
+function objectToWorker(found: Reason[], { status, connected, isOutdated, sleep }: Candidate): void {
+  const isWakeable = sleep !== undefined && sleep.state !== 'not_woken'
+  if (sleep !== undefined) found.push(isWakeable ? 'worker_asleep' : 'worker_not_woken')
+  else if (status === 'suspect') found.push('worker_suspect')
   else if (status !== 'alive') found.push('worker_not_alive')
-  if (!connected) found.push('worker_not_connected')
+  if (!connected && !isWakeable) found.push('worker_not_connected')
   if (isOutdated) found.push('worker_outdated')
 }
 

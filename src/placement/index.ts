@@ -6,7 +6,16 @@ export { gpusToClear, hasModelOnGpu } from './model-room.ts'
 export { referenceOf, samenessOf, type VariantFacts } from './model-variants.ts'
 export { canPass } from './passing.ts'
 export { choose, place } from './place.ts'
-export type { Candidate, Choice, Machine, PlacementPlan, PlacementPolicy, PlacementTask } from './plan.ts'
+export type {
+  Candidate,
+  Choice,
+  Machine,
+  PlacementPlan,
+  PlacementPolicy,
+  PlacementTask,
+  Sleep,
+} from './plan.ts'
 export { missingSwitches } from './switches.ts'
 export { placeWaiting, type Share, type Waiting, weightOf, withTask } from './waiting.ts'
+export { machinesToWake } from './waking.ts'
 export { fitsMatrix, RULES, SURFACES, type Surface, WORK_TYPE_MATRIX } from './work-types.ts'

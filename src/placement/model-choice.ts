@@ -9,7 +9,7 @@ import type { Candidate, PlacementPolicy } from './plan.ts'
 export interface ModelCandidate {
   readonly node: Pick<
     Candidate,
-    'nodeId' | 'self' | 'status' | 'connected' | 'barredBy' | 'surface' | 'rttMs' | 'lending'
+    'nodeId' | 'self' | 'status' | 'connected' | 'sleep' | 'barredBy' | 'surface' | 'rttMs' | 'lending'
   >
   /** The place of the model in the list of an alias; 0 without an alias. */
   readonly preference: number
@@ -64,7 +64,9 @@ function objectionsTo({ node, objection, isNamed }: ModelCandidate, switches: Sw
     if (!switches.remoteExecuteEnabled) found.push('remote_execute_disabled')
     else if (!switches.leaseGatingEnabled) found.push('lease_gating_disabled')
     if (node.surface === 'cloud' && !isNamed) found.push('work_type_by_name_only')
-    if (node.status !== 'alive' && node.status !== 'suspect') found.push('worker_not_alive')
+    if (node.sleep !== undefined)
+      found.push(node.sleep.state === 'not_woken' ? 'worker_not_woken' : 'worker_asleep')
+    else if (node.status !== 'alive' && node.status !== 'suspect') found.push('worker_not_alive')
     else if (!node.connected) found.push('worker_not_connected')
     else if (node.status === 'suspect') found.push('worker_suspect')
   }
@@ -94,9 +96,10 @@ function waitMs({ node, fitsGpu, loadMs, openRequests, knowsConversation }: Mode
   )
 }
 
-/** A request does not wait for a machine that is off, because its sender would wait for hours. */
+/** A request does not wait for a machine that is off and cannot be woken, because its sender would wait for hours. */
 const WORTH_WAITING: ReadonlySet<Reason> = new Set<Reason>([
   'worker_suspect',
+  'worker_asleep',
   'model_server_loading',
   'gpu_wanted',
   'gpu_leased',

@@ -9,6 +9,8 @@ const PASSING: ReadonlySet<Reason> = new Set<Reason>([
   'maintenance',
   'worker_suspect',
   'worker_not_alive',
+  'worker_asleep',
+  'worker_not_woken',
   'worker_not_connected',
   'worker_unknown',
   'worker_full',

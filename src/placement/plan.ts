@@ -40,6 +40,13 @@ export interface Machine {
   readonly limitObstacles?: readonly string[] | undefined
 }
 
+/** The state of a machine that is away and may be woken. */
+export interface Sleep {
+  readonly state: 'asleep' | 'waking' | 'not_woken'
+  /** For people, such as `desk is asleep; woken 20 s ago`. */
+  readonly note: string
+}
+
 /** One node of the mesh, as seen by the node that places the task. */
 export interface Candidate {
   readonly peer: PeerId
@@ -49,6 +56,7 @@ export interface Candidate {
   /** The status of the node in the membership protocol. */
   readonly status: 'unseen' | 'alive' | 'suspect' | 'dead' | 'left'
   readonly connected: boolean
+  readonly sleep?: Sleep | undefined
   /** The admin order that keeps new tasks from the node; `undefined` when there is none. */
   readonly barredBy: 'quarantined' | 'retired' | 'maintenance' | undefined
   /** Why the node takes only tasks that name it, besides those that it places itself. */

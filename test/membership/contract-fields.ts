@@ -143,5 +143,6 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'needs_leases',
   'rules',
   'models_version',
+  'wake_cards',
   'record_version',
 ]

@@ -80,6 +80,7 @@ export class MembershipDriver {
   private readonly outbox: DemandQueue
   private readonly refusedCounts = new Map<ErrorCode, number>()
   private readonly effects: MembershipEffect[] = []
+  private readonly watchers: ((peer: PeerId) => void)[] = []
   private readonly core: Membership
   private isDraining = false
   /** Effects wait until the new number of this run is on disk. */
@@ -129,6 +130,11 @@ export class MembershipDriver {
     const status = this.member(peer)?.status ?? 'unseen'
     if (transport.isConnected(peer)) return status !== 'unseen'
     return transport.canReach(peer) && status === 'alive'
+  }
+
+  /** Calls `watcher` whenever the status or the record of another member has changed. */
+  watch(watcher: (peer: PeerId) => void): void {
+    this.watchers.push(watcher)
   }
 
   /** Number of messages that were refused before the core saw them, by code. */
@@ -267,6 +273,7 @@ export class MembershipDriver {
         transport.hangUp(effect.peer)
         return
       case 'record':
+        for (const tell of this.watchers) tell(effect.peer)
         this.init.onRecord(effect.peer, effect.record)
         return
       case 'life':
@@ -279,6 +286,7 @@ export class MembershipDriver {
         const { nodeId: member, from, to, cause, incarnation } = effect
         logger.info({ member, from, to, cause, incarnation }, 'member changed')
         if (to === 'suspect') transport.doubt?.(effect.peer)
+        for (const tell of this.watchers) tell(effect.peer)
         this.init.onChanged(effect)
         return
       }

@@ -9,6 +9,7 @@ import type { Call } from '../control/call.ts'
 import type { BannerView } from '../control/views/node-view.ts'
 import type { RunEvent, RunRequest, TaskView } from '../control/views/task-view.ts'
 import type { Family } from '../events/metric-family.ts'
+import type { Sleepers } from '../submitter/candidates.ts'
 import type { Homecomings } from '../submitter/submitter-context.ts'
 import type { ArtifactFolders, Executor, TaskFiles } from '../worker/worker-context.ts'
 
@@ -66,6 +67,7 @@ export interface Hooks {
   readonly taskFiles?: TaskFiles
   readonly homecomings?: Homecomings
   readonly artifacts?: ArtifactFolders
+  readonly sleepers?: Sleepers
   /** While `isCut` is set, the node neither listens nor connects. */
   readonly absence?: { readonly isCut: boolean; warnings(): readonly CodedError[] }
 }

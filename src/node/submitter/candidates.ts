@@ -10,10 +10,18 @@ import {
   obstacleOf,
   type Standing,
 } from '../../membership/index.ts'
-import type { Candidate, Machine, Surface } from '../../placement/index.ts'
+import type { Candidate, Machine, Sleep, Surface } from '../../placement/index.ts'
 import { gpusOfRecord } from '../devices/recorded-gpu.ts'
 import { EVERY_DEVICE } from '../devices/withheld-devices.ts'
 import type { LinkState } from '../members/link-watch.ts'
+
+/** The machines that are away and may be woken. */
+export interface Sleepers {
+  /** `record` describes the machine without work. It outlasts a restart of this node. */
+  of(peer: PeerId): { readonly sleep: Sleep; readonly record: NodeRecord } | undefined
+  /** Called again and again while work waits for the machine. */
+  want(peer: PeerId): void
+}
 
 /** Everything that a node knows of the mesh when it places a task. */
 export interface MeshFacts {
@@ -27,11 +35,14 @@ export interface MeshFacts {
   readonly standing: (peer: PeerId) => Standing
   readonly isOutdated: (peer: PeerId) => boolean
   readonly isSubmitter: (peer: PeerId) => boolean
+  readonly sleepers?: Sleepers | undefined
 }
 
 export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
   return mesh.members.map((member): Candidate => {
-    const { peer, nodeId, self, status, record, rttMs } = member
+    const { peer, nodeId, self, status, rttMs } = member
+    const sleeper = mesh.sleepers?.of(peer)
+    const record = sleeper?.record ?? member.record
     const standing = mesh.standing(peer)
     return {
       peer,
@@ -39,10 +50,11 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       self,
       status,
       rttMs,
+      sleep: sleeper?.sleep,
       barredBy: obstacleOf(standing),
       connected: self || mesh.canReach(peer),
       // A machine that was off since this node started has not told its version, so tasks may wait for it.
-      isOutdated: record !== undefined && mesh.isOutdated(peer),
+      isOutdated: member.record !== undefined && mesh.isOutdated(peer),
       isSubmitter: mesh.isSubmitter(peer),
       remoteExecute: record?.remote_execute === true,
       isRemoteOff: record?.remote_off === true,

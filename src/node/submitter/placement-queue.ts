@@ -17,6 +17,7 @@ import {
   explain,
   gpusToClear,
   hasModelOnGpu,
+  machinesToWake,
   missingSwitches,
   type PlacementPlan,
   type PlacementTask,
@@ -48,7 +49,7 @@ import type { RosterBook } from '../members/roster-book.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
-import { candidatesOf } from './candidates.ts'
+import { candidatesOf, type Sleepers } from './candidates.ts'
 import { type AboutTask, avoidingFailures, placementTaskOf, policyOf } from './placing.ts'
 import type { Submitter } from './submitter.ts'
 
@@ -74,6 +75,7 @@ interface PlacementQueueInit {
   readonly scheduler: Scheduler
   readonly functions?: FunctionExecutor
   readonly onGpusWanted: (peer: PeerId, uuids: readonly string[]) => void
+  readonly hooks: { one(name: 'sleepers'): Sleepers | undefined }
   readonly book: Pick<RosterBook, 'roleOf'>
 }
 
@@ -101,6 +103,8 @@ export class PlacementQueue {
   private turn = 0
   /** GPUs that waiting tasks would get if the models left them. */
   private toClear: ReadonlyMap<PeerId, readonly string[]> = new Map()
+  /** Sleeping machines that waiting tasks would get. */
+  private toWake: readonly PeerId[] = []
   /** The next scan; `undefined` while no task waits. */
   private next: { readonly at: number; readonly cancel: StopTimer } | undefined
   private restsUntil = 0
@@ -135,7 +139,8 @@ export class PlacementQueue {
     }
     if (choice.surface === 'none') {
       this.remember(record.taskId, exclude)
-      this.scanIn(candidates.some(hasModelOnGpu) ? SOON_MS : SCAN_MS)
+      const canMakeRoom = candidates.some((node) => hasModelOnGpu(node) || node.sleep !== undefined)
+      this.scanIn(canMakeRoom ? SOON_MS : SCAN_MS)
     }
     // Turns matter only while other tasks wait.
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
@@ -243,6 +248,10 @@ export class PlacementQueue {
     this.toClear = nodes.some(hasModelOnGpu)
       ? gpusToClear(unplaced, this.candidates(true), policyOf(config))
       : new Map()
+    const tasks = unplaced.map(({ task }) => task)
+    this.toWake = nodes.some(({ sleep }) => sleep !== undefined)
+      ? machinesToWake(tasks, this.candidates(true), { ...policyOf(config), exclude: new Set() })
+      : []
     const now = scheduler.now()
     this.restsUntil = now + REST_FACTOR * (now - from)
     this.goOnWaiting()
@@ -250,6 +259,7 @@ export class PlacementQueue {
 
   private goOnWaiting(): void {
     for (const [peer, uuids] of this.toClear) this.init.onGpusWanted(peer, uuids)
+    for (const peer of this.toWake) this.init.hooks.one('sleepers')?.want(peer)
     this.scanIn(SCAN_MS)
   }
 
@@ -330,6 +340,7 @@ export class PlacementQueue {
       standing: orders.standing,
       isOutdated: (peer) => !features.canReadState(peer),
       isSubmitter: (peer) => this.init.book.roleOf(peer) === 'submitter',
+      sleepers: this.init.hooks.one('sleepers'),
     })
   }
 
@@ -403,8 +414,9 @@ class ScanBasis {
 const taskPart = (record: TaskRecord): TaskRecord | string =>
   record.state === 'queued' ? record : `${record.taskId} ${record.attempt?.peer}`
 
-/** Round trips are measured all the time, and no task waits because of them. */
-const withoutNoise = (key: string, value: unknown): unknown => (key === 'rttMs' ? undefined : value)
+/** Round trips and the notes on sleeping machines change all the time, and no task waits because of them. */
+const withoutNoise = (key: string, value: unknown): unknown =>
+  key === 'rttMs' || key === 'note' ? undefined : value
 
 /** The times at which something about a waiting task changes by itself. */
 function timesOf({ state, createdUnixMs, deadlineUnixMs }: TaskRecord): readonly number[] {
