@@ -19,6 +19,7 @@ import { overviewFeature } from './overview/index.ts'
 import { reactionsFeature } from './reactions/index.ts'
 import { rolloutFeature } from './rollout/index.ts'
 import { schedulesFeature } from './schedules/index.ts'
+import { wakeFeature } from './wake/index.ts'
 
 /** Features are created, started and asked in this order, and stopped in reverse. */
 export const FEATURES = [
@@ -39,6 +40,7 @@ export const FEATURES = [
   rolloutFeature,
   schedulesFeature,
   doctorFeature,
+  wakeFeature,
 ] as const satisfies readonly Feature[]
 
 type Both<Each> = (Each extends unknown ? (one: Each) => void : never) extends (all: infer All) => void

@@ -7,6 +7,7 @@ export {
   kindOfInterface,
   mtuOf,
 } from './linux/network.ts'
+export { cardsBehind, type NetworkCard } from './linux/network-cards.ts'
 export { filesOpenForWriting, type OpenFiles } from './linux/open-files.ts'
 export { canSuspend, hasBattery, isOnBattery } from './linux/power.ts'
 export {

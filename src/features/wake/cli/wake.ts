@@ -1,0 +1,27 @@
+import type { Command } from 'commander'
+import { LIMITS } from '../../../base/index.ts'
+import { durationText } from '../../../base/values/index.ts'
+import { addCommand, type Cli } from '../../../cli/index.ts'
+import { listed } from '../../../cli/render/index.ts'
+import { WAKE_CALLS, type WakeNotice } from '../spec.ts'
+
+const WAIT = durationText(LIMITS.wakeWaitMsMax)
+
+export function addWake(cli: Cli, program: Command): void {
+  addCommand(cli, program, 'wake', {
+    group: 'machines',
+    summary: 'wake a sleeping machine with wake-on-LAN',
+    description: `A node that is awake in the network of that machine sends the magic packet, so this machine may be anywhere. The command waits up to ${WAIT} for an answer. The machine must allow it (\`populi wakeable on\`). Tasks, shells, schedules and requests for models wake it by themselves.`,
+    examples: ['populi wake desk'],
+    run: (_, [node = '']) =>
+      cli.clientOf(WAKE_CALLS).wake({ node }, (notice) => cli.answer(notice, textOf), cli.untilEnd),
+  }).argument('<node>', 'as `populi nodes` lists it')
+}
+
+function textOf(notice: WakeNotice): string {
+  const { node } = notice
+  if (notice.type === 'sent')
+    return `${listed(notice.by)} sent the magic packet to ${node}. Waiting up to ${WAIT} for it.\n`
+  if (notice.tookMs === undefined) return `${node} is awake already.\n`
+  return `${node} is awake after ${durationText(notice.tookMs)}.\n`
+}

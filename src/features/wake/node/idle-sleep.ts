@@ -1,0 +1,99 @@
+/** Suspends this machine when the mesh has woken it and it is idle. It polls only between those two moments. */
+
+import { LIMITS } from '../../../base/index.ts'
+import type { NodeEvent } from '../../../node/control/index.ts'
+import type { StopTimer } from '../../../node/index.ts'
+import { IdleTimer } from '../core/idle-timer.ts'
+import type { WakeContext } from './context.ts'
+import { CONFIRM_AWAKE } from './messages.ts'
+
+export class IdleSleep {
+  /** Why the last poll could not decide or suspend. */
+  trouble: string | undefined
+  private readonly context: WakeContext
+  private readonly idleMs: () => number
+  private readonly timer = new IdleTimer()
+  /** Requests for models and forwarded ports. */
+  private uses = 0
+  private isPolling = false
+  private stopTimer: StopTimer | undefined
+
+  /** @param idleMs 0: the machine stays awake. */
+  constructor(context: WakeContext, idleMs: () => number) {
+    const { node, clock, events } = context
+    this.context = context
+    this.idleMs = idleMs
+    events.listen((event) => this.heard(event))
+    node.rpc.handle(CONFIRM_AWAKE, ({ wasPacketSent }) => {
+      // The request may arrive before the node has noticed its own resume.
+      node.absences.recentMs()
+      if (wasPacketSent) this.timer.packetReported(clock.now())
+      if (!this.isPolling) this.pollLater()
+      return {}
+    })
+  }
+
+  /** Counts as use until `request` has settled, and settles like it. */
+  async during(request: Promise<void>): Promise<void> {
+    this.countUse(1)
+    await request.finally(() => this.countUse(-1))
+  }
+
+  stop(): void {
+    this.timer.suspended()
+    this.stopTimer?.()
+  }
+
+  private heard({ kind, type }: NodeEvent): void {
+    if (type === 'node:slept') this.timer.resumed(this.context.clock.now())
+    else if (type === 'link:forward_opened' || type === 'link:forward_served') this.countUse(1)
+    else if (type === 'link:forward_closed') this.countUse(-1)
+    // The leader records the runs of schedules on all machines.
+    else if ((kind === 'task' && !type.startsWith('task:schedule_')) || type.startsWith('link:files_'))
+      this.countUse(0)
+  }
+
+  private countUse(change: number): void {
+    this.uses = Math.max(0, this.uses + change)
+    this.timer.used(this.context.clock.now())
+  }
+
+  private pollLater(): void {
+    this.isPolling = this.timer.isWokenByMesh
+    if (!this.isPolling) this.trouble = undefined
+    else
+      this.stopTimer = this.context.scheduler.after(LIMITS.idlePollMsMax, () => {
+        void this.poll()
+          .catch((error: Error) => this.failed(error.message))
+          .then(() => this.pollLater())
+      })
+  }
+
+  private async poll(): Promise<void> {
+    const { clock, system, events, book, self, node } = this.context
+    if (this.idleMs() === 0) this.trouble = undefined
+    if (this.idleMs() === 0 || this.hasWork() || (await system.isAnyoneLoggedIn())) return this.countUse(0)
+    // A resume that was not noticed yet must not be taken for idle time.
+    node.absences.recentMs()
+    const ms = this.idleMs()
+    if (!this.timer.isDue(clock.now(), ms)) return
+    events.record({ kind: 'node', type: 'node:suspending', node: book.nameOf(self), detail: { ms } })
+    await system.suspend()
+    this.timer.suspended()
+  }
+
+  /** The machine stays awake, and the next try comes after another idle time. */
+  private failed(reason: string): void {
+    if (reason !== this.trouble)
+      this.context.logger.warn({ reason }, 'this machine cannot suspend when it is idle')
+    this.trouble = reason
+    this.countUse(0)
+  }
+
+  private hasWork(): boolean {
+    const { node, self } = this.context
+    const gpus = node.membership.member(self)?.record?.gpus ?? []
+    const isGpuUsed = gpus.some((gpu) => gpu.reason === 'gpu_foreign_use' && gpu.small_holder !== true)
+    return this.uses > 0 || node.worker.running > 0 || node.submitter.unfinishedCount > 0 || isGpuUsed
+  }
+}

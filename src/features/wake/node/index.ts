@@ -1,0 +1,30 @@
+/** Connects waking with the operating system and `populi.toml`. */
+
+import { durationText } from '../../../base/values/index.ts'
+import { settingsOf, writeSettings } from '../../../node/config/index.ts'
+import type { Host, Parts } from '../../../node/index.ts'
+import { idleKind, type WAKE_CALLS, WAKE_SETTINGS, type WakeChange } from '../spec.ts'
+import { LINUX } from './system.ts'
+import { createWaking, type WakeService, type WakeSettings } from './waking.ts'
+
+export function create(host: Host): Parts<typeof WAKE_CALLS, WakeService> {
+  const logger = host.logger.child({ room: 'wake' })
+  const context = { ...host, self: host.identity.peerId, meta: host.stores.meta, logger, system: LINUX }
+  return createWaking(context, settingsOf(host.config, WAKE_SETTINGS), (change) => save(host, change))
+}
+
+function save({ dataDir, readConfig }: Host, { wakeable, sleepWhenIdleMs: ms }: WakeChange): WakeSettings {
+  // A file with a mistake is reported and not changed.
+  readConfig()
+  writeSettings(dataDir, {
+    ...(wakeable !== undefined && { [WAKE_SETTINGS.wakeable.key]: wakeable }),
+    ...(ms !== undefined && { [WAKE_SETTINGS.sleepWhenIdleMs.key]: idleText(ms) }),
+  })
+  return settingsOf(readConfig(), WAKE_SETTINGS)
+}
+
+/** `durationText` drops all but the two largest units. */
+function idleText(ms: number): string {
+  if (ms === 0) return 'off'
+  return idleKind.read(durationText(ms)) === ms ? durationText(ms) : `${ms} ms`
+}

@@ -1,0 +1,20 @@
+/** The requests between nodes about waking. Only nodes with the protocol feature `waking` get them. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../../base/index.ts'
+import { NO_FIELDS, peerRequest } from '../../../node/peers/index.ts'
+import { GIVES } from '../../../node/roles/index.ts'
+
+/** Names only the machine. The receiver takes the addresses from that machine's own record. */
+export const SEND_PACKET = peerRequest('wake.send', {
+  roles: GIVES,
+  input: z.object({ node: z.string().max(LIMITS.idBytesMax) }),
+  output: z.object({ isSent: z.boolean() }),
+})
+
+/** The answer proves that the machine is awake. A machine cannot see by itself what has woken it. */
+export const CONFIRM_AWAKE = peerRequest('wake.confirm', {
+  roles: GIVES,
+  input: z.object({ wasPacketSent: z.boolean() }),
+  output: NO_FIELDS,
+})

@@ -1,0 +1,106 @@
+/** Gets a magic packet into the network of a machine: from this node, and from another one that is there. */
+
+import { CodedError, LIMITS, type NodeId, type PeerId } from '../../../base/index.ts'
+import { knowsFeature, type MemberView, obstacleOf } from '../../../membership/index.ts'
+import { broadcastsFor, contains } from '../core/magic-packet.ts'
+import type { WakeContext } from './context.ts'
+import { SEND_PACKET } from './messages.ts'
+import type { OwnCards } from './own-cards.ts'
+import type { WakeableBook } from './wakeable-book.ts'
+
+const REQUEST_TIMEOUT_MS = 3000
+
+export class PacketSender {
+  private readonly context: WakeContext
+  private readonly wakeable: WakeableBook
+  private readonly cards: OwnCards
+  /** At most one for each entry of the roster. */
+  private readonly sentAt = new Map<PeerId, number>()
+
+  constructor(context: WakeContext, wakeable: WakeableBook, cards: OwnCards) {
+    const { node, book } = context
+    this.context = context
+    this.wakeable = wakeable
+    this.cards = cards
+    node.rpc.handle(SEND_PACKET, async ({ node: name }, from) => {
+      const how = obstacleOf(node.orders.standing(from))
+      if (how !== undefined && how !== 'maintenance')
+        throw new CodedError('wake.barred', { node: book.nameOf(from), how })
+      const peer = book.peerOf(name)
+      return { isSent: peer !== undefined && (await this.sendHere(peer)) }
+    })
+  }
+
+  /**
+   * Two places can use the same private addresses. So another node is asked even if this one has sent, and each round
+   * begins with the next one.
+   * @returns the machines that have sent, and the last error of one that was asked.
+   */
+  async send(
+    peer: PeerId,
+    round: number,
+  ): Promise<{ by: readonly NodeId[]; error?: CodedError | undefined }> {
+    const { node, book, self } = this.context
+    const by = (await this.sendHere(peer)) ? [book.nameOf(self)] : []
+    let error: CodedError | undefined
+    for (const helper of this.helpersFor(peer, round)) {
+      try {
+        const asked = { node: book.nameOf(peer) }
+        const { isSent } = await node.rpc.request(helper.peer, SEND_PACKET, asked, REQUEST_TIMEOUT_MS)
+        if (isSent) return { by: [...by, helper.nodeId] }
+      } catch (thrown) {
+        if (!(thrown instanceof CodedError)) throw thrown
+        error = thrown
+      }
+    }
+    return { by, error }
+  }
+
+  /** Changes when a packet may get where it could not before. */
+  reach(peer: PeerId): string {
+    return [...this.ownCidrs, ...this.helpersFor(peer, 0).map(({ nodeId }) => nodeId)].join()
+  }
+
+  private get ownCidrs(): readonly string[] {
+    return this.cards.connected.map(({ cidr }) => cidr)
+  }
+
+  private helpersFor(peer: PeerId, round: number): readonly MemberView[] {
+    const { membership } = this.context.node
+    const cards = this.wakeable.cardsOf(peer)
+    const all = membership
+      .members()
+      .filter((one) => !one.self && one.peer !== peer && one.status === 'alive')
+      .filter((one) => knowsFeature(one.record, 'waking') && membership.isThere(one.peer))
+    // A node that listens only on a VPN may be in the network too.
+    const isNear = ({ record }: MemberView): boolean =>
+      (record?.addresses ?? []).some((address) =>
+        cards.some(({ cidr }) => contains(cidr, address.split('/')[2] ?? '')),
+      )
+    const turned = (members: readonly MemberView[]): readonly MemberView[] => {
+      const first = round % members.length
+      return [...members.slice(first), ...members.slice(0, first)]
+    }
+    const [near, far] = [turned(all.filter(isNear)), turned(all.filter((one) => !isNear(one)))]
+    return [...near, ...far].slice(0, LIMITS.wakeSendersMax)
+  }
+
+  private async sendHere(peer: PeerId): Promise<boolean> {
+    const { clock, system, logger, book } = this.context
+    const broadcasts = broadcastsFor(this.wakeable.cardsOf(peer), this.ownCidrs)
+    if (broadcasts.length === 0) return false
+    if (clock.now() - (this.sentAt.get(peer) ?? Number.NEGATIVE_INFINITY) < LIMITS.wakePacketGapMsMin)
+      return true
+    this.sentAt.set(peer, clock.now())
+    const results = await Promise.allSettled(broadcasts.map((one) => system.broadcast(one)))
+    const member = book.nameOf(peer)
+    const failures = results.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []))
+    if (failures.length < results.length) {
+      logger.info({ member, to: broadcasts.map(({ to }) => to) }, 'the magic packet was sent')
+      return true
+    }
+    logger.warn({ member, failures }, 'the magic packet could not be sent')
+    this.sentAt.delete(peer)
+    return false
+  }
+}

@@ -1,0 +1,103 @@
+/** Everything that waking asks of the operating system: network cards, UDP broadcasts and logind. */
+
+import { execFile } from 'node:child_process'
+import { createSocket } from 'node:dgram'
+import { once } from 'node:events'
+import { networkInterfaces, userInfo } from 'node:os'
+import { LIMITS } from '../../../base/index.ts'
+import { cardsBehind, kindOfInterface, type NetworkCard } from '../../../os/index.ts'
+import { type Broadcast, type Card, isUsable } from '../core/magic-packet.ts'
+import type { WakeCheck } from '../spec.ts'
+
+export type OwnCard = NetworkCard & Card
+
+/** The promises reject with the reason when the system refuses. */
+export interface System {
+  cards(): readonly OwnCard[]
+  broadcast(broadcast: Broadcast): Promise<void>
+  wakeOnLan(card: OwnCard): Promise<WakeCheck['cards'][number]['state']>
+  isAnyoneLoggedIn(): Promise<boolean>
+  /** The account of the node, if polkit would ask it for a password. */
+  suspendDeniedTo(): Promise<string | undefined>
+  suspend(): Promise<void>
+}
+
+const DISCARD_PORT = 9
+const LOGIND = ['org.freedesktop.login1', '/org/freedesktop/login1', 'org.freedesktop.login1.Manager']
+
+export const LINUX: System = {
+  cards: () => cardsOf(networkInterfaces()),
+
+  async broadcast({ from, to, packet }) {
+    const socket = createSocket('udp4')
+    try {
+      await once(socket.bind(0, from), 'listening')
+      socket.setBroadcast(true)
+      await new Promise<void>((resolve, reject) =>
+        socket.send(packet, DISCARD_PORT, to, (error) => (error === null ? resolve() : reject(error))),
+      )
+    } finally {
+      socket.close()
+    }
+  },
+
+  async wakeOnLan({ name, isWireless, mayWake }) {
+    if (isWireless) return 'wireless'
+    // Only root gets this line from ethtool.
+    const modes = /^\s*Wake-on: (\w+)$/m.exec(await output('ethtool', name).catch(() => ''))?.[1]
+    const isOn = modes?.includes('g') ?? mayWake
+    return isOn === undefined ? 'unknown' : isOn ? 'on' : 'off'
+  },
+
+  async isAnyoneLoggedIn() {
+    const ids = (await output('loginctl', 'list-sessions', '--no-legend')).match(/(?<=^ *)\w+/gm) ?? []
+    if (ids.length === 0) return false
+    // A login screen (`greeter`), cron (`background`) and the service manager of an account (`manager`) are sessions too.
+    return /^Class=(user|lock-screen)/m.test(
+      await output('loginctl', 'show-session', '--property=Class', ...ids),
+    )
+  },
+
+  async suspendDeniedTo() {
+    const answer = await output('busctl', 'call', ...LOGIND, 'CanSuspend')
+    return /"(challenge|no)"/.test(answer) ? userInfo().username : undefined
+  },
+
+  async suspend() {
+    // Without a terminal, systemctl ignores the sleep locks of the same account unless it is told to check them.
+    await output('systemctl', 'suspend', '--no-ask-password', '--check-inhibitors=yes')
+  },
+}
+
+/** Wired cards come first. VPNs carry no broadcasts, and the bridges of containers do not lead to other machines. */
+export function cardsOf(table: ReturnType<typeof networkInterfaces>, system?: string): readonly OwnCard[] {
+  return Object.entries(table)
+    .flatMap(([label, addresses = []]) => {
+      // A further address may have a label such as `eth0:1`.
+      const [name = label] = label.split(':')
+      const kind = kindOfInterface(name, system)
+      if (kind === 'overlay') return []
+      const cards = cardsBehind(name, system)
+      return addresses.flatMap(({ address, cidr, mac, internal }): readonly OwnCard[] => {
+        if (internal || cidr === null || address.startsWith('169.254.')) return []
+        if (cards.length > 0) return cards.map((card) => ({ ...card, cidr }))
+        // A container that is bridged into the local network has no card, and can still send.
+        return kind === 'other' ? [{ name, mac, cidr, isWireless: false, mayWake: undefined }] : []
+      })
+    })
+    .filter(isUsable)
+    .sort((one, other) => Number(one.isWireless) - Number(other.isWireless))
+}
+
+/** The programs need none of the node's secrets, and their output has to be in English. */
+function output(program: string, ...args: readonly string[]): Promise<string> {
+  const { PATH, DBUS_SYSTEM_BUS_ADDRESS } = process.env
+  const options = { env: { PATH, DBUS_SYSTEM_BUS_ADDRESS, LC_ALL: 'C' }, timeout: LIMITS.powerProgramMsMax }
+  return new Promise((resolve, reject) => {
+    execFile(program, args, options, (failure, out, errors) =>
+      failure === null
+        ? resolve(out)
+        : reject(new Error(errors.trim().split('\n').at(-1) || failure.message)),
+    )
+  })
+}

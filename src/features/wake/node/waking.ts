@@ -1,0 +1,79 @@
+/** Connects the parts of waking. It takes less than a whole `Host`, so that it also runs in virtual time. */
+
+import type { ValuesOf } from '../../../base/values/index.ts'
+import type { Parts } from '../../../node/index.ts'
+import {
+  type WAKE_CALLS,
+  type WAKE_SETTINGS,
+  type WakeChange,
+  type WakeCheck,
+  wakeCheckSchema,
+} from '../spec.ts'
+import type { WakeContext } from './context.ts'
+import { IdleSleep } from './idle-sleep.ts'
+import { OwnCards } from './own-cards.ts'
+import { PacketSender } from './packet-sender.ts'
+import { WakeableBook } from './wakeable-book.ts'
+import { Waker } from './waker.ts'
+
+export type WakeSettings = ValuesOf<typeof WAKE_SETTINGS>
+
+export interface WakeService {
+  /** Keeps this machine from counting as idle until `request` has settled, and settles like it. */
+  during(request: Promise<void>): Promise<void>
+  /** `undefined` unless this machine may be woken. */
+  check(): Promise<WakeCheck | undefined>
+}
+
+/** @param save keeps a change, and returns the settings that are in force after it. */
+export function createWaking(
+  context: WakeContext,
+  initial: WakeSettings,
+  save: (change: WakeChange) => WakeSettings,
+): Parts<typeof WAKE_CALLS, WakeService> {
+  const { node, system } = context
+  let settings = initial
+  const idleMs = (): number => (settings.wakeable ? settings.sleepWhenIdleMs : 0)
+  const cards = new OwnCards(context)
+  const wakeable = new WakeableBook(context)
+  const waker = new Waker(context, wakeable, new PacketSender(context, wakeable, cards))
+  const idle = new IdleSleep(context, idleMs)
+
+  async function check(): Promise<WakeCheck | undefined> {
+    if (!settings.wakeable) return undefined
+    const distinct = new Map(cards.recorded.map((card) => [card.name, card]))
+    const states = [...distinct].map(async ([name, card]) => ({ name, state: await system.wakeOnLan(card) }))
+    const suspendDeniedTo = idleMs() > 0 ? await system.suspendDeniedTo().catch(() => undefined) : undefined
+    // No hint can be written with names that a shell would not take as they are.
+    return wakeCheckSchema.safeParse({ cards: await Promise.all(states), suspendDeniedTo }).data
+  }
+
+  return {
+    handlers: {
+      wake: (asked, report) => waker.wake(asked.node, report),
+      wakeSettings: (change) => {
+        if ((change.wakeable ?? change.sleepWhenIdleMs) !== undefined) settings = save(change)
+        node.membership.refreshRecord()
+        return {
+          wakeable: settings.wakeable,
+          sleepWhenIdleMs: settings.sleepWhenIdleMs,
+          cards: cards.recorded.map(({ name, mac, cidr }) => ({ name, mac, cidr })),
+        }
+      },
+    },
+    service: { during: (request) => idle.during(request), check },
+    sleepers: waker,
+    recordFields: () =>
+      settings.wakeable ? { wake_cards: cards.recorded.map(({ mac, cidr }) => ({ mac, cidr })) } : {},
+    warnings: () =>
+      idle.trouble === undefined
+        ? []
+        : [
+            `this machine cannot suspend when it is idle (${idle.trouble}); correct that, or run \`populi sleep-when-idle off\``,
+          ],
+    onWorkStop: () => {
+      waker.stop()
+      idle.stop()
+    },
+  }
+}

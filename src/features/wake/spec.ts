@@ -1,0 +1,102 @@
+/** `populi wake`, `populi wakeable` and `populi sleep-when-idle`, and their settings. */
+
+import { z } from 'zod'
+import { LIMITS } from '../../base/index.ts'
+import { durationKind, setting, switchKind, wordKind } from '../../base/values/index.ts'
+import {
+  aboutThis,
+  call,
+  count,
+  list,
+  nodeIdField,
+  optional,
+  streamCall,
+  text,
+} from '../../node/control/index.ts'
+import { GIVES, RUNS } from '../../node/roles/index.ts'
+
+const IDLE_MS_MAX = 7 * 86_400_000
+const span = durationKind({ minMs: LIMITS.idleSleepMsMin, maxMs: IDLE_MS_MAX })
+
+/** 0 stands for `off`. */
+export const idleKind = wordKind(`off, or ${span.accepts}`, (word) =>
+  switchKind.read(word) === false ? 0 : span.read(word),
+)
+
+export const WAKE_SETTINGS = {
+  wakeable: setting({
+    key: 'wake.allow',
+    env: ['POPULI_WAKE_ALLOW'],
+    flag: 'wake-allow',
+    kind: switchKind,
+    default: false,
+    doc: 'Whether the mesh may wake this machine with wake-on-LAN. Its record then has the hardware addresses of its network cards. `populi wakeable` sets it.',
+  }),
+  sleepWhenIdleMs: setting({
+    key: 'wake.sleepWhenIdle',
+    env: ['POPULI_WAKE_SLEEP_WHEN_IDLE'],
+    flag: 'wake-sleep-when-idle',
+    kind: idleKind,
+    default: 0,
+    defaultText: 'off',
+    doc: 'How long this machine stays awake after the mesh has woken it, once nothing runs and nobody is logged in. `populi sleep-when-idle` sets it.',
+  }),
+} as const
+
+/** Names become part of shell commands in hints. */
+const plainName = text.max(LIMITS.addressBytesMax).regex(/^[\w.@-]+$/)
+
+/** The facts about waking that only the machine itself knows. */
+export const wakeCheckSchema = z.object({
+  cards: z
+    .array(
+      z.object({ name: plainName, state: z.enum(['on', 'off', 'wireless', 'unknown']).catch('unknown') }),
+    )
+    .max(LIMITS.wakeCardsMax)
+    .readonly(),
+  /** The account of a node that has to suspend its machine and may not. */
+  suspendDeniedTo: optional(plainName),
+})
+export type WakeCheck = z.infer<typeof wakeCheckSchema>
+
+const wakeNoticeSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('sent'), node: nodeIdField, by: list(nodeIdField) }),
+  /** Without `tookMs`, the machine was awake already. */
+  z.object({ type: z.literal('awake'), node: nodeIdField, tookMs: optional(count) }),
+])
+export type WakeNotice = z.infer<typeof wakeNoticeSchema>
+
+const changeSchema = z.object({
+  wakeable: optional(z.boolean()),
+  sleepWhenIdleMs: optional(z.union([z.literal(0), z.int().min(LIMITS.idleSleepMsMin).max(IDLE_MS_MAX)])),
+})
+export type WakeChange = z.infer<typeof changeSchema>
+
+const wakeSettingsSchema = z.object({
+  wakeable: z.boolean(),
+  sleepWhenIdleMs: count,
+  cards: list(z.object({ name: text, mac: text, cidr: text })),
+})
+export type WakeSettingsView = z.infer<typeof wakeSettingsSchema>
+
+export const WAKE_CALLS = {
+  /** Has the magic packet sent to a machine, and waits until the machine answers. */
+  wake: streamCall({
+    route: 'POST /v1/wake',
+    roles: GIVES,
+    input: z.object({ node: text }),
+    output: wakeNoticeSchema,
+    lastEvent: 'awake',
+    about: aboutThis('the wait for the machine'),
+    audit: ({ node }) => ({ action: 'node.wake', subject: node }),
+  }),
+  /** Changes the given settings in `populi.toml`, and returns those that are in force. */
+  wakeSettings: call({
+    route: 'POST /v1/wake/settings',
+    roles: RUNS,
+    input: changeSchema,
+    output: wakeSettingsSchema,
+    audit: ({ wakeable, sleepWhenIdleMs }) =>
+      (wakeable ?? sleepWhenIdleMs) === undefined ? undefined : { action: 'node.wake_settings', subject: '' },
+  }),
+}

@@ -1,0 +1,52 @@
+import { readFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { expect, it, onTestFinished } from 'vitest'
+import { FEATURES } from '../../../src/features/index.ts'
+import { initNode } from '../../../src/library/index.ts'
+import { connect } from '../../../src/node/control/index.ts'
+import { startNode } from '../../../src/node/index.ts'
+import { cli } from '../../cli/support.ts'
+import { temporaryFolder } from '../../node/control/harness.ts'
+import { LOOPBACK_FLAGS } from '../../node/support/declarations.ts'
+
+async function aloneWith(flags: Readonly<Record<string, string>> = {}) {
+  const dataDir = join(await temporaryFolder(), 'node')
+  await initNode({ dataDir, nodeId: 'desk' })
+  const { stop } = await startNode({ features: FEATURES, dataDir, flags: { ...LOOPBACK_FLAGS, ...flags } })
+  onTestFinished(() => stop())
+  return {
+    populi: (line: string) => cli([...line.split(' '), '--data-dir', dataDir], { deps: { connect } }),
+    file: () => readFile(join(dataDir, 'populi.toml'), 'utf8'),
+  }
+}
+
+it('1 real node: sleep-when-idle is off by default, allows waking, and is kept in populi.toml', async () => {
+  const { populi, file } = await aloneWith()
+  expect(JSON.parse((await populi('sleep-when-idle --json')).out)).toMatchObject({
+    wakeable: false,
+    sleepWhenIdleMs: 0,
+  })
+  expect(await populi('sleep-when-idle 20min')).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('for 20 min.'),
+  })
+  expect(await file()).toMatch(/allow = true.*sleepWhenIdle = "20 min"/s)
+  expect(await populi('sleep-when-idle 1h2m3s')).toMatchObject({ code: 0 })
+  expect(await populi('sleep-when-idle 20')).toMatchObject({ code: 2, err: expect.stringContaining('20m') })
+  expect(await populi('sleep-when-idle 5s')).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('too short'),
+  })
+  expect(await populi('sleep-when-idle off')).toMatchObject({
+    code: 0,
+    out: expect.stringContaining('stays awake'),
+  })
+  expect(await file()).toMatch(/allow = true.*sleepWhenIdle = "off"/s)
+})
+
+it('1 real node: wakeable says that a flag overrides it, and wake refuses an unknown name', async () => {
+  const { populi } = await aloneWith({ wakeable: 'off' })
+  expect(await populi('wakeable on')).toMatchObject({ code: 1, err: expect.stringContaining('--wake-allow') })
+  expect(await populi('wake desk')).toMatchObject({ code: 0, out: 'desk is awake already.\n' })
+  expect((await populi('wake dsek --json')).out).toContain('task.no_such_node')
+})
