@@ -3,7 +3,7 @@
 import type { RunPlace, Schedule, ScheduleVersion } from '../../../authority/index.ts'
 import { CodedError, isLimitObstacle, LIMITS, type PeerId, REASONS } from '../../../base/index.ts'
 import { placementTaskOf, workOf } from '../../../node/index.ts'
-import { type Candidate, canPass, choose, place } from '../../../placement/index.ts'
+import { type Candidate, canPass, choose, machinesToWake, place } from '../../../placement/index.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf, type Settings } from './schedule-text.ts'
 
@@ -36,7 +36,8 @@ function questionOf(
 
 /** A frozen machine keeps a schedule until a run of it has ended on another machine. */
 function onlyByName(node: ScheduleContext['node'], name: string, one: Candidate): Candidate['onlyByName'] {
-  if (node.membership.member(one.peer)?.record?.fleet_role === 'workstation') return 'workstation'
+  const { record } = node.hooks.one('sleepers')?.of(one.peer) ?? node.membership.member(one.peer) ?? {}
+  if (record?.fleet_role === 'workstation') return 'workstation'
   const row = node.authority.machine.schedule(name)
   const last = row?.ended.find((run) => run.place !== undefined) ?? row?.open
   return last?.place?.peer === one.peer ? undefined : one.onlyByName
@@ -56,6 +57,13 @@ export function placeFor(context: ScheduleContext, wish: Wish): RunPlace | undef
     if (choice.surface !== 'none') return { peer: choice.peer, taskId: task.id }
   }
   return undefined
+}
+
+/** Wakes a sleeping machine that would take the run. */
+export function wakeFor(context: ScheduleContext, wish: Wish): void {
+  const [task, candidates, policy] = questionOf(context, wish)
+  for (const peer of machinesToWake([task], candidates, policy))
+    context.node.hooks.one('sleepers')?.want(peer)
 }
 
 interface Prospects {

@@ -14,7 +14,7 @@ import { CodedError, type PeerId, toCodedError, type UnixMs } from '../../../bas
 import type { StopTimer } from '../../../node/index.ts'
 import { Anchors } from './anchors.ts'
 import { holdsOthersUp, stepWhenDue } from './due-times.ts'
-import { authorGone, hasWrongClock, placeFor, prospectsOf } from './obstacles.ts'
+import { authorGone, hasWrongClock, placeFor, prospectsOf, wakeFor } from './obstacles.ts'
 import { RunWatch } from './run-watch.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { type Reading, readingOf } from './schedule-text.ts'
@@ -167,6 +167,7 @@ export class ScheduleLeader {
     const wish = { name, settings, author: version.text.author }
     const gone = authorGone(this.context, name, version)
     const place = gone === undefined ? placeFor(this.context, wish) : undefined
+    if (place === undefined && gone === undefined) wakeFor(this.context, wish)
     if (place === undefined) tracked.obstacle = gone?.message ?? prospectsOf(this.context, wish).obstacle
     return place
   }
