@@ -19,7 +19,7 @@ const modelSchema = z.object({
   node: nodeIdField,
   /** The program, such as `ollama`. */
   server: text,
-  /** `loaded` or `on_disk`, and for a server that its node starts also `stopped` or `starting`. */
+  /** `loaded` or `on_disk`, and for a server that its node starts also `stopped` or `starting`. `asleep` on a machine that can be woken. */
   state: text,
   sizeBytes: absent(number),
   fitsGpu: z.boolean(),

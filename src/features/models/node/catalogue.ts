@@ -264,7 +264,8 @@ const REQUEST_SENTENCES: Partial<Record<Reason, string>> = {
 }
 
 /** Why a server cannot be asked, for people. */
-export function whyNot({ candidate: { offer }, objections }: Verdict): string | undefined {
+export function whyNot({ candidate: { offer, node }, objections }: Verdict): string | undefined {
+  if (objections.join() === 'worker_not_woken') return node.sleep?.note
   const sentenceOf = (reason: Reason): string | undefined =>
     offer.objection !== undefined &&
     reason === (knownReason(offer.objection.reason) ?? 'worker_refuses_remote')

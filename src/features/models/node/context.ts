@@ -5,6 +5,7 @@ import type { CoreClient } from '../../../node/control/index.ts'
 import type { Gpus, PeerContext } from '../../../node/index.ts'
 import type { Rights } from '../../../node/roles/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
+import type { MetaStore } from '../../../store/index.ts'
 
 /** The parts of the node that the model proxy and the model servers use. */
 export interface ModelsContext extends Omit<PeerContext, 'remote'> {
@@ -21,6 +22,10 @@ export interface ModelsContext extends Omit<PeerContext, 'remote'> {
   readonly versionAt: (peer: PeerId) => number | undefined
   /** Whether a node has the feature `model_routes`. */
   readonly knowsRoutes: (peer: PeerId) => boolean
+  /** Whether a machine that is awake may be woken when it sleeps. */
+  readonly isWakeable: (peer: PeerId) => boolean
+  readonly wake: (peer: PeerId) => void
+  readonly meta: MetaStore
   readonly runTask: CoreClient['run']
   readonly refreshRecord: () => void
   /** Keeps the machine awake until the request has settled, and settles like it. */

@@ -1,8 +1,10 @@
 /** Connects the model proxy and the model servers with the parts of the node that they use. */
 
-import { knowsFeature } from '../../../membership/index.ts'
+import type { PeerId } from '../../../base/index.ts'
+import { knowsFeature, type NodeRecord } from '../../../membership/index.ts'
 import { settingsOf } from '../../../node/config/index.ts'
 import { type Host, type Parts, peerContextOf } from '../../../node/index.ts'
+import { wakeFeature } from '../../wake/index.ts'
 import { MODELS_SETTINGS, modelsConfig } from '../settings.ts'
 import type { MODELS_CALLS } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
@@ -15,6 +17,8 @@ const CLEAR_TIMEOUT_MS = 1000
 export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
   const { dataDir, config, node, gpus, devices, guardian } = host
   const { rpc, rights, membership, queue } = node
+  const recordOf = (peer: PeerId): NodeRecord | undefined =>
+    (host.hooks.one('sleepers')?.of(peer) ?? membership.member(peer))?.record
   const context: ModelsContext = {
     ...{ ...peerContextOf(host), config, rights, gpus, self: host.identity.nodeId },
     logger: host.logger.child({ room: 'models' }),
@@ -22,13 +26,16 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     pollGpus: () => devices.renew(DRIVER_TIMEOUT_MS),
     nodes: () => queue.members(),
     versionAt: (peer) => {
-      const record = membership.member(peer)?.record
+      const record = recordOf(peer)
       return knowsFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
     },
-    knowsRoutes: (peer) => knowsFeature(membership.member(peer)?.record, 'model_routes'),
+    knowsRoutes: (peer) => knowsFeature(recordOf(peer), 'model_routes'),
+    isWakeable: (peer) => Array.isArray(recordOf(peer)?.wake_cards),
+    wake: (peer) => host.hooks.one('sleepers')?.want(peer),
+    meta: host.stores.meta,
     runTask: (...task) => host.core.run(...task),
     refreshRecord: () => membership.refreshRecord(),
-    awakeDuring: (request) => host.awake.during(request),
+    awakeDuring: (request) => host.awake.during(host.use(wakeFeature)?.during(request) ?? request),
   }
   const models = new Models(context, {
     dataDir,

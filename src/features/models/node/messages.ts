@@ -14,7 +14,7 @@ const entry = z.record(z.string(), z.json()).optional() as z.ZodOptional<
 >
 
 /** One model of one server, as its machine offers it. */
-const offerSchema = z.object({
+export const offerSchema = z.object({
   name,
   /** Tells the servers of one machine apart. */
   server: name,

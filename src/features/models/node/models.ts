@@ -23,6 +23,8 @@ export class Models {
   private readonly init: ModelsInit
   private running: RunningModels | undefined
   private stopRetry: StopTimer | undefined
+  /** The last record of a machine that shuts down must still say that it shares models, or no request would wake it. */
+  private versionAtStop: number | undefined
   /** Changes of the settings happen one after the other. */
   private changing: Promise<unknown> = Promise.resolve()
 
@@ -50,7 +52,7 @@ export class Models {
 
   /** For the node's record. */
   get version(): number | undefined {
-    return this.shared?.own.version
+    return this.shared?.own.version ?? this.versionAtStop
   }
 
   get urls(): readonly string[] {
@@ -68,6 +70,7 @@ export class Models {
 
   async stop(): Promise<void> {
     await this.changing
+    this.versionAtStop = this.version
     this.stopRetry?.()
     this.running?.stop()
     this.running = undefined

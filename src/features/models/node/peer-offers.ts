@@ -1,12 +1,14 @@
 /**
  * The models of other machines. They would not fit into a node's record, so the record has only a version, and the list is
- * fetched when it is needed and the version has changed.
+ * fetched when it is needed and the version has changed. The lists of machines that may be woken are fetched ahead and
+ * saved, because a sleeping machine cannot be asked.
  */
 
 import { type PeerId, toCodedError } from '../../../base/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { ModelsContext } from './context.ts'
 import { LIST_MODELS, type Offer } from './messages.ts'
+import { SleeperOffers } from './sleeper-offers.ts'
 
 const FETCH_MS = 2000
 /** Older counts of other machines' requests say nothing. */
@@ -24,15 +26,18 @@ export class PeerOffers {
   private readonly context: ModelsContext
   private readonly known = new Map<PeerId, Known>()
   private readonly fetching = new Map<string, Promise<void>>()
+  private readonly sleepers: SleeperOffers
 
   constructor(context: ModelsContext) {
     this.context = context
+    this.sleepers = new SleeperOffers(context)
   }
 
   /** The offers of a machine that is away stay known, so that an error can name it. */
   of(node: Candidate, isWanted: (name: string) => boolean): readonly Offer[] {
-    const known = this.shares(node) ? this.known.get(node.peer) : undefined
-    const offers = known?.offers.filter(({ name }) => isWanted(name)) ?? []
+    if (!this.shares(node)) return []
+    const all = node.sleep === undefined ? this.known.get(node.peer)?.offers : this.sleepers.of(node.peer)
+    const offers = all?.filter(({ name }) => isWanted(name)) ?? []
     return this.ageMs(node) < COUNTS_MS ? offers : offers.map((offer) => ({ ...offer, othersRequests: 0 }))
   }
 
@@ -49,6 +54,11 @@ export class PeerOffers {
       else if (known?.failure !== undefined) void this.fetch(node.peer, false)
     }
     return fetches.length === 0 ? undefined : Promise.all(fetches)
+  }
+
+  /** Fetches the changed lists of machines that may be woken. */
+  updateWakeable(): void {
+    void this.update(this.context.nodes().filter(({ peer }) => this.context.isWakeable(peer)))
   }
 
   /** Asks how busy these machines are, for the requests that follow. */
@@ -87,6 +97,7 @@ export class PeerOffers {
     try {
       const { offers, loading } = await rpc.request(peer, LIST_MODELS, { looks }, FETCH_MS)
       this.known.set(peer, { offers, loading, version, at: scheduler.now(), failure: undefined })
+      this.sleepers.learn(peer, offers)
     } catch (thrown) {
       this.known.set(peer, {
         offers: [],

@@ -1,8 +1,8 @@
 /** Takes a request from server to server until one of them answers. */
 
-import { CodedError, toCodedError } from '../../../base/index.ts'
+import { CodedError, type Reason, toCodedError } from '../../../base/index.ts'
 import { sleep } from '../../../node/index.ts'
-import { mayAnswer } from '../../../placement/index.ts'
+import { type Candidate, mayAnswer } from '../../../placement/index.ts'
 import {
   type AnswerSink,
   bodyFor,
@@ -66,9 +66,10 @@ export class Router implements ModelService {
   private async route(question: Named, reply: Reply, cancel: Cancel): Promise<void> {
     const { catalogue, waitMs } = this.init
     const { scheduler } = this.context
-    const waitsUntil = scheduler.now() + waitMs()
+    let waitsUntil = scheduler.now() + waitMs()
     const tries = new Tries()
     let hasScanned = false
+    let hasWoken = false
     for (;;) {
       const nodes = this.context.nodes()
       await catalogue.peers.update(nodes)
@@ -89,20 +90,42 @@ export class Router implements ModelService {
         // The model may have been downloaded a moment ago.
         hasScanned = true
         await catalogue.scan()
+      } else if (!question.unloads && this.wakeFor(left)) {
+        hasWoken = true
+        await this.pause(cancel)
+        // An attempt to wake has a timeout of its own.
+        waitsUntil = scheduler.now() + waitMs()
+        tries.forgetRefusals()
       } else if (
         scheduler.now() < waitsUntil &&
-        (all.length === 0 ? catalogue.loading(nodes).length > 0 : left.some(mayAnswer))
+        // After a boot, the node may be up before its model server.
+        (all.length === 0 ? hasWoken || catalogue.loading(nodes).length > 0 : left.some(isAwakeAndMayAnswer))
       ) {
-        this.waiting += 1
-        await cancel.race(sleep(scheduler, RETRY_MS)).finally(() => {
-          this.waiting -= 1
-        })
+        await this.pause(cancel)
         tries.forgetRefusals()
       } else if (left.some(({ objections }) => objections.includes('model_server_loading'))) {
         reply.dropDeclined()
         throw this.noServer(question, all)
       } else throw tries.lastError ?? this.noServer(question, all)
     }
+  }
+
+  /** Wakes one machine with the model, unless another one is loading it. @returns whether the request waits for a sleeping machine. */
+  private wakeFor(left: readonly Verdict[]): boolean {
+    const only = (reason: Reason): readonly Candidate[] =>
+      left.filter(({ objections }) => objections.join() === reason).map(({ candidate }) => candidate.node)
+    const asleep = only('worker_asleep')
+    if (asleep.some(({ sleep }) => sleep?.state === 'waking')) return true
+    if (asleep[0] === undefined || only('model_server_loading').length > 0) return false
+    this.context.wake(asleep[0].peer)
+    return true
+  }
+
+  private async pause(cancel: Cancel): Promise<void> {
+    this.waiting += 1
+    await cancel.race(sleep(this.context.scheduler, RETRY_MS)).finally(() => {
+      this.waiting -= 1
+    })
   }
 
   /** @throws CodedError `input.invalid` */
@@ -248,6 +271,9 @@ class Tries {
     this.refused.clear()
   }
 }
+
+const isAwakeAndMayAnswer = (verdict: Verdict): boolean =>
+  verdict.candidate.node.sleep === undefined && mayAnswer(verdict)
 
 const understands = ({ offer }: Place, { path }: Question): boolean =>
   !needsOllama(path) || offer.ollamaVersion !== undefined

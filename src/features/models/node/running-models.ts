@@ -1,3 +1,4 @@
+import type { StopTimer } from '../../../node/index.ts'
 import { mayAnswer } from '../../../placement/index.ts'
 import { ModelProxy, unknownModel } from '../http/index.ts'
 import type { ModelsConfig } from '../settings.ts'
@@ -8,6 +9,9 @@ import { OwnModels } from './own-models.ts'
 import { Router } from './router.ts'
 import { ServedCalls } from './served-calls.ts'
 
+/** A poll sends nothing while no list of models changes. */
+const WAKEABLE_POLL_MS = 5000
+
 export class RunningModels {
   config: ModelsConfig
   readonly own: OwnModels
@@ -16,6 +20,7 @@ export class RunningModels {
   private token: string | undefined
   private readonly catalogue: Catalogue
   private readonly router: Router
+  private readonly stopPolling: StopTimer
 
   constructor(context: ModelsContext, config: ModelsConfig) {
     this.config = config
@@ -28,6 +33,9 @@ export class RunningModels {
       waitMs: () => this.config.waitMs,
     })
     this.proxy = new ModelProxy(this.router)
+    this.stopPolling = context.scheduler.every(WAKEABLE_POLL_MS, () => {
+      if (this.config.enabled) this.catalogue.peers.updateWakeable()
+    })
   }
 
   /** Addresses that could not be opened. The node goes on without them. */
@@ -54,6 +62,7 @@ export class RunningModels {
   }
 
   stop(): void {
+    this.stopPolling()
     this.proxy.listeners.close()
     this.router.stop()
     this.served.stop()

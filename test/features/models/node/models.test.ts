@@ -31,6 +31,7 @@ it.each([
       ...{
         streams,
         clock: time,
+        meta: { get: () => undefined },
         scheduler: time,
         gpus: {},
         rpc: { handle: () => undefined },

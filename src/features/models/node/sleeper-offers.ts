@@ -1,0 +1,49 @@
+/** The models of machines that may be woken. They are on disk, because this node may restart while such a machine sleeps. */
+
+import { z } from 'zod'
+import { encode, type PeerId } from '../../../base/index.ts'
+import { savedItems } from '../../../store/index.ts'
+import type { ModelsContext } from './context.ts'
+import { type Offer, offerSchema } from './messages.ts'
+
+const KEY = 'sleeper-offers'
+const ITEM = z.tuple([z.string(), z.array(offerSchema)])
+
+export class SleeperOffers {
+  private readonly context: ModelsContext
+  /** At most one for each entry of the roster. */
+  private readonly known: Map<string, readonly Offer[]>
+
+  constructor(context: ModelsContext) {
+    this.context = context
+    this.known = new Map(savedItems(context.meta, KEY, ITEM, 'list of models', context.logger))
+  }
+
+  of(peer: PeerId): readonly Offer[] | undefined {
+    return this.known.get(peer)
+  }
+
+  learn(peer: PeerId, offers: readonly Offer[]): void {
+    const { meta, logger, isWakeable, nodes } = this.context
+    const kept = isWakeable(peer) ? offers.map(unloaded) : undefined
+    if (JSON.stringify(kept) === JSON.stringify(this.known.get(peer))) return
+    if (kept === undefined) this.known.delete(peer)
+    else this.known.set(peer, kept)
+    const members = new Set<string>(nodes().map((node) => node.peer))
+    for (const other of this.known.keys()) if (!members.has(other)) this.known.delete(other)
+    meta
+      .put(KEY, encode([...this.known]))
+      .catch((error: unknown) =>
+        logger.warn({ err: error }, 'the models of other machines could not be saved'),
+      )
+  }
+}
+
+/** Leaves out what holds only for the moment, so that requests cause no writes. */
+const unloaded = ({ objection: _objection, running: _running, ...offer }: Offer): Offer => ({
+  ...offer,
+  state: 'asleep',
+  isLastResort: false,
+  loadMs: 0,
+  othersRequests: 0,
+})
