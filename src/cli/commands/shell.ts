@@ -3,6 +3,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { addCopyOptions, type FolderOptions, folderOf } from '../folder-options.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { withProject } from '../project/project-options.ts'
+import { printable } from '../render/text.ts'
 import { runOnTerminal } from '../terminal-session.ts'
 
 /** The node gives every command the shell of its account. */
@@ -22,8 +23,20 @@ export function addShell(cli: Cli, program: Command): void {
       await refuseOlderNode(cli, { '--files': folder })
       await refuseOlderNode(cli, { '--keep': folder?.keep }, '0.3')
       const request = { argv: LOGIN_SHELL, env: {}, on: node, ...(folder && { folder }) }
+      await tellIfAsleep(cli, node)
       cli.exitCode = await runOnTerminal(cli, request)
     },
   }).argument('[node]', 'the machine; without it, the mesh chooses one')
   addCopyOptions(command)
+}
+
+/** A shell prints nothing while it waits, and a machine may take minutes to wake. */
+async function tellIfAsleep(cli: Cli, on: string | undefined): Promise<void> {
+  const request = { argv: LOGIN_SHELL, env: {}, on, cwd: undefined, timeoutMs: undefined }
+  // The shell itself reports what is wrong with the request.
+  const plan = await cli.client.plan(request).catch(() => undefined)
+  if (cli.json || (plan?.reason !== 'worker_asleep' && plan?.reason !== 'worker_not_woken')) return
+  const { conditions = [] } = plan.nodes.find(({ reasons }) => reasons[0] === plan.reason) ?? {}
+  const note = printable(conditions[0] ?? '')
+  await cli.say(`populi: ${note}\npopuli: the shell opens when it is awake; Enter, ~ and . end the wait\n`)
 }
