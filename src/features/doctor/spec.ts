@@ -4,6 +4,7 @@ import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
 import { call, count, list, NO_AUDIT, nodeIdField, number, optional, text } from '../../node/control/index.ts'
 import { ALL } from '../../node/roles/index.ts'
+import { wakeCheckSchema } from '../wake/spec.ts'
 
 const short = text.max(LIMITS.addressBytesMax)
 
@@ -63,6 +64,8 @@ export const machineSchema = z.object({
   tailscale: optional(tailscale),
   /** The account of a node that works for others and may not block a suspend. The name becomes part of a shell command. */
   sleepLockDeniedTo: optional(short.regex(/^[\w.@-]+$/)),
+  /** Absent unless the machine may be woken. */
+  wake: optional(wakeCheckSchema),
 })
 export type MachineView = z.infer<typeof machineSchema>
 

@@ -69,6 +69,9 @@ test('an absent machine does not blame the network', async () => {
   expect(out).toMatch(/^desk: This machine stays away.*\nChecked/)
 })
 
+const waking = (wake: DoctorView['machine']['wake']): Partial<DoctorView> => ({
+  machine: { dataDir: '/data', isDiskFull: false, wake },
+})
 const DETOUR = { through: 'tailscale0', insteadOf: 'eth0', ownHost: WORKS.host }
 const RELAYED = { relayed: [{ host: '100.64.0.2', relay: 'fra' }] }
 const OVERLAY = { path: 'overlay', remoteAddress: '100.64.0.2' } as const
@@ -189,6 +192,19 @@ test.each<[string, Case, string, RegExp]>([
     /inhibit-block-sleep" && subject\.user == "kim".* \| sudo tee \/etc\/polkit-1\/rules\.d\/50-populi-kim\.rules`/,
   ],
   [
+    'wake-on-LAN is off',
+    { examination: waking({ cards: [{ name: 'eth0', state: 'off' }] }) },
+    'wake.card_off',
+    /`sudo ethtool -s eth0 wol g`.*Wake-on-LAN is off for eth0 of desk/s,
+  ],
+  ['a wakeable machine has no card', { examination: waking({ cards: [] }) }, 'wake.no_card', /with a cable/],
+  [
+    'polkit refuses the suspend',
+    { examination: waking({ cards: [{ name: 'eth0', state: 'on' }], suspendDeniedTo: 'kim' }) },
+    'wake.suspend_denied',
+    /login1\.suspend" && subject\.user == "kim".*50-populi-suspend-kim\.rules`/,
+  ],
+  [
     'the GPU driver does not answer',
     {
       here: {
@@ -228,6 +244,17 @@ describe('no fault is', () => {
           there: [trial({ detour: DETOUR })],
           back: { trials: [trial({ outcome: 'silent', isNear: false })] },
         },
+      },
+    ],
+    [
+      'a second card without wake-on-LAN',
+      {
+        examination: waking({
+          cards: [
+            { name: 'eth0', state: 'on' },
+            { name: 'eth1', state: 'off' },
+          ],
+        }),
       },
     ],
     ['a machine that is off', { member: { there: [SILENT], back: undefined }, view: { status: 'dead' } }],

@@ -138,7 +138,20 @@ function notesOf(facts: Facts, findings: readonly Finding[]): readonly string[] 
   const unchecked = facts.isMeshOff
     ? ['The switch `mesh` is off, so the other machines were not checked.']
     : uncheckedText(facts, findings)
-  return [...unchecked, ...cautions]
+  return [...unchecked, ...wakeNotes(facts), ...cautions]
+}
+
+/** A card on which wake-on-LAN is off is a finding, unless another one wakes the machine. */
+function wakeNotes({ examined, status }: Facts): readonly string[] {
+  return [{ node: status.nodeId, machine: examined.machine }, ...examined.members].flatMap(
+    ({ node, machine }) =>
+      (machine?.wake?.cards ?? []).map(({ name, state }) => {
+        if (state === 'wireless')
+          return `${name} of ${node} is a Wi-Fi card, and few of those wake a machine.`
+        if (state !== 'unknown') return `Wake-on-LAN is ${state} for ${name} of ${node}.`
+        return `Whether wake-on-LAN is on for ${name} of ${node} is unknown: there, \`sudo ethtool ${name}\` must show \`Wake-on: g\`.`
+      }),
+  )
 }
 
 function uncheckedText({ examined, nodes }: Facts, findings: readonly Finding[]): readonly string[] {

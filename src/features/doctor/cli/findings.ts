@@ -2,6 +2,7 @@
 
 import { REASONS } from '../../../base/index.ts'
 import { clocksText, listed } from '../../../cli/render/index.ts'
+import type { WakeCheck } from '../../wake/spec.ts'
 import type { MachineView } from '../spec.ts'
 import { type Facts, type Finding, finding, findingOf } from './finding.ts'
 import { pathFindings } from './path-findings.ts'
@@ -69,7 +70,7 @@ function clockFindings({ status, nodes, about }: Facts): readonly Finding[] {
 function machineFindings(
   { nodes, nowUnixMs }: Facts,
   node: string,
-  { dataDir, isDiskFull, tailscale, sleepLockDeniedTo: user }: MachineView,
+  { dataDir, isDiskFull, tailscale, sleepLockDeniedTo: user, wake }: MachineView,
 ): readonly Finding[] {
   const withheld = nodes.find(({ nodeId }) => nodeId === node)?.gpusWithheld ?? []
   // A node of a newer version may have reasons that are unknown here, and `populi nodes` shows them.
@@ -88,6 +89,7 @@ function machineFindings(
     ...(user === undefined
       ? []
       : [finding(node, 'sleep.lock_denied', { node, user, command: allowSleepLock(user) })]),
+    ...(wake === undefined ? [] : wakeFindings(node, wake)),
   ]
 }
 
@@ -97,11 +99,26 @@ const stoppedTailscale = (node: string, state: string, days: number): Finding =>
     state,
   })
 
+/** One card that wakes the machine is enough. */
+function wakeFindings(node: string, { cards, suspendDeniedTo: user }: WakeCheck): readonly Finding[] {
+  const off = cards.some(({ state }) => state === 'on') ? [] : cards.filter(({ state }) => state === 'off')
+  return [
+    ...(cards.length === 0 ? [finding(node, 'wake.no_card', { node })] : []),
+    ...off.map(({ name: card }) => finding(node, 'wake.card_off', { node, card })),
+    ...(user === undefined
+      ? []
+      : [finding(node, 'wake.suspend_denied', { node, user, command: allowSuspend(user) })]),
+  ]
+}
+
+const allowSleepLock = (user: string): string => polkitRule('inhibit-block-sleep', user, `populi-${user}`)
+const allowSuspend = (user: string): string => polkitRule('suspend', user, `populi-suspend-${user}`)
+
 /** The command that adds a polkit rule for this one action and account. Polkit reads a new file at once. */
-function allowSleepLock(user: string): string {
-  const applies = `action.id == "org.freedesktop.login1.inhibit-block-sleep" && subject.user == "${user}"`
+function polkitRule(action: string, user: string, file: string): string {
+  const applies = `action.id == "org.freedesktop.login1.${action}" && subject.user == "${user}"`
   const rule = `polkit.addRule(function (action, subject) { if (${applies}) return polkit.Result.YES; });`
-  return `\`echo '${rule}' | sudo tee /etc/polkit-1/rules.d/50-populi-${user}.rules\``
+  return `\`echo '${rule}' | sudo tee /etc/polkit-1/rules.d/50-${file}.rules\``
 }
 
 const isReason = (code: string): code is keyof typeof REASONS => Object.hasOwn(REASONS, code)

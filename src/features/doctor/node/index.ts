@@ -5,7 +5,8 @@ import type { MemberView } from '../../../membership/index.ts'
 import { longMessagesArrive, tryPeer } from '../../../net/index.ts'
 import { type EventLog, type Host, type Parts, warningsOf } from '../../../node/index.ts'
 import { modelsFeature } from '../../models/index.ts'
-import type { DOCTOR_CALLS, DoctorRequest, DoctorView, ExaminedMember } from '../spec.ts'
+import { wakeFeature } from '../../wake/index.ts'
+import type { DOCTOR_CALLS, DoctorRequest, DoctorView, ExaminedMember, MachineView } from '../spec.ts'
 import { CallBacks } from './call-backs.ts'
 import { findFirewall } from './firewall.ts'
 import { LongMessages } from './long-messages.ts'
@@ -25,7 +26,13 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
   const { dataDir, config, book, identity, clock, events, node, network, listening, use } = host
   const since = clock.wall()
   const worksForOthers = (): boolean => config.remote.lends || use(modelsFeature)?.version !== undefined
-  const machine = () => ownMachine(dataDir, config.keepsAwake && worksForOthers())
+  const machine = async (): Promise<MachineView> => {
+    const [own, wake] = await Promise.all([
+      ownMachine(dataDir, config.keepsAwake && worksForOthers()),
+      use(wakeFeature)?.check(),
+    ])
+    return { ...own, ...(wake && { wake }) }
+  }
   const callBacks = new CallBacks({
     rpc: node.rpc,
     clock,
