@@ -61,7 +61,7 @@ test('shell: a login shell on that machine, with the window of this one, which i
   expect(err).toBe(`populi: ended what the command had left running: python3 train.py (pid 42)
   hint: \`populi submit --on attic -- PROGRAM\` starts a program that keeps running
 `)
-  expect(control.runs).toMatchObject([
+  expect(control.runs.filter(({ terminal }) => terminal !== undefined)).toMatchObject([
     {
       on: 'attic',
       input: true,

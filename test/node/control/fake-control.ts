@@ -99,6 +99,8 @@ export class FakeControl implements NodeControl {
   doctor: NodeControl['doctor'] = async () => this.examination
   orders: NodeControl['orders'] = () => ORDERS
   models: NodeControl['models'] = () => Promise.reject(new CodedError('models.off'))
+  wake: NodeControl['wake'] = ({ node }) => Promise.reject(new CodedError('wake.not_allowed', { node }))
+  wakeSettings: NodeControl['wakeSettings'] = () => ({ wakeable: false, sleepWhenIdleMs: 0, cards: [] })
   gpus: NodeControl['gpus'] = async () => GPUS
   reactions: NodeControl['reactions'] = async () => NO_REACTIONS
   replayRules: NodeControl['replayRules'] = () => ({ rules: 0, events: 0, matches: [] })
