@@ -145,6 +145,10 @@ export const REASONS = {
     'the node was already tried for this task',
     '`populi task` shows what happened there',
   ),
+  typed_there: reason(
+    'the task was handed over by that machine, which may sleep',
+    'submit it with `--keeper here`, or name that machine with `--on`',
+  ),
   not_requested_node: reason(
     'the task was submitted for another node',
     'submit it without `--on` to allow every node',

@@ -53,6 +53,7 @@ const counted = (count: number, noun: string): string => `${count} ${noun}${coun
 /** Conditions that do not depend on the task. */
 const standing = (node: string): Partial<Record<Reason, string>> => ({
   not_requested_node: 'the task must be submitted without `--on`',
+  typed_there: `the task must be submitted with \`--keeper here\` or \`--on ${node}\`, because ${node} may sleep`,
   worker_tried_before: `${node} must report a change, or half a minute must pass`,
   quarantined: `the quarantine of ${node} must be lifted, with \`populi admin quarantine ${node} --off\``,
   maintenance: `the maintenance of ${node} must end, for example with \`populi admin maintenance ${node} --off\``,

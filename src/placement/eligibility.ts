@@ -19,11 +19,13 @@ export function objections(
   if (task.group !== undefined) objectToMember(found, task.group.on, candidate)
   if (policy.exclude.has(candidate.peer)) found.push('worker_tried_before')
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)
-  const isAtHome = candidate.self && policy.author === undefined
-  if (candidate.onlyByName !== undefined && (task.on ?? task.group?.on) === undefined && !isAtHome)
-    found.push(candidate.onlyByName)
+  const isNamed = (task.on ?? task.group?.on) !== undefined
+  if (candidate.nodeId === task.typedOn && !isNamed) found.push('typed_there')
+  // A keeper runs the tasks of others on the same terms as any machine.
+  const isAtHome = candidate.self && policy.author === undefined && task.typedOn === undefined
+  if (candidate.onlyByName !== undefined && !isNamed && !isAtHome) found.push(candidate.onlyByName)
   if (candidate.isSubmitter) found.push('worker_is_submitter')
-  const isOwn = policy.author === undefined ? candidate.self : candidate.peer === policy.author
+  const isOwn = policy.author === undefined ? isAtHome : candidate.peer === policy.author
   if (!isOwn) objectToWay(found, task, candidate, policy)
   if (!candidate.self) objectToWorker(found, candidate)
   if (!isOwn && refusesOthers(candidate)) found.push('worker_refuses_remote')

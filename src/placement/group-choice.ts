@@ -18,7 +18,7 @@ export function chooseGroup(
       ...one,
       points: one.against.length === 0 ? pointsOf(scoreOf(task, one.candidate, policy)) : 0,
     }))
-    .sort((one, other) => one.against.length - other.against.length || comparePreference(task.id, one, other))
+    .sort((one, other) => one.against.length - other.against.length || comparePreference(task, one, other))
     .slice(0, size)
   if (best.length < size) return { surface: 'none', reason: 'too_few_machines', nearest: undefined }
   const nodes = best.map(({ candidate }) => candidate)

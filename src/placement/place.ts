@@ -33,7 +33,7 @@ export function choose(
     const against = objections(task, candidate, policy)
     if (against.length === 0) {
       const ranked = { candidate, points: pointsOf(scoreOf(task, candidate, policy)) }
-      if (best === undefined || comparePreference(task.id, ranked, best) < 0) best = ranked
+      if (best === undefined || comparePreference(task, ranked, best) < 0) best = ranked
     } else if (best === undefined && against.every(canPass)) {
       const obstructed = { candidate, against }
       if (nearest === undefined || compareDistance(obstructed, nearest) < 0) nearest = obstructed
@@ -108,7 +108,7 @@ function whyChosen(
   policy: PlacementPolicy,
 ): Reason {
   if (task.on !== undefined) return 'requested_node'
-  if (!chosen.self) return 'populi_remote_lease_hold'
+  if (!chosen.self || task.typedOn !== undefined) return 'populi_remote_lease_hold'
   if (policy.exclude.size > 0) return 'local_queue_fallback_after_remote_relay_error'
   if (task.resources.min_vram_mib === undefined) return 'local_queue_default'
   const lacksMemory = candidates.some(
@@ -132,7 +132,7 @@ function whyNotChosen(
   chosen: Candidate,
   policy: PlacementPolicy,
 ): readonly Reason[] {
-  if (candidate.self) return ['local_is_last_resort']
+  if (candidate.self && task.typedOn === undefined) return ['local_is_last_resort']
   const [own, best] = [candidate, chosen].map((one) => scoreOf(task, one, policy))
   if (own === undefined || best === undefined || pointsOf(own) === pointsOf(best)) return ['equal_to_chosen']
   return WORSE.flatMap(([part, reason]) => (own[part] > best[part] ? [reason] : []))

@@ -4,6 +4,8 @@ import type { Surface } from './work-types.ts'
 
 /** The properties of a task that placement uses. */
 export interface PlacementTask {
+  /** The machine that has handed the task to this one. */
+  readonly typedOn?: NodeId | undefined
   readonly id: TaskId
   /** The requested node; `undefined` when any node may run the task. */
   readonly on: NodeId | undefined

@@ -69,10 +69,10 @@ function fitOf(resources: Resources, gpus: readonly Device[]): number {
 export const pointsOf = ({ load, link, fit, owner }: Score): number => load + link + fit + owner
 
 /** Negative when `a` is preferred. The order is total, so the result is never 0 for two different peers. */
-export function comparePreference(taskId: TaskId, a: Ranked, b: Ranked): number {
+export function comparePreference({ id: taskId, typedOn }: PlacementTask, a: Ranked, b: Ranked): number {
   const [one, other] = [a.candidate, b.candidate]
   return (
-    Number(one.self) - Number(other.self) ||
+    (typedOn === undefined ? Number(one.self) - Number(other.self) : 0) ||
     a.points - b.points ||
     spread(taskId, one.peer) - spread(taskId, other.peer) ||
     (one.peer < other.peer ? -1 : 1)

@@ -25,7 +25,7 @@ export const sharedFactsSchema = z.object({
   /** A failure of the command is not the end of the task. */
   has_retry: z.boolean(),
 })
-export type SharedFacts = z.output<typeof sharedFactsSchema>
+type SharedFacts = z.output<typeof sharedFactsSchema>
 
 export const sharedFactsOf = (
   { name, partOf, typedOn, createdUnixMs, retries }: TaskRecord,

@@ -32,7 +32,9 @@ export function fits(task: TaskView, query: TaskQuery): boolean {
   // A worker knows no array, so it lists the member.
   const isOwnLine = task.partOf === undefined || members === 'all' || task.source === 'worker'
   if (partOf === undefined ? !isOwnLine : task.partOf !== partOf) return false
-  if (states?.includes(task.state) === false || endedUnixMs < sinceUnixMs) return false
+  // An array is `queued` while its members run, and stands for them.
+  const state = task.reason === 'array_at_work' && members !== 'all' ? [task.state, 'running'] : [task.state]
+  if (states?.some((one) => state.includes(one)) === false || endedUnixMs < sinceUnixMs) return false
   if (!taskId.startsWith(idPrefix) || (name !== undefined && nameOfTask(task) !== name)) return false
   if (before !== undefined && newestFirst(before, task) >= 0) return false
   if (node !== undefined && task.node !== node && !task.members?.some((one) => one.node === node))

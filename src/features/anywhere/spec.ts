@@ -45,4 +45,4 @@ export async function taskNamed(control: Pick<Control, 'as'>, typed: string): Pr
   }
 }
 
-export { bareDetail, shortened } from './listing.ts'
+export { shortened } from './listing.ts'

@@ -12,7 +12,6 @@ export {
   type Calls,
   type Client,
   call,
-  type Handlers,
   isAboutTask,
   NO_AUDIT,
   type Report,

@@ -17,7 +17,7 @@ import { workBytes } from './task-work.ts'
 /** The part of the record that placement needs. */
 export type AboutTask = Pick<
   TaskRecord,
-  'taskId' | 'on' | 'work' | 'demand' | 'channel' | 'group' | 'returnsTo'
+  'taskId' | 'on' | 'work' | 'demand' | 'channel' | 'group' | 'returnsTo' | 'typedOn'
 >
 
 export function placementTaskOf({
@@ -27,12 +27,14 @@ export function placementTaskOf({
   work,
   demand,
   group,
+  typedOn,
 }: AboutTask): PlacementTask {
   const { resources = {} } = demand
   return {
     id: taskId,
     on: on === undefined ? undefined : nodeId(on),
     group,
+    ...(typedOn && { typedOn }),
     function: functionOf(work)?.name,
     workType: workTypeOf(demand),
     resources,

@@ -43,12 +43,13 @@ test.each<[Partial<TaskQuery>, number[]]>([
   [{ text: 'größe  train' }, [10]],
   [{ text: '30' }, [30]],
   [{ name: 'python3' }, [10]],
-  [{ states: ['queued'] }, [30]],
+  [{ states: ['queued'] }, [30, 20]],
+  [{ states: ['running'] }, [20]],
   [{ sinceUnixMs: 50 as never }, [30, 20]],
 ])('the query %j lists %j', (query, ids) => {
   const tasks = [
     task(10, 1, { argv: ['/usr/bin/python3', 'train.py', '--Größe'], endedUnixMs: 49 as never }),
-    task(20, 2, { argv: ['x'], name: 'sweep' }),
+    task(20, 2, { argv: ['x'], name: 'sweep', reason: 'array_at_work', ...unfinished }),
     task(21, 3, { argv: ['x'], name: 'sweep[1]', partOf: taskId('20') }),
     task(30, 4, { argv: ['x'], ...unfinished }),
   ]

@@ -16,7 +16,7 @@ import { AtWorker } from './at-worker.ts'
 import type { History } from './history.ts'
 
 /** `mesh`: this machine's own part of a list of all machines. */
-export type Asker = 'here' | 'mesh' | 'other machine'
+type Asker = 'here' | 'mesh' | 'other machine'
 
 export class KnownTasks {
   private readonly host: Host

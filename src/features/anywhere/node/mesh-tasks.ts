@@ -39,7 +39,7 @@ const LOCATE = peerRequest('tasks.locate', {
   output: json(z.object({ task: absent(taskSchema) })),
 })
 
-export interface Holder {
+interface Holder {
   readonly peer: PeerId
   readonly task: TaskView
 }

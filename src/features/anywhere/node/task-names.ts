@@ -15,7 +15,7 @@ import { nameOfTask, unaskedText } from '../listing.ts'
 const LISTED_MAX = 10
 const UNFINISHED = TASK_STATES.filter((state) => !isFinal(state))
 
-export interface NameSources {
+interface NameSources {
   /** Whether this machine may ask the others. */
   readonly mesh: boolean
   search(query: TaskQuery): Promise<TaskPage>

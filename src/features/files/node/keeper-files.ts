@@ -10,7 +10,7 @@ import { workspaceOf } from './worker-files.ts'
 /** Results that keep arriving are left to the next download. */
 const ROUNDS_MAX = 3
 
-export interface Upload {
+interface Upload {
   readonly owner: PeerId
   readonly taskId: TaskId
   readonly workspace: string

@@ -77,13 +77,14 @@ function connect(host: Host): {
   const newTasks = new NewTasks({ host, anywhere, handOvers, downloads })
   // The tasks of an expelled machine end, wherever they are kept.
   const endExpelled = (): void => {
+    const gone = new Set(host.book.everyone().map(({ nodeId }) => nodeId))
+    for (const name of host.book.names()) gone.delete(name)
     for (const submission of node.submitter.unfinished()) {
       const { typedOn } = submission.task.record
-      const peer = typedOn && host.book.peerOf(typedOn)
-      if (peer !== undefined && node.orders.isOut(peer)) submission.cancel()
+      if (typedOn !== undefined && gone.has(typedOn)) submission.cancel()
     }
   }
-  events.listen(({ kind }) => kind === 'admin' && host.scheduler.after(0, endExpelled))
+  host.book.onGone(() => host.scheduler.after(0, endExpelled))
   endExpelled()
   files.offered = () =>
     new Map(

@@ -202,10 +202,11 @@ export class NewTasks {
     const plan = await control.as('node', CORE_CALLS).plan({ ...request, folder: undefined })
     const isSingle = request.array === undefined && request.after === undefined
     if (isSingle && plan.node === identity.nodeId) return false
-    return plan.nodes.some(
+    const others = plan.nodes.filter(
       ({ node, eligible, reasons }) =>
         node !== identity.nodeId && (eligible || reasons.every((reason) => canPass(reason as Reason))),
     )
+    return others.length >= (request.machines ?? 1)
   }
 
   private async handOver(

@@ -58,7 +58,7 @@ export const resultsMark = ({ folder }: TaskView): string =>
     ),
   )
 
-export const NO_RESULTS = resultsMark({} as TaskView)
+const NO_RESULTS = resultsMark({} as TaskView)
 
 export const hasNewResults = ({ folder, task }: Note): boolean =>
   folder !== undefined && resultsMark(task) !== (folder.downloaded ?? NO_RESULTS)
