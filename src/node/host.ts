@@ -24,7 +24,10 @@ export interface Host extends OpenedNode, ExecutionParts {
   /** Makes control calls under a name that the audit log records. */
   readonly control: Omit<Control, 'add'>
   /** The node's own work, which the audit log leaves out. */
-  readonly core: Pick<LocalControl, 'status' | 'nodes' | 'run' | 'existing' | 'accepted' | 'submitHere'>
+  readonly core: Pick<
+    LocalControl,
+    'status' | 'nodes' | 'tasks' | 'run' | 'existing' | 'accepted' | 'submitHere'
+  >
   readonly features: readonly NodeFeature[]
   /** The addresses on which the façade really listens, and all that the node announces for it. */
   readonly facadeUrls: (which?: 'listening') => readonly string[]

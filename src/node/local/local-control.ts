@@ -249,7 +249,8 @@ export class LocalControl implements CoreHandlers {
   private readonly nameOf = (peer: PeerId): NodeId | undefined => this.init.node.orders.nameOf(peer)
 
   tasks(): readonly TaskView[] {
-    return this.init.node.submitter.records().map(taskView)
+    const { submitter, hooks } = this.init.node
+    return [...submitter.records().map(taskView), ...hooks.all('handedTasks').flatMap((more) => more())]
   }
 
   async task(id: TaskId): Promise<TaskDetailView> {

@@ -53,6 +53,8 @@ export interface Hooks {
 
   /** Answers a call about a task that is not in this node's journal. The first feature that returns a promise has it. */
   readonly answerForTask?: (id: TaskId, call: Call, args: unknown[]) => Promise<unknown> | undefined
+  /** Tasks that were typed here and belong to another machine. */
+  readonly handedTasks?: () => readonly TaskView[]
   /** The journal is about to drop these ended tasks. */
   readonly onTasksForgotten?: (records: readonly TaskRecord[]) => void
 

@@ -12,7 +12,6 @@ import { findTask } from './task-names.ts'
 /** For keepers. */
 export interface Anywhere {
   readonly history: Pick<History, 'add' | 'get'>
-  readonly known: Pick<KnownTasks, 'handedOver'>
   readonly forwarding: Pick<Forwarding, 'forward'>
   readonly mesh: Pick<MeshTasks, 'locate'>
 }
@@ -36,7 +35,7 @@ export function create(host: Host): Parts<typeof ANYWHERE_CALLS, Anywhere> {
       findTask: (request) =>
         findTask({ mesh: mesh.mayAsk, search, isTyped, own: (id) => known.get(id, 'here') }, request),
     },
-    service: { history, known, forwarding, mesh },
+    service: { history, forwarding, mesh },
     onWorkStart: () => {
       mesh.start()
       forwarding.start()

@@ -22,8 +22,6 @@ export class KnownTasks {
   private readonly host: Host
   private readonly history: History
   private readonly worker: AtWorker
-  /** The tasks that were typed here and handed to a keeper. */
-  handedOver: () => readonly TaskView[] = () => []
 
   constructor(host: Host, history: History) {
     this.host = host
@@ -32,7 +30,7 @@ export class KnownTasks {
   }
 
   list(query: TaskQuery, asker: Asker): Page {
-    const own = [...this.host.node.submitter.records().map(taskView), ...this.handedOver()]
+    const own = this.host.core.tasks()
     const current = [
       ...own.filter((task) => this.isShown(task, asker)),
       ...(asker === 'here' ? [] : this.worker.views()),
@@ -49,7 +47,8 @@ export class KnownTasks {
     if (own !== undefined) return this.isShown(own, asker) ? own : undefined
     const attempt = worker.sharedOf(id)
     if (attempt !== undefined) return this.worker.view(attempt.task.record)
-    return this.handedOver().find((task) => task.taskId === id && this.isShown(task, asker))
+    const handed = this.host.hooks.all('handedTasks').flatMap((more) => more())
+    return handed.find((task) => task.taskId === id && this.isShown(task, asker))
   }
 
   /** Answers with what this machine has, and asks no other. */

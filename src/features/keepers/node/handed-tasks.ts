@@ -174,7 +174,7 @@ export class HandedTasks {
       ...request,
       after: undefined,
       deadlineUnixMs: undefined,
-      keeper: undefined,
+      keeper: host.node.membership.isThere(keeper.peer) ? request.keeper : undefined,
       awaitsStart: false,
       array,
     }

@@ -1,6 +1,5 @@
 import { type PeerId, present } from '../../../base/index.ts'
 import { obstacleOf } from '../../../membership/index.ts'
-import type { TaskView } from '../../../node/control/index.ts'
 import type { Host, Parts } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
 import { filesFeature } from '../../files/index.ts'
@@ -24,6 +23,7 @@ export function create(host: Host): Parts {
     },
     onWorkStop: () => parts?.handOvers.stop(),
     handOver: async (request) => parts?.newTasks.submit(request),
+    handedTasks: () => parts?.handOvers.all().flatMap((note) => parts?.handOvers.viewOf(note) ?? []) ?? [],
     answerForTask: (...asked) => parts?.handedTasks.answer(...asked),
   }
 }
@@ -93,7 +93,7 @@ function connect(host: Host): {
         .filter(isUnanswered)
         .map(({ taskId, keeper }): [typeof taskId, PeerId] => [taskId, keeper.peer]),
     )
-  anywhere.known.handedOver = (): readonly TaskView[] => handOvers.all().map((note) => handOvers.viewOf(note))
+
   return {
     keeper,
     handOvers,

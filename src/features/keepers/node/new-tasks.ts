@@ -73,7 +73,7 @@ export class NewTasks {
     const kept = before.filter((one) => one.peer === peer && one.task.source !== 'history')
     const after = kept.map(({ taskId, anyEnd }) => ({ taskId, anyEnd }))
     const request = { ...asked, after: after.length === 0 ? undefined : after }
-    if (typeof keeper === 'object') return this.handOver(request, keeper, wanted !== undefined, before)
+    if (typeof keeper === 'object') return this.handOver(request, keeper, before)
     const why =
       keeper ??
       (named === undefined && bound !== undefined && this.sleeps
@@ -212,11 +212,10 @@ export class NewTasks {
   private async handOver(
     asked: RunRequest,
     keeper: Machine,
-    isRequired: boolean,
     before: readonly Dependency[],
   ): Promise<TaskView> {
     const { host, handOvers, downloads } = this.init
-    const request = { ...asked, keeper: isRequired ? keeper.name : undefined }
+    const request = { ...asked, keeper: asked.keeper && keeper.name }
     const names = {
       taskId: unpredictableTaskIds.newTaskId(),
       idempotencyKey: unpredictableTaskIds.newIdempotencyKey(),
