@@ -122,9 +122,11 @@ it('3 real nodes: the keeper’s copy follows edits and deletions, and loses nei
   expect(await read('listing')).toBe('listing\nmodel\nnotes\n')
   expect(await read('model')).toBe('again\n')
   expect(await read('notes')).toBe('edited meanwhile\n')
-  const beside = (await readdir(project)).find((name) => name.startsWith('notes.from-nas')) ?? expect.fail()
+  const beside =
+    (await readdir(project)).find((name) => name.startsWith('notes.from-keeper')) ?? expect.fail()
   expect(await read(beside)).toBe('by the task\n')
   expect(err).toContain(beside)
+  expect(err).not.toContain('has not seen it')
 })
 
 it('3 real nodes: a retry on the laptop uploads the corrected folder, and one elsewhere still brings its results to it', async () => {

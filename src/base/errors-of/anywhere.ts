@@ -14,7 +14,7 @@ export const ANYWHERE_ERRORS = {
     'only {submitter} can do this for task {taskId}, and it cannot be asked now',
     503,
     5,
-    'try again when {submitter} is back; `populi task {taskId}` shows what the worker knows',
+    'try again when {submitter} is back; `populi task {taskId}` shows what is known without it',
   ),
   'task.asker_barred': entry(
     '{node} is {how}, so it may not use the tasks of other machines',
@@ -39,6 +39,12 @@ export const ANYWHERE_ERRORS = {
     409,
     4,
     'wait for some of them with `populi wait`, or submit all steps with the same `--keeper NODE`',
+  ),
+  'keeper.pending': entry(
+    '{tasks} not reached the keeper {node} yet, and cannot start while this machine is off',
+    503,
+    5,
+    'keep this machine on until `populi tasks` no longer says "is being handed over"',
   ),
   'keeper.withdrawn': entry('task {taskId} was cancelled before its keeper had it', 409, 4, 'nothing to do'),
   'task.only_history': entry(

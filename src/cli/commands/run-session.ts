@@ -255,7 +255,7 @@ export class RunSession {
       ...(ran || project === undefined ? [] : [`project: ${printable(project)}`]),
     ]
     const more = lines.map((line) => `\n  ${line}`).join('')
-    const home = task.folder?.home && homeText(task.folder.home)
+    const home = homeText(task)
     const came = home === undefined ? '' : `; ${home}`
     const isNews = !ran || task.mayBeRunning === true || task.reason === 'out_of_memory'
     const isShown = isNews || (this.terminal !== undefined && home !== undefined)

@@ -68,7 +68,11 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ],
       ['output', whole || task.source === 'worker' ? outputText(task) : undefined],
       ['commit', git && `${git.commit}${git.isDirty ? ', with uncommitted changes' : ''}`],
-      ['checkpoint', checkpoint && `${checkpoint.path}, fetched ${since(checkpoint.atUnixMs)}`],
+      [
+        'checkpoint',
+        checkpoint &&
+          `${checkpoint.path}, ${task.typedOn ? 'at the keeper since' : 'fetched'} ${since(checkpoint.atUnixMs)}`,
+      ],
       ...(task.earlierAttempts ?? []).map(
         (one) => [`attempt ${one.attempt}`, earlierText(task, one)] as const,
       ),

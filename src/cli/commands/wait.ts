@@ -23,7 +23,9 @@ export function addWait(cli: Cli, program: Command): void {
 /** A person who waits for a machine that is off should hear that. */
 export async function sayIfAway(cli: Cli, id: TaskId): Promise<void> {
   if (cli.json || !cli.io.stderr.isTerminal) return
-  const away = awayText(await cli.client.task(id))
+  const task = await cli.client.task(id)
+  const isKeeperAway = task.source === 'note' && task.endedUnixMs === undefined && !task.needsThisNode
+  const away = isKeeperAway ? `its keeper ${task.submitter} is out of reach` : awayText(task)
   if (away !== undefined) await cli.say(`populi: task ${id} waits for its machine: ${away}\n`)
 }
 

@@ -120,14 +120,13 @@ function partOf(bytes: number, total: number): string {
  * Follows the outcome of the command: `3 files (1.2 GB) came home: a, b, c`.
  * @param now given when they may have come long ago: `3 files (1.2 GB) came home 3 h ago: a, b, c`.
  */
-export function homeText(
-  { state, files, bytes, names, atUnixMs }: ComeHomeView,
-  now?: number,
-): string | undefined {
-  if (files === 0 || state !== 'home') return undefined
+export function homeText({ folder, typedOn }: TaskView, now?: number): string | undefined {
+  if (folder?.home?.state !== 'home' || folder.home.files === 0) return undefined
+  const { files, bytes, names, atUnixMs } = folder.home
+  const came = folder.isCopy ? `reached the keeper for ${typedOn}` : 'came home'
   const passedMs = now === undefined || atUnixMs === undefined ? 0 : now - atUnixMs
   const when = passedMs < MINUTE_MS ? '' : ` ${ago(passedMs)}`
-  return `${count(files)} (${sizeText(bytes)}) came home${when}: ${namedText(names, files)}`
+  return `${count(files)} (${sizeText(bytes)}) ${came}${when}: ${namedText(names, files)}`
 }
 
 const BESIDE: Readonly<Record<string, string>> = {
@@ -186,8 +185,10 @@ export function homeRemarks(task: TaskView): readonly string[] {
   return home === undefined ? remarks : [...conflictRemarks(home), ...remarks, ...resultRemarks(task, home)]
 }
 
-function resultRemarks({ taskId, node: worker, endedUnixMs }: TaskView, home: ComeHomeView): string[] {
-  const node = worker ?? 'the worker'
+function resultRemarks(task: TaskView, home: ComeHomeView): string[] {
+  const { taskId, endedUnixMs } = task
+  // Results that have names have left their worker.
+  const node = (task.folder?.isCopy && home.names.length > 0 ? task.submitter : task.node) ?? 'the worker'
   const { state, files, stayed, error } = home
   const remarks: string[] = []
   if (stayed.length > 0)

@@ -84,7 +84,7 @@ const LEFT_NAMED_MAX = 3
 
 /** The same as a complete sentence. @param now the time of this machine, for what happened long ago. */
 export function endText(task: TaskView, now?: number): string {
-  const home = task.folder?.home && homeText(task.folder.home, now)
+  const home = homeText(task, now)
   const end = `${endOf(task)}${home === undefined ? '' : `; ${home}`}`
   // A list of reasons over several lines ends without a full stop.
   return `Task ${end}${end.includes('\n') ? '' : '.'}\n`

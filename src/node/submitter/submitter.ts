@@ -355,8 +355,12 @@ export class Submitter {
     if (runs.length > LIMITS.scheduleRunsKeptMax) this.forget(runs.slice(0, -LIMITS.scheduleRunsKeptMax))
   }
 
+  /** A large array must not displace other tasks, or its own failed members, whose output somebody will want to read. */
   private forgetOldest(): void {
-    this.forget([...this.over].slice(0, FORGOTTEN_AT_ONCE))
+    const all = [...this.over]
+    const members = all.filter(({ task: { record } }) => record.partOf && record.state === 'completed')
+    const first = members.length > LIMITS.endedTasksKeptMax / 2 ? members : all
+    this.forget(first.slice(0, FORGOTTEN_AT_ONCE))
   }
 
   private forget(oldest: readonly Submission[]): void {

@@ -63,8 +63,9 @@ function folderView(
   const { files } = record.outcome ?? {}
   const last = isFinal(record.state) && files === undefined ? withUnfetchedFiles(record).at(-1) : undefined
   const left = last?.outcome?.files
-  const { inside } = filesOf(record.work) ?? {}
+  const { inside, owner } = filesOf(record.work) ?? {}
   return {
+    ...(owner && { isCopy: true }),
     ...{ path, home, ...(git && { git }), ...(checkpoint && { checkpoint }), ...(inside && { inside }) },
     ...(files?.stays && { stays: files.stays }),
     ...(last && left && { unfetched: { node: last.nodeId, files: left.files, bytes: left.bytes } }),

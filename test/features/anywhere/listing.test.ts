@@ -69,6 +69,7 @@ describe('the task that a person means', () => {
     task(47110, 2, { name: 'train', ...unfinished }),
     task(900, 3, { name: '2026' }),
     task(901, 4, { name: '2026[1]', partOf: taskId('900') }),
+    task(20261, 0),
     task(77, 6, { name: 'nightly' }),
   ]
   const others = [task(555, 5, { name: 'train' })]
@@ -89,7 +90,7 @@ describe('the task that a person means', () => {
     ['a whole id that begins another one', '4711', false, 4711],
     ['the beginning of an id elsewhere', '55', false, 555],
     ['the beginning of an array and its members', '90', false, 900],
-    ['a name that is a number', '2026', false, 900],
+    ['a name that also begins an id', '2026', false, 900],
     ['a member', '2026[1]', false, 901],
     ['the newest of a name', 'train', false, 555],
     ['the only unfinished one of a name, to end it', 'train', true, 47110],

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import type { TaskView } from '../../../node/control/index.ts'
-import { causeOf, type Host, type Parts, taskView } from '../../../node/index.ts'
+import { causeOf, type Host, noSuchNode, type Parts, taskView } from '../../../node/index.ts'
 import { commandOf } from '../../../task/index.ts'
 import type { ANYWHERE_CALLS } from '../spec.ts'
 import { Forwarding } from './forwarding.ts'
@@ -27,8 +27,12 @@ export function create(host: Host): Parts<typeof ANYWHERE_CALLS, Anywhere> {
     const isDerived = (schedule ?? causeOf(work) ?? (work && commandOf(work)?.inside)) !== undefined
     return typedOn === host.identity.nodeId && !isDerived
   }
-  const search: MeshTasks['search'] = (query) =>
-    mesh.search({ ...query, node: query.node && host.core.existing(query.node) })
+  const search: MeshTasks['search'] = async (query) => {
+    const node = query.node && host.core.existing(query.node)
+    if (node && !host.book.everyone().some(({ nodeId }) => nodeId === node))
+      throw noSuchNode(node, host.book.names())
+    return mesh.search({ ...query, node })
+  }
   return {
     handlers: {
       searchTasks: search,

@@ -38,9 +38,11 @@ export async function findTask(sources: NameSources, { typed, ends }: TaskNameRe
     typed === 'last' ? await lastTyped(sources) : isNumber ? sources.own(typed as TaskId) : undefined
   if (own !== undefined) return { task: own, unasked: [] }
   if (isNumber) {
-    const page = await search({ idPrefix: typed })
+    const [page, named] = await Promise.all([search({ idPrefix: typed }), search({ name: typed, limit: 1 })])
     const whole = page.tasks.filter(({ taskId }) => taskId === typed)
-    if (page.tasks.length > 0) return onlyOne(typed, whole.length > 0 ? { ...page, tasks: whole } : page)
+    // A whole name comes before the beginning of an id.
+    if (whole.length > 0 || (page.tasks.length > 0 && named.tasks.length === 0))
+      return onlyOne(typed, whole.length > 0 ? { ...page, tasks: whole } : page)
   }
   // Members have names such as `sweep[3]`.
   const named =

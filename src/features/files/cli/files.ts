@@ -99,7 +99,7 @@ async function sayResults(
     homeRemarks({ ...task, folder: { ...folder, unfetched: undefined } }),
   ].flat()
   for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
-  const home = folder.home && homeText(folder.home, cli.io.now())
+  const home = homeText(task, cli.io.now())
   if (deletes) return cli.io.stdout.write(`${node} has deleted the files of task ${id}.\n`)
   if (home !== undefined) return cli.io.stdout.write(`${home}\n`)
   if (remarks.length > 0) return

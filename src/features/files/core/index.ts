@@ -35,6 +35,13 @@ export {
   OWN_FOLDER,
 } from './machine.ts'
 export { decodeManifest, encodeManifest, readColumns } from './manifest.ts'
-export { conflictName, type DiskNames, escapedName, findCollision, textNameOf } from './names.ts'
+export {
+  conflictName,
+  type DiskNames,
+  escapedName,
+  findCollision,
+  KEEPER_LABEL,
+  textNameOf,
+} from './names.ts'
 export { decidePlacing, isHarmless, isSteeringName, type Relation } from './placing.ts'
 export { FolderRules, type IgnoreFiles, type LeftOutReason, MACHINE } from './rules.ts'

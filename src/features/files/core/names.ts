@@ -58,6 +58,9 @@ function shortenedName(name: string, added: string, bytesMax: number): string {
 /** A node id and the label of its attempt, and a counter if several results need the same name. */
 const ORIGIN = /\.from-[a-z0-9][a-z0-9-]*-n?[0-9]+(~[0-9]+)?(\.[^.]*)?$/
 
+/** The origin of results that have gathered at a keeper, where their task is no longer known. */
+export const KEEPER_LABEL = 'keeper-1'
+
 const NAME_BYTES_MAX = 255
 
 /** Files with such names are uploaded only on request. */

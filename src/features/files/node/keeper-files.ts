@@ -3,6 +3,7 @@
 import { CodedError, type NodeId, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import { workspaceIdOf } from '../../../node/index.ts'
 import { addHomes, type ComeHome, type FilesProgress } from '../../../task/index.ts'
+import { KEEPER_LABEL } from '../core/index.ts'
 import type { FilesClient } from '../process/index.ts'
 import { askForFiles, dropFiles, type FileLinks, releaseFiles } from './file-links.ts'
 import { workspaceOf } from './worker-files.ts'
@@ -54,14 +55,14 @@ export class KeeperFiles {
     }
   }
 
-  /** @param task names conflicts, and counts as the maker of the results. @throws CodedError */
+  /** @param task counts as the maker of the results. @throws CodedError */
   async download(
     keeper: { readonly peer: PeerId; readonly name: NodeId },
     { task, folder }: { readonly task: TaskId; readonly folder: string },
     report: (progress: FilesProgress) => void,
   ): Promise<ComeHome> {
     const tree = { kind: 'gathered', workspace: workspaceIdOf(folder) } as const
-    const request = { task, folder, node: keeper.name, label: `${keeper.name}-${task.slice(0, 4)}` }
+    const request = { task, folder, node: keeper.name, label: KEEPER_LABEL }
     let all: ComeHome = { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] }
     for (let round = 0; round < ROUNDS_MAX; round++) {
       const from = await askForFiles(this.init, keeper.peer, tree).catch((thrown: unknown) => {

@@ -52,8 +52,10 @@ export class Downloads {
     const seen = new Map<string, SentEntry>()
     for (const [path, size, mtimeMs] of came.about?.seen ?? []) {
       const now = path.split('/').includes('..') ? undefined : statIfExists(join(folder, path))
-      if (now?.isFile() === true && isSameVersion(now, { size, mtimeMs }))
-        seen.set(path, { ...fileEntry(now, path, 0), isFresh: false })
+      if (now?.isFile() !== true) continue
+      // No file has the inode 0, so an edited one counts as seen and changed.
+      const version = isSameVersion(now, { size, mtimeMs }) ? {} : { size, mtimeMs, ino: 0 }
+      seen.set(path, { ...fileEntry(now, path, 0), ...version, isFresh: false })
     }
     const home = this.place({ ...request, deletes: true }, staging, came, seen)
     const hash = createHash('sha256').update(came.manifest).digest('hex')

@@ -172,7 +172,13 @@ export class FilesWork {
   private async list(): Promise<Result<'kept'>> {
     const kept = await this.kept.list()
     for (const { id, name, place, usedUnixMs, hasResults } of this.keeperCopies.list())
-      kept.copies.push({ id, name, usedUnixMs, isTaken: hasResults, ...(await sizeOnDisk(place)) })
+      kept.copies.push({
+        id,
+        name: `${name} (keeper's copy)`,
+        usedUnixMs,
+        isTaken: hasResults,
+        ...(await sizeOnDisk(place)),
+      })
     return kept
   }
 

@@ -17,6 +17,7 @@ import {
   type Entry,
   haveSameStamps,
   isAtOrBelow,
+  KEEPER_LABEL,
   nameOf,
   parentOf,
   type Stamps,
@@ -256,7 +257,7 @@ class Upload implements Merge {
     const location = join(this.folder, path)
     if (kind === 'folder' || isSame || !statIfExists(location) || !this.hasChanged(path)) return
     for (let count = 1; ; count++) {
-      const beside = join(this.folder, parentOf(path), conflictName(nameOf(path), 'keeper-0', count))
+      const beside = join(this.folder, parentOf(path), conflictName(nameOf(path), KEEPER_LABEL, count))
       if (!statIfExists(beside)) return renameSync(location, beside)
     }
   }

@@ -4,6 +4,7 @@
  */
 
 import { isLoopback, momentText } from '../../../base/values/index.ts'
+import type { TaskView } from '../../../node/control/index.ts'
 import { nameOfWork } from '../../../node/index.ts'
 import { canPass } from '../../../placement/index.ts'
 import { hasPlace, isFinal, type TaskRecord } from '../../../task/index.ts'
@@ -26,6 +27,8 @@ export async function ownNeeds(context: OwnParts, subject: Machine): Promise<rea
       (record) =>
         (isFinal(record.state) ? needForUnfetchedResults : needForTask)(context, subject, record) ?? [],
     )
+  const handed = context.node.hooks.all('handedTasks').flatMap((more) => more())
+  taskNeeds.push(...handed.flatMap((task) => needForHandedTask(context, subject, task) ?? []))
   if (subject.peer !== context.self.peer) return taskNeeds
   return [
     ...needsForModels(subject, await context.models()),
@@ -70,6 +73,23 @@ function needForTask(
     'off',
     group ? `waits, and has too few machines without ${nodeId}` : `waits, and only ${nodeId} can run it`,
   )
+}
+
+/** The keeper reports the task itself once it has it. */
+function needForHandedTask({ self }: FleetContext, { nodeId }: Machine, task: TaskView): Need | undefined {
+  const { taskId: name, submitter, needsThisNode, folder } = task
+  if (needsThisNode !== undefined && (nodeId === self.nodeId || nodeId === submitter))
+    return {
+      ...{ kind: 'task', name, when: 'off' },
+      message: `task ${name} is being handed over from ${self.nodeId} to ${submitter}`,
+      hint: `wait until \`populi tasks\` on ${self.nodeId} no longer says so`,
+    }
+  if (nodeId !== submitter || folder?.isCopy !== true) return undefined
+  return {
+    ...{ kind: 'results', name, when: 'off' },
+    message: `the files that task ${name} has made are only on ${nodeId}`,
+    hint: `use \`populi files ${name} --get\` on ${self.nodeId}`,
+  }
 }
 
 function needForUnfetchedResults(

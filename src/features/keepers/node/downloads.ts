@@ -62,8 +62,10 @@ export class Downloads {
           handOvers.moved.set(taskId, { way: 'home', ...moved }),
         )
         this.failedAt.delete(path)
-        // The download has the results of all these tasks, and their conflicts cannot be told apart.
-        for (const note of notes.filter((one) => one.taskId === taskId || hasNewResults(one))) {
+        // Results can arrive before the keeper has reported them, so every unfinished task learns of the conflicts.
+        const isTold = (one: Note): boolean =>
+          one.taskId === taskId || hasNewResults(one) || (one.state === 'kept' && home.beside.length > 0)
+        for (const note of notes.filter(isTold)) {
           const beside = [...(note.folder?.home?.beside ?? []), ...home.beside].slice(0, LIMITS.namedPathsMax)
           await change(note.taskId, {
             downloaded: resultsMark(note.task),

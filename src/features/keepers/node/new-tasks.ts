@@ -23,7 +23,7 @@ import type { HandOvers } from './hand-overs.ts'
 import type { Note } from './note.ts'
 
 /** `submit` returns after this time, and the hand-over goes on. */
-const ANSWER_MS_MAX = 10_000
+const ANSWER_MS_MAX = 3000
 
 type Dependency = NonNullable<RunRequest['after']>[number] & {
   readonly peer: PeerId

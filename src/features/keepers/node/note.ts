@@ -29,6 +29,8 @@ export const noteSchema = z.object({
   state: z.enum(['offered', 'withdrawn', 'kept', 'over']),
   /** `cancel --force` has ended it here, and the keeper has not heard of that. */
   isGivenUp: optional(z.boolean()),
+  /** The user has cancelled it while the keeper was away. */
+  isCancelPending: optional(z.boolean()),
   /** While the keeper has not answered. */
   offer: optional(offerSchema),
   /** As it was typed. Absent for a task that was repeated at the keeper. */
@@ -69,15 +71,23 @@ export function seenHere<View extends TaskView>(note: Note, view: View): View {
   const submitter = view.submitter ?? keeper.name
   if (folder === undefined || view.folder === undefined) return { ...view, submitter }
   const there = view.folder.home
-  const isHere = view.taskId !== note.taskId || resultsMark(view) === folder.downloaded
-  const { beside = [], refused, error } = folder.home ?? {}
+  const isHere = view.taskId === note.taskId ? resultsMark(view) === folder.downloaded : !hasNewResults(note)
+  const { refused, error } = folder.home ?? {}
+  // A download has the results of several tasks. The names of a task are complete unless it has many.
+  const isOwn = ({ path }: { path: string }): boolean =>
+    there !== undefined && (there.files > there.names.length || there.names.includes(path))
+  const beside = folder.home?.beside.filter(isOwn) ?? []
   const home: ComeHomeView | undefined =
     there?.state !== 'home'
       ? there
-      : isHere
+      : isHere || there.files === 0
         ? { ...there, beside: [...there.beside, ...beside], refused: refused ?? there.refused }
         : { ...there, state: 'waiting', error }
-  return { ...view, submitter, folder: { ...view.folder, path: folder.path, home } }
+  return {
+    ...view,
+    submitter,
+    folder: { ...view.folder, path: folder.path, home, isCopy: home?.state === 'waiting' },
+  }
 }
 
 /** The end of a task that no keeper reports. */

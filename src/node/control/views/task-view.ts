@@ -150,6 +150,8 @@ export const taskSchema = z.object({
       path: text,
       /** In the answer to `submit`. */
       sent: optional(sentFolderSchema),
+      /** `home` is about the keeper's copy of the folder. */
+      isCopy: optional(z.boolean()),
       /** The subfolder in which the command starts. */
       inside: optional(text),
       /** While files travel. */
