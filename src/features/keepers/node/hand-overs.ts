@@ -71,6 +71,8 @@ export class HandOvers {
   /** Call this when the journal is read. */
   start(): void {
     this.isRunning = true
+    // The journal must not drop a refused task whose note would start it again.
+    for (const { taskId, keeper } of this.all()) if (this.init.own(taskId)) void this.sync(keeper.peer)
     this.pollSoon()
   }
 
@@ -140,7 +142,8 @@ export class HandOvers {
     this.stopPoll ??= this.init.scheduler.every(POLL_MS, () => {
       for (const [keeper, notes] of Map.groupBy(this.all(), (note) => note.keeper.peer)) {
         const idleMs = this.init.scheduler.now() - (this.rounds.get(keeper)?.atMs ?? -IDLE_POLL_MS)
-        if (idleMs >= IDLE_POLL_MS || notes.some(({ state }) => state !== 'over')) void this.sync(keeper)
+        const isOpen = notes.some((note) => note.state !== 'over' || isGivenUp(note))
+        if (idleMs >= IDLE_POLL_MS || isOpen) void this.sync(keeper)
       }
     })
   }
@@ -154,7 +157,9 @@ export class HandOvers {
     for (const note of notes().filter(({ state }) => state !== 'over'))
       if (isGone(keeper)) await this.fail(note, `its keeper ${note.keeper.name} has left the mesh`)
       else if (isUnanswered(note) && clock.wall() - note.atUnixMs > LIMITS.handOverMsMax)
-        await this.fail(note, `${note.keeper.name} has not said whether it has taken the task`)
+        await this.fail(note, `${note.keeper.name} has not said whether it has taken the task`, {
+          isGivenUp: true,
+        })
     if (!isThere(keeper)) return
     for (const { taskId } of notes().filter(isGivenUp)) {
       const { verdict } = await this.init.rpc.request(keeper, WITHDRAW, { taskId }, TIMEOUT_MS)
@@ -231,7 +236,8 @@ export class HandOvers {
     const [note, submission] = [this.notes.get(taskId), this.init.own(taskId)]
     if (note?.state === 'withdrawn') submission?.cancel()
     await submission?.written()
-    if (note !== undefined) await this.notes.remove([note])
+    // A submitter that has stopped ignores a cancel, so the next start needs the note.
+    if (note !== undefined && this.isRunning) await this.notes.remove([note])
   }
 
   private async refresh(keeper: PeerId, notes: readonly Note[]): Promise<void> {
@@ -276,11 +282,12 @@ export class HandOvers {
     if (note?.state === 'kept' && hasNewResults(note)) void this.init.download?.(note)
   }
 
-  private async fail({ taskId }: Note, error: string): Promise<void> {
+  /** @param more `isGivenUp` when the keeper may have the task, and has to cancel it. */
+  private async fail({ taskId }: Note, error: string, more: Pick<Note, 'isGivenUp'> = {}): Promise<void> {
     const { clock, onFailed } = this.init
     const hasEnded = this.notes.get(taskId)?.task.endedUnixMs !== undefined
     const note = await this.change(taskId, (now) =>
-      hasEnded ? { ...now, state: 'over' } : endedHere(now, 'failed', error, clock.wall()),
+      hasEnded ? { ...now, state: 'over' } : { ...endedHere(now, 'failed', error, clock.wall()), ...more },
     )
     if (note !== undefined && !hasEnded) onFailed?.(note.task)
   }

@@ -67,6 +67,7 @@ export class Keeper {
   private readonly init: KeeperInit
   private readonly verdicts: Saved<Verdict>
   private readonly deciding = new Map<TaskId, Deciding>()
+  private isStopped = false
 
   constructor(init: KeeperInit) {
     this.init = init
@@ -93,7 +94,7 @@ export class Keeper {
       const submission = submitter.get(taskId)
       if (submission !== undefined && !submission.isEnded && this.isOf(from, submission.task.record))
         submission.cancel()
-      await submission?.written()
+      await this.written(taskId)
       return answer
     })
     rpc.handle(REPORT, async ({ taskIds, newerThanUnixMs = Number.POSITIVE_INFINITY }, from) => {
@@ -112,6 +113,17 @@ export class Keeper {
         throw new CodedError('task.only_history', { taskId })
       return { array: repeatedTask(record, { onlyFailed }).array }
     })
+  }
+
+  /** Call this before the submitter stops. */
+  stop(): void {
+    this.isStopped = true
+  }
+
+  /** @throws CodedError `node.stopping`, because a submitter that has stopped ignores a cancel and writes nothing. */
+  private async written(taskId: TaskId): Promise<void> {
+    await this.init.submitter.get(taskId)?.written()
+    if (this.isStopped) throw new CodedError('node.stopping')
   }
 
   private async answer(
@@ -134,19 +146,20 @@ export class Keeper {
   }
 
   private async decide(taskId: TaskId, take: () => Promise<void>): Promise<void> {
-    const { submitter, clock } = this.init
+    const { submitter, remembered, clock } = this.init
+    // The history may outlast a verdict.
+    const isKnown = (): boolean => (submitter.get(taskId) ?? remembered?.(taskId)) !== undefined
     let refusal: Verdict['refusal']
     try {
-      if (submitter.get(taskId) === undefined) await take()
+      if (!isKnown()) await take()
     } catch (thrown) {
       const error = toCodedError(thrown)
       if (isTransient(error)) throw error
       const { code, message, hint } = error.toShape()
-      refusal = { code, message: message.slice(0, 1000), hint }
+      if (!isKnown()) refusal = { code, message: message.slice(0, 1000), hint }
     }
-    const submission = submitter.get(taskId)
-    await submission?.accepted
-    await this.verdicts.put({ taskId, atUnixMs: clock.wall(), refusal: submission ? undefined : refusal })
+    await this.written(taskId)
+    await this.verdicts.put({ taskId, atUnixMs: clock.wall(), refusal })
     const all = this.verdicts.all()
     const isOld = ({ atUnixMs }: Verdict, at: number): boolean =>
       at < all.length - LIMITS.keeperVerdictsMax || clock.wall() - atUnixMs > LIMITS.keeperVerdictsKeptMs
