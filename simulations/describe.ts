@@ -5,6 +5,7 @@ import { describeExpulsion, isExpulsion } from './describe-expulsions.ts'
 import { describeMail, isMail } from './describe-mail.ts'
 import { describeWork, isWork } from './describe-work.ts'
 import type { ExpulsionFact } from './expulsion-facts.ts'
+import { describeHandOver, type HandOverFact, isHandOver } from './hand-over-facts.ts'
 import type { MailFact } from './mail-facts.ts'
 import type {
   EntryFact,
@@ -99,13 +100,19 @@ function describeConsensus(observation: Exclude<Observation, { type: MachineType
       return `answers a client for entry ${observation.index}`
     default:
       if (observation.type === 'schedule-changed') return describeSchedule(observation)
+      if (isHandOver(observation)) return describeHandOver(observation)
       if (isMail(observation)) return describeMail(observation)
       if (isExpulsion(observation)) return describeExpulsion(observation)
       return isWork(observation) ? describeWork(observation) : describeLeases(observation)
   }
 }
 
-type WorkType = WorkFact['type'] | MailFact['type'] | ExpulsionFact['type'] | 'schedule-changed'
+type WorkType =
+  | WorkFact['type']
+  | MailFact['type']
+  | ExpulsionFact['type']
+  | HandOverFact['type']
+  | 'schedule-changed'
 function describeLeases(
   observation: Exclude<Observation, { type: MachineType | ConsensusType | WorkType }>,
 ): string {

@@ -22,6 +22,7 @@
 import type { LeaseId, LogIndex, PeerId, ScopeKey, Term } from '../src/base/index.ts'
 import type { Entry, RaftStatus } from '../src/raft/index.ts'
 import type { ExpulsionFact } from './expulsion-facts.ts'
+import type { HandOverFact } from './hand-over-facts.ts'
 import type { MailFact } from './mail-facts.ts'
 import type { ScheduleFact } from './schedule-facts.ts'
 import type { WorkFact } from './work-facts.ts'
@@ -347,6 +348,7 @@ export type ObservedFact =
   | MailFact
   | ExpulsionFact
   | ScheduleFact
+  | HandOverFact
   | Phase
   | Fault
 

@@ -20,6 +20,7 @@ import { ElectionSafety } from './election-safety.ts'
 import { ExpelledLeases } from './expelled-leases.ts'
 import { ExpelledSilent } from './expelled-silent.ts'
 import { Fencing } from './fencing.ts'
+import { HandedOnce } from './handed-once.ts'
 import { JournalFirst } from './journal-first.ts'
 import { KeptMail } from './kept-mail.ts'
 import { LeaderAppendOnly } from './leader-append-only.ts'
@@ -94,6 +95,7 @@ export class CheckerSuite implements Observer {
       new BoundStays(sink, bound),
       new KeptMail(sink),
       new DueTimes(sink),
+      new HandedOnce(sink),
       new ExpelledSilent(sink),
       new ExpelledLeases(sink, leases, takeovers),
       new OneMesh(sink),

@@ -6,6 +6,7 @@
 import { BINDING_MUTATIONS } from './binding-mutations.ts'
 import { CONSENSUS_MUTATIONS } from './consensus-mutations.ts'
 import { EXPULSION_MUTATIONS } from './expulsion-mutations.ts'
+import { HAND_OVER_MUTATIONS } from './hand-over-mutations.ts'
 import { LEASE_MUTATIONS } from './lease-mutations.ts'
 import { LEGACY_MUTATIONS } from './legacy-mutations.ts'
 import type { Mutation } from './mutation.ts'
@@ -17,6 +18,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...BINDING_MUTATIONS,
   ...CONSENSUS_MUTATIONS,
   ...EXPULSION_MUTATIONS,
+  ...HAND_OVER_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...LEGACY_MUTATIONS,
   ...SCHEDULE_MUTATIONS,

@@ -49,5 +49,6 @@ export const QUICK_CASES: readonly QuickCase[] = [
     ['work-goes-on', 'bound-task-stops', 1],
   ]),
   ...cases('schedules', [['due-times', 'last-due-time-forgotten', 1]]),
+  ...cases('keepers', [['handed-once', 'refusal-not-saved', 2]]),
   ...cases('legacy', [['kept-mail', 'mail-key-forgotten', 2]]),
 ]

@@ -6,6 +6,7 @@ import { clocks } from './clocks.ts'
 import { disks } from './disks.ts'
 import { expulsions } from './expulsions.ts'
 import { households, olderJournals } from './households.ts'
+import { keepers } from './keepers.ts'
 import { laptop } from './laptop.ts'
 import { legacy } from './legacy.ts'
 import { membershipChanges } from './membership-changes.ts'
@@ -31,6 +32,7 @@ export const SCENARIOS: readonly Scenario[] = [
   olderJournals,
   legacy,
   schedules,
+  keepers,
 ]
 
 export const isScenario = (name: string): boolean => SCENARIOS.some((scenario) => scenario.name === name)

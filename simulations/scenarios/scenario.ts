@@ -34,6 +34,8 @@ export interface Plan {
   readonly legacy: LegacyWorkload | undefined
   /** The number of schedules. */
   readonly schedules?: number
+  /** The last machine hands a task to another one this often, on average. */
+  readonly handOverEveryMs?: number
   /** Indexes of the machines that a thief has. The owner expels them. */
   readonly stolen: readonly number[]
   readonly faults: readonly TimedFault[]

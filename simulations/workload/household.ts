@@ -7,6 +7,7 @@ import type { Plan } from '../scenarios/scenario.ts'
 import { inviteFor, rosterEntryOf } from '../world/foundation.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
+import { HandOverClient } from './hand-over-client.ts'
 import { LeaseClient } from './lease-client.ts'
 import { LegacyClient } from './legacy-client.ts'
 import { ScheduleClient } from './schedule-client.ts'
@@ -26,6 +27,7 @@ export class Household {
   private readonly tasks: TaskClient[] = []
   private readonly legacy: LegacyClient[] = []
   private schedules: ScheduleClient | undefined
+  private handOvers: HandOverClient | undefined
   /** Number of clients that were asked to probe and have no lease yet. */
   private probing = 0
   private guests = 0
@@ -44,6 +46,9 @@ export class Household {
     if (plan.schedules !== undefined)
       this.schedules = new ScheduleClient(world, plan.schedules, random.fork())
     this.schedules?.start()
+    if (plan.handOverEveryMs !== undefined)
+      this.handOvers = new HandOverClient(world, plan.handOverEveryMs, random.fork())
+    this.handOvers?.start()
     for (const machine of world.machines) this.movesIn(machine)
     const { legacy: workload, config } = plan
     for (let at = 1; workload !== undefined && at <= workload.clients; at++) {
@@ -62,12 +67,14 @@ export class Household {
   stop(): void {
     this.isStopped = true
     this.schedules?.stop()
+    this.handOvers?.stop()
     for (const client of [...this.leases, ...this.tasks, ...this.legacy]) client.stop()
   }
 
   /** Number of accepted tasks. Each due time of a schedule counts as one. */
   get lives(): number {
-    return this.tasks.reduce((sum, client) => sum + client.lives, this.schedules?.dueTimes ?? 0)
+    const others = (this.schedules?.dueTimes ?? 0) + (this.handOvers?.lives ?? 0)
+    return this.tasks.reduce((sum, client) => sum + client.lives, others)
   }
 
   /** Whether no operation, lease or task of the workload is left, and every node knows that. */
@@ -80,6 +87,7 @@ export class Household {
       this.ownedOf(this.tasks).every((client) => client.isAtRest) &&
       this.legacy.every((client) => client.isAtRest) &&
       this.schedules?.isAtRest !== false &&
+      this.handOvers?.isAtRest !== false &&
       this.agree
     )
   }

@@ -14,6 +14,7 @@ import type { NodeStores } from '../../src/store/index.ts'
 import type { ObservedFact } from '../observation.ts'
 import type { EventQueue } from './event-queue.ts'
 import type { HardwareClock } from './hardware-clock.ts'
+import type { Keeping } from './keeping.ts'
 import type { Network } from './network.ts'
 import { NodeTap } from './node-tap.ts'
 import { TaskTap } from './task-tap.ts'
@@ -32,6 +33,7 @@ export interface Life {
   readonly transport: VirtualTransport
   stores: NodeStores | undefined
   schedules: ReturnType<typeof createSchedules>['service'] | undefined
+  keeping: Keeping | undefined
   node: MeshNode | undefined
   book: RosterBook | undefined
   /** Whether the node accepts requests: from the end of its start until it stops. */
@@ -83,6 +85,7 @@ export function newLife(init: LifeInit): Life {
     transport,
     stores: undefined,
     schedules: undefined,
+    keeping: undefined,
     node: undefined,
     book: undefined,
     isServing: false,

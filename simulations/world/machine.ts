@@ -30,9 +30,11 @@ import type { EventQueue } from './event-queue.ts'
 import { ExpulsionTap } from './expulsion-tap.ts'
 import { identityOf, ORDER_KEYS, peerOf } from './foundation.ts'
 import type { HardwareClock } from './hardware-clock.ts'
+import { Keeping } from './keeping.ts'
 import { type Life, newLife, taskIds } from './life.ts'
 import type { MemoryDisk } from './memory-disk.ts'
 import type { Network } from './network.ts'
+import { watchNotes } from './note-tap.ts'
 import { SavedRoster } from './saved-roster.ts'
 import type { Damage, VirtualDisk } from './virtual-disk.ts'
 import type { VirtualGuardian } from './virtual-guardian.ts'
@@ -99,6 +101,8 @@ export class Machine implements Endpoint {
   private readonly echoes = new Map<PeerId, Uint8Array[]>()
   /** Records that replace those in the submitter's journal at the next start. */
   olderTasks: readonly JournalWrite[] = []
+  /** Whether it takes the tasks that others hand over. */
+  isKeeper = true
   /** Called for each node that has finished its start. */
   onRunning: (node: MeshNode) => void = () => undefined
   /** Called when everything on the disk is lost, or replaced by an older copy. */
@@ -134,11 +138,15 @@ export class Machine implements Endpoint {
     return this.isDamaged || this.isInRepair || (this.current?.stores?.rejoin.isPending ?? this.wasRejoining)
   }
 
-  /** The node, if it is awake, has finished its start and is not stopping. */
   get schedules(): Life['schedules'] {
     return this.running && this.current?.schedules
   }
 
+  get keeping(): Life['keeping'] {
+    return this.running && this.current?.keeping
+  }
+
+  /** The node, if it is awake, has finished its start and is not stopping. */
   get running(): MeshNode | undefined {
     const { current } = this
     return current?.isServing && this.isAwake ? current.node : undefined
@@ -360,6 +368,10 @@ export class Machine implements Endpoint {
     const schedules = createSchedules({ ...init, node })
     node.hooks.add(schedules)
     life.schedules = schedules.service
+    life.keeping = new Keeping({
+      ...{ name: this.name, node, clock: process, scheduler: process, lends: () => this.isKeeper },
+      meta: watchNotes(this.peer, stores.meta, (fact) => !process.isOver && this.init.observe(fact)),
+    })
     life.stores = stores
     life.node = node
     life.book = book

@@ -19,6 +19,7 @@ const LAST_SEED_OF = {
   tasks: 3,
   legacy: 3,
   schedules: 3,
+  keepers: 4,
 } as const
 
 const runs = new Map<string, ReturnType<typeof runSeed>>()

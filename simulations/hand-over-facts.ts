@@ -1,0 +1,42 @@
+/** Facts about tasks that one machine hands to another. */
+import type { PeerId, TaskId } from '../src/base/index.ts'
+import type { Note } from '../src/features/keepers/node/note.ts'
+
+interface OfTask {
+  /** The machine on which the task was typed. */
+  readonly node: PeerId
+  readonly task: TaskId
+}
+
+/** The user was told that the task exists. With `isKeeperRequired`, a refusal ends it. */
+interface HandOverBegun extends OfTask {
+  readonly type: 'hand-over-begun'
+  readonly isKeeperRequired: boolean
+}
+
+/** The user has asked to cancel the task before its keeper had answered. */
+interface HandOverWithdrawn extends OfTask {
+  readonly type: 'hand-over-withdrawn'
+}
+
+/** The disk contains this state of the note. Each process reports the notes that it finds. */
+interface HandOverNoted extends OfTask {
+  readonly type: 'hand-over-noted'
+  readonly state: Note['state'] | 'removed'
+}
+
+export type HandOverFact = HandOverBegun | HandOverWithdrawn | HandOverNoted
+
+export const isHandOver = (fact: { readonly type: string }): fact is HandOverFact =>
+  fact.type.startsWith('hand-over-')
+
+export function describeHandOver(fact: HandOverFact): string {
+  switch (fact.type) {
+    case 'hand-over-begun':
+      return `begins to hand task ${fact.task} over`
+    case 'hand-over-withdrawn':
+      return `withdraws task ${fact.task}`
+    case 'hand-over-noted':
+      return `the note of task ${fact.task} is ${fact.state}`
+  }
+}

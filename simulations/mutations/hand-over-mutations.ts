@@ -1,0 +1,84 @@
+/** Mistakes that make a task that is handed over run twice, or not at all, or in spite of a cancel. */
+import type { Mutation } from './mutation.ts'
+
+const scenarios = ['keepers']
+const KEEPER = 'src/features/keepers/node/keeper.ts'
+const LAPTOP = 'src/features/keepers/node/hand-overs.ts'
+const SAVED = 'src/features/keepers/node/saved.ts'
+
+export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'refusal-not-saved',
+    why: 'A keeper has its refusals only in memory, and takes a late offer after a restart.',
+    edits: [
+      {
+        file: SAVED,
+        find: 'await this.meta.put(',
+        replace: 'if (item.refusal === undefined) await this.meta.put(',
+      },
+    ],
+    scenarios,
+  },
+  {
+    name: 'taken-task-not-noted',
+    why: 'A keeper saves only refusals, and takes a task again that its journal has dropped.',
+    edits: [
+      {
+        file: SAVED,
+        find: 'await this.meta.put(',
+        replace: "if (this.prefix !== 'verdict/' || item.refusal) await this.meta.put(",
+      },
+    ],
+    scenarios,
+  },
+  {
+    name: 'confirmed-before-the-journal',
+    why: 'A keeper saves that it has taken a task before its journal has the task.',
+    edits: [
+      {
+        file: KEEPER,
+        find: 'if (!isKnown()) await take()',
+        replace: 'if (!isKnown()) await this.verdicts.put({ taskId, atUnixMs: clock.wall() }).then(take)',
+      },
+    ],
+    scenarios,
+  },
+  {
+    name: 'started-without-an-answer',
+    why: 'The laptop takes a timeout or a broken connection for a refusal, and starts the task itself.',
+    edits: [
+      {
+        file: LAPTOP,
+        find: 'await rpc.request(peer, TAKE, note.offer, TIMEOUT_MS)',
+        replace:
+          "await rpc.request(peer, TAKE, note.offer, TIMEOUT_MS).catch((error) => ({ verdict: 'refused', error: error.toShape() }))",
+      },
+    ],
+    scenarios,
+  },
+  {
+    name: 'note-removed-before-the-start',
+    why: 'The laptop removes the note of a refused task before its journal has the task.',
+    edits: [
+      {
+        file: LAPTOP,
+        find: 'const { request, offer } = note',
+        replace:
+          "const { request, offer } = note; if (note.state === 'offered' && !request.keeper) await this.notes.remove([note])",
+      },
+    ],
+    scenarios,
+  },
+  {
+    name: 'withdrawal-overtaken-by-the-answer',
+    why: 'The answer to an offer replaces a withdrawal that the keeper has not heard of.',
+    edits: [{ file: LAPTOP, find: 'now.state === note.state ?', replace: 'isUnanswered(now) ?' }],
+    scenarios,
+  },
+  {
+    name: 'withdrawn-task-not-cancelled',
+    why: 'A keeper confirms the withdrawal of a task that it has taken, and lets it run.',
+    edits: [{ file: KEEPER, find: 'submission.cancel()', replace: 'void submission' }],
+    scenarios,
+  },
+]

@@ -1,0 +1,55 @@
+/** The checker of hand-overs finds each violation, and none in a correct history. `ada` is the laptop, and `bob` its keeper. */
+import { expect, test } from 'vitest'
+import { HandedOnce } from '../../../simulations/checkers/handed-once.ts'
+import type { Observed, ObservedFact } from '../../../simulations/observation.ts'
+import type { PeerId } from '../../../src/base/index.ts'
+import { ada, bob, Told, task } from './told.ts'
+
+const OF_TASK = { node: ada, task: task(1) }
+const noted = (state: Observed<'hand-over-noted'>['state']): ObservedFact => ({
+  ...{ type: 'hand-over-noted', ...OF_TASK, state },
+})
+const recorded = (node: PeerId, state: string): ObservedFact => ({
+  ...{ type: 'task-recorded', ...OF_TASK, node, state, attached: false, worker: undefined, leaseId: 0 },
+})
+const WITHDRAWN: ObservedFact = { type: 'hand-over-withdrawn', ...OF_TASK }
+const RESTART = new Told().begins(ada).observations
+
+function violations(facts: readonly ObservedFact[], isKeeperRequired = false): readonly string[] {
+  const found: string[] = []
+  const checker = new HandedOnce({
+    violation: ({ message }) => found.push(message),
+    undecided: () => undefined,
+  })
+  const begun: ObservedFact = { type: 'hand-over-begun', ...OF_TASK, isKeeperRequired }
+  const told = new Told().tell(noted('offered'), begun, ...facts, { type: 'phase', phase: 'end' })
+  for (const observation of told.observations) checker.observe(observation)
+  return found
+}
+
+test.each([
+  ['taken', [recorded(bob, 'queued'), noted('kept'), recorded(bob, 'completed'), noted('over')]],
+  ['refused', [recorded(ada, 'queued'), noted('removed'), recorded(ada, 'completed')]],
+  ['withdrawn', [WITHDRAWN, noted('over')]],
+])('a task that is %s breaks no rule', (_, facts) => {
+  expect(violations(facts)).toEqual([])
+})
+
+test('a task whose user has named the keeper may end without a journal', () => {
+  expect(violations([noted('over')], true)).toEqual([])
+})
+
+test.each([
+  ['enters a second journal', [recorded(bob, 'completed'), recorded(ada, 'completed'), noted('removed')]],
+  [
+    'begins again',
+    [recorded(bob, 'completed'), recorded(bob, 'queued'), recorded(bob, 'completed'), noted('over')],
+  ],
+  ['counts as kept', [noted('kept'), recorded(bob, 'completed'), noted('over')]],
+  ['was withdrawn, but is still running', [WITHDRAWN, recorded(bob, 'running'), noted('over')]],
+  ['has a note that is still kept', [recorded(bob, 'completed'), noted('kept')]],
+  ['is not known any more', [recorded(bob, 'completed'), ...RESTART]],
+  ['was in no journal', [noted('over')]],
+])('it reports a task that %s', (text, facts) => {
+  expect(violations(facts)).toEqual([expect.stringContaining(text)])
+})
