@@ -39,7 +39,7 @@ import type { MeshNodeInit } from '../../../src/node/mesh/mesh-node.ts'
 import { MeshNode } from '../../../src/node/mesh/mesh-node.ts'
 import { unpredictableTaskIds } from '../../../src/node/submitter/task-ids.ts'
 import { bootstrapLog } from '../../../src/raft/index.ts'
-import type { MetaStore } from '../../../src/store/index.ts'
+import type { ListedMetaStore } from '../../../src/store/index.ts'
 import { standInKeys } from './order-keys.ts'
 import { VirtualGpus } from './virtual-gpus.ts'
 import { VirtualNetwork, VirtualTransport } from './virtual-network.ts'
@@ -162,7 +162,7 @@ export interface VirtualNode {
   log?: EventSink | undefined
   node: MeshNode
   schedules: ReturnType<typeof createSchedules>
-  meta: MetaStore
+  meta: ListedMetaStore
   transport: VirtualTransport
   book: RosterBook
   up: boolean
