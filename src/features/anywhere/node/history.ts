@@ -4,7 +4,7 @@
  */
 
 import { closeSync, existsSync, openSync, renameSync, rmSync } from 'node:fs'
-import type { DatabaseSync, SQLInputValue } from 'node:sqlite'
+import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
 import type { Logger } from '../../../base/index.ts'
 import { type Clock, LIMITS, type TaskId } from '../../../base/index.ts'
 import { type TaskQuery, type TaskView, taskSchema } from '../../../node/control/index.ts'
@@ -19,6 +19,9 @@ const INDEXED_CHARS_MIN = 3
 /** SQLITE_CORRUPT and SQLITE_NOTADB. */
 const DAMAGED = [11, 26]
 
+/** How long a task took. The greatest value tells how far back a search for a recent end has to go. */
+const DURATION = `ended - key / ${KEYS_PER_MS}`
+
 const SCHEMA = `
   PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL; PRAGMA cache_size = -512;
   CREATE TABLE IF NOT EXISTS tasks (key INTEGER PRIMARY KEY, id TEXT UNIQUE, ended INTEGER, state TEXT, name TEXT, nodes TEXT, part_of TEXT, text TEXT);
@@ -26,6 +29,8 @@ const SCHEMA = `
   CREATE VIRTUAL TABLE IF NOT EXISTS words USING fts5(text, tokenize = 'trigram case_sensitive 1', content = '', contentless_delete = 1);
   CREATE INDEX IF NOT EXISTS by_name ON tasks (name);
   CREATE INDEX IF NOT EXISTS by_part ON tasks (part_of);
+  CREATE INDEX IF NOT EXISTS by_state ON tasks (state, part_of);
+  CREATE INDEX IF NOT EXISTS by_duration ON tasks (${DURATION});
   CREATE TRIGGER IF NOT EXISTS removed AFTER DELETE ON tasks BEGIN
     DELETE FROM views WHERE key = old.key; DELETE FROM words WHERE rowid = old.key;
   END`
@@ -66,9 +71,14 @@ export class History {
     const since = Math.max(query.sinceUnixMs ?? 0, this.init.clock.wall() - LIMITS.historyKeptMs)
     const tasks: TaskView[] = []
     this.use(false, (database) => {
-      const { sql, values } = selection(query, since, id)
-      for (const { json } of database.prepare(sql).iterate(...values)) {
-        const { data: task } = taskSchema.safeParse(JSON.parse(String(json)))
+      // Every list asks for unfinished tasks, which would read all rows to find none.
+      const hasState = database.prepare('SELECT 1 FROM tasks WHERE state = ? LIMIT 1')
+      const states = query.states?.filter((state) => hasState.get(state) !== undefined)
+      if (states?.length === 0) return
+      const { sql, values } = selection({ ...query, states }, since, id)
+      const view = database.prepare('SELECT json FROM views WHERE key = ?')
+      for (const { key = null } of withKeys(database, sql).iterate(...values)) {
+        const { data: task } = taskSchema.safeParse(JSON.parse(String(view.get(key)?.['json'])))
         if (task === undefined || !fits(task, query)) continue
         // Keys do not order the tasks of one millisecond, so all of these are read.
         if (tasks.length > query.limit && task.createdUnixMs !== tasks.at(-1)?.createdUnixMs) break
@@ -86,7 +96,7 @@ export class History {
   private trim(database: DatabaseSync): void {
     const { clock, tasksMax = LIMITS.historyTasksMax } = this.init
     const oldest = clock.wall() - LIMITS.historyKeptMs
-    database.prepare('DELETE FROM tasks WHERE key < ? AND ended < ?').run(oldest * KEYS_PER_MS, oldest)
+    database.prepare('DELETE FROM tasks WHERE key < ? AND ended < ?').run(firstKeyAt(oldest), oldest)
     // One large array must not displace all other tasks.
     for (const kind of ['part_of IS NULL', 'part_of IS NOT NULL']) {
       const first = `SELECT key FROM tasks WHERE ${kind} ORDER BY key DESC LIMIT 1 OFFSET ?`
@@ -114,6 +124,15 @@ export class History {
   }
 }
 
+/** From the year 2039 on, a key does not fit into a `number`. */
+function withKeys(database: DatabaseSync, sql: string): StatementSync {
+  const statement = database.prepare(sql)
+  statement.setReadBigInts(true)
+  return statement
+}
+
+const firstKeyAt = (unixMs: number): bigint => BigInt(Math.floor(unixMs)) * BigInt(KEYS_PER_MS)
+
 function setAside(path: string): void {
   try {
     renameSync(path, `${path}.damaged`)
@@ -125,8 +144,9 @@ function setAside(path: string): void {
 
 function insert(database: DatabaseSync, tasks: readonly TaskView[]): void {
   const remove = database.prepare('DELETE FROM tasks WHERE id = ?')
-  const nextKey = database.prepare(
-    'SELECT coalesce(max(key) + 1, :first) AS key FROM tasks WHERE key >= :first AND key < :first + :count',
+  const nextKey = withKeys(
+    database,
+    'SELECT coalesce(max(key) + 1, :first) AS key FROM tasks WHERE key >= :first AND key < :end',
   )
   const row = database.prepare('INSERT INTO tasks VALUES (?, ?, ?, ?, ?, ?, ?, ?)')
   const view = database.prepare('INSERT INTO views VALUES (?, ?)')
@@ -134,13 +154,14 @@ function insert(database: DatabaseSync, tasks: readonly TaskView[]): void {
   for (const task of tasks.map(shortened)) {
     const { taskId, createdUnixMs, endedUnixMs = createdUnixMs, state, partOf = null } = task
     remove.run(taskId)
-    const key = Number(nextKey.get({ first: createdUnixMs * KEYS_PER_MS, count: KEYS_PER_MS })?.['key'])
+    const { key = null } =
+      nextKey.get({ first: firstKeyAt(createdUnixMs), end: firstKeyAt(createdUnixMs + 1) }) ?? {}
     const nodes = [task.node, ...(task.members ?? []).map(({ node }) => node)].join(' ')
     const text = `${taskId} ${searchTextOf(task)}`
     row.run(key, taskId, endedUnixMs, state, nameOfTask(task), nodes, partOf, text)
     view.run(
       key,
-      JSON.stringify({ source: 'history', ...task }, (_, field: unknown) => field ?? null),
+      JSON.stringify({ ...task, source: 'history' }, (_, field: unknown) => field ?? null),
     )
     if (partOf === null) words.run(key, text)
   }
@@ -152,27 +173,39 @@ function selection(query: TaskQuery, since: number, id?: TaskId): { sql: string;
   const isFolded = partOf === undefined && members !== 'all'
   const indexed = isFolded ? wordsOf(query).filter((word) => [...word].length >= INDEXED_CHARS_MIN) : []
   const key = indexed.length > 0 ? 'words.rowid' : 'tasks.key'
+  // A plus keeps the planner from an index. Few tasks have a name or an id, and a scan is faster without an index.
+  const isSelective = (name ?? idPrefix ?? partOf) !== undefined
+  const isScan = node !== undefined || wordsOf(query).length > 0
+  const plus = isSelective || isScan ? '+' : ''
   const conditions: (readonly [string, ...SQLInputValue[]] | false | undefined)[] = [
     ['ended >= ?', since],
+    query.sinceUnixMs !== undefined &&
+      !isSelective && [
+        `${key} >= (? - (SELECT max(${DURATION}) FROM tasks)) * ${KEYS_PER_MS}`,
+        BigInt(Math.floor(since)),
+      ],
     indexed.length > 0 && [
       'words MATCH ?',
       indexed.map((word) => `"${word.replaceAll('"', '""')}"`).join(' '),
     ],
     ...wordsOf(query).map((word) => ['instr(tasks.text, ?)', word] as const),
-    // The plus keeps the planner on the more selective index.
-    isFolded && [`${(name ?? idPrefix) === undefined ? '' : '+'}part_of IS NULL`],
+    isFolded && [`${plus}part_of IS NULL`],
     partOf && ['part_of = ?', partOf],
-    states && [`state IN (${states.map(() => '?').join()})`, ...states],
+    // That index has the order of the list only for one state without members.
+    states && [
+      `${isFolded && states.length === 1 ? plus : '+'}state IN (${states.map(() => '?').join()})`,
+      ...states,
+    ],
     name !== undefined && ['name = ?', name],
     id && ['id = ?', id],
     idPrefix !== undefined && ['id >= ? AND id < ?', idPrefix, `${idPrefix}:`],
     node !== undefined && ['instr(nodes, ?)', node],
-    before && [`${key} < ?`, BigInt(Math.floor(before.createdUnixMs) + 1) * BigInt(KEYS_PER_MS)],
+    before && [`${key} < ?`, firstKeyAt(before.createdUnixMs + 1)],
   ]
   const used = conditions.filter((one) => typeof one === 'object')
   const from = indexed.length > 0 ? 'words CROSS JOIN tasks ON tasks.key = words.rowid' : 'tasks'
   return {
-    sql: `SELECT (SELECT json FROM views WHERE views.key = tasks.key) AS json FROM ${from} WHERE ${used.map(([text]) => text).join(' AND ')} ORDER BY ${key} DESC`,
+    sql: `SELECT tasks.key FROM ${from} WHERE ${used.map(([text]) => text).join(' AND ')} ORDER BY ${key} DESC`,
     values: used.flatMap(([, ...values]) => values),
   }
 }
