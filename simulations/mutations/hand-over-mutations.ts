@@ -14,7 +14,7 @@ export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
       {
         file: SAVED,
         find: 'await this.meta.put(',
-        replace: 'if (item.refusal === undefined) await this.meta.put(',
+        replace: 'item.refusal || await this.meta.put(',
       },
     ],
     scenarios,
@@ -26,7 +26,7 @@ export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
       {
         file: SAVED,
         find: 'await this.meta.put(',
-        replace: "if (this.prefix !== 'verdict/' || item.refusal) await this.meta.put(",
+        replace: "(this.prefix === 'verdict/' && !item.refusal) || await this.meta.put(",
       },
     ],
     scenarios,

@@ -30,7 +30,7 @@ const POLL_MS = 2000
 const IDLE_POLL_MS = 60_000
 const TIMEOUT_MS = 10_000
 
-export interface HandOversInit {
+interface HandOversInit {
   readonly rpc: Rpc
   readonly meta: ListedMetaStore
   readonly clock: Clock

@@ -37,7 +37,7 @@ const ANSWER_MS = 500
 const verdictSchema = z.object({ taskId: taskIdField, atUnixMs: number, refusal: optional(peerErrorSchema) })
 type Verdict = z.infer<typeof verdictSchema>
 
-export interface KeeperInit {
+interface KeeperInit {
   readonly self: NodeId
   readonly rpc: Rpc
   readonly meta: ListedMetaStore
