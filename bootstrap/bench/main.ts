@@ -19,6 +19,7 @@ import { reportScrape } from './scrape.ts'
 import { reportShell } from './shell.ts'
 import { reportStart } from './start.ts'
 import { reportCancel, reportTasks } from './task-benches.ts'
+import { reportTaskHistory } from './task-history.ts'
 import { reportTracing } from './tracing.ts'
 
 const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
@@ -26,6 +27,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   facade: reportFacade,
   failover: reportFailover,
   history: reportHistory,
+  'task-history': reportTaskHistory,
   start: reportStart,
   idle: reportIdle,
   detect: reportDetect,

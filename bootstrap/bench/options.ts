@@ -8,6 +8,7 @@ export const USAGE = `npm run bench -- NAME [options]
   facade    the same for old clients over HTTP, and their other writes
   failover  time from kill -9 of the leader to the first grant by another server
   history   memory of a node over many grants, and its restart with that history
+  task-history  lists, searches, start and memory of a node with 100,000 past tasks, compared with 100
   start     time from \`populi up\` until the node is ready, and its memory at rest, compared with the last release
   idle      CPU time and memory of idle nodes
   detect    time from kill -9 or kill -STOP of a node until the others report it dead
@@ -28,12 +29,12 @@ export const USAGE = `npm run bench -- NAME [options]
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000
   --clients N   concurrent clients (leases, facade, history 64, tasks, tracing 48, failover, models 16)
-  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup 5, failover 25, start, detect, shell, page, companion 10, files 3, placement 50, interrupt 1000, scrape 500, models 300)
-  --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60)
+  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup 5, task-history 15, failover 25, start, detect, shell, page, companion 10, files 3, placement 50, interrupt 1000, scrape 500, models 300)
+  --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60) and task-history (300)
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10)
   --stream-gib N  tasks: measures instead one command that prints this much
-  --percent N   files: size of the folders, compared with the usual one (100)
+  --percent N   size of the folders of files and of the history of task-history, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
   --peer etcd   compares with etcd (leases, facade, failover, backup)
   --peer serf   compares with serf (detect)
@@ -52,6 +53,7 @@ const BENCHES = [
   'facade',
   'failover',
   'history',
+  'task-history',
   'start',
   'idle',
   'detect',
@@ -106,6 +108,15 @@ const SHAPES: Record<BenchName, Shape> = {
   facade: { size: 'voters', nodes: 3, nodesMin: 1, peer: 'etcd', clients: 64, rounds: 3 },
   failover: { size: 'voters', nodes: 3, nodesMin: 3, peer: 'etcd', clients: 16, rounds: 25 },
   history: { size: 'voters', nodes: 3, nodesMin: 1, peer: undefined, clients: 64, rounds: 1 },
+  'task-history': {
+    size: 'nodes',
+    nodes: 1,
+    nodesMin: 1,
+    peer: undefined,
+    clients: 0,
+    rounds: 15,
+    seconds: 300,
+  },
   start: { size: 'nodes', nodes: 1, nodesMin: 1, peer: 'release', clients: 0, rounds: 10, seconds: 60 },
   idle: { size: 'nodes', nodes: 20, nodesMin: 1, peer: undefined, clients: 0, rounds: 1 },
   detect: { size: 'nodes', nodes: 5, nodesMin: 3, peer: 'serf', clients: 0, rounds: 10 },

@@ -109,11 +109,26 @@ const scrape = z.strictObject({
   machine,
 })
 
+const historyResults = z.looseObject({
+  startMs: positive,
+  listMs: positive,
+  rareWordMs: positive,
+  rssMiB: positive,
+})
+const taskHistory = z.strictObject({
+  bench: z.literal('task-history'),
+  ours: historyResults.extend({ tasks: z.literal(1000) }),
+  peer: historyResults.extend({ tasks: z.literal(100) }),
+  ratio: historyResults,
+  machine,
+})
+
 test.each([
   ['1 voter', leases, 'leases --voters 1 --clients 2 --rounds 1 --seconds 1'],
   ['3 voters', tasks, 'tasks --clients 4 --rounds 1 --seconds 0.2'],
   ['3 voters', cancel, 'cancel --rounds 1'],
   ['1 node', start, 'start --rounds 1 --seconds 0.1'],
+  ['2 nodes', taskHistory, 'task-history --rounds 1 --seconds 0.1 --percent 1'],
   ['2 nodes', shell, 'shell --rounds 1'],
   ['2 nodes', scrape, 'scrape --rounds 5'],
   ['2 files processes', files, 'files --rounds 1 --percent 1'],
