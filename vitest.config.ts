@@ -46,6 +46,7 @@ const LONG = [
   // Whole simulations: some seeds of each scenario, and runs that failed once. `npm test` has whole nodes in virtual time in test/node.
   'test/simulations/{corpus,more-runs,runs}.test.ts',
   'test/node/group-faults.test.ts',
+  'test/features/keepers/crash-points.test.ts',
   // Ten thousand cron patterns, against another implementation.
   'test/features/schedules/crontab.test.ts',
   'test/simulations/membership/targets.test.ts',

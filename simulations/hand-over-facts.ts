@@ -1,6 +1,6 @@
 /** Facts about tasks that one machine hands to another. */
 import type { PeerId, TaskId } from '../src/base/index.ts'
-import type { Note } from '../src/features/keepers/node/note.ts'
+import type { Note } from '../src/features/keepers/node/index.ts'
 
 interface OfTask {
   /** The machine on which the task was typed. */

@@ -4,8 +4,7 @@
  */
 
 import { type Random, type TaskId, taskId } from '../../src/base/index.ts'
-import { TAKE } from '../../src/features/keepers/node/messages.ts'
-import { isGivenUp, type Note } from '../../src/features/keepers/node/note.ts'
+import { isGivenUp, type Note, TAKE } from '../../src/features/keepers/node/index.ts'
 import type { Keeping } from '../world/keeping.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'

@@ -4,9 +4,13 @@
  */
 
 import { type Clock, type NodeId, type PeerId, silentLogger, type TaskId } from '../../src/base/index.ts'
-import { HandOvers } from '../../src/features/keepers/node/hand-overs.ts'
-import { Keeper } from '../../src/features/keepers/node/keeper.ts'
-import { endedHere, isUnanswered, type Note } from '../../src/features/keepers/node/note.ts'
+import {
+  endedHere,
+  HandOvers,
+  isUnanswered,
+  Keeper,
+  type Note,
+} from '../../src/features/keepers/node/index.ts'
 import type { RunRequest, TaskView } from '../../src/node/control/index.ts'
 import { type MeshNode, type Scheduler, taskView } from '../../src/node/index.ts'
 import type { ListedMetaStore } from '../../src/store/index.ts'

@@ -1,6 +1,6 @@
 /** Reports which notes of hand-overs one process finds on its disk and writes there. */
 import type { PeerId, TaskId } from '../../src/base/index.ts'
-import { noteSchema } from '../../src/features/keepers/node/note.ts'
+import { noteSchema } from '../../src/features/keepers/node/index.ts'
 import { fromJson } from '../../src/node/index.ts'
 import type { ListedMetaStore } from '../../src/store/index.ts'
 import type { HandOverFact } from '../hand-over-facts.ts'

@@ -30,6 +30,8 @@ function graphemesOf(text: string): Intl.Segments {
 
 /** The number of terminal columns that `text` takes. */
 export function textWidth(text: string): number {
+  // The segmenter would take most of the time of a long table.
+  if (/^[ -~]*$/.test(text)) return text.length
   let width = 0
   for (const { segment } of graphemesOf(text)) width += WIDE.test(segment) ? 2 : 1
   return width

@@ -9,6 +9,9 @@ import { KnownTasks } from './known-tasks.ts'
 import { MeshTasks } from './mesh-tasks.ts'
 import { findTask } from './task-names.ts'
 
+// For benchmarks.
+export { History } from './history.ts'
+
 /** For keepers. */
 export interface Anywhere {
   readonly history: Pick<History, 'add' | 'get'>

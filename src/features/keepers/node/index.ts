@@ -11,6 +11,12 @@ import { Keeper } from './keeper.ts'
 import { machineOf, NewTasks } from './new-tasks.ts'
 import { isUnanswered } from './note.ts'
 
+// For simulations.
+export { HandOvers } from './hand-overs.ts'
+export { Keeper } from './keeper.ts'
+export { TAKE } from './messages.ts'
+export { endedHere, isGivenUp, isUnanswered, type Note, noteSchema } from './note.ts'
+
 export function create(host: Host): Parts {
   // The services of other features exist only after `create`.
   let parts: ReturnType<typeof connect> | undefined
@@ -21,7 +27,10 @@ export function create(host: Host): Parts {
       parts.keeper.start()
       parts.handOvers.start()
     },
-    onWorkStop: () => parts?.handOvers.stop(),
+    onWorkStop: () => {
+      parts?.keeper.stop()
+      parts?.handOvers.stop()
+    },
     handOver: async (request) => parts?.newTasks.submit(request),
     handedTasks: () => parts?.handOvers.all().flatMap((note) => parts?.handOvers.viewOf(note) ?? []) ?? [],
     answerForTask: (...asked) => parts?.handedTasks.answer(...asked),
