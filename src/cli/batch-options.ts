@@ -68,8 +68,9 @@ const DEPENDENCIES = wordKind(
   'a task from `populi tasks`, such as 4711, 4711:any, download or last',
   (text) => {
     const parts = text.split(/[ ,]+/).flatMap(fromSlurm)
-    if (!parts.every((part) => /^[^:]+(:any)?$/i.test(part))) return new Refused()
-    return parts.map((part) => ({ typed: part.replace(/:.*/, ''), anyEnd: part.includes(':') }))
+    // `4711:ok` is more likely a wrong condition than a name.
+    if (parts.some((part) => /^(:|$)|^\d+:(?!any$)/i.test(part))) return new Refused()
+    return parts.map((part) => ({ typed: part.replace(/:any$/i, ''), anyEnd: /:any$/i.test(part) }))
   },
 )
 

@@ -141,7 +141,15 @@ it('3 real nodes: a retry on the laptop uploads the corrected folder, and one el
   expect(await read('out-1')).toBe('1\n')
 
   await typed(desk, 'retry', 'flawed')
+  // A newer hand-over must not hide that retry.
+  await submit([], 'true')
   await expect.poll(() => read('out-2'), PATIENT).not.toBe(first)
+
+  await typed(desk, 'wait', (await typed(desk, 'retry', 'flawed')).out.trim())
+  await writeFile(join(project, 'job.sh'), 'echo third > out-$POPULI_ARRAY_INDEX')
+  await typed(laptop, 'retry', 'flawed[2]')
+  expect(await json(laptop, 'wait', 'last')).toMatchObject({ name: 'flawed[2]', state: 'completed' })
+  expect(await read('out-2')).toBe('third\n')
 }, 200_000)
 
 it('3 real nodes: a kept task finds what an earlier command from the laptop has left in the worker’s copy', async () => {
@@ -208,6 +216,7 @@ it('3 real nodes: `submit` says why a task stays, and which keeper cannot have i
 it('3 real nodes: while its keeper is off, a task is followed at its worker, or given up', async () => {
   const running = await submit(['--on', 'desk', '--keeper', 'nas'], `echo begun; ${until('go')}`)
   const waiting = await submit(['--after', running], 'echo second >> "$0/starts"')
+  const givenUp = await submit(['--after', running], 'echo third >> "$0/starts"')
   await expect.poll(async () => (await typed(laptop, 'logs', running)).out, PATIENT).toBe('begun\n')
   await nas.end('SIGKILL')
   onTestFinished(async () => void (nas.pid === 0 && (await nas.up())))
@@ -215,15 +224,47 @@ it('3 real nodes: while its keeper is off, a task is followed at its worker, or 
   expect(await json(laptop, 'task', running)).toMatchObject({ source: 'worker', state: 'running' })
   expect(await typed(laptop, 'cancel', waiting)).toMatchObject({
     code: 5,
-    err: expect.stringContaining('only nas can'),
+    err: expect.stringContaining(`populi cancel --force ${waiting}`),
   })
-  expect((await typed(laptop, 'cancel', '--force', waiting)).out).toContain('it may still run')
+  expect((await typed(laptop, 'cancel', '--force', givenUp)).out).toContain('it may still run')
   await nas.up()
 
-  await expect.poll(async () => (await json(nas, 'task', waiting)).state, PATIENT).toBe('cancelled')
+  for (const id of [waiting, givenUp])
+    await expect.poll(async () => (await json(nas, 'task', id)).state, PATIENT).toBe('cancelled')
   await writeFile(join(outside, 'go'), '')
   expect((await typed(laptop, 'wait', running)).code).toBe(0)
   expect(await readdir(outside)).toEqual(['go'])
+})
+
+it('3 real nodes: a conflict is reported by the step that has made the file, although one download brings both steps', async () => {
+  await writeFile(join(project, 'm.txt'), 'base\n')
+  const first = await submit(['--files'], `${until('go')}; echo x > pre.txt`)
+  const second = await submit(['--files', '--after', first], 'echo result > m.txt')
+  const wake = sleeps(laptop)
+  await writeFile(join(project, 'm.txt'), 'edited\n')
+  await writeFile(join(outside, 'go'), '')
+  expect((await typed(desk, 'wait', second)).out).toContain('reached the keeper for laptop: m.txt')
+  wake()
+
+  expect((await typed(laptop, 'wait', first)).err).toBe('')
+  expect((await typed(laptop, 'wait', second)).err).toContain('m.from-keeper-1.txt')
+})
+
+it('3 real nodes: a hand-over without an answer shows in `status` and `depends`, and can be cancelled', async () => {
+  await laptop.cli(['wait', await submit([], 'true')])
+  const wake = sleeps(nas)
+  const { taskId, needsThisNode } = JSON.parse(
+    (await typed(laptop, 'submit', '--json', '--keeper', 'nas', '--', 'sh', '-c', until('never'), outside))
+      .out,
+  )
+
+  expect(needsThisNode).toBe('waits_here')
+  expect((await typed(laptop, 'status')).out).toContain(`task ${taskId} has not reached the keeper nas yet`)
+  expect((await typed(laptop, 'depends', 'laptop')).out).toContain('is being handed over from laptop to nas')
+  expect((await typed(laptop, 'cancel', taskId)).code).toBe(5)
+  wake()
+
+  expect(await json(laptop, 'wait', taskId)).toMatchObject({ state: 'cancelled' })
 })
 
 it('3 real nodes: a keeper ends the tasks of a machine that is expelled', async () => {

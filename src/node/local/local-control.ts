@@ -166,7 +166,9 @@ export class LocalControl implements CoreHandlers {
       labels: this.init.config.labels,
       authority,
       members: countMembers(node.membership.members()),
-      unfinishedTasks: node.submitter.unfinished().length,
+      unfinishedTasks:
+        node.submitter.unfinishedCount +
+        this.handedTasks().filter(({ endedUnixMs }) => endedUnixMs === undefined).length,
       runningHere: node.worker.running,
       remoteExecute: remoteExecuteView(config),
       gpusWithheld: this.init.devices.withheld().map(withheldView),
@@ -249,8 +251,11 @@ export class LocalControl implements CoreHandlers {
   private readonly nameOf = (peer: PeerId): NodeId | undefined => this.init.node.orders.nameOf(peer)
 
   tasks(): readonly TaskView[] {
-    const { submitter, hooks } = this.init.node
-    return [...submitter.records().map(taskView), ...hooks.all('handedTasks').flatMap((more) => more())]
+    return [...this.init.node.submitter.records().map(taskView), ...this.handedTasks()]
+  }
+
+  private handedTasks(): readonly TaskView[] {
+    return this.init.node.hooks.all('handedTasks').flatMap((more) => more())
   }
 
   async task(id: TaskId): Promise<TaskDetailView> {

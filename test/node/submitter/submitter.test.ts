@@ -129,6 +129,25 @@ describe('a submitter', () => {
     expect(asked.slice(3)).toEqual(['lease.release 2'])
   })
 
+  it('drops the completed members of a large array before an older task', async () => {
+    const { submitter } = await start(new MemoryDisk())
+    const older = submitter.submit(request)
+    await older.ended
+    const { work, demand, taskId: partOf } = older.task.record
+    const member = { work, demand, partOf, on: undefined, attached: true, fallback: 'local' } as const
+    for (let at = 0; at < LIMITS.endedTasksKeptMax + 50; at++) {
+      const { task, ended } = submitter.submitWork({
+        ...member,
+        traceparent: undefined,
+        deadlineUnixMs: undefined,
+      })
+      await ended
+      Object.assign(task.record, { state: 'completed' })
+    }
+    expect(submitter.records()).toHaveLength(LIMITS.endedTasksKeptMax + 1)
+    expect(submitter.get(partOf)).toBe(older)
+  })
+
   it('keeps the newest ended tasks, over a restart as well, and their output no longer than that', async () => {
     const disk = new MemoryDisk()
     const { submitter, stores } = await start(disk)

@@ -18,6 +18,7 @@ import {
   type Scheduler,
   type StopTimer,
   type Submission,
+  sleep,
   workspaceIdOf,
 } from '../../../node/index.ts'
 import type { ListedMetaStore } from '../../../store/index.ts'
@@ -27,7 +28,8 @@ import { Saved } from './saved.ts'
 
 const POLL_MS = 2000
 /** Without unfinished tasks, a keeper is only asked about retries that were typed elsewhere. */
-const IDLE_POLL_MS = 60_000
+const IDLE_POLL_MS = 10_000
+const ANSWER_POLL_MS = 100
 const TIMEOUT_MS = 10_000
 
 interface HandOversInit {
@@ -37,6 +39,8 @@ interface HandOversInit {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly isThere: (peer: PeerId) => boolean
+  /** Called again and again while a task needs a keeper that is not there. */
+  readonly onMissed?: (keeper: PeerId) => void
   /** The machine has left the mesh for good. */
   readonly isGone: (peer: PeerId) => boolean
   /** The task, if it is in the journal of this machine. */
@@ -58,6 +62,8 @@ export class HandOvers {
   /** One round at a time with each keeper, and at most one that waits. */
   private readonly rounds = new Map<PeerId, { last: Promise<void>; isWaiting: boolean; atMs: number }>()
   private lastChange: Promise<unknown> = Promise.resolve()
+  /** Up to this time, each keeper has listed all tasks that it has from this machine. */
+  private readonly listedUntil = new Map<PeerId, number>()
   /** The progress of transfers. */
   readonly moved = new Map<TaskId, FilesMoved>()
   private stopPoll: StopTimer | undefined
@@ -122,6 +128,16 @@ export class HandOvers {
     return done
   }
 
+  /** Resolves when the keeper has answered the offer, or `isOver` says so. */
+  async untilAnswered(
+    { taskId, keeper }: Pick<Note, 'taskId' | 'keeper'>,
+    isOver: () => boolean,
+  ): Promise<void> {
+    const isOpen = (): boolean => this.notes.get(taskId)?.offer !== undefined && this.isRunning && !isOver()
+    for (await this.sync(keeper.peer); isOpen(); await this.sync(keeper.peer))
+      await sleep(this.init.scheduler, ANSWER_POLL_MS)
+  }
+
   /** Resolves after a whole round with the keeper that began after this call. Never rejects. */
   sync(keeper: PeerId): Promise<void> {
     const round = this.rounds.get(keeper) ?? { last: Promise.resolve(), isWaiting: false, atMs: 0 }
@@ -160,21 +176,38 @@ export class HandOvers {
         await this.fail(note, `${note.keeper.name} has not said whether it has taken the task`, {
           isGivenUp: true,
         })
-    if (!isThere(keeper)) return
-    for (const { taskId } of notes().filter(isGivenUp)) {
+    if (!isThere(keeper))
+      return notes().some(({ state }) => state !== 'over') ? this.init.onMissed?.(keeper) : undefined
+    for (const { taskId } of notes().filter((note) => isGivenUp(note) || note.isCancelPending)) {
       const { verdict } = await this.init.rpc.request(keeper, WITHDRAW, { taskId }, TIMEOUT_MS)
       const state = verdict === 'taken' ? 'kept' : 'over'
-      if (verdict !== 'pending') await this.change(taskId, (now) => ({ ...now, state, isGivenUp: undefined }))
+      if (verdict !== 'pending')
+        await this.change(taskId, (now) => ({
+          ...now,
+          state,
+          isGivenUp: undefined,
+          isCancelPending: undefined,
+        }))
     }
-    // In order, because a task can come after an earlier one, and snapshots replace each other.
-    for (const { taskId } of notes().filter(isUnanswered)) while (!(await this.offer(taskId)));
-    await this.refresh(keeper, notes())
+    try {
+      await this.offerAll(keeper, notes().filter(isUnanswered))
+    } finally {
+      await this.refresh(keeper, notes())
+    }
     const over = this.all()
       .filter(({ state }) => state === 'over')
       .slice(0, -LIMITS.endedTasksKeptMax)
     if (over.length > 0)
       this.init.onForgotten?.(over.map((note) => ({ ...this.viewOf(note), source: 'history' })))
     await this.notes.remove(over)
+  }
+
+  /** Offers go in order, because a task can come after an earlier one, and snapshots replace each other. An upload ends the round, so that it delays no other task. */
+  private async offerAll(keeper: PeerId, notes: readonly Note[]): Promise<void> {
+    const withdrawnFirst = notes.toSorted(
+      (one, other) => Number(one.state === 'offered') - Number(other.state === 'offered'),
+    )
+    for (const { taskId } of withdrawnFirst) if (!(await this.offer(taskId))) return void this.sync(keeper)
   }
 
   /** @returns whether the note needs no more offer. */
@@ -245,15 +278,18 @@ export class HandOvers {
     const open = notes.filter(({ state, task }) => state === 'kept' || task.folder?.home?.state === 'kept')
     const known = notes.filter((note) => !isUnanswered(note) && note.task.source === undefined)
     const newerThanUnixMs =
-      known.length === 0 ? undefined : Math.max(...known.map(({ task }) => task.createdUnixMs))
+      known.length === 0
+        ? undefined
+        : (this.listedUntil.get(keeper) ?? Math.min(...known.map(({ task }) => task.createdUnixMs)))
     for (let at = 0; at === 0 || at < open.length; at += LIMITS.reportedTasksMax) {
       const asked = open.slice(at, at + LIMITS.reportedTasksMax)
       const question = {
         taskIds: asked.map(({ taskId }) => taskId),
         newerThanUnixMs: at === 0 ? newerThanUnixMs : undefined,
       }
-      const { reports } = await this.init.rpc.request(keeper, REPORT, question, TIMEOUT_MS)
+      const { reports, listedUntilUnixMs } = await this.init.rpc.request(keeper, REPORT, question, TIMEOUT_MS)
       for (const report of reports) await this.take(report, notes)
+      if (listedUntilUnixMs !== undefined) this.listedUntil.set(keeper, listedUntilUnixMs)
       for (const note of asked)
         if (note.state === 'kept' && !reports.some(({ task }) => task.taskId === note.taskId))
           await this.fail(note, `its keeper ${note.keeper.name} does not know it any more`)

@@ -1,22 +1,35 @@
 /** Answers calls about tasks that this machine has handed over. The keeper answers most of them, and this machine adds its folder. */
 
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
-import { numbersOf } from '../../../base/values/index.ts'
-import { type Call, CORE_CALLS, type LogRequest, type TaskView } from '../../../node/control/index.ts'
+import {
+  type Call,
+  CORE_CALLS,
+  type LogRequest,
+  type RunRequest,
+  type TaskView,
+} from '../../../node/control/index.ts'
 import { type Host, sleep } from '../../../node/index.ts'
 import type { Anywhere } from '../../anywhere/index.ts'
 import { FILES_CALLS } from '../../files/spec.ts'
 import type { Downloads } from './downloads.ts'
 import type { HandOvers } from './hand-overs.ts'
 import { REPEAT } from './messages.ts'
+import { machineOf } from './new-tasks.ts'
 import { endedHere, isUnanswered, type Note, resultsMark, seenHere } from './note.ts'
 
+/** The calls whose answers depend on the folder of this machine. */
+const WITH_FOLDER: readonly string[] = [
+  CORE_CALLS.task,
+  CORE_CALLS.wait,
+  CORE_CALLS.retry,
+  FILES_CALLS.results,
+].map(({ route }) => route)
 const POLL_MS = 250
 const TIMEOUT_MS = 10_000
 
 interface HandedTasksInit {
   readonly host: Host
-  readonly anywhere: Pick<Anywhere, 'forwarding'>
+  readonly anywhere: Pick<Anywhere, 'forwarding' | 'mesh'>
   readonly handOvers: HandOvers
   readonly downloads: Pick<Downloads, 'now'>
 }
@@ -31,7 +44,22 @@ export class HandedTasks {
   /** The hook `answerForTask`. */
   answer(id: TaskId, call: Call, args: unknown[]): Promise<unknown> | undefined {
     const note = this.noteOf(id)
-    if (note === undefined) return undefined
+    if (note !== undefined) return this.answerWith(note, id, call, args)
+    const isAboutFiles = WITH_FOLDER.includes(call.route)
+    return isAboutFiles && this.init.handOvers.all().length > 0 ? this.afterSearch(id, call, args) : undefined
+  }
+
+  /** A retry that was typed on another machine makes a task of this one, which may have no note yet. */
+  private async afterSearch(id: TaskId, call: Call, args: unknown[]): Promise<unknown> {
+    const { anywhere, handOvers, host } = this.init
+    const { holder } = await anywhere.mesh.locate(id)
+    if (holder?.task.typedOn === host.identity.nodeId && holder.task.source === undefined)
+      await handOvers.sync(holder.peer)
+    const note = this.noteOf(id)
+    return (note && this.answerWith(note, id, call, args)) ?? this.forward(call, args)
+  }
+
+  private answerWith(note: Note, id: TaskId, call: Call, args: unknown[]): Promise<unknown> | undefined {
     switch (call.route) {
       case CORE_CALLS.task.route:
         return this.forward(call, args).then((view) => this.seen(id, view))
@@ -40,7 +68,7 @@ export class HandedTasks {
       case CORE_CALLS.cancel.route:
         return this.cancel(note, args)
       case CORE_CALLS.retry.route:
-        return note.request && this.retry(id, note, note.request, args[1] as { onlyFailed: boolean })
+        return this.retry(id, note, args[1] as { onlyFailed: boolean })
       case FILES_CALLS.results.route:
         return this.forward(call, args).then((view) => this.withResults(id, view))
       case CORE_CALLS.logs.route:
@@ -124,7 +152,9 @@ export class HandedTasks {
       note.state === 'offered' ? { ...note, state: 'withdrawn' } : note,
     )
     const wasUnanswered = withdrawn !== undefined && isUnanswered(withdrawn)
-    if (wasUnanswered) await handOvers.sync(keeper.peer)
+    const untilMs = host.scheduler.now() + TIMEOUT_MS
+    const isOver = (): boolean => host.scheduler.now() > untilMs || !machineOf(host, keeper.peer).isThere
+    if (wasUnanswered) await handOvers.untilAnswered({ taskId: id, keeper }, isOver)
     try {
       const note = handOvers.get(id)
       if (note !== undefined && isUnanswered(note))
@@ -132,9 +162,22 @@ export class HandedTasks {
       if (wasUnanswered) return await this.wait(id, AbortSignal.timeout(LIMITS.taskLostMsMax))
       const view = await this.forward(CORE_CALLS.cancel, args)
       if (view.source === undefined) await handOvers.sync(keeper.peer)
+      else {
+        const { state, endedUnixMs, error, node } = view
+        await handOvers.change(id, (now) => ({
+          ...now,
+          task: { ...now.task, state, endedUnixMs, error, node },
+        }))
+      }
       return this.seen(id, view)
     } catch (thrown) {
-      if (!force || !/^task\.(cancel_pending|submitter_away)/.test(toCodedError(thrown).code)) throw thrown
+      const isAway = /^(net\.|task\.(submitter_away|cancel_pending))/.test(toCodedError(thrown).code)
+      const isPendingAtKeeper = !wasUnanswered && toCodedError(thrown).code === 'task.cancel_pending'
+      if (!isAway || isPendingAtKeeper || handOvers.get(id) === undefined) throw thrown
+      if (!force) {
+        if (!wasUnanswered) await handOvers.change(id, (now) => ({ ...now, isCancelPending: true }))
+        throw new CodedError('task.cancel_pending', { taskId: id, node: keeper.name })
+      }
       const error = `given up while its keeper ${keeper.name} was out of reach; it may still run`
       const note = await handOvers.change(id, (now) => {
         const ended = endedHere(now, 'cancelled', error, host.clock.wall())
@@ -146,40 +189,40 @@ export class HandedTasks {
   }
 
   /** The folder is uploaded as it is now, so the new task begins on this machine. */
-  private async retry(
-    id: TaskId,
-    note: Note,
-    request: NonNullable<Note['request']>,
-    { onlyFailed }: { onlyFailed: boolean },
-  ): Promise<TaskView> {
-    const { host } = this.init
-    const { keeper, task, state } = note
-    // These ends have come about on this machine.
-    const isOwnEnd = state === 'over' && (task.source === 'note' || note.isGivenUp === true)
-    const { array } = isOwnEnd
-      ? request
-      : await host.node.rpc
-          .request(keeper.peer, REPEAT, { taskId: id, onlyFailed }, TIMEOUT_MS)
-          .catch((thrown: unknown) => {
-            const isAway = /^(net|operation)\./.test(toCodedError(thrown).code)
-            if (isAway && state === 'over' && !onlyFailed && id === note.taskId) return request
-            throw isAway
-              ? new CodedError('task.submitter_away', { taskId: id, submitter: keeper.name })
-              : thrown
-          })
-    if (!isOwnEnd && host.node.membership.isThere(keeper.peer)) await this.init.downloads.now(note)
-    const position = Number(id) - Number(note.taskId) - 1
-    const index = request.array && position >= 0 ? numbersOf(request.array.indices)[position] : undefined
-    const again = {
-      ...request,
-      after: undefined,
-      deadlineUnixMs: undefined,
-      keeper: host.node.membership.isThere(keeper.peer) ? request.keeper : undefined,
-      awaitsStart: false,
-      array,
+  private async retry(id: TaskId, note: Note, { onlyFailed }: { onlyFailed: boolean }): Promise<TaskView> {
+    const { host, downloads } = this.init
+    const { keeper, folder } = note
+    const isThere = machineOf(host, keeper.peer).isThere
+    const repeated = await this.repeated(id, note, onlyFailed)
+    // It begins with the results and checkpoints of the old task.
+    if (isThere && note.task.source !== 'note') await downloads.now(note)
+    const request = {
+      ...{ ...repeated, after: undefined, deadlineUnixMs: undefined, awaitsStart: false },
+      keeper: isThere ? note.request?.keeper : undefined,
+      folder: repeated.folder && folder && { ...repeated.folder, path: folder.path },
     }
-    const member = index === undefined ? {} : { env: { ...request.env, POPULI_ARRAY_INDEX: `${index}` } }
-    return (await host.control.handlerOf(CORE_CALLS.submit)({ ...again, ...member })) as TaskView
+    return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView
+  }
+
+  /** Only the keeper knows the members, and their ends. Without it, a whole task can be repeated as it was typed. */
+  private async repeated(id: TaskId, note: Note, onlyFailed: boolean): Promise<RunRequest> {
+    const { keeper, task, state, request } = note
+    const asTyped = state === 'over' && id === note.taskId ? request : undefined
+    // These ends have come about on this machine.
+    if (asTyped !== undefined && (task.source === 'note' || note.isGivenUp)) return asTyped
+    try {
+      return await this.init.host.node.rpc.request(
+        keeper.peer,
+        REPEAT,
+        { taskId: id, onlyFailed },
+        TIMEOUT_MS,
+      )
+    } catch (thrown) {
+      const { code } = toCodedError(thrown)
+      const isAway = /^(net|operation)\./.test(code)
+      if (asTyped !== undefined && !onlyFailed && (isAway || code === 'task.only_history')) return asTyped
+      throw isAway ? new CodedError('task.submitter_away', { taskId: id, submitter: keeper.name }) : thrown
+    }
   }
 
   private async logs(id: TaskId, args: unknown[]): Promise<unknown> {

@@ -1,4 +1,4 @@
-import { type PeerId, present } from '../../../base/index.ts'
+import { CodedError, type PeerId, present } from '../../../base/index.ts'
 import { obstacleOf } from '../../../membership/index.ts'
 import type { Host, Parts } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
@@ -9,7 +9,7 @@ import { HandOvers } from './hand-overs.ts'
 import { HandedTasks } from './handed-tasks.ts'
 import { Keeper } from './keeper.ts'
 import { machineOf, NewTasks } from './new-tasks.ts'
-import { isUnanswered } from './note.ts'
+import { isUnanswered, type Note } from './note.ts'
 
 // For simulations.
 export { HandOvers } from './hand-overs.ts'
@@ -33,8 +33,20 @@ export function create(host: Host): Parts {
     },
     handOver: async (request) => parts?.newTasks.submit(request),
     handedTasks: () => parts?.handOvers.all().flatMap((note) => parts?.handOvers.viewOf(note) ?? []) ?? [],
+    warnings: () => pendingWarnings(parts?.handOvers.all() ?? []),
     answerForTask: (...asked) => parts?.handedTasks.answer(...asked),
   }
+}
+
+function pendingWarnings(notes: readonly Note[]): readonly string[] {
+  return Array.from(
+    Map.groupBy(notes.filter(isUnanswered), ({ keeper }) => keeper.name),
+    ([node, [first, ...more]]) => {
+      const tasks = more.length === 0 ? `task ${first?.taskId} has` : `${more.length + 1} tasks have`
+      const { message, hint } = new CodedError('keeper.pending', { tasks, node })
+      return `${message}; ${hint}`
+    },
+  )
 }
 
 function connect(host: Host): {
@@ -69,6 +81,7 @@ function connect(host: Host): {
   const handOvers: HandOvers = new HandOvers({
     ...shared,
     isThere: (peer) => node.membership.isThere(peer) && node.membership.member(peer)?.status !== 'dead',
+    onMissed: (peer) => host.hooks.one('sleepers')?.want(peer),
     isGone: (peer) => node.orders.isOut(peer),
     own: (id) => node.submitter.get(id),
     submit: (request) => core.submitHere(request),

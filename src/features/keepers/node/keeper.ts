@@ -101,17 +101,19 @@ export class Keeper {
       const newer = submitter
         .records()
         .filter(
-          (one) => this.isOf(from, one) && one.partOf === undefined && one.createdUnixMs > newerThanUnixMs,
+          (one) => this.isOf(from, one) && one.partOf === undefined && one.createdUnixMs >= newerThanUnixMs,
         )
+        .sort((one, other) => one.createdUnixMs - other.createdUnixMs)
         .slice(0, LIMITS.reportedTasksMax)
       const ids = new Set([...taskIds, ...newer.map(({ taskId }) => taskId)])
-      return { reports: (await Promise.all([...ids].map((id) => this.report(id, from)))).flat() }
+      const reports = (await Promise.all([...ids].map((id) => this.report(id, from)))).flat()
+      return { reports, listedUntilUnixMs: newer.at(-1)?.createdUnixMs }
     })
     rpc.handle(REPEAT, ({ taskId, onlyFailed }, from) => {
       const record = submitter.get(taskId)?.task.record
       if (record === undefined || !this.isOf(from, record))
         throw new CodedError('task.only_history', { taskId })
-      return { array: repeatedTask(record, { onlyFailed }).array }
+      return repeatedTask(record, { onlyFailed })
     })
   }
 

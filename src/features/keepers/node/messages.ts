@@ -67,12 +67,12 @@ export const REPORT = peerRequest('keeper.report', {
     taskIds: z.array(taskId).max(LIMITS.reportedTasksMax),
     newerThanUnixMs: z.number().optional(),
   }),
-  output: json(z.object({ reports: list(reportSchema) })),
+  output: json(z.object({ reports: list(reportSchema), listedUntilUnixMs: optional(z.number()) })),
 })
 
-/** Whether a task can be repeated, and with which members. */
+/** The request that repeats a task. It has the variables, so only the machine on which the task was typed gets it. */
 export const REPEAT = peerRequest('keeper.repeat', {
   roles: ADMIN,
   input: z.object({ taskId, onlyFailed: z.boolean() }),
-  output: json(runRequestSchema.pick({ array: true })),
+  output: json(runRequestSchema),
 })

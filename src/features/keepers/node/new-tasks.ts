@@ -96,12 +96,12 @@ export class NewTasks {
     return peer
   }
 
-  /** @returns `undefined` for this machine. */
+  /** A keeper that is away is waited for. @returns `undefined` for this machine. */
   private required(peer: PeerId): Machine | undefined {
     const { host } = this.init
     if (peer === host.identity.peerId) return undefined
     const machine = machineOf(host, peer)
-    const why = this.obstacleHere() ?? obstacleToKeeping(machine)
+    const why = this.obstacleHere() ?? obstacleToKeeping({ ...machine, isThere: true })
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: machine.name, why })
     return machine
   }
@@ -226,7 +226,7 @@ export class NewTasks {
     const begin = (): ReturnType<NewTasks['note']> => this.note({ ...request, names }, keeper, before)
     const sent = await (request.folder === undefined ? begin() : downloads.inTurn(request.folder.path, begin))
     this.refusals.set(taskId, undefined)
-    const syncing = handOvers.sync(keeper.peer)
+    const syncing = handOvers.untilAnswered({ taskId, keeper }, () => !machineOf(host, keeper.peer).isThere)
     void host.awake.during(syncing)
     await Promise.race([syncing, sleep(host.scheduler, ANSWER_MS_MAX)])
     const refusal = this.refusals.get(taskId)
