@@ -127,6 +127,7 @@ describe.skipIf(reason !== undefined)(
 
     it('populi wake says who has sent the packet', async () => {
       await suspendDesk()
+      expect(await box.cli(['nodes'])).toMatch(/^desk +asleep /m)
       expect(await box.cli(['wake', 'desk'])).toMatch(
         /^nas sent the magic packet to desk\..*\ndesk is awake after /,
       )

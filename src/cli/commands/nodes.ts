@@ -128,7 +128,11 @@ const never = (): boolean => false
 
 const COLUMNS: readonly NodeColumn[] = [
   { title: 'NODE', cell: (node) => (node.self ? `${node.nodeId} (here)` : node.nodeId) },
-  { title: 'STATUS', cell: (node) => node.status, colour: (node) => STATUS_COLOURS[node.status] },
+  {
+    title: 'STATUS',
+    cell: (node) => (node.isAsleep ? 'asleep' : node.status),
+    colour: (node) => (node.isAsleep ? 'dim' : STATUS_COLOURS[node.status]),
+  },
   {
     title: 'SEEN',
     cell: (node) => (node.lastSeenAgoMs === undefined ? 'never' : ago(node.lastSeenAgoMs)),

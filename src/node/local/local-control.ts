@@ -214,7 +214,8 @@ export class LocalControl implements CoreHandlers {
     const views = { linkOf, losesLong, standing, clocks: node.wallClocks, diskOf, updateOf, book }
     const mesh = { now: clock.now(), authority, runningHere: node.worker.running, ...views }
     const machines = node.membership.members().map((member) => {
-      const view = nodeView(member, mesh)
+      const { state = 'not_woken' } = node.hooks.one('sleepers')?.of(member.peer)?.sleep ?? {}
+      const view = { ...nodeView(member, mesh), ...(state !== 'not_woken' && { isAsleep: true }) }
       const seenUnixMs = view.lastSeenAgoMs === undefined ? this.init.seenBefore(view.nodeId) : undefined
       return seenUnixMs === undefined
         ? view

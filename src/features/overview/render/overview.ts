@@ -55,9 +55,9 @@ export function memoryText({ now, memoryMib, freeMib }: Gpu): string {
   return `${gib(now?.usedMib ?? memoryMib - freeMib)} of ${Math.round(memoryMib / 1024)} GiB`
 }
 
-export function awayText({ status, lastSeenAgoMs }: MeshMachineView): string {
+export function awayText({ status, lastSeenAgoMs, isAsleep }: MeshMachineView): string {
   const seen = lastSeenAgoMs === undefined ? 'not seen lately' : `last seen ${ago(lastSeenAgoMs)}`
-  return `${status === 'left' ? 'has left, ' : ''}${seen}`
+  return `${isAsleep ? 'asleep, ' : status === 'left' ? 'has left, ' : ''}${seen}`
 }
 
 /** Says why the machine gets no work, or why little is known about it. */

@@ -184,10 +184,16 @@ export class Reactions {
   readonly deliver = (channel: Channel, message: Message): Promise<void> =>
     deliver(channel, message, this.stopping.signal)
 
+  /** Another machine that the mesh may wake comes and goes like one. */
   readonly isLaptop = (node: string): boolean =>
     node === this.init.identity.nodeId
       ? this.init.isLaptop
-      : this.init.members().some(({ nodeId, record }) => nodeId === node && record?.laptop === true)
+      : this.init
+          .members()
+          .some(
+            ({ nodeId, record }) =>
+              nodeId === node && (record?.laptop === true || Boolean(record?.wake_cards)),
+          )
 
   /** The other machines that have rules. */
   readonly subscribers = (): readonly MemberView[] => this.trusted().filter(({ record }) => record?.rules)

@@ -128,6 +128,8 @@ export const nodeSchema = z.object({
   /** `legacy`: the node joined over HTTP. Nobody probes it; `lastSeenAgoMs` tells when it last spoke. */
   status: z.enum([...memberStatus.options, 'unseen', 'legacy']),
   incarnation: number,
+  /** It is gone, and the mesh may wake it. */
+  isAsleep: optional(z.boolean()),
   /** Age of the last sign of life. Absent for `unseen`, and 0 for this node. */
   lastSeenAgoMs: absent(number),
   authority: z.enum(['leader', 'voter', 'learner', 'none']),
