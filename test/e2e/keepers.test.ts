@@ -215,12 +215,22 @@ it('3 real nodes: `submit` says why a task stays, and which keeper cannot have i
 
 it('3 real nodes: while its keeper is off, a task is followed at its worker, or given up', async () => {
   const running = await submit(['--on', 'desk', '--keeper', 'nas'], `echo begun; ${until('go')}`)
+  const untilCopied = async (script: string): Promise<string> => {
+    const id = await submit([], script)
+    const copies = () => readdir(join(laptop.dataDir, 'output/submitter')).catch(() => [])
+    await expect.poll(copies, PATIENT).toContainEqual(expect.stringContaining(id))
+    return id
+  }
+  const earlier = await untilCopied('echo yesterday; echo warned >&2')
+  // Output is copied task by task, so the first copy is complete when the second begins.
+  await untilCopied('echo later')
   const waiting = await submit(['--after', running], 'echo second >> "$0/starts"')
   const givenUp = await submit(['--after', running], 'echo third >> "$0/starts"')
   await expect.poll(async () => (await typed(laptop, 'logs', running)).out, PATIENT).toBe('begun\n')
   await nas.end('SIGKILL')
   onTestFinished(async () => void (nas.pid === 0 && (await nas.up())))
 
+  expect(await typed(laptop, 'logs', earlier)).toMatchObject({ out: 'yesterday\n', err: 'warned\n' })
   expect(await json(laptop, 'task', running)).toMatchObject({ source: 'worker', state: 'running' })
   expect(await typed(laptop, 'cancel', waiting)).toMatchObject({
     code: 5,

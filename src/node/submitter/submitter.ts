@@ -49,6 +49,9 @@ import { checkLimits, checkSize, workBytes, workOf } from './task-work.ts'
 /** Number of old tasks that are removed in one write, which costs one sync. */
 const FORGOTTEN_AT_ONCE = 50
 
+/** Begins the keys of logs that are copies from other machines. Their feature removes them. */
+export const COPIED_LOG = 'copy-'
+
 interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'isStopped'> {
   readonly self: { readonly peer: PeerId; readonly nodeId: NodeId }
   readonly scope: string
@@ -107,7 +110,7 @@ export class Submitter {
       )
     })
     records.sort((a, b) => (a.endedUnixMs ?? a.createdUnixMs) - (b.endedUnixMs ?? b.createdUnixMs))
-    const logs = new Set(await outputs.keys())
+    const logs = new Set((await outputs.keys()).filter((key) => !key.startsWith(COPIED_LOG)))
     for (const key of logs) if (unreadable.includes(key.replace(/-.*/, ''))) logs.delete(key)
     this.init.rollCall.start(records.filter(({ endedUnixMs }) => endedUnixMs === undefined))
     for (const record of records) {

@@ -15,7 +15,7 @@ export { History } from './history.ts'
 /** For keepers. */
 export interface Anywhere {
   readonly history: Pick<History, 'add' | 'get'>
-  readonly forwarding: Pick<Forwarding, 'forward'>
+  readonly forwarding: Pick<Forwarding, 'forward' | 'callAt'>
   readonly mesh: Pick<MeshTasks, 'locate'>
 }
 

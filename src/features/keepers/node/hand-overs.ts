@@ -51,6 +51,8 @@ interface HandOversInit {
   readonly onAnswered?: (note: Note, refusal: CodedError | undefined) => void
   /** Downloads the new results of this task. It may decline, and is then called again. */
   readonly download?: (note: Note) => Promise<void>
+  /** The keeper has reported on these tasks. */
+  readonly onReported?: (notes: readonly Note[]) => void
   /** The task has failed without a keeper that could report it. */
   readonly onFailed?: (task: TaskView) => void
   readonly onForgotten?: (tasks: readonly TaskView[]) => void
@@ -194,6 +196,7 @@ export class HandOvers {
     } finally {
       await this.refresh(keeper, notes())
     }
+    this.init.onReported?.(notes())
     const over = this.all()
       .filter(({ state }) => state === 'over')
       .slice(0, -LIMITS.endedTasksKeptMax)

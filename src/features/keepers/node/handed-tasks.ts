@@ -1,5 +1,6 @@
 /** Answers calls about tasks that this machine has handed over. The keeper answers most of them, and this machine adds its folder. */
 
+import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
 import {
   type Call,
@@ -16,6 +17,7 @@ import type { HandOvers } from './hand-overs.ts'
 import { REPEAT } from './messages.ts'
 import { machineOf } from './new-tasks.ts'
 import { endedHere, isUnanswered, type Note, resultsMark, seenHere } from './note.ts'
+import type { OutputCopies } from './output-copies.ts'
 
 /** The calls whose answers depend on the folder of this machine. */
 const WITH_FOLDER: readonly string[] = [
@@ -24,6 +26,7 @@ const WITH_FOLDER: readonly string[] = [
   CORE_CALLS.retry,
   FILES_CALLS.results,
 ].map(({ route }) => route)
+const INDEX = 'POPULI_ARRAY_INDEX'
 const POLL_MS = 250
 const TIMEOUT_MS = 10_000
 
@@ -32,6 +35,7 @@ interface HandedTasksInit {
   readonly anywhere: Pick<Anywhere, 'forwarding' | 'mesh'>
   readonly handOvers: HandOvers
   readonly downloads: Pick<Downloads, 'now'>
+  readonly outputs: Pick<OutputCopies, 'read'>
 }
 
 export class HandedTasks {
@@ -72,6 +76,8 @@ export class HandedTasks {
       case FILES_CALLS.results.route:
         return this.forward(call, args).then((view) => this.withResults(id, view))
       case CORE_CALLS.logs.route:
+        if (id === note.taskId && note.output === 'copied' && (args[1] as LogRequest).attempt === undefined)
+          return this.init.outputs.read(...(args as Parameters<OutputCopies['read']>))
         return isUnanswered(note) ? this.logs(id, args) : undefined
       case CORE_CALLS.explain.route:
         return isUnanswered(note) && note.request ? this.explain(note, note.request) : undefined
@@ -197,11 +203,36 @@ export class HandedTasks {
     // It begins with the results and checkpoints of the old task.
     if (isThere && note.task.source !== 'note') await downloads.now(note)
     const request = {
-      ...{ ...repeated, after: undefined, deadlineUnixMs: undefined, awaitsStart: false },
+      ...{
+        ...this.typedAs(repeated, id, folder?.path),
+        after: undefined,
+        deadlineUnixMs: undefined,
+        awaitsStart: false,
+      },
       keeper: isThere ? note.request?.keeper : undefined,
-      folder: repeated.folder && folder && { ...repeated.folder, path: folder.path },
     }
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView
+  }
+
+  /** The new task may run here, so its command is one that was typed here. The keeper only selects it, and its members. */
+  private typedAs(repeated: RunRequest, taskId: TaskId, folder: string | undefined): RunRequest {
+    const { name, array, env } = repeated
+    const index = /^\d+$/.test(env[INDEX] ?? '') ? { [INDEX]: env[INDEX] ?? '' } : {}
+    const commandOf = ({ argv, cwd, env: own }: RunRequest): unknown => [
+      argv,
+      cwd || undefined,
+      { ...own, ...index },
+    ]
+    const { handOvers } = this.init
+    const typed = [...handOvers.all(), this.noteOf(taskId)].findLast(
+      (note) =>
+        note?.request &&
+        note.folder?.path === folder &&
+        isDeepStrictEqual(commandOf(note.request), commandOf(repeated)),
+    )?.request
+    if (typed === undefined)
+      throw new CodedError('task.no_retry', { taskId, why: 'this machine no longer has its command' })
+    return { ...typed, name, array, env: { ...typed.env, ...index } }
   }
 
   /** Only the keeper knows the members, and their ends. Without it, a whole task can be repeated as it was typed. */

@@ -10,6 +10,7 @@ import { HandedTasks } from './handed-tasks.ts'
 import { Keeper } from './keeper.ts'
 import { machineOf, NewTasks } from './new-tasks.ts'
 import { isUnanswered, type Note } from './note.ts'
+import { OutputCopies } from './output-copies.ts'
 
 // For simulations.
 export { HandOvers } from './hand-overs.ts'
@@ -93,8 +94,13 @@ function connect(host: Host): {
     download: (note) => downloads.whenFree(note),
     onFailed: ({ taskId, name }) =>
       events.record({ kind: 'task', type: 'task:failed', detail: { taskId, name } }),
-    onForgotten: (tasks) => anywhere.history.add(tasks),
+    onReported: (notes) => void outputs.catchUp(notes),
+    onForgotten: (tasks) => {
+      anywhere.history.add(tasks)
+      void outputs.remove(tasks.map(({ taskId }) => taskId))
+    },
   })
+  const outputs = new OutputCopies({ ...shared, ...anywhere, handOvers, logs: host.stores.outputs.submitter })
   const downloads = new Downloads({ ...host, files, handOvers })
   const newTasks = new NewTasks({ host, anywhere, handOvers, downloads })
   // The tasks of an expelled machine end, wherever they are kept.
@@ -120,6 +126,6 @@ function connect(host: Host): {
     keeper,
     handOvers,
     newTasks,
-    handedTasks: new HandedTasks({ host, anywhere, handOvers, downloads }),
+    handedTasks: new HandedTasks({ host, anywhere, handOvers, downloads, outputs }),
   }
 }

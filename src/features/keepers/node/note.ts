@@ -35,6 +35,8 @@ export const noteSchema = z.object({
   offer: optional(offerSchema),
   /** As it was typed. Absent for a task that was repeated at the keeper. */
   request: optional(runRequestSchema),
+  /** Whether this machine has a copy of the whole output, or the keeper had dropped it. */
+  output: optional(z.enum(['copied', 'gone'])),
   /** The newest view of the keeper. */
   task: taskSchema,
   folder: optional(

@@ -1,0 +1,69 @@
+/** Copies the output of ended tasks from their keepers, so that this machine can print it on the train. */
+
+import { type Logger, type TaskId, toCodedError } from '../../../base/index.ts'
+import { CORE_CALLS, type LogEvent, type LogRequest, type Report } from '../../../node/control/index.ts'
+import { COPIED_LOG, readTaskLog } from '../../../node/index.ts'
+import type { OutputLogs } from '../../../task/index.ts'
+import type { Anywhere } from '../../anywhere/index.ts'
+import type { HandOvers } from './hand-overs.ts'
+import type { Note } from './note.ts'
+
+interface OutputCopiesInit {
+  readonly logs: OutputLogs
+  readonly forwarding: Anywhere['forwarding']
+  readonly handOvers: HandOvers
+  readonly logger: Logger
+}
+
+export class OutputCopies {
+  private readonly init: OutputCopiesInit
+  private isCopying = false
+
+  constructor(init: OutputCopiesInit) {
+    this.init = init
+  }
+
+  /** Copies what is missing, the newest task first. An interrupted copy continues at the next call. Never rejects. */
+  async catchUp(notes: readonly Note[]): Promise<void> {
+    if (this.isCopying) return
+    this.isCopying = true
+    try {
+      for (const note of notes.toReversed())
+        if (note.state === 'over' && note.task.source === undefined && note.output === undefined)
+          await this.copy(note)
+    } catch (thrown) {
+      this.init.logger.debug({ err: toCodedError(thrown) }, 'output could not be copied from a keeper')
+    } finally {
+      this.isCopying = false
+    }
+  }
+
+  async read(id: TaskId, request: LogRequest, report: Report<LogEvent>, signal: AbortSignal): Promise<void> {
+    const log = await this.init.logs.open(COPIED_LOG + id)
+    await readTaskLog(log, { isSettled: true, news: async () => undefined }, request, report, signal)
+  }
+
+  /** Never rejects. */
+  async remove(ids: readonly TaskId[]): Promise<void> {
+    const { logs, logger } = this.init
+    try {
+      for (const id of ids) await logs.remove(COPIED_LOG + id)
+    } catch (err) {
+      logger.warn({ err }, 'copies of output could not be deleted')
+    }
+  }
+
+  private async copy({ taskId, keeper }: Note): Promise<void> {
+    const { logs, forwarding, handOvers } = this.init
+    const log = await logs.open(COPIED_LOG + taskId)
+    const keep: Report<LogEvent> = async (event) =>
+      void (await (event.type === 'output' ? log.append(event.stream, event.chunk) : log.skip(event.bytes)))
+    const asked = [taskId, { follow: false, tail: { from: log.end } }, keep, new AbortController().signal]
+    const output = await forwarding.callAt(keeper.peer, CORE_CALLS.logs, asked).then(
+      () => 'copied' as const,
+      (thrown: unknown) =>
+        toCodedError(thrown).code.startsWith('task.') ? ('gone' as const) : Promise.reject(thrown),
+    )
+    await handOvers.change(taskId, (note) => ({ ...note, output }))
+  }
+}
