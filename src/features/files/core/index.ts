@@ -33,6 +33,7 @@ export {
   isRepositoryName,
   NODE_FILES,
   OWN_FOLDER,
+  setupFileOf,
 } from './machine.ts'
 export { decodeManifest, encodeManifest, readColumns } from './manifest.ts'
 export {

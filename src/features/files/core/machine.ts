@@ -6,6 +6,10 @@
 /** Populi's own folder, which holds files in transit. */
 export const OWN_FOLDER = '.populi'
 
+/** The file beside a copy that records its last setup. It must not have the name of the copy. */
+export const setupFileOf = (copy: string): string =>
+  copy.replace(/[^/]*$/, (name) => (name === 'setup' ? 'setup~' : 'setup'))
+
 /** Their tools run programs that they name, so no other machine may write into them. */
 const REPOSITORIES: ReadonlySet<string> = new Set(['.git', '.hg', '.jj', '.svn'])
 

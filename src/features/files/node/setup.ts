@@ -3,10 +3,12 @@
  * command, so the guardian, the lease and the output treat both as one. A file beside the copy records the last setup
  * and the names that the copy had then.
  */
+
 import { createHash } from 'node:crypto'
 import { existsSync, lstatSync, readFileSync } from 'node:fs'
-import { dirname, join } from 'node:path'
+import { join } from 'node:path'
 import type { Command, FilesAlong } from '../../../task/index.ts'
+import { setupFileOf } from '../core/index.ts'
 
 /** Standard output belongs to the command alone, and so does standard input. */
 const SCRIPT = `
@@ -27,7 +29,7 @@ export function afterSetup(
   folder: string,
   { run, when }: NonNullable<FilesAlong['setup']>,
 ): Command {
-  const file = join(dirname(folder), 'setup')
+  const file = setupFileOf(folder)
   const hash = createHash('sha256').update(run)
   for (const path of when) hash.update(`\0${path}\0`).update(contentOf(join(folder, path)))
   const state = hash.digest('hex')

@@ -50,7 +50,12 @@ export class Downloads {
     const staging = stagingIn(folder, `keeper-${request.node}`)
     const came = staging.complete ?? staging.finish(await pull(from, staging, running))
     const seen = new Map<string, SentEntry>()
-    for (const [path, size, mtimeMs] of came.about?.seen ?? []) {
+    for (const one of came.about?.seen ?? []) {
+      if (one.kind !== 'file') {
+        seen.set(one.path, one)
+        continue
+      }
+      const { path, size, mtimeMs } = one
       const now = path.split('/').includes('..') ? undefined : statIfExists(join(folder, path))
       if (now?.isFile() !== true) continue
       // No file has the inode 0, so an edited one counts as seen and changed.

@@ -15,10 +15,12 @@ import { CodedError, decode, encode, LIMITS } from '../../../base/index.ts'
 import {
   conflictName,
   type Entry,
+  foldersAbove,
   haveSameStamps,
   isAtOrBelow,
   KEEPER_LABEL,
   nameOf,
+  OWN_FOLDER,
   parentOf,
   type Stamps,
 } from '../core/index.ts'
@@ -38,7 +40,7 @@ import type { Request } from './operations.ts'
 import { NO_STAMPS, numbersOf, type PlacedResults } from './placed-results.ts'
 import { ServedTree } from './served-tree.ts'
 import type { Running } from './transfer.ts'
-import { type GitState, gitStateSchema } from './wire.ts'
+import { type About, type GitState, gitStateSchema } from './wire.ts'
 
 /** A version as both machines know it. Transfers keep the modification time to less than a millisecond. */
 type Version = Pick<Stamps, 'size' | 'mtimeMs'>
@@ -46,7 +48,23 @@ export const isSameVersion = (one: Version, other: Version): boolean =>
   one.size === other.size && Math.abs(one.mtimeMs - other.mtimeMs) < 1
 
 /** `local` is absent for a folder. `isResult`: it was made here, so no upload has a record of it. */
-type Agreed = Version & { readonly local: Stamps | undefined; readonly isResult: boolean }
+type Agreed = Version & {
+  readonly local: Stamps | undefined
+  readonly isResult: boolean
+  /** Set for a link. */
+  readonly target?: string | undefined
+}
+
+function agreedOn(entry: Entry, local: Stamps | undefined, isResult: boolean): Agreed {
+  const { size = 0, mtimeMs = 0 } = entry.kind === 'file' ? entry : {}
+  const target = entry.kind === 'link' ? entry.target : undefined
+  return { size, mtimeMs, target, isResult, local: entry.kind === 'folder' ? undefined : local }
+}
+
+function seenAs(path: string, { local, target, size, mtimeMs }: Agreed): NonNullable<About['seen']>[number] {
+  if (local === undefined) return { kind: 'folder', path }
+  return target === undefined ? { kind: 'file', path, size, mtimeMs } : { kind: 'link', path, target }
+}
 
 interface Base {
   readonly name: string
@@ -57,7 +75,7 @@ interface Base {
 
 const baseSchema = z.object({
   name: z.string(),
-  agreed: z.array(z.tuple([z.string(), z.boolean(), z.array(z.number())])),
+  agreed: z.array(z.tuple([z.string(), z.boolean(), z.array(z.number()), z.string()])),
   uploaded: z.array(z.string()),
   git: gitStateSchema.optional(),
 })
@@ -106,19 +124,14 @@ export class KeeperCopies {
   gathered(copy: string): ServedTree {
     const { folder, agreed, entries, deleted } = this.changesOf(copy)
     const seen = [...entries.map(({ path }) => path), ...deleted].flatMap((path) => {
-      const { local, size = 0, mtimeMs = 0 } = agreed.get(path) ?? {}
-      return local === undefined ? [] : [[path, size, mtimeMs] as [string, number, number]]
+      const before = agreed.get(path)
+      return before === undefined ? [] : [seenAs(path, before)]
     })
     const tree = new ServedTree({ folder, entries, deleted, about: { seen } })
     for (const path of deleted) agreed.delete(path)
     for (const entry of entries) {
-      const local =
-        entry.kind === 'file'
-          ? entry
-          : entry.kind === 'link'
-            ? statIfExists(join(folder, entry.path))
-            : undefined
-      agreed.set(entry.path, { size: local?.size ?? 0, mtimeMs: local?.mtimeMs ?? 0, local, isResult: true })
+      const local = entry.kind === 'file' ? entry : statIfExists(join(folder, entry.path))
+      agreed.set(entry.path, agreedOn(entry, local, true))
     }
     this.served.set(copy, { tree, agreed })
     return tree
@@ -144,7 +157,7 @@ export class KeeperCopies {
     return namesIn(this.root).map((placeName) => {
       const id = decodeURIComponent(placeName)
       const place = this.placeOf(id)
-      const [name = ''] = namesIn(join(place, 'tree')).filter((one) => !one.startsWith('.populi'))
+      const { name = '' } = this.read(id) ?? {}
       const hasResults = (tryRead(() => this.changesOf(id))?.entries.length ?? 0) > 0
       const usedUnixMs = Math.floor(statIfExists(place)?.mtimeMs ?? 0)
       return { id, name, place, folder: join(place, 'tree', name), usedUnixMs, hasResults }
@@ -180,7 +193,8 @@ export class KeeperCopies {
     )
     const folders = [...agreed.keys()].filter((path) => !placed.has(path))
     const { entries, gone } = changesIn(folder, { placed, folders }, {})
-    return { folder, agreed, entries, deleted: [...gone].filter((path) => !statIfExists(join(folder, path))) }
+    const isDeleted = (path: string): boolean => statIfExists(join(folder, path))?.isDirectory() ?? true
+    return { folder, agreed, entries, deleted: [...gone].filter(isDeleted) }
   }
 
   private placeOf(copy: string): string {
@@ -191,18 +205,22 @@ export class KeeperCopies {
     const saved = tryRead(() =>
       decode(baseSchema, readFileSync(join(this.placeOf(copy), 'base')), 'base of a copy'),
     )
-    const agreed = saved?.agreed.map(([path, isResult, [size = 0, mtimeMs = 0, ...local]]) => {
+    const agreed = saved?.agreed.map(([path, isResult, [size = 0, mtimeMs = 0, ...local], target]) => {
       const [own = 0, ownMs = 0, ctimeMs = 0, ino] = local
       const stamps = ino === undefined ? undefined : { size: own, mtimeMs: ownMs, ctimeMs, ino }
-      return [path, { size, mtimeMs, isResult, local: stamps }] as const
+      return [path, { size, mtimeMs, isResult, local: stamps, target: target || undefined }] as const
     })
-    return saved && { ...saved, agreed: new Map(agreed) }
+    if (saved !== undefined) return { ...saved, agreed: new Map(agreed) }
+    // After a power failure that has damaged the base, every file counts as a result.
+    const name = namesIn(join(this.placeOf(copy), 'tree')).find((one) => one !== OWN_FOLDER)
+    return name === undefined ? undefined : { name, agreed: new Map(), uploaded: [] }
   }
 
   private write(copy: string, base: Base): void {
-    const agreed = Array.from(base.agreed, ([path, { size, mtimeMs, local, isResult }]) => [
+    const agreed = Array.from(base.agreed, ([path, { size, mtimeMs, local, isResult, target = '' }]) => [
       ...[path, isResult],
       [size, mtimeMs, ...(local ? numbersOf(local) : [])],
+      target,
     ])
     writeWhole(join(this.placeOf(copy), 'base'), encode({ ...base, agreed }))
   }
@@ -215,6 +233,8 @@ class Upload implements Merge {
   private readonly spared: readonly string[]
   private readonly wanted: readonly string[]
   private readonly written = new Set<string>()
+  /** The paths that the user has changed, and the folders above them. */
+  private hasNews: ReadonlySet<string> = new Set()
 
   constructor(folder: string, agreed: Base['agreed'], spared: readonly string[], wanted: readonly string[]) {
     this.folder = folder
@@ -238,12 +258,27 @@ class Upload implements Merge {
       else if (!this.hasChanged(path)) rmSync(location)
       this.agreed.delete(path)
     }
+    const news = entries.filter((entry) => !this.isAgreed(entry)).map(({ path }) => path)
+    this.hasNews = new Set([...news, ...foldersAbove(news)])
+    // A result of another kind is in the way of what the user has changed.
+    for (const { path, kind } of entries) {
+      const here = this.hasNews.has(path) ? statIfExists(join(this.folder, path)) : undefined
+      if (here !== undefined && here.isDirectory() !== (kind === 'folder')) this.moveAside(path)
+    }
+  }
+
+  private isAgreed(entry: Entry): boolean {
+    const before = this.agreed.get(entry.path)
+    if (before === undefined || entry.kind === 'folder') return before !== undefined
+    return entry.kind === 'link' ? before.target === entry.target : isSameVersion(before, entry)
   }
 
   leaves(entry: Entry, here: Stats | undefined): boolean {
-    if (entry.kind !== 'file')
-      return entry.kind === 'link' && this.agreed.has(entry.path) && this.hasChanged(entry.path)
     const before = this.agreed.get(entry.path)
+    if (entry.kind === 'link') return before?.target === entry.target && this.hasChanged(entry.path)
+    // A task has deleted or replaced the folder.
+    if (entry.kind === 'folder')
+      return before !== undefined && here?.isDirectory() !== true && !this.hasNews.has(entry.path)
     if (before && isSameVersion(before, entry) && (before.isResult || this.hasChanged(entry.path)))
       return true
     // The owner has this result, and its acknowledgement was lost.
@@ -255,7 +290,11 @@ class Upload implements Merge {
   beforePut({ path, kind }: Entry, isSame: boolean): void {
     this.written.add(path)
     const location = join(this.folder, path)
-    if (kind === 'folder' || isSame || !statIfExists(location) || !this.hasChanged(path)) return
+    if (kind !== 'folder' && !isSame && statIfExists(location) && this.hasChanged(path)) this.moveAside(path)
+  }
+
+  private moveAside(path: string): void {
+    const location = join(this.folder, path)
     for (let count = 1; ; count++) {
       const beside = join(this.folder, parentOf(path), conflictName(nameOf(path), KEEPER_LABEL, count))
       if (!statIfExists(beside)) return renameSync(location, beside)
@@ -265,11 +304,8 @@ class Upload implements Merge {
   /** @returns the entries that were written. */
   end(entries: readonly Entry[]): readonly Entry[] {
     const written = entries.filter(({ path }) => this.written.has(path))
-    for (const entry of [...written, ...entries.filter(({ kind }) => kind === 'folder')]) {
-      const { size = 0, mtimeMs = 0 } = entry.kind === 'file' ? entry : {}
-      const local = entry.kind === 'folder' ? undefined : statIfExists(join(this.folder, entry.path))
-      this.agreed.set(entry.path, { size, mtimeMs, local, isResult: false })
-    }
+    for (const entry of [...written, ...entries.filter(({ kind }) => kind === 'folder')])
+      this.agreed.set(entry.path, agreedOn(entry, statIfExists(join(this.folder, entry.path)), false))
     return written
   }
 

@@ -83,9 +83,15 @@ export const aboutSchema = z.object({
   /** Results have the hash of the tree with which the command began, and the optional files of it that the copy lacked. */
   basis: hash.optional(),
   unseen: paths.optional(),
-  /** The results at a keeper have the path, size and modification time of the versions that they replace or delete. */
+  /** The results at a keeper have the versions that they replace or delete. */
   seen: z
-    .array(z.tuple([path, z.number(), z.number()]))
+    .array(
+      z.discriminatedUnion('kind', [
+        z.object({ kind: z.literal('file'), path, size: z.number(), mtimeMs: z.number() }),
+        z.object({ kind: z.literal('link'), path, target: path }),
+        z.object({ kind: z.literal('folder'), path }),
+      ]),
+    )
     .max(LIMITS.folderEntriesMax)
     .optional(),
   /** Checkpoints list the files that exist and are not in the tree, and those of them that will be complete soon. */

@@ -7,7 +7,7 @@ import { appendFileSync, existsSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { filesOpenForWriting } from '../../../os/index.ts'
-import { type Entry, haveSameStamps, isAtOrBelow, OWN_FOLDER, selected } from '../core/index.ts'
+import { type Entry, haveSameStamps, isAtOrBelow, OWN_FOLDER, selected, setupFileOf } from '../core/index.ts'
 import { type Before, changesIn, collectResults, emptyFolders } from './changes.ts'
 import { completeTree } from './checkpoints.ts'
 import { copyTree } from './copy.ts'
@@ -214,7 +214,7 @@ function stateOf(workspace: Workspace): { before: Before; about: About } {
 
 /** Finds the paths that a command has written beside its folder, such as `../results`. */
 function writtenBeside({ folder }: Workspace, beganMs = 0): Stays[] {
-  const own = [basename(folder), OWN_FOLDER, 'setup']
+  const own = [basename(folder), OWN_FOLDER, basename(setupFileOf(folder))]
   return namesIn(dirname(folder))
     .filter((name) => !own.includes(name))
     .filter((name) => (statIfExists(join(dirname(folder), name))?.ctimeMs ?? 0) >= beganMs)
@@ -223,7 +223,7 @@ function writtenBeside({ folder }: Workspace, beganMs = 0): Stays[] {
 
 /** The setup runs again when a path in its file is missing (`../node/setup.ts`). The setup writes that file when it ends. */
 function noteWhatSetupMade({ folder }: Workspace, results: readonly Entry[], beganMs = 0): void {
-  const file = join(dirname(folder), 'setup')
+  const file = setupFileOf(folder)
   const endedMs = statIfExists(file)?.mtimeMs
   if (endedMs === undefined || endedMs < beganMs) return
   const made = results.filter(

@@ -1,8 +1,11 @@
 /** The folder of desk, its copy at the keeper nas, and the worker attic. */
-import { existsSync, readdirSync, readFileSync, rmSync } from 'node:fs'
-import { join } from 'node:path'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
 import { expect, test } from 'vitest'
+import { Random } from '../../../../src/base/index.ts'
+import { statIfExists } from '../../../../src/features/files/process/disk.ts'
 import type { Request } from '../../../../src/features/files/process/operations.ts'
+import { walk } from '../../../../src/features/files/process/walk.ts'
 import { Household } from './household.ts'
 import { write } from './support.ts'
 
@@ -140,4 +143,88 @@ test('a copy is not deleted for space while it is in use or has results', async 
 
   expect(await mesh.cleanUp()).toMatchObject({ copies: 1 })
   expect(existsSync(mesh.copy)).toBe(false)
+})
+
+test('results are still downloaded when a power failure has damaged the base', async () => {
+  const mesh = await kept({ a: 'a' })
+  write(mesh.copy, { model: 'm' })
+  writeFileSync(join(mesh.copy, '../../base'), '')
+
+  expect(await mesh.download()).toMatchObject({ beside: [] })
+  expect(readdirSync(mesh.folder)).toEqual(['a', 'model'])
+})
+
+const pick = <T>(random: Random, among: T[]) => among[random.integer(0, among.length - 1)] as T
+
+const PATHS = ['a', 'b', 'd', 'd/x', 'd/y', 'd/e', 'd/e/z']
+
+/** Makes a random path a file, a link or nothing, whatever is in its way. Each content has a size of its own. */
+function change(folder: string, random: Random, serial: number): void {
+  const path = pick(random, PATHS)
+  const location = join(folder, path)
+  for (const above of [join(folder, 'd'), join(folder, 'd/e')])
+    if (location.startsWith(`${above}/`) && statIfExists(above)?.isDirectory() === false) rmSync(above)
+  rmSync(location, { recursive: true, force: true })
+  const kind = pick(random, ['file', 'file', 'link', 'nothing'])
+  if (kind === 'file') write(folder, { [path]: `${serial} `.padEnd(serial + 5, '.') })
+  if (kind !== 'link') return
+  mkdirSync(dirname(location), { recursive: true })
+  symlinkSync(`target-${serial}`, location)
+}
+
+const contents = (folder: string) =>
+  Object.fromEntries(
+    walk(folder).flatMap((one) =>
+      one.kind === 'folder' ? [] : [[one.path, one.kind === 'link' ? one.target : read(folder, one.path)]],
+    ),
+  )
+
+const SEEDS = Array.from({ length: 8 }, (_, at) => at + 1)
+
+test.each(SEEDS)(
+  'seed %i: user and tasks take turns with files, links and folders, and both sides stay equal',
+  async (seed) => {
+    const random = new Random(seed)
+    const mesh = await kept({ a: 'first', 'd/x': 'first' })
+    for (let serial = 0; serial < 24; serial += 3) {
+      const isOfTask = pick(random, [true, false])
+      const side = isOfTask ? mesh.copy : mesh.folder
+      for (const step of [0, 1, 2]) change(side, random, serial + step)
+      const wanted = contents(side)
+      // An upload without changes of the user leaves the results alone.
+      if (!isOfTask || pick(random, [true, false])) await mesh.upload()
+      await mesh.download()
+      expect([contents(mesh.folder), contents(mesh.copy)]).toEqual([wanted, wanted])
+    }
+  },
+)
+
+test.each(SEEDS)(
+  'seed %i: user and tasks change the same paths at once, and nothing new is lost',
+  async (seed) => {
+    const random = new Random(seed)
+    const mesh = await kept({ a: 'first', 'd/x': 'first' })
+    for (let serial = 0; serial < 24; serial += 4) {
+      const made = [mesh.folder, mesh.copy].flatMap((side, at) => {
+        const before = Object.values(contents(side))
+        for (const step of [0, 1]) change(side, random, serial + 2 * at + step)
+        return Object.values(contents(side)).filter((content) => !before.includes(content))
+      })
+      if (pick(random, [true, false])) await mesh.upload()
+      await mesh.download()
+      expect(Object.values(contents(mesh.folder))).toEqual(expect.arrayContaining(made))
+    }
+  },
+)
+
+test('a folder with the name `setup` can be used', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { f: 'f' })
+  const { task } = await mesh.submit()
+  const { folder } = await mesh.served('desk', { kind: 'sent', task }, (from) =>
+    mesh.call('attic', 'fill', { workspace: 'w', name: 'setup', execution: task, from }),
+  )
+  write(folder, { g: 'g' })
+
+  expect(await mesh.call('attic', 'collect', { execution: task, keptMs: 1 })).toMatchObject({ files: 1 })
 })
