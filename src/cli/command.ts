@@ -9,6 +9,7 @@ import {
   CORE_CALLS,
   type CoreClient,
   type RunEvent,
+  type TaskView,
   toJson,
 } from '../node/control/index.ts'
 import type { CliDeps } from './deps.ts'
@@ -153,6 +154,8 @@ export interface CliFeature extends SettingsOwner {
   readonly commands?: readonly ((cli: Cli, program: Command) => void)[]
   /** Finds a task by a name or the beginning of its id. @returns `undefined` to take the word as a whole id. */
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
+  /** `populi attach`: the running tasks of all machines, or `undefined` when they cannot be asked for. */
+  tasksOfMesh?(cli: Cli): Promise<readonly TaskView[] | undefined>
   /** `populi explain` with a word that is no task id. @returns whether the feature has answered. */
   explain?(cli: Cli, name: string): Promise<boolean>
   /** `populi nodes`: the tasks that run in the mesh. */

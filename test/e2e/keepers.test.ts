@@ -45,13 +45,12 @@ const read = (path: string) => readFile(join(project, path), 'utf8')
 const starts = async () => (await readFile(join(outside, 'starts'), 'utf8')).trim().split('\n').sort()
 const until = (file: string) => `until [ -e "$0/${file}" ]; do sleep 0.1; done`
 
-async function submit(options: readonly string[], script: string, keeper = 'nas'): Promise<string> {
-  const { out, err } = await typed(laptop, 'submit', ...options, '--', 'sh', '-c', script, outside)
-  expect(err).toMatch(
-    new RegExp(`${keeper} keeps this task; this machine may sleep|until ${keeper} has the task`),
-  )
-  await expect.poll(async () => (await json(laptop, 'task', out.trim())).source, PATIENT).toBeFalsy()
-  return out.trim()
+async function submit(options: readonly string[], script: string): Promise<string> {
+  const { out } = await typed(laptop, 'submit', '--json', ...options, '--', 'sh', '-c', script, outside)
+  const { taskId, submitter } = JSON.parse(out)
+  expect(submitter).toBe('nas')
+  await expect.poll(async () => (await json(laptop, 'task', taskId)).source, PATIENT).toBeFalsy()
+  return taskId
 }
 
 function sleeps(node: DemoNode): () => void {
@@ -135,12 +134,12 @@ it('3 real nodes: a retry on the laptop uploads the corrected folder, and one el
   expect((await typed(laptop, 'wait', 'flawed')).code).toBe(1)
 
   await writeFile(join(project, 'job.sh'), `echo $POPULI_TASK_ID > out-$POPULI_ARRAY_INDEX`)
-  await typed(laptop, 'retry', '--failed', 'flawed')
+  expect((await typed(laptop, 'retry', '--failed', 'flawed')).err).toMatch(/nas (keeps|has) th\w+ task/)
   expect((await typed(laptop, 'wait', 'flawed')).code).toBe(0)
   const first = await read('out-2')
   expect(await read('out-1')).toBe('1\n')
 
-  await typed(desk, 'retry', 'flawed')
+  expect((await typed(desk, 'retry', 'flawed')).err).toContain('the files that laptop uploaded last')
   // A newer hand-over must not hide that retry.
   await submit([], 'true')
   await expect.poll(() => read('out-2'), PATIENT).not.toBe(first)
@@ -198,11 +197,15 @@ it('3 real nodes: `submit` says why a task stays, and which keeper cannot have i
   const here = (
     await typed(laptop, 'submit', '--keeper', 'here', '--', 'sh', '-c', until('go'), outside)
   ).out.trim()
-  const kept = await submit([], until('go'))
+  const { out, err } = await typed(laptop, 'submit', '--', 'sh', '-c', until('go'), outside)
+  const kept = out.trim()
+  expect(err).toMatch(/nas keeps this task; this machine may sleep|until nas has the task/)
 
   expect((await typed(laptop, 'submit', '--after', here, '--', 'true')).err).toContain(
     'no other machine keeps it (a task in --after belongs to this machine)',
   )
+  const ofSession = await typed(laptop, 'submit', '--json', '--session', 'plots', '--', 'true')
+  expect(JSON.parse(ofSession.out).noKeeper).toBe('a session stays on its machine without --keeper')
   expect(await typed(laptop, 'submit', '--after', `${here},${kept}`, '--', 'true')).toMatchObject({
     code: 4,
     err: expect.stringContaining('(laptop, nas)'),
@@ -236,6 +239,9 @@ it('3 real nodes: while its keeper is off, a task is followed at its worker, or 
     code: 5,
     err: expect.stringContaining(`populi cancel --force ${waiting}`),
   })
+  await expect
+    .poll(async () => (await typed(laptop, 'tasks')).out, PATIENT)
+    .toContain('its keeper nas is out of reach')
   expect((await typed(laptop, 'cancel', '--force', givenUp)).out).toContain('it may still run')
   await nas.up()
 

@@ -76,6 +76,10 @@ describe.skipIf(!isInstalled('tmux'))('2 machines, a shell from desk on attic', 
     await nothingIsLeft()
   })
 
+  test('`attach` lists it on the other machine too', async () => {
+    expect(await attic.cli(['attach'])).toContain(task)
+  })
+
   test('~. ends it, and what follows here has a line of its own', async () => {
     await window.press('Enter')
     await window.type('~.')

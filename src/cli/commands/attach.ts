@@ -16,7 +16,10 @@ export function addAttach(cli: Cli, program: Command): void {
         cli.exitCode = await attachTerminal(cli, await cli.task(id))
         return
       }
-      const open = (await cli.client.tasks()).filter(
+      const ofMesh = cli.json
+        ? undefined
+        : await cli.features.find((one) => one.tasksOfMesh)?.tasksOfMesh?.(cli)
+      const open = (ofMesh ?? (await cli.client.tasks())).filter(
         ({ terminal, endedUnixMs }) => terminal === true && endedUnixMs === undefined,
       )
       await cli.answer(open, (all) =>

@@ -24,8 +24,13 @@ function keeperText(task: TaskView, request: RunRequest): string | undefined {
       ? `${need}\npopuli: no other machine keeps it (${noKeeper})`
       : need
   }
+  return keptText(task)
+}
+
+function keptText({ taskId, submitter, needsThisNode }: TaskView): string | undefined {
+  if (submitter === undefined) return undefined
   if (needsThisNode === undefined) return `${submitter} keeps this task; this machine may sleep`
-  return `this machine has to stay on until ${submitter} has the task; \`populi task ${task.taskId}\` shows that`
+  return `this machine has to stay on until ${submitter} has the task; \`populi task ${taskId}\` shows that`
 }
 
 /** Says which machines have to stay on for a task of this one. */
@@ -114,7 +119,7 @@ export function addRetry(cli: Cli, program: Command): void {
     group: 'tasks',
     summary: 'submit a task again, or the failed members of an array',
     description:
-      'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now.',
+      'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed.',
     examples: ['populi retry 4711', 'populi retry --failed 4711'],
   }
   addCommand<{ failed?: boolean; force?: boolean }>(cli, program, 'retry', {
@@ -124,7 +129,10 @@ export function addRetry(cli: Cli, program: Command): void {
       await refuseOlderNode(cli, { '--force': force }, '0.3')
       const task = await cli.task(id, force)
       if (force === true) await giveUp(cli, task)
-      await cli.answer(await cli.client.retry(task, { onlyFailed }), idLine)
+      const again = await cli.client.retry(task, { onlyFailed })
+      await cli.answer(again, idLine)
+      const remark = cli.json ? undefined : retryText(again)
+      if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
     },
   })
     .argument('<id>', 'id or name of a task or array that has ended, or `last`')
@@ -133,6 +141,15 @@ export function addRetry(cli: Cli, program: Command): void {
       '--force',
       'first give an unfinished task up, as `populi cancel --force` does; both may then run at once',
     )
+}
+
+function retryText(task: TaskView): string | undefined {
+  const { typedOn, folder, noKeeper } = task
+  if (folder?.isCopy === true)
+    return `the task has the files that ${typedOn} uploaded last; \`populi retry\` on ${typedOn} would upload its edits`
+  if (noKeeper !== undefined)
+    return `this machine has to stay on, because no other machine keeps the task (${noKeeper})`
+  return typedOn && keptText(task)
 }
 
 async function giveUp(cli: Cli, id: TaskId): Promise<void> {

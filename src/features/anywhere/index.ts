@@ -1,7 +1,7 @@
 /** Tasks of all machines and of the history: one list, names for them, and calls that reach the machine that has them (ADR 0079). */
 
 import { defineFeature } from '../feature.ts'
-import { findTask } from './cli/find-task.ts'
+import { findTask, tasksOfMesh } from './cli/find-task.ts'
 import { addTasks } from './cli/tasks.ts'
 import { ANYWHERE_CALLS } from './spec.ts'
 
@@ -11,6 +11,7 @@ export const anywhereFeature = defineFeature({
   load: () => import('./node/index.ts'),
   commands: [addTasks],
   findTask,
+  tasksOfMesh,
 })
 
 export type { Anywhere } from './node/index.ts'

@@ -1,6 +1,7 @@
-import { type TaskId, toCodedError } from '../../../base/index.ts'
+import { LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { Cli } from '../../../cli/index.ts'
 import { printable } from '../../../cli/render/index.ts'
+import type { TaskView } from '../../../node/control/index.ts'
 import { nameOfTask, unaskedText } from '../listing.ts'
 import { ANYWHERE_CALLS, isWholeId } from '../spec.ts'
 
@@ -22,4 +23,13 @@ export async function findTask(cli: Cli, typed: string, ends: boolean): Promise<
     await cli.say(`populi: ${printable(`${typed} is task ${task.taskId}${name}${unaskedText(unasked)}`)}\n`)
   }
   return task.taskId
+}
+
+export async function tasksOfMesh(cli: Cli): Promise<readonly TaskView[] | undefined> {
+  const query = { mesh: true, states: ['running'], limit: LIMITS.taskPageMax } as const
+  const page = await cli
+    .clientOf(ANYWHERE_CALLS)
+    .searchTasks(query)
+    .catch(() => undefined)
+  return page?.tasks.toReversed()
 }

@@ -55,6 +55,7 @@ export class AtWorker {
       ...{ name: shared?.name, partOf: shared?.part_of, typedOn: shared?.typed_on },
       argv: command?.argv ?? [(work && functionOf(work)?.name) ?? ''],
       attached: record.attachedTtlMs !== undefined,
+      ...(command?.terminal && { terminal: true }),
       state: final ?? (outcome ? 'fallback' : starts > 0 ? 'running' : 'offered'),
       ...(outcome && !final && { waits: `waits for ${submitter}, which decides about another attempt` }),
       ...{ node: this.host.identity.nodeId, leaseId: record.leaseId },
@@ -103,7 +104,7 @@ export class AtWorker {
     signal: AbortSignal,
   ): Promise<void> {
     const { record } = attempt.task
-    if (request.attempt !== undefined) throw this.away(record)
+    if (request.attempt !== undefined || attempt.hasTerminal) throw this.away(record)
     const base = record.shared?.output_base ?? 0
     const keptOn = this.view(record).submitter
     let rest = { ...request, follow: false }

@@ -125,7 +125,8 @@ export class Forwarding {
       if (unasked.length === 0) throw new CodedError('task.unknown', { taskId })
       throw new CodedError('task.not_found', { typed: taskId, unasked: unaskedText(unasked) })
     }
-    if (holder.task.source !== 'note') onFound?.()
+    // The keys for a terminal do not follow, so its reader has to learn of an interruption.
+    if (holder.task.source !== 'note' && holder.task.terminal !== true) onFound?.()
     if (holder.peer === this.host.identity.peerId) return this.known.answer(call, args, 'mesh')
     return this.callAt(holder.peer, call, args)
   }

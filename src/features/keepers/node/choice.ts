@@ -36,7 +36,7 @@ export function obstacleToKeeping({ isAdmin, isThere, record, standing }: Machin
 interface Wishes {
   /** The machines that the task is to run on. */
   readonly on: readonly string[]
-  /** The keepers of unfinished tasks with the same folder or session. */
+  /** The keepers of unfinished tasks with the same folder. */
   readonly related: readonly PeerId[]
 }
 

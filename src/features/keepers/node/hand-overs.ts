@@ -104,6 +104,9 @@ export class HandOvers {
     const moved = this.moved.get(note.taskId)
     return {
       ...view,
+      ...(away &&
+        note.state === 'kept' &&
+        view.endedUnixMs === undefined && { waits: `its keeper ${name} is out of reach` }),
       ...(isUnanswered(note) && {
         needsThisNode: 'waits_here',
         waits: `is being handed over to ${name}${away}`,

@@ -173,16 +173,11 @@ export class NewTasks {
     if (config.hasPrivateTasks) return 'the tasks of this machine are private'
     const obstacle = this.obstacleHere()
     if (obstacle !== undefined) return obstacle
-    if (
-      session !== undefined &&
-      node.submitter.unfinished().some(({ task }) => task.record.demand.session === session)
-    )
-      return 'an unfinished task of its session belongs to this machine'
+    // A later `populi run --queue` has to find the tasks of its session here.
+    if (session !== undefined) return 'a session stays on its machine without --keeper'
     if (!(await this.fitsElsewhere(request))) return undefined
-    const isRelated = ({ state, request: other, folder: own }: Note): boolean =>
-      state !== 'over' &&
-      ((folder !== undefined && own?.path === folder.path) ||
-        (session !== undefined && other?.demand?.session === session))
+    const isRelated = (note: Note): boolean =>
+      note.state !== 'over' && folder !== undefined && note.folder?.path === folder.path
     const related = handOvers
       .all()
       .filter(isRelated)

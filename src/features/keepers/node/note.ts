@@ -77,7 +77,8 @@ export function seenHere<View extends TaskView>(note: Note, view: View): View {
   const { refused, error } = folder.home ?? {}
   // A download has the results of several tasks. The names of a task are complete unless it has many.
   const isOwn = ({ path }: { path: string }): boolean =>
-    there !== undefined && (there.files > there.names.length || there.names.includes(path))
+    there !== undefined &&
+    (there.files > there.names.length || there.names.some((name) => `${name}/`.startsWith(`${path}/`)))
   const beside = folder.home?.beside.filter(isOwn) ?? []
   const home: ComeHomeView | undefined =
     there?.state !== 'home'
