@@ -84,7 +84,7 @@ export class AttemptOutcome {
     book.update({ outcome })
     const { cause, error, exitCode } = outcome
     const unproven = outcome.quiet ? undefined : error
-    if (cause === 'cancelled') return book.cancelled(outcome.isCancelledHere ? error : unproven)
+    if (cause === 'cancelled') return book.cancelled(outcome.isCancelledHere ? error : unproven, agoMs)
     if (cause === 'timeout') return book.finish('failed', { reason: 'timed_out', error, agoMs })
     if (cause === 'spawn-failed') return book.finish('failed', { reason: 'cannot_start', error })
     if (outcome.outOfMemory) return book.finish('failed', { reason: 'out_of_memory', error, agoMs })

@@ -112,8 +112,8 @@ export class RecordKeeper {
   }
 
   /** Ends the task as cancelled. Without `error`, the worker has proven that nothing is left. */
-  cancelled(error?: string): void {
-    this.finish('cancelled', { reason: this.cancelReason, error })
+  cancelled(error?: string, agoMs?: number): void {
+    this.finish('cancelled', { reason: this.cancelReason, error, agoMs })
   }
 
   get cancelReason(): Reason {

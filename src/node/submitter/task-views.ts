@@ -26,6 +26,7 @@ export function taskView(record: TaskRecord): TaskView {
     ...(partOf && { partOf }),
     ...(typedOn && { typedOn }),
     ...(array && { array: countsOf(array) }),
+    ...(record.schedule && { schedule: record.schedule.name }),
     attached: record.attached,
     ...(hasTerminal(record.work) ? { terminal: true } : {}),
     state: record.state,
@@ -40,7 +41,8 @@ export function taskView(record: TaskRecord): TaskView {
       record.endedUnixMs === undefined && { awaySinceUnixMs: attempt.awaySinceUnixMs }),
     reason: record.reason,
     createdUnixMs: record.createdUnixMs,
-    endedUnixMs: record.endedUnixMs,
+    // The record has the time at which this node learnt of the end, which may be after a night's sleep.
+    endedUnixMs: record.endedUnixMs && (record.runs.at(-1)?.atUnixMs ?? record.endedUnixMs),
     exitCode: outcome?.exitCode,
     signal: outcome?.signal,
     error: record.error,

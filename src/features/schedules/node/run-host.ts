@@ -155,13 +155,12 @@ export function answerOf({
   reason,
   error,
   runs,
-  endedUnixMs,
 }: TaskRecord): Exclude<RunAnswer, { type: 'unfinished' }> {
   if (outcome === undefined && state !== 'cancelled')
     return { type: 'given-up', why: shortWhy(error ?? state) }
   const { exitCode, signal, errorCode } = outcome ?? {}
   const start = runs.findLast((run) => run.state === 'start')
-  const tookMs = start && endedUnixMs && Math.max(0, Math.round(endedUnixMs - start.atUnixMs))
+  const tookMs = start && Math.max(0, Math.round((runs.at(-1) ?? start).atUnixMs - start.atUnixMs))
   const facts = {
     state,
     exitCode,

@@ -119,6 +119,8 @@ export const taskSchema = z.object({
   bound: optional(text),
   /** Since when the node of a bound task has been out of reach. */
   awaySinceUnixMs: optional(unixMsField),
+  /** The name of the schedule whose run it is. */
+  schedule: optional(text),
   /** Whether the command has a terminal. */
   terminal: optional(z.boolean()),
   /** A code of the reason vocabulary: why the task is where it is. */

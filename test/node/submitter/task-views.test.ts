@@ -1,0 +1,20 @@
+import { expect, test } from 'vitest'
+import { answerOf } from '../../../src/features/schedules/node/run-host.ts'
+import { taskView } from '../../../src/node/submitter/task-views.ts'
+import { endedBy, exited, L1, result, SubmitterScript, WORKER } from '../../task/support.ts'
+
+const NIGHT_MS = 8 * 3_600_000
+
+test.each([
+  ['completed', exited(0)],
+  ['cancelled', { ...endedBy('cancelled'), isCancelledHere: true }],
+])('a task that was %s while its submitter slept shows its real end', (state, outcome) => {
+  const script = new SubmitterScript()
+  script.run()
+  script.now += 4999 + NIGHT_MS
+  script.say(WORKER, { ...result(L1, outcome), ended_ago_ms: NIGHT_MS } as never)
+
+  const { record } = script.task
+  expect(taskView(record)).toMatchObject({ state, endedUnixMs: script.now - NIGHT_MS })
+  expect(answerOf(record)).toMatchObject({ result: { tookMs: 5000 } })
+})
