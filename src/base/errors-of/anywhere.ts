@@ -3,7 +3,7 @@ import { type ErrorEntry, entry } from '../error-entry.ts'
 /** The part of the error registry about tasks of other machines, the history, and keepers. */
 export const ANYWHERE_ERRORS = {
   'task.not_found': entry(
-    'no task has the id or name {typed}{unasked}',
+    'no task with the id or name {typed} was found{unasked}',
     404,
     3,
     '`populi tasks --mesh` lists the tasks of all machines',

@@ -84,6 +84,8 @@ export interface Curve {
   readonly points: readonly (readonly [x: number, y: number])[]
   /** The newest value, which is not averaged. */
   readonly last: number
+  /** Such as `step 21`, when the values from there on are NaN or infinite. */
+  readonly nanSince: string | undefined
 }
 
 export interface TaskCurve {

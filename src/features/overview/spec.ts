@@ -57,6 +57,8 @@ const taskShape = {
   state: taskState,
   node: absent(nodeIdField),
   leaseId: absent(leaseIdField),
+  /** Set when the submitter is the keeper of this machine's task. */
+  typedOn: optional(nodeIdField),
   /** A code of the reason vocabulary. */
   reason: absent(text),
   /** The status of the task, in the words of `populi explain`. */

@@ -1,7 +1,7 @@
 /** How a task stands, in one sentence for people, for each state that a task can have. */
 
 import { REASONS, unreachable } from '../../base/index.ts'
-import { momentText } from '../../base/values/index.ts'
+import { momentText, sizeOfRanges } from '../../base/values/index.ts'
 import type { PlacementPlan } from '../../placement/index.ts'
 import { BIND_CAUSES, holdOf, machinesText, type TaskRecord } from '../../task/index.ts'
 import type { ExplanationView } from '../control/views/explanation-view.ts'
@@ -60,7 +60,9 @@ function whyBound({ attempt }: TaskRecord): string {
   return `; it is bound to ${attempt.nodeId} because ${BIND_CAUSES[attempt.bound] ?? attempt.bound}`
 }
 
-function failureText({ error, outcome, attempt }: TaskRecord, why: string): string {
+function failureText({ error, outcome, attempt, array, reason }: TaskRecord, why: string): string {
+  if (array !== undefined && reason === 'array_ended')
+    return `has failed, because ${array.failed.length} of its ${sizeOfRanges(array.indices)} members did not complete`
   const code = outcome?.exitCode === undefined ? undefined : `exit code ${outcome.exitCode}`
   const message = error ?? outcome?.error
   // The task keeps the reason for its place, which says nothing about the failure of its command.

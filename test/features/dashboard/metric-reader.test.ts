@@ -37,6 +37,8 @@ test.each([
     '3/3 - 1s - loss: 0.6 - val_loss: 0.7\r\n3/3 - 1s - loss: 0.4 - val_loss: 0.5\r\n',
     'loss by sample: 1,0.6 2,0.4; val_loss by sample: 1,0.7 2,0.5',
   ],
+  ['step 500/10,000 | loss 1,500.5\nstep 1,000/10,000 | loss 750,', 'loss by step: 500,1500.5 1000,750'],
+  ['loss info follows\nloss information: none', ''],
   ['the loss is fine\nfinal loss 0.3\nwrote 3 files\nwrote 4 files', ''],
 ])('the output %j', (text, expected) => expect(described('output', text)).toBe(expected))
 
@@ -50,6 +52,16 @@ test('lines of JSON that are broken or no objects are skipped', () => {
   const text = '{"iter":1,"loss":2,"tag":"a"}\nnull\n{"iter":5,"loss":1}\n{"iter":9,"lo'
   expect(described('jsonl', text)).toBe('loss by iter: 1,2 5,1')
 })
+
+test.each([
+  ['output', 'step 1 loss 2\nstep 2 loss 1\nstep 3 loss nan\nstep 4 loss -inf', 'step 3'],
+  ['output', 'loss=NaN', 'sample 1'],
+  ['output', 'loss=2\nloss=nan\nloss=1', undefined],
+  ['csv', 'epoch,loss\n1,2\n2,nan\n3,', 'epoch 2'],
+  ['jsonl', '{"step": 1, "loss": 2}\n{"step": 2, "loss": NaN}', 'step 2'],
+] as const)('the %s %j has diverged since %s', (format, text, since) =>
+  expect(curvesOf(format, text).get('loss')).toHaveProperty('nanSince', since),
+)
 
 test('a long curve is averaged, and keeps its last value', () => {
   const lines = Array.from({ length: 2 * LIMITS.pageCurvePointsMax }, (_, at) => `step ${at} loss ${at % 2}`)

@@ -31,6 +31,33 @@ it('a task is told by its name, else by its program, and never with what may be 
   expect(partSchema.parse(JSON.parse(toJson(part))).tasks).toHaveLength(3)
 })
 
+it('a guest is told by the name that its submitter has given it', () => {
+  const guest = {
+    taskId: 1,
+    submitter: 'laptop',
+    work: record(1).work,
+    runs: [],
+    shared: { name: 'scene 7' },
+  }
+  expect(ownPart({ ...FACTS, tasks: [], guests: [guest as never] }).guests).toMatchObject([
+    { name: 'scene 7' },
+  ])
+})
+
+it('a kept array that has failed is told with its owner, and the number of its failed members', () => {
+  const array = { indices: [[1, 5]], next: 5, open: [], failed: [3] }
+  const failed = record(1, {
+    state: 'failed',
+    reason: 'array_ended',
+    endedUnixMs: NOW,
+    typedOn: 'laptop',
+    array,
+  } as never)
+  expect(ownPart({ ...FACTS, tasks: [failed] }).ended).toMatchObject([
+    { typedOn: 'laptop', now: 'has failed, because 1 of its 5 members did not complete' },
+  ])
+})
+
 it('of too many tasks the running ones are told, and the others counted', () => {
   const waiting = Array.from({ length: 300 }, (_, at) => record(at))
   const { tasks, moreTasks } = ownPart({ ...FACTS, tasks: [...waiting, record(999, { state: 'running' })] })

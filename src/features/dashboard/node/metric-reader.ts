@@ -7,7 +7,9 @@ type Row = readonly (readonly [name: string, value: number])[]
 
 /** The names that count the progress, the finest first. */
 const AXES = ['step', 'global_step', 'steps', 'iteration', 'iter', 'epoch']
-const NUMBER = String.raw`[-+]?(?:\d+\.?\d*|\.\d+)(?:e[-+]?\d+)?`
+const NOT_FINITE = '(?:nan|inf|infinity)'
+const NUMBER = String.raw`[-+]?(?:${NOT_FINITE}\b|(?:(?:[1-9]\d{0,2}(?:,\d{3})+(?!\d)|\d+)\.?\d*|\.\d+)(?:e[-+]?\d+)?)`
+const NOT_FINITE_CELL = new RegExp(`^[-+]?${NOT_FINITE}$`, 'i')
 /** Such as `loss=0.31`, `'eval_loss': 0.31`, `val loss 0.31` and `Epoch [3/10]`. */
 const PRINTED = new RegExp(
   String.raw`(?<![\w/-])((?:(?:train|training|val|valid|validation|eval|test) )?[\w/-]{0,30}loss[\w/-]{0,30}|${AXES.join('|')})['"]?(?: ?[:=] *| +)['"[]?(${NUMBER})`,
@@ -18,6 +20,8 @@ interface Samples {
   readonly axis: string | undefined
   readonly steps: number[]
   readonly values: number[]
+  /** Where the NaNs began, if no number has followed them. */
+  nanSince?: string | undefined
 }
 
 export class MetricReader {
@@ -32,25 +36,27 @@ export class MetricReader {
   add(line: string): void {
     const found = this.rowOf(line)
     if (found.length === 0) return
-    const row = new Map(
-      found.flatMap(([name, value]) => (Number.isFinite(value) ? [[name.toLowerCase(), value]] : [])),
-    )
-    const axis = AXES.find((name) => row.has(name))
+    const row = new Map(found.map(([name, value]) => [name.toLowerCase(), value]))
+    const axis = AXES.find((name) => Number.isFinite(row.get(name)))
     for (const [name, value] of row) {
       if (AXES.includes(name) || name === '') continue
       if (!this.metrics.has(name) && this.metrics.size < LIMITS.pageMetricsMax)
         this.metrics.set(name, { axis, steps: [], values: [] })
       const samples = this.metrics.get(name)
-      samples?.values.push(value)
-      samples?.steps.push(row.get(samples.axis ?? '') ?? Number.NaN)
+      if (samples === undefined) continue
+      if (Number.isFinite(value)) {
+        samples.values.push(value)
+        samples.steps.push(row.get(samples.axis ?? '') ?? Number.NaN)
+        samples.nanSince = undefined
+      } else samples.nanSince ??= axis ? `${axis} ${row.get(axis)}` : `sample ${samples.values.length + 1}`
     }
   }
 
-  /** A single value is no curve. */
+  /** A single value is no curve, unless the training has diverged. */
   curves(): ReadonlyMap<string, Curve> {
     return new Map(
       [...this.metrics].flatMap(([name, samples]) =>
-        samples.values.length < 2 ? [] : [[name, curveOf(samples)]],
+        samples.values.length < 2 && samples.nanSince === undefined ? [] : [[name, curveOf(samples)]],
       ),
     )
   }
@@ -58,18 +64,26 @@ export class MetricReader {
   private csvRow(line: string): Row {
     const cells = line.split(/[,;\t]/).map((cell) => cell.trim().replace(/^"(.*)"$/, '$1'))
     this.columns ??= cells
-    return this.columns.flatMap((name, at) =>
-      cells[at] && Number.isNaN(Number(name)) ? [[name, Number(cells[at])] as const] : [],
-    )
+    return this.columns.flatMap((name, at) => {
+      const cell = cells[at] ?? ''
+      const isValue = cell !== '' && (!Number.isNaN(Number(cell)) || NOT_FINITE_CELL.test(cell))
+      return isValue && Number.isNaN(Number(name)) ? [[name, Number(cell)] as const] : []
+    })
   }
 }
 
 const printedRow = (line: string): Row =>
-  /loss/i.test(line) ? [...line.matchAll(PRINTED)].map(([, name = '', value]) => [name, Number(value)]) : []
+  /loss/i.test(line)
+    ? [...line.matchAll(PRINTED)].map(([, name = '', value = '']) => [
+        name,
+        Number(value.replaceAll(',', '')),
+      ])
+    : []
 
 function jsonRow(line: string): Row {
   try {
-    return Object.entries(JSON.parse(line)).filter(
+    // Python writes these words, which JSON does not have.
+    return Object.entries(JSON.parse(line.replace(/(?<=: ?)(?:NaN|-?Infinity)\b/g, '1e999'))).filter(
       (pair): pair is [string, number] => typeof pair[1] === 'number',
     )
   } catch {
@@ -78,7 +92,7 @@ function jsonRow(line: string): Row {
 }
 
 /** Samples are counted if their steps are missing or begin again. Neighbours are averaged until the curve has few enough points. */
-function curveOf({ axis, steps, values }: Samples): Curve {
+function curveOf({ axis, steps, values, nanSince }: Samples): Curve {
   const rises = steps.every((step, at) => step >= (steps[at - 1] ?? step)) && steps[0] !== steps.at(-1)
   const xs = rises ? steps : values.map((_, at) => at + 1)
   const size = Math.ceil(values.length / LIMITS.pageCurvePointsMax)
@@ -89,5 +103,5 @@ function curveOf({ axis, steps, values }: Samples): Curve {
     }
     return [mean(xs, 9), mean(values, 5)] as const
   })
-  return { axis: (rises && axis) || 'sample', points, last: values.at(-1) ?? 0 }
+  return { axis: (rises && axis) || 'sample', points, last: values.at(-1) ?? 0, nanSince }
 }

@@ -79,7 +79,8 @@ async function readTask(
     const { source, outputBytes, outputBytesKept } = await control.task(taskId)
     if (source === 'history') return { ...none, note: 'its output is no longer kept' }
     const written = await fromArtifacts(sources, taskId)
-    if (written.size > 0 || !may.includes('output')) return { ...none, curves: written }
+    if (written.size > 0) return { ...none, curves: written }
+    if (!may.includes('output')) return { ...none, note: 'printed values need the right "output"' }
     const tail = { bytes: LIMITS.pageCurveOutputBytesMax }
     const curves = await parsed('output', (take) => readOutput(control, taskId, tail, take))
     const isCut = outputBytes > Math.min(tail.bytes, outputBytesKept)

@@ -12,9 +12,10 @@ export async function told<Name extends keyof PageCalls>(
   name: Name,
   asks: PageCalls[Name]['asks'],
   success: (value: PageCalls[Name]['gets']) => string,
+  beforeFailure = '',
 ): Promise<string> {
   const answer = await call(name, asks)
-  return answer.failure === undefined ? success(answer.value) : sentencesOf(answer.failure)
+  return answer.failure === undefined ? success(answer.value) : beforeFailure + sentencesOf(answer.failure)
 }
 
 export function ActionButton({
@@ -42,7 +43,8 @@ export function Stop({ task, scene }: { task: MeshTaskView; scene: Scene }): VNo
   const question = `Stop "${name}"${node === undefined ? '' : ` on ${node}`}?`
   const asked = stopsAt(task, scene.view)
   const done = (): string => `"${name}" ${asked === undefined ? 'was stopped' : 'is being stopped'}.`
-  const run = (): Promise<string> => told('stop', { taskId, node: asked }, done)
+  const run = (): Promise<string> =>
+    told('stop', { taskId, node: asked }, done, `Stopping "${name}" has failed. `)
   return <ActionButton scene={scene} label="Stop" of={name} question={question} run={run} />
 }
 

@@ -39,7 +39,7 @@ export function Tasks({ title, tasks, none, isWide = false, scene }: TasksProps)
 
 function Task({ task, scene }: { task: MeshTaskView; scene: Scene }): VNode {
   const { view, time } = scene
-  const { taskId, name, state, submitter, now, sinceUnixMs } = task
+  const { taskId, name, state, submitter, typedOn = submitter, now, sinceUnixMs } = task
   return (
     <li class="task">
       <div class="subject">
@@ -47,7 +47,7 @@ function Task({ task, scene }: { task: MeshTaskView; scene: Scene }): VNode {
         <a href={linkTo('task', taskId)}>{name}</a>
         <p class="dim">
           {view.ended.includes(task) ? `${now}, ${ago(time - sinceUnixMs)}` : progress(task, time)}
-          {submitter !== view.node && `, from ${submitter}`}
+          {typedOn !== view.node && `, from ${typedOn}`}
         </p>
         {state === 'queued' && <Reasons of={waitingReasons(task, view)} />}
       </div>

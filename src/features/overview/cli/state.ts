@@ -112,9 +112,7 @@ export function press(before: TopState, key: Key, view: TopView, page: number): 
   if (state.asksToStop !== undefined) return answer(state, key, view)
   if (state.isTyping) return { state: type(state, key) }
   if (key === 'q')
-    return state.pane === 'mesh' && !state.listsAll
-      ? { state, action: { type: 'leave' } }
-      : { state: back(state) }
+    return state.pane === 'mesh' ? { state, action: { type: 'leave' } } : { state: back(state) }
   if (key === 'escape' || key === 'left' || key === 'backspace') return { state: back(state) }
   if (key === '?') return { state: { ...state, pane: state.pane === 'help' ? 'mesh' : 'help', scrolled: 0 } }
   const steps = stepsOf(key, page)

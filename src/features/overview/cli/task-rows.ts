@@ -7,8 +7,8 @@ import { type Line, wrapped } from './spans.ts'
 
 /** A running task takes one line, so that many fit on the screen. */
 export function runningLine(task: MeshTaskView, { node: self }: OverviewView, nowUnixMs: number): Line {
-  const { taskId, name, submitter, leaseId } = task
-  const from = submitter === self ? '' : `, from ${submitter}`
+  const { taskId, name, submitter, typedOn = submitter, leaseId } = task
+  const from = typedOn === self ? '' : `, from ${typedOn}`
   const lease = leaseId === undefined ? '' : `, lease ${leaseId}`
   return [
     [stateColour(task.state), `"${name}"`],
@@ -32,8 +32,8 @@ export function waitingLines(
   nowUnixMs: number,
   width: number,
 ): readonly Line[] {
-  const { taskId, name, submitter } = task
-  const from = submitter === view.node ? '' : `, from ${submitter}`
+  const { taskId, name, submitter, typedOn = submitter } = task
+  const from = typedOn === view.node ? '' : `, from ${typedOn}`
   const first: Line = [
     ['yellow', `"${name}"`],
     ` ${progress(task, nowUnixMs)}`,

@@ -47,9 +47,9 @@ export function ownPart(facts: OwnFacts): OverviewPart {
     moreTasks: ordered.length - told.length,
     guests: facts.guests
       .slice(0, LIMITS.overviewTasksMax)
-      .map(({ taskId, leaseId, submitter, work, runs }) => ({
+      .map(({ taskId, leaseId, submitter, work, runs, shared }) => ({
         ...{ taskId: String(taskId) as ToldTask['taskId'], leaseId, submitter: nameOf(submitter) },
-        name: work === undefined ? 'unknown' : nameOfWork(work),
+        name: shared?.name ?? (work === undefined ? 'unknown' : nameOfWork(work)),
         inStateMs: age(runs[0]?.atUnixMs ?? now, now),
       })),
   })
@@ -69,6 +69,7 @@ function toldTask(record: TaskRecord, { waiting, now }: OwnFacts): ToldTask {
   const since = history.find((change) => change.state === state && change.leaseId === attempt?.leaseId)
   return {
     ...{ taskId, state, reason, node: attempt?.nodeId, leaseId: attempt?.leaseId },
+    ...(record.typedOn && { typedOn: record.typedOn }),
     name: name ?? nameOfWork(work),
     // An error may quote the command.
     now: stateText({ ...record, error: undefined, outcome: outcome && { ...outcome, error: undefined } }),

@@ -5,9 +5,11 @@ import type { TaskState, TaskView, Unasked } from '../../../node/control/index.t
 import type { MeshTaskView } from '../spec.ts'
 import { timeSince } from './overview.ts'
 
-export interface ListedTask extends MeshTaskView, Pick<TaskView, 'array' | 'partOf' | 'typedOn' | 'source'> {
+export interface ListedTask extends MeshTaskView, Pick<TaskView, 'array' | 'partOf' | 'source'> {
   /** It is an array, or runs on several machines. */
   readonly hasMembers: boolean
+  /** False where `populi retry` is known to refuse. */
+  readonly isRepeatable: boolean
 }
 
 export const hasEnded = ({ state }: { readonly state: TaskState }): boolean =>
@@ -26,6 +28,7 @@ export function listedTask(task: TaskView, asked: NodeId): ListedTask {
     submitter: task.submitter ?? asked,
     sinceUnixMs: task.endedUnixMs ?? createdUnixMs,
     hasMembers: array !== undefined || task.members !== undefined,
+    isRepeatable: hasEnded(task) && (source ?? task.schedule ?? task.terminal) === undefined,
   }
 }
 

@@ -102,6 +102,7 @@ test('/ types a filter, in which letters are no commands', () => {
 test('Escape and q go back, then q leaves; Ctrl-C leaves from everywhere', () => {
   expect(pressed(['down', 'enter']).state.pane).toBe('details')
   expect(pressed(['down', 'enter', 'q']).state.pane).toBe('mesh')
+  expect(pressed(['t', '/', 'x', 'enter', 'q']).actions).toEqual([{ type: 'leave' }])
   expect(pressed(['?', 'escape', 'q']).actions).toEqual([{ type: 'leave' }])
   for (const before of [['/'], ['end', 'c'], ['?'], []] as Key[][])
     expect(pressed([...before, 'ctrl-c']).actions).toEqual([{ type: 'leave' }])

@@ -26,6 +26,11 @@ const short = (value: number): string =>
     ? value.toExponential(1)
     : `${Math.abs(value) < 1000 ? Number(value.toPrecision(3)) : Math.round(value)}`
 
+function lastOf(curve: TaskCurve['curve']): string {
+  if (curve === undefined) return 'no values'
+  return curve.nanSince === undefined ? short(curve.last) : `NaN or infinite since ${curve.nanSince}`
+}
+
 export function Curves({
   taskIds,
   saysIfEmpty = false,
@@ -69,7 +74,11 @@ export function Curves({
               scale
             </label>
           </div>
-          <Plot tasks={tasks} metric={value.metric} isLog={wantsLog} />
+          {metric !== undefined && metric !== value.metric && metrics.includes(metric) ? (
+            <p class="dim">Reading…</p>
+          ) : (
+            <Plot tasks={tasks} metric={value.metric} isLog={wantsLog} />
+          )}
         </>
       )}
       <ul class="legend">
@@ -77,8 +86,8 @@ export function Curves({
           <li key={taskId}>
             <i class={styleOf(at)} />
             <a href={linkTo('task', taskId)}>{name}</a>{' '}
-            <span class="dim">
-              {[curve === undefined ? 'no values' : short(curve.last), note].filter(Boolean).join(', ')}
+            <span class={curve?.nanSince === undefined ? 'dim' : 'diverged'}>
+              {[lastOf(curve), note].filter(Boolean).join(', ')}
             </span>
           </li>
         ))}

@@ -3,13 +3,7 @@
 import type { VNode } from 'preact'
 import { commandLine } from '../../../../base/index.ts'
 import { ago, sentenceOf } from '../../../../cli/render/index.ts'
-import {
-  elsewhereText,
-  hasEnded,
-  type ListedTask,
-  named,
-  waitingReasons,
-} from '../../../overview/render/index.ts'
+import { elsewhereText, type ListedTask, named, waitingReasons } from '../../../overview/render/index.ts'
 import type { TaskContent } from '../../spec.ts'
 import { ActionButton, Stop, told } from '../actions.tsx'
 import { linkTo, useLive } from '../live.ts'
@@ -22,7 +16,8 @@ import { TaskOutput } from './output.tsx'
 import { ACROSS_MESH, Facts, Heading, History, Refusal } from './parts.tsx'
 import { TaskPages } from './task-list.tsx'
 
-const NO_RIGHT = 'this browser may not read it; `populi dashboard --may` gives the right `output`'
+const NO_RIGHT =
+  'this browser may not read it, or draw curves from it; `populi dashboard --may` gives the right `output`'
 
 export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene }): VNode {
   const { view, time, may } = scene
@@ -42,7 +37,7 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene })
     Task: taskId,
     'Member of': partOf && <a href={linkTo('task', partOf)}>task {partOf}</a>,
     Command: content && <code class="lines">{commandLine(content.detail.argv)}</code>,
-    Error: content?.detail.error,
+    Error: content?.detail.error && <Sentence text={content.detail.error} />,
     Output: whyNoOutput && <Sentence text={whyNoOutput} />,
   }
   const hasResults = may.artifacts && listed !== undefined && source !== 'history' && source !== 'note'
@@ -72,8 +67,8 @@ export function TaskDetails({ taskId, scene }: { taskId: string; scene: Scene })
 }
 
 function RunAgain({ task, scene }: { task: ListedTask; scene: Scene }): VNode | null {
-  const { taskId, name, array, source } = task
-  if (!scene.may.runAgain || !hasEnded(task) || source !== undefined) return null
+  const { taskId, name, array, isRepeatable } = task
+  if (!scene.may.runAgain || !isRepeatable) return null
   const button = (label: string, question: string, onlyFailed: boolean): VNode => {
     const run = (): Promise<string> =>
       told('retry', { taskId, onlyFailed }, (made) => {
