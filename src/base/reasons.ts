@@ -56,7 +56,7 @@ export const REASONS = {
     'start the node, or wait until it is back',
   ),
   worker_asleep: reason(
-    'the node is asleep, and is woken for work that needs it',
+    'the node is asleep, and only work that waits for it wakes it',
     'wait until it is awake, or wake it with `populi wake NODE`',
   ),
   worker_not_woken: reason(
@@ -411,7 +411,7 @@ export const REASONS = {
     '`populi task` shows the message of that node',
   ),
   timed_out: reason(
-    'the task ran longer than its time limit',
+    'the task has reached its time limit or its deadline',
     'submit it again with a longer `--timeout` or a later `--deadline`',
   ),
   out_of_memory: reason(

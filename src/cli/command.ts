@@ -156,6 +156,8 @@ export interface CliFeature extends SettingsOwner {
   findTask?(cli: Cli, typed: string, ends: boolean): Promise<TaskId | undefined>
   /** `populi attach`: the running tasks of all machines, or `undefined` when they cannot be asked for. */
   tasksOfMesh?(cli: Cli): Promise<readonly TaskView[] | undefined>
+  /** `populi attach`: wakes a machine that is asleep, and returns when it answers. */
+  wake?(cli: Cli, node: string): Promise<void>
   /** `populi explain` with a word that is no task id. @returns whether the feature has answered. */
   explain?(cli: Cli, name: string): Promise<boolean>
   /** `populi nodes`: the tasks that run in the mesh. */

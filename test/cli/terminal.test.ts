@@ -125,6 +125,21 @@ test('attach: the window shows the end of the log, passes keys, and returns the 
   ])
 })
 
+test.each([
+  [true, 'nas sent the magic packet to attic'],
+  [false, 'attic is out of reach, and gets what you type when it is back'],
+])('attach: a machine that is away is woken or named (asleep: %s)', async (isAsleep, said) => {
+  const { terminal } = window(['stdin', 'stdout', 'stderr'])
+  const control = new FakeControl()
+  control.task = async () => ({ ...DETAIL, state: 'running', node: ATTIC, endedUnixMs: undefined })
+  control.currentNodes = control.currentNodes.map((node) => ({ ...node, status: 'dead', isAsleep }))
+  control.wake = async (_, report) => {
+    await report({ type: 'sent', node: ATTIC, by: ['nas' as typeof ATTIC] })
+    await report({ type: 'awake', node: ATTIC })
+  }
+  expect((await cli(['attach', DONE.taskId], { control, terminal })).err).toContain(said)
+})
+
 test('attach without an id lists what is open', async () => {
   const control = new FakeControl()
   expect((await cli(['attach'], { control })).out).toBe('No shell is open.\n')

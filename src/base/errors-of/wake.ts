@@ -3,11 +3,12 @@ import { type ErrorEntry, entry } from '../error-entry.ts'
 /** The part of the error registry about waking a machine. */
 export const WAKE_ERRORS = {
   'wake.not_allowed': entry(
-    '{node} does not answer, and has not told this machine how to wake it',
+    '{node} does not answer, and has waking switched off as far as this machine knows',
     409,
     4,
     'switch {node} on, and run `populi wakeable on` there while this machine is running',
   ),
+  'wake.asleep': entry('{node} is asleep, so it cannot be examined', 503, 1, '`populi wake {node}` wakes it'),
   'wake.no_sender': entry(
     'no machine that is awake in the network of {node} ({networks}) can send it the magic packet',
     503,

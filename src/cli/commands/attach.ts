@@ -1,4 +1,5 @@
 import type { Command } from 'commander'
+import type { TaskId } from '../../base/index.ts'
 import type { TaskView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { renderTable } from '../render/table.ts'
@@ -13,7 +14,9 @@ export function addAttach(cli: Cli, program: Command): void {
     examples: ['populi attach', 'populi attach 4711'],
     run: async (_, [id]) => {
       if (id !== undefined) {
-        cli.exitCode = await attachTerminal(cli, await cli.task(id))
+        const task = await cli.task(id)
+        await reachMachineOf(cli, task)
+        cli.exitCode = await attachTerminal(cli, task)
         return
       }
       const ofMesh = cli.json
@@ -27,6 +30,16 @@ export function addAttach(cli: Cli, program: Command): void {
       )
     },
   }).argument('[id]', 'id of the task')
+}
+
+/** The screen of a machine that is away would look like a live one. */
+async function reachMachineOf(cli: Cli, id: TaskId): Promise<void> {
+  const [{ node, endedUnixMs }, nodes] = await Promise.all([cli.client.task(id), cli.client.nodes()])
+  const machine = nodes.find(({ nodeId }) => nodeId === node)
+  if (machine === undefined || endedUnixMs !== undefined) return
+  if (machine.isAsleep) await cli.features.find((one) => one.wake)?.wake?.(cli, machine.nodeId)
+  else if (machine.status === 'dead')
+    await cli.say(`populi: ${node} is out of reach, and gets what you type when it is back\n`)
 }
 
 const COLUMNS = [

@@ -26,9 +26,12 @@ it('1 real node: sleep-when-idle is off by default, allows waking, and is kept i
     wakeable: false,
     sleepWhenIdleMs: 0,
   })
+  const voters = async () => JSON.parse((await populi('status --json')).out).authority.voters
+  await expect.poll(voters, { timeout: 30_000 }).toEqual(['desk'])
   expect(await populi('sleep-when-idle 20min')).toMatchObject({
     code: 0,
     out: expect.stringContaining('for 20 min.'),
+    err: expect.stringContaining('this machine is a voter'),
   })
   expect(await file()).toMatch(/allow = true.*sleepWhenIdle = "20 min"/s)
   expect(await populi('sleep-when-idle 1h2m3s')).toMatchObject({ code: 0 })

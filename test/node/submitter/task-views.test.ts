@@ -7,7 +7,7 @@ const NIGHT_MS = 8 * 3_600_000
 
 test.each([
   ['completed', exited(0)],
-  ['cancelled', { ...endedBy('cancelled'), isCancelledHere: true }],
+  ['cancelled', { ...endedBy('cancelled'), isCancelledHere: true as const }],
 ])('a task that was %s while its submitter slept shows its real end', (state, outcome) => {
   const script = new SubmitterScript()
   script.run()

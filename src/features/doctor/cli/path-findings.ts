@@ -153,7 +153,7 @@ function absence({ about, status }: Facts, { member, view }: Pair): readonly Fin
   if (isNamed || view.status === 'legacy') return []
   if (there.some(({ isNear, outcome }) => isNear && outcome === 'refused'))
     return view.status === 'left' && about === undefined ? [] : [finding(node, 'node.stopped', { node })]
-  return about === undefined ? [] : [finding(node, 'node.silent', { node })]
+  return about === undefined ? [] : [finding(node, view.isAsleep ? 'wake.asleep' : 'node.silent', { node })]
 }
 
 function relay({ examined }: Facts, { self, member, view }: Pair): readonly Finding[] {

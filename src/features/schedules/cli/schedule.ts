@@ -251,7 +251,7 @@ async function sayObstacles(
   if (cli.json) return
   if (since !== undefined)
     return cli.say(
-      `populi: this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. Without a majority of the voters, only schedules with --on run, and their runs are listed later; \`populi status\` names the voters.\n`,
+      `populi: this machine has reached no leader since ${moment(since)} (${ago(cli.io.now() - since)}), so it shows what it knew then. Without a majority of the voters, only schedules with --on run, if that machine is awake, and their runs are listed later; \`populi status\` names the voters.\n`,
     )
   for (const { name, obstacle, warning } of schedules) {
     if (obstacle !== undefined) await cli.say(`populi: ${printable(`${name} cannot run now: ${obstacle}`)}\n`)

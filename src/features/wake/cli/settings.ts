@@ -36,12 +36,21 @@ export function addSleepWhenIdle(cli: Cli, program: Command): void {
 async function change(cli: Cli, asked: WakeChange): Promise<void> {
   const view = await cli.clientOf(WAKE_CALLS).wakeSettings(asked)
   await cli.answer(view, textOf)
+  if (asked.wakeable === true && view.wakeable && !cli.json) await warnVoter(cli)
   for (const name of ['wakeable', 'sleepWhenIdleMs'] as const) {
     if (asked[name] === undefined || asked[name] === view[name]) continue
     const { env, flag } = WAKE_SETTINGS[name]
     await cli.say(`populi: the node was started with ${env[0]} or --${flag}, which overrides populi.toml\n`)
     cli.exitCode = EXIT_FAILED
   }
+}
+
+async function warnVoter(cli: Cli): Promise<void> {
+  const { nodeId, authority } = await cli.client.status()
+  if (authority.voters.includes(nodeId))
+    await cli.say(
+      'populi: this machine is a voter, so a schedule wakes it only while the other voters have a majority; to give up its vote, set `voter = "never"` under `[authority]` in populi.toml\n',
+    )
 }
 
 function textOf({ wakeable, sleepWhenIdleMs, cards }: WakeSettingsView): string {

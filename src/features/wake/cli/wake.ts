@@ -18,6 +18,10 @@ export function addWake(cli: Cli, program: Command): void {
   }).argument('<node>', 'as `populi nodes` lists it')
 }
 
+/** For a command whose standard output belongs to something else. */
+export const wakeFirst = (cli: Cli, node: string): Promise<void> =>
+  cli.clientOf(WAKE_CALLS).wake({ node }, (notice) => cli.say(`populi: ${textOf(notice)}`), cli.untilEnd)
+
 function textOf(notice: WakeNotice): string {
   const { node } = notice
   if (notice.type === 'sent')

@@ -95,6 +95,14 @@ export class Waker {
     await report({ type: 'awake', node, tookMs: sentAt && Math.round(clock.now() - sentAt) })
   }
 
+  /** One sentence for each machine that may be woken, and has lately failed to wake. */
+  troubles(): readonly string[] {
+    return [...this.failures.keys()].flatMap((peer) => {
+      const { state, note = '' } = this.of(peer)?.sleep ?? {}
+      return state === 'not_woken' ? [note] : []
+    })
+  }
+
   stop(): void {
     this.timers.end()
     for (const { ended } of this.attempts.values()) ended.resolve(new CodedError('node.stopping'))

@@ -65,12 +65,14 @@ export function createWaking(
     sleepers: waker,
     recordFields: () =>
       settings.wakeable ? { wake_cards: cards.recorded.map(({ mac, cidr }) => ({ mac, cidr })) } : {},
-    warnings: () =>
-      idle.trouble === undefined
+    warnings: () => [
+      ...waker.troubles(),
+      ...(idle.trouble === undefined
         ? []
         : [
             `this machine cannot suspend when it is idle (${idle.trouble}); correct that, or run \`populi sleep-when-idle off\``,
-          ],
+          ]),
+    ],
     onWorkStop: () => {
       waker.stop()
       idle.stop()
