@@ -117,8 +117,8 @@ describe('a real node refuses invalid requests with a clear error, and goes on',
     const error = await failure(desk.cli(['run', '--no-wait', '--on', 'attic', '--', 'true']))
     expect(error).toContain('attic')
     expect(error).not.toMatch(/\n\s+at .*:\d+:\d+/)
-    expectClear(await failure(desk.cli(['task', '123'])), 'no task 123')
-    expectClear(await failure(desk.cli(['cancel', 'abc'])), 'task id')
+    expectClear(await failure(desk.cli(['task', '123'])), 'no task with the id or name 123')
+    expectClear(await failure(desk.cli(['cancel', 'abc'])), 'abc', 'populi tasks')
   })
 
   it('invalid settings', async () => {
