@@ -48,7 +48,7 @@ it('2 machines: a member that waits for a machine has the folder as it was when 
   await desk.cli(['admin', 'maintenance', 'attic'])
   const words = ['submit', '--files', '--on', 'attic', '--array', '1', '--', 'grep', 'old', 'word']
   const array = (await text(desk.start(words, folder).stdout)).trim()
-  await expect.poll(() => desk.cli(['tasks']), PATIENT).toContain('grep[1]')
+  await expect.poll(() => desk.cli(['tasks', '--members', array]), PATIENT).toContain('grep[1]')
   await writeFile(join(folder, 'word'), 'newer')
   await desk.cli(['admin', 'maintenance', 'attic', '--off'])
   expect(await desk.cli(['wait', array])).toContain('completed')
