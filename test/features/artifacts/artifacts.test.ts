@@ -41,7 +41,16 @@ async function start() {
     worker.outbox.close(execution)
     await expect.poll(() => time.run(100).then(() => existsSync(folder)), { interval: 5 }).toBe(false)
   }
-  return { scene, id, execution, folder, events, end, list: () => home.of(id, { fetches: false }) }
+  return {
+    scene,
+    id,
+    execution,
+    folder,
+    events,
+    end,
+    outbox: worker.outbox,
+    list: () => home.of(id, { fetches: false }),
+  }
 }
 
 test('3 nodes: files arrive whole; links and hidden files stay; a file above the limit is reported', async () => {
@@ -94,4 +103,17 @@ test('no name leaves the folder of its task, half an artifact never shows, and a
   expect([artifacts.map(({ name }) => name).sort(), trouble]).toEqual([names, undefined])
   await kept.put(two, [piece('next')])
   expect(readdirSync(folder)).toEqual(['2'])
+})
+
+test('3 nodes: a command never gets a folder that another one has written to, and no empty folder stays', async () => {
+  const { scene, execution, folder, outbox } = await start()
+  const { peer } = scene.mesh.get('a')
+  const [second, third] = [2, 3].map((taskId) => executionIdOf({ taskId, leaseId: undefined, serial: 1 }))
+  writeFileSync(join(folder, 'loss.png'), 'x')
+  outbox.close(execution)
+  for (const next of [second ?? execution, third ?? execution]) {
+    expect(readdirSync(outbox.open(next, peer))).toEqual([])
+    outbox.close(next)
+  }
+  await expect.poll(() => scene.mesh.time.run(500).then(() => readdirSync(join(folder, '..')))).toEqual([])
 })

@@ -3,7 +3,7 @@
  * stays until its command has ended and the submitter has everything, and its name is all that a restarted node needs to go on.
  */
 
-import { mkdirSync, rmdirSync } from 'node:fs'
+import { constants, lstatSync, mkdirSync, readdirSync, renameSync, rmdirSync } from 'node:fs'
 import { lstat, opendir, readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import {
@@ -41,10 +41,13 @@ interface Box {
 }
 
 const POLL_EVERY_MS = 2000
+const FOLDER_MODE = 0o700
 
 export class Outbox {
   private readonly init: OutboxInit
   private readonly boxes = new Map<string, Box>()
+  /** Empty folders of ended commands, until the next poll. Renaming one costs a fraction of deleting it and making another. */
+  private readonly spares: string[] = []
   private stopPolling: StopTimer | undefined
   private isStopped = false
 
@@ -63,13 +66,14 @@ export class Outbox {
   stop(): void {
     this.isStopped = true
     this.stopPolling?.()
+    this.deleteSpares()
   }
 
   /** @returns the folder for a command. A full disk does not keep the command from starting. */
   open(execution: ExecutionId, submitter: PeerId): string {
     const { path } = this.add(execution, submitter)
     try {
-      mkdirSync(path, { recursive: true, mode: 0o700 })
+      if (!this.takeSpare(path)) mkdirSync(path, { recursive: true, mode: FOLDER_MODE })
     } catch (err) {
       this.init.logger.warn({ err }, 'a command has no folder for its artifacts')
     }
@@ -80,12 +84,30 @@ export class Outbox {
     const box = this.boxes.get(execution)
     if (box === undefined) return
     box.isEnded = true
+    if (!isUntouched(box.path)) return void this.deliver(box)
+    this.boxes.delete(execution)
+    this.spares.push(box.path)
+    if (this.isStopped) this.deleteSpares()
+  }
+
+  private takeSpare(path: string): boolean {
+    // A task without a lease begins again under the same name, and its folder must not stay a spare.
+    const [spare] = this.spares.splice(Math.max(0, this.spares.indexOf(path)), 1)
     try {
-      // Most commands write nothing, and then this is all that they cost.
-      rmdirSync(box.path)
-      this.boxes.delete(execution)
+      if (spare !== undefined) renameSync(spare, path)
     } catch {
-      void this.deliver(box)
+      return false
+    }
+    return spare !== undefined
+  }
+
+  private deleteSpares(): void {
+    for (const path of this.spares.splice(0)) {
+      try {
+        rmdirSync(path)
+      } catch {
+        // The next start of the node finds the folder.
+      }
     }
   }
 
@@ -122,6 +144,7 @@ export class Outbox {
     if (this.isStopped || this.boxes.size === 0) return
     this.stopPolling ??= this.init.scheduler.after(POLL_EVERY_MS, () => {
       this.stopPolling = undefined
+      this.deleteSpares()
       for (const box of this.boxes.values()) void this.deliver(box)
       this.schedulePoll()
     })
@@ -171,6 +194,14 @@ export class Outbox {
       if (pieces !== undefined) sent.set(name, version)
     }
     return sent.size === found.size
+  }
+}
+
+function isUntouched(path: string): boolean {
+  try {
+    return lstatSync(path).mode === (constants.S_IFDIR | FOLDER_MODE) && readdirSync(path).length === 0
+  } catch {
+    return false
   }
 }
 
