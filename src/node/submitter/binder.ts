@@ -180,7 +180,10 @@ export class Binder {
     if (record.fallback === 'local' && !isPlacedAnew(record, { runsNothing })) return true
     return this.node.queue
       .planFor(record)
-      .verdicts.some(({ peer, reasons }) => peer !== worker && this.isThere(peer) && reasons.every(canPass))
+      .verdicts.some(
+        ({ peer, eligible, reasons }) =>
+          peer !== worker && this.isThere(peer) && (eligible || reasons.every(canPass)),
+      )
   }
 
   private isThere(peer: PeerId): boolean {
