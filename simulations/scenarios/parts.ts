@@ -59,6 +59,9 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     paths: {},
     commandsEnv: {},
     commandsCwd: undefined,
+    commandsCores: undefined,
+    commandsMemoryMib: undefined,
+    commandsNice: 0,
     logLevel: 'error',
   }
 }

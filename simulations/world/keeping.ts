@@ -99,7 +99,8 @@ export class Keeping {
 
   /** The journal drops ended tasks, as it does after several hundred others. */
   dropEnded(): void {
-    this.init.node.submitter['forgetOldest']()
+    const { submitter } = this.init.node
+    submitter['forget'](submitter['over'].takeOldest())
   }
 
   /** The node calls this, unless it had started before this object was made. */

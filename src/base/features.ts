@@ -34,6 +34,7 @@ export const PROTOCOL_FEATURES = {
   shared_tasks: 'The node lists its tasks for admins on other machines, and answers their calls about them.',
   keepers: 'The node takes over tasks that were typed on a machine that sleeps.',
   waking: 'The node sends the magic packet for a sleeping machine in its network when another node asks.',
+  reservations: 'The node gives out its cores and memory, and keeps a line of the tasks that wait for them.',
 } as const satisfies Record<string, string>
 
 export type ProtocolFeature = keyof typeof PROTOCOL_FEATURES

@@ -2,6 +2,7 @@
  * base: code that every module may import, and that imports no other module. It has branded ids, the two clocks, seeded randomness,
  * invariants, the registries of errors, reasons and events, the codec, and the limits.
  */
+export { type Amount, isShortage, lackOf, minus, NO_AMOUNT, plus, reservationOf } from './amount.ts'
 export { assert, InvariantError, present, unreachable } from './assert.ts'
 export { type Clock, type ClockSource, SystemClock } from './clock.ts'
 export { bytesSchema, conform, decode, decodeUnchecked, encode } from './codec.ts'

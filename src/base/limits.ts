@@ -117,8 +117,8 @@ export const LIMITS = {
   // node control
   /** Path of a unix socket: the kernel accepts 107 bytes on Linux and 103 on macOS. If the path in the data directory is longer, the socket is created in another folder. */
   controlSocketPathBytesMax: 100,
-  /** A command at its limit (`commandBytesMax`) and the other options of its task. A larger request is refused with `limit.exceeded`. */
-  controlRequestBytesMax: 2 * MiB,
+  /** A command at its limit (`commandBytesMax`), a list at its limit (`arrayListBytesMax`), and the other options of their task. A larger request is refused with `limit.exceeded`. */
+  controlRequestBytesMax: 20 * MiB,
   /** An event of `populi run` that repeats the request. Longer output is split into several frames. Any other frame above the limit is refused with `wire.malformed`. */
   controlFrameBytesMax: 2 * MiB,
   /** Output in one frame: large enough to make the cost of its 5-byte header and of one write negligible. */

@@ -171,7 +171,14 @@ export const REASONS = {
   // Why the hardware or software of a node is not enough.
   cores_missing: reason(
     'the node has fewer CPU cores than the task needs',
-    'ask for fewer cores with `--cpus`',
+    'ask for fewer cores with `--cores` or `--cpus`',
+  ),
+  memory_missing: reason('the node has less memory than the task needs', 'ask for less with `--memory`'),
+  cores_taken: reason('the node has too few free cores', 'wait, or ask for fewer with `--cores`'),
+  memory_taken: reason('the node has too little free memory', 'wait, or ask for less with `--memory`'),
+  reservations_missing: reason(
+    'the node has a version that cannot reserve cores or memory',
+    'update populi on the node',
   ),
   label_missing: reason(
     'the node does not have all labels that the task asks for',
@@ -268,7 +275,7 @@ export const REASONS = {
     '`populi explain` shows what each node lacks',
   ),
   busier_than_chosen: reason(
-    'the node could run the task, but it runs more tasks than the chosen node',
+    'the node could run the task, but it has fewer idle cores or more tasks than the chosen node',
     NOTHING_TO_DO,
   ),
   larger_than_needed: reason('the node could run the task, but a smaller machine is enough', NOTHING_TO_DO),
@@ -277,7 +284,7 @@ export const REASONS = {
     NOTHING_TO_DO,
   ),
   lent_less_gladly: reason(
-    'the node could run the task, but the settings of the chosen node give it preference',
+    'the node could run the task, but it is on battery, or the settings of the chosen node give it preference',
     NOTHING_TO_DO,
   ),
   equal_to_chosen: reason(

@@ -13,7 +13,12 @@ const neededSchema = z.object({
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
   /** Free memory that each of its GPUs must have, in MiB. */
   min_vram_mib: z.number().int().positive().optional(),
+  /** Cores that the machine must have, whether or not they are free. */
   cpus: z.number().int().positive().optional(),
+  /** Cores that the worker reserves for the task. */
+  cores: z.number().min(LIMITS.commandCoresMin).max(LIMITS.commandCoresMax).optional(),
+  /** Memory that the worker reserves for the task, in MiB. */
+  memory_mib: z.int().positive().max(LIMITS.commandMemoryMibMax).optional(),
   /** Labels that the node must have, all of them. */
   labels: z.array(z.string().min(1).max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly().optional(),
   /** Names that the node must have in its `[paths]`. Only these are replaced in the command. Version 0.1 tells of none, so it gets no such task. */

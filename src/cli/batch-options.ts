@@ -1,8 +1,8 @@
-/** The options of `submit` for retries, dependencies and arrays. */
+/** The options of `submit` for retries, dependencies and keepers. */
 
 import type { Command } from 'commander'
 import { CodedError, LIMITS, type TaskId } from '../base/index.ts'
-import { type Ranges, Refused, rangesKind, valueFrom, wordKind } from '../base/values/index.ts'
+import { Refused, valueFrom, wordKind } from '../base/values/index.ts'
 import type { RunRequest } from '../node/control/index.ts'
 import { numberOption } from './options.ts'
 
@@ -11,13 +11,8 @@ type Dependencies = readonly { readonly typed: string; readonly anyEnd: boolean 
 export interface BatchOptions {
   readonly retries?: number
   readonly after?: Dependencies
-  readonly array?: { readonly indices: Ranges; readonly atOnce: number | undefined }
-  readonly atOnce?: number
   readonly keeper?: string
 }
-
-/** Tasks without GPUs reserve nothing, so a machine would start all that it is given. */
-const AT_ONCE_DEFAULT = 4
 
 export const addRetriesOption = (command: Command): Command =>
   command.option(
@@ -34,27 +29,9 @@ export function addBatchOptions(command: Command): Command {
       afterOption,
     )
     .option(
-      '--array <numbers>',
-      'run the command once for each number, such as 1-100, 3,7-9 or 0-90:10, with %N for --at-once N; it finds its number in $POPULI_ARRAY_INDEX',
-      arrayOption,
-    )
-    .option(
-      '--at-once <n>',
-      `members of the array that may be unfinished at the same time (default: ${AT_ONCE_DEFAULT})`,
-      atOnceOption,
-    )
-    .option(
       '--keeper <node>',
       'hand the task to this machine, so that it goes on while this one sleeps; `here` keeps it (default: a laptop chooses one)',
     )
-}
-
-const atOnceOption = numberOption('--at-once', LIMITS.arrayAtOnceMax, 1)
-
-function arrayOption(text: string): BatchOptions['array'] {
-  const [, numbers = text, atOnce] = /^(.*)%\s*(\d+)\s*$/.exec(text) ?? []
-  const indices = valueFrom(rangesKind(LIMITS.arrayMembersMax), '--array', numbers)
-  return { indices, atOnce: atOnce === undefined ? undefined : atOnceOption(atOnce) }
 }
 
 /** Slurm's `afterok:1:2` and `afterany:1:2` in our form. */
@@ -95,19 +72,12 @@ async function found(after: Dependencies, find: Find): Promise<RunRequest['after
 
 /** @throws CodedError `input.invalid` */
 export async function batchOf(
-  { retries, after, array, atOnce, keeper }: BatchOptions,
+  { retries, after, keeper }: BatchOptions,
   find: Find,
-): Promise<Pick<RunRequest, 'retries' | 'after' | 'array' | 'keeper'>> {
-  if (atOnce !== undefined && array === undefined)
-    throw new CodedError('input.invalid', {
-      field: '--at-once',
-      got: atOnce,
-      accepts: 'the option --array beside it',
-    })
+): Promise<Pick<RunRequest, 'retries' | 'after' | 'keeper'>> {
   return {
     ...(retries === undefined ? {} : { retries }),
     ...(keeper && { keeper }),
     ...(after && { after: await found(after, find) }),
-    ...(array && { array: { indices: array.indices, atOnce: atOnce ?? array.atOnce ?? AT_ONCE_DEFAULT } }),
   }
 }

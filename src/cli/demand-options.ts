@@ -18,6 +18,9 @@ export interface DemandOptions {
   /** In MiB. */
   readonly minVram?: number
   readonly cpus?: number
+  readonly cores?: number
+  /** In MiB. */
+  readonly memory?: number
   /** In MiB. */
   readonly maxMemory?: number
   readonly maxCores?: number
@@ -62,8 +65,18 @@ export function addHardwareOptions(command: Command): Command {
     .option('--same-nvlink', 'use only GPUs that are connected by NVLink')
     .option('--share-gpu', 'share the GPUs with other tasks that also have this option')
     .option(
+      '--cores <n>',
+      'reserve this many CPU cores, such as 8 or 0.5, and wait until they are free',
+      optionOf('--cores', decimalKind(LIMITS.commandCoresMin, LIMITS.commandCoresMax)),
+    )
+    .option(
+      '--memory <size>',
+      'reserve this much memory, such as 24GiB, and wait until it is free',
+      optionOf('--memory', sizeKind({ unitBytes: MiB, min: 1, max: LIMITS.commandMemoryMibMax })),
+    )
+    .option(
       '--cpus <n>',
-      'number of CPU cores that the machine must have',
+      'number of CPU cores that the machine must have, free or not',
       numberOption('--cpus', LIMITS.commandCoresMax, 1),
     )
     .option(
@@ -122,6 +135,8 @@ export function demandOf(options: DemandOptions): Demand {
     gpus: options.gpus,
     min_vram_mib: options.minVram,
     cpus: options.cpus,
+    cores: options.cores,
+    memory_mib: options.memory,
     labels: options.label,
     paths: options.path,
     min_driver: options.minDriver,

@@ -6,6 +6,17 @@ import type { Cli } from './command.ts'
 /** Options that an older version lacks, each with its value, or `undefined` if it was not given. */
 type NewerOptions = Readonly<Record<`--${string}`, unknown>>
 
+const statuses = new WeakMap<Cli, ReturnType<Cli['client']['status']>>()
+
+/** The node is asked once, because its answer takes seconds while the mesh has no leader. */
+export async function isOlderNode(cli: Cli, than: '0.2' | '0.3'): Promise<boolean> {
+  const status = statuses.get(cli) ?? cli.client.status()
+  statuses.set(cli, status)
+  // Only version 0.1 reports no role.
+  const { role, version } = await status
+  return role === undefined || (than === '0.3' && version.startsWith('0.2.'))
+}
+
 /** @param since the version that introduced the options. @throws CodedError `control.older_node` */
 export async function refuseOlderNode(
   cli: Cli,
@@ -13,11 +24,9 @@ export async function refuseOlderNode(
   since: '0.2' | '0.3' = '0.2',
 ): Promise<void> {
   const given = Object.entries(newer).flatMap(([option, value]) => (value === undefined ? [] : [option]))
-  if (given.length === 0) return
-  // Only version 0.1 reports no role.
-  const { role, version } = await cli.client.status()
-  if (role === undefined || (since === '0.3' && version.startsWith('0.2.')))
-    throw new CodedError('control.older_node', { version, options: given.join(' and ') })
+  if (given.length === 0 || !(await isOlderNode(cli, since))) return
+  const { version } = await cli.client.status()
+  throw new CodedError('control.older_node', { version, options: given.join(' and ') })
 }
 
 /** @throws CodedError `control.older_node` */
@@ -25,6 +34,10 @@ export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise
   await refuseOlderNode(cli, newerOptionsOf(request))
   const newest = {
     '--fallback wait': request.fallback === 'wait' || undefined,
+    '--cores': request.demand?.resources?.cores,
+    '--memory': request.demand?.resources?.memory_mib,
+    '--each': request.array?.lines,
+    '--everywhere': request.array?.machines,
     '--keep': request.folder?.keep,
     '--keeper': request.keeper === 'here' ? undefined : request.keeper,
   }

@@ -31,10 +31,12 @@ export class CommandGroup {
   }
 
   /** @throws Error when the group cannot be made, or a limit cannot be set. */
-  create({ memoryMib, cores }: CommandLimits): void {
+  create({ memoryMib, cores }: CommandLimits, nice?: number): void {
     // An earlier execution with this id may have left its group, and its count of kills in it.
     this.remove()
     mkdirSync(this.folder)
+    // With the cpu controller, only the weights of the groups decide between a command and its node.
+    if (nice !== undefined) ifPossible(() => this.write('cpu.weight.nice', String(nice)))
     if (cores !== undefined) this.write('cpu.max', `${Math.round(cores * PERIOD_MICROS)} ${PERIOD_MICROS}`)
     if (memoryMib === undefined) return
     this.write('memory.max', String(memoryMib * MiB))

@@ -9,9 +9,9 @@ import { closeSync, openSync } from 'node:fs'
 import { Socket } from 'node:net'
 import { constants } from 'node:os'
 import { Readable, type Writable } from 'node:stream'
-import { present } from '../base/index.ts'
+import { KiB, present } from '../base/index.ts'
 import { CLibrary, type Pipe, type ProcessExit, SystemCallError } from '../os/native/index.ts'
-import type { OutputStream } from './execution.ts'
+import type { CommandUsage, OutputStream } from './execution.ts'
 import { PseudoTerminal, type TerminalStart } from './pseudo-terminal.ts'
 
 interface ProgramStart {
@@ -22,12 +22,14 @@ interface ProgramStart {
   /** The command reads its input from a pipe instead of `/dev/null`. */
   readonly fed: boolean
   readonly terminal?: TerminalStart | undefined
+  readonly nice?: number | undefined
 }
 
 interface CommandExit {
   readonly exitCode?: number
   /** Name of the signal, such as `SIGTERM`. */
   readonly signal?: string
+  readonly usage?: CommandUsage
 }
 
 /** The standard input of a command, seen from the guardian. */
@@ -81,7 +83,7 @@ class LibraryStarter {
     process.on('SIGCHLD', () => this.look())
   }
 
-  start({ path, argv, env, cwd, fed, terminal: wanted }: ProgramStart): StartedCommand {
+  start({ path, argv, env, cwd, fed, nice, terminal: wanted }: ProgramStart): StartedCommand {
     const pipes: Pipe[] = []
     const newPipe = (): Pipe => {
       const pipe = this.library.pipe()
@@ -102,6 +104,7 @@ class LibraryStarter {
         value === undefined ? [] : [`${name}=${value}`],
       )
       const pid = this.startFile({ path, argv, environment, cwd, stdio, terminal: terminal?.path })
+      if (nice !== undefined) this.library.setNice(pid, nice)
       // The command has its own copies of these ends. The pipes would never end while the guardian keeps its copies
       // open.
       for (const end of [stdout?.writeEnd, stderr?.writeEnd]) if (end !== undefined) closeSync(end)
@@ -140,7 +143,7 @@ class LibraryStarter {
   /** One SIGCHLD may stand for several ended children. */
   private look(): void {
     for (const end of this.library.endsOf(this.running.keys())) {
-      this.running.get(end.pid)?.(nameSignal(end))
+      this.running.get(end.pid)?.({ ...nameSignal(end), usage: usageOf(end) })
       this.running.delete(end.pid)
     }
   }
@@ -163,6 +166,12 @@ function outputOf(
 /** Keys count as read when the terminal has them. */
 function keysOf(terminal: PseudoTerminal | undefined): CommandInput | undefined {
   return terminal && { pipe: terminal.keys, isTyped: true, unread: () => 0, close: () => undefined }
+}
+
+/** A peak that is no higher than that of the guardian may be the guardian's own. */
+function usageOf({ cpuMs, peakKib }: ProcessExit): CommandUsage {
+  const isOwn = peakKib > process.resourceUsage().maxRSS + KiB
+  return { cpuMs: Math.round(cpuMs), ...(isOwn && { peakMemoryMib: Math.ceil(peakKib / KiB) }) }
 }
 
 function nameSignal({ exitCode, signal }: ProcessExit): CommandExit {

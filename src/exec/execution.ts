@@ -21,6 +21,16 @@ export interface ExecutionSpec {
   readonly terminal?: TerminalStart | undefined
   /** The command gets a control group of its own. Where that is impossible, it does not start. */
   readonly limits?: CommandLimits | undefined
+  /** Variables that the command gets only if neither its task, the settings nor the environment of the node have them. */
+  readonly defaultEnv?: Readonly<Record<string, string>> | undefined
+  /** Absent: the nice value of the node. */
+  readonly nice?: number | undefined
+}
+
+export interface CommandUsage {
+  readonly cpuMs: number
+  readonly peakMemoryMib?: number | undefined
+  readonly peakGpuMemoryMib?: number | undefined
 }
 
 /** What all processes of a command may use together. */
@@ -98,6 +108,7 @@ export interface ExecutionEnd {
   readonly error?: ErrorShape
   /** The kernel killed a process for lack of memory. This is known only of commands with limits. */
   readonly shortage?: MemoryShortage
+  readonly usage?: CommandUsage
   /** Return value of a function, as JSON text. */
   readonly valueJson?: string
 }

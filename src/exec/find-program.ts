@@ -29,7 +29,7 @@ export function placeOf(name: string, path = USUAL_PATH, cwd = '.'): string {
 
 export function isFile(path: string): boolean {
   try {
-    return statSync(path).isFile()
+    return statSync(path, { throwIfNoEntry: false })?.isFile() === true
   } catch {
     return false
   }

@@ -20,6 +20,7 @@ import {
   commandLineOf,
   isAlive,
   isProtected,
+  lowerSession,
   type ProcessIdentity,
   type ProcessInfo,
   sendSignal,
@@ -68,7 +69,8 @@ export class GuardedExecution {
   private readonly terminal: SpawnedCommand['terminal']
   private readonly controlGroup: SpawnedCommand['controlGroup']
   private readonly exited: Promise<void>
-  private exit: Pick<EndedEvent, 'exitCode' | 'signal'> = {}
+  private exit: Pick<EndedEvent, 'exitCode' | 'signal' | 'usage'> = {}
+  private isSessionLowered = false
   private deadline: ExecutionDeadline
   /** `undefined` while the command runs and was not told to end. */
   private cause: EndCause | undefined
@@ -119,6 +121,9 @@ export class GuardedExecution {
     if (now >= this.deadline.killAt) this.kill('deadline')
     else if (now >= this.deadline.termAt) void this.stop('deadline')
     else if (now >= (this.interruption?.until ?? Number.POSITIVE_INFINITY)) this.endInterrupted()
+    const { nice } = this.command
+    if (nice !== undefined && this.cause === undefined)
+      this.isSessionLowered ||= lowerSession(this.leader.pid, nice)
     this.output.look()
     this.inputPump?.look()
   }

@@ -1,3 +1,4 @@
+import { getPriority } from 'node:os'
 import { resolve } from 'node:path'
 import {
   assert,
@@ -21,6 +22,8 @@ import { type ProcessOwner, processOwner } from './process-owner.ts'
 import { executionIdSchema, type GuardianCommand, type GuardianEvent } from './protocol.ts'
 import { TrackedExecution, type TrackedExecutionInit } from './tracked-execution.ts'
 
+const NICE_MAX = 19
+
 interface GuardianClientInit {
   /** For this node alone, below its data directory. It is created if it does not exist. */
   readonly directory: string
@@ -29,6 +32,8 @@ interface GuardianClientInit {
   readonly stopGraceMs: number
   /** Functions do not get them, because they belong to the program that registered them. */
   readonly commandDefaults?: CommandDefaults
+  /** Is added to the node's nice value for commands, except those with a terminal, in which a person waits for each key. */
+  readonly nice?: number
   /** See `Delegation.folder`. */
   readonly delegated?: string | undefined
 }
@@ -120,7 +125,12 @@ export class GuardianClient {
    * @throws CodedError `node.stopping`; `limit.exceeded` when too many commands run already.
    */
   run(spec: ExecutionSpec, reader: OutputReader): Execution {
-    return this.launch(withDefaults(spec, this.init.commandDefaults), reader, false)
+    const { commandDefaults, nice = 0 } = this.init
+    const isLowered = nice > 0 && spec.terminal === undefined
+    const lowered = isLowered
+      ? { ...spec, nice: Math.min(NICE_MAX, Math.max(0, getPriority()) + nice) }
+      : spec
+    return this.launch(withDefaults(lowered, commandDefaults), reader, false)
   }
 
   /** Like `run`, for a command that gets its input through `feed`. */
@@ -259,5 +269,10 @@ export class GuardianClient {
 function withDefaults(spec: ExecutionSpec, defaults: CommandDefaults | undefined): ExecutionSpec {
   if (defaults === undefined) return spec
   const home = spec.startsAtHome === true ? defaults.home : undefined
-  return { ...spec, env: { ...defaults.env, ...spec.env }, cwd: spec.cwd ?? defaults.cwd ?? home }
+  const unset = Object.entries(spec.defaultEnv ?? {}).filter(([name]) => process.env[name] === undefined)
+  return {
+    ...spec,
+    env: { ...Object.fromEntries(unset), ...defaults.env, ...spec.env },
+    cwd: spec.cwd ?? defaults.cwd ?? home,
+  }
 }

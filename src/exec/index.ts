@@ -13,6 +13,7 @@
 export { commandDefaults } from './command-defaults.ts'
 export { claimDelegation, type Delegation, NO_DELEGATION } from './delegation.ts'
 export {
+  type CommandUsage,
   type Execution,
   type ExecutionDeadline,
   type ExecutionEnd,

@@ -44,6 +44,7 @@ const runSchema = z.strictObject({
   /** Its input is a pipe, for `input`, and the guardian tells how much of it was read. */
   input: z.literal(true).optional(),
   terminal: windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])) }).optional(),
+  nice: z.int().optional(),
   limits: z
     .strictObject({ memoryMib: z.int().positive().optional(), cores: z.number().positive().optional() })
     .optional(),
@@ -132,6 +133,7 @@ const endedSchema = z.strictObject({
     .optional(),
   error: errorShapeSchema.optional(),
   shortage: z.enum(['limit', 'machine']).optional(),
+  usage: z.strictObject({ cpuMs: z.int(), peakMemoryMib: z.int().optional() }).optional(),
 })
 
 export const eventSchema = z.discriminatedUnion('kind', [

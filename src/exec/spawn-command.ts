@@ -9,6 +9,9 @@ import { findProgram, isFile, isFolder, placeOf } from './find-program.ts'
 import { commandEnvironment } from './markers.ts'
 import type { RunCommand } from './protocol.ts'
 
+/** Each read of `process.env` asks the C library, and the guardian never changes it. */
+const OWN_ENVIRONMENT = { ...process.env }
+
 export interface SpawnedCommand extends StartedCommand {
   readonly identity: ProcessIdentity
   /** Only where a control group is delegated to the node. */
@@ -71,7 +74,7 @@ function startLimited(
     )
   const controlGroup = new CommandGroup(delegated, command.executionId)
   try {
-    controlGroup.create(limits)
+    controlGroup.create(limits, command.nice)
     const started = startProgram(command, (program) => {
       // The shell could report a missing program only as output and an exit code.
       accessSync(resolve(program.cwd ?? '.', program.path), constants.X_OK)
@@ -87,13 +90,13 @@ function startLimited(
 }
 
 function startProgram(command: RunCommand, start: CommandStarter): StartedCommand {
-  const { argv, cwd, terminal } = command
+  const { argv, cwd, terminal, nice } = command
   const fed = command.fed || command.input === true
-  const env = commandEnvironment(process.env, command.env, command.executionId)
+  const env = commandEnvironment(OWN_ENVIRONMENT, command.env, command.executionId)
   let path: string | undefined
   try {
     path = findProgram(argv[0], env.PATH, cwd)
-    return start({ path, argv, env, cwd, fed, terminal })
+    return start({ path, argv, env, cwd, fed, terminal, nice })
   } catch (thrown) {
     const code = thrown instanceof Error && 'code' in thrown ? thrown.code : undefined
     const isThere = path !== undefined && isFile(resolve(cwd ?? '.', path))

@@ -108,7 +108,7 @@ export class TrackedExecution implements FedExecution {
 
   /** Gives the command to the guardian. */
   submit(): void {
-    const { executionId, argv, cwd, env, input, terminal, limits } = this.init.spec
+    const { executionId, argv, cwd, env, input, terminal, limits, nice } = this.init.spec
     const [program, ...args] = argv
     try {
       const { deadline, init } = this
@@ -118,7 +118,14 @@ export class TrackedExecution implements FedExecution {
         ...(input === undefined ? {} : { input: true as const }),
         ...(terminal === undefined ? {} : { terminal: { ...terminal, streams: [...terminal.streams] } }),
       }
-      init.send({ kind: 'run', ...command, deadline, ...io, ...(limits && { limits }) })
+      init.send({
+        kind: 'run',
+        ...command,
+        deadline,
+        ...io,
+        ...(limits && { limits }),
+        ...(nice !== undefined && { nice }),
+      })
       this.isGuarded = true
     } catch (thrown) {
       const reason = toCodedError(thrown).message
@@ -157,6 +164,7 @@ export class TrackedExecution implements FedExecution {
     remaining,
     error,
     shortage,
+    usage,
   }: EndedEvent): void {
     this.finish({
       ...{ exitCode, signal, cause, quiet, processes },
@@ -164,6 +172,7 @@ export class TrackedExecution implements FedExecution {
       ...(remaining === undefined ? {} : { remaining }),
       ...(error === undefined ? {} : { error }),
       ...(shortage === undefined ? {} : { shortage }),
+      ...(usage === undefined ? {} : { usage }),
     })
   }
 

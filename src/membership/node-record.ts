@@ -14,6 +14,7 @@ const text = z.string().nullish()
 const texts = z.array(z.string()).readonly().nullish()
 const flag = z.boolean().nullish()
 const count = z.number().int().nonnegative().nullish()
+const amount = { cores: z.number().nonnegative(), memory_mib: z.number().nonnegative() }
 const addresses = z
   .array(z.string().max(LIMITS.addressBytesMax))
   .max(LIMITS.addressesMax)
@@ -218,6 +219,20 @@ export const nodeRecordSchema = z
     files_room_bytes: count,
     /** Reasons why the owner cannot enforce limits of commands; empty when it can. Missing means that its version knows no limits. */
     limit_obstacles: texts,
+    /** The cores and memory that the owner gives out to tasks. */
+    capacity: z.looseObject(amount).nullish(),
+    /**
+     * The part of them that tasks have reserved. `by` is the end of the submitter's peer id. An entry without it has the other
+     * submitters, and what is held back for waiting tasks. `tasks` counts those with cores.
+     */
+    reserved: z
+      .array(z.looseObject({ ...amount, by: text, tasks: z.int().nonnegative() }))
+      .max(LIMITS.recordedSubmittersMax + 1)
+      .readonly()
+      .nullish(),
+    /** The cores and memory that are in use without a reservation, beyond one core for each task. Rounded, so that it seldom changes. */
+    other_use: z.looseObject(amount).nullish(),
+    on_battery: flag,
     /** Changes whenever the models that the owner shares do. Missing means that it shares none. */
     models_version: count,
     /** The network cards through which the owner may be woken, each with its IPv4 address such as `192.168.1.20/24`. Missing means that it may not. */

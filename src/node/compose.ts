@@ -135,7 +135,7 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     savedState: await stores.state.load(),
     ...{ transport: network, streams: network.streams, freePort },
     ...{ executor: execution.executor, functions: execution.functions },
-    ...{ devices: execution.gpus, limitObstacles: delegation.obstacles },
+    ...{ devices: execution.gpus, machine: execution.meter, limitObstacles: delegation.obstacles },
     random: random.fork(),
     taskIds: unpredictableTaskIds,
     keepLife: (life) => keepLife(stores.meta, life),

@@ -11,8 +11,11 @@ import { readProcess } from '../os/index.ts'
 import { DeviceWatch } from './devices/device-watch.ts'
 import { Gpus } from './devices/gpus.ts'
 import { MachineRecord } from './devices/machine-record.ts'
+import { systemMeter } from './devices/system-meter.ts'
 import type { OpenedNode } from './open-node.ts'
+import { MeteredExecutor } from './worker/metered-executor.ts'
 import { ProvenExecutor } from './worker/proven-executor.ts'
+import type { MachineMeter } from './worker/reservations.ts'
 import { PROOF_MS } from './worker/worker-context.ts'
 
 /** Enough to start the probe process and wake a GPU. After it, an offer is decided from the last answer of the driver. */
@@ -25,6 +28,7 @@ export interface ExecutionParts {
   /** The machine's fields in this node's record. */
   readonly machineFields: () => ReturnType<MachineRecord['fields']>
   readonly executor: ProvenExecutor
+  readonly meter: MachineMeter
   /** The functions of the program that embeds the node. */
   readonly functions: FunctionRegistry
 }
@@ -39,6 +43,7 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
     delegated: delegation.folder,
     stopGraceMs: config.stopGraceMs,
     commandDefaults: commandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd }),
+    nice: config.commandsNice,
   })
   const logger = init.logger.child({ room: 'gpu' })
   const { meta } = init.stores
@@ -65,15 +70,21 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
     onWithheld: (finding) => gpus.heldChanged(finding),
   })
   const machine = new MachineRecord(config)
+  const metered = new MeteredExecutor({
+    executor: guardian,
+    scheduler,
+    gpuMibOf: (pids) => gpus.memoryMibOf(pids),
+  })
   return {
     guardian,
+    meter: systemMeter(config, scheduler, metered),
     devices,
     gpus,
     machineFields: () => ({
       ...machine.fields(gpus.facts, clock.wall()),
       limit_obstacles: delegation.obstacles,
     }),
-    executor: new ProvenExecutor(guardian, devices, PROOF_MS),
+    executor: new ProvenExecutor(metered, devices, PROOF_MS),
     functions: new FunctionRegistry({ guardian, clock, logger: execLogger }),
   }
 }

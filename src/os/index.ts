@@ -31,6 +31,7 @@ export {
   isAlive,
   isProtected,
   listProcesses,
+  lowerSession,
   type ProcessIdentity,
   type ProcessInfo,
   readProcess,
@@ -38,4 +39,5 @@ export {
   sendSignal,
 } from './linux/processes.ts'
 export { accountOf, clientPortsOf, holderOf, listeningPorts, pidWith } from './linux/sockets.ts'
+export { cpuMsOf, cpuTicks, memoryKibOf } from './linux/usage.ts'
 export { openWaitingInput, type WaitingInput } from './linux/waiting-input.ts'

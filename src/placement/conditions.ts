@@ -2,7 +2,9 @@
  * Tells what must change for a node to take a task: one clause for each reason against the node, with the facts that a person needs in order to
  * act on it (which GPU, how much memory, who holds it).
  */
+
 import { REASONS, type Reason, sizeText } from '../base/index.ts'
+import { capacityConditions } from './capacity.ts'
 import { type Device, fitDevices } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
@@ -14,7 +16,11 @@ export function conditionsOf(
   against: readonly Reason[],
 ): readonly string[] {
   const isAboutDevices = against.some((reason) => HOLDING.has(reason))
-  const known = { ...standing(candidate.nodeId), ...lacking(task, candidate) }
+  const known = {
+    ...standing(candidate.nodeId),
+    ...lacking(task, candidate),
+    ...capacityConditions(task, candidate),
+  }
   const conditions = against.flatMap((reason) => (HOLDING.has(reason) ? [] : (known[reason] ?? reason)))
   return isAboutDevices ? [...conditions, ...freeing(task, candidate.machine?.gpus ?? [])] : conditions
 }
@@ -23,7 +29,7 @@ export function conditionsOf(
 function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reason, string>> {
   const { resources } = task
   const { nodeId: node, machine, reservedFor, sleep } = candidate
-  const { gpus = [], driver, cuda, cpus = 'an unknown number', labels = [] } = machine ?? {}
+  const { gpus = [], driver, cuda, labels = [] } = machine ?? {}
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
   const largest = Math.max(0, ...gpus.map(({ memoryMib }) => memoryMib))
   const missing = labelsMissing(labels, resources.labels).map((label) => `\`${label}\``)
@@ -36,7 +42,6 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
     ...(task.group && { work_type_out_of_scope: `${node} must be in the same local network` }),
     function_not_registered: `a program on ${node} must register the function \`${task.function}\``,
     room_missing: `the task brings ${sizeText(task.filesBytes)} of files, but ${node} has room for ${sizeText(candidate.filesRoomBytes ?? 0)}`,
-    cores_missing: `the task needs ${counted(resources.cpus ?? 0, 'core')}, but ${node} has ${cpus}`,
     label_missing: `${node} needs the ${missing.length === 1 ? 'label' : 'labels'} ${missing.join(', ')}`,
     path_missing: `${node} needs ${unnamed.join(', ')} in \`[paths]\` of its populi.toml`,
     driver_too_old: `the task needs driver ${resources.min_driver}, but ${node} has ${driver ?? 'no known version'}`,
@@ -71,6 +76,7 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
   worker_is_submitter: `${node} must join again with the role worker or admin`,
   worker_refuses_remote: `${node} must lend itself, with \`populi lend on\` there`,
   worker_unknown: `${node} must report its hardware`,
+  reservations_missing: `populi must be updated on ${node}`,
   groups_missing: `populi must be updated on ${node}`,
   worker_outdated: `populi must be updated on ${node}`,
   terminals_missing: `populi must be updated on ${node}`,

@@ -1,4 +1,5 @@
-import { hasLimits, LIMITS, limitObjections, type Reason } from '../base/index.ts'
+import { hasLimits, limitObjections, type Reason } from '../base/index.ts'
+import { capacityObjection, isFull } from './capacity.ts'
 import { deviceObjections } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, Machine, PlacementPolicy, PlacementTask } from './plan.ts'
@@ -28,7 +29,7 @@ export function objections(
   const isOwn = policy.author === undefined ? isAtHome : candidate.peer === policy.author
   if (!isOwn) objectToWay(found, task, candidate, policy)
   if (!candidate.self) objectToWorker(found, candidate)
-  if (!isOwn && refusesOthers(candidate)) found.push('worker_refuses_remote')
+  if ((!isOwn || policy.sparesHome === true) && refusesOthers(candidate)) found.push('worker_refuses_remote')
   if (!candidate.self) {
     if (task.commandBytes > candidate.commandBytesMax) found.push('command_too_large')
     if (task.isForNow && candidate.machine !== undefined && !candidate.hasTerminals)
@@ -75,13 +76,16 @@ const refusesOthers = ({ machine, remoteExecute, isSubmitter }: Candidate): bool
 
 function objectToMachine(
   found: Reason[],
-  { id, function: called, resources }: PlacementTask,
-  { functions, runningTasks, reservedFor }: Candidate,
+  task: PlacementTask,
+  candidate: Candidate,
   { gpus, driver, cuda, cpus = 0, labels, paths, gpuTrouble, limitObstacles }: Machine,
 ): void {
+  const { id, function: called, resources } = task
+  const { functions, reservedFor } = candidate
   if (called !== undefined && !functions.includes(called)) found.push('function_not_registered')
-  if (runningTasks >= LIMITS.workerTasksMax) found.push('worker_full')
-  if (resources.cpus !== undefined && cpus < resources.cpus) found.push('cores_missing')
+  if (isFull(task, candidate)) found.push('worker_full')
+  const lack = cpus < (resources.cpus ?? 0) ? 'cores_missing' : capacityObjection(task, candidate)
+  if (lack !== undefined) found.push(lack)
   if (labelsMissing(labels, resources.labels).length > 0) found.push('label_missing')
   if (hasLimits(resources)) found.push(...limitObjections(resources, limitObstacles))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')

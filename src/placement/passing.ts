@@ -14,6 +14,8 @@ const PASSING: ReadonlySet<Reason> = new Set<Reason>([
   'worker_not_connected',
   'worker_unknown',
   'worker_full',
+  'cores_taken',
+  'memory_taken',
   'reserved_for_earlier',
   'gpu_leased',
   'gpu_foreign_use',

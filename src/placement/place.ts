@@ -9,6 +9,7 @@
 import { assert, type Reason } from '../base/index.ts'
 import { conditionsOf } from './conditions.ts'
 import { objections } from './eligibility.ts'
+import { sparingHome } from './filling.ts'
 import { chooseGroup } from './group-choice.ts'
 import { canPass } from './passing.ts'
 import type { Candidate, Choice, PlacementPlan, PlacementPolicy, PlacementTask, Verdict } from './plan.ts'
@@ -22,9 +23,10 @@ import { comparePreference, pointsOf, type Ranked, scoreOf, WORSE } from './scor
 export function choose(
   task: PlacementTask,
   candidates: readonly Candidate[],
-  policy: PlacementPolicy,
+  given: PlacementPolicy,
 ): Choice {
-  if (task.group !== undefined) return chooseGroup(task, candidates, policy)
+  if (task.group !== undefined) return chooseGroup(task, candidates, given)
+  const policy = sparingHome(task, candidates, given)
   let best: Ranked | undefined
   let nearest: Obstructed | undefined
   let selves = 0
@@ -55,8 +57,9 @@ export function choose(
 export function place(
   task: PlacementTask,
   candidates: readonly Candidate[],
-  policy: PlacementPolicy,
+  given: PlacementPolicy,
 ): PlacementPlan {
+  const policy = sparingHome(task, candidates, given)
   const choice = choose(task, candidates, policy)
   const chosen = choice.surface === 'none' ? undefined : candidates.find(({ peer }) => peer === choice.peer)
   // A node that fits a group stays eligible while another one is missing.

@@ -1,4 +1,4 @@
-import type { NodeId, PeerId, Reason, Resources, TaskId, WorkType } from '../base/index.ts'
+import type { Amount, NodeId, PeerId, Reason, Resources, TaskId, WorkType } from '../base/index.ts'
 import type { Device } from './devices.ts'
 import type { Surface } from './work-types.ts'
 
@@ -15,6 +15,10 @@ export interface PlacementTask {
   readonly function: string | undefined
   readonly workType: WorkType
   readonly resources: Resources
+  /** A member of an array that counts as one core, although its user has asked for none. */
+  readonly isFiller?: boolean | undefined
+  /** For a short member of an array: how many of them may be offered for the same cores, and wait at the worker. */
+  readonly overbooking?: number | undefined
   /** Size of the command as JSON; 0 for a function call, whose size every node accepts. */
   readonly commandBytes: number
   /** Whether the command gets a terminal, or runs inside another task. */
@@ -40,6 +44,28 @@ export interface Machine {
   readonly gpuTrouble?: Reason | undefined
   /** See `limitObjections`. */
   readonly limitObstacles?: readonly string[] | undefined
+}
+
+/** The cores and memory of a machine. */
+export interface Capacity {
+  /** Whether the worker gives out cores and memory itself. An older version only tells the number of its cores. */
+  readonly isCounted: boolean
+  readonly total: Amount
+  /** In use without a reservation, mostly by the owner's programs. Such cores are still given out, and such memory is not. */
+  readonly otherUse: Amount
+  readonly reserved: Amount
+  /** The share of short members, of which several are offered for the same core. */
+  readonly overbooked: Amount
+  /** Tasks that have reserved cores, and those that have not. */
+  readonly reservingTasks: number
+  readonly plainTasks: number
+  /** Tasks of other submitters run there, or some task stands in line. */
+  readonly isContested: boolean
+  /** The worker has just refused a task for this reason, which its record does not show yet. */
+  readonly shortage?: Reason | undefined
+  /** The waiting tasks whose turn has come in the line of the worker. */
+  readonly heldFor?: readonly TaskId[] | undefined
+  readonly isOnBattery: boolean
 }
 
 /** The state of a machine that is away and may be woken. */
@@ -91,6 +117,8 @@ export interface Candidate {
   readonly lending: 'first' | 'normal' | 'last'
   /** The waiting task for which the node is reserved; `undefined` when it is not reserved. */
   readonly reservedFor: TaskId | undefined
+  /** `undefined` while the number of its cores is unknown. */
+  readonly capacity?: Capacity | undefined
   /** `undefined` until the node has reported its hardware. */
   readonly machine: Machine | undefined
 }
@@ -98,6 +126,8 @@ export interface Candidate {
 export interface PlacementPolicy {
   /** The machine whose task it is, when this node chooses for it. Only that one need not lend itself. Absent: this node. */
   readonly author?: PeerId
+  /** This node takes the task only if it lends itself (`filling.ts`). */
+  readonly sparesHome?: boolean
   /** The setting `remote.execute` of this node. */
   readonly remoteExecuteEnabled: boolean
   /** The setting `remote.leaseGating` of this node. Without it, no task may run on another node. */
@@ -112,13 +142,13 @@ export interface PlacementPolicy {
 
 /** The points of a node. Fewer are better. */
 export interface Score {
-  /** The number of its running tasks. */
+  /** One point less for each idle core. For a task with GPUs: one point for each running task. */
   readonly load: number
   /** Points for the kind of connection and its round-trip time. */
   readonly link: number
   /** Points for GPUs and GPU memory that would stay unused, so that large machines are kept for large tasks. */
   readonly fit: number
-  /** Points for the setting `remote.lending` of the node. */
+  /** Points for the setting `remote.lending` of the node, and for running on battery. */
   readonly owner: number
 }
 

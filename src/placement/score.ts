@@ -2,7 +2,7 @@
  * Ranks the eligible nodes.
  *
  * Other nodes are preferred to the submitter, because a task is given to the mesh in order to use it. Among them, the one with the fewest points
- * wins. One point is worth one running task, so a person can see what it would take to change the result. The points are a sum of parts, and each
+ * wins. One point is worth one idle core or one running task, so a person can see what it would take to change the result. The points are a sum of parts, and each
  * part has its reason, so that the mesh can tell why another node was preferred. Comparing the parts one after the other was rejected, because an idle
  * machine behind a VPN would then get no tasks as long as there is a crowded one nearby.
  *
@@ -10,7 +10,9 @@
  * share, the same question always has the same answer, and a node that comes or goes changes only its own share. A random choice was rejected because
  * it cannot be repeated for an explanation, and a choice by name because it would fill one node first.
  */
+
 import type { PeerId, Reason, Resources, TaskId } from '../base/index.ts'
+import { idleCores } from './capacity.ts'
 import { type Device, fitDevices } from './devices.ts'
 import type { Candidate, PlacementPolicy, PlacementTask, Score } from './plan.ts'
 
@@ -33,6 +35,9 @@ const LINK_POINTS = { local: 0, lan: 0, overlay: 2, cloud: 8 } as const
 const RTT_STEP_MS = 20
 const RTT_POINTS_MAX = 8
 const OWNER_POINTS = { first: -8, normal: 0, last: 1000 } as const
+/** A machine that is lent first wins against larger ones while it has an idle core. */
+const FIRST_AND_IDLE_POINTS = -500
+const BATTERY_POINTS = 2000
 /** Points for each GPU that would stay unused, because a task that needs several GPUs could use them. */
 const SPARE_GPU_POINTS = 4
 /** The step between common sizes of GPU memory: 8, 16, 24, 32, 48 and 80 GiB. */
@@ -42,15 +47,18 @@ const PROBATION_POINTS = 100
 
 export function scoreOf(
   { resources }: PlacementTask,
-  { runningTasks, surface, rttMs = 0, lending, machine }: Candidate,
+  { runningTasks, surface, rttMs = 0, lending, machine, capacity }: Candidate,
   { isScored }: PlacementPolicy,
 ): Score {
   if (!isScored) return { load: runningTasks, link: 0, fit: 0, owner: 0 }
+  // A task with GPUs goes to the smallest machine that is enough, however many cores the others have.
+  const idle = capacity === undefined || (resources.gpus ?? 0) > 0 ? -runningTasks : idleCores(capacity)
+  const owner = lending === 'first' && idle >= 1 ? FIRST_AND_IDLE_POINTS : OWNER_POINTS[lending]
   return {
-    load: runningTasks,
+    load: 0 - Math.floor(idle),
     link: LINK_POINTS[surface] + Math.min(Math.floor(rttMs / RTT_STEP_MS), RTT_POINTS_MAX),
     fit: fitOf(resources, machine?.gpus ?? []),
-    owner: OWNER_POINTS[lending],
+    owner: capacity?.isOnBattery === true ? BATTERY_POINTS : owner,
   }
 }
 

@@ -6,10 +6,14 @@
  * session, the oldest task comes first. Deficit round robin was rejected, because its credits depend on past use, which people do not see.
  *
  * A task that fits on no node is skipped, so that no GPU stays idle for it. To keep smaller tasks from overtaking it for ever, the node that is closest to
- * fitting is reserved for it after `LIMITS.passedOverMsMax`. That node then gets no other tasks with GPUs.
+ * fitting is reserved for it after `LIMITS.passedOverMsMax`. That node then gets no other tasks with GPUs. For cores and memory,
+ * the line at each worker does this (`node/worker/reservation-line.ts`).
  */
+
 import { LIMITS, type PeerId, present, type TaskId } from '../base/index.ts'
+import { withReservation } from './capacity.ts'
 import { fitDevices } from './devices.ts'
+import { reservesWithoutGpus } from './filling.ts'
 import { choose } from './place.ts'
 import type { Candidate, Choice, PlacementPolicy, PlacementTask } from './plan.ts'
 
@@ -60,7 +64,7 @@ export function placeWaiting(
     }
     for (const [at, node] of nodesOf(choice, nodes)) {
       if (choice.surface !== 'none') nodes[at] = withTask(node, task)
-      else if (waitedMs >= LIMITS.passedOverMsMax && !reserved.has(node.peer)) {
+      else if (waitedMs >= LIMITS.passedOverMsMax && !reserved.has(node.peer) && !reservesWithoutGpus(task)) {
         reserved.set(node.peer, task.id)
         nodes[at] = { ...node, reservedFor: task.id }
       }
@@ -82,7 +86,13 @@ function nodesOf(choice: Choice, nodes: readonly Candidate[]): readonly (readonl
 export const weightOf = ({ resources }: PlacementTask): number => Math.max(1, resources.gpus ?? 0)
 
 /** The node as it will be when it also runs the task. */
-export function withTask(node: Candidate, { resources }: PlacementTask): Candidate {
+export function withTask(node: Candidate, task: PlacementTask): Candidate {
+  const { capacity } = node
+  return { ...withGpusOf(node, task), ...(capacity && { capacity: withReservation(capacity, task) }) }
+}
+
+/** The same without its cores and memory. */
+export function withGpusOf(node: Candidate, { resources }: PlacementTask): Candidate {
   const { machine, runningTasks } = node
   const taken = new Set(machine === undefined ? [] : fitDevices(resources, machine.gpus)?.devices)
   const { share_gpu, min_vram_mib: vram = 0 } = resources

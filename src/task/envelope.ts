@@ -1,5 +1,5 @@
 import { z } from 'zod'
-import { bootMs, CodedError, type PeerId, resourcesSchema, type UnixMs } from '../base/index.ts'
+import { bootMs, CodedError, LIMITS, type PeerId, resourcesSchema, type UnixMs } from '../base/index.ts'
 import { attemptNameIn } from './attempt-name.ts'
 import type { Envelope, TaskMessage } from './messages.ts'
 import type { OfferRecord } from './offer-record.ts'
@@ -12,6 +12,7 @@ const payloadSchema = z
   .object({
     task_description: z.string(),
     resources: resourcesSchema.optional(),
+    priority: z.int().min(0).max(LIMITS.taskPriorityMax).optional().catch(undefined),
     shared: sharedFactsSchema.optional().catch(undefined),
   })
   .and(workSchema)
@@ -67,7 +68,7 @@ export function offerFromCancel(
   }
 }
 
-function payloadOf(payload: string): Pick<OfferRecord, 'work' | 'resources' | 'shared'> {
+function payloadOf(payload: string): Pick<OfferRecord, 'work' | 'resources' | 'priority' | 'shared'> {
   let value: unknown
   try {
     value = JSON.parse(payload)
@@ -78,7 +79,8 @@ function payloadOf(payload: string): Pick<OfferRecord, 'work' | 'resources' | 's
   if (parsed.success) {
     const { data } = parsed
     const work = 'command' in data ? { command: data.command } : { function: data.function }
-    return { work, resources: data.resources, ...(data.shared && { shared: data.shared }) }
+    const { resources, priority, shared } = data
+    return { work, resources, ...(priority !== undefined && { priority }), ...(shared && { shared }) }
   }
   const issue = parsed.error.issues[0]
   const where = issue?.path.join('.') ?? ''

@@ -2,6 +2,8 @@
  * task: the life of a task at its submitter and at its worker. Each is a pure core. The messages between them and the
  * records of their journals are here too.
  */
+
+export { removalOf, rowsOf, tasksIn } from './array-list.ts'
 export {
   type AttemptFields,
   type AttemptName,
@@ -45,10 +47,21 @@ export { SubmittedTask } from './submitted-task.ts'
 export type {
   OrderedEffect,
   RoundObstacle,
+  Shortage,
   SubmitterEffect,
   SubmitterEvent,
 } from './submitter-events.ts'
-export { indexAt, isArrayAtWork, memberId, newArray, notCompleted } from './task-array.ts'
+export {
+  countsOf,
+  indexAt,
+  isArrayAtWork,
+  labelAt,
+  makesMore,
+  memberId,
+  newArray,
+  notCompleted,
+  positionOf,
+} from './task-array.ts'
 export { addHomes } from './task-folder.ts'
 export { isInRound, machinesText, membersOf, obstacleOfMember } from './task-group.ts'
 export {
@@ -63,6 +76,7 @@ export {
   knownOutputEndOf,
   maySave,
   newTaskRecord,
+  outputEndOf,
   type TaskChange,
   type TaskRecord,
 } from './task-record.ts'

@@ -194,6 +194,13 @@ export function isAboutTheTask(cause: EndCause): boolean {
   return cause === 'exited' || cause === 'spawn-failed' || cause === 'timeout' || cause === 'cancelled'
 }
 
+export const usageSchema = z.object({
+  cpuMs: count,
+  peakMemoryMib: count.optional(),
+  peakGpuMemoryMib: count.optional(),
+})
+export type Usage = z.output<typeof usageSchema>
+
 export const outcomeSchema = z.object({
   cause: endCauseSchema,
   exitCode: z.number().int().optional(),
@@ -222,6 +229,8 @@ export const outcomeSchema = z.object({
   inputBytes: z.number().int().positive().optional(),
   /** Additive: how long the execution ran, by the clock of the worker. */
   ranMs: count.optional(),
+  /** Additive: what the command has used. A peak is missing when the command was too short to measure it. */
+  usage: usageSchema.optional(),
   /** Additive: how long the worker slept or stood still shortly before this end. */
   sleptMs: z.number().int().positive().optional(),
   /** Additive: what the command made or changed in the uploaded folder. The worker keeps it for the submitter. */

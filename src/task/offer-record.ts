@@ -35,6 +35,8 @@ const recordSchema = z.object({
   work: workSchema.optional(),
   /** The resources of this machine that the task needs. */
   resources: resourcesSchema.optional(),
+  /** Its place in the line for cores and memory. */
+  priority: z.number().optional(),
   shared: sharedFactsSchema.optional(),
   state: z.enum(OFFER_STATES),
   stopCause: z.enum(Object.keys(STOPS) as [StopCause, ...StopCause[]]).optional(),

@@ -17,7 +17,14 @@
  * Pure: an event goes in, and effects come out in the order in which they must be carried out.
  */
 
-import { type LeaseId, type PeerId, type Reason, type TaskId, unreachable } from '../base/index.ts'
+import {
+  isShortage,
+  type LeaseId,
+  type PeerId,
+  type Reason,
+  type TaskId,
+  unreachable,
+} from '../base/index.ts'
 import { lossSeen } from './after-sleep.ts'
 import { type AttemptName, attemptNameIn, isSameAttempt } from './attempt-name.ts'
 import { AttemptOutcome } from './attempt-outcome.ts'
@@ -29,8 +36,8 @@ import { endsHold } from './holds.ts'
 import type { TaskMessage } from './messages.ts'
 import { type Home, isPlacedAnew, NewestAttempt } from './newest-attempt.ts'
 import { RecordKeeper } from './record-keeper.ts'
-import type { SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
-import { isArrayAtWork, memberEnded } from './task-array.ts'
+import type { Shortage, SubmitterEffect, SubmitterEvent, TaskTime } from './submitter-events.ts'
+import { isArrayAtWork, onArrayEvent } from './task-array.ts'
 import { noteFolder } from './task-folder.ts'
 import { beginRound, isInRound, onRoundEvent } from './task-group.ts'
 import type { TaskRecord } from './task-record.ts'
@@ -142,8 +149,10 @@ export class SubmittedTask {
       case 'hold-checked':
       case 'dependency-ended':
         return endsHold(this.book, event) ? this.place({}) : undefined
+      case 'member-made':
       case 'member-ended':
-        return memberEnded(this.book, event)
+      case 'members-checked':
+        return onArrayEvent(this.book, event)
       case 'round-agreed':
       case 'round-noted':
       case 'round-ended':
@@ -167,11 +176,19 @@ export class SubmittedTask {
     else this.onPlaced({ type: 'placed', ...machine, reason: 'requested_node' })
   }
 
-  private place({ detail, patient = false }: { detail?: string; patient?: boolean }): void {
+  private place({
+    detail,
+    patient = false,
+    short,
+  }: {
+    detail?: string
+    patient?: boolean
+    short?: Shortage
+  }): void {
     if (isMember(this.record.work)) return this.book.cancelled(detail)
     setAttemptAside(this.book)
     this.book.enter('placing', { detail })
-    this.book.do({ type: 'place', exclude: this.record.refusedBy, patient })
+    this.book.do({ type: 'place', exclude: this.record.refusedBy, patient, ...(short && { short }) })
   }
 
   private onPlaced({ peer, nodeId, reason, detail, group }: PlacedEvent): void {
@@ -318,6 +335,7 @@ export class SubmittedTask {
     // A worker journals an attempt that is bound by its offer before it starts the command.
     const isUnbegun = isFirst || (!started && !attached && bound === 'named_node')
     if (this.endsHere(isUnbegun)) return
+    if (isUnbegun && isShortage(detail)) return this.waitInLine(detail)
     const isHome = this.attempt.isAtHome && !this.isPlacedAnew
     const mayTryAgain = isHome && !attached && mayBeginAgain(this.record)
     if (mayTryAgain) return this.place({ detail: `refused by this node: ${detail}` })
@@ -328,6 +346,13 @@ export class SubmittedTask {
     if (isFirst || this.attempt.isAtHome)
       return this.tryWithout('offer_refused', `refused: ${detail}`, PASSING_REFUSALS.has(detail))
     this.fallback.begin('worker_lost', `${nodeId} knows nothing of it any more: ${detail}`)
+  }
+
+  /** Another task was quicker, which says nothing about this one. */
+  private waitInLine(reason: Shortage['reason']): void {
+    const { peer, nodeId } = this.attempt.current
+    this.book.update({ declined: (this.record.declined ?? 0) + 1 })
+    this.place({ detail: `${nodeId} refused: ${reason}`, short: { peer, reason } })
   }
 
   /**

@@ -5,7 +5,7 @@ import type { AttemptName } from './attempt-name.ts'
 import type { BindCause, Binding } from './binding.ts'
 import type { Meeting } from './group-messages.ts'
 import type { GrantedLease, LeaseTerms } from './lease-start.ts'
-import type { FilesProgress, TaskMessage } from './messages.ts'
+import type { FilesProgress, TaskMessage, Usage } from './messages.ts'
 import type { Attempt, ComeHome, EarlierAttempt, TaskChange, TaskRecord } from './task-record.ts'
 
 /** The time of an event, by the wall clock for the history and by the boot clock for the span of a lease. */
@@ -66,11 +66,16 @@ export type SubmitterEvent =
       readonly taskId: TaskRecord['taskId']
       readonly failure: string | undefined
     }
+  /** The next member of an array has its turn. */
+  | { readonly type: 'member-made' }
+  /** An array that will make no more members may have no unfinished ones either. */
+  | { readonly type: 'members-checked' }
   | {
       readonly type: 'member-ended'
       readonly position: number
       readonly isCompleted: boolean
       readonly how: string
+      readonly usage?: Usage | undefined
       readonly home?: ComeHome | undefined
     }
   | {
@@ -113,10 +118,21 @@ export interface Review {
 
 export type SubmitterEffect = PromptEffect | OrderedEffect
 
+/** A worker has refused a task for lack of free cores or memory. */
+export interface Shortage {
+  readonly peer: PeerId
+  readonly reason: 'cores_taken' | 'memory_taken'
+}
+
 /** Effects that may begin at once, without waiting for the disk. */
 type PromptEffect =
   /** `patient`: this node has just started and does not know all members yet. */
-  | { readonly type: 'place'; readonly exclude: readonly PeerId[]; readonly patient: boolean }
+  | {
+      readonly type: 'place'
+      readonly exclude: readonly PeerId[]
+      readonly patient: boolean
+      readonly short?: Shortage
+    }
   /** `again`: the last request failed. After a crash, a lease that belongs to no known task runs out by itself. */
   | { readonly type: 'request-lease'; readonly holder: PeerId; readonly again: boolean }
   | { readonly type: 'take-back-lease'; readonly leaseId: LeaseId }

@@ -27,6 +27,7 @@ export function envelopeMessage(
       task_description: describeWork(task.work),
       ...task.work,
       resources: task.demand.resources,
+      priority: task.demand.priority,
       session_id: task.demand.session,
       shared: isShared ? sharedFactsOf(task, attempt) : undefined,
     }),

@@ -2,8 +2,9 @@
  * An array is a task that executes nothing itself. Its record says which members are to exist, and its output has a line for each
  * one that has ended. Members are named by their position, which counts from 0.
  */
-import { present, type TaskId, taskId } from '../base/index.ts'
-import { numbersOf, type Ranges, rangesText, sizeOfRanges } from '../base/values/index.ts'
+import { assert, present, type TaskId, taskId, type UnixMs } from '../base/index.ts'
+import { numbersOf, type Ranges, rangesText, sizeOfRanges, withNumber } from '../base/values/index.ts'
+import type { Usage } from './messages.ts'
 import type { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
 import { addHomes } from './task-folder.ts'
@@ -14,10 +15,10 @@ type TaskArray = NonNullable<TaskRecord['array']>
 /** A longer list of scattered numbers would fill the screen. */
 const RANGES_SHOWN_CHARS_MAX = 200
 
-export function newArray(indices: Ranges, atOnce: number): TaskArray {
-  const next = Math.min(atOnce, sizeOfRanges(indices))
-  return { indices, atOnce, next, open: Array.from({ length: next }, (_, position) => position), failed: [] }
-}
+export const newArray = (list: Omit<TaskArray, 'next' | 'open' | 'failed'>): TaskArray => ({
+  ...list,
+  ...{ next: 0, open: [], failed: [] },
+})
 
 /** From then on the array ends only with its last member. */
 export const isArrayAtWork = ({ state, reason }: TaskRecord): boolean =>
@@ -27,61 +28,114 @@ export const isArrayAtWork = ({ state, reason }: TaskRecord): boolean =>
 export const memberId = (array: TaskId, position: number): TaskId =>
   taskId(String(Number(array) + 1 + position))
 
-export function indexAt({ indices }: TaskArray, position: number): number {
-  let left = position
-  for (const [first, last] of indices) {
-    if (first + left <= last) return first + left
-    left -= last - first + 1
+export const positionOf = (array: TaskId, member: TaskId): number => Number(member) - Number(array) - 1
+
+/** For each range, the position of its first member, and at last the size. `0-200000:2` has a range for every member. */
+const starts = new WeakMap<Ranges, readonly number[]>()
+
+function startsOf({ indices }: TaskArray): readonly number[] {
+  let sum = 0
+  const known = starts.get(indices) ?? [0, ...indices.map(([first, last]) => (sum += last - first + 1))]
+  starts.set(indices, known)
+  return known
+}
+
+const sizeOf = (array: TaskArray): number => startsOf(array).at(-1) ?? 0
+
+export function indexAt(array: TaskArray, position: number): number {
+  const all = startsOf(array)
+  let [low, high] = [0, all.length - 1]
+  while (high - low > 1) {
+    const middle = (low + high) >>> 1
+    if ((all[middle] ?? 0) <= position) low = middle
+    else high = middle
   }
-  return present<number>(undefined, `member ${position} of an array`)
+  assert(position < sizeOf(array), `an array has the member ${position}`)
+  return present(array.indices[low], 'a range')[0] + position - (all[low] ?? 0)
+}
+
+/** What people call a member: its line, its machine, or its number. */
+export function labelAt(array: TaskArray, position: number): string {
+  const index = indexAt(array, position)
+  return (array.lines ?? array.machines)?.[index - 1] ?? String(index)
 }
 
 /** The numbers of the members that ended without success, are unfinished, or were never made. */
 export const notCompleted = (array: TaskArray): readonly number[] => [
-  ...array.failed,
+  ...numbersOf(array.failed),
   ...array.open.map((position) => indexAt(array, position)),
-  ...numbersOf(array.indices).slice(array.next),
+  ...Array.from({ length: sizeOf(array) - array.next }, (_, at) => indexAt(array, array.next + at)),
 ]
 
-export function progressText({ indices, next, open, failed }: TaskArray): string {
-  const failures = failed.length === 0 ? '' : `, and ${failed.length} without success`
-  return `has ${next - open.length - failed.length} of ${sizeOfRanges(indices)} members completed${failures}`
+export function countsOf(array: TaskArray): Record<'size' | 'completed' | 'failed' | 'unfinished', number> {
+  const [failed, unfinished] = [sizeOfRanges(array.failed), array.open.length]
+  return { size: sizeOf(array), completed: array.next - unfinished - failed, failed, unfinished }
 }
 
-export function memberEnded(
+export function progressText(array: TaskArray): string {
+  const { size, completed, failed } = countsOf(array)
+  return `has ${completed} of ${size} members completed${failed === 0 ? '' : `, and ${failed} without success`}`
+}
+
+export const makesMore = ({ array, cancelRequested, deadlineUnixMs }: TaskRecord, now: UnixMs): boolean =>
+  array !== undefined && array.next < sizeOf(array) && !cancelRequested && now < (deadlineUnixMs ?? now + 1)
+
+/**
+ * A new member needs no write, because a restarted node finds it by its id. An end does, and the member stays in the journal until then.
+ */
+export function onArrayEvent(
   book: RecordKeeper,
-  { position, isCompleted, how, home }: Extract<SubmitterEvent, { type: 'member-ended' }>,
+  event: Extract<SubmitterEvent, { type: 'member-made' | 'member-ended' | 'members-checked' }>,
 ): void {
-  const { array: before, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = book.record
-  if (before?.open.includes(position) !== true) return
-  const { indices, next } = before
+  const { array } = book.record
+  if (array === undefined) return
+  if (event.type === 'member-made')
+    return book.update({ array: { ...array, next: array.next + 1, open: [...array.open, array.next] } })
+  if (event.type === 'member-ended' && array.open.includes(event.position)) memberEnded(book, array, event)
+  if (book.record.array?.open.length === 0 && !makesMore(book.record, book.now.wall))
+    end(book, book.record.array)
+}
+
+function memberEnded(
+  book: RecordKeeper,
+  before: TaskArray,
+  { position, isCompleted, how, home, usage }: Extract<SubmitterEvent, { type: 'member-ended' }>,
+): void {
   const index = indexAt(before, position)
-  const isLate = book.now.wall >= deadlineUnixMs
-  const made = next < sizeOfRanges(indices) && !cancelRequested && !isLate ? [next] : []
-  const open = [...before.open.filter((one) => one !== position), ...made]
-  const failed = isCompleted ? before.failed : [...before.failed, index]
-  const array = { ...before, next: next + made.length, open, failed }
+  const open = before.open.filter((one) => one !== position)
   const { folder } = book.record
-  book.update({ array })
+  const failed = isCompleted ? before.failed : withNumber(before.failed, index)
+  book.update({ array: { ...before, open, failed, ...(usage && { usage: together(usage, before.usage) }) } })
   if (folder !== undefined && home?.state === 'home')
     book.update({
       folder: { ...folder, home: folder.home === undefined ? home : addHomes(folder.home, home) },
     })
   book.mustWrite()
-  print(book, `${index}: ${how}${besideText(home)}`)
-  if (open.length > 0) return
+  const line = before.lines === undefined ? '' : ` ${JSON.stringify(labelAt(before, position))}`
+  print(book, `${index}${line}: ${how}${besideText(home)}`)
+}
+
+function together(one: Usage, other: Usage = { cpuMs: 0 }): Usage {
+  const higher = (peak: keyof Usage): number | undefined =>
+    Math.max(one[peak] ?? 0, other[peak] ?? 0) || undefined
+  return {
+    cpuMs: one.cpuMs + other.cpuMs,
+    peakMemoryMib: higher('peakMemoryMib'),
+    peakGpuMemoryMib: higher('peakGpuMemoryMib'),
+  }
+}
+
+function end(book: RecordKeeper, array: TaskArray): void {
+  const { taskId, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = book.record
   const missing = notCompleted(array)
   if (missing.length === 0) return book.finish('completed', { reason: 'array_ended' })
   const ranges = rangesText(missing)
-  const byHand =
-    ranges.length > RANGES_SHOWN_CHARS_MAX ? '' : `, or submit another command with --array ${ranges}`
-  print(
-    book,
-    `To repeat the members that did not complete, run \`populi retry --failed ${book.record.taskId}\`${byHand}`,
-  )
-  const error = `${missing.length} of ${sizeOfRanges(indices)} members did not complete; \`populi logs ${book.record.taskId}\` names them`
+  const isTypable = ranges.length <= RANGES_SHOWN_CHARS_MAX && (array.lines ?? array.machines) === undefined
+  const byHand = isTypable ? `, or submit another command with --array ${ranges}` : ''
+  print(book, `To repeat the members that did not complete, run \`populi retry --failed ${taskId}\`${byHand}`)
+  const error = `${missing.length} of ${sizeOf(array)} members did not complete; \`populi logs ${taskId}\` names them`
   if (cancelRequested) book.cancelled(error)
-  else book.finish('failed', { reason: isLate ? 'timed_out' : 'array_ended', error })
+  else book.finish('failed', { reason: book.now.wall >= deadlineUnixMs ? 'timed_out' : 'array_ended', error })
 }
 
 function besideText(home: ComeHome | undefined): string {

@@ -9,10 +9,12 @@ import {
   type TaskId,
   type UnixMs,
 } from '../base/index.ts'
+import type { Ranges } from '../base/values/index.ts'
+import { rangesOf } from '../base/values/index.ts'
 import type { BindCause } from './binding.ts'
 import { meetingSchema } from './group-messages.ts'
 import { leaseStartSchema } from './lease-start.ts'
-import { endCauseSchema, outcomeSchema } from './messages.ts'
+import { endCauseSchema, outcomeSchema, usageSchema } from './messages.ts'
 import { decodeRecord, encodeRecord } from './record-codec.ts'
 import { runChangeSchema } from './run-states.ts'
 import { groupMembersSchema, workSchema } from './work.ts'
@@ -147,14 +149,31 @@ const folderSchema = z.object({
   home: comeHomeSchema.optional(),
 })
 
-const arraySchema = z.object({
-  atOnce: z.number(),
-  indices: z.array(z.tuple([z.number(), z.number()]).readonly()).readonly(),
+const rangeSchema = z.tuple([z.number(), z.number()]).readonly()
+
+/** What never changes about an array. The journal has a long list apart from the record (`array-list.ts`). */
+export const arrayListSchema = z.object({
+  indices: z.array(rangeSchema).readonly(),
+  /** For each index from 1, the line of `--each`. */
+  lines: z.array(z.string()).readonly().optional(),
+  /** For each index from 1, the machine of `--everywhere`. */
+  machines: z.array(branded<NodeId>()).readonly().optional(),
+})
+
+const arraySchema = arrayListSchema.extend({
+  /** Absent: the members take what is free. */
+  atOnce: z.number().optional(),
   /** The positions of the unfinished members, and that of the first one that has had no turn. */
   open: z.array(z.number()),
   next: z.number(),
-  /** The indices of the members that have ended without success. */
-  failed: z.array(z.number()),
+  /** The CPU time of all members that have ended, and the highest peaks among them. */
+  usage: usageSchema.optional(),
+  /** The indices of the members that have ended without success. Version 0.2 wrote them one by one. */
+  failed: z
+    .array(z.union([z.number(), rangeSchema]))
+    .transform(
+      (all): Ranges => (all.every((one) => typeof one === 'number') ? rangesOf(all) : (all as Ranges)),
+    ),
 })
 
 const groupSchema = z.object({
@@ -177,6 +196,8 @@ const recordSchema = z.object({
   name: z.string().optional(),
   /** The array or group of which it is a member. */
   partOf: branded<TaskId>().optional(),
+  /** A member that counts as one core, although its user has asked for none. */
+  isFiller: z.boolean().optional(),
   /** The machine that has handed the task over to this one. */
   typedOn: branded<NodeId>().optional(),
   /** The task is a run of this schedule, and gets a lease only while this machine has that run. */
@@ -318,6 +339,7 @@ export function newTaskRecord(init: {
   work: TaskRecord['work']
   name?: string | undefined
   partOf?: TaskId | undefined
+  isFiller?: boolean | undefined
   typedOn?: NodeId | undefined
   channel?: TaskRecord['channel']
   on: string | undefined

@@ -14,7 +14,7 @@ it('submit reads lists and ranges as people write them', async () => {
         [0, 0],
         [7, 10],
       ],
-      atOnce: 4,
+      atOnce: undefined,
     },
     after: [
       { taskId: '5', anyEnd: false },

@@ -144,5 +144,9 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'rules',
   'models_version',
   'wake_cards',
+  'capacity',
+  'reserved',
+  'other_use',
+  'on_battery',
   'record_version',
 ]

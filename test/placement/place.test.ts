@@ -238,7 +238,7 @@ describe('explain', () => {
       "attic (lan): the node is the best one for the task and runs it under a lease
         attic  yes: the node is the best one for the task and runs it under a lease
         cabin  no:  the node did not answer a moment ago, so it gets no new tasks; the node has no connection to the node where the task was submitted
-        desk   yes: the node could run the task, but it runs more tasks than the chosen node
+        desk   yes: the node could run the task, but it has fewer idle cores or more tasks than the chosen node
         here   yes: the node could run the task, but other nodes are preferred to the one where it was submitted"
     `)
   })

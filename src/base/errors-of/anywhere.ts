@@ -51,6 +51,6 @@ export const ANYWHERE_ERRORS = {
     'task {taskId} has ended, and only its short record is kept',
     410,
     3,
-    '`populi task {taskId}` shows its command and its outcome',
+    '`populi task {taskId}` shows its command and its outcome; for a member of an array, `populi logs --labels ARRAY` has its output',
   ),
 } as const satisfies Record<string, ErrorEntry>

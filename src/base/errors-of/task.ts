@@ -63,6 +63,30 @@ export const TASK_ERRORS = {
     2,
     'leave one of the two out',
   ),
+  'task.options_clash': entry(
+    '`{other}` does not work together with `{option}`',
+    400,
+    2,
+    'leave one of the two out',
+  ),
+  'task.line_in_script': entry(
+    'a placeholder such as `{}` stands inside the script for {program}, which would run parts of a line as code',
+    400,
+    2,
+    'let the script read the variable POPULI_ARRAY_LINE or its first argument, as in `sh -c \'gzip "$1"\'`',
+  ),
+  'task.array_goes_on': entry(
+    'the node has stopped, and the array {taskId} goes on when it is back',
+    503,
+    5,
+    'start it with `populi up`; then `populi logs -f --members {taskId}` follows the array, and `populi cancel {taskId}` ends it',
+  ),
+  'task.nowhere': entry(
+    'no machine that is on and lends itself can run the command',
+    409,
+    4,
+    '`populi nodes` lists the machines; `populi lend on` on a machine lets it run commands',
+  ),
   'task.is_group': entry(
     'task {taskId} has several machines, and this command is for one of them',
     409,

@@ -22,6 +22,8 @@ export const ANYWHERE_LIMITS = {
   taskLostMsMax: 600_000,
   /** Tasks of one machine that it has handed over and that are unfinished. Further ones stay with it. */
   handedOverMax: 1024,
+  /** A task that is handed over, as JSON, with the list of `--each`: what one message holds. A larger one stays with its machine. */
+  handedRequestBytesMax: 1_000_000,
   /** Tasks about which a keeper reports in one answer. The next request asks about the others. */
   reportedTasksMax: 50,
   /** How long a hand-over without an answer is repeated. Then the task fails, because the keeper may forget its answer. */

@@ -1,4 +1,6 @@
-/** The part of the limits about retries, dependencies and arrays. */
+import { MiB } from '../units.ts'
+
+/** The part of the limits about retries, dependencies, arrays and reservations. */
 export const BATCH_LIMITS = {
   /** Retries of one task, whose pauses add up to three hours. A higher number is refused. */
   retriesMax: 9,
@@ -9,7 +11,25 @@ export const BATCH_LIMITS = {
   /** Tasks that one task can wait for: as many as a node can have unfinished. More are refused. */
   dependenciesMax: 256,
   /** Members of one array. More are refused. */
-  arrayMembersMax: 10_000,
-  /** Unfinished members of one array: half of the unfinished tasks that a node can have. A higher number is refused. */
-  arrayAtOnceMax: 128,
+  arrayMembersMax: 1_000_000,
+  /** The list of `--each`: 200,000 paths of 80 characters. A longer one is refused. */
+  arrayListBytesMax: 16 * MiB,
+  /** Unfinished members of one array. A higher `--at-once` is refused, and without that option further members wait. */
+  arrayAtOnceMax: 512,
+  /** Unfinished members of all arrays of one node, besides its other tasks. Further members wait. */
+  arraysOpenMembersMax: 1024,
+  /** Short members are offered ahead, until a worker has this much work for each core. Then no core waits for the network or the disk. */
+  membersAheadMsMax: 400,
+  /** The same as a number of members for each core. */
+  membersAheadMax: 32,
+  /** Tasks with reserved cores that one worker runs at a time, besides its other tasks. Further ones wait. */
+  workerReservationsMax: 176,
+  /** How long an offer waits at its worker for cores or memory. Then it is refused, and the task waits at its submitter. */
+  offerWaitMsMax: 1000,
+  /** Offers that wait at one worker. Further ones are decided at once. */
+  waitingOffersMax: 512,
+  /** Tasks of one submitter that stand in line at one worker. Its other waiting tasks follow in their turn. */
+  claimsMax: 8,
+  /** Submitters whose reservations a node's record lists one by one. The others are added up. */
+  recordedSubmittersMax: 8,
 } as const

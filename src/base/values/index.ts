@@ -15,7 +15,16 @@ export {
   pathVariable,
   withPath,
 } from './path-names.ts'
-export { numbersOf, type Ranges, rangesKind, rangesOf, rangesText, sizeOfRanges } from './ranges.ts'
+export { hasPlaceholder, withPlaceholders } from './placeholders.ts'
+export {
+  numbersOf,
+  type Ranges,
+  rangesKind,
+  rangesOf,
+  rangesText,
+  sizeOfRanges,
+  withNumber,
+} from './ranges.ts'
 export {
   olderNumber,
   olderOff,

@@ -19,6 +19,16 @@ export function rangesOf(numbers: readonly number[]): Ranges {
   return ranges
 }
 
+/** @param number is not in the ranges yet. The search begins at their end. */
+export function withNumber(ranges: Ranges, number: number): Ranges {
+  const at = ranges.findLastIndex(([first]) => first < number)
+  const [before, after] = [ranges[at], ranges[at + 1]]
+  const joinsBefore = before?.[1] === number - 1
+  const joinsAfter = after?.[0] === number + 1
+  const joined = [joinsBefore ? before[0] : number, joinsAfter ? after[1] : number] as const
+  return ranges.toSpliced(joinsBefore ? at : at + 1, Number(joinsBefore) + Number(joinsAfter), joined)
+}
+
 /** Such as `3,7-9`. */
 export const rangesText = (numbers: readonly number[]): string =>
   rangesOf(numbers)

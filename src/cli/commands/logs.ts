@@ -1,6 +1,7 @@
 import type { Command } from 'commander'
 import { unreachable } from '../../base/index.ts'
 import { type LogEvent, type LogRequest, toJson } from '../../node/control/index.ts'
+import { refuseBeside } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { attemptOption, tailOption } from '../options.ts'
@@ -10,6 +11,8 @@ import { sayIfAway } from './wait.ts'
 
 interface LogsOptions {
   readonly follow?: boolean
+  readonly members?: boolean
+  readonly labels?: boolean
   readonly attempt?: number
   readonly tail?: LogRequest['tail']
 }
@@ -21,16 +24,27 @@ export function addLogs(cli: Cli, program: Command): void {
     description:
       'Prints the output byte for byte, on standard output and standard error as the task did. A node keeps the newest 64 MiB of it, and less on a full disk. A message on standard error tells how much is missing. With -f, the command follows the output until the task has ended. Ctrl-C ends only the printing, not the task. To get the exit code of the task, use `populi wait`.',
     examples: ['populi logs -f last', 'populi logs --tail 20 4711'],
-    run: async ({ follow = false, tail, attempt }, [id = '']) => {
-      await refuseOlderNode(cli, { '--attempt': attempt }, '0.3')
+    run: async ({ follow = false, tail, attempt, labels, members = labels }, [id = '']) => {
+      if (members) refuseBeside('--members', { '--tail': tail, '--attempt': attempt })
+      await refuseOlderNode(cli, { '--attempt': attempt, '--members': members }, '0.3')
       const task = await cli.task(id)
-      const request = { follow, tail, ...(attempt === undefined ? {} : { attempt }) }
+      const request = {
+        follow,
+        tail,
+        ...(attempt === undefined ? {} : { attempt }),
+        ...(members && { members, labels }),
+      }
       if (follow) await sayIfAway(cli, task)
       await cli.client.logs(task, request, (event) => printLog(cli, `task ${task}`, event), cli.untilEnd)
     },
   })
     .argument('<id>', 'id or name of the task, or `last`')
     .option('-f, --follow', 'follow the output until the task has ended')
+    .option(
+      '--members',
+      'for an array, print the output of all members in their order, instead of the list of their results',
+    )
+    .option('--labels', 'like --members, and begin each line with the number or the line of its member')
     .option(
       '--tail <amount>',
       'print only the end of the output: 100 means lines, 64KiB means bytes',

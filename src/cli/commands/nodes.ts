@@ -138,7 +138,13 @@ const COLUMNS: readonly NodeColumn[] = [
     cell: (node) => (node.lastSeenAgoMs === undefined ? 'never' : ago(node.lastSeenAgoMs)),
     isNeeded: ({ status }) => status !== 'alive',
   },
-  { title: 'CORES', align: 'right', cell: (node) => node.cores },
+  { title: 'CORES', align: 'right', cell: ({ cores, givenCores = cores }) => givenCores },
+  {
+    title: 'RESERVED',
+    align: 'right',
+    cell: ({ reservedCores }) => reservedCores && Number(reservedCores.toFixed(2)),
+    isNeeded: ({ reservedCores = 0 }) => reservedCores > 0,
+  },
   {
     title: 'FREE RAM',
     align: 'right',

@@ -2,15 +2,10 @@
  * One call of `populi run`, which turns the events of the node into output, messages and an exit code. It requests the next event after
  * the last one was written, so that a slow reader of the output slows the command down.
  */
-import {
-  type CodedError,
-  LIMITS,
-  type Reason,
-  type TaskId,
-  toCodedError,
-  unreachable,
-} from '../../base/index.ts'
+
+import { CodedError, LIMITS, type Reason, type TaskId, toCodedError, unreachable } from '../../base/index.ts'
 import { type RunEvent, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
+import { ArrayProgress } from '../array-progress.ts'
 import type { Cli } from '../command.ts'
 import { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from '../exit-code.ts'
 import { FilesLine } from '../files-line.ts'
@@ -23,6 +18,9 @@ import { endOf, hintFor, leftText, reasonText, stateColour } from '../render/tas
 import { printable, printableLines } from '../render/text.ts'
 
 type StateEvent = Extract<RunEvent, { type: 'state' }>
+
+/** The exit code of errors that say that the node is gone. */
+const EXIT_UNAVAILABLE = 5
 
 /** These steps usually take milliseconds, and are only told with an unusual reason. */
 const BEFORE_START: ReadonlySet<string> = new Set(['queued', 'placing', 'leasing', 'offered'])
@@ -55,6 +53,7 @@ export class RunSession {
   private interruptedBy: EndingSignal | undefined
   private lastWhy: string | undefined
   private readonly filesLine: FilesLine
+  private readonly progress: ArrayProgress
   private node: string | undefined
   private isRunning = false
   private request: RunRequest | undefined
@@ -69,6 +68,7 @@ export class RunSession {
     this.quiet = quiet
     this.input = input
     this.filesLine = new FilesLine(cli.io)
+    this.progress = new ArrayProgress(cli)
   }
 
   /** @returns the exit code. @throws CodedError when the task has no result. */
@@ -85,12 +85,19 @@ export class RunSession {
       await Promise.race([running, left])
       return this.exitCode
     } catch (thrown) {
+      if (
+        asked.array !== undefined &&
+        this.task !== undefined &&
+        toCodedError(thrown).exitCode === EXIT_UNAVAILABLE
+      )
+        throw new CodedError('task.array_goes_on', { taskId: this.task }, { cause: thrown })
       // A closed terminal accepts no output, and this error can arrive before the signal has its effect.
       const isLeaving = this.leave.signal.aborted || toCodedError(thrown).code === 'output.closed'
       if (this.interruptedBy === undefined || !isLeaving) throw thrown
       return this.exitCode
     } finally {
       release()
+      await this.progress.end().catch(() => undefined)
     }
   }
 
@@ -146,6 +153,7 @@ export class RunSession {
     }
     if (event.type === 'files') return this.filesLine.show(event, this.node)
     await this.filesLine.clear()
+    await (event.type === 'result' ? this.progress.end() : this.progress.clear())
     switch (event.type) {
       case 'folder':
         return this.tell(alongText(event, this.request?.folder?.inside), 'cyan')
@@ -172,6 +180,7 @@ export class RunSession {
     if (this.task !== undefined) return
     this.task = task
     const { client } = this.cli
+    if (this.request?.array !== undefined && !this.quiet) void this.progress.follow([task])
     if (this.input !== undefined) void this.passOn(client.input(task, this.input.pieces))
     if (this.keys !== undefined) void this.passOn(client.keys(task, this.keys))
     this.terminal?.onResized((size) => void client.window(task, size).catch(() => undefined))
@@ -205,6 +214,7 @@ export class RunSession {
   private async tellState(event: StateEvent): Promise<void> {
     // `tellResult` prints these states together with the result.
     if (event.state === 'completed' || event.state === 'failed' || event.state === 'cancelled') return
+    if (event.reason === 'array_at_work') return
     this.node = event.node
     this.isRunning = event.state === 'running'
     const { reason } = event
@@ -257,7 +267,8 @@ export class RunSession {
     const more = lines.map((line) => `\n  ${line}`).join('')
     const home = homeText(task)
     const came = home === undefined ? '' : `; ${home}`
-    const isNews = !ran || task.mayBeRunning === true || task.reason === 'out_of_memory'
+    const isNews =
+      (!ran && task.state !== 'completed') || task.mayBeRunning === true || task.reason === 'out_of_memory'
     const isShown = isNews || (this.terminal !== undefined && home !== undefined)
     await this.tell(`task ${endOf(task)}${came}${more}`, stateColour(task.state), isShown)
     const stays = staysText(task)

@@ -1,7 +1,9 @@
 import type { Command } from 'commander'
 import type { RunRequest } from '../../node/control/index.ts'
+import type { ArrayOptions } from '../array-options.ts'
+import { addArrayOptions, refuseBeside, withArray } from '../array-options.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { refuseForOlderNode } from '../older-node.ts'
+import { refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
@@ -10,7 +12,7 @@ import { runOnTerminal } from '../terminal-session.ts'
 import { addWorkOptions, requestOf, USUAL_OPTIONS, type WorkOptions } from '../work-options.ts'
 import { RunSession } from './run-session.ts'
 
-interface RunOptions extends WorkOptions {
+interface RunOptions extends WorkOptions, ArrayOptions {
   readonly quiet?: boolean
   readonly dryRun?: boolean
   readonly interactive?: boolean
@@ -31,11 +33,20 @@ export function addRun(cli: Cli, program: Command): void {
     examples: [
       'populi run -- nvidia-smi',
       'tar c photos | populi run --on attic -- tar x',
+      'populi run --everywhere -- df -h /',
       'populi run --on attic --env STEPS=500 --timeout 2h -- python3 train.py --fast',
     ],
     run: async (typed, argv) => {
       const options = await withProject(cli, command, typed)
-      const request = requestOf(cli.io, options, argv)
+      const request = await withArray(cli, options, requestOf(cli.io, options, argv))
+      if (request.array !== undefined) {
+        refuseBeside('an array', { '--tty': options.tty, '--interactive': options.interactive })
+        await refuseOlderNode(cli, { '--array': true }, '0.3')
+        if (options.each !== '-' && (await cli.io.hasUnreadInput()))
+          await cli.say(
+            'populi: warning: the members of an array get no standard input; `--each -` makes one for each line of it\n',
+          )
+      }
       await refuseForOlderNode(cli, request)
       if (options.quiet !== true) await sayUnreplaced(cli, request)
       if (options.dryRun === true) return dryRun(cli, request)
@@ -44,13 +55,13 @@ export function addRun(cli: Cli, program: Command): void {
         return
       }
       // Commands on several machines get no input, and the node refuses an explicit wish for it.
-      const hasInput = request.machines === undefined || options.interactive === true
+      const hasInput = (request.machines ?? request.array) === undefined || options.interactive === true
       const input = hasInput ? await cli.io.passedInput(options.interactive === true) : undefined
       const session = new RunSession(cli, { quiet: options.quiet === true, input })
       cli.exitCode = await session.run(request)
     },
   })
-  addWorkOptions(command)
+  addArrayOptions(addWorkOptions(command))
     .option('-t, --tty', 'give the command a terminal, for editors, prompts and progress bars')
     .option('-i, --interactive', 'also pass on what you type in a terminal, line by line')
     .option(

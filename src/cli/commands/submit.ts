@@ -1,8 +1,11 @@
 import type { Command } from 'commander'
-import { type TaskId, toCodedError } from '../../base/index.ts'
+import { reservationOf, type TaskId, toCodedError } from '../../base/index.ts'
 import type { RunRequest, TaskView } from '../../node/control/index.ts'
+import type { ArrayOptions } from '../array-options.ts'
+import { addArrayOptions, withArray } from '../array-options.ts'
 import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { exitCodeOf } from '../exit-code.ts'
 import { FilesLine } from '../files-line.ts'
 import type { CommandText } from '../help/command-text.ts'
 import { refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
@@ -68,13 +71,18 @@ async function doomText(cli: Cli, { after = [] }: RunRequest): Promise<string | 
   return undefined
 }
 
+const watchText = (id: TaskId, { array }: RunRequest): string =>
+  array === undefined
+    ? `\`populi logs -f ${id}\` shows its output`
+    : `\`populi wait ${id}\` shows its progress, and \`populi logs --members ${id}\` the output of its members`
+
 const idLine = (task: TaskView): string => `${task.taskId}\n`
 
 export function addSubmit(cli: Cli, program: Command): void {
-  const command: Command = addCommand<WorkOptions & BatchOptions>(cli, program, 'submit', {
+  const command: Command = addCommand<WorkOptions & BatchOptions & ArrayOptions>(cli, program, 'submit', {
     group: 'run',
     summary: 'run a command in the background and print the id of its task',
-    usualOptions: [...USUAL_OPTIONS, '--checkpoint', '--retries', '--after', '--array', '--keeper'],
+    usualOptions: [...USUAL_OPTIONS, '--checkpoint', '--retries', '--after', '--array', '--each', '--keeper'],
     description:
       'The command keeps running after you log out, and while this node is restarted or away. `populi logs` shows its output. A line on standard error says which machines have to stay on. The command gets no standard input.',
     examples: [
@@ -82,8 +90,9 @@ export function addSubmit(cli: Cli, program: Command): void {
       'id=$(populi submit --deadline 8h -- make all) && populi logs -f $id && populi wait $id',
     ],
     run: async (options, argv) => {
+      const single = requestOf(cli.io, await withProject(cli, command, options), argv)
       const request = {
-        ...requestOf(cli.io, await withProject(cli, command, options), argv),
+        ...(await withArray(cli, options, single)),
         ...(await batchOf(options, (typed) => cli.task(typed))),
         ...(!cli.json && { awaitsStart: true }),
       }
@@ -91,7 +100,12 @@ export function addSubmit(cli: Cli, program: Command): void {
       await sayUnreplaced(cli, request)
       const task = await cli.client.submit(request)
       await cli.answer(task, idLine)
+      const isUnplaced = task.state === 'failed' && task.node === undefined && task.error !== undefined
+      // For other demands, scripts rely on the exit code 0 of version 0.2.
+      if (isUnplaced && reservationOf(request.demand?.resources) !== undefined)
+        cli.exitCode = exitCodeOf(task)
       if (cli.json) return
+      if (isUnplaced) return cli.say(`populi: task ${endOf(task)}\n`)
       const { sent } = task.folder ?? {}
       const remarks = [
         sent && alongText(sent, request.folder?.inside),
@@ -99,11 +113,11 @@ export function addSubmit(cli: Cli, program: Command): void {
         sent && task.state !== 'running' && (task.waits ?? task.submitter) === undefined
           ? unsavedText(sent)
           : undefined,
-        (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
+        options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
         (await doomText(cli, request)) ?? keeperText(task, request),
         await trainingRisk(cli, request, task.taskId),
         // A script needs only the id.
-        cli.io.stdout.isTerminal ? `\`populi logs -f ${task.taskId}\` shows its output` : undefined,
+        cli.io.stdout.isTerminal ? watchText(task.taskId, request) : undefined,
       ]
       for (const remark of remarks) if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
       if (!cli.io.stderr.isTerminal) return
@@ -111,7 +125,7 @@ export function addSubmit(cli: Cli, program: Command): void {
       else if (sent !== undefined && task.members === undefined) await followFiles(cli, task)
     },
   })
-  addBatchOptions(addWorkOptions(command))
+  addBatchOptions(addArrayOptions(addWorkOptions(command)))
 }
 
 export function addRetry(cli: Cli, program: Command): void {

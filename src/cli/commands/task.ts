@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { commandLine } from '../../base/index.ts'
+import { commandLine, memoryText } from '../../base/index.ts'
 import { localIsoText } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
@@ -15,6 +15,9 @@ import {
   stateColour,
 } from '../render/task.ts'
 import { ago, duration } from '../render/time.ts'
+
+/** The start and the end of a shorter run are not known well enough for a mean. */
+const MEAN_MS_MIN = 1000
 
 export function addTask(cli: Cli, program: Command): void {
   addCommand(cli, program, 'task', {
@@ -50,6 +53,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['kind', whole && kindText(whole)],
       ['needs', needsText(task.demand)],
       ['limits', limitsText(task.demand)],
+      ['used', usageText(task)],
       ['work type', task.demand.workType],
       ['priority', task.demand.priority],
       ['session', task.demand.session],
@@ -99,6 +103,23 @@ function kindText({ attached, fallback, demand, members, bound, node }: TaskDeta
       ? 'if no other node can run it, it runs here'
       : 'if its node is lost, it starts again on another suitable node'
   return `${kind}; ${fallback === 'local' ? otherwise : 'if no other node can run it to its end, it fails'}`
+}
+
+/** Such as `12 min of CPU time (3.9 cores on average), 2.1 GiB of memory at most`. */
+function usageText({ usage, runs, array }: TaskDetailView): string | undefined {
+  if (usage === undefined) return undefined
+  const { cpuMs, peakMemoryMib: mib, peakGpuMemoryMib: gpuMib } = usage
+  const start = runs.findLast(({ state }) => state === 'start')
+  const ranMs = start === undefined ? 0 : (runs.at(-1)?.atUnixMs ?? 0) - start.atUnixMs
+  const mean = ranMs < MEAN_MS_MIN ? '' : ` (${(cpuMs / ranMs).toFixed(1)} cores on average)`
+  const most = array === undefined ? 'at most' : 'at most for one member'
+  return [
+    `${duration(cpuMs)} of CPU time${mean}`,
+    mib && `${memoryText(mib)} of memory ${most}`,
+    gpuMib && `${memoryText(gpuMib)} of GPU memory ${most}`,
+  ]
+    .filter(Boolean)
+    .join(', ')
 }
 
 function resultsText({ finalResults, refusedResults }: TaskDetailView): string {

@@ -1,5 +1,6 @@
 import type { Command } from 'commander'
 import type { TaskId } from '../../base/index.ts'
+import { ArrayProgress } from '../array-progress.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOf } from '../exit-code.ts'
 import { homeRemarks, staysText } from '../render/files.ts'
@@ -10,7 +11,7 @@ export function addWait(cli: Cli, program: Command): void {
     group: 'run',
     summary: 'wait until tasks have ended, and return their exit code',
     description:
-      'The exit code is the same as that of `populi run`: 128 + signal number if a signal ended the command, 124 if it reached its time limit, 127 or 126 if it could not be started, and 1 if it could not be run to its end. For several tasks it is the exit code of the first one in the list that failed. Ctrl-C ends only the waiting, not the tasks. With --json, each task is one line.',
+      'The exit code is the same as that of `populi run`: 128 + signal number if a signal ended the command, 124 if it reached its time limit, 127 or 126 if it could not be started, and 1 if it could not be run to its end. For several tasks it is the exit code of the first one in the list that failed. On a terminal, an array has a progress bar. Ctrl-C ends only the waiting, not the tasks. With --json, each task is one line.',
     examples: ['populi wait 4711', 'populi wait 4711 4712 || echo one of them failed'],
     run: async ({ quiet = false }, ids) => {
       cli.exitCode = await wait(cli, ids, quiet)
@@ -31,12 +32,15 @@ export async function sayIfAway(cli: Cli, id: TaskId): Promise<void> {
 
 async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<number> {
   const leave = new AbortController()
+  const progress = new ArrayProgress(cli)
   try {
+    const found = await Promise.all(ids.map((typed) => cli.task(typed)))
+    if (!quiet) void progress.follow(found)
     const codes = await Promise.all(
-      ids.map(async (typed) => {
-        const id = await cli.task(typed)
+      found.map(async (id) => {
         if (!quiet) await sayIfAway(cli, id)
         const task = await cli.client.wait(id, leave.signal)
+        await progress.clear()
         if (!quiet) await cli.answer(task, (ended) => endText(ended, cli.io.now()))
         const remarks = quiet || cli.json ? [] : [staysText(task) ?? [], homeRemarks(task)].flat()
         for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
@@ -47,5 +51,6 @@ async function wait(cli: Cli, ids: readonly string[], quiet: boolean): Promise<n
   } finally {
     // If waiting for one task fails, this ends the waiting for the others.
     leave.abort()
+    await progress.end()
   }
 }

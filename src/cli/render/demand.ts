@@ -3,9 +3,11 @@ import { type Demand, memoryText, type Resources } from '../../base/index.ts'
 
 /** Such as `2 GPUs, 20 GiB free each, joined by NVLink; 8 cores`; `undefined` when the task has no special needs. */
 export function needsText({ resources = {} }: Demand): string | undefined {
-  const { cpus, labels = [], paths = [] } = resources
+  const { cpus, cores, memory_mib: mib, labels = [], paths = [] } = resources
   const needs = [
     gpusText(resources),
+    cores === undefined ? undefined : `${coresText(cores)} reserved`,
+    mib === undefined ? undefined : `${memoryText(mib)} of memory reserved`,
     cpus === undefined ? undefined : coresText(cpus),
     labels.length === 0 ? undefined : `${labels.length === 1 ? 'label' : 'labels'} ${labels.join(', ')}`,
     paths.length === 0 ? undefined : `${paths.length === 1 ? 'path' : 'paths'} ${paths.join(', ')}`,

@@ -72,6 +72,10 @@ export interface NodeConfig {
   readonly commandsEnv: Readonly<Record<string, string>>
   /** `undefined`: commands start in the home folder. */
   readonly commandsCwd: string | undefined
+  /** `undefined`: all that the machine has. */
+  readonly commandsCores: number | undefined
+  readonly commandsMemoryMib: number | undefined
+  readonly commandsNice: number
   readonly hasPrivateTasks: boolean
   readonly logLevel: LogLevel
 }
@@ -153,6 +157,7 @@ export function loadConfig(init: {
     ...read('nvmlLibrary', 'gpuLookEveryMs', 'gpuDesktopMib', 'gpuIgnorePrograms', 'gpuYieldAfterMs'),
     ...read('gpuQuarantineMs', 'advertiseGpu', 'advertiseVulkan', 'advertiseWebgpu', 'advertiseNpu'),
     ...read('labels', 'provider', 'deviceClass', 'paths', 'commandsEnv', 'commandsCwd', 'logLevel'),
+    ...read('commandsCores', 'commandsMemoryMib', 'commandsNice'),
     facade: facadeConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
   }
 }

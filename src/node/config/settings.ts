@@ -21,6 +21,7 @@ import {
   spanKind,
   switchKind,
   textKind,
+  wholeKind,
 } from '../../base/values/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
@@ -374,6 +375,32 @@ export const SETTINGS = {
     default: {},
     defaultText: 'none',
     doc: 'Environment variables for all commands that run on this machine, above all `PATH`. In the file this is a table `[commands.env]`. `--env` of a task replaces them, and they replace the variables with which the node was started. `$NAME` and `~` in a value are not replaced.',
+  }),
+  commandsCores: setting<number | undefined>({
+    key: 'commands.cores',
+    env: ['POPULI_COMMANDS_CORES'],
+    flag: 'commands-cores',
+    kind: wholeKind(1, LIMITS.commandCoresMax),
+    default: undefined,
+    defaultText: 'all cores of the machine',
+    doc: 'Cores that this machine gives out to tasks with `--cores` and to the members of arrays.',
+  }),
+  commandsMemoryMib: setting<number | undefined>({
+    key: 'commands.memory',
+    env: ['POPULI_COMMANDS_MEMORY'],
+    flag: 'commands-memory',
+    kind: sizeKind({ unitBytes: MiB, min: 1, max: LIMITS.commandMemoryMibMax }),
+    default: undefined,
+    defaultText: 'all memory of the machine',
+    doc: 'Memory that this machine gives out to tasks with `--memory`, such as `16GiB`. Memory that other programs use is never given out.',
+  }),
+  commandsNice: setting({
+    key: 'commands.nice',
+    env: ['POPULI_COMMANDS_NICE'],
+    flag: 'commands-nice',
+    kind: wholeKind(0, 19),
+    default: 10,
+    doc: 'How much commands yield the CPU to the node and to your own programs, as with `nice`. With 0 they do not. Commands with a terminal never do.',
   }),
   commandsCwd: setting<string | undefined>({
     key: 'commands.cwd',

@@ -10,6 +10,7 @@ import {
   type ExecutionId,
   encode,
   type Logger,
+  MiB,
   type NodeId,
   present,
   type Reason,
@@ -26,7 +27,7 @@ import { DeviceLedger } from './device-ledger.ts'
 import { ForeignUse } from './foreign-use.ts'
 import { GpuHealth, healthEntrySchema } from './gpu-health.ts'
 import { GpuHours } from './gpu-hours.ts'
-import { type Gpu, inventoryOf, type Variables, visibleDevices } from './inventory.ts'
+import { type Gpu, inventoryOf, processesOn, type Variables, visibleDevices } from './inventory.ts'
 import type { MachineFacts } from './machine-record.ts'
 import { type ModelUse, type OfferedGpu, offerOf } from './offered-gpus.ts'
 import type { WithheldDevice } from './withheld-devices.ts'
@@ -148,6 +149,12 @@ export class Gpus implements TaskDevices {
 
   giveBack(execution: ExecutionId): void {
     if (this.ledger.giveBack(execution)) this.refresh()
+  }
+
+  /** The GPU memory of these processes at the last probe. */
+  memoryMibOf(pids: ReadonlySet<number>): number {
+    const own = this.found.flatMap(processesOn).filter(({ pid }) => pids.has(pid))
+    return Math.ceil(own.reduce((sum, { usedBytes = 0 }) => sum + usedBytes, 0) / MiB)
   }
 
   /** The ids of the tasks that have the device. */

@@ -44,15 +44,18 @@ import type { TaskFolders } from '../mesh/hooks.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 import type { SwitchControl } from '../policy/switch-control.ts'
 import type { Switches } from '../policy/switches.ts'
+import { membersNow } from '../submitter/array-members.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
 import { explanationView, stateText } from '../submitter/explaining.ts'
 import { acceptedGroup, groupFields } from '../submitter/group-request.ts'
+import { batchFields } from '../submitter/new-task.ts'
 import { checkRequestedNode, fallbackOf } from '../submitter/placing.ts'
 import { repeatedTask } from '../submitter/repeated-task.ts'
 import type { Submission } from '../submitter/submission.ts'
 import { dependenceOf, untilStarted } from '../submitter/task-dependence.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
 import { readTaskLog } from '../submitter/task-log-reader.ts'
+import { gapText } from '../submitter/task-output.ts'
 import { taskDetailView, taskView } from '../submitter/task-views.ts'
 import { workOf } from '../submitter/task-work.ts'
 import type { Scheduler } from '../transport/ports.ts'
@@ -263,7 +266,15 @@ export class LocalControl implements CoreHandlers {
     const { submitter, queue } = this.init.node
     const { task, output, moved } = submitter.find(taskId(id))
     const view = taskDetailView(task.record, await output.open(), queue.surfaceOf(task.record))
-    return view.folder === undefined ? view : { ...view, folder: { ...view.folder, moved } }
+    const { awayText, ...now } = membersNow(task.taskId, submitter.unfinished())
+    return {
+      ...view,
+      ...(view.folder && { folder: { ...view.folder, moved } }),
+      ...(view.array && {
+        array: { ...view.array, ...now },
+        waits: view.waits && view.waits + awayText,
+      }),
+    }
   }
 
   async cancel(id: TaskId, options: CancelOptions = {}): Promise<TaskView> {
@@ -313,6 +324,8 @@ export class LocalControl implements CoreHandlers {
       })
     this.logReaders += 1
     try {
+      if (request.members === true && submission.task.record.array !== undefined)
+        return await this.init.node.submitter.memberOutput.read(submission, request, report, signal)
       const log = await submission.log(request.attempt)
       await readTaskLog(log, submission, request, report, signal)
     } finally {
@@ -378,7 +391,8 @@ export class LocalControl implements CoreHandlers {
   explain(id: TaskId): ExplanationView {
     const { record } = this.submission(id).task
     const { plan, ahead } = this.init.node.queue.explain(record)
-    return explanationView(plan, stateText(record), ahead)
+    const away = record.array ? membersNow(record.taskId, this.init.node.submitter.unfinished()).awayText : ''
+    return explanationView(plan, stateText(record) + away, ahead)
   }
 
   async plan(asked: RunRequest): Promise<ExplanationView> {
@@ -386,7 +400,11 @@ export class LocalControl implements CoreHandlers {
     const { on, demand = {} } = request
     const about = { taskId: unpredictableTaskIds.newTaskId(), on, demand, work: workOf(request) }
     return explanationView(
-      this.init.node.queue.explain({ ...about, ...groupFields(request) }).plan,
+      this.init.node.queue.explain({
+        ...about,
+        ...groupFields(request),
+        array: request.array && batchFields(request).array,
+      }).plan,
       undefined,
       undefined,
     )
@@ -405,6 +423,7 @@ export class LocalControl implements CoreHandlers {
   ): Promise<void> {
     const { request: accepted, sent } = await this.folders.look(this.accepted(request))
     if (sent !== undefined) await report({ type: 'folder', ...sent })
+    if (request.array !== undefined) return await this.runArray(accepted, report, signal)
     // A laptop that sleeps must not end a task whose files have travelled.
     const attached = request.terminal === undefined && sent === undefined
     const submission = this.init.node.submitter.submit({ ...accepted, attached }, report)
@@ -413,6 +432,30 @@ export class LocalControl implements CoreHandlers {
     signal.addEventListener('abort', cancel, { once: true })
     await submission.done
     signal.removeEventListener('abort', cancel)
+  }
+
+  /** The members are detached, and end with their array when its reader leaves. */
+  private async runArray(
+    request: RunRequest,
+    report: (event: RunEvent) => Promise<void>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { submitter } = this.init.node
+    const submission = submitter.submit({ ...request, attached: false, input: false }, async (event) => {
+      if (event.type === 'state') await report(event)
+    })
+    const pass = (event: LogEvent): Promise<void> =>
+      report(
+        event.type === 'output' ? event : { type: 'output', stream: 'stderr', chunk: gapText(event.bytes) },
+      )
+    const cancel = (): void => this.windows.readerGone(submission, signal.reason)
+    if (signal.aborted) cancel()
+    signal.addEventListener('abort', cancel, { once: true })
+    await submission.accepted
+    await submitter.memberOutput.read(submission, { follow: true }, pass, signal)
+    await submission.done
+    signal.removeEventListener('abort', cancel)
+    await report({ type: 'result', task: taskView(submission.task.record) })
   }
 
   readonly stop = (): void => this.init.stop()

@@ -1,7 +1,7 @@
 import { type LegacyNode, legacyPeer } from '../../authority/index.ts'
 import { CodedError, type NodeId, type PeerId, type Role, type UnixMs, unixMs } from '../../base/index.ts'
 import { momentText } from '../../base/values/index.ts'
-import type { MemberView, Standing } from '../../membership/index.ts'
+import type { MemberView, NodeRecord, Standing } from '../../membership/index.ts'
 import type { RaftStatus } from '../../raft/index.ts'
 import type { AuthorityViewBody } from '../authority/authority-protocol.ts'
 import type { NodeConfig } from '../config/index.ts'
@@ -108,6 +108,10 @@ export function leaseViews(view: AuthorityViewBody, nameOf: NameOf): readonly Le
   }))
 }
 
+/** Cores that are only held back for a waiting task do not count. */
+const reservedCoresOf = ({ reserved }: NodeRecord): number =>
+  (reserved ?? []).reduce((sum, { cores, tasks }) => sum + (tasks > 0 ? cores : 0), 0)
+
 const lesserRole = (role: Role | undefined): Pick<NodeView, 'role'> =>
   role === undefined || role === 'admin' ? {} : { role }
 
@@ -145,6 +149,10 @@ export function nodeView(
     runningTasks: self ? mesh.runningHere : isThere ? (record?.running_tasks ?? 0) : 0,
     cores: record?.capabilities.cpu_cores ?? undefined,
     freeMemoryBytes: (isThere ? record?.memory_free_bytes : undefined) ?? undefined,
+    ...(record?.capacity && {
+      givenCores: record.capacity.cores,
+      reservedCores: isThere ? reservedCoresOf(record) : 0,
+    }),
     addresses: record?.addresses ?? [],
     labels: record?.capabilities.labels ?? [],
     ...(record?.path_names && { paths: record.path_names }),

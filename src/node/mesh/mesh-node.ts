@@ -77,6 +77,8 @@ import { groupOf, LinkWishes } from '../transport/link-wishes.ts'
 import type { ByteStreams, Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import { TaskLink } from '../transport/task-link.ts'
 import { GroupSeats } from '../worker/group-seats.ts'
+import type { MachineMeter } from '../worker/reservations.ts'
+import { Reservations } from '../worker/reservations.ts'
 import { Worker } from '../worker/worker.ts'
 import {
   type Executor,
@@ -112,6 +114,8 @@ export interface MeshNodeInit {
   readonly functions?: FunctionExecutor
   /** Absent for a machine without GPUs. */
   readonly devices?: TaskDevices
+  /** Absent where nothing can be reserved, as in most simulations. */
+  readonly machine?: MachineMeter | undefined
   /** Features add to it after the node is constructed. */
   readonly hooks: HookSet
   readonly clock: Clock
@@ -162,6 +166,7 @@ export class MeshNode {
   readonly membership: MembershipDriver
   readonly links: LinkWatch
   readonly worker: Worker
+  readonly reservations: Reservations
   readonly submitter: Submitter
   readonly queue: PlacementQueue
   readonly binder: Binder
@@ -232,6 +237,8 @@ export class MeshNode {
     )
     this.addresses = new AddressBook({ meta: init.stores.meta, roster: book, logger })
 
+    const serves = (peer: PeerId): boolean => peer === transport.self || init.config.remote.lends
+    this.reservations = new Reservations({ ...init, rpc: this.rpc, serves })
     this.worker = this.createWorker()
     const onGpusWanted = (peer: PeerId, uuids: readonly string[]): void => {
       for (const tell of this.hooks.all('onGpusWanted')) tell(peer, uuids)
@@ -413,6 +420,7 @@ export class MeshNode {
       executor: { run: (...all) => (this.hooks.one('executor') ?? this.init.executor).run(...all) },
       files: () => this.hooks.one('taskFiles') ?? NO_FILES,
       artifacts: () => this.hooks.one('artifacts'),
+      reservations: this.reservations,
       groups: new GroupSeats({ ...this.init, rpc: this.rpc }),
       authority: this.client,
       journal: stores.workerJournal,
@@ -472,7 +480,9 @@ export class MeshNode {
       onForgotten: (records) => {
         for (const tell of this.hooks.all('onTasksForgotten')) tell(records)
       },
-      place: (record, exclude) => this.queue.place(record, exclude),
+      place: (record, exclude, short) => this.queue.place(record, exclude, short),
+      coresFor: (record) => this.queue.coresFor(record),
+      onFreed: () => this.queue.changed(),
       runsSchedulesOf: (author) => this.hooks.all('runsSchedulesOf').some((runs) => runs(author)),
       homecomings: () => this.hooks.one('homecomings') ?? NO_HOMECOMINGS,
       binder: this.binder,
@@ -505,6 +515,7 @@ export class MeshNode {
       authorityNow: () => this.authorityNow,
       ownRecord: () => ({
         ...this.init.ownRecord(this.worker.running),
+        ...this.reservations.recordFields(this.worker.running),
         ...ownOrderFields(this.orders.standing(transport.self)),
         ...Object.assign({}, ...this.hooks.all('recordFields').map((fields) => fields())),
         rejoining: this.disks.reason,

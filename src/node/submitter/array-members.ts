@@ -1,23 +1,32 @@
-/** Makes the members that the record of an array asks for, and tells the array of their ends (`task/task-array.ts`). */
+/**
+ * Makes the members of an array, and tells the array of their ends (`task/task-array.ts`). Without `--at-once` it makes members
+ * until one has to wait. That one explains the wait, stands in line at the workers and wakes machines, as any task does.
+ */
 
-import { LIMITS, present, type TaskId, toCodedError } from '../../base/index.ts'
+import { LIMITS, type NodeId, type TaskId, toCodedError } from '../../base/index.ts'
+import type { SubmitterEvent } from '../../task/index.ts'
 import {
-  type ComeHome,
-  commandOf,
-  indexAt,
+  hasPlace,
   isArrayAtWork,
+  isHeld,
+  makesMore,
   memberId,
+  positionOf,
   type TaskRecord,
 } from '../../task/index.ts'
-import { nameOfWork } from '../events/task-facts.ts'
 import { sleep } from '../transport/ports.ts'
 import { stateText } from './explaining.ts'
+import { memberOf } from './member-task.ts'
 import type { NewTask } from './new-task.ts'
+import type { MemberKind } from './placing.ts'
+import { AT_ONCE_ON_SMALL_MESH, asFiller, memberKindOf } from './placing.ts'
 import type { Submission } from './submission.ts'
-import type { Git, SubmitterContext } from './submitter-context.ts'
+import type { SubmitterContext } from './submitter-context.ts'
 
 /** How often a member is tried while the node has as many unfinished tasks as it can have. */
 const ROOM_AGAIN_MS = 1000
+/** The weight of the newest member in the mean time for which a member keeps its core. */
+const NEWEST_WEIGHT = 0.2
 
 export interface Tasks {
   get(id: TaskId): Submission | undefined
@@ -28,87 +37,175 @@ export class ArrayMembers {
   private readonly context: SubmitterContext
   private readonly tasks: Tasks
   private readonly array: Submission
-  private readonly followed = new Set<number>()
+  private readonly self: NodeId
+  private readonly members = new Set<Submission>()
+  private isMaking = false
+  private awaited: Submission | undefined
+  private pace: { readonly meanMs: number; readonly lastEndAt: number } | undefined
 
-  constructor(context: SubmitterContext, tasks: Tasks, array: Submission) {
+  constructor(context: SubmitterContext, tasks: Tasks, array: Submission, self: NodeId) {
     this.context = context
     this.tasks = tasks
     this.array = array
+    this.self = self
   }
 
-  async drive(): Promise<void> {
-    while (!this.array.isEnded) {
-      const news = this.array.news()
-      this.look()
+  /** See `PlacementTask.overbooking`. A member with a folder holds its core for much longer than it runs. */
+  get overbooking(): number | undefined {
+    const { pace, record } = this
+    if (pace === undefined || record.folder !== undefined || record.array?.atOnce !== undefined)
+      return undefined
+    const meanMs = Math.max(
+      1,
+      pace.meanMs,
+      this.context.scheduler.now() - pace.lastEndAt - LIMITS.membersAheadMsMax,
+    )
+    const ahead = Math.min(LIMITS.membersAheadMax, Math.floor(LIMITS.membersAheadMsMax / meanMs))
+    return ahead === 0 ? undefined : 1 + ahead
+  }
+
+  /** @param known the members in the journal, which may have been made after the last write of the array. */
+  async drive(known: readonly TaskId[]): Promise<void> {
+    const { array } = this
+    const last = Math.max(-1, ...known.map((id) => positionOf(array.task.taskId, id)))
+    while (!array.isEnded && !isArrayAtWork(this.record)) await array.news()
+    if (array.isEnded) return
+    for (let next = this.record.array?.next ?? 0; next <= last; next++) array.handle({ type: 'member-made' })
+    for (const position of this.record.array?.open ?? []) void this.make(position, this.kindOfNext())
+    for (let isCancelled = false; !array.isEnded; ) {
+      const news = array.news()
+      if (this.record.cancelRequested && !isCancelled) for (const member of this.members) member.cancel()
+      isCancelled = this.record.cancelRequested
+      void this.fill()
       await news
     }
   }
 
-  private look(): void {
-    const { record } = this.array.task
-    if (!isArrayAtWork(record) || this.context.isStopped()) return
-    for (const position of record.array?.open ?? []) {
-      if (record.cancelRequested) this.tasks.get(memberId(record.taskId, position))?.cancel()
-      if (!this.followed.has(position)) void this.follow(position)
+  private get record(): TaskRecord {
+    return this.array.task.record
+  }
+
+  private async fill(): Promise<void> {
+    const { array, context } = this
+    if (this.isMaking) return
+    this.isMaking = true
+    while (!context.isStopped() && makesMore(this.record, context.clock.wall()) && !this.hasWaitingMember()) {
+      const { open = [], next = 0, atOnce } = this.record.array ?? {}
+      const kind = this.kindOfNext()
+      if (open.length >= (atOnce ?? (kind === 'few' ? AT_ONCE_ON_SMALL_MESH : LIMITS.arrayAtOnceMax))) break
+      array.handle({ type: 'member-made' })
+      await this.make(next, kind)
+    }
+    this.isMaking = false
+    if (this.record.array?.open.length === 0) array.handle({ type: 'members-checked' })
+  }
+
+  private kindOfNext(): MemberKind {
+    return memberKindOf(this.record, this.context.coresFor)
+  }
+
+  /** A member that waits for its retry or for one machine says nothing about the free capacity. */
+  private hasWaitingMember(): boolean {
+    if (this.record.array?.atOnce !== undefined) return false
+    for (const member of this.members) {
+      const { record } = member.task
+      if (hasPlace(record) || isHeld(record) || record.returnsTo !== undefined) continue
+      if (this.awaited !== member) void this.fillAfter(member)
+      return true
+    }
+    return false
+  }
+
+  private async fillAfter(member: Submission): Promise<void> {
+    this.awaited = member
+    await member.news()
+    if (this.awaited === member) this.awaited = undefined
+    await this.fill()
+  }
+
+  /** Resolves when the member exists, or is known not to. */
+  private async make(position: number, kind: MemberKind): Promise<void> {
+    const member = await this.memberAt(position, kind === 'filler')
+    if (member !== undefined) void this.follow(position, member)
+  }
+
+  private async follow(position: number, member: Submission | string): Promise<void> {
+    if (typeof member === 'string') await sleep(this.context.scheduler, 0)
+    else {
+      this.members.add(member)
+      if (this.record.cancelRequested && !member.task.record.cancelRequested) member.cancel()
+      await member.home()
+      this.members.delete(member)
+      this.time(member.task.record)
+    }
+    this.array.handle({ type: 'member-ended', position, ...endOf(member) })
+    await this.fill()
+  }
+
+  /** On a busy machine, a member keeps its core much longer than it runs. The time from its offer to its result shows that. */
+  private time({ outcome, history, endedUnixMs }: TaskRecord): void {
+    const offer = history.findLast(({ state }) => state === 'offered')
+    if (outcome?.ranMs === undefined || offer === undefined || endedUnixMs === undefined) return
+    const tookMs = Math.max(outcome.ranMs, (endedUnixMs - offer.atUnixMs) / (this.overbooking ?? 1))
+    const { meanMs = tookMs } = this.pace ?? {}
+    this.pace = {
+      meanMs: meanMs + NEWEST_WEIGHT * (tookMs - meanMs),
+      lastEndAt: this.context.scheduler.now(),
     }
   }
 
-  private async follow(position: number): Promise<void> {
-    this.followed.add(position)
-    const member = await this.memberAt(position)
-    if (typeof member !== 'string') await member.home()
-    this.array.handle({ type: 'member-ended', position, ...endOf(member) })
-    this.followed.delete(position)
-    this.look()
-  }
-
-  /** @returns the reason when there will be no such member. */
-  private async memberAt(position: number): Promise<Submission | string> {
-    const { homecomings, scheduler } = this.context
-    const { task } = this.array
-    const taskId = memberId(task.taskId, position)
-    for (let known = this.tasks.get(taskId); ; ) {
+  /** @returns the reason when there will be no such member, and `undefined` when the node stops. */
+  private async memberAt(position: number, isFiller: boolean): Promise<Submission | string | undefined> {
+    const { homecomings, scheduler, isStopped } = this.context
+    const taskId = memberId(this.record.taskId, position)
+    for (let known = this.tasks.get(taskId); !isStopped(); ) {
       if (known !== undefined) return known
       try {
-        const git = await homecomings().lookAgain({ ...task.record, taskId })
-        if (task.record.cancelRequested) return 'the array was cancelled'
-        known = this.tasks.submitWork(memberOf(task.record, position, git))
+        const git = this.record.folder && (await homecomings().lookAgain({ ...this.record, taskId }))
+        if (this.record.cancelRequested) return 'the array was cancelled'
+        known = this.tasks.submitWork(
+          memberOf(isFiller ? asFiller(this.record) : this.record, position, git, this.self),
+        )
       } catch (thrown) {
         const { code, message } = toCodedError(thrown)
-        const canPass = code === 'task.too_many' || code === 'node.stopping'
-        if (!canPass || this.context.isStopped()) return message
+        const needsRoom = code === 'task.too_many' || (code === 'task.too_large' && this.members.size > 0)
+        if (!needsRoom && code !== 'node.stopping') return message
         await sleep(scheduler, ROOM_AGAIN_MS)
       }
     }
+    return undefined
   }
 }
 
-function endOf(member: Submission | string): {
-  readonly isCompleted: boolean
-  readonly how: string
-  readonly home?: ComeHome | undefined
-} {
+function endOf(
+  member: Submission | string,
+): Omit<Extract<SubmitterEvent, { type: 'member-ended' }>, 'type' | 'position'> {
   if (typeof member === 'string') return { isCompleted: false, how: `it was not started: ${member}` }
   const { record } = member.task
   const files = member.homecoming.isExpected ? '; its files still wait there' : ''
   return {
     isCompleted: record.state === 'completed',
     home: record.folder?.home,
+    usage: record.outcome?.usage,
     how: `task ${record.taskId} ${stateText(record).split('\n')[0]}${files}`,
   }
 }
 
-function memberOf(array: TaskRecord, position: number, git: Git): NewTask {
-  const folder = array.folder && { ...array.folder, git, home: undefined }
-  const { on, demand, fallback, deadlineUnixMs, retries, name = nameOfWork(array.work) } = array
-  const command = present(commandOf(array.work), 'the command of an array')
-  const index = indexAt(present(array.array, 'the members of an array'), position)
-  const suffix = `[${index}]`
+/** The members that run, and a clause about those that are bound to a machine that is out of reach. */
+export function membersNow(
+  array: TaskId,
+  unfinished: readonly Submission[],
+): { readonly running: number; readonly away: number; readonly awayText: string } {
+  const members = unfinished.map(({ task }) => task.record).filter(({ partOf }) => partOf === array)
+  const away = members.filter(({ attempt }) => attempt?.awaySinceUnixMs !== undefined)
+  const nodes = [...new Set(away.map(({ attempt }) => attempt?.nodeId))].join(' and ')
+  const count = away.length === 1 ? '1 member is' : `${away.length} members are`
   return {
-    ...{ on, demand, fallback, mayBind: array.mayBind, deadlineUnixMs, folder, retries, attached: false },
-    work: { command: { ...command, env: { ...command.env, POPULI_ARRAY_INDEX: String(index) } } },
-    name: name.slice(0, LIMITS.taskNameCharsMax - suffix.length).toWellFormed() + suffix,
-    traceparent: array.continuesTrace === true ? array.traceparent : undefined,
-    ...{ names: { taskId: memberId(array.taskId, position) }, partOf: array.taskId, typedOn: array.typedOn },
+    running: members.filter((one) => one.state === 'running' && !away.includes(one)).length,
+    away: away.length,
+    awayText:
+      away.length === 0
+        ? ''
+        : `; ${count} bound to ${nodes}, which cannot be reached. \`populi retry --force --failed ${array}\` runs the rest elsewhere`,
   }
 }

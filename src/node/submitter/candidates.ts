@@ -1,7 +1,9 @@
 /**
  * The nodes of the mesh as candidates for placement, from membership, links, admin orders and each node's own record.
  */
-import { LIMITS, type PeerId, REASONS, type Reason } from '../../base/index.ts'
+
+import type { Amount } from '../../base/index.ts'
+import { LIMITS, NO_AMOUNT, type PeerId, plus, REASONS, type Reason } from '../../base/index.ts'
 import {
   isFrozen,
   knowsFeature,
@@ -10,10 +12,11 @@ import {
   obstacleOf,
   type Standing,
 } from '../../membership/index.ts'
-import type { Candidate, Machine, Sleep, Surface } from '../../placement/index.ts'
+import type { Candidate, Capacity, Machine, Sleep, Surface } from '../../placement/index.ts'
 import { gpusOfRecord } from '../devices/recorded-gpu.ts'
 import { EVERY_DEVICE } from '../devices/withheld-devices.ts'
 import type { LinkState } from '../members/link-watch.ts'
+import { shortPeer } from '../worker/reservations.ts'
 
 /** The machines that are away and may be woken. */
 export interface Sleepers {
@@ -30,6 +33,8 @@ export interface MeshFacts {
   readonly canReach: (peer: PeerId) => boolean
   readonly linkOf: (peer: PeerId) => LinkState | undefined
   readonly runningHere: number
+  /** The peer id of this node, whose own reservations are left out: it knows them better than any record. */
+  readonly self?: PeerId
   /** Functions that are registered at this node. */
   readonly functionsHere: readonly string[]
   readonly standing: (peer: PeerId) => Standing
@@ -70,9 +75,35 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       lending: record?.lending === 'first' || record?.lending === 'last' ? record.lending : 'normal',
       ...(isFrozen(standing, record?.fleet_role) && { onlyByName: 'frozen', lending: 'last' }),
       reservedFor: undefined,
+      capacity: record && capacityOf(record, mesh.self),
       machine: record === undefined ? (self ? NO_MACHINE : undefined) : machineOf(record),
     }
   })
+}
+
+const amountOf = (recorded: { cores: number; memory_mib: number } | null | undefined): Amount => ({
+  cores: recorded?.cores ?? 0,
+  memoryMib: recorded?.memory_mib ?? 0,
+})
+
+function capacityOf(record: NodeRecord, self: PeerId | undefined): Capacity | undefined {
+  const { capacity, capabilities, other_use, on_battery } = record
+  const cores = capacity?.cores ?? capabilities.cpu_cores ?? undefined
+  if (cores === undefined) return undefined
+  const all = record.reserved ?? []
+  const others = all.filter(({ by }) => self === undefined || by !== shortPeer(self))
+  const tasksIn = (entries: typeof all): number => entries.reduce((sum, { tasks }) => sum + tasks, 0)
+  return {
+    isCounted: typeof capacity?.cores === 'number',
+    total: { ...amountOf(capacity), cores },
+    otherUse: amountOf(other_use),
+    reserved: others.map(amountOf).reduce((sum, one) => plus(sum, one), NO_AMOUNT),
+    overbooked: NO_AMOUNT,
+    reservingTasks: tasksIn(others),
+    plainTasks: Math.max(0, (record.running_tasks ?? 0) - tasksIn(all)),
+    isContested: others.length > 0,
+    isOnBattery: on_battery === true,
+  }
 }
 
 /** An unknown path counts as a LAN. It is known as soon as something was sent. */

@@ -62,7 +62,7 @@ function whyBound({ attempt }: TaskRecord): string {
 
 function failureText({ error, outcome, attempt, array, reason }: TaskRecord, why: string): string {
   if (array !== undefined && reason === 'array_ended')
-    return `has failed, because ${array.failed.length} of its ${sizeOfRanges(array.indices)} members did not complete`
+    return `has failed, because ${sizeOfRanges(array.failed)} of its ${sizeOfRanges(array.indices)} members did not complete`
   const code = outcome?.exitCode === undefined ? undefined : `exit code ${outcome.exitCode}`
   const message = error ?? outcome?.error
   // The task keeps the reason for its place, which says nothing about the failure of its command.

@@ -50,6 +50,8 @@ export class LabelledLines {
     if (lines === '') return ''
     const isRestOfCrlf = this.isAfterReturn && lines.startsWith('\n')
     this.isAfterReturn = lines.endsWith('\r')
-    return (isRestOfCrlf ? '' : this.label) + lines.replace(/(?:\n|\r(?!\n))(?!$)/g, `$&${this.label}`)
+    return (
+      (isRestOfCrlf ? '' : this.label) + lines.replace(/(?:\n|\r(?!\n))(?!$)/g, (end) => end + this.label)
+    )
   }
 }

@@ -1,7 +1,11 @@
 /** The fields with which a caller describes a task that it submits. */
-import { CodedError, type Demand, type TaskId, type UnixMs } from '../../base/index.ts'
-import { type Fallback, newArray, type TaskRecord, takesTurns, type Work } from '../../task/index.ts'
+
+import type { Demand, TaskId, UnixMs } from '../../base/index.ts'
+import { CodedError } from '../../base/index.ts'
+import type { Fallback, TaskRecord, Work } from '../../task/index.ts'
+import { newArray, takesTurns } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
+import { AT_ONCE_ON_SMALL_MESH } from './placing.ts'
 
 type Batch = Pick<TaskRecord, 'retries' | 'after' | 'array'>
 
@@ -10,6 +14,7 @@ export interface NewTask extends Batch {
   /** The name that people see. */
   readonly name?: string | undefined
   readonly partOf?: TaskRecord['partOf']
+  readonly isFiller?: boolean | undefined
   readonly typedOn?: TaskRecord['typedOn']
   readonly channel?: TaskRecord['channel']
   /** The name of a node; `undefined`: any node. */
@@ -29,19 +34,30 @@ export interface NewTask extends Batch {
 }
 
 /** @throws CodedError `input.invalid` */
-export function batchFields({
-  retries = 0,
-  after,
-  array,
-  demand = {},
-}: Pick<RunRequest, keyof Batch | 'demand'>): Batch {
-  if (array !== undefined && takesTurns({ demand })) {
-    const accepts = 'none beside --array, whose members would replace or wait for the array'
-    throw new CodedError('input.invalid', { field: '--queue', got: `${demand.queue}`, accepts })
-  }
+export function batchFields(request: RunRequest): Batch {
+  const { retries = 0, after } = request
+  const array = arrayOf(request)
   return {
     ...(retries === 0 ? {} : { retries: { max: retries, failedOn: [] } }),
     ...(after && { after }),
-    ...(array && { array: newArray(array.indices, array.atOnce) }),
+    ...(array && { array }),
   }
+}
+
+function arrayOf({ array, demand = {}, fallback, mayBind, on }: RunRequest): TaskRecord['array'] {
+  if (array === undefined) return undefined
+  if (takesTurns({ demand })) {
+    const accepts = 'none beside --array, whose members would replace or wait for the array'
+    throw new CodedError('input.invalid', { field: '--queue', got: `${demand.queue}`, accepts })
+  }
+  const { indices, lines, machines } = array
+  // A member with a reservation never falls back to this node.
+  const mayFill = on === undefined || fallback !== 'local' || mayBind === true
+  const atOnce = array.atOnce ?? machines?.length ?? (mayFill ? undefined : AT_ONCE_ON_SMALL_MESH)
+  return newArray({
+    indices,
+    ...(atOnce && { atOnce }),
+    ...(lines && { lines }),
+    ...(machines && { machines }),
+  })
 }

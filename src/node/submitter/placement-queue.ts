@@ -7,16 +7,19 @@
  * a maintenance, are noticed within a second. A task that has a place is not scanned again.
  */
 
-import { type Clock, LIMITS, type PeerId, REASONS, type TaskId } from '../../base/index.ts'
+import { type Clock, LIMITS, type PeerId, REASONS, reservationOf, type TaskId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import {
   type Candidate,
   type Choice,
   choose,
-  type Device,
+  coresFor,
   explain,
   gpusToClear,
   hasModelOnGpu,
+  lacksOnlyFree,
+  largestMachine,
+  linesFor,
   machinesToWake,
   missingSwitches,
   type PlacementPlan,
@@ -27,15 +30,13 @@ import {
   type Surface,
   type Waiting,
   weightOf,
-  withTask,
 } from '../../placement/index.ts'
+import type { Shortage } from '../../task/index.ts'
 import {
   hasPlace,
   heldBack,
   holdOf,
   isHeld,
-  membershipOf,
-  membersOf,
   type SubmitterEvent,
   type TaskRecord,
   takesTurns,
@@ -46,11 +47,21 @@ import type { LinkWatch } from '../members/link-watch.ts'
 import type { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
 import type { RosterBook } from '../members/roster-book.ts'
+import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
 import { candidatesOf, type Sleepers } from './candidates.ts'
-import { type AboutTask, avoidingFailures, placementTaskOf, policyOf } from './placing.ts'
+import { CLAIM_AFTER_MS, Claims } from './claims.ts'
+import { withPlacedTasks } from './placed-tasks.ts'
+import {
+  type AboutTask,
+  asFiller,
+  avoidingFailures,
+  memberKindOf,
+  placementTaskOf,
+  policyOf,
+} from './placing.ts'
 import type { Submitter } from './submitter.ts'
 
 const SCAN_MS = 1000
@@ -72,6 +83,7 @@ interface Refusal {
 interface PlacementQueueInit {
   readonly config: NodeConfig
   readonly clock: Clock
+  readonly transport: { readonly self: PeerId }
   readonly scheduler: Scheduler
   readonly functions?: FunctionExecutor
   readonly onGpusWanted: (peer: PeerId, uuids: readonly string[]) => void
@@ -81,6 +93,7 @@ interface PlacementQueueInit {
 
 /** The parts of the node that know the mesh and the tasks. */
 interface PlacementParts {
+  readonly rpc: Rpc
   readonly submitter: Submitter
   readonly membership: MembershipDriver
   readonly links: LinkWatch
@@ -96,6 +109,9 @@ export class PlacementQueue {
   private readonly init: PlacementQueueInit
   private readonly node: PlacementParts
   private readonly refusals = new Map<TaskId, ReadonlyMap<PeerId, Refusal>>()
+  /** Workers that have refused a task for lack of free cores or memory. */
+  private readonly shortages = new Map<PeerId, Refusal & Shortage>()
+  private readonly claims: Claims
   /** Nodes that are reserved for a task that has waited for long. */
   private reserved: ReadonlyMap<PeerId, TaskId> = new Map()
   private basis = new ScanBasis()
@@ -108,24 +124,35 @@ export class PlacementQueue {
   /** The next scan; `undefined` while no task waits. */
   private next: { readonly at: number; readonly cancel: StopTimer } | undefined
   private restsUntil = 0
-
   constructor(init: PlacementQueueInit, node: PlacementParts) {
     this.init = init
     this.node = node
+    this.claims = new Claims({
+      ...{ rpc: node.rpc, clock: init.clock, changed: () => this.changed() },
+      recordOf: (id) => node.submitter.get(id)?.task.record,
+    })
   }
 
   /** Finds a place for a task that has none, and returns it as the event that the task's core waits for. */
-  place(record: TaskRecord, exclude: readonly PeerId[]): SubmitterEvent {
+  place(record: TaskRecord, exclude: readonly PeerId[], short?: Shortage): SubmitterEvent {
+    if (short !== undefined) {
+      this.shortages.set(short.peer, { ...short, ...this.refusalOf(short.peer) })
+      this.claims.refused(short.peer)
+    }
     const task = this.taskOf(record)
-    const candidates = this.candidates((task.resources.gpus ?? 0) > 0)
+    const candidates = this.candidates()
     const policy = { ...policyOf(this.init.config), exclude: new Set(exclude) }
     const choice = choose(task, candidates, avoidingFailures(record, task, candidates, policy))
     const hold = holdOf(record)
     const before = takesTurns(record) ? heldBack(this.records()).get(record.taskId) : undefined
-    const mayWait = record.demand.noWait !== true || before !== undefined || hold !== undefined
+    // A sweep never leaves a core free, so a run of a schedule has to stand in line.
+    const isInLine = record.schedule !== undefined && lacksOnlyFree(choice) !== undefined
+    const isHeldBack = hold !== undefined && hold.reason !== 'array_at_work'
+    const mayWait = record.demand.noWait !== true || before !== undefined || isHeldBack || isInLine
     if (choice.surface === 'none' && (choice.nearest === undefined || !mayWait)) {
       const missing = missingSwitches(task, candidates, policy, this.init.config.remote.switchedOffBecause)
-      const detail = [explain(place(task, candidates, policy)), missing ?? []].flat().join('\n')
+      const plan = explain(place(task, candidates, policy))
+      const detail = [largestMachine(task, candidates) ?? [], plan, missing ?? []].flat().join('\n')
       return { type: 'unplaceable', reason: choice.reason, detail }
     }
     if (hold !== undefined) {
@@ -140,7 +167,7 @@ export class PlacementQueue {
     if (choice.surface === 'none') {
       this.remember(record.taskId, exclude)
       const canMakeRoom = candidates.some((node) => hasModelOnGpu(node) || node.sleep !== undefined)
-      this.scanIn(canMakeRoom ? SOON_MS : SCAN_MS)
+      this.scanIn(canMakeRoom ? SOON_MS : reservationOf(task.resources) ? CLAIM_AFTER_MS : SCAN_MS)
     }
     // Turns matter only while other tasks wait.
     else if (this.next !== undefined) this.tookTurn(record.demand.session)
@@ -150,12 +177,17 @@ export class PlacementQueue {
     return { ...event, detail: missing && `runs here, because ${missing}` }
   }
 
+  /** The cores of the machines that could run the task now, if they were idle. */
+  coresFor(about: AboutTask): number {
+    return coresFor(this.taskOf(about), this.members(), { ...policyOf(this.init.config), exclude: new Set() })
+  }
+
   /** The verdict of placement on a task now, in whatever state it is, and how many waiting tasks come before it. */
   explain(about: AboutTask & Pick<TaskRecord, 'retries'>): {
     readonly plan: PlacementPlan
     readonly ahead: number | undefined
   } {
-    const candidates = this.candidates(true, about.taskId)
+    const candidates = this.candidates(about.taskId)
     const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
     const records = this.records()
     const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
@@ -171,7 +203,7 @@ export class PlacementQueue {
     const records = this.records()
     const queued = waitingForCapacity(records)
     if (queued.length === 0) return []
-    const candidates = this.candidates(true)
+    const candidates = this.candidates()
     const policy = policyOf(this.init.config)
     const waiting = queued.map((record) => this.waitingOf(record))
     const { turns } = placeWaiting(waiting, candidates, policy, this.shares(records))
@@ -204,6 +236,7 @@ export class PlacementQueue {
   stop(): void {
     this.next?.cancel()
     this.next = undefined
+    this.claims.stop()
   }
 
   private scanIn(delayMs: number): void {
@@ -229,16 +262,18 @@ export class PlacementQueue {
     const isAnyLifted = this.dropRefusals()
     if (queued.length === 0) {
       this.reserved = new Map()
-      return
+      this.claims.scanned([], () => [])
+      return this.renewClaims()
     }
-    if (!this.basis.isNew(records, this.members(), this.init.clock.wall()) && !isAnyLifted)
+    const nodes = this.candidates()
+    const unreserved = nodes.map((node) => ({ ...node, reservedFor: undefined }))
+    if (!this.basis.isNew(records, unreserved, this.init.clock.wall()) && !isAnyLifted)
       return this.goOnWaiting()
     this.reserved = new Map()
     // A task that waits for its session may have reached its deadline.
     for (const [held, before] of heldBack(records)) this.node.submitter.find(held).handle(behind(before))
     const waiting = waitingForCapacity(records).map((record) => this.waitingOf(record))
-    const nodes = this.candidates(true)
-    const { turns, reserved } = placeWaiting(waiting, nodes, policyOf(config), this.shares(records))
+    const { turns, reserved } = placeWaiting(waiting, unreserved, policyOf(config), this.shares(records))
     this.reserved = reserved
     for (const { waiting: one, choice } of turns) {
       if (choice.surface !== 'none') this.tookTurn(one.session)
@@ -246,12 +281,15 @@ export class PlacementQueue {
     }
     const unplaced = turns.flatMap((turn) => (turn.choice.surface === 'none' ? [turn.waiting] : []))
     this.toClear = nodes.some(hasModelOnGpu)
-      ? gpusToClear(unplaced, this.candidates(true), policyOf(config))
+      ? gpusToClear(unplaced, this.candidates(), policyOf(config))
       : new Map()
     const tasks = unplaced.map(({ task }) => task)
     this.toWake = nodes.some(({ sleep }) => sleep !== undefined)
-      ? machinesToWake(tasks, this.candidates(true), { ...policyOf(config), exclude: new Set() })
+      ? machinesToWake(tasks, this.candidates(), { ...policyOf(config), exclude: new Set() })
       : []
+    this.claims.scanned(unplaced, ({ task, exclude }) =>
+      linesFor(task, unreserved, { ...policyOf(config), exclude }),
+    )
     const now = scheduler.now()
     this.restsUntil = now + REST_FACTOR * (now - from)
     this.goOnWaiting()
@@ -261,6 +299,11 @@ export class PlacementQueue {
     for (const [peer, uuids] of this.toClear) this.init.onGpusWanted(peer, uuids)
     for (const peer of this.toWake) this.init.hooks.one('sleepers')?.want(peer)
     this.scanIn(SCAN_MS)
+    this.renewClaims()
+  }
+
+  private renewClaims(): void {
+    if (this.claims.renew()) this.scanIn(CLAIM_AFTER_MS)
   }
 
   private records(): readonly TaskRecord[] {
@@ -268,8 +311,12 @@ export class PlacementQueue {
   }
 
   private taskOf(about: AboutTask): PlacementTask {
-    const task = placementTaskOf(about)
-    return this.isOutsideCanary(about) ? { ...task, isOutsideCanary: true } : task
+    // An array is judged as its next member.
+    const isFiller = memberKindOf(about, (member) => this.coresFor(member)) === 'filler'
+    const task = placementTaskOf(isFiller ? asFiller(about) : about)
+    const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
+    if (!overbooking && !this.isOutsideCanary(about)) return task
+    return { ...task, ...(overbooking && { overbooking }), isOutsideCanary: this.isOutsideCanary(about) }
   }
 
   private waitingOf(record: TaskRecord): Waiting {
@@ -303,8 +350,11 @@ export class PlacementQueue {
 
   private remember(taskId: TaskId, peers: readonly PeerId[]): void {
     if (peers.length === 0) return
-    const until = this.init.scheduler.now() + REFUSAL_MS
-    this.refusals.set(taskId, new Map(peers.map((peer) => [peer, { record: this.recordOf(peer), until }])))
+    this.refusals.set(taskId, new Map(peers.map((peer) => [peer, this.refusalOf(peer)])))
+  }
+
+  private refusalOf(peer: PeerId): Refusal {
+    return { record: this.recordOf(peer), until: this.init.scheduler.now() + REFUSAL_MS }
   }
 
   private isInForce([peer, { until, record }]: readonly [PeerId, Refusal]): boolean {
@@ -336,6 +386,7 @@ export class PlacementQueue {
       canReach: (peer) => this.node.canReach(peer),
       linkOf: (peer) => links.linkOf(peer),
       runningHere: worker.running,
+      self: this.init.transport.self,
       functionsHere: (this.init.functions ?? NO_FUNCTIONS).names,
       standing: orders.standing,
       isOutdated: (peer) => !features.canReadState(peer),
@@ -344,15 +395,21 @@ export class PlacementQueue {
     })
   }
 
-  /**
-   * @param forGpus also counts GPUs of tasks that were just placed, which their workers have not reported yet.
-   * @param except the task to judge as if it had no place yet.
-   */
-  private candidates(forGpus: boolean, except?: TaskId): readonly Candidate[] {
-    const all = this.members()
-    if (!forGpus) return all
-    const nodes = all.map((node) => ({ ...node, reservedFor: this.reserved.get(node.peer) }))
-    return withPlacedTasks(nodes, this.records(), except)
+  /** All nodes with what is reserved there. @param except the task to judge as if it had no place yet. */
+  private candidates(except?: TaskId): readonly Candidate[] {
+    for (const entry of this.shortages) if (!this.isInForce(entry)) this.shortages.delete(entry[0])
+    const nodes = this.members().map(({ capacity, ...node }) => {
+      const news = {
+        shortage: this.shortages.get(node.peer)?.reason,
+        heldFor: this.claims.readyAt(node.peer),
+      }
+      return {
+        ...node,
+        reservedFor: this.reserved.get(node.peer),
+        capacity: capacity && { ...capacity, ...news },
+      }
+    })
+    return withPlacedTasks(nodes, this.records(), (record) => this.taskOf(record), except)
   }
 }
 
@@ -422,51 +479,4 @@ const withoutNoise = (key: string, value: unknown): unknown =>
 function timesOf({ state, createdUnixMs, deadlineUnixMs }: TaskRecord): readonly number[] {
   if (state !== 'queued') return []
   return [createdUnixMs + LIMITS.passedOverMsMax, deadlineUnixMs ?? Number.POSITIVE_INFINITY]
-}
-
-/** @param except the task to judge as if it had no place yet. */
-/** Counts the GPUs of tasks that have a place, also before their workers have reported them. */
-function withPlacedTasks(
-  candidates: readonly Candidate[],
-  unfinished: readonly TaskRecord[],
-  except: TaskId | undefined,
-): readonly Candidate[] {
-  const nodes = new Map(candidates.map((node) => [node.peer, node]))
-  for (const record of unfinished) {
-    if (!hasPlace(record) || (record.demand.resources?.gpus ?? 0) === 0) continue
-    const isExcepted = except === record.taskId || except === (membershipOf(record.work) ?? record).taskId
-    for (const { peer, taskId } of placesOf(record, unfinished)) {
-      const node = nodes.get(peer)
-      if (node === undefined) continue
-      if (isExcepted) nodes.set(peer, freedOf(node, taskId))
-      else if (node.machine?.gpus.some((device) => isHeldBy(device, taskId)) !== true)
-        nodes.set(peer, withTask(node, placementTaskOf(record)))
-    }
-  }
-  return [...nodes.values()]
-}
-
-/** A group that gathers its machines stands in for the members that it has not made yet. */
-function placesOf(
-  record: TaskRecord,
-  unfinished: readonly TaskRecord[],
-): readonly { readonly peer: PeerId; readonly taskId: TaskId }[] {
-  const { attempt, taskId, state } = record
-  if (attempt !== undefined) return [{ peer: attempt.peer, taskId }]
-  if (state !== 'leasing') return []
-  return membersOf(record).filter((member) => !unfinished.some((one) => one.taskId === member.taskId))
-}
-
-const isHeldBy = ({ state, heldBy }: Device, taskId: TaskId): boolean =>
-  (state === 'leased' || state === 'shared') && heldBy?.split(' ').includes(taskId) === true
-
-/** The node as it would be without the task. */
-function freedOf<Node extends Candidate>(node: Node, taskId: TaskId): Node {
-  const { machine } = node
-  const gpus = machine?.gpus.map((device) =>
-    device.heldBy === taskId && isHeldBy(device, taskId)
-      ? { ...device, state: 'free' as const, heldBy: undefined, freeMib: device.memoryMib }
-      : device,
-  )
-  return { ...node, machine: machine && { ...machine, gpus: gpus ?? [] } }
 }

@@ -17,7 +17,17 @@ import { workBytes } from './task-work.ts'
 /** The part of the record that placement needs. */
 export type AboutTask = Pick<
   TaskRecord,
-  'taskId' | 'on' | 'work' | 'demand' | 'channel' | 'group' | 'returnsTo' | 'typedOn'
+  | 'taskId'
+  | 'on'
+  | 'work'
+  | 'demand'
+  | 'channel'
+  | 'group'
+  | 'returnsTo'
+  | 'typedOn'
+  | 'isFiller'
+  | 'partOf'
+  | 'array'
 >
 
 export function placementTaskOf({
@@ -28,6 +38,7 @@ export function placementTaskOf({
   demand,
   group,
   typedOn,
+  isFiller,
 }: AboutTask): PlacementTask {
   const { resources = {} } = demand
   return {
@@ -35,6 +46,7 @@ export function placementTaskOf({
     on: on === undefined ? undefined : nodeId(on),
     group,
     ...(typedOn && { typedOn }),
+    ...(isFiller && { isFiller }),
     function: functionOf(work)?.name,
     workType: workTypeOf(demand),
     resources,
@@ -84,3 +96,27 @@ export function fallbackOf(
 export function checkRequestedNode(on: string | undefined, known: readonly NodeId[]): void {
   if (on !== undefined && !known.includes(nodeId(on.toLowerCase()))) throw noSuchNode(on, known)
 }
+
+/** A mesh with fewer cores runs this many members at a time, because many of them wait for a disk or the network. */
+export const AT_ONCE_ON_SMALL_MESH = 4
+
+/** `asked`: what the options of the array say. `filler`: one core besides. `few`: nothing, because the mesh is too small to count cores. */
+export type MemberKind = 'asked' | 'filler' | 'few'
+
+/** What the next member of an array reserves. Members that have GPUs of their own are limited by those. */
+export function memberKindOf(whole: AboutTask, coresFor: (member: AboutTask) => number): MemberKind {
+  const {
+    array,
+    demand: { resources = {} },
+  } = whole
+  const hasOwnGpus = (resources.gpus ?? 0) > 0 && resources.share_gpu !== true
+  if (array === undefined || array.atOnce !== undefined || resources.cores !== undefined || hasOwnGpus)
+    return 'asked'
+  return coresFor({ ...asFiller(whole), array: undefined }) < AT_ONCE_ON_SMALL_MESH ? 'few' : 'filler'
+}
+
+export const asFiller = <About extends AboutTask>(whole: About): About => ({
+  ...whole,
+  isFiller: true,
+  demand: { ...whole.demand, resources: { ...whole.demand.resources, cores: 1 } },
+})

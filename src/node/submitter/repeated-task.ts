@@ -28,7 +28,7 @@ export function repeatedTask(record: TaskRecord, { onlyFailed }: RetryRequest): 
     folderSeen: folder?.after && { after: folder.after },
     array: array && {
       indices: rangesOf(onlyFailed ? notCompleted(array) : numbersOf(array.indices)),
-      atOnce: array.atOnce,
+      ...{ atOnce: array.atOnce, lines: array.lines, machines: array.machines },
     },
     folder: folder && {
       path: folder.path,

@@ -25,7 +25,7 @@ const RESTORED_KEY = 'restored'
 const RUNNING_TASKS = peerRequest('worker.tasks', {
   roles: GIVES,
   input: EMPTY,
-  output: z.array(z.number()).max(LIMITS.workerTasksMax * 2),
+  output: z.array(z.number()).max(2 * (LIMITS.workerTasksMax + LIMITS.workerReservationsMax)),
 })
 
 interface RollCallInit {

@@ -19,10 +19,11 @@ import {
   attemptFields,
   attemptNameIn,
   commandOf,
-  encodeTaskRecord,
   hasTerminal,
   isFinal,
+  isMember,
   type OrderedEffect,
+  rowsOf,
   type SubmittedTask,
   type SubmitterEffect,
   type SubmitterEvent,
@@ -48,6 +49,10 @@ export interface SubmissionContext extends SubmitterContext {
   /** The task has its final result. */
   readonly ended: (submission: Submission) => void
 }
+
+/** After a restart, an array makes a member again that was never offered. One with a folder would lose its snapshot. */
+const canBeMadeAgain = ({ partOf, work, attempts, folder, state }: TaskRecord): boolean =>
+  partOf !== undefined && attempts === 0 && folder === undefined && !isMember(work) && !isFinal(state)
 
 export class Submission {
   readonly task: SubmittedTask
@@ -298,7 +303,8 @@ export class Submission {
   private carryOut(effect: OrderedEffect): void {
     switch (effect.type) {
       case 'journal':
-        this.writing = this.write(effect.record).catch((thrown: unknown) => {
+        if (canBeMadeAgain(effect.record)) return
+        this.writing = this.write(this.newest(effect.record)).catch((thrown: unknown) => {
           this.context.fatal(toCodedError(thrown))
           // Nothing is written after a failed write.
           return new Promise<void>(() => undefined)
@@ -337,6 +343,24 @@ export class Submission {
     }
   }
 
+  /**
+   * Takes the later records that one write can cover from the waiting effects. It stops at an effect that a restart could miss. The
+   * lines of an array only have to precede its last record.
+   */
+  private newest(record: TaskRecord): TaskRecord {
+    let newest = record
+    const { array } = record
+    for (let at = 0, next = this.waiting[0]; next !== undefined; next = this.waiting[at]) {
+      if (next.type === 'journal' && (array === undefined || !isFinal(next.record.state))) {
+        newest = next.record
+        this.waiting.splice(at, 1)
+      } else if (next.type === 'changed' || next.type === 'noted' || (array && next.type === 'output'))
+        at += 1
+      else break
+    }
+    return newest
+  }
+
   /** One write at a time. Changes during a write wait for the next one. */
   private async write(record: TaskRecord): Promise<void> {
     this.isWriting = true
@@ -344,15 +368,15 @@ export class Submission {
     if (isFinal(record.state)) await this.output.kept
     if (this.lateOutput.kept !== undefined) await this.lateOutput.kept
     if (this.context.isStopped()) return
-    await this.context.journal.write([{ key: record.taskId, value: encodeTaskRecord(record) }])
+    await this.context.journal.write(rowsOf(record, this.onDisk === undefined))
     this.onDisk = record
     this.isWriting = false
     this.acceptedNow.resolve()
     this.proceed()
   }
 
-  private place({ exclude, patient }: Extract<SubmitterEffect, { type: 'place' }>): void {
-    const look = (): void => this.handle(this.context.place(this.task.record, exclude))
+  private place({ exclude, patient, short }: Extract<SubmitterEffect, { type: 'place' }>): void {
+    const look = (): void => this.handle(this.context.place(this.task.record, exclude, short))
     if (patient) this.context.scheduler.after(SETTLING_MS, look)
     // If the folder cannot be read, the attempt fails and says so.
     else if (needsNewLook(this.task.record)) this.lookAgain().then(look, look)

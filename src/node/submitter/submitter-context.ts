@@ -14,6 +14,7 @@ import type {
   FilesProgress,
   JournalStore,
   OutputLogs,
+  Shortage,
   SubmitterEvent,
   TaskMessage,
   TaskRecord,
@@ -25,6 +26,7 @@ import type { WorkerClocks } from '../peers/worker-clocks.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { TaskLink } from '../transport/task-link.ts'
 import type { LeaseReturns } from './lease-returns.ts'
+import type { AboutTask } from './placing.ts'
 
 /**
  * A node that has just started knows no other node yet. Connections and records arrive within this time, or not soon.
@@ -92,7 +94,9 @@ export interface SubmitterContext {
   readonly leaseTtlMs: number
   readonly returns: LeaseReturns
   /** Asks placement where the task should run. */
-  readonly place: (record: TaskRecord, exclude: readonly PeerId[]) => SubmitterEvent
+  readonly place: (record: TaskRecord, exclude: readonly PeerId[], short?: Shortage) => SubmitterEvent
+  /** The cores of the machines that could run the task now, if they were idle. */
+  readonly coresFor: (about: AboutTask) => number
   readonly isRemoteOff: () => boolean
   /** Whether the node passes standard input to commands. */
   readonly takesInput: (peer: PeerId) => boolean

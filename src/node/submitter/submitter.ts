@@ -10,44 +10,44 @@ import {
   type NodeId,
   type PeerId,
   type Random,
+  reservationOf,
   type ScopeKey,
   type TaskId,
   toCodedError,
 } from '../../base/index.ts'
 import {
-  decodeTaskRecord,
   hasTerminal,
   isMember,
   isReplaced,
   knownOutputEndOf,
   newTaskRecord,
   newTraceparent,
-  readableRecords,
+  removalOf,
   SubmittedTask,
   sameAttempt,
   type TaskMessage,
   type TaskRecord,
   takesTurns,
+  tasksIn,
   traceIdOf,
   type Work,
 } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import type { Rights } from '../roles/rights.ts'
 import { ArrayMembers } from './array-members.ts'
+import { EndedTasks } from './ended-tasks.ts'
 import { memberReader } from './group-output.ts'
 import { groupFields } from './group-request.ts'
 import { driveGroup } from './group-round.ts'
 import { lateLogKey } from './late-output.ts'
 import { LeaseReturns } from './lease-returns.ts'
+import { arrayOfLog, hasMemberOutput, MemberOutput } from './member-output.ts'
 import { batchFields, type NewTask } from './new-task.ts'
 import { Submission, type SubmissionContext } from './submission.ts'
 import { SETTLING_MS, type SubmitterContext } from './submitter-context.ts'
 import type { TaskIds } from './task-ids.ts'
 import type { Report } from './task-reader.ts'
 import { checkLimits, checkSize, workBytes, workOf } from './task-work.ts'
-
-/** Number of old tasks that are removed in one write, which costs one sync. */
-const FORGOTTEN_AT_ONCE = 50
 
 /** Begins the keys of logs that are copies from other machines. Their feature removes them. */
 export const COPIED_LOG = 'copy-'
@@ -61,6 +61,8 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'i
   readonly spanMs: (ttlMs: number) => number
   readonly rights: Pick<Rights, 'role'>
   readonly sharesTasks?: boolean
+  /** A task has ended, so what it had reserved is free. */
+  readonly onFreed: () => void
   readonly onForgotten?: (records: readonly TaskRecord[]) => void
 }
 
@@ -73,10 +75,15 @@ export class Submitter {
   private readonly submissions = new Map<TaskId, Submission>()
   /** Unfinished tasks, in the order of their creation. */
   private readonly open = new Map<TaskId, Submission>()
-  /** Finished tasks, in the order of their ends. */
-  private readonly over = new Set<Submission>()
+  private readonly over = new EndedTasks((id) => this.get(id))
   /** By idempotency key, which is what messages name. */
   private readonly byKey = new Map<string, Submission>()
+  /** The drivers of unfinished arrays. */
+  private readonly arrays = new Map<TaskId, ArrayMembers>()
+  /** How many of the unfinished tasks are members of arrays. */
+  private openMembers = 0
+  readonly memberOutput: MemberOutput
+  private keepingOutput: Promise<void> = Promise.resolve()
   /** Size of the commands of all submissions. */
   private commandBytes = 0
   /** Refused results of forgotten tasks. */
@@ -85,6 +92,7 @@ export class Submitter {
 
   constructor(init: SubmitterInit) {
     this.init = init
+    this.memberOutput = new MemberOutput(init.outputs, init.scheduler, (id) => this.get(id))
     this.context = {
       ...init,
       returns: new LeaseReturns(init.scheduler),
@@ -102,7 +110,7 @@ export class Submitter {
   async start(): Promise<void> {
     const { journal, outputs, logger } = this.init
     const unreadable: string[] = []
-    const records = readableRecords(await journal.load(), decodeTaskRecord, (taskId, { message }) => {
+    const records = tasksIn(await journal.load(), (taskId, { message }) => {
       unreadable.push(taskId)
       logger.error(
         { taskId, reason: message },
@@ -124,6 +132,7 @@ export class Submitter {
       // Its window may be opened again.
       if (hasTerminal(record.work)) submission.endUnseen()
     }
+    for (const key of logs) if (this.submissions.has(arrayOfLog(key) as TaskId)) logs.delete(key)
     for (const submission of this.unfinished()) this.awaitOthers(submission, SETTLING_MS)
     if (this.open.size > 0) this.init.binder.watch()
     await Promise.all([...logs].map((key) => outputs.remove(key)))
@@ -160,11 +169,11 @@ export class Submitter {
   submitWork({ names, ...task }: NewTask, reader?: Report): Submission {
     if (this.stage !== 'running') throw new CodedError('node.stopping')
     for (const { taskId } of task.after ?? []) this.find(taskId)
-    const count = this.open.size
-    // An array needs space for a member, or it and the tasks after it would wait for ever.
+    const [count, max] = isOfArray(task)
+      ? [this.openMembers, LIMITS.arraysOpenMembersMax]
+      : [this.open.size - this.openMembers, LIMITS.submitterTasksMax]
     const isAwaiting = task.array !== undefined || task.after !== undefined
-    if (count + Number(isAwaiting) >= LIMITS.submitterTasksMax && !isMember(task.work))
-      throw new CodedError('task.too_many', { count, max: LIMITS.submitterTasksMax })
+    if (count >= max && !isMember(task.work)) throw new CodedError('task.too_many', { count, max })
     checkSize(task.work)
     checkLimits(task.work, task.demand)
     this.freeSpaceFor(task.work)
@@ -211,6 +220,11 @@ export class Submitter {
   /** In the order of their creation. */
   unfinished(): readonly Submission[] {
     return [...this.open.values()]
+  }
+
+  /** See `PlacementTask.overbooking`. */
+  overbookingOf(array: TaskId): number | undefined {
+    return this.arrays.get(array)?.overbooking
   }
 
   isQueued(id: TaskId): boolean {
@@ -272,7 +286,11 @@ export class Submitter {
    */
   private freeSpaceFor(work: Work): void {
     const max = LIMITS.commandsKeptBytesMax - workBytes(work)
-    while (this.commandBytes > max && this.over.size > 0) this.forgetOldest()
+    while (this.commandBytes > max) {
+      const oldest = this.over.takeOldest()
+      if (oldest.length === 0) break
+      this.forget(oldest)
+    }
     if (this.commandBytes <= max) return
     const what = 'the task, together with the other unfinished tasks,'
     const got = this.commandBytes + workBytes(work)
@@ -297,7 +315,14 @@ export class Submitter {
         this.init.fatal(toCodedError(thrown)),
       )
     if (array === undefined) return
-    this.init.scheduler.after(settlingMs, () => void new ArrayMembers(this.context, this, submission).drive())
+    const { taskId } = submission.task
+    const members = new ArrayMembers(this.context, this, submission, this.init.self.nodeId)
+    this.arrays.set(taskId, members)
+    const known = this.records().flatMap((one) => (one.partOf === taskId ? one.taskId : []))
+    this.init.scheduler.after(
+      settlingMs,
+      () => void members.drive(known).then(() => this.arrays.delete(taskId)),
+    )
   }
 
   private adopt(record: TaskRecord, reader: Report | undefined): Submission {
@@ -313,6 +338,7 @@ export class Submitter {
     this.byKey.set(record.idempotencyKey, submission)
     if (submission.isEnded) this.over.add(submission)
     else this.open.set(record.taskId, submission)
+    if (!submission.isEnded && isOfArray(record)) this.openMembers += 1
     return submission
   }
 
@@ -348,44 +374,49 @@ export class Submitter {
   private ended(submission: Submission): void {
     this.open.delete(submission.task.taskId)
     this.over.add(submission)
-    const { schedule } = submission.task.record
-    if (schedule !== undefined) this.forgetOldRuns(schedule.name)
-    if (this.over.size >= LIMITS.endedTasksKeptMax + FORGOTTEN_AT_ONCE) this.forgetOldest()
+    const { record } = submission.task
+    if (isOfArray(record)) this.openMembers -= 1
+    if (reservationOf(record.demand.resources) !== undefined) this.init.onFreed()
+    this.forget(this.over.takeSurplus(record))
   }
 
-  private forgetOldRuns(name: string): void {
-    const runs = [...this.over].filter(({ task }) => task.record.schedule?.name === name)
-    if (runs.length > LIMITS.scheduleRunsKeptMax) this.forget(runs.slice(0, -LIMITS.scheduleRunsKeptMax))
-  }
-
-  /** A large array must not displace other tasks, or its own failed members, whose output somebody will want to read. */
-  private forgetOldest(): void {
-    const all = [...this.over]
-    const members = all.filter(({ task: { record } }) => record.partOf && record.state === 'completed')
-    const first = members.length > LIMITS.endedTasksKeptMax / 2 ? members : all
-    this.forget(first.slice(0, FORGOTTEN_AT_ONCE))
-  }
-
+  /** Members stay known until their arrays have their output. */
   private forget(oldest: readonly Submission[]): void {
-    this.init.onForgotten?.(oldest.map(({ task }) => task.record))
-    for (const submission of oldest) {
-      this.over.delete(submission)
-      this.submissions.delete(submission.task.taskId)
-      this.refusedBefore += submission.task.record.refusedResults
-      this.commandBytes -= workBytes(submission.task.record.work)
-      this.byKey.delete(submission.task.record.idempotencyKey)
+    for (const { task } of oldest) this.commandBytes -= workBytes(task.record.work)
+    const kept = oldest.filter(({ task: { record } }) => isOfArray(record) && hasMemberOutput(record))
+    this.drop(oldest.filter((one) => !kept.includes(one)))
+    if (kept.length === 0) return
+    this.keepingOutput = this.keepingOutput
+      .then(() => this.memberOutput.keep(kept))
+      .catch((err: unknown) => this.init.logger.warn({ err }, 'the output of old members could not be kept'))
+      .then(() => (this.stage === 'stopped' ? undefined : this.drop(kept)))
+  }
+
+  private drop(submissions: readonly Submission[]): void {
+    if (submissions.length === 0) return
+    const records = submissions.map(({ task }) => task.record)
+    const { journal, outputs, logger, onForgotten } = this.init
+    onForgotten?.(records)
+    for (const { taskId, refusedResults, idempotencyKey } of records) {
+      this.submissions.delete(taskId)
+      this.refusedBefore += refusedResults
+      this.byKey.delete(idempotencyKey)
     }
-    const { journal, outputs, logger } = this.init
-    const ids = oldest.map(({ task }) => task.taskId)
-    const logs = [...ids, ...oldest.flatMap(({ task }) => lateLogsOf(task.record))]
+    const remove = (record: TaskRecord): readonly Promise<void>[] => [
+      ...[record.taskId, ...lateLogsOf(record)].map((key) => outputs.remove(key)),
+      ...(record.array ? [this.memberOutput.remove(record.taskId)] : []),
+    ]
     journal
-      .write(ids.map((key) => ({ key, value: undefined })))
-      .then(() => Promise.all(logs.map((key) => outputs.remove(key))))
+      .write(records.flatMap(removalOf))
+      .then(() => Promise.all(records.flatMap(remove)))
       .catch((error: unknown) =>
         logger.warn({ err: error }, 'old tasks could not be deleted from the journal'),
       )
   }
 }
+
+const isOfArray = ({ partOf, work }: Pick<NewTask, 'partOf' | 'work'>): boolean =>
+  partOf !== undefined && !isMember(work)
 
 type Dependency = NonNullable<TaskRecord['after']>[number]
 

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto'
+import { randomBytes, randomUUID } from 'node:crypto'
 import { type TaskId, taskId } from '../../base/index.ts'
 
 const TASK_ID_BITS = 49
@@ -20,5 +20,5 @@ export const unpredictableTaskIds: TaskIds = {
     const value = BigInt.asUintN(TASK_ID_BITS, randomBytes(8).readBigUInt64BE())
     return taskId(String(value === 0n ? 1n : value))
   },
-  newIdempotencyKey: () => randomBytes(16).toString('hex'),
+  newIdempotencyKey: () => randomUUID().replaceAll('-', ''),
 }

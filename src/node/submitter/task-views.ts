@@ -1,7 +1,7 @@
-import { sizeOfRanges } from '../../base/values/index.ts'
 import {
   attemptLabel,
   cancelLatencyMs,
+  countsOf,
   type EarlierAttempt,
   filesOf,
   hasTerminal,
@@ -18,6 +18,7 @@ import type { TaskDetailView, TaskView } from '../control/views/task-view.ts'
 /** A task as the owner sees it. */
 export function taskView(record: TaskRecord): TaskView {
   const { attempt, outcome, partOf, typedOn, array } = record
+  const usage = array?.usage ?? outcome?.usage
   const hold = record.state === 'queued' ? holdOf(record) : undefined
   return {
     taskId: record.taskId,
@@ -48,15 +49,11 @@ export function taskView(record: TaskRecord): TaskView {
     error: record.error,
     errorCode: outcome?.errorCode,
     left: outcome?.left,
+    ...(usage && { usage }),
     ...(mayBeRunning(record) ? { mayBeRunning: true } : {}),
     ...(record.folder && { folder: folderView(record.folder, record) }),
   }
 }
-
-const countsOf = ({ indices, next, open, failed }: NonNullable<TaskRecord['array']>): TaskView['array'] => ({
-  ...{ size: sizeOfRanges(indices), completed: next - open.length - failed.length },
-  ...{ failed: failed.length, unfinished: open.length },
-})
 
 function folderView(
   { path, home, git, checkpoint }: NonNullable<TaskRecord['folder']>,

@@ -66,11 +66,11 @@ export class TaskLink {
    * Like `send`, for a message that no peer waits for: it shares a frame with the next message if there is one within
    * some milliseconds.
    */
-  sendSoon(to: PeerId, message: TaskMessage): void {
+  sendSoon(to: PeerId, message: TaskMessage, holdMs = HOLD_MS): void {
     const held = this.held.get(to)
     if (held !== undefined) return void held.push(message)
     this.held.set(to, [message])
-    this.scheduler.after(HOLD_MS, () => this.sendHeld(to))
+    this.scheduler.after(holdMs, () => this.sendHeld(to))
   }
 
   /** @param unsent called when the peer could not be connected to. */

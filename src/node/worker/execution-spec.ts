@@ -45,6 +45,7 @@ export function commandSpec(
 ): ExecutionSpec {
   const traceparent = runTraceparent(record)
   const { resources = {} } = record
+  const { cores } = resources
   return {
     executionId: executionIdOf(record),
     argv: command.argv,
@@ -54,10 +55,12 @@ export function commandSpec(
       ...command.env,
       ...given,
       POPULI_TASK_ID: String(record.taskId),
+      ...(cores !== undefined && { POPULI_CORES: String(cores) }),
       // A command can use the token to fence its writes to storage that it shares with other attempts.
       ...(record.leaseId === undefined ? {} : { POPULI_FENCING_TOKEN: String(record.leaseId) }),
       ...(traceparent === undefined ? {} : { TRACEPARENT: traceparent }),
     },
+    ...(cores !== undefined && { defaultEnv: { OMP_NUM_THREADS: String(Math.max(1, Math.floor(cores))) } }),
     deadline: deadline ?? NO_DEADLINE,
     input,
     terminal: command.terminal,
@@ -104,7 +107,8 @@ export function functionSpec(
 
 export function outcomeOf(end: ExecutionEnd, outputBytes: number, resources: Resources = {}): Outcome {
   const unproven = end.remaining && remainingText(end.remaining)
-  const about = { exitCode: end.exitCode, signal: end.signal, quiet: end.quiet, unproven, outputBytes }
+  const { signal, quiet, usage } = end
+  const about = { exitCode: end.exitCode, signal, quiet, unproven, outputBytes, ...(usage && { usage }) }
   switch (end.cause) {
     case 'exited':
       return {

@@ -42,6 +42,10 @@ import { OutputSpool } from './output-spool.ts'
 import { OutputWindow } from './output-window.ts'
 import type { WorkerContext } from './worker-context.ts'
 
+/** How long the start and the result of a command wait for other messages while this worker has work ahead. */
+const BUSY_START_MS = 100
+const BUSY_RESULT_MS = 80
+
 const NEVER = bootMs(Number.MAX_SAFE_INTEGER)
 
 /** The parts of the node that an attempt uses, and callbacks to its worker. */
@@ -268,7 +272,7 @@ export class WorkerAttempt {
    */
   private saySoon(message: TaskMessage): void {
     this.untold = message
-    this.context.scheduler.after(0, () => this.tell())
+    this.context.scheduler.after(this.isOneOfMany ? BUSY_START_MS : 0, () => this.tell())
   }
 
   private tell(): void {
@@ -283,8 +287,17 @@ export class WorkerAttempt {
     if (message.type === 'remote_task_result') this.untold = undefined
     this.tell()
     const { submitter } = this.task
-    if (this.isReachable()) link.send(submitter, message)
-    else transport.want(submitter, DEMAND_TIMEOUT_MS)
+    if (!this.isReachable()) transport.want(submitter, DEMAND_TIMEOUT_MS)
+    else if (message.type === 'remote_task_result' && this.isOneOfMany)
+      link.sendSoon(submitter, message, BUSY_RESULT_MS)
+    else link.send(submitter, message)
+  }
+
+  /** No core waits for the submitter while further offers do, so several reports can share a frame, and a write at the submitter. */
+  private get isOneOfMany(): boolean {
+    return (
+      this.context.reservations.hasWorkAhead && this.isDetached && this.task.record.stopCause === undefined
+    )
   }
 
   private isReachable(): boolean {

@@ -108,6 +108,7 @@ export interface WorkerContext {
   readonly executor: Executor
   readonly functions: FunctionExecutor
   readonly devices: TaskDevices
+  readonly reservations: { readonly hasWorkAhead: boolean }
   readonly files: () => TaskFiles
   readonly artifacts?: () => ArtifactFolders | undefined
   readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv'>

@@ -10,6 +10,7 @@ import {
   limitObjections,
   type PeerId,
   type Reason,
+  reservationOf,
   type TaskId,
   toCodedError,
 } from '../../base/index.ts'
@@ -37,6 +38,7 @@ import { AttemptBook } from './attempt-book.ts'
 import { executionIdOf } from './execution-spec.ts'
 import { FinishedOffers } from './finished-offers.ts'
 import { OfferJournal } from './offer-journal.ts'
+import type { Reservations } from './reservations.ts'
 import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
 
 /** Renewals are due at thirds of a TTL of at least one second, so a tenth of that is precise enough. */
@@ -58,6 +60,7 @@ const GIVEN_UP: ReadonlyMap<string, StopCause> = new Map([
 interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget' | 'taskAround'> {
   readonly journal: JournalStore
   readonly scope: string
+  readonly reservations: Reservations
   readonly limitObstacles?: readonly Reason[]
   /** Tells with each offer whether this node takes work of other nodes at all (promise P7). */
   readonly remote: { readonly lends: boolean }
@@ -72,8 +75,11 @@ export class Worker {
   private readonly context: AttemptContext
   readonly book = new AttemptBook()
   private readonly finished: FinishedOffers
-  /** Offers that wait for the GPU driver, each with the messages that came after it. */
-  private readonly deferred = new Map<string, TaskMessage[]>()
+  /** Offers that wait for the GPU driver or for cores, each with the messages that came after it. */
+  private readonly deferred = new Map<
+    string,
+    { readonly execution: ExecutionId; readonly later: TaskMessage[] }
+  >()
   private lastEndNumber = 0
   /** Executions from before the restart that are not proven to be over. */
   private unquiet: readonly Leftover[] = []
@@ -90,7 +96,7 @@ export class Worker {
       ended: (attempt) => {
         this.book.hasEnded(attempt)
         for (const one of this.book.inside(attempt)) void one.stop('task-ended')
-        init.devices.giveBack(executionIdOf(attempt.task.record))
+        this.giveBack(attempt.task.record)
       },
       forget: (attempt) => this.forget(attempt),
       taskAround: (execution, asker) =>
@@ -201,6 +207,7 @@ export class Worker {
   /** Ends all executions and reports their results, because the node is stopping. */
   async stop(): Promise<void> {
     this.stage = 'stopping'
+    this.init.reservations.stop()
     await Promise.all([...this.book.live].map((attempt) => attempt.shutDown()))
     this.stage = 'stopped'
     this.cancelTick?.()
@@ -256,8 +263,11 @@ export class Worker {
   }
 
   private receive(from: PeerId, message: TaskMessage): void {
-    const later = this.deferred.size === 0 ? undefined : this.deferred.get(`${from} ${keyOf(message)}`)
-    if (later !== undefined && later.length < DEFERRED_MESSAGES_MAX) return void later.push(message)
+    const waiting = this.deferred.size === 0 ? undefined : this.deferred.get(`${from} ${keyOf(message)}`)
+    if (waiting !== undefined && waiting.later.length < DEFERRED_MESSAGES_MAX) {
+      if (message.type === 'remote_task_cancel') this.init.reservations.giveBack(waiting.execution)
+      return void waiting.later.push(message)
+    }
     switch (message.type) {
       case 'remote_task_envelope':
         return this.onEnvelope(from, message)
@@ -289,7 +299,8 @@ export class Worker {
     }
   }
 
-  private onEnvelope(from: PeerId, envelope: Envelope, hasWaited = false): void {
+  /** @param waited the record of an offer that was deferred. */
+  private onEnvelope(from: PeerId, envelope: Envelope, waited?: OfferRecord): void {
     const known = this.attemptOf(from, envelope)
     if (known !== undefined) return void known.handle({ type: 'offered' })
     const finished = this.finished.get(keyOf(envelope))
@@ -297,39 +308,65 @@ export class Worker {
     if (this.isOfThePast(envelope) && this.mayBeLeft(envelope)) return
     const refusal = this.refusal(from, envelope)
     if (refusal !== undefined) return this.refuse(from, envelope, refusal)
-    let record: OfferRecord
-    try {
-      const { clock } = this.init
-      record = offerFromEnvelope(envelope, from, { wall: clock.wall(), boot: clock.now() })
-    } catch (thrown) {
-      // The offer may come from a newer version. The submitter is told so and can ask another node.
-      if (!(thrown instanceof CodedError)) throw thrown
-      this.init.logger.warn({ peer: from, err: thrown }, 'an offered task cannot be read and was ignored')
-      return this.refuse(from, envelope, 'cannot_start')
-    }
+    const record = waited ?? this.recordOf(from, envelope)
+    if (record === undefined) return this.refuse(from, envelope, 'cannot_start')
+    const { functions, devices, reservations, limitObstacles } = this.init
     const call = record.work && functionOf(record.work)
-    if (call !== undefined && !this.init.functions.names.includes(call.name))
+    if (call !== undefined && !functions.names.includes(call.name))
       return this.refuse(from, envelope, 'function_not_registered')
-    const mayWait = !hasWaited && this.deferred.size < LIMITS.workerTasksMax
-    const renewed = mayWait ? this.init.devices.renewFor?.(record) : undefined
-    if (renewed !== undefined) return void this.defer(from, envelope, renewed)
+    if (waited === undefined && this.deferred.has(`${from} ${keyOf(envelope)}`)) return
+    const mayWait = waited === undefined && this.deferred.size < LIMITS.waitingOffersMax
+    // The owner may have taken a GPU since the last poll of the driver.
+    const waits = mayWait ? [reservations.wait(record), devices.renewFor?.(record)] : []
+    if (waits.some((one) => one !== undefined)) return void this.defer(envelope, record, Promise.all(waits))
     const lack =
-      limitObjections(record.resources, this.init.limitObstacles)[0] ?? this.init.devices.take(record)
-    if (lack !== undefined) return this.refuse(from, envelope, lack)
-    void this.adopt(record).handle({ type: 'offered' })
+      limitObjections(record.resources, limitObstacles)[0] ??
+      (this.isFullFor(record) ? 'worker_full' : (reservations.take(record) ?? devices.take(record)))
+    if (lack === undefined) return void this.adopt(record).handle({ type: 'offered' })
+    reservations.giveBack(executionIdOf(record))
+    this.refuse(from, envelope, lack)
   }
 
-  /** The owner may have taken a GPU since the last poll of the driver. */
-  private async defer(from: PeerId, envelope: Envelope, renewed: Promise<void>): Promise<void> {
-    const key = `${from} ${keyOf(envelope)}`
+  /** The offer may come from a newer version. The submitter is then told so and can ask another node. */
+  private recordOf(from: PeerId, envelope: Envelope): OfferRecord | undefined {
+    const { clock, logger } = this.init
+    try {
+      return offerFromEnvelope(envelope, from, { wall: clock.wall(), boot: clock.now() })
+    } catch (thrown) {
+      if (!(thrown instanceof CodedError)) throw thrown
+      logger.warn({ peer: from, err: thrown }, 'an offered task cannot be read and was ignored')
+      return undefined
+    }
+  }
+
+  private isFullFor({ resources }: OfferRecord): boolean {
+    const { count } = this.init.reservations
+    return resources?.cores === undefined
+      ? this.running - count >= LIMITS.workerTasksMax
+      : count >= LIMITS.workerReservationsMax
+  }
+
+  private async defer(envelope: Envelope, record: OfferRecord, waits: Promise<unknown>): Promise<void> {
+    const { submitter, resources } = record
+    const key = `${submitter} ${keyOf(envelope)}`
+    const execution = executionIdOf(record)
     const later: TaskMessage[] = []
-    if (this.deferred.has(key)) return
-    this.deferred.set(key, later)
-    await renewed
+    this.deferred.set(key, { execution, later })
+    await waits
     this.deferred.delete(key)
     if (this.stage === 'stopped') return
-    this.onEnvelope(from, envelope, true)
-    for (const message of later) this.receive(from, message)
+    const isCancelled = later.some(({ type }) => type === 'remote_task_cancel')
+    if (isCancelled && reservationOf(resources) !== undefined)
+      this.refuse(submitter, envelope, 'cancelled_by_user')
+    else this.onEnvelope(submitter, envelope, record)
+    if (this.attemptOf(submitter, envelope) === undefined) this.init.reservations.giveBack(execution)
+    for (const message of later) this.receive(submitter, message)
+  }
+
+  private giveBack(record: OfferRecord): void {
+    const execution = executionIdOf(record)
+    this.init.devices.giveBack(execution)
+    this.init.reservations.giveBack(execution)
   }
 
   private refuse(from: PeerId, envelope: Envelope, reason: Reason): void {
@@ -366,8 +403,7 @@ export class Worker {
     // No lease keeps a submitter whose journal was restored from offering a bound task a second time.
     if (this.runningFor(from).includes(envelope.task_id)) return 'attempt_running'
     if ((deadlineLeftMs(envelope, this.init.clock.wall()) ?? 1) <= 0) return 'timed_out'
-    if (this.stage !== 'running' || this.running >= LIMITS.workerTasksMax) return 'worker_full'
-    return undefined
+    return this.stage === 'running' ? undefined : 'worker_full'
   }
 
   private isLeasedEnough({ bound, exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean {
@@ -445,7 +481,7 @@ export class Worker {
 
   private forget(attempt: WorkerAttempt): void {
     this.book.remove(attempt)
-    this.init.devices.giveBack(executionIdOf(attempt.task.record))
+    this.giveBack(attempt.task.record)
     const mayBeLeft = attempt.task.record.mayBeLeft === true
     this.finished.add(attempt.key, { at: this.init.clock.wall(), mayBeLeft })
     // The end was noted in the journal and waits for a write.

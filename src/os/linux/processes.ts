@@ -9,7 +9,7 @@
  * The calls are synchronous. Reading `/proc` never waits for a disk, and a list of all processes has to be as close to
  * one instant as possible. It costs about 5 µs per process.
  */
-import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { CodedError, LIMITS } from '../../base/index.ts'
 
 /** Pids are reused. Together with its start time, a pid names one process for good. */
@@ -44,6 +44,8 @@ export function assertSupportedSystem(): void {
  *   The caller has to make sure that the pids have not wrapped around completely in between.
  */
 export function listProcesses(since?: readonly number[]): ProcessInfo[] {
+  const few = since?.length === 0 ? undefined : since && listFew(since)
+  if (few !== undefined) return few
   const seen = new Map<string, ProcessInfo | undefined>()
   for (let listing = 0; listing < LISTINGS_MAX; listing++) {
     let fresh = false
@@ -60,9 +62,35 @@ export function listProcesses(since?: readonly number[]): ProcessInfo[] {
   return [...seen.values()].filter((info) => info !== undefined)
 }
 
+/**
+ * After a short command, trying the few pids since its own is faster than listing all of `/proc`. They are read in rising order, so
+ * a child that is still being forked is missed only while its parent is found alive.
+ * @returns `undefined` when there are too many, or the pids have wrapped around.
+ */
+function listFew(since: readonly number[]): ProcessInfo[] | undefined {
+  const first = Math.min(...since)
+  const found: ProcessInfo[] = []
+  let pid = first
+  for (let last = lastPid(); last !== pid - 1 || pid === first; last = lastPid()) {
+    if (last < Math.max(pid, ...since) || last - first > FEW_PIDS_MAX) return undefined
+    for (; pid <= last; pid++) {
+      const stat = existsSync(`/proc/${pid}`)
+        ? orUndefined(() => readFileSync(`/proc/${pid}/stat`, 'utf8'))
+        : undefined
+      if (stat !== undefined && !isThread(stat)) found.push(parseStat(stat))
+    }
+  }
+  return found
+}
+
+const FEW_PIDS_MAX = 32
+
+/** Threads take pids too, and can be opened although `/proc` does not list them. Field 38, the signal at its end, is -1 for them. */
+const isThread = (stat: string): boolean => stat.slice(stat.lastIndexOf(')') + 2).split(' ')[38 - 3] === '-1'
+
 /** The last pid that was assigned: the last field of `/proc/loadavg` (proc(5)). */
 function lastPid(): number {
-  const text = readFileSync('/proc/loadavg', 'latin1')
+  const text = readFileSync('/proc/loadavg', 'utf8')
   return Number.parseInt(text.slice(text.lastIndexOf(' ')), 10)
 }
 
@@ -175,6 +203,19 @@ export function sendSignal(
     return process.kill(target, signal)
   } catch {
     return false
+  }
+}
+
+/**
+ * Most desktop kernels share the CPU equally among sessions, so the nice value of a process counts only within its own (sched(7)).
+ * This sets the value of the session. @returns false when it must be tried again: an account may do it ten times a second.
+ */
+export function lowerSession(pid: number, nice: number): boolean {
+  try {
+    writeFileSync(`/proc/${pid}/autogroup`, String(nice), { flag: 'r+' })
+    return true
+  } catch (thrown) {
+    return (thrown as NodeJS.ErrnoException).code !== 'EAGAIN'
   }
 }
 

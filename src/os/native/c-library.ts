@@ -1,5 +1,5 @@
 /**
- * The calls of the C library that the guardian needs and Node does not offer: `pipe2`, `posix_spawn`, `waitpid`,
+ * The calls of the C library that the guardian needs and Node does not offer: `pipe2`, `posix_spawn`, `wait4`, `setpriority`,
  * `prctl`, `ioctl` and those that open a terminal.
  *
  * Node starts a process by `fork`, which copies the page tables of the whole guardian. For a short command such as
@@ -15,6 +15,9 @@ const SETSIGDEF_SETSIGMASK_SETSID = 0x04 | 0x08 | 0x80
 const O_CLOEXEC = 0o2000000
 const WNOHANG = 1
 const ANY_CHILD = -1
+const PRIO_PGRP = 1
+/** `struct rusage` has 18 longs: seconds and microseconds of user and of system time, the peak of resident KiB, and others. */
+const RUSAGE_LONGS = 18
 const PR_SET_CHILD_SUBREAPER = 36
 const FIONREAD = 0x541b
 const TIOCSWINSZ = 0x5414
@@ -53,6 +56,10 @@ export interface ProcessExit {
   readonly exitCode?: number
   /** The number of the signal. */
   readonly signal?: number
+  /** The time of the process and of all descendants that were waited for. */
+  readonly cpuMs: number
+  /** The peak of the largest of them. Until it loads its program, a process counts the memory of the one that started it. */
+  readonly peakKib: number
 }
 
 type Call = (...args: readonly unknown[]) => number
@@ -71,7 +78,9 @@ export class SystemCallError extends Error {
 export class CLibrary {
   private readonly pipe2: Call
   private readonly posixSpawn: Call
-  private readonly waitpid: Call
+  private readonly wait4: Call
+  private readonly setpriority: Call
+  private readonly rusage = new BigInt64Array(RUSAGE_LONGS)
   private readonly prctl: Call
   private readonly ioctl: Call
   private isAdopting = false
@@ -90,7 +99,8 @@ export class CLibrary {
     const bind = (name: string, ...args: string[]): Call => library.func(name, 'int', args) as Call
     this.pipe2 = bind('pipe2', 'void *', 'int')
     this.posixSpawn = bind('posix_spawn', 'void *', 'str', 'void *', 'void *', 'str *', 'str *')
-    this.waitpid = bind('waitpid', 'int', 'void *', 'int')
+    this.wait4 = bind('wait4', 'int', 'void *', 'int', 'void *')
+    this.setpriority = bind('setpriority', 'int', 'uint', 'int')
     this.prctl = bind('prctl', 'int', 'ulong', 'ulong', 'ulong', 'ulong')
     this.ioctl = bind('ioctl', 'int', 'ulong', 'void *')
     this.actions = {
@@ -180,6 +190,11 @@ export class CLibrary {
     return pid[0] ?? -1
   }
 
+  /** Sets the nice value of all processes of a group, so that a child that was forked at once gets it too. */
+  setNice(group: number, nice: number): void {
+    this.setpriority(PRIO_PGRP, group, nice)
+  }
+
   /**
    * Makes this process the subreaper of its descendants (prctl(2)): a descendant whose parent ends becomes a child of
    * this process instead of process 1, so no process escapes by letting its parent end. `endsOf` then waits for any
@@ -202,11 +217,13 @@ export class CLibrary {
 
   private endOf(child: number): ProcessExit | undefined {
     const status = new Int32Array(1)
-    const pid = this.waitpid(child, status, WNOHANG)
+    const pid = this.wait4(child, status, WNOHANG, this.rusage)
     if (pid <= 0) return undefined
     const [word = 0] = status
     const signal = word & 0x7f
-    return signal === 0 ? { pid, exitCode: (word >> 8) & 0xff } : { pid, signal }
+    const long = (at: number): number => Number(this.rusage[at])
+    const usage = { cpuMs: (long(0) + long(2)) * 1000 + (long(1) + long(3)) / 1000, peakKib: long(4) }
+    return signal === 0 ? { pid, exitCode: (word >> 8) & 0xff, ...usage } : { pid, signal, ...usage }
   }
 }
 

@@ -45,7 +45,7 @@ it('a guest is told by the name that its submitter has given it', () => {
 })
 
 it('a kept array that has failed is told with its owner, and the number of its failed members', () => {
-  const array = { indices: [[1, 5]], next: 5, open: [], failed: [3] }
+  const array = { indices: [[1, 5]], next: 5, open: [], failed: [[3, 3]] }
   const failed = record(1, {
     state: 'failed',
     reason: 'array_ended',

@@ -1,7 +1,9 @@
 /** What becomes of runs when machines and clocks fail. The virtual wall clock shows 22:13:25 UTC when a test begins. */
+
 import { expect, it } from 'vitest'
 import { present, taskId } from '../../../src/base/index.ts'
 import { done, expel } from '../../node/support/expelling.ts'
+import { SizedMesh } from '../../node/support/sized-mesh.ts'
 import { Scene, THREE } from './scene.ts'
 
 const HOUR = 3_600_000
@@ -192,3 +194,14 @@ it.each(['', '--on desk'])(
     expect((await scene.type('desk', 'show job')).out).toContain('--late does not let it begin again')
   },
 )
+
+it('a run that reserves cores starts although a sweep of another machine keeps all of them busy', async () => {
+  const sized = await SizedMesh.start(['a', 'b', 'w'], { w: { cores: 4 } })
+  sized.sweep('a', 1000, 'sleep 1000')
+  await sized.time.run(3000)
+  const scene = new Scene(sized.scene.mesh)
+  await scene.add('b', '--on w --cores 4 -- sleep 10')
+  await scene.untilResults(1)
+  expect(scene.results()).toEqual(['completed'])
+  sized.judge()
+})

@@ -13,7 +13,7 @@ export const EVERY_10_S = '*/10 * * * * *'
 export class Scene {
   readonly mesh: VirtualMesh
 
-  private constructor(mesh: VirtualMesh) {
+  constructor(mesh: VirtualMesh) {
     this.mesh = mesh
   }
 

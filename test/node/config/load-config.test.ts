@@ -75,6 +75,7 @@ describe('layers', () => {
       hasPrivateTasks: false,
       gpuLookEveryMs: 5000,
       gpuDesktopMib: 1536,
+      commandsNice: 10,
       gpuIgnorePrograms: [],
       gpuQuarantineMs: 3_600_000,
       advertiseVulkan: false,

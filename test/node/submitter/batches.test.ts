@@ -168,7 +168,7 @@ describe('--array', () => {
       if (state === 'cancelled') task.cancel()
       expect(await scene.finish(task)).toMatchObject({ state })
       expect(allSpans().map(({ to }) => to !== undefined)).toEqual([true, true])
-      expect(await printed(task)).toContain('--array 1-10000\n')
+      expect(await printed(task)).toContain('--array 1-1000000\n')
     },
   )
 

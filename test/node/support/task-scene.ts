@@ -21,8 +21,9 @@ export class TaskScene {
     config: Partial<NodeConfig> = {},
     wallAheadMs: Readonly<Record<string, number>> = {},
     names = ['a', 'b', 'c'],
+    prepare?: (mesh: VirtualMesh) => void,
   ): Promise<TaskScene> {
-    const mesh = await VirtualMesh.start(names, config, wallAheadMs)
+    const mesh = await VirtualMesh.start(names, config, wallAheadMs, {}, {}, prepare)
     await mesh.time.until('all vote', () => {
       const agreed = mesh.leader()?.node.core.status.committedConfiguration
       return agreed?.votersOutgoing.length === 0 && agreed.voters.length === names.length

@@ -38,6 +38,7 @@ import { HookSet } from '../../../src/node/mesh/hooks.ts'
 import type { MeshNodeInit } from '../../../src/node/mesh/mesh-node.ts'
 import { MeshNode } from '../../../src/node/mesh/mesh-node.ts'
 import { unpredictableTaskIds } from '../../../src/node/submitter/task-ids.ts'
+import type { MachineMeter } from '../../../src/node/worker/reservations.ts'
 import { bootstrapLog } from '../../../src/raft/index.ts'
 import type { ListedMetaStore } from '../../../src/store/index.ts'
 import { standInKeys } from './order-keys.ts'
@@ -47,11 +48,18 @@ import { Life, VirtualTime } from './virtual-time.ts'
 
 /**
  * Commands are functions of virtual time: `sleep MS`, `fail MS`, `takes MIB`, `forever`, `print N CHUNK_BYTES`, `lines N EVERY_MS`.
+ * `says MS INDEX` prints its array index; every seventh member takes that long, and the one with that index fails.
  * An interrupt ends them at once, except for `saves MS N CHUNK_BYTES`, which then prints and ends after that time.
  */
 export class VirtualExecutor {
   /** Spans in which something was executed, by the clock of this machine, for the check that a task has one owner. */
-  readonly spans: { key: string; from: number; to: number | undefined }[] = []
+  readonly spans: {
+    key: string
+    from: number
+    to: number | undefined
+    env: ExecutionSpec['env']
+    argv: readonly string[]
+  }[] = []
   /** Tells the node of an end as soon as its process can receive it. */
   tell: (work: () => void) => void = (work) => work()
   private readonly time: VirtualTime
@@ -68,6 +76,8 @@ export class VirtualExecutor {
       key: String(spec.env['POPULI_TASK_ID']),
       from: this.time.now() as number,
       to: undefined as number | undefined,
+      env: spec.env,
+      argv: spec.argv,
     }
     this.spans.push(span)
     let end: (value: ExecutionEnd) => void = () => undefined
@@ -90,6 +100,15 @@ export class VirtualExecutor {
     const [name, amount = '0', size = '0'] = spec.argv
     if (name === 'sleep') this.time.after(Number(amount), () => finish('exited', 0))
     if (name === 'fail') this.time.after(Number(amount), () => finish('exited', 3))
+    if (name === 'says') {
+      const index = Number(spec.env['POPULI_ARRAY_INDEX'])
+      const said = onOutput('stdout', new TextEncoder().encode(`${index}\n`))
+      void said.then(() =>
+        this.time.after(index % 7 === 0 ? Number(amount) : 1, () =>
+          finish('exited', index === Number(size) ? 3 : 0),
+        ),
+      )
+    }
     if (name === 'takes') {
       const fits = Number(amount) <= (spec.limits?.memoryMib ?? Number.POSITIVE_INFINITY)
       this.time.after(1, () =>
@@ -105,7 +124,7 @@ export class VirtualExecutor {
     const watch = (): void => {
       if (span.to !== undefined) return
       if (this.time.now() >= killAt) finish('deadline')
-      else this.time.after(5, watch)
+      else this.time.after(Math.max(5, Math.min(500, killAt - this.time.now() - 5)), watch)
     }
     watch()
     return {
@@ -207,6 +226,8 @@ export class VirtualMesh {
   readonly facts = new Map<string, Partial<NodeRecord>>()
   /** What the program on a machine knows, where it is another version; looked at when it boots. */
   readonly versions: Map<string, LogFeatures>
+  /** Machines that give out cores and memory; looked at when one boots. */
+  readonly machines = new Map<string, MachineMeter>()
   /** For machines with a wrong wall clock. */
   readonly wallAheadMs: ReadonlyMap<string, number>
   /** Machines that are no admins, with what their credentials say; looked at when a machine boots. */
@@ -232,8 +253,10 @@ export class VirtualMesh {
     wallAheadMs: Readonly<Record<string, number>> = {},
     versions: Readonly<Record<string, LogFeatures>> = {},
     roles: Readonly<Record<string, Role>> = {},
+    prepare: (mesh: VirtualMesh) => void = () => undefined,
   ): Promise<VirtualMesh> {
     const mesh = new VirtualMesh(names, wallAheadMs, versions, roles)
+    prepare(mesh)
     const roster = names.map((name) => entryOf(name))
     for (const [at, name] of names.entries()) {
       const disk = new MemoryDisk()
@@ -313,6 +336,7 @@ export class VirtualMesh {
       transport,
       executor: entry.executor,
       devices: entry.gpus,
+      machine: this.machines.get(name),
       limitObstacles: this.facts.get(name)?.limit_obstacles?.filter(isLimitObstacle) ?? [],
       clock: life,
       scheduler: life,

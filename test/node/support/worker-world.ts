@@ -17,7 +17,9 @@ import type { Standing } from '../../../src/membership/index.ts'
 import type { AuthorityClient } from '../../../src/node/authority/authority-client.ts'
 import { EventSources } from '../../../src/node/events/event-sources.ts'
 import type { NewEvent } from '../../../src/node/events/node-events.ts'
+import { Rpc } from '../../../src/node/peers/rpc.ts'
 import { TaskLink } from '../../../src/node/transport/task-link.ts'
+import { Reservations } from '../../../src/node/worker/reservations.ts'
 import { Worker } from '../../../src/node/worker/worker.ts'
 import {
   type FunctionExecutor,
@@ -186,6 +188,11 @@ export class WorkerWorld {
     const { life } = this
     const record = (event: NewEvent): void => void this.events.push(event)
     this.worker = new Worker({
+      reservations: new Reservations({
+        rpc: new Rpc(transport, this.life, silentLogger),
+        scheduler: this.life,
+        serves: () => true,
+      }),
       config: { paths: {}, bindsTasks: true, commandsEnv: {} },
       transport,
       link,

@@ -26,6 +26,9 @@ const WITH_FOLDER: readonly string[] = [
   CORE_CALLS.retry,
   FILES_CALLS.results,
 ].map(({ route }) => route)
+/** The output of earlier attempts and of members stays at the keeper. */
+const isOwnLog = ({ attempt, members }: LogRequest): boolean => attempt === undefined && members !== true
+
 const INDEX = 'POPULI_ARRAY_INDEX'
 const POLL_MS = 250
 const TIMEOUT_MS = 10_000
@@ -76,7 +79,7 @@ export class HandedTasks {
       case FILES_CALLS.results.route:
         return this.forward(call, args).then((view) => this.withResults(id, view))
       case CORE_CALLS.logs.route:
-        if (id === note.taskId && note.output === 'copied' && (args[1] as LogRequest).attempt === undefined)
+        if (id === note.taskId && note.output === 'copied' && isOwnLog(args[1] as LogRequest))
           return this.init.outputs.read(...(args as Parameters<OutputCopies['read']>))
         return isUnanswered(note) ? this.logs(id, args) : undefined
       case CORE_CALLS.explain.route:

@@ -1,7 +1,15 @@
 /** Decides whether a new task stays on this machine, and begins its hand-over. */
 
 import { basename, isAbsolute, relative } from 'node:path'
-import { CodedError, LIMITS, type PeerId, present, type Reason, type TaskId } from '../../../base/index.ts'
+import {
+  CodedError,
+  LIMITS,
+  type PeerId,
+  present,
+  type Reason,
+  sizeText,
+  type TaskId,
+} from '../../../base/index.ts'
 import { CORE_CALLS, type RunRequest, type TaskView } from '../../../node/control/index.ts'
 import {
   batchFields,
@@ -67,7 +75,7 @@ export class NewTasks {
       throw new CodedError('keeper.unfit', { node: host.book.nameOf(named), why })
     }
     const wanted = named ?? bound
-    const keeper = wanted === undefined ? await this.choose(asked) : this.required(wanted)
+    const keeper = wanted === undefined ? await this.choose(asked) : this.required(wanted, asked)
     // A task that has ended elsewhere is waited for by nobody.
     const peer = typeof keeper === 'object' ? keeper.peer : host.identity.peerId
     const kept = before.filter((one) => one.peer === peer && one.task.source !== 'history')
@@ -97,20 +105,25 @@ export class NewTasks {
   }
 
   /** A keeper that is away is waited for. @returns `undefined` for this machine. */
-  private required(peer: PeerId): Machine | undefined {
+  private required(peer: PeerId, request: RunRequest): Machine | undefined {
     const { host } = this.init
     if (peer === host.identity.peerId) return undefined
     const machine = machineOf(host, peer)
-    const why = this.obstacleHere() ?? obstacleToKeeping({ ...machine, isThere: true })
+    const why = this.obstacleHere(request) ?? obstacleToKeeping({ ...machine, isThere: true })
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: machine.name, why })
     return machine
   }
 
-  private obstacleHere(): string | undefined {
+  private obstacleHere(request: RunRequest): string | undefined {
     const { host, handOvers } = this.init
     const { remoteExecute, leaseGating } = host.config.remote
     if (host.node.rights.role !== 'admin') return 'only admins hand tasks over'
     if (!remoteExecute || !leaseGating) return 'remote work is switched off on this machine'
+    if (
+      request.array !== undefined &&
+      Buffer.byteLength(JSON.stringify(request)) > LIMITS.handedRequestBytesMax
+    )
+      return `the list of the array has more than ${sizeText(LIMITS.handedRequestBytesMax)}`
     const open = handOvers.all().filter(({ state }) => state !== 'over').length
     return open < LIMITS.handedOverMax ? undefined : `this machine has ${open} unfinished tasks at keepers`
   }
@@ -171,7 +184,7 @@ export class NewTasks {
     if (!this.sleeps || !isForOthers || request.fallback === 'local' || request.inside !== undefined)
       return undefined
     if (config.hasPrivateTasks) return 'the tasks of this machine are private'
-    const obstacle = this.obstacleHere()
+    const obstacle = this.obstacleHere(request)
     if (obstacle !== undefined) return obstacle
     // A later `populi run --queue` has to find the tasks of its session here.
     if (session !== undefined) return 'a session stays on its machine without --keeper'

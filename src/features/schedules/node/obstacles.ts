@@ -3,7 +3,14 @@
 import type { RunPlace, Schedule, ScheduleVersion } from '../../../authority/index.ts'
 import { CodedError, isLimitObstacle, LIMITS, type PeerId, REASONS } from '../../../base/index.ts'
 import { placementTaskOf, workOf } from '../../../node/index.ts'
-import { type Candidate, canPass, choose, machinesToWake, place } from '../../../placement/index.ts'
+import {
+  type Candidate,
+  canPass,
+  choose,
+  lacksOnlyFree,
+  machinesToWake,
+  place,
+} from '../../../placement/index.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { readingOf, type Settings } from './schedule-text.ts'
 
@@ -56,7 +63,10 @@ export function placeFor(context: ScheduleContext, wish: Wish): RunPlace | undef
     const choice = choose(task, candidates, { ...policy, exclude })
     if (choice.surface !== 'none') return { peer: choice.peer, taskId: task.id }
   }
-  return undefined
+  // The run stands in line there.
+  const busy = lacksOnlyFree(choose(task, candidates, policy))
+  const peer = candidates.find(({ nodeId }) => nodeId === busy)?.peer
+  return peer && { peer, taskId: task.id }
 }
 
 /** Wakes a sleeping machine that would take the run. */

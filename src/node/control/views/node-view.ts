@@ -144,6 +144,9 @@ export const nodeSchema = z.object({
   /** Absent when an older node answers. Free memory is also absent while the machine is away. */
   cores: optional(count),
   freeMemoryBytes: optional(count),
+  /** The cores that the machine gives out, and how many of them tasks have reserved. Absent for older versions. */
+  givenCores: optional(number),
+  reservedCores: optional(number),
   addresses: list(text),
   /** The names in its `[paths]`. */
   paths: optional(list(text)),

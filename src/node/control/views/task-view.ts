@@ -105,8 +105,17 @@ export const taskSchema = z.object({
   members: optional(list(z.object({ taskId: taskIdField, node: nodeIdField }))),
   /** For a member: its array or group. */
   partOf: optional(taskIdField),
-  /** For an array: the numbers of its members. */
-  array: optional(z.object({ size: count, completed: count, failed: count, unfinished: count })),
+  /** For an array: the numbers of its members. Only the view of one task says how many of the unfinished ones are `running`, and how many are bound to a machine that is `away`. */
+  array: optional(
+    z.object({
+      size: count,
+      completed: count,
+      failed: count,
+      unfinished: count,
+      running: optional(count),
+      away: optional(count),
+    }),
+  ),
   /** The machine that decides about the task. Absent: the machine that was asked. */
   submitter: optional(nodeIdField),
   /** For a task of a keeper: the machine on which it was typed. */
@@ -135,6 +144,10 @@ export const taskSchema = z.object({
   errorCode: optional(text),
   /** The processes that the command had left running at its end, and that were ended for this reason. */
   left: optional(list(z.object({ pid: number, command: text }))),
+  /** What the last attempt has used. For an array: the CPU time of all members, and the highest peaks among them. A peak is missing if the command was too short to measure it. */
+  usage: optional(
+    z.object({ cpuMs: count, peakMemoryMib: optional(count), peakGpuMemoryMib: optional(count) }),
+  ),
   /** The task has ended, but nothing proves that all of its processes have. `error` names them, if they are known. */
   mayBeRunning: optional(z.literal(true)),
   /**
@@ -283,6 +296,24 @@ const indicesSchema = z
   .refine((ranges) => sizeOfRanges(ranges) <= LIMITS.arrayMembersMax, 'has too many members')
   .readonly()
 
+const arraySchema = z
+  .object({
+    indices: indicesSchema,
+    /** Absent: the members take what is free. */
+    atOnce: optional(count.min(1).max(LIMITS.arrayAtOnceMax)),
+    /** For each index from 1, the text that replaces `{}` in the command. */
+    lines: optional(z.array(withoutNul.min(1)).max(LIMITS.arrayMembersMax).readonly()),
+    /** For each index from 1, the node that runs the member. */
+    machines: optional(z.array(nodeIdField).max(LIMITS.arrayAtOnceMax).readonly()),
+  })
+  .refine(
+    ({ indices, lines, machines }) =>
+      [lines, machines].every(
+        (all) => all === undefined || indices.every(([first, last]) => first >= 1 && last <= all.length),
+      ),
+    'has an index without a line or machine',
+  )
+
 export const runRequestSchema = z.object({
   /** The owner's name for the task, for lists. Other machines see it. Absent: they see the name of its program. */
   name: optional(withoutNul.min(1).max(LIMITS.taskNameCharsMax)),
@@ -314,7 +345,7 @@ export const runRequestSchema = z.object({
   traceparent: optional(text.max(LIMITS.traceparentCharsMax)),
   /** The task is not started after this time, and is ended when it comes. */
   deadlineUnixMs: optional(requestedUnixMs),
-  /** How often a command that fails is repeated. This field and the next two are only for `submit`. */
+  /** How often a command that fails is repeated. This field and the next are only for `submit`. */
   retries: optional(count.max(LIMITS.retriesMax)),
   /** Tasks of this node that must have completed first, or with `anyEnd` have ended. */
   after: optional(
@@ -323,7 +354,7 @@ export const runRequestSchema = z.object({
       .max(LIMITS.dependenciesMax)
       .readonly(),
   ),
-  array: optional(z.object({ indices: indicesSchema, atOnce: count.min(1).max(LIMITS.arrayAtOnceMax) })),
+  array: optional(arraySchema),
   /** Standard input follows in a call of its own. Only for `run`. */
   input: optional(z.boolean()),
   /** The execution of another task, in whose folder and environment the command runs: `execution` of its detailed view. */
@@ -386,6 +417,10 @@ export type CancelOptions = z.infer<typeof cancelOptionsSchema>
 export const logRequestSchema = z.object({
   /** The output of this earlier attempt alone. */
   attempt: optional(count),
+  /** For an array: the output of all members in their order, instead of the list of their results. Its `tail` can only be a position. */
+  members: optional(z.boolean()),
+  /** With `members`: each line begins with the name of its member. */
+  labels: optional(z.boolean()),
   follow: z.boolean(),
   /** The first event has the position at which the output begins, so that the reader can continue at another machine. */
   tellsPosition: optional(z.boolean()),

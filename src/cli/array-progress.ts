@@ -1,0 +1,89 @@
+/** A progress bar for an array, on standard error if that is a terminal. */
+
+import type { TaskId } from '../base/index.ts'
+import type { TaskView } from '../node/control/index.ts'
+import type { Cli } from './command.ts'
+import { cutText } from './render/index.ts'
+import { duration } from './render/time.ts'
+
+const POLL_MS = 500
+const BAR_CELLS = 20
+/** The rate of the newest ends tells the time left, because machines come and go. Long members need a longer window. */
+const WINDOW = { ms: 60_000, ends: 50 }
+const CLEAR = '\r\x1b[K'
+
+type Counts = NonNullable<TaskView['array']>
+
+export class ArrayProgress {
+  private readonly cli: Cli
+  /** The moments at which more members had ended. */
+  private readonly samples: { readonly atMs: number; readonly ended: number }[] = []
+  private isShown = false
+  private isOver = false
+
+  constructor(cli: Cli) {
+    this.cli = cli
+  }
+
+  /** Draws until `end`. It shows the sum of several arrays, and ignores other tasks. */
+  async follow(ids: readonly TaskId[]): Promise<void> {
+    const { client, io, json } = this.cli
+    if (json || !io.stderr.isTerminal) return
+    for (let arrays = ids; arrays.length > 0 && !this.isOver; await io.pause(POLL_MS)) {
+      // The command itself reports a node that does not answer.
+      const tasks = await Promise.all(arrays.map((id) => client.task(id))).catch(() => undefined)
+      if (tasks === undefined) continue
+      arrays = tasks.flatMap(({ taskId, array }) => (array === undefined ? [] : taskId))
+      if (arrays.length > 0) await this.draw(tasks).catch(() => undefined)
+    }
+  }
+
+  /** Clears the line before other text is printed. */
+  async clear(): Promise<void> {
+    if (!this.isShown) return
+    this.isShown = false
+    await this.cli.io.stderr.write(CLEAR)
+  }
+
+  async end(): Promise<void> {
+    this.isOver = true
+    await this.clear()
+  }
+
+  private async draw(tasks: readonly TaskView[]): Promise<void> {
+    const sum = (field: keyof Counts): number =>
+      tasks.reduce((all, { array }) => all + (array?.[field] ?? 0), 0)
+    const [size, failed, running] = [sum('size'), sum('failed'), sum('running')]
+    const ended = sum('completed') + failed
+    const leftMs = this.leftMs(ended, size)
+    if (this.isOver || this.cli.isLineOpen) return
+    const cells = Math.floor((BAR_CELLS * ended) / size)
+    const facts = [
+      `${ended}/${size} done`,
+      `${running} running`,
+      ...(sum('away') === 0 ? [] : [`${sum('away')} on a machine that is away (see \`populi explain\`)`]),
+      ...(failed === 0 ? [] : [`${failed} failed`]),
+      ...(leftMs === undefined || running === 0 ? [] : [`${duration(leftMs)} left`]),
+    ]
+    const { stderr } = this.cli.io
+    const text = `[${'#'.repeat(cells).padEnd(BAR_CELLS, '-')}] ${facts.join(', ')}`
+    this.isShown = true
+    await stderr.write(`${CLEAR}${cutText(text, (stderr.columns ?? 80) - 1)}`)
+  }
+
+  private leftMs(ended: number, size: number): number | undefined {
+    const { samples } = this
+    const atMs = this.cli.io.now()
+    if (samples.at(-1)?.ended !== ended) samples.push({ atMs, ended })
+    while (
+      atMs - (samples[1]?.atMs ?? atMs) > WINDOW.ms &&
+      ended - (samples[1]?.ended ?? ended) > WINDOW.ends
+    )
+      samples.shift()
+    const [first] = samples
+    const last = samples.at(-1)
+    if (first === undefined || last === undefined || first === last) return undefined
+    const leftMs = ((last.atMs - first.atMs) / (ended - first.ended)) * (size - ended) - (atMs - last.atMs)
+    return leftMs > 0 ? Math.ceil(leftMs / 1000) * 1000 : undefined
+  }
+}

@@ -1,0 +1,101 @@
+/** The list of `--each`. */
+
+import { createReadStream } from 'node:fs'
+import { basename } from 'node:path'
+import { CodedError, LIMITS } from '../base/index.ts'
+import { hasPlaceholder } from '../base/values/index.ts'
+import { decodeText } from '../node/text-files/index.ts'
+import type { CliIo } from './io.ts'
+import { absolutePath } from './io.ts'
+
+/**
+ * Empty lines are skipped, and nothing is trimmed. A list from `find -print0` has NUL in place of line ends.
+ * @param typed a file, or `-` for standard input.
+ * @throws CodedError `input.invalid`, `input.not_text`, `limit.exceeded`
+ */
+export async function readLines(io: CliIo, typed: string): Promise<readonly string[]> {
+  const name = typed === '-' ? 'standard input' : typed
+  const invalid = (accepts: string): CodedError =>
+    new CodedError('input.invalid', { field: '--each', got: typed, accepts })
+  if (typed === '-' && io.isStdinTerminal)
+    throw invalid('a file, or - with a list from a pipe, as in `ls | populi submit --each - -- COMMAND`')
+  const bytes = await bytesOf(
+    typed === '-' ? io.stdin : createReadStream(absolutePath(io, typed)),
+    name,
+  ).catch((thrown: unknown) => {
+    if (thrown instanceof CodedError) throw thrown
+    throw invalid(
+      `a file that can be read (${(thrown as NodeJS.ErrnoException).code ?? thrown}), or - for standard input`,
+    )
+  })
+  const lines = linesOf(name, bytes).filter((line) => line !== '')
+  if (lines.length === 0) throw invalid(`a list with at least one line, but ${name} has none`)
+  if (lines.length > LIMITS.arrayMembersMax)
+    throw new CodedError('limit.exceeded', {
+      what: `the number of lines in ${name}`,
+      got: lines.length,
+      max: LIMITS.arrayMembersMax,
+    })
+  // The line is also a variable, whose name takes some of that.
+  const long = lines.find((line) => Buffer.byteLength(line) > LIMITS.argumentBytesMax - 64)
+  if (long !== undefined)
+    throw invalid(
+      `lines that fit into an argument, but the one that begins with "${long.slice(0, 20)}" has ${Buffer.byteLength(long)} bytes`,
+    )
+  return lines
+}
+
+function linesOf(name: string, bytes: Buffer): readonly string[] {
+  // No line of UTF-16 ends with NUL after two other bytes, unless it has a byte-order mark.
+  const isNulSeparated =
+    bytes.at(-1) === 0 &&
+    bytes.length > 1 &&
+    !/^(\xff\xfe|\xfe\xff)|(\0[\r\n]\0)$/.test(bytes.toString('latin1'))
+  if (!isNulSeparated) return decodeText(name, bytes).split(/\r\n?|\n/)
+  const parts = bytes.toString('latin1').split('\0')
+  return parts.map((part) => decodeText(name, Buffer.from(part, 'latin1')))
+}
+
+async function bytesOf(source: AsyncIterable<Uint8Array>, name: string): Promise<Buffer> {
+  const pieces: Uint8Array[] = []
+  const max = LIMITS.arrayListBytesMax
+  let size = 0
+  for await (const piece of source) {
+    size += piece.length
+    if (size > max)
+      throw new CodedError('limit.exceeded', {
+        what: `the list in ${name}`,
+        got: `more than ${max} bytes`,
+        max: `${max} bytes`,
+      })
+    pieces.push(piece)
+  }
+  return Buffer.concat(pieces)
+}
+
+const SHELL = /^(ba|da|z|k|a)?sh$/
+/** Programs that take code as an argument, and the option before it. */
+const INTERPRETERS: readonly (readonly [program: RegExp, option: RegExp])[] = [
+  [SHELL, /^-[a-zA-Z]*c[a-zA-Z]*$/],
+  [/^(fish|t?csh|python[\d.]*)$/, /^-[a-zA-Z]*c$/],
+  [/^(node|perl|ruby|Rscript|julia)$/, /^(-[a-z]*e|--eval)$/],
+]
+
+/**
+ * A line inside a script would be run as code, unless the script is only `{}`, which asks for just that. The script of a shell
+ * gets the line as `$1`, and as `$0` like with `xargs`.
+ * @throws CodedError `task.line_in_script`
+ */
+export function commandForLines(argv: readonly string[]): readonly string[] {
+  for (const [program, option] of INTERPRETERS) {
+    const at = argv.findIndex((word) => program.test(basename(word)))
+    const from = at < 0 ? -1 : argv.findIndex((word, place) => place > at && option.test(word))
+    const place = from < 0 ? -1 : argv.findIndex((word, later) => later > from && !word.startsWith('-'))
+    const script = argv[place]
+    if (script === undefined || script === '{}') continue
+    if (hasPlaceholder(script)) throw new CodedError('task.line_in_script', { program: argv[at] ?? '' })
+    if (program === SHELL && place === argv.length - 1 && !argv.some(hasPlaceholder))
+      return [...argv, '{}', '{}']
+  }
+  return argv
+}

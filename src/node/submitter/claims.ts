@@ -1,0 +1,120 @@
+/**
+ * Keeps the waiting tasks of this node in line at the workers (`worker/reservations.ts`), and knows what these have answered.
+ * That is newer than their records.
+ */
+
+import type { Clock, PeerId, TaskId } from '../../base/index.ts'
+import { LIMITS, reservationOf } from '../../base/index.ts'
+import type { Waiting } from '../../placement/index.ts'
+import type { TaskRecord } from '../../task/index.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { CLAIM, CLAIM_POLL_MS, type Claim } from '../worker/reservations.ts'
+
+/** Most tasks get their cores from the end of another task of this node, before they would have to stand in line. */
+export const CLAIM_AFTER_MS = 100
+
+/** A waiting task, and the workers at which it is to stand in line. */
+interface Claimer {
+  readonly claim: Claim
+  readonly peers: readonly PeerId[]
+  readonly fromUnixMs: number
+}
+
+interface Line {
+  readonly claims: readonly Claim[]
+  ready: readonly number[]
+}
+
+interface ClaimsInit {
+  readonly rpc: Rpc
+  readonly clock: Pick<Clock, 'wall'>
+  readonly recordOf: (id: TaskId) => TaskRecord | undefined
+  /** Called when a worker has cores for another task, or no longer has. */
+  readonly changed: () => void
+}
+
+export class Claims {
+  private readonly init: ClaimsInit
+  private readonly lines = new Map<PeerId, Line>()
+  private claimers: readonly Claimer[] = []
+
+  constructor(init: ClaimsInit) {
+    this.init = init
+  }
+
+  /** The tasks for which the worker holds cores and memory. */
+  readyAt(peer: PeerId): readonly TaskId[] | undefined {
+    return this.lines.get(peer)?.ready.map((id) => String(id) as TaskId)
+  }
+
+  /** @param unplaced the tasks for which a scan has found no place, in the order of their turns. */
+  scanned(unplaced: readonly Waiting[], linesFor: (one: Waiting) => readonly PeerId[]): void {
+    const now = this.init.clock.wall()
+    this.claimers = unplaced.flatMap((one) => {
+      const { task, priority, waitedMs } = one
+      const need = reservationOf(task.resources)
+      const peers = need === undefined ? [] : linesFor(one)
+      if (need === undefined || peers.length === 0) return []
+      const fromUnixMs = now - Math.max(0, waitedMs) + CLAIM_AFTER_MS
+      return { claim: { taskId: Number(task.id), need, priority }, peers, fromUnixMs }
+    })
+  }
+
+  /**
+   * Sends the claims that have changed, and those whose request has failed. A task that has its place keeps its claim there until
+   * the offer has arrived. @returns whether this should be called again soon.
+   */
+  renew(): boolean {
+    const wanted = new Map<PeerId, readonly Claim[]>()
+    for (const [peer, { claims }] of this.lines) {
+      const kept = claims.filter(({ taskId }) => {
+        const { state, attempt } = this.init.recordOf(String(taskId) as TaskId) ?? {}
+        return attempt?.peer === peer && (state === 'leasing' || state === 'offered')
+      })
+      if (kept.length > 0) wanted.set(peer, kept)
+    }
+    const hasPlaced = wanted.size > 0
+    const now = this.init.clock.wall()
+    for (const { claim, peers } of this.claimers.filter(({ fromUnixMs }) => fromUnixMs <= now))
+      for (const peer of peers) {
+        const before = wanted.get(peer) ?? []
+        if (before.length < LIMITS.claimsMax) wanted.set(peer, [...before, claim])
+      }
+    this.send(wanted)
+    return hasPlaced || this.claimers.some(({ fromUnixMs }) => fromUnixMs > now)
+  }
+
+  stop(): void {
+    this.send(new Map())
+  }
+
+  private send(wanted: ReadonlyMap<PeerId, readonly Claim[]>): void {
+    for (const peer of new Set([...this.lines.keys(), ...wanted.keys()])) {
+      const [before, claims = []] = [this.lines.get(peer), wanted.get(peer)]
+      if (idsOf(before?.claims) === idsOf(claims)) continue
+      const ready = claims.flatMap(({ taskId }) => (before?.ready.includes(taskId) ? taskId : []))
+      void this.keep(peer, { claims, ready })
+    }
+  }
+
+  /** The worker has refused an offer, so what it has said before no longer counts. */
+  refused(peer: PeerId): void {
+    const line = this.lines.get(peer)
+    if (line !== undefined) void this.keep(peer, { ...line, ready: [] })
+  }
+
+  private async keep(peer: PeerId, line: Line): Promise<void> {
+    this.lines.set(peer, line)
+    if (line.claims.length === 0) this.lines.delete(peer)
+    do {
+      const ready = await this.init.rpc.request(peer, CLAIM, line, 2 * CLAIM_POLL_MS).catch(() => undefined)
+      if (this.lines.get(peer) !== line) return
+      if (ready === undefined) return void this.lines.delete(peer)
+      const isNews = ready.join() !== line.ready.join()
+      line.ready = ready
+      if (isNews) this.init.changed()
+    } while (this.lines.get(peer) === line)
+  }
+}
+
+const idsOf = (claims: readonly Claim[] = []): string => claims.map(({ taskId }) => taskId).join()

@@ -1,0 +1,54 @@
+/** The tasks that are the members of an array. */
+
+import { LIMITS, type NodeId, present } from '../../base/index.ts'
+import { hasPlaceholder, withPlaceholders } from '../../base/values/index.ts'
+import { type Command, commandOf, indexAt, memberId, type TaskRecord } from '../../task/index.ts'
+import { nameOfWork } from '../events/task-facts.ts'
+import type { NewTask } from './new-task.ts'
+import { fallbackOf } from './placing.ts'
+import type { Git } from './submitter-context.ts'
+
+export function memberOf(whole: TaskRecord, position: number, git: Git, self: NodeId): NewTask {
+  const {
+    on,
+    demand,
+    fallback,
+    mayBind,
+    deadlineUnixMs,
+    retries,
+    isFiller,
+    name = nameOfWork(whole.work),
+  } = whole
+  const array = present(whole.array, 'the members of an array')
+  const index = indexAt(array, position)
+  const machine = array.machines?.[index - 1]
+  const command = withLine(
+    present(commandOf(whole.work), 'the command of an array'),
+    array.lines?.[index - 1],
+    index,
+  )
+  const suffix = `[${machine ?? index}]`
+  return {
+    ...{ on, fallback, mayBind, deadlineUnixMs, retries, attached: false },
+    // An array that takes what is free always has a member that waits.
+    demand: array.atOnce === undefined && demand.noWait ? { ...demand, noWait: undefined } : demand,
+    ...(machine !== undefined && { on: machine, ...fallbackOf({ on: machine }, self) }),
+    ...(isFiller && { isFiller }),
+    folder: whole.folder && { ...whole.folder, git, home: undefined },
+    work: { command: { ...command, env: { ...command.env, POPULI_ARRAY_INDEX: String(index) } } },
+    name: name.slice(0, Math.max(0, LIMITS.taskNameCharsMax - suffix.length)).toWellFormed() + suffix,
+    traceparent: whole.continuesTrace === true ? whole.traceparent : undefined,
+    ...{ names: { taskId: memberId(whole.taskId, position) }, partOf: whole.taskId, typedOn: whole.typedOn },
+  }
+}
+
+/** Without a placeholder the line is the last argument, as with `xargs`. */
+function withLine(command: Command, line: string | undefined, index: number): Command {
+  if (line === undefined) return command
+  const [program, ...rest] = command.argv
+  const filled = (word: string): string => withPlaceholders(word, line, index)
+  const argv: Command['argv'] = command.argv.some(hasPlaceholder)
+    ? [filled(program), ...rest.map(filled)]
+    : [program, ...rest, line]
+  return { ...command, argv, env: { ...command.env, POPULI_ARRAY_LINE: line } }
+}

@@ -1,0 +1,90 @@
+/** Adds to the candidates what this node has placed on them, which their records show only a moment later. */
+
+import type { PeerId, TaskId } from '../../base/index.ts'
+import {
+  type Candidate,
+  type Device,
+  type PlacementTask,
+  withGpusOf,
+  withReservation,
+} from '../../placement/index.ts'
+import { hasPlace, membershipOf, membersOf, type TaskRecord } from '../../task/index.ts'
+
+/** @param except the task to judge as if it had no place yet. */
+export function withPlacedTasks(
+  candidates: readonly Candidate[],
+  unfinished: readonly TaskRecord[],
+  taskOf: (record: TaskRecord) => PlacementTask,
+  except: TaskId | undefined,
+): readonly Candidate[] {
+  const nodes = new Map(candidates.map((node) => [node.peer, node]))
+  const capacities = new Map(
+    candidates.map(({ peer, capacity }) => [peer, capacity && { ...capacity, plainTasks: 0 }]),
+  )
+  for (const { record, times } of kindsOf(unfinished, except)) {
+    const task = taskOf(record)
+    const isExcepted = except === record.taskId || except === (membershipOf(record.work) ?? record).taskId
+    for (const { peer, taskId } of placesOf(record, unfinished)) {
+      const [node, capacity] = [nodes.get(peer), capacities.get(peer)]
+      if (capacity !== undefined && !isExcepted) capacities.set(peer, withReservation(capacity, task, times))
+      if (node === undefined || (task.resources.gpus ?? 0) === 0) continue
+      if (isExcepted) nodes.set(peer, freedOf(node, taskId))
+      else if (node.machine?.gpus.some((device) => isHeldBy(device, taskId)) !== true)
+        nodes.set(peer, withGpusOf(node, task))
+    }
+  }
+  return Array.from(nodes.values(), (node) => {
+    const capacity = capacities.get(node.peer)
+    if (capacity === undefined) return node
+    // The record does not say whose tasks it counts, and an older worker counts members among them.
+    const recorded = (node.capacity?.plainTasks ?? 0) - (capacity.isCounted ? 0 : capacity.reservingTasks)
+    return { ...node, capacity: { ...capacity, plainTasks: Math.max(capacity.plainTasks, recorded) } }
+  })
+}
+
+interface Kind {
+  readonly record: TaskRecord
+  times: number
+}
+
+/** The tasks that have a place. Members of an array that need the same on the same machine count as one, because there are hundreds. */
+function kindsOf(unfinished: readonly TaskRecord[], except: TaskId | undefined): readonly Kind[] {
+  const kinds: Kind[] = []
+  const ofMembers: Kind[] = []
+  for (const record of unfinished) {
+    if (!hasPlace(record)) continue
+    const { partOf, isFiller, attempt, demand, taskId } = record
+    const isOneOfMany = partOf !== undefined && taskId !== except && (demand.resources?.gpus ?? 0) === 0
+    const isSame = ({ record: other }: Kind): boolean =>
+      other.attempt?.peer === attempt?.peer && other.partOf === partOf && other.isFiller === isFiller
+    const same = isOneOfMany ? ofMembers.find(isSame) : undefined
+    if (same === undefined) (isOneOfMany ? ofMembers : kinds).push({ record, times: 1 })
+    else same.times += 1
+  }
+  return [...kinds, ...ofMembers]
+}
+
+/** A group that gathers its machines stands in for the members that it has not made yet. */
+function placesOf(
+  record: TaskRecord,
+  unfinished: readonly TaskRecord[],
+): readonly { readonly peer: PeerId; readonly taskId: TaskId }[] {
+  const { attempt, taskId, state } = record
+  if (attempt !== undefined) return [{ peer: attempt.peer, taskId }]
+  if (state !== 'leasing') return []
+  return membersOf(record).filter((member) => !unfinished.some((one) => one.taskId === member.taskId))
+}
+
+const isHeldBy = ({ state, heldBy }: Device, taskId: TaskId): boolean =>
+  (state === 'leased' || state === 'shared') && heldBy?.split(' ').includes(taskId) === true
+
+/** The node as it would be without the task. */
+function freedOf<Node extends Candidate>(node: Node, taskId: TaskId): Node {
+  const { machine } = node
+  const gpus = machine?.gpus.map((device) =>
+    device.heldBy === taskId && isHeldBy(device, taskId)
+      ? { ...device, state: 'free' as const, heldBy: undefined, freeMib: device.memoryMib }
+      : device,
+  )
+  return { ...node, machine: machine && { ...machine, gpus: gpus ?? [] } }
+}

@@ -1,0 +1,280 @@
+/**
+ * Gives out the cores and memory of this machine (`reservation-line.ts`). Two kinds of tasks stand in line. An offer waits for a
+ * moment, so that the next member of an array starts when one ends. A *claim* stands for a task that waits at its submitter,
+ * however long that takes; the submitter renews it, and hears when it may offer the task.
+ */
+
+import { z } from 'zod'
+import {
+  type Amount,
+  type ExecutionId,
+  LIMITS,
+  lackOf,
+  NO_AMOUNT,
+  type PeerId,
+  plus,
+  type Reason,
+  reservationOf,
+} from '../../base/index.ts'
+import type { NodeRecord } from '../../membership/index.ts'
+import type { OfferRecord } from '../../task/index.ts'
+import { peerRequest } from '../peers/request.ts'
+import type { Rpc } from '../peers/rpc.ts'
+import { GIVES } from '../roles/role-table.ts'
+import type { Scheduler, StopTimer } from '../transport/ports.ts'
+import { executionIdOf } from './execution-spec.ts'
+import { ReservationLine, type Ticket } from './reservation-line.ts'
+
+/** The longest wait for an answer to claims. A claim that is not renewed within three times as long is dropped. */
+export const CLAIM_POLL_MS = 2000
+/** The owner's programs free memory without telling anybody. */
+const MEMORY_POLL_MS = 1000
+const MEMORY_STEP_MIB = 256
+
+const taskNumber = z.int().positive()
+const claimSchema = z.object({
+  taskId: taskNumber,
+  need: z.object({ cores: z.number().nonnegative(), memoryMib: z.number().nonnegative() }),
+  priority: z.int().min(0).max(LIMITS.taskPriorityMax),
+})
+export type Claim = z.output<typeof claimSchema>
+
+/** Replaces the claims of the submitter. The answer lists those that are ready, as soon as they differ from `ready`. */
+export const CLAIM = peerRequest('worker.claim', {
+  roles: GIVES,
+  input: z.object({
+    claims: z.array(claimSchema).max(LIMITS.claimsMax),
+    ready: z.array(taskNumber).max(LIMITS.claimsMax),
+  }),
+  output: z.array(taskNumber).max(LIMITS.claimsMax),
+})
+
+/** How a record names a submitter. */
+export const shortPeer = (peer: PeerId): string => peer.slice(-12)
+
+/** The measurements of this machine. */
+export interface MachineMeter {
+  /** What the machine gives out. */
+  readonly total: Amount
+  /** Memory that a new program could have. */
+  availableMib(): number
+  /** Memory that the execution has already taken from that. */
+  usedMibOf(execution: ExecutionId): number
+  /** The mean of the last seconds. */
+  busyCores(): number
+  isOnBattery(): boolean
+}
+
+interface ReservationsInit {
+  readonly machine?: MachineMeter | undefined
+  readonly rpc: Rpc
+  readonly scheduler: Scheduler
+  /** Whether this node runs tasks of that submitter. */
+  readonly serves: (submitter: PeerId) => boolean
+}
+
+interface Claimant {
+  readonly tickets: readonly Ticket[]
+  readonly stopExpiry: StopTimer
+  /** Answers the open request if the ready claims have changed, or in any case with `isLast`. */
+  readonly answer: (ready: ReadonlySet<Ticket>, isLast: boolean) => void
+}
+
+export class Reservations {
+  private readonly init: ReservationsInit
+  private readonly line = new ReservationLine()
+  private readonly tickets = new Map<ExecutionId, Ticket>()
+  /** Ends the wait of each offer. */
+  private readonly offers = new Map<Ticket, () => void>()
+  private readonly claimants = new Map<PeerId, Claimant>()
+  private stopPoll: StopTimer | undefined
+  private otherUse = NO_AMOUNT
+
+  constructor(init: ReservationsInit) {
+    this.init = init
+    init.rpc.handle(CLAIM, ({ claims, ready }, from) => this.claim(from, claims, ready))
+  }
+
+  /** Attempts that hold cores. */
+  get count(): number {
+    let count = 0
+    for (const { need } of this.line.held) if (need.cores > 0) count += 1
+    return count
+  }
+
+  /** Whether an offer waits for cores or memory. */
+  get hasWorkAhead(): boolean {
+    return this.offers.size > 0
+  }
+
+  /** Puts the offer in line. Resolves when it is ready or has waited long enough; `undefined` when `take` can decide now. */
+  wait(record: OfferRecord): Promise<void> | undefined {
+    const ticket = this.ticketOf(record)
+    if (ticket === undefined || this.line.standing(this.room, ticket).ready.has(ticket)) return undefined
+    const { promise, resolve } = Promise.withResolvers<void>()
+    const end = (): void => {
+      stopTimer()
+      this.offers.delete(ticket)
+      resolve()
+    }
+    // The first lease runs meanwhile.
+    const waitMs = Math.min(LIMITS.offerWaitMsMax, (record.leaseStart?.ttlMs ?? Number.POSITIVE_INFINITY) / 8)
+    const stopTimer = this.init.scheduler.after(waitMs, end)
+    this.offers.set(ticket, end)
+    return promise
+  }
+
+  /** @returns why the attempt cannot have what its task reserves; `undefined`: it holds that until `giveBack`. */
+  take(record: OfferRecord): Reason | undefined {
+    const need = reservationOf(record.resources)
+    if (need === undefined) return undefined
+    const ticket = this.ticketOf(record)
+    if (ticket === undefined)
+      return `${lackOf(need, this.init.machine?.total ?? NO_AMOUNT) ?? 'cores'}_missing`
+    const lack = this.line.take(ticket, this.room)
+    return lack && `${lack}_taken`
+  }
+
+  /** The attempt has ended, or will not start. */
+  giveBack(execution: ExecutionId): void {
+    const ticket = this.tickets.get(execution)
+    if (ticket === undefined) return
+    this.tickets.delete(execution)
+    this.line.leave(ticket)
+    this.offers.get(ticket)?.()
+    this.advance()
+  }
+
+  stop(): void {
+    for (const end of [...this.offers.values()]) end()
+    for (const submitter of [...this.claimants.keys()]) this.dropClaims(submitter)
+    this.stopPoll?.()
+  }
+
+  /** The fields of this node's record. @param running all attempts under way. */
+  recordFields(running: number): Partial<NodeRecord> {
+    const { machine } = this.init
+    if (machine === undefined) return {}
+    const { room } = this
+    const entries = new Map<string | undefined, Amount & { readonly tasks: number }>()
+    const add = (name: string | undefined, need: Amount, tasks: number): void => {
+      const isListed = entries.has(name) || entries.size < LIMITS.recordedSubmittersMax
+      const by = isListed ? name : undefined
+      const before = entries.get(by) ?? { ...NO_AMOUNT, tasks: 0 }
+      entries.set(by, { ...plus(before, need), tasks: before.tasks + tasks })
+    }
+    for (const { submitter, need } of this.line.held) add(shortPeer(submitter), need, Number(need.cores > 0))
+    const heldCores = [...entries.values()].reduce((sum, { cores }) => sum + cores, 0)
+    for (const [ticket, need] of this.line.standing(room).heldBack)
+      if (!this.offers.has(ticket)) add(undefined, need, 0)
+    const otherCores = machine.busyCores() - heldCores - (running - this.count)
+    this.otherUse = {
+      cores: steady(this.otherUse.cores, otherCores, Math.max(1, Math.round(machine.total.cores / 8))),
+      memoryMib: steady(this.otherUse.memoryMib, machine.total.memoryMib - this.usableMib, MEMORY_STEP_MIB),
+    }
+    const reserved = Array.from(entries, ([by, { tasks, ...held }]) => ({
+      ...recorded(held),
+      tasks,
+      ...(by && { by }),
+    }))
+    return {
+      capacity: recorded(machine.total),
+      other_use: recorded(this.otherUse),
+      ...(reserved.length > 0 && {
+        reserved: reserved.sort((a, b) => ((a.by ?? '') < (b.by ?? '') ? -1 : 1)),
+      }),
+      ...(machine.isOnBattery() && { on_battery: true }),
+    }
+  }
+
+  /** `undefined` for a task that reserves nothing, or more than the machine has. */
+  private ticketOf(record: OfferRecord): Ticket | undefined {
+    const { submitter, taskId, resources, priority = LIMITS.taskPriorityDefault } = record
+    const need = reservationOf(resources)
+    if (need === undefined || lackOf(need, this.init.machine?.total ?? NO_AMOUNT) !== undefined)
+      return undefined
+    const execution = executionIdOf(record)
+    const ticket = this.tickets.get(execution) ?? this.line.join({ submitter, taskId, need, priority })
+    this.tickets.set(execution, ticket)
+    return ticket
+  }
+
+  /** The memory is measured only if a task waits for some. */
+  private get room(): Amount {
+    const { total = NO_AMOUNT } = this.init.machine ?? {}
+    const isAsked = this.line.tickets.some(({ need }) => need.memoryMib > 0)
+    return isAsked ? { ...total, memoryMib: this.usableMib } : total
+  }
+
+  /** Memory that a task has reserved and uses must not count twice. */
+  private get usableMib(): number {
+    const { machine } = this.init
+    if (machine === undefined) return 0
+    let mib = machine.availableMib()
+    for (const [execution, { need }] of this.tickets)
+      mib += Math.min(need.memoryMib, machine.usedMibOf(execution))
+    return Math.min(machine.total.memoryMib, mib)
+  }
+
+  private claim(submitter: PeerId, claims: readonly Claim[], known: readonly number[]): Promise<number[]> {
+    const { scheduler, serves } = this.init
+    const isOffered = ({ taskId }: Claim): boolean =>
+      [...this.tickets.values()].some((one) => one.taskId === taskId && one.submitter === submitter)
+    const wanted = serves(submitter) ? claims.filter((one) => !isOffered(one)) : []
+    // They join first, so that those which stay keep their turns.
+    const tickets = wanted.map((one) => this.line.join({ ...one, submitter }))
+    this.dropClaims(submitter)
+    const { promise, resolve } = Promise.withResolvers<number[]>()
+    const answer: Claimant['answer'] = (ready, isLast) => {
+      const ids = tickets.flatMap((ticket) => (ready.has(ticket) ? ticket.taskId : []))
+      if (isLast || ids.join() !== known.join()) resolve(ids)
+    }
+    if (claims.length === 0) resolve([])
+    else {
+      const stopAnswer = scheduler.after(CLAIM_POLL_MS, () =>
+        answer(this.line.standing(this.room).ready, true),
+      )
+      void promise.then(stopAnswer)
+      const stopExpiry = scheduler.after(3 * CLAIM_POLL_MS, () => {
+        this.dropClaims(submitter)
+        this.advance()
+      })
+      this.claimants.set(submitter, { tickets, answer, stopExpiry })
+    }
+    this.advance()
+    return promise
+  }
+
+  private dropClaims(submitter: PeerId): void {
+    const claimant = this.claimants.get(submitter)
+    if (claimant === undefined) return
+    this.claimants.delete(submitter)
+    claimant.stopExpiry()
+    claimant.answer(new Set(), true)
+    for (const ticket of claimant.tickets) this.line.leave(ticket)
+  }
+
+  private advance(): void {
+    const { tickets } = this.line
+    if (tickets.length === 0) return
+    const { ready } = this.line.standing(this.room)
+    for (const ticket of ready) this.offers.get(ticket)?.()
+    for (const { answer } of this.claimants.values()) answer(ready, false)
+    if (!tickets.some(({ need }) => need.memoryMib > 0)) return
+    this.stopPoll ??= this.init.scheduler.after(MEMORY_POLL_MS, () => {
+      this.stopPoll = undefined
+      this.advance()
+    })
+  }
+}
+
+const recorded = ({ cores, memoryMib }: Amount): { cores: number; memory_mib: number } => ({
+  cores: Number(cores.toFixed(3)),
+  memory_mib: Math.round(memoryMib),
+})
+
+/** Rounds to whole steps, and keeps the last value while the measurement is near it, because each change is sent to all nodes. */
+function steady(before: number, measured: number, step: number): number {
+  const now = Math.max(0, measured)
+  return Math.abs(now - before) < 0.9 * step ? before : Math.round(now / step) * step
+}

@@ -1,0 +1,111 @@
+/**
+ * Compares the cores and memory of a machine with what a task reserves. The worker has the last word, because this node
+ * learns late what other submitters have reserved.
+ */
+
+import {
+  type Amount,
+  LIMITS,
+  lackOf,
+  memoryText,
+  minus,
+  plus,
+  type Reason,
+  reservationOf,
+} from '../base/index.ts'
+import type { Candidate, Capacity, PlacementTask } from './plan.ts'
+
+/** What further tasks can reserve. */
+const unreserved = ({ total, otherUse, reserved }: Capacity): Amount =>
+  minus({ cores: total.cores, memoryMib: total.memoryMib - otherUse.memoryMib }, reserved)
+
+/** Negative for a machine that has more work than cores. */
+export const idleCores = ({ total, otherUse, reserved, overbooked, plainTasks }: Capacity): number =>
+  total.cores - otherUse.cores - reserved.cores - overbooked.cores - plainTasks
+
+const isHeldFor = ({ id }: PlacementTask, { capacity }: Candidate): boolean =>
+  capacity?.heldFor?.includes(id) === true
+
+/** Whether the node has as many tasks of this kind as it accepts. */
+export function isFull({ resources }: PlacementTask, { capacity, runningTasks }: Candidate): boolean {
+  if (capacity?.isCounted !== true) return runningTasks >= LIMITS.workerTasksMax
+  return resources.cores === undefined
+    ? capacity.plainTasks >= LIMITS.workerTasksMax
+    : capacity.reservingTasks >= LIMITS.workerReservationsMax
+}
+
+export function capacityObjection(task: PlacementTask, candidate: Candidate): Reason | undefined {
+  const need = reservationOf(task.resources)
+  if (need === undefined) return undefined
+  const { capacity } = candidate
+  // The core of a filler is only counted, which this node can do for an older worker.
+  const mayBeUncounted = task.isFiller === true && need.memoryMib === 0
+  if (capacity === undefined || !(capacity.isCounted || mayBeUncounted)) return 'reservations_missing'
+  const missing = lackOf(need, capacity.total)
+  if (missing !== undefined) return `${missing}_missing`
+  if (isHeldFor(task, candidate)) return undefined
+  const free = unreserved(capacity)
+  const lack = lackOf(need, free) ?? lackOf(shareOf(task, need, capacity), minus(free, capacity.overbooked))
+  return lack === undefined ? capacity.shortage : `${lack}_taken`
+}
+
+/** An older worker would start all members at once, and other submitters should not queue behind a row of them. */
+function shareOf({ overbooking = 1 }: PlacementTask, need: Amount, capacity: Capacity): Amount {
+  if (overbooking === 1 || !capacity.isCounted || capacity.isContested) return need
+  return { cores: need.cores / overbooking, memoryMib: need.memoryMib / overbooking }
+}
+
+/** The capacity as it will be when the machine also has the task, or this many like it. */
+export function withReservation(capacity: Capacity, task: PlacementTask, times = 1): Capacity {
+  const need = reservationOf(task.resources)
+  const count = task.resources.cores === undefined ? 'plainTasks' : 'reservingTasks'
+  const counted = { ...capacity, [count]: capacity[count] + times }
+  if (need === undefined) return counted
+  const share = shareOf(task, need, capacity)
+  return share === need
+    ? { ...counted, reserved: plus(capacity.reserved, need, times) }
+    : { ...counted, overbooked: plus(capacity.overbooked, share, times) }
+}
+
+const coresText = (cores: number): string => `${Number(cores.toFixed(2))} ${cores === 1 ? 'core' : 'cores'}`
+
+/** For each reason about cores and memory, what would have to change. */
+export function capacityConditions(
+  { resources }: PlacementTask,
+  { nodeId: node, capacity, machine }: Candidate,
+): Partial<Record<Reason, string>> {
+  const { cores = 0, cpus = 0, memory_mib: mib = 0 } = resources
+  const isAboutCpus = cpus > (machine?.cpus ?? 0)
+  const has = (isAboutCpus ? machine?.cpus : capacity?.total.cores) ?? 'an unknown number'
+  const missing = `the task needs ${coresText(isAboutCpus ? cpus : cores)}, but ${node} has ${has}`
+  if (capacity === undefined) return { cores_missing: missing }
+  const { total, otherUse, overbooked, shortage } = capacity
+  const free = minus(unreserved(capacity), overbooked)
+  const freeCores = shortage === 'cores_taken' ? 0 : Number(Math.max(0, free.cores).toFixed(2))
+  const freeText = shortage === 'memory_taken' ? 'less' : memoryText(Math.max(0, Math.floor(free.memoryMib)))
+  return {
+    cores_missing: missing,
+    memory_missing: `the task needs ${memoryText(mib)} of memory, but ${node} has ${memoryText(total.memoryMib)}`,
+    cores_taken: `the task needs ${coresText(cores)}, but ${node} has ${freeCores} of ${total.cores} free`,
+    memory_taken: `the task needs ${memoryText(mib)} of memory, but ${node} has ${freeText} of ${memoryText(total.memoryMib)} free, while programs without a reservation use ${memoryText(otherUse.memoryMib)}`,
+  }
+}
+
+/** Names the machine with the most cores or memory, for a task that no machine is large enough for. */
+export function largestMachine(task: PlacementTask, candidates: readonly Candidate[]): string | undefined {
+  const need = reservationOf(task.resources)
+  const asked = candidates.filter(({ nodeId }) => nodeId === (task.on ?? nodeId))
+  const totals = asked.flatMap(({ nodeId, capacity }) =>
+    capacity?.isCounted ? { nodeId, ...capacity.total } : [],
+  )
+  const lacks = totals.map((total) => need && lackOf(need, total))
+  if (need === undefined || totals.length === 0 || lacks.includes(undefined)) return undefined
+  const part = lacks.includes('memory') ? 'memoryMib' : 'cores'
+  const largest = totals.reduce((most, one) => (one[part] > most[part] ? one : most))
+  const text = ({ cores, memoryMib }: Amount): string =>
+    [need.cores > 0 && coresText(cores), need.memoryMib > 0 && `${memoryText(memoryMib)} of memory`]
+      .filter(Boolean)
+      .join(' and ')
+  const name = task.on ?? `the largest machine, ${largest.nodeId},`
+  return `the task needs ${text(need)}, but ${name} has ${text(largest)}`
+}

@@ -1,0 +1,69 @@
+/** The machines that the members of an array fill, and those at which a waiting task stands in line. */
+
+import { isShortage, type NodeId, type PeerId, type Reason, reservationOf } from '../base/index.ts'
+import { objections } from './eligibility.ts'
+import type { Candidate, Choice, PlacementPolicy, PlacementTask } from './plan.ts'
+
+/** A machine that has just woken up or lost a connection suspects the others for a moment. */
+const BRIEF: ReadonlySet<Reason> = new Set<Reason>([
+  'cores_taken',
+  'memory_taken',
+  'worker_full',
+  'worker_tried_before',
+  'worker_suspect',
+  'worker_not_connected',
+])
+
+const isOnlyBusy = (against: readonly Reason[]): boolean => against.every((reason) => BRIEF.has(reason))
+
+/** Work that reserves cores or memory gets the machine where it was submitted only if that lends itself, or if no other is there for it. */
+export function sparingHome(
+  task: PlacementTask,
+  candidates: readonly Candidate[],
+  policy: PlacementPolicy,
+): PlacementPolicy {
+  const isSpared = reservesWithoutGpus(task) && policy.author === undefined
+  if (!isSpared || candidates.some(({ self, remoteExecute }) => self && remoteExecute)) return policy
+  const hasOther = candidates.some((one) => !one.self && isOnlyBusy(objections(task, one, policy)))
+  return hasOther ? { ...policy, sparesHome: true } : policy
+}
+
+export const reservesWithoutGpus = ({ resources, group }: PlacementTask): boolean =>
+  group === undefined && (resources.gpus ?? 0) === 0 && reservationOf(resources) !== undefined
+
+/** The cores of all machines that could run the task now, if they were idle. */
+export function coresFor(
+  task: PlacementTask,
+  candidates: readonly Candidate[],
+  given: PlacementPolicy,
+): number {
+  const policy = sparingHome(task, candidates, given)
+  return candidates
+    .filter((one) => isOnlyBusy(objections(task, one, policy)))
+    .reduce((sum, { capacity }) => sum + (capacity?.total.cores ?? 0), 0)
+}
+
+/**
+ * The workers at which a waiting task stands in line: all that lack nothing but free cores or memory. A filler need not where
+ * only tasks of this node are in its way, because it is the smallest of them, and this node sees them end.
+ */
+export function linesFor(
+  task: PlacementTask,
+  candidates: readonly Candidate[],
+  given: PlacementPolicy,
+): readonly PeerId[] {
+  if (reservationOf(task.resources) === undefined || task.group !== undefined) return []
+  const policy = sparingHome(task, candidates, given)
+  const isSmallest = task.isFiller === true && task.resources.memory_mib === undefined
+  return candidates.flatMap((one) => {
+    const { isCounted = false, isContested, shortage } = one.capacity ?? {}
+    if (!isCounted || (isSmallest && !isContested && shortage === undefined)) return []
+    return objections(task, one, policy).every(isShortage) ? one.peer : []
+  })
+}
+
+/** The node that comes nearest for a task that has no place, if it lacks nothing but free cores or memory. */
+export const lacksOnlyFree = (choice: Choice): NodeId | undefined =>
+  choice.surface === 'none' && choice.nearest?.reasons.every(isShortage) === true
+    ? choice.nearest.nodeId
+    : undefined

@@ -1,0 +1,79 @@
+import { expect, it, vi } from 'vitest'
+import { LIMITS } from '../../src/base/index.ts'
+import { withPlaceholders } from '../../src/base/values/index.ts'
+import { ArrayProgress } from '../../src/cli/array-progress.ts'
+import { FakeControl } from '../node/control/fake-control.ts'
+import { cli } from './support.ts'
+
+async function submitted(words: readonly string[], stdin: readonly string[] | AsyncIterable<Uint8Array>) {
+  const control = new FakeControl()
+  const submit = vi.spyOn(control, 'submit')
+  const ended = await cli(['submit', ...words], { control, stdin })
+  return { ...ended, array: submit.mock.lastCall?.[0].array }
+}
+
+async function* bytes(...pieces: readonly Uint8Array[]) {
+  yield* pieces
+}
+
+it.each([
+  [['--each', '-', '--', 'x'], ['\r\n\n'], 'standard input has none'],
+  [['--each', '/no/such/list', '--', 'x'], [], 'ENOENT'],
+  [['--each', '-', '--', 'x'], ['a'.repeat(LIMITS.argumentBytesMax)], 'lines that fit into an argument'],
+  [['--each', '-', '--array', '1-3', '--', 'x'], ['a'], '`--each` does not work together with `--array`'],
+  [['--everywhere', '--on', 'attic', '--', 'x'], [], '`--on` does not work together with `--everywhere`'],
+  [['--each', 'a', '--each', 'b', '--', 'x'], [], 'one list'],
+  [['--each', '-', '--', 'python3', '-c', 'print("{/}")'], ['a'], 'POPULI_ARRAY_LINE'],
+  [['--each', '-', '--', 'sh', '-c', 'gzip {}'], ['a'], 'POPULI_ARRAY_LINE'],
+  [['--each', '-', '--', 'nice', '/bin/bash', '-euc', '--', 'gzip "{}"'], ['a'], 'POPULI_ARRAY_LINE'],
+])('submit %j is refused with its cause', async (words, stdin, cause) => {
+  const { code, err, array } = await submitted(words, stdin)
+  expect([code, array]).toEqual([2, undefined])
+  expect(err).toContain(cause)
+})
+
+it.each([[['sh', '-c', '{}']], [['sh', '-c', 'gzip "$1"', 'sh', '{}']], [['sh', 'script.sh', '{}']]])(
+  'a line may reach a shell as an argument or as its whole script: %j',
+  async (argv) => {
+    const { array } = await submitted(['--each', '-', '--', ...argv], ['a\r', '\nb'])
+    expect(array).toMatchObject({ indices: [[1, 2]], lines: ['a', 'b'] })
+  },
+)
+
+it.each([
+  ['clips/a b.tar.gz', 'clips/a b.tar.gz|clips/a b.tar|a b.tar.gz|a b.tar|clips|7|{x}'],
+  ['v1.0/{.}$&', 'v1.0/{.}$&|v1.0/{|{.}$&|{|v1.0|7|{x}'],
+  ['v1.0/a', 'v1.0/a|v1.0/a|a|a|v1.0|7|{x}'],
+  ['a', 'a|a|a|a|.|7|{x}'],
+])('the placeholders for %s', (line, expected) => {
+  expect(withPlaceholders('{}|{.}|{/}|{/.}|{//}|{#}|{x}', line, 7)).toBe(expected)
+})
+
+it('a list in another encoding is refused with its line', async () => {
+  const { err } = await submitted(['--each', '-', '--', 'x'], bytes(Buffer.from('a\nb\xfc\n', 'latin1')))
+  expect(err).toContain('line 2 is in another encoding')
+})
+
+it('the progress bar has the counts and the time left, and is cleared at the end', async () => {
+  const written: string[] = []
+  let polls = 0
+  const io = {
+    stderr: { isTerminal: true, columns: 100, write: async (text: string) => void written.push(text) },
+    now: () => polls * 10_000,
+    pause: async () => (polls === 2 ? progress.end() : undefined),
+  }
+  const task = async () => {
+    polls += 1
+    return {
+      taskId: '1',
+      array: { size: 100, completed: 24 * polls, failed: polls, unfinished: 9, running: 8 },
+    }
+  }
+  const progress: ArrayProgress = new ArrayProgress({ io, client: { task } } as never)
+  await progress.follow(['1' as never])
+  expect(written.map((text) => text.replace('\r\x1b[K', ''))).toEqual([
+    '[#####---------------] 25/100 done, 8 running, 1 failed',
+    '[##########----------] 50/100 done, 8 running, 2 failed, 20 s left',
+    '',
+  ])
+})

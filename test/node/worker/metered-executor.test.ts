@@ -1,0 +1,54 @@
+/** Real processes, sampled in virtual time. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { expect, it } from 'vitest'
+import type { ExecutionId } from '../../../src/base/index.ts'
+import type { ExecutionEnd, ExecutionSpec } from '../../../src/exec/index.ts'
+import { MeteredExecutor } from '../../../src/node/worker/metered-executor.ts'
+import { Life, VirtualTime } from '../support/virtual-time.ts'
+
+it('the peak is the sum over all processes of a command, and has their GPU memory', async () => {
+  const holder = `"${process.execPath}" -e 'globalThis.b = Buffer.alloc(100 << 20, 1); console.log(); setInterval(() => b, 1e6)'`
+  const child = spawn('sh', ['-c', `(${holder} & setsid ${holder} & wait) | { read a; read b; echo; }`], {
+    detached: true,
+  })
+  const { pid = 0 } = child
+  await once(child.stdout, 'data')
+  const time = new VirtualTime()
+  const ended = Promise.withResolvers<ExecutionEnd>()
+  const executionId = '1-1' as ExecutionId
+  let found: ReadonlySet<number> = new Set()
+  const metered = new MeteredExecutor({
+    executor: {
+      run: () => ({
+        executionId,
+        started: Promise.resolve({ pid }),
+        ended: ended.promise,
+        extend: () => undefined,
+        end: () => undefined,
+      }),
+    },
+    scheduler: new Life(time),
+    gpuMibOf: (pids) => {
+      found = pids
+      return 2048
+    },
+  })
+  const execution = metered.run({} as ExecutionSpec, async () => undefined)
+  await execution.started
+  await time.run(1000)
+  await expect.poll(() => metered.usedMibOf(executionId), { timeout: 60_000 }).toBeGreaterThan(0)
+  for (const one of found) process.kill(one, 'SIGKILL')
+  ended.resolve({
+    exitCode: 0,
+    signal: undefined,
+    cause: 'exited',
+    quiet: true,
+    usage: { cpuMs: 1, peakMemoryMib: 150 },
+  })
+  const { usage } = await execution.ended
+  expect(usage?.peakMemoryMib).toBeGreaterThan(200)
+  expect(usage?.peakMemoryMib).toBeLessThan(280)
+  expect(usage?.cpuMs).toBeGreaterThan(1)
+  expect(usage?.peakGpuMemoryMib).toBe(2048)
+})
