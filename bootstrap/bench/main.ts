@@ -1,6 +1,7 @@
 /** `npm run bench`: see `options.ts` for the options, and docs/internals/benchmarks.md for what is measured and why. */
 
 import { rm } from 'node:fs/promises'
+import { reportArray, reportArrayScale } from './array.ts'
 import { reportBackup } from './backup.ts'
 import type { Bench, Report } from './bench.ts'
 import { reportCompanion } from './companion.ts'
@@ -33,6 +34,8 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   detect: reportDetect,
   tasks: reportTasks,
   cancel: reportCancel,
+  array: reportArray,
+  'array-scale': reportArrayScale,
   interrupt: reportInterrupt,
   placement: reportPlacement,
   shell: reportShell,

@@ -14,6 +14,8 @@ export const USAGE = `npm run bench -- NAME [options]
   detect    time from kill -9 or kill -STOP of a node until the others report it dead
   tasks     tasks per second and time per task, compared with an HTTP request that starts the same command
   cancel    time from the call until the worker has confirmed that nothing is left
+  array     time of an array of 1,000 commands that do nothing
+  array-scale  time and memory of an array of 100,000, compared with 10,000
   placement time to place 100 waiting tasks again in a mesh of many nodes
   shell     time from a key to its echo on another node, time of a short command, and speed of standard input
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
@@ -34,9 +36,10 @@ export const USAGE = `npm run bench -- NAME [options]
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10)
   --stream-gib N  tasks: measures instead one command that prints this much
-  --percent N   size of the folders of files and of the history of task-history, compared with the usual one (100)
+  --percent N   size of the arrays, of the folders of files and of the history of task-history, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
   --peer etcd   compares with etcd (leases, facade, failover, backup)
+  --peer hyperqueue  compares with HyperQueue, which is installed from PyPI (array)
   --peer serf   compares with serf (detect)
   --peer ssh    compares with OpenSSH (shell)
   --peer rsync  compares with rsync over ssh (files)
@@ -60,6 +63,8 @@ const BENCHES = [
   'tasks',
   'cancel',
   'placement',
+  'array',
+  'array-scale',
   'shell',
   'files',
   'interrupt',
@@ -122,6 +127,8 @@ const SHAPES: Record<BenchName, Shape> = {
   detect: { size: 'nodes', nodes: 5, nodesMin: 3, peer: 'serf', clients: 0, rounds: 10 },
   tasks: { size: 'voters', nodes: 3, nodesMin: 3, peer: 'http', clients: 48, rounds: 5 },
   cancel: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 1, rounds: 5 },
+  array: { size: 'voters', nodes: 3, nodesMin: 1, peer: 'hyperqueue', clients: 0, rounds: 5 },
+  'array-scale': { size: 'voters', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 1 },
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   interrupt: { size: 'nodes', nodes: 3, nodesMin: 2, peer: undefined, clients: 0, rounds: 1000 },
