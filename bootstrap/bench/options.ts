@@ -17,7 +17,7 @@ export const USAGE = `npm run bench -- NAME [options]
   array     time of an array of 1,000 commands that do nothing
   array-scale  time and memory of an array of 100,000, compared with 10,000
   placement time to place 100 waiting tasks again in a mesh of many nodes
-  shell     time from a key to its echo on another node, time of a short command, and speed of standard input
+  shell     time from a key to its echo on another node, time of a short command, and speed of input, output and a port
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
   interrupt time until a task is quiet that a newer one of its session has replaced
   companion time until the dashboard is live again after its link was broken
@@ -36,7 +36,7 @@ export const USAGE = `npm run bench -- NAME [options]
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10)
   --stream-gib N  tasks: measures instead one command that prints this much
-  --percent N   size of the arrays, of the folders of files and of the history of task-history, compared with the usual one (100)
+  --percent N   size of the arrays, the folders of files, the streams of shell and the history of task-history, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
   --peer etcd   compares with etcd (leases, facade, failover, backup)
   --peer hyperqueue  compares with HyperQueue, which is installed from PyPI (array)

@@ -1,13 +1,16 @@
 /**
  * `bench shell`: how long a key takes to its echo in a shell on another node, how long a short command takes as a whole process, and how
- * fast standard input arrives. The peer is OpenSSH, which reaches this machine over loopback like our nodes.
+ * fast standard input, standard output and a forwarded port are. The peer is OpenSSH, which reaches this machine over loopback like our nodes.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
 import { once } from 'node:events'
+import { text } from 'node:stream/consumers'
+import { MiB } from '../../src/base/index.ts'
 import { NODE_FLAGS } from '../demo/demo-node.ts'
 import { formMesh } from '../demo/scenario.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
+import { ForwardedPort, type Forwarder } from './forwarded-port.ts'
 import { buildProgram, PackagedNode, PROGRAM } from './packaged-cluster.ts'
 import { SshServer } from './ssh-server.ts'
 import { median, percentile, rounded } from './stats.ts'
@@ -16,9 +19,8 @@ import { median, percentile, rounded } from './stats.ts'
 const KEYS = 'abcdefghijklmnopqrstuvwxyz'
 const LINES = 4
 const ERASE_LINE = '\x15'
-/** Ten rounds send 1 GiB in all. */
-const INPUT_MIB = 102
-const MIB = 1024 ** 2
+/** Ten rounds send 1 GiB on each stream. `--percent` scales it. */
+const STREAM_MIB = 102
 
 type Argv = readonly string[]
 
@@ -27,12 +29,15 @@ interface Way {
   readonly shell: Argv
   /** Comes before a command. */
   readonly run: Argv
+  readonly forward: Forwarder
 }
 
 interface Samples {
   readonly echoMs: number[]
   readonly runMs: number[]
-  readonly stdinMiBPerSecond: number[]
+  readonly stdin: number[]
+  readonly stdout: number[]
+  readonly forward: number[]
 }
 
 export async function reportShell({ options, folder, say, started }: Bench): Promise<Report> {
@@ -43,12 +48,22 @@ export async function reportShell({ options, folder, say, started }: Bench): Pro
     end: async () => void (await Promise.all([here, there].map((node) => node.end('SIGTERM')))),
   })
   const populi = [process.execPath, ...NODE_FLAGS, PROGRAM, '--data-dir', here.dataDir]
-  const ours = new Contestant({
+  const streamMiB = Math.ceil((STREAM_MIB * options.percent) / 100)
+  const enter = async (way: Way): Promise<Contestant> =>
+    new Contestant(way, await started(new ForwardedPort(way.forward, streamMiB)), streamMiB)
+  const ours = await enter({
     shell: [...populi, 'shell', there.name],
     run: [...populi, 'run', '-q', '--on', there.name, '--'],
+    forward: (local, port) => [...populi, 'forward', '--json', there.name, `${local}:${port}`],
   })
   const ssh = options.peer === undefined ? undefined : await started(new SshServer(folder))
-  const peer = ssh && new Contestant({ shell: ssh.argv('-tt'), run: ssh.argv() })
+  const peer =
+    ssh &&
+    (await enter({
+      shell: ssh.argv('-tt'),
+      run: ssh.argv(),
+      forward: (local, port) => ssh.argv('-N', '-L', `127.0.0.1:${local}:127.0.0.1:${port}`),
+    }))
   const controlledMs: number[] = []
   await ssh?.openControl()
   say(`${options.rounds} rounds`)
@@ -70,40 +85,51 @@ export async function reportShell({ options, folder, say, started }: Bench): Pro
       runMs: rounded(own.runMs / other.runMs),
       controlledRunMs: rounded(own.runMs / other.controlledRunMs),
       stdinMiBPerSecond: rounded(own.stdinMiBPerSecond / other.stdinMiBPerSecond, 3),
+      stdoutMiBPerSecond: rounded(own.stdoutMiBPerSecond / other.stdoutMiBPerSecond, 3),
+      forwardMiBPerSecond: rounded(own.forwardMiBPerSecond / other.forwardMiBPerSecond, 3),
     },
   }
 }
 
 type Figures = ReturnType<Contestant['figures']>
 
-const line = ({ echoP50Ms, echoP95Ms, runMs, stdinMiBPerSecond }: Figures): string =>
-  `echo p50 ${echoP50Ms} ms, p95 ${echoP95Ms} ms   true ${runMs} ms   standard input ${stdinMiBPerSecond} MiB/s`
+const line = (of: Figures): string =>
+  `echo p50 ${of.echoP50Ms} ms, p95 ${of.echoP95Ms} ms   true ${of.runMs} ms   MiB/s: input ${of.stdinMiBPerSecond}, output ${of.stdoutMiBPerSecond}, port ${of.forwardMiBPerSecond}`
 
 class Contestant {
   private readonly way: Way
-  private readonly samples: Samples = { echoMs: [], runMs: [], stdinMiBPerSecond: [] }
+  private readonly port: ForwardedPort
+  private readonly bytes: number
+  private readonly samples: Samples = { echoMs: [], runMs: [], stdin: [], stdout: [], forward: [] }
 
-  constructor(way: Way) {
+  constructor(way: Way, port: ForwardedPort, streamMiB: number) {
     this.way = way
+    this.port = port
+    this.bytes = streamMiB * MiB
   }
 
   async round(counts: boolean): Promise<void> {
-    const { shell, run } = this.way
-    const echoMs = await echoesMs(shell)
-    const trueMs = await runMs([...run, 'true'])
+    const { way, samples, bytes } = this
+    const echoMs = await echoesMs(way.shell)
+    const trueMs = await runMs([...way.run, 'true'])
     if (!counts) return
-    this.samples.echoMs.push(...echoMs)
-    this.samples.runMs.push(trueMs)
-    this.samples.stdinMiBPerSecond.push(await inputRate(run))
+    samples.echoMs.push(...echoMs)
+    samples.runMs.push(trueMs)
+    const [zeros, there] = [`head -c ${bytes} /dev/zero`, way.run.map(quoted).join(' ')]
+    samples.stdin.push(await rateOf(bytes, () => printedNumber(`${zeros} | ${there} wc -c`)))
+    samples.stdout.push(await rateOf(bytes, () => printedNumber(`${there} ${zeros} | wc -c`)))
+    samples.forward.push(await rateOf(bytes, () => this.port.download()))
   }
 
   figures() {
-    const { echoMs, runMs, stdinMiBPerSecond } = this.samples
+    const { echoMs, runMs, stdin, stdout, forward } = this.samples
     return {
       echoP50Ms: rounded(median(echoMs)),
       echoP95Ms: rounded(percentile(echoMs, 0.95)),
       runMs: rounded(median(runMs), 1),
-      stdinMiBPerSecond: rounded(median(stdinMiBPerSecond), 1),
+      stdinMiBPerSecond: rounded(median(stdin), 1),
+      stdoutMiBPerSecond: rounded(median(stdout), 1),
+      forwardMiBPerSecond: rounded(median(forward), 1),
     }
   }
 }
@@ -116,15 +142,18 @@ async function runMs([program = '', ...args]: Argv): Promise<number> {
   return performance.now() - from
 }
 
-/** @returns MiB per second. */
-async function inputRate(run: Argv): Promise<number> {
-  const bytes = INPUT_MIB * MIB
-  const command = `head -c ${bytes} /dev/zero | ${run.map(quoted).join(' ')} wc -c`
+/** @param transfer resolves to the number of bytes that have arrived. @returns MiB per second. */
+async function rateOf(bytes: number, transfer: () => Promise<number>): Promise<number> {
   const from = performance.now()
+  const arrived = await transfer()
+  if (arrived !== bytes) throw new BenchFailure(`${arrived} of ${bytes} bytes arrived`)
+  return bytes / MiB / ((performance.now() - from) / 1000)
+}
+
+async function printedNumber(command: string): Promise<number> {
   const child = spawn('sh', ['-c', command], { stdio: ['ignore', 'pipe', 'inherit'] })
-  const [[counted]] = await Promise.all([once(child.stdout, 'data'), once(child, 'exit')])
-  if (Number(counted) !== bytes) throw new BenchFailure(`${counted} of ${bytes} bytes arrived`)
-  return INPUT_MIB / ((performance.now() - from) / 1000)
+  const [printed] = await Promise.all([text(child.stdout), once(child, 'exit')])
+  return Number(printed)
 }
 
 /** Types in a shell, and measures each key. `script` gives it a terminal. */

@@ -77,6 +77,8 @@ const shellFigures = {
   echoP95Ms: positive,
   runMs: positive,
   stdinMiBPerSecond: positive,
+  stdoutMiBPerSecond: positive,
+  forwardMiBPerSecond: positive,
 }
 const shell = z.strictObject({
   bench: z.literal('shell'),
@@ -129,7 +131,7 @@ test.each([
   ['3 voters', cancel, 'cancel --rounds 1'],
   ['1 node', start, 'start --rounds 1 --seconds 0.1'],
   ['2 nodes', taskHistory, 'task-history --rounds 1 --seconds 0.1 --percent 1'],
-  ['2 nodes', shell, 'shell --rounds 1'],
+  ['2 nodes', shell, 'shell --rounds 1 --percent 10'],
   ['2 nodes', scrape, 'scrape --rounds 5'],
   ['2 files processes', files, 'files --rounds 1 --percent 1'],
 ])(
