@@ -15,7 +15,7 @@ export class EmbeddedCluster extends PopuliCluster {
   private readonly embedded: EmbeddedNode[] = []
 
   protected override newNode(init: ConstructorParameters<typeof DemoNode>): DemoNode {
-    const node = new EmbeddedNode(...init)
+    const node = new EmbeddedNode(this.sources, ...init)
     this.embedded.push(node)
     return node
   }

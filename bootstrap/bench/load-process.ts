@@ -1,8 +1,11 @@
 /** The bench's side of a load process. */
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { BenchFailure } from './bench-failure.ts'
 import { CalledProcess } from './called-process.ts'
 import type { Measured, Recovery } from './load.ts'
 import type { LockServiceSpec } from './lock-service.ts'
+import { TODAY } from './sources.ts'
 
 export type LoadCall =
   | { readonly type: 'open'; readonly spec: LockServiceSpec }
@@ -22,10 +25,15 @@ export type LoadCall =
 const TIMEOUT_MS = 60_000
 
 export class LoadProcess {
-  private readonly process = new CalledProcess<LoadCall>(new URL('./load-main.ts', import.meta.url))
+  private readonly process: CalledProcess<LoadCall>
 
-  static async start(spec: LockServiceSpec): Promise<LoadProcess> {
-    const load = new LoadProcess()
+  private constructor(root: string) {
+    this.process = new CalledProcess<LoadCall>(pathToFileURL(join(root, 'bootstrap/bench/load-main.ts')))
+  }
+
+  /** @param root of the sources from which the process runs. */
+  static async start(spec: LockServiceSpec, root = TODAY.root): Promise<LoadProcess> {
+    const load = new LoadProcess(root)
     try {
       await load.process.call({ type: 'open', spec })
     } catch (failure) {

@@ -7,8 +7,9 @@ import type { Contestant } from './contestant.ts'
 import { EtcdCluster } from './etcd-cluster.ts'
 import { benchFailover } from './failover.ts'
 import { benchHistory } from './history.ts'
-import { benchLeases, type LeaseFigures, leaseLine } from './leases.ts'
+import { benchLeases, benchRounds, type LeaseFigures, leaseLine } from './leases.ts'
 import { PopuliCluster } from './populi-cluster.ts'
+import { lastRelease } from './sources.ts'
 import { rounded } from './stats.ts'
 
 interface Groups {
@@ -27,6 +28,7 @@ export async function startGroups({ options, folder, say, started }: Bench): Pro
 export const shapeOf = ({ options: { nodes, clients } }: Bench) => ({ voters: nodes, clients })
 
 export async function reportLeases(bench: Bench): Promise<Report> {
+  if (bench.options.peer === 'release') return compareWithRelease(bench)
   const { ours, peer } = await startGroups(bench)
   const { options, say } = bench
   const result = await benchLeases(ours, peer, { ...options, say })
@@ -41,6 +43,25 @@ export async function reportLeases(bench: Bench): Promise<Report> {
     `ours / etcd            ${ratio.grantsPerSecond} x the grants, ${ratio.p50Ms} x the p50 (shared lease: ${ratio.toSharedLease.grantsPerSecond} x, ${ratio.toSharedLease.p50Ms} x)`,
   )
   return { ours: own, peer: { ...nameOf(peer), ...lease, sharedLease: txn, ...shapeOf(bench) }, ratio }
+}
+
+async function compareWithRelease(bench: Bench): Promise<Report> {
+  const { options, folder, say, started } = bench
+  const release = await lastRelease(folder)
+  const ours = await started(new PopuliCluster(folder, options.nodes))
+  const peer = await started(new PopuliCluster(release.root, options.nodes, {}, release))
+  const entrants = []
+  for (const contestant of [ours, peer])
+    entrants.push({ label: contestant.name, contestant, load: await contestant.openLoad() })
+  const [own, other] = await benchRounds(entrants, { ...options, say, isWarm: false })
+  if (own === undefined || other === undefined) throw new BenchFailure('nothing was measured')
+  say(`\npopuli   ${leaseLine(own)}\nrelease  ${leaseLine(other)}`)
+  const serverCpuMsPerGrant = rounded(own.serverCpuMsPerGrant / other.serverCpuMsPerGrant)
+  return {
+    ours: { ...shapeOf(bench), ...own },
+    peer: { ...nameOf(peer), ...other, ...shapeOf(bench) },
+    ratio: { ...leaseRatio(own, other), serverCpuMsPerGrant },
+  }
 }
 
 export const leaseRatio = (ours: LeaseFigures, theirs: LeaseFigures) => ({

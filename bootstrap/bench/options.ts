@@ -44,8 +44,8 @@ export const USAGE = `npm run bench -- NAME [options]
   --peer ssh    compares with OpenSSH (shell)
   --peer rsync  compares with rsync over ssh (files)
   --peer litellm  compares with LiteLLM's proxy (models)
-  --peer http   the comparison that tasks always makes
-  --peer release  the comparison that start always makes
+  --peer http   the comparison that tasks makes by default
+  --peer release  compares with the last release (leases, tasks); start always does
   --tuned       failover: also measures etcd with an election timeout like ours
   --dir PATH    folder for the data directories; must be on a disk (${tmpdir()})
   --json        prints the result as one line of JSON; all other output goes to standard error
@@ -142,6 +142,8 @@ const SHAPES: Record<BenchName, Shape> = {
   shell: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'ssh', clients: 0, rounds: 10 },
 }
 
+const ALSO_WITH_RELEASE: readonly BenchName[] = ['leases', 'tasks']
+
 /** @throws BenchFailure when the options are invalid. */
 export function readOptions(argv: readonly string[]): BenchOptions {
   const { values, positionals } = parse(argv)
@@ -157,7 +159,7 @@ export function readOptions(argv: readonly string[]): BenchOptions {
     grants: wholeNumber('grants', values.grants, 1_000_000),
     minutes: wholeNumber('minutes', values.minutes, 10),
     percent: wholeNumber('percent', values.percent, 100),
-    streamGiB: readStream(bench, values['stream-gib']),
+    streamGiB: readStream(bench, values['stream-gib'], values.peer),
     peer: readPeer(bench, shape, values.peer),
     tuned: values.tuned,
     dir: values.dir,
@@ -182,16 +184,22 @@ function readSeconds(text: string): number {
   return Number(text)
 }
 
-function readStream(bench: BenchName, text: string | undefined): number | undefined {
+function readStream(
+  bench: BenchName,
+  text: string | undefined,
+  peer: string | undefined,
+): number | undefined {
   if (text === undefined) return undefined
   if (bench !== 'tasks') throw new BenchFailure(`--stream-gib is for the bench tasks only`)
+  if (peer === 'release') throw new BenchFailure('--stream-gib compares only with http')
   return wholeNumber('stream-gib', text, 0)
 }
 
 function readPeer(bench: BenchName, shape: Shape, peer: string | undefined): string | undefined {
-  if (peer === undefined || peer === shape.peer) return peer
+  const peers = [shape.peer, ...(ALSO_WITH_RELEASE.includes(bench) ? ['release'] : [])]
+  if (peer === undefined || peers.includes(peer)) return peer
   if (shape.peer === undefined) throw new BenchFailure(`--peer: ${bench} measures only our own nodes`)
-  throw new BenchFailure(`--peer ${peer}: ${bench} supports only ${shape.peer}`)
+  throw new BenchFailure(`--peer ${peer}: ${bench} supports only ${peers.join(' and ')}`)
 }
 
 function parse(argv: readonly string[]) {

@@ -6,12 +6,12 @@
 import { z } from 'zod'
 import { present } from '../../src/base/index.ts'
 import type { StatusView } from '../../src/node/control/index.ts'
-import { VERSION } from '../../src/node/index.ts'
 import { controlClient } from '../control-client.ts'
-import { DemoNode } from '../demo/demo-node.ts'
+import type { DemoNode } from '../demo/demo-node.ts'
 import { type Contestant, freePorts, until } from './contestant.ts'
 import { LoadProcess } from './load-process.ts'
 import type { FacadeOperation } from './lock-service.ts'
+import { SourceNode, type Sources, TODAY } from './sources.ts'
 
 const invite = z.looseObject({ invite: z.string() })
 
@@ -22,8 +22,9 @@ const READY_WITHIN_MS = 60_000
 const READY_WITHIN_MS_PER_NODE = 5_000
 
 export class PopuliCluster implements Contestant {
-  readonly name = 'populi'
-  readonly version = VERSION
+  readonly name: string
+  readonly version: string
+  protected readonly sources: Sources
   private readonly folder: string
   private readonly count: number
   private readonly env: Readonly<Record<string, string>>
@@ -32,7 +33,10 @@ export class PopuliCluster implements Contestant {
   /** The machine that the load process acts as. */
   private asker: DemoNode | undefined
 
-  constructor(folder: string, count: number, env: Readonly<Record<string, string>> = {}) {
+  constructor(folder: string, count: number, env: Readonly<Record<string, string>> = {}, sources = TODAY) {
+    this.name = sources.name
+    this.version = sources.version
+    this.sources = sources
     this.folder = folder
     this.count = count
     this.env = env
@@ -59,7 +63,10 @@ export class PopuliCluster implements Contestant {
     const all = await Promise.all(this.nodes.map(statusOf))
     const servers = all.map(({ peerId, peerAddresses }) => ({ peer: peerId, addresses: peerAddresses }))
     this.asker ??= await this.newAsker()
-    const load = await LoadProcess.start({ kind: 'populi', dataDir: this.asker.dataDir, servers })
+    const load = await LoadProcess.start(
+      { kind: 'populi', dataDir: this.asker.dataDir, servers },
+      this.sources.root,
+    )
     this.loads.push(load)
     return load
   }
@@ -107,7 +114,7 @@ export class PopuliCluster implements Contestant {
   }
 
   protected newNode(init: ConstructorParameters<typeof DemoNode>): DemoNode {
-    return new DemoNode(...init)
+    return new SourceNode(this.sources, ...init)
   }
 
   private node(server: number): DemoNode {
@@ -115,7 +122,7 @@ export class PopuliCluster implements Contestant {
   }
 
   private async newAsker(): Promise<DemoNode> {
-    const asker = new DemoNode(this.folder, 'asker')
+    const asker = new SourceNode(this.sources, this.folder, 'asker')
     await enrol(this.node(0), asker)
     return asker
   }

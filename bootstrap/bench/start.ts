@@ -2,16 +2,12 @@
  * `bench start`: how long a node takes from `populi up` until it is ready, and how much memory it has after a rest. The peer is the last
  * release, started from its sources, while ours is the built program.
  */
-import { mkdir } from 'node:fs/promises'
-import { join } from 'node:path'
 import { setTimeout as rest } from 'node:timers/promises'
-import { present } from '../../src/base/index.ts'
-import { DemoNode } from '../demo/demo-node.ts'
-import { unpackProgram } from '../released/released-program.ts'
-import { RELEASES } from '../released/releases.ts'
+import type { DemoNode } from '../demo/demo-node.ts'
 import type { Bench, Report } from './bench.ts'
 import { buildProgram, PackagedNode } from './packaged-cluster.ts'
 import { cpuMsOf, rssMiBOf } from './process-usage.ts'
+import { lastRelease, SourceNode } from './sources.ts'
 import { median, rounded } from './stats.ts'
 
 interface StartFigures {
@@ -22,13 +18,10 @@ interface StartFigures {
 }
 
 export async function reportStart({ options, folder, say, started }: Bench): Promise<Report> {
-  const release = present(RELEASES.at(-1), 'a release')
   await buildProgram()
-  const sources = join(folder, 'release')
-  await mkdir(sources)
-  const program = await unpackProgram(release, sources)
+  const release = await lastRelease(folder)
   const ours = await started(new StartedNode(new PackagedNode(folder, 'ours')))
-  const peer = await started(new StartedNode(new ReleasedNode(folder, program)))
+  const peer = await started(new StartedNode(new SourceNode(release, folder, 'released')))
   say(`${options.rounds} rounds, then ${options.seconds} seconds of rest`)
   for (let round = 0; round < options.rounds; round += 1) for (const node of [ours, peer]) await node.round()
   for (const node of [ours, peer]) await node.up()
@@ -48,15 +41,6 @@ export async function reportStart({ options, folder, say, started }: Bench): Pro
 
 const line = ({ readyMs, cpuMs, rssMiB }: StartFigures): string =>
   `ready after ${readyMs} ms   ${cpuMs} ms CPU   ${rssMiB} MiB`
-
-class ReleasedNode extends DemoNode {
-  protected override readonly program: string
-
-  constructor(folder: string, program: string) {
-    super(folder, 'released')
-    this.program = program
-  }
-}
 
 /** A node that is started again and again. */
 class StartedNode {

@@ -2,10 +2,11 @@
 import type { Bench, Report } from './bench.ts'
 import { benchCancel, cancelLine, GRACE_MS } from './cancel.ts'
 import { EmbeddedCluster } from './embedded-cluster.ts'
+import { lastRelease } from './sources.ts'
 import { rounded } from './stats.ts'
 import { benchStream, type StreamFigures, streamLine } from './stream.ts'
 import { HttpPeer } from './task-process.ts'
-import { benchTasks, taskLine } from './tasks.ts'
+import { benchTasks, COMMAND, FUNCTION, type TaskFigures, taskLine } from './tasks.ts'
 
 /** Default settings except for the grace time, which is set here because the figures refer to it. */
 const ENV = { POPULI_LEASE_TTL_MS: '120000', POPULI_LEASE_STOP_GRACE_MS: String(GRACE_MS) }
@@ -13,6 +14,7 @@ const ENV = { POPULI_LEASE_TTL_MS: '120000', POPULI_LEASE_STOP_GRACE_MS: String(
 export async function reportTasks(bench: Bench): Promise<Report> {
   const { options, folder, say, started } = bench
   const cluster = await started(new EmbeddedCluster(folder, options.nodes, ENV))
+  if (options.peer === 'release') return compareWithRelease(bench, cluster)
   const peer = await started(new HttpPeer())
   const roles = await cluster.roles()
   if (options.streamGiB !== undefined) {
@@ -22,7 +24,14 @@ export async function reportTasks(bench: Bench): Promise<Report> {
     return streamReport(ours, theirs)
   }
   say(`${options.nodes} voters; one task at a time, and ${options.clients} at once`)
-  const { commands, functions, http } = await benchTasks(roles.submitter, peer, { ...options, say })
+  const { commands, functions, http } = await benchTasks(
+    {
+      commands: { label: 'populi commands', giver: roles.submitter, work: COMMAND },
+      http: { label: 'http commands', giver: peer, work: COMMAND },
+      functions: { label: 'populi functions', giver: roles.submitter, work: FUNCTION },
+    },
+    { ...options, say },
+  )
   const p50OverheadMs = rounded(commands.alone.p50Ms - http.alone.p50Ms, 3)
   say(`\npopuli commands   ${taskLine(commands)}\nhttp commands     ${taskLine(http)}`)
   say(`populi functions  ${taskLine(functions)}\np50 overhead of a command ${p50OverheadMs} ms`)
@@ -31,10 +40,42 @@ export async function reportTasks(bench: Bench): Promise<Report> {
   return {
     ours: { ...shape, p50OverheadMs, noopTasksPerSecond, commands, functions },
     peer: { name: peer.name, commands: http },
-    ratio: {
-      p50Ms: rounded(commands.alone.p50Ms / http.alone.p50Ms),
-      tasksPerSecond: rounded(commands.together.tasksPerSecond / http.together.tasksPerSecond, 3),
+    ratio: taskRatio(commands, http),
+  }
+}
+
+const taskRatio = (ours: TaskFigures, theirs: TaskFigures) => ({
+  p50Ms: rounded(ours.alone.p50Ms / theirs.alone.p50Ms),
+  tasksPerSecond: rounded(ours.together.tasksPerSecond / theirs.together.tasksPerSecond, 3),
+})
+
+async function compareWithRelease(
+  { options, folder, say, started }: Bench,
+  cluster: EmbeddedCluster,
+): Promise<Report> {
+  const release = await lastRelease(folder)
+  const older = await started(new EmbeddedCluster(release.root, options.nodes, ENV, release))
+  const [ours, theirs] = [await cluster.roles(), await older.roles()]
+  const { commands, functions, olderCommands, olderFunctions } = await benchTasks(
+    {
+      commands: { label: 'populi commands', giver: ours.submitter, work: COMMAND },
+      olderCommands: { label: 'release commands', giver: theirs.submitter, work: COMMAND },
+      functions: { label: 'populi functions', giver: ours.submitter, work: FUNCTION },
+      olderFunctions: { label: 'release functions', giver: theirs.submitter, work: FUNCTION },
     },
+    { ...options, say },
+  )
+  say(`\npopuli commands    ${taskLine(commands)}\nrelease commands   ${taskLine(olderCommands)}`)
+  say(`populi functions   ${taskLine(functions)}\nrelease functions  ${taskLine(olderFunctions)}`)
+  return {
+    ours: { voters: options.nodes, clients: options.clients, commands, functions },
+    peer: {
+      name: release.name,
+      version: release.version,
+      commands: olderCommands,
+      functions: olderFunctions,
+    },
+    ratio: { ...taskRatio(commands, olderCommands), functions: taskRatio(functions, olderFunctions) },
   }
 }
 

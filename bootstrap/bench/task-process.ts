@@ -1,9 +1,11 @@
 /** The calls to a process of `bench tasks` and `bench cancel`, and the two kinds of such processes. */
 import { createWriteStream } from 'node:fs'
-import { DemoNode } from '../demo/demo-node.ts'
+import { join } from 'node:path'
+import { pathToFileURL } from 'node:url'
 import { BenchFailure } from './bench-failure.ts'
 import { CalledProcess } from './called-process.ts'
 import type { Cancelled, PopuliTaskSpec } from './populi-task-service.ts'
+import { SourceNode, type Sources, TODAY } from './sources.ts'
 import type { MeasuredTasks, TaskMeasure } from './task-load.ts'
 
 export type TaskCall =
@@ -15,7 +17,7 @@ export type TaskCall =
   | { readonly type: 'measure'; readonly measure: TaskMeasure }
   | { readonly type: 'stream'; readonly argv: readonly string[] }
 
-const PROGRAM = new URL('./task-main.ts', import.meta.url)
+const programOf = ({ root }: Sources): URL => pathToFileURL(join(root, 'bootstrap/bench/task-main.ts'))
 
 /** A process that submits work. */
 export interface Giver {
@@ -55,8 +57,8 @@ export class NodeGiver extends ProcessGiver {
 /** The peer: a server process and a client process. */
 export class HttpPeer implements Giver {
   readonly name = 'http'
-  private readonly server = new CalledProcess<TaskCall>(PROGRAM)
-  private readonly client = new CalledProcess<TaskCall>(PROGRAM)
+  private readonly server = new CalledProcess<TaskCall>(programOf(TODAY))
+  private readonly client = new CalledProcess<TaskCall>(programOf(TODAY))
   private readonly giver = new ProcessGiver(this.client)
 
   async start(): Promise<void> {
@@ -86,7 +88,7 @@ export class HttpPeer implements Giver {
 }
 
 /** A node in a program that embeds it. */
-export class EmbeddedNode extends DemoNode {
+export class EmbeddedNode extends SourceNode {
   private running: CalledProcess<TaskCall> | undefined
 
   override get pid(): number {
@@ -94,7 +96,7 @@ export class EmbeddedNode extends DemoNode {
   }
 
   override async up(): Promise<void> {
-    this.running = new CalledProcess<TaskCall>(PROGRAM, { env: this.env, errors: 'pipe' })
+    this.running = new CalledProcess<TaskCall>(programOf(this.sources), { env: this.env, errors: 'pipe' })
     this.running.errors?.pipe(createWriteStream(`${this.dataDir}.log`, { flags: 'a' }))
     await this.running.call({ type: 'up', spec: { dataDir: this.dataDir, ports: this.ports } })
   }

@@ -4,7 +4,6 @@
  * each task. Rounds alternate, and each figure is the median of its rounds. The first round does not count, because
  * programs are still being compiled.
  */
-import { BenchFailure } from './bench-failure.ts'
 import { median, rounded } from './stats.ts'
 import type { MeasuredTasks } from './task-load.ts'
 import type { Giver } from './task-process.ts'
@@ -13,9 +12,9 @@ import type { Work } from './task-service.ts'
 const WARM_UP_MS_MAX = 500
 
 /** Ends at once with success, and prints nothing. */
-const COMMAND: Work = { kind: 'command', argv: ['true'] }
+export const COMMAND: Work = { kind: 'command', argv: ['true'] }
 /** Offered by every node of the bench; returns at once. */
-const FUNCTION: Work = { kind: 'function', name: 'noop' }
+export const FUNCTION: Work = { kind: 'function', name: 'noop' }
 
 interface Figures extends MeasuredTasks {
   readonly rounds: number
@@ -28,12 +27,6 @@ export interface TaskFigures {
   readonly together: Figures
 }
 
-interface Contest {
-  readonly commands: TaskFigures
-  readonly functions: TaskFigures
-  readonly http: TaskFigures
-}
-
 interface TaskOptions {
   readonly rounds: number
   readonly seconds: number
@@ -41,31 +34,40 @@ interface TaskOptions {
   readonly say: (line: string) => void
 }
 
-export async function benchTasks(ours: Giver, peer: Giver, options: TaskOptions): Promise<Contest> {
-  const entrants = [
-    { label: 'populi commands', giver: ours, work: COMMAND },
-    { label: 'http commands', giver: peer, work: COMMAND },
-    { label: 'populi functions', giver: ours, work: FUNCTION },
-  ].map((entrant) => ({ ...entrant, alone: [] as MeasuredTasks[], together: [] as MeasuredTasks[] }))
+interface Entrant {
+  readonly label: string
+  readonly giver: Giver
+  readonly work: Work
+}
+
+/** Measures the entrants in turns. @returns the figures of each, under its name. */
+export async function benchTasks<Name extends string>(
+  named: Readonly<Record<Name, Entrant>>,
+  options: TaskOptions,
+): Promise<Record<Name, TaskFigures>> {
+  const entrants = Object.entries<Entrant>(named).map(([name, entrant]) => ({
+    ...entrant,
+    name,
+    alone: [] as MeasuredTasks[],
+    together: [] as MeasuredTasks[],
+  }))
   for (let round = 0; round <= options.rounds; round += 1) {
     for (const { label, giver, work, alone, together } of entrants) {
       const measureMs = options.seconds * 1000
       const measure = { work, warmUpMs: Math.min(WARM_UP_MS_MAX, measureMs), measureMs }
       const one = await giver.measure({ ...measure, clients: 1 })
       const many = await giver.measure({ ...measure, clients: options.clients })
-      options.say(`round ${round}  ${label.padEnd(16)} ${lineOf(one, many)}`)
+      options.say(`round ${round}  ${label.padEnd(17)} ${lineOf(one, many)}`)
       if (round === 0) continue
       alone.push(one)
       together.push(many)
     }
   }
-  const [commands, http, functions] = entrants.map(({ alone, together }) => ({
-    alone: figuresOf(alone),
-    together: figuresOf(together),
-  }))
-  if (commands === undefined || http === undefined || functions === undefined)
-    throw new BenchFailure('nothing was measured')
-  return { commands, functions, http }
+  const figures = entrants.map(({ name, alone, together }) => [
+    name,
+    { alone: figuresOf(alone), together: figuresOf(together) },
+  ])
+  return Object.fromEntries(figures)
 }
 
 /** Medians of the rounds, except that `samples` is their sum and `maxMs` the maximum of all. */

@@ -17,7 +17,7 @@ class MissingRelease extends Error {
 const lockShape = z.object({ packages: z.record(z.string(), z.unknown()) })
 
 /**
- * Unpacks the program into `folder`, which must exist, and links its modules there.
+ * Unpacks the program and its benchmarks into `folder`, which must exist, and links its modules there.
  * @returns the file that starts it.
  */
 export async function unpackProgram(
@@ -27,7 +27,7 @@ export async function unpackProgram(
 ): Promise<string> {
   await expectInHistory(version, commit, repository)
   const archive = join(folder, 'program.tar')
-  const paths = ['src', ...MANIFEST]
+  const paths = ['src', 'bootstrap', ...MANIFEST]
   await run('git', ['archive', '--format=tar', `--output=${archive}`, commit, ...paths], { cwd: repository })
   await run('tar', ['-xf', archive, '-C', folder])
   await rm(archive)

@@ -28,6 +28,8 @@ test('given options replace the defaults', () => {
     peer: 'http',
     streamGiB: 10,
   })
+  for (const bench of ['leases', 'tasks'])
+    expect(readOptions([bench, '--peer', 'release'])).toMatchObject({ peer: 'release' })
   expect(readOptions(['detect', '--nodes', '7', '--peer', 'serf'])).toMatchObject({ nodes: 7, peer: 'serf' })
 })
 
@@ -37,6 +39,8 @@ describe('refused with a reason', () => {
     ['an unknown bench', ['speed'], /npm run bench/],
     ['an unknown option', ['leases', '--fast'], /--fast/],
     ['another peer', ['leases', '--peer', 'consul'], /only etcd/],
+    ['a facade against the release', ['facade', '--peer', 'release'], /only etcd$/],
+    ['a stream against the release', ['tasks', '--peer', 'release', '--stream-gib', '1'], /only with http/],
     ['a detect against etcd', ['detect', '--peer', 'etcd'], /only serf/],
     ['voters of a mesh that idles', ['idle', '--voters', '3'], /--nodes/],
     ['a detect of two', ['detect', '--nodes', '2'], /at least 3/],
