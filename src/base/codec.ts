@@ -4,6 +4,8 @@
  */
 import { decode as cborDecode, encode as cborEncode } from 'cborg'
 import { z } from 'zod'
+import { assert, present } from './assert.ts'
+import { BULK_BYTES_MIN, BulkTokenizer, bulkHead } from './bulk-cbor.ts'
 import { CodedError } from './errors.ts'
 import { decodePlain, encodePlain } from './plain-cbor.ts'
 import { mayHoldMarks, type Readings, TextTokenizer, textEncoders } from './text-marks.ts'
@@ -17,6 +19,9 @@ const DECODE_OPTIONS = {
   allowInfinity: false,
   rejectDuplicateMapKeys: true,
 } as const
+
+/** The head of the largest map whose number of entries fits into that one byte. */
+const SHORT_MAP_MAX = 0xb7
 
 const ENCODE_OPTIONS = { ignoreUndefinedProperties: true } as const
 
@@ -36,6 +41,17 @@ export function encode(value: unknown, readings: Readings = 1): Uint8Array {
   return bytes.constructor === Uint8Array
     ? bytes
     : new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
+}
+
+/** Like `encode`, in parts. If the field `bytes` is large, it is the last part, and not a copy. */
+export function encodeSharing(message: object): readonly Uint8Array[] {
+  const bytes = 'bytes' in message ? message.bytes : undefined
+  if (!(bytes instanceof Uint8Array) || bytes.length < BULK_BYTES_MIN) return [encode(message)]
+  const others = encode({ ...message, bytes: undefined })
+  const head = present(others[0], 'the head of a map')
+  assert(head < SHORT_MAP_MAX, 'a message has few fields')
+  others[0] = head + 1
+  return [Buffer.concat([others, encode('bytes'), bulkHead(bytes.length)]), bytes]
 }
 
 /**
@@ -64,9 +80,22 @@ export function decodeUnchecked(bytes: Uint8Array, what: string, readings: Readi
     const tokenizer = new TextTokenizer(view, DECODE_OPTIONS, readings)
     return cborDecode(bytes, { ...DECODE_OPTIONS, tokenizer })
   } catch (cause) {
-    throw new CodedError('wire.malformed', { what, reason: 'the bytes are not CBOR' }, { cause })
+    throw notCbor(what, cause)
   }
 }
+
+/** Like `decodeUnchecked`, but large byte strings are views of `bytes`. @throws as `decode` */
+export function decodeSharing(bytes: Uint8Array, what: string): unknown {
+  if (bytes.length < BULK_BYTES_MIN) return decodeUnchecked(bytes, what)
+  try {
+    return cborDecode(bytes, { ...DECODE_OPTIONS, tokenizer: new BulkTokenizer(bytes, DECODE_OPTIONS) })
+  } catch (cause) {
+    throw notCbor(what, cause)
+  }
+}
+
+const notCbor = (what: string, cause: unknown): CodedError =>
+  new CodedError('wire.malformed', { what, reason: 'the bytes are not CBOR' }, { cause })
 
 /** The second half of `decode`: checks a value against a schema. @throws as `decode` */
 export function conform<Schema extends z.ZodType>(

@@ -5,7 +5,15 @@
 export { type Amount, isShortage, lackOf, minus, NO_AMOUNT, plus, reservationOf } from './amount.ts'
 export { assert, InvariantError, present, unreachable } from './assert.ts'
 export { type Clock, type ClockSource, SystemClock } from './clock.ts'
-export { bytesSchema, conform, decode, decodeUnchecked, encode } from './codec.ts'
+export {
+  bytesSchema,
+  conform,
+  decode,
+  decodeSharing,
+  decodeUnchecked,
+  encode,
+  encodeSharing,
+} from './codec.ts'
 export { collectGarbage } from './collect-garbage.ts'
 export { hasLimits, isLimitObstacle, type LimitObstacle, limitObjections } from './command-limits.ts'
 export { commandLine } from './command-line.ts'

@@ -10,11 +10,12 @@ import { MiB } from './units.ts'
 /** Data are copied up to ten times, so this stays below the 64 MiB at which V8 starts full collections. A cheap collection takes 1 ms. */
 const COLLECT_EVERY_BYTES = 4 * MiB
 
-let passed = 0
+let passed = { in: 0, out: 0 }
 
-export function countPassingBytes(bytes: number): void {
-  passed += bytes
-  if (passed < COLLECT_EVERY_BYTES) return
-  passed = 0
+/** The directions count apart. Otherwise a node that relays data would collect twice while they are in a window, and V8 would take them for old. */
+export function countPassingBytes(direction: 'in' | 'out', bytes: number): void {
+  passed[direction] += bytes
+  if (passed[direction] < COLLECT_EVERY_BYTES) return
+  passed = { in: 0, out: 0 }
   collectGarbage({ type: 'minor', execution: 'sync' })
 }

@@ -1,9 +1,18 @@
 import type { Readable, Writable } from 'node:stream'
 import type { z } from 'zod'
-import { CodedError, countPassingBytes, decode, encode, LIMITS, toCodedError } from '../base/index.ts'
+import {
+  CodedError,
+  conform,
+  countPassingBytes,
+  decodeSharing,
+  encodeSharing,
+  LIMITS,
+  toCodedError,
+} from '../base/index.ts'
 
 /** A frame on a pipe: 4 bytes of length, big-endian, then the CBOR of one message. */
 const HEADER_BYTES = 4
+const WHAT = 'guardian message'
 
 export class FrameWriter {
   private readonly pipe: Writable
@@ -14,11 +23,10 @@ export class FrameWriter {
 
   /** @throws CodedError `limit.exceeded`: the message is larger than a frame may be; nothing was written. */
   write(message: object): void {
-    const [header, body] = partsOf(message)
+    const parts = partsOf(message)
     if (!this.pipe.writable) return
     this.pipe.cork()
-    this.pipe.write(header)
-    this.pipe.write(body)
+    for (const part of parts) this.pipe.write(part)
     this.pipe.uncork()
   }
 
@@ -38,13 +46,14 @@ export function frameOf(message: object): Uint8Array {
   return Buffer.concat(partsOf(message))
 }
 
-function partsOf(message: object): readonly [header: Uint8Array, body: Uint8Array] {
-  const body = encode(message)
-  if (body.length > LIMITS.execFrameBytesMax) throw tooLarge(body.length)
-  const header = Buffer.alloc(HEADER_BYTES)
-  header.writeUInt32BE(body.length)
-  countPassingBytes(body.length)
-  return [header, body]
+function partsOf(message: object): readonly Uint8Array[] {
+  const body = encodeSharing(message)
+  const bytes = body.reduce((sum, { length }) => sum + length, 0)
+  if (bytes > LIMITS.execFrameBytesMax) throw tooLarge(bytes)
+  const header = Buffer.allocUnsafe(HEADER_BYTES)
+  header.writeUInt32BE(bytes)
+  countPassingBytes('out', bytes)
+  return [header, ...body]
 }
 
 /** Splits a stream of bytes into the frames that `frameOf` made. */
@@ -70,7 +79,7 @@ export function readFrames<Schema extends z.ZodType>(
     const messages: z.output<Schema>[] = []
     let error: CodedError | undefined
     try {
-      frames.push(piece, (frame) => messages.push(decode(schema, frame, 'guardian message')))
+      frames.push(piece, (frame) => messages.push(conform(schema, decodeSharing(frame, WHAT), WHAT)))
     } catch (thrown) {
       malformed = true
       error = toCodedError(thrown)
@@ -87,7 +96,7 @@ class FrameSplitter {
   private wanted = HEADER_BYTES
 
   push(piece: Buffer, onFrame: (frame: Buffer) => void): void {
-    countPassingBytes(piece.length)
+    countPassingBytes('in', piece.length)
     this.pieces.push(piece)
     this.length += piece.length
     if (this.length < this.wanted) return

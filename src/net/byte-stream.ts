@@ -11,6 +11,7 @@ import type { Stream } from '@libp2p/interface'
 import { CodedError, countPassingBytes, KiB, LIMITS } from '../base/index.ts'
 import type { ActiveStreams } from './active-streams.ts'
 import type { Traffic } from './counters.ts'
+import { joinParts } from './parts.ts'
 import type { WindowPool } from './window-pool.ts'
 import type { Writer, WriteTurns } from './write-turns.ts'
 
@@ -24,7 +25,7 @@ const HEADER_BYTES = 5
 const UNREAD_BYTES = 16 * KiB
 
 interface Write {
-  readonly chunk: Uint8Array
+  readonly chunks: Uint8Array[]
   readonly done: () => void
 }
 
@@ -71,8 +72,8 @@ export class ByteStream extends Duplex implements Writer {
     queueMicrotask(() => this.grant())
   }
 
-  override _write(chunk: Uint8Array, _: BufferEncoding, done: () => void): void {
-    this.waiting = { chunk, done }
+  override _writev(writes: { chunk: Uint8Array }[], done: () => void): void {
+    this.waiting = { chunks: writes.map(({ chunk }) => chunk), done }
     this.shares.turns.ask(this)
   }
 
@@ -103,7 +104,7 @@ export class ByteStream extends Duplex implements Writer {
   }
 
   private onBytes(chunk: Uint8Array): void {
-    countPassingBytes(chunk.length)
+    countPassingBytes('in', chunk.length)
     this.shares.traffic.bytesReceived += chunk.length
     const bytes = Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
     let at = 0
@@ -173,28 +174,44 @@ export class ByteStream extends Duplex implements Writer {
     return this.credit === 0 || this.stream.writableNeedsDrain
   }
 
-  writePart(): void {
-    if (this.waiting === undefined || this.destroyed) return
-    const { chunk, done } = this.waiting
-    const part = chunk.subarray(0, Math.min(this.credit, LIMITS.peerWriteBytesMax))
-    this.credit -= part.length
-    this.waiting = part.length < chunk.length ? { chunk: chunk.subarray(part.length), done } : undefined
-    this.sendFrame('data', part.length, part)
-    if (this.waiting === undefined) done()
+  writePart(bytesMax: number): number {
+    if (this.waiting === undefined || this.destroyed) return 0
+    const { chunks, done } = this.waiting
+    const parts = takeBytes(chunks, Math.min(this.credit, bytesMax))
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0)
+    this.credit -= bytes
+    if (chunks.length === 0) this.waiting = undefined
+    const hasRoom = this.sendFrame('data', bytes, parts)
+    if (chunks.length === 0) done()
     else this.shares.turns.ask(this)
+    return hasRoom ? bytes : 0
   }
 
-  private sendFrame(kind: keyof typeof KINDS, value: number, data: Uint8Array = new Uint8Array(0)): void {
-    const frame = Buffer.allocUnsafeSlow(HEADER_BYTES + data.length)
-    frame.writeUInt8(KINDS[kind], 0)
-    frame.writeUInt32BE(value, 1)
-    frame.set(data, HEADER_BYTES)
-    countPassingBytes(data.length)
+  /** @returns whether libp2p accepts more. */
+  private sendFrame(kind: keyof typeof KINDS, value: number, data: readonly Uint8Array[] = []): boolean {
+    const header = Buffer.allocUnsafe(HEADER_BYTES)
+    header.writeUInt32BE(value, header.writeUInt8(KINDS[kind]))
+    const frame = joinParts([header, ...data])
+    countPassingBytes('out', frame.length)
     this.shares.traffic.bytesSent += frame.length
     try {
-      this.stream.send(frame)
+      return this.stream.send(frame)
     } catch {
       this.break('the stream has ended')
+      return false
     }
   }
+}
+
+/** Removes up to `bytesMax` from the front of `chunks`. */
+function takeBytes(chunks: Uint8Array[], bytesMax: number): Uint8Array[] {
+  let room = bytesMax
+  for (const [at, chunk] of chunks.entries()) {
+    if (chunk.length > room) {
+      chunks[at] = chunk.subarray(room)
+      return [...chunks.splice(0, at), chunk.subarray(0, room)]
+    }
+    room -= chunk.length
+  }
+  return chunks.splice(0)
 }

@@ -2,18 +2,20 @@
  * Noise, without three avoidable costs per message of `@libp2p/noise` 17.0.3.
  *
  * *Writes.* The package passes each message to the connection in two parts, the length and the ciphertext, and
- * `@libp2p/tcp` writes each part separately. That makes two packets per message, and wakes the peer twice. Joining the
- * parts costs a copy of at most 64 KiB and saves three quarters of a leader's writes.
+ * `@libp2p/tcp` writes each part separately. That makes two packets per message, and wakes the peer twice. Here all parts
+ * leave in one system call, which saves three quarters of a leader's writes.
  *
  * *Reads.* After each message the decoder looks for another one, and a `RangeError` tells it that there is none.
  * Creating an error with its stack costs more than decrypting a small message, so the same error is thrown each time.
- * The decoder catches it, so nothing else sees it.
+ * The decoder catches it, so nothing else sees it. The package also copies each message that arrived in several reads, as
+ * a target for the plain text that `node:crypto` never uses. That copy is left out.
  *
  * *Keys.* For large messages the package passes its key to `node:crypto` as bytes. Node 24 then throws and catches two
  * errors per message to find out that the bytes are not a `KeyObject`, which costs more than encrypting 1 KiB. So it
  * gets a `KeyObject`.
  */
 import { createSecretKey, type KeyObject } from 'node:crypto'
+import type { Socket } from 'node:net'
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'
 
@@ -24,15 +26,28 @@ export function encrypter(...components: Parameters<typeof makeNoise>): Connecti
   useKeyObjects(inner)
   const { secureInbound, secureOutbound } = inner
   inner.secureInbound = async (connection, options) =>
-    withQuietEnd(await secureInbound.call(inner, inOnePiece(connection), options))
+    withCheapReads(await secureInbound.call(inner, inOnePiece(connection), options))
   inner.secureOutbound = async (connection, options) =>
-    withQuietEnd(await secureOutbound.call(inner, inOnePiece(connection), options))
+    withCheapReads(await secureOutbound.call(inner, inOnePiece(connection), options))
   return inner
 }
 
+/** The field in which `@libp2p/tcp` keeps its socket, and the method that writes to it. `test/net/encrypter.test.ts` checks both. */
+interface WithSocket {
+  socket?: Socket
+  sendData(data: Sized & Iterable<Uint8Array>): { sentBytes: number; canSendMore: boolean }
+}
+
 function inOnePiece<Connection extends MessageStream>(connection: Connection): Connection {
-  const send = connection.send.bind(connection)
-  connection.send = (data) => send(data.subarray())
+  const tcp = connection as unknown as WithSocket
+  const { socket } = tcp
+  if (socket === undefined) return connection
+  tcp.sendData = (data) => {
+    socket.cork()
+    for (const part of data) socket.write(part)
+    socket.uncork()
+    return { sentBytes: data.byteLength, canSendMore: socket.writableLength < socket.writableHighWaterMark }
+  }
   return connection
 }
 
@@ -45,15 +60,19 @@ function readLength(bytes: { readonly byteLength: number; getUint16(at: number):
 }
 
 /**
- * The field in which the package keeps its decoder. `test/net/encrypter.test.ts` fails if a later version changes that.
+ * The fields in which the package keeps its decoder and cipher. `test/net/encrypter.test.ts` fails if a later version changes that.
  */
 interface WithDecoder {
   decoder?: { lengthDecoder: typeof readLength }
+  handshake?: { decrypt(record: unknown): unknown }
+  decrypt(record: unknown): unknown
 }
 
-function withQuietEnd<Secured extends { readonly connection: object }>(secured: Secured): Secured {
-  const { decoder } = secured.connection as WithDecoder
+function withCheapReads<Secured extends { readonly connection: object }>(secured: Secured): Secured {
+  const connection = secured.connection as WithDecoder
+  const { decoder, handshake } = connection
   if (decoder !== undefined) decoder.lengthDecoder = readLength
+  if (handshake !== undefined) connection.decrypt = (record) => handshake.decrypt(record)
   return secured
 }
 

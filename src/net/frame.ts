@@ -11,7 +11,9 @@
  * Rejected: varint lengths (they save nothing that matters), credit in messages (their sizes differ by a factor of
  * 10⁵), and credit per stream (a sender would get a new window with every reset).
  */
+import type { Uint8ArrayList } from 'uint8arraylist'
 import { assert } from '../base/index.ts'
+import { joinParts } from './parts.ts'
 
 const LENGTH_BYTES = 4
 const CREDIT_WORD_BYTES = 4
@@ -21,20 +23,15 @@ const FRAME_COST_BYTES = 128
 
 export const frameCost = (messageBytes: number): number => messageBytes + FRAME_COST_BYTES
 
-/** Encodes `messages` as consecutive frames. */
-export function encodeFrames(messages: readonly Uint8Array[]): Uint8Array {
-  let bytes = 0
-  for (const message of messages) bytes += LENGTH_BYTES + message.byteLength
-  const run = new Uint8Array(bytes)
-  const view = new DataView(run.buffer)
-  let at = 0
-  for (const message of messages) {
+/** Encodes `messages` as consecutive frames. Large ones are not copied. */
+export function encodeFrames(messages: readonly Uint8Array[]): Uint8ArrayList {
+  const parts = messages.flatMap((message) => {
     assert(message.byteLength > 0, 'a message has at least one byte')
-    view.setUint32(at, message.byteLength)
-    run.set(message, at + LENGTH_BYTES)
-    at += LENGTH_BYTES + message.byteLength
-  }
-  return run
+    const length = Buffer.allocUnsafe(LENGTH_BYTES)
+    length.writeUInt32BE(message.byteLength)
+    return [length, message]
+  })
+  return joinParts(parts)
 }
 
 export type FrameViolation = 'zero_length' | 'too_long' | 'no_credit'
@@ -119,7 +116,8 @@ export class FrameParser {
     if (frameCost(length) > this.creditLeft) return 'no_credit'
     this.creditLeft -= frameCost(length)
     this.headFilled = 0
-    this.body = new Uint8Array(length)
+    // The body is returned only when it is complete, so it need not be filled with zeros first.
+    this.body = new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
     this.bodyFilled = 0
     return undefined
   }

@@ -76,7 +76,7 @@ export class InboundStream {
 
   private onBytes(chunk: Uint8Array): void {
     if (this.isClosed) return
-    countPassingBytes(chunk.byteLength)
+    countPassingBytes('in', chunk.byteLength)
     const { messages, violation } = this.parser.push(chunk)
     this.init.traffic.messagesReceived += messages.length
     this.init.traffic.bytesReceived += chunk.byteLength

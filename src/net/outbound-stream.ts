@@ -10,6 +10,7 @@
  * look like a guarantee.
  */
 import type { Stream } from '@libp2p/interface'
+import type { Uint8ArrayList } from 'uint8arraylist'
 import { CodedError, countPassingBytes, LIMITS, type Logger, type Random } from '../base/index.ts'
 import { backoffMs } from './backoff.ts'
 import type { Counters, Traffic } from './counters.ts'
@@ -40,6 +41,8 @@ export class OutboundStream implements Writer {
   private readonly init: OutboundStreamInit
   private readonly queue: Uint8Array[] = []
   private queuedBytes = 0
+  /** The rest of frames that are paid for and partly written. */
+  private unwritten: Uint8ArrayList | undefined
   private stream: Stream | undefined
   private account: CreditAccount
   private failures = 0
@@ -74,13 +77,15 @@ export class OutboundStream implements Writer {
   get isBlocked(): boolean {
     const { stream, account } = this
     const next = this.queue[0]
-    if (next === undefined || stream === undefined || stream.writableNeedsDrain) return true
-    return !account.isOpen || !account.canPay(next.byteLength)
+    if (stream === undefined || stream.writableNeedsDrain) return true
+    if (this.unwritten !== undefined) return false
+    return next === undefined || !account.isOpen || !account.canPay(next.byteLength)
   }
 
-  writePart(): void {
-    this.write()
+  writePart(bytesMax: number): number {
+    const taken = this.write(bytesMax)
     this.flush()
+    return taken
   }
 
   close(): void {
@@ -163,28 +168,34 @@ export class OutboundStream implements Writer {
 
   private flush(): void {
     const { turns } = this.init
-    if (turns !== undefined && this.queuedBytes > LIMITS.peerWriteBytesMax) turns.ask(this)
-    else while (!this.isBlocked) this.write()
+    const bytes = this.queuedBytes + (this.unwritten?.byteLength ?? 0)
+    if (turns !== undefined && bytes > LIMITS.peerWriteBytesMax) turns.ask(this)
+    else while (!this.isBlocked) this.write(Number.POSITIVE_INFINITY)
   }
 
-  private write(): void {
-    const messages = this.takeAffordable()
+  /** @returns as `writePart`. */
+  private write(bytesMax: number): number {
+    const messages = this.unwritten === undefined ? this.takeAffordable() : []
     try {
-      const frames = encodeFrames(messages)
-      countPassingBytes(frames.byteLength)
-      this.stream?.send(frames)
+      const frames = this.unwritten ?? encodeFrames(messages)
+      this.unwritten = frames.byteLength > bytesMax ? frames.sublist(bytesMax) : undefined
+      const part = this.unwritten === undefined ? frames : frames.sublist(0, bytesMax)
+      countPassingBytes('out', part.byteLength)
+      const hasRoom = this.stream?.send(part) === true
       this.init.counters.count('messagesSent', messages.length)
       this.init.traffic.messagesSent += messages.length
-      this.init.traffic.bytesSent += frames.byteLength
+      this.init.traffic.bytesSent += part.byteLength
+      return hasRoom ? part.byteLength : 0
     } catch (failure) {
       this.init.counters.count('messagesDropped', messages.length)
       this.retry(reasonOf(failure))
+      return 0
     }
   }
 
   /**
-   * Takes messages from the queue, as many as fit into one write and the credit. A single message may exceed the size
-   * of a write.
+   * Takes messages from the queue, as many as fit into one write and the credit. A single message may need
+   * several writes.
    */
   private takeAffordable(): readonly Uint8Array[] {
     let count = 0
@@ -225,6 +236,7 @@ export class OutboundStream implements Writer {
     if (this.queue.length > 0) this.init.counters.count('messagesDropped', this.queue.length)
     this.queue.length = 0
     this.queuedBytes = 0
+    this.unwritten = undefined
     if (stream?.status === 'open' || stream?.status === 'closing')
       stream.abort(new CodedError('operation.cancelled', { what: `the stream (${reason})` }))
   }

@@ -30,6 +30,16 @@ it('2 nodes: bytes arrive unchanged in both directions, far beyond the window', 
   expect(sum(await buffer(here))).toBe(sum(sent))
 })
 
+it('2 nodes: many writes that wait together arrive in order, whatever their sizes', async () => {
+  const { a, b } = await startPair()
+  const [here, there] = await connected(a, b)
+  const chunks = Array.from({ length: 200 }, (_, at) => Buffer.alloc((at * at * 7) % 100_000, `${at} `))
+  there.pipe(there)
+  for (const chunk of chunks) here.write(chunk)
+  here.end()
+  expect(sum(await buffer(here))).toBe(sum(Buffer.concat(chunks)))
+})
+
 it('2 nodes: one side ends its direction, and the other can still answer', async () => {
   const { a, b } = await startPair()
   const [here, there] = await connected(a, b)

@@ -1,9 +1,11 @@
 import crypto, { KeyObject } from 'node:crypto'
+import { Socket } from 'node:net'
 import { generateKeyPair } from '@libp2p/crypto/keys'
 import { peerIdFromPrivateKey } from '@libp2p/peer-id'
 import { multiaddrConnectionPair } from '@libp2p/utils'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { encrypter } from '../../src/net/encrypter.ts'
+import { startPair, stopAll, WAIT } from './support.ts'
 
 const silent = Object.assign(() => undefined, {
   enabled: false,
@@ -77,4 +79,17 @@ test('a large message is encrypted with a key object that is created once', asyn
   expect(keys).toHaveLength(2)
   expect(keys[0]).toBeInstanceOf(KeyObject)
   expect(keys[0]).toBe(keys[1])
+})
+
+test('2 nodes: length and ciphertext of a message leave in one system call', async () => {
+  onTestFinished(stopAll)
+  const { a, b } = await startPair()
+  const writev = vi.spyOn(Socket.prototype as Required<Socket>, '_writev')
+  onTestFinished(() => writev.mockRestore())
+  a.network.send(b.peer, 'rpc', new Uint8Array(50_000))
+  await vi.waitFor(() => expect(b.messages.rpc).toHaveLength(1), WAIT)
+  // Node.js replaces the entries by their chunks.
+  const sizes = writev.mock.calls.map(([parts]) => Buffer.concat(parts as unknown as Buffer[]).length)
+  // The lengths of Noise, yamux and the frame, and the tag.
+  expect(sizes).toContain(2 + 12 + 4 + 50_000 + 16)
 })

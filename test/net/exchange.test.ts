@@ -1,8 +1,8 @@
 import { afterEach, expect, test, vi } from 'vitest'
 import { CodedError, LIMITS } from '../../src/base/index.ts'
 import { frameCost } from '../../src/net/frame.ts'
-import { PROTOCOLS } from '../../src/net/protocols.ts'
-import { bytes, startMesh, startPair, stopAll, WAIT } from './support.ts'
+import { PROTOCOLS, protocolName } from '../../src/net/protocols.ts'
+import { bytes, hostOf, SCOPE, startMesh, startPair, stopAll, WAIT } from './support.ts'
 
 afterEach(stopAll)
 
@@ -86,6 +86,19 @@ test('2 nodes: a whole window of output needs no new credit, and a probe does no
   a.network.send(b.peer, 'membership', bytes('ping'))
   await vi.waitFor(() => expect(arrived).toHaveLength(pieces + 1), WAIT)
   expect(arrived[0]).toBe('membership')
+})
+
+test('2 nodes: a large task message is written in parts, and small ones keep their place behind it', async () => {
+  const { a, b } = await startPair()
+  const [connection] = hostOf(a).getConnections()
+  const streams = connection?.streams.filter(({ protocol }) => protocol === protocolName(SCOPE, 'task')) ?? []
+  const writes = streams.map((stream) => vi.spyOn(stream, 'send'))
+  const texts = ['0123456789'.repeat(100_000), 'small', 'abc'.repeat(30_000), 'last']
+  for (const text of texts) a.network.send(b.peer, 'task', bytes(text))
+  await vi.waitFor(() => expect(b.messages.task).toHaveLength(texts.length), WAIT)
+  expect(b.messages.task.every(({ text }, at) => text === texts[at])).toBe(true)
+  const [first] = writes.flatMap(({ mock }) => mock.calls.map(([data]) => data.byteLength))
+  expect(first).toBe(LIMITS.peerWriteBytesMax)
 })
 
 test('handlers that throw or reject are counted and the stream goes on', async () => {

@@ -26,7 +26,7 @@ describe('frames', () => {
     fc.assert(
       fc.property(messages, cuts, (sent, places) => {
         const reader = parser()
-        const got = chunks(encodeFrames(sent), places).flatMap((chunk) => {
+        const got = chunks(encodeFrames(sent).subarray(), places).flatMap((chunk) => {
           const parsed = reader.push(chunk)
           expect(parsed.violation).toBeUndefined()
           return parsed.messages
@@ -59,7 +59,7 @@ describe('frames', () => {
   })
 
   test('a cut-off message is noticed at every place', () => {
-    const bytes = encodeFrames([new Uint8Array(10)])
+    const bytes = encodeFrames([new Uint8Array(10)]).subarray()
     for (let length = 1; length < bytes.byteLength; length++) {
       const reader = parser()
       reader.push(bytes.subarray(0, length))
@@ -84,14 +84,14 @@ describe('frames', () => {
   })
 
   test('messages before a violation in the same chunk are kept', () => {
-    const good = encodeFrames([Uint8Array.of(1, 2, 3)])
+    const good = encodeFrames([Uint8Array.of(1, 2, 3)]).subarray()
     const { messages: got, violation } = parser().push(Buffer.concat([good, header(0), good]))
     expect(got).toEqual([Uint8Array.of(1, 2, 3)])
     expect(violation).toBe('zero_length')
   })
 
   test('a message does not share memory with the chunk that it came in', () => {
-    const chunk = encodeFrames([Uint8Array.of(7)])
+    const chunk = encodeFrames([Uint8Array.of(7)]).subarray()
     const [got] = parser().push(chunk).messages
     chunk.fill(0)
     expect(got).toEqual(Uint8Array.of(7))

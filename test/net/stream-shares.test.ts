@@ -14,10 +14,11 @@ it('streams write in turn while the connection has room, and continue where they
     get isBlocked() {
       return room === 0
     },
-    writePart(): void {
+    writePart(): number {
       room -= 1
       written.push(name)
       turns.ask(this)
+      return 1
     },
   })
   for (const name of ['a', 'b', 'c']) turns.ask(writer(name))
@@ -28,6 +29,22 @@ it('streams write in turn while the connection has room, and continue where they
   for (let count = 0; count < 3; count++) turns.goOn()
   await new Promise((resolve) => setImmediate(resolve))
   expect(written.join('')).toBe('abcabcabc')
+})
+
+it('parts grow by what the connection takes at once, and are small again when it was full', async () => {
+  const { peerWriteBytesMax: least, peerBulkWriteBytesMax: most } = LIMITS
+  const turns = new WriteTurns()
+  const allowed: number[] = []
+  const taken = [10, least, most, most, 0, 0]
+  turns.ask({
+    isBlocked: false,
+    writePart(bytesMax: number): number {
+      if (allowed.push(bytesMax) < taken.length) turns.ask(this)
+      return taken[allowed.length - 1] ?? 0
+    },
+  })
+  await new Promise((resolve) => setImmediate(resolve))
+  expect(allowed).toEqual([least, least + 10, 2 * least + 10, most, most, least])
 })
 
 it('streams that carry data at the same time share one window, down to the smallest one', () => {

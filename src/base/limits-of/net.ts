@@ -12,8 +12,12 @@ export const NET_LIMITS = {
   peerQueueBytesMax: 4 * MiB,
   /** Unsent messages for one peer and protocol, which bounds the overhead of small ones. Above the limit, `send` returns `full`. */
   peerQueueMessagesMax: 8192,
-  /** Small messages that are combined into one write: one Noise record. */
+  /** Small messages that are combined into one write, and one write of bulk data to a connection that was full: one Noise record. */
   peerWriteBytesMax: 64 * KiB,
+  /** One write of bulk data to a connection that keeps up. It holds the largest message with output. Each write has a fixed cost at both ends. More data waits for the next turn. */
+  peerBulkWriteBytesMax: 640 * KiB,
+  /** Bytes of a forwarded connection that are gathered for one write. At the limit, its source is not read. */
+  forwardWriteBytesMax: 256 * KiB,
   /** The largest credit that a receiver may give, with room for later versions that have larger windows. With more, the stream is reset. */
   peerCreditBytesMax: 64 * MiB,
   /** Streams of one protocol that one connection may open at a time. One is used, and the second replaces it after a reset. libp2p resets the newest one above the limit. */
@@ -28,8 +32,6 @@ export const NET_LIMITS = {
   streamWindowBytesMin: 64 * KiB,
   /** Windows of the forwarded connections between two nodes that carry data at the same time, as long as each has the smallest one: enough for 300 Mbit/s at a round trip of 50 ms. With more, heartbeats would wait too long on a slow line. */
   streamWindowBytesMax: 2 * MiB,
-  /** Bytes that the reader of a Yamux stream has freed but not reported yet: half of the 256 KiB with which a sender starts. */
-  windowUpdateHeldBytesMax: 128 * KiB,
   /** Round trip above which a machine counts as far away: more than a LAN or a busy machine needs, less than a way to another town. Such a machine votes only if there are too few others, and gets more time before it counts as dead. */
   nearRoundTripMsMax: 10,
   /** Network interfaces to which an owner can agree: a machine has two or three, and each has two or three addresses. */

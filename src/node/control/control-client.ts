@@ -6,7 +6,7 @@
 import type { IncomingMessage, RequestOptions } from 'node:http'
 import { type Duplex, Readable } from 'node:stream'
 import { z } from 'zod'
-import { CodedError, LIMITS, present, type TaskId } from '../../base/index.ts'
+import { CodedError, countPassingBytes, LIMITS, present, type TaskId } from '../../base/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { fromJson, toJson } from '../transport/json.ts'
 import { BYTES, type Call, type Calls, type Client, clientOf, type Report } from './call.ts'
@@ -123,6 +123,7 @@ class Caller {
       else
         Readable.from(call.pieces)
           .on('error', (cause) => request.destroy(cause))
+          .on('data', (piece: Uint8Array) => countPassingBytes('out', piece.length))
           .pipe(request)
     })
   }
@@ -197,7 +198,10 @@ async function* readable(
   failure: (cause: unknown) => CodedError | undefined,
 ): AsyncGenerator<Uint8Array> {
   try {
-    for await (const chunk of response) yield chunk
+    for await (const chunk of response) {
+      countPassingBytes('in', chunk.length)
+      yield chunk
+    }
   } catch (cause) {
     const told = failure(cause)
     if (told !== undefined) throw told

@@ -2,6 +2,7 @@
 import { once } from 'node:events'
 import { connect, Socket } from 'node:net'
 import type { Duplex } from 'node:stream'
+import { LIMITS } from '../../base/index.ts'
 
 /** Passes on bytes, the end of each direction, resets, and the speed of a slow reader. */
 export function join(one: Duplex, other: Duplex): void {
@@ -16,7 +17,31 @@ function passOn(from: Duplex, to: Duplex): void {
   }
   if (from.destroyed) check()
   from.once('close', check)
-  from.pipe(to)
+  pipeInBatches(from, to)
+}
+
+/**
+ * Like `pipe`, but what arrives in one turn of the event loop leaves in one write. A batch is never larger than all bytes before it, so a
+ * connection that stalls at its start holds little.
+ */
+function pipeInBatches(from: Duplex, to: Duplex): void {
+  let passedBytes = 0
+  const flush = (): void => to.uncork()
+  from.on('data', (chunk: Uint8Array) => {
+    if (to.writableCorked === 0) {
+      to.cork()
+      setImmediate(flush)
+    }
+    const isFull = !to.write(chunk)
+    passedBytes += chunk.length
+    if (!isFull || to.writableLength < Math.min(passedBytes / 2, LIMITS.forwardWriteBytesMax)) return
+    from.pause()
+    flush()
+  })
+  to.on('drain', () => from.resume())
+  if (from.readableEnded) to.end()
+  from.once('end', () => to.end())
+  from.resume()
 }
 
 /** A failure is followed by `close`, which is handled. Without a handler, the event would end the process. */

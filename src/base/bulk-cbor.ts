@@ -1,0 +1,31 @@
+/** CBOR for messages that carry input or output. Their large byte strings are not copied, so they must not change afterwards. */
+import { type DecodeOptions, Token, Type } from 'cborg'
+import { TextTokenizer } from './text-marks.ts'
+
+/** From this length on, the head of a byte string is `BYTES_32` and four bytes. */
+export const BULK_BYTES_MIN = 0x1_0000
+const BYTES_32 = 0x5a
+const HEAD_BYTES = 5
+
+export function bulkHead(length: number): Uint8Array {
+  const head = Buffer.allocUnsafe(HEAD_BYTES)
+  head.writeUInt32BE(length, head.writeUInt8(BYTES_32))
+  return head
+}
+
+/** An option for cborg's `decode` that returns views for large byte strings. Damaged ones are left to cborg, which reports them. */
+export class BulkTokenizer extends TextTokenizer {
+  constructor(bytes: Uint8Array, options: DecodeOptions) {
+    super(new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length), options, 1)
+  }
+
+  override next(): Token {
+    const { data, _pos: at } = this
+    const start = at + HEAD_BYTES
+    if (data[at] !== BYTES_32 || start > data.length) return super.next()
+    const length = new DataView(data.buffer, data.byteOffset).getUint32(at + 1)
+    if (length < BULK_BYTES_MIN || start + length > data.length) return super.next()
+    this._pos = start + length
+    return new Token(Type.bytes, data.subarray(start, start + length), HEAD_BYTES + length)
+  }
+}
