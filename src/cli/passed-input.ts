@@ -3,10 +3,9 @@
  * that much gets the rest as a stream, and then nothing is left here, as with `ssh`.
  */
 
-import { assert, KiB } from '../base/index.ts'
+import { assert, LIMITS } from '../base/index.ts'
 import type { WaitingInput } from '../os/index.ts'
 
-const LOOKED_AT_BYTES_MAX = 16 * KiB
 /** A silent pipe is looked at this often. Waiting for it in a thread would keep this process from ending. */
 const LOOK_MS_MAX = 50
 
@@ -52,7 +51,7 @@ export class LookedAtInput implements PassedInput {
 
   private async *look(): AsyncGenerator<Uint8Array> {
     const { waiting, rest } = this.parts
-    while (this.takenBytes < LOOKED_AT_BYTES_MAX) {
+    while (this.takenBytes < LIMITS.inputPeekBytesMax) {
       assert(this.takenBytes === this.shownBytes, 'the next piece is looked at when the last one was taken')
       const piece = await this.next()
       if (piece.length === 0) return
@@ -69,7 +68,7 @@ export class LookedAtInput implements PassedInput {
 
   private async next(): Promise<Uint8Array> {
     for (let afterMs = 1; ; afterMs = Math.min(2 * afterMs, LOOK_MS_MAX)) {
-      const piece = this.parts.waiting.look(LOOKED_AT_BYTES_MAX)
+      const piece = this.parts.waiting.look(LIMITS.inputPeekBytesMax)
       if (piece !== undefined) return piece
       await this.parts.pause(afterMs)
     }

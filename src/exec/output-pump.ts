@@ -1,10 +1,7 @@
 import type { Readable } from 'node:stream'
-import { KiB, LIMITS } from '../base/index.ts'
+import { LIMITS } from '../base/index.ts'
 import type { OutputStream } from './execution.ts'
 import { creditOf } from './protocol.ts'
-
-/** Capacity of a pipe in the kernel, and so the most that one read returns. */
-const PIECE_BYTES = 64 * KiB
 
 /**
  * Carries the output of one command from its two pipes to the node, under a window: at most
@@ -13,7 +10,7 @@ const PIECE_BYTES = 64 * KiB
  * ends.
  *
  * A piece is sent at once when none is on its way. Otherwise it waits until the reader has taken those, or until
- * `PIECE_BYTES` have been gathered (as in RFC 896). Each piece has a fixed cost at every hop, and many commands print
+ * `LIMITS.execPieceBytesMax` have been gathered (as in RFC 896). Each piece has a fixed cost at every hop, and many commands print
  * one line at a time.
  */
 export class OutputPump {
@@ -81,7 +78,7 @@ export class OutputPump {
     this.gatheredFrom = stream
     this.gathered.push(piece)
     this.gatheredCredit += creditOf(piece)
-    if (this.unacknowledged === 0 || this.gatheredCredit >= PIECE_BYTES) this.sendGathered()
+    if (this.unacknowledged === 0 || this.gatheredCredit >= LIMITS.execPieceBytesMax) this.sendGathered()
   }
 
   private sendGathered(): void {

@@ -9,7 +9,7 @@ import {
   bytesSchema,
   CodedError,
   conform,
-  decodeUnchecked,
+  decodeSharing,
   encode,
   type LeaseId,
   LIMITS,
@@ -310,7 +310,7 @@ export const encodeTaskMessage = (value: TaskMessage): Uint8Array => encode(valu
 
 /** @throws CodedError `wire.malformed`; `wire.unknown_type` for a type that a newer version may have introduced. */
 export function decodeTaskMessage(bytes: Uint8Array): TaskMessage {
-  const value = decodeUnchecked(bytes, 'task message')
+  const value = decodeSharing(bytes, 'task message')
   const { type } = conform(anyType, value, 'task message')
   if (!TASK_MESSAGE_TYPES.has(type))
     throw new CodedError('wire.unknown_type', { what: 'task message', got: type.slice(0, 64) })

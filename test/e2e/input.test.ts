@@ -54,3 +54,8 @@ test('2 machines: a folder goes there through tar, byte by byte', async () => {
   await shell(`${make} && tar c -C '${folder}' . | there tar x -C '${copy}'`)
   expect(await shell('diff -r folder copy && echo same')).toBe('same\n')
 })
+
+test('2 machines: many windows of input come back as output, byte by byte', async () => {
+  const script = 'head -c 20000000 /dev/urandom > many && there cat < many | cmp - many && echo same'
+  expect(await shell(script)).toBe('same\n')
+})

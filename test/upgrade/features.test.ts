@@ -50,6 +50,14 @@ describe.each(SINCE_0_2)('a leader of version $version, and a node of today’s'
     })
   })
 
+  it('2 real nodes: each sends many windows of input to the other, and gets them back as output', async () => {
+    const input = Array.from({ length: 1_000_000 }, (_, line) => line).join('\n')
+    await bothWays(async (from, to) => {
+      const output = await from.cli(['run', '-q', '--on', to.name, '--', 'cat'], input)
+      expect(output === input).toBe(true)
+    })
+  })
+
   it('2 real nodes: each gets the artifacts of a task on the other', async () => {
     await bothWays(async (from, to) => {
       const id = await from.submit(['--on', to.name], 'echo 0.25 > "$POPULI_ARTIFACTS/loss"')

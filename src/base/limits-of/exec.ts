@@ -6,7 +6,9 @@ export const EXEC_LIMITS = {
   /** Commands that run at a time on one node: far more than one machine can use. Above the limit, new ones are refused with `limit.exceeded`. */
   executionsMax: 256,
   /** Unacknowledged output of one command that the guardian may have sent. It is enough for a local pipe, and bounds what a stalled reader costs in memory. At the limit, the command blocks when it writes. */
-  execWindowBytesMax: 256 * KiB,
+  execWindowBytesMax: MiB,
+  /** Output that the guardian gathers for one message while earlier output is on its way: half of the window. At the limit, it is sent. */
+  execPieceBytesMax: 512 * KiB,
   /** A frame between node and guardian. Linux accepts 2 MiB of arguments and environment, and their encoding needs the rest. A larger command is refused. */
   execFrameBytesMax: 4 * MiB,
   /** Unsent bytes for the guardian. Above the limit, the guardian is considered lost, because it has read nothing for a long time. */
@@ -53,8 +55,10 @@ export const EXEC_LIMITS = {
   outputWindowBytesMax: 8 * MiB,
   /** Standard input of one task that was passed on and that the command has not read. It is kept in case it must be sent again. At the limit, the sender waits. */
   inputWindowBytesMax: MiB,
-  /** One message with standard input. A larger piece is divided. */
-  inputPieceBytesMax: 64 * KiB,
+  /** One message with standard input: two of them and a full pipe fit into the window. A larger piece is divided. */
+  inputPieceBytesMax: 448 * KiB,
+  /** The start of standard input, which the command line takes from its source only when the command has read it. Above the limit, input is taken at once. */
+  inputPeekBytesMax: 16 * KiB,
   /** Columns or rows of a terminal. The kernel has 16 bits for each. A larger window is refused. */
   terminalSideMax: 65_535,
   /** A shell that was left open, and whose window nobody has opened again. After a week it is ended, because it was most likely forgotten. */

@@ -25,7 +25,7 @@ import { BYTES, type Call } from './call.ts'
 import { taskOfCall } from './calling-task.ts'
 import type { Control } from './control.ts'
 import { claimControlSocket, linkControlSocket, systemCode, unlinkControlSocket } from './control-socket.ts'
-import { encodeFrame, type FrameKind } from './run-frames.ts'
+import { encodeFrame, type FrameKind, frameParts } from './run-frames.ts'
 import type { RunEvent } from './views/task-view.ts'
 
 /** Removes every mode bit from the new socket except reading and writing by its owner. */
@@ -233,7 +233,10 @@ class FrameStream {
 
   /** Settles when the connection can take the next frame. Frames for a caller that has gone are dropped. */
   async write(kind: FrameKind, payload: string | Uint8Array): Promise<void> {
-    if (this.gone.signal.aborted || this.response.write(encodeFrame(kind, payload))) return
+    if (this.gone.signal.aborted) return
+    const [header, body] = frameParts(kind, payload)
+    this.response.write(header)
+    if (this.response.write(body)) return
     try {
       await once(this.response, 'drain', { signal: this.gone.signal })
     } catch {

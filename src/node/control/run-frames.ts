@@ -17,10 +17,14 @@ export interface Frame {
 const CODES: Readonly<Record<FrameKind, number>> = { event: 1, stdout: 2, stderr: 3, error: 4 }
 const KINDS = new Map(Object.entries(CODES).map(([kind, code]) => [code, kind as FrameKind]))
 
-export function encodeFrame(kind: FrameKind, payload: string | Uint8Array): Uint8Array {
+export const encodeFrame = (kind: FrameKind, payload: string | Uint8Array): Uint8Array =>
+  Buffer.concat(frameParts(kind, payload))
+
+/** Header and payload, without a copy. */
+export function frameParts(kind: FrameKind, payload: string | Uint8Array): readonly [Uint8Array, Uint8Array] {
   const body = typeof payload === 'string' ? Buffer.from(payload) : payload
   assert(body.length <= LIMITS.controlFrameBytesMax, 'a control frame fits its limit')
-  return Buffer.concat([frameHeader(CODES[kind], body.length), body])
+  return [frameHeader(CODES[kind], body.length), body]
 }
 
 /**

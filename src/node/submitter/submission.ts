@@ -325,9 +325,8 @@ export class Submission {
       case 'give-input':
         return this.giveInput(effect.to)
       case 'input-read':
-        this.input?.read(effect.bytes)
-        void this.reader.say({ type: 'input', readBytes: effect.bytes })
-        return
+        if (this.input?.isPeekedAt) void this.reader.say({ type: 'input', readBytes: effect.bytes })
+        return this.input?.read(effect.bytes)
       case 'changed':
         if (effect.change.state === 'offered' && !this.task.record.attached) this.context.binder.watch()
         this.logChange(effect.change)

@@ -1,6 +1,8 @@
 /**
  * The standard input of one task. It keeps what the command has not read yet, so that an attempt that has read nothing can be replaced by
  * another one, and so that nothing is lost with a connection.
+ *
+ * Each message has a fixed cost at every hop. So while a full piece is under way or unread, input is gathered into full pieces.
  */
 import { LIMITS } from '../../base/index.ts'
 import type { TaskMessage } from '../../task/index.ts'
@@ -10,6 +12,9 @@ type Piece = Pick<Extract<TaskMessage, { type: 'remote_task_input' }>, 'offset' 
 export class TaskInput {
   private kept: Uint8Array[] = []
   private keptBytes = 0
+  /** Follows `kept`, and was not sent yet. */
+  private gathered: Uint8Array[] = []
+  private gatheredBytes = 0
   /** All bytes that the command has read. */
   private readBytes: number
   private isEnded = false
@@ -43,15 +48,20 @@ export class TaskInput {
     if (!this.isTyped) this.end()
   }
 
+  /** Whether the sender may still wait to hear what the command has read. Its last peek can begin just below the limit. */
+  get isPeekedAt(): boolean {
+    return this.readBytes < 2 * LIMITS.inputPeekBytesMax
+  }
+
   /** Resolves when the buffer has space for more. */
   private async write(chunk: Uint8Array): Promise<void> {
-    for (let start = 0; start < chunk.length; start += LIMITS.inputPieceBytesMax) {
-      const piece = chunk.subarray(start, start + LIMITS.inputPieceBytesMax)
-      const offset = this.readBytes + this.keptBytes
-      this.kept.push(piece)
-      this.keptBytes += piece.length
-      this.send?.({ offset, chunk: piece, end: false })
-      while (this.keptBytes > LIMITS.inputWindowBytesMax - LIMITS.inputPieceBytesMax && !this.isClosed) {
+    for (let rest = chunk; rest.length > 0 && !this.isClosed; ) {
+      const part = rest.subarray(0, LIMITS.inputPieceBytesMax - this.gatheredBytes)
+      rest = rest.subarray(part.length)
+      this.gathered.push(part)
+      this.gatheredBytes += part.length
+      this.sendIfDue()
+      while (this.gatheredBytes === LIMITS.inputPieceBytesMax && !this.isClosed) {
         this.space ??= Promise.withResolvers()
         await this.space.promise
       }
@@ -60,7 +70,23 @@ export class TaskInput {
 
   private end(): void {
     this.isEnded = true
-    this.sendEnd()
+    if (this.gatheredBytes === 0) this.sendEnd()
+    else this.sendIfDue()
+  }
+
+  private sendIfDue(): void {
+    const [first] = this.gathered
+    if (first === undefined || this.keptBytes + this.gatheredBytes > LIMITS.inputWindowBytesMax) return
+    const full = LIMITS.inputPieceBytesMax
+    if (this.keptBytes >= full && this.gatheredBytes < full && !this.isEnded) return
+    const chunk = this.gathered.length === 1 ? first : Buffer.concat(this.gathered)
+    const offset = this.readBytes + this.keptBytes
+    this.gathered = []
+    this.gatheredBytes = 0
+    this.kept.push(chunk)
+    this.keptBytes += chunk.length
+    this.send?.({ offset, chunk, end: false })
+    if (this.isEnded) this.sendEnd()
   }
 
   /** A worker has started the command, or is back: it gets everything that was not read. */
@@ -71,7 +97,7 @@ export class TaskInput {
       send({ offset, chunk, end: false })
       offset += chunk.length
     }
-    if (this.isEnded) this.sendEnd()
+    if (this.isEnded && this.gatheredBytes === 0) this.sendEnd()
   }
 
   /** @param bytes that the command has read in all. */
@@ -91,6 +117,7 @@ export class TaskInput {
       else this.kept.shift()
       left -= Math.min(left, first.length)
     }
+    this.sendIfDue()
     this.wakeWriter()
   }
 
@@ -98,6 +125,7 @@ export class TaskInput {
   close(): void {
     this.isClosed = true
     this.kept = []
+    this.gathered = []
     this.wakeWriter()
   }
 

@@ -31,19 +31,31 @@ export function frameHeader(code: number, length: number): Buffer {
 export function frameSplitter<Kind>(
   kindOf: (code: number, length: number) => Kind,
 ): (chunk: Uint8Array) => Generator<{ readonly kind: Kind; readonly payload: Buffer }> {
-  let unread: Buffer = Buffer.alloc(0)
+  let unread: Buffer[] = []
+  let unreadBytes = 0
+  let header: { readonly kind: Kind; readonly length: number } | undefined
+  /** Copies only if the bytes lie in several chunks. */
+  const take = (count: number): Buffer => {
+    const [first = Buffer.alloc(0)] = unread
+    const last = unread.at(-1) ?? first
+    const taken = unread.length > 1 ? Buffer.concat(unread, count) : first.subarray(0, count)
+    unreadBytes -= count
+    unread = unreadBytes === 0 ? [] : [last.subarray(-unreadBytes)]
+    return taken
+  }
   return function* (chunk) {
-    unread =
-      unread.length === 0
-        ? Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length)
-        : Buffer.concat([unread, chunk])
-    while (unread.length >= HEADER_BYTES) {
-      const length = unread.readUInt32BE(1)
-      const kind = kindOf(unread.readUInt8(), length)
-      if (unread.length < HEADER_BYTES + length) return
-      const payload = unread.subarray(HEADER_BYTES, HEADER_BYTES + length)
-      unread = unread.subarray(HEADER_BYTES + length)
-      yield { kind, payload }
+    unread.push(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.length))
+    unreadBytes += chunk.length
+    while (unreadBytes >= (header?.length ?? HEADER_BYTES)) {
+      if (header === undefined) {
+        const bytes = take(HEADER_BYTES)
+        const length = bytes.readUInt32BE(1)
+        header = { kind: kindOf(bytes.readUInt8(), length), length }
+        continue
+      }
+      const { kind, length } = header
+      header = undefined
+      yield { kind, payload: take(length) }
     }
   }
 }

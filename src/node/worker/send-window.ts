@@ -10,6 +10,8 @@ const ROUND_TRIPS_IN_FLIGHT = 4
  * although the line is as fast as before.
  */
 const MEASUREMENTS = 8
+/** The shortest acknowledgement is that of a small piece on idle machines. Full pieces need this long to pass all processes and the disk. */
+const ROUND_TRIP_MS_MIN = 8
 
 /**
  * How much output may be under way. An acknowledgement takes a round trip and a write to disk, so the window that is
@@ -50,7 +52,7 @@ export class SendWindow {
     if (measured === undefined || total < measured.end) return
     this.measured = undefined
     const tookMs = Math.max(1, this.clock.now() - measured.sentAt)
-    this.shortestMs = Math.min(tookMs, this.shortestMs)
+    this.shortestMs = Math.max(ROUND_TRIP_MS_MIN, Math.min(tookMs, this.shortestMs))
     this.bytesPerMs = [...this.bytesPerMs, (total - measured.before) / tookMs].slice(-MEASUREMENTS)
     const wanted = Math.max(...this.bytesPerMs) * this.shortestMs * ROUND_TRIPS_IN_FLIGHT
     this.size = Math.min(Math.max(wanted, LIMITS.outputWindowBytesMin), LIMITS.outputWindowBytesMax)
