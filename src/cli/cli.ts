@@ -74,6 +74,7 @@ export async function main(
     cli,
     (sink, text) => written.push(io[sink].write(text)),
     argv.includes('--all'),
+    callsRun(argv) ? FOR_RUN : undefined,
   )
   try {
     checkArguments(argv, io.commandLine)
@@ -112,6 +113,7 @@ export function buildProgram(
   cli: Cli,
   write: (sink: 'stdout' | 'stderr', text: string) => void,
   helpShowsAll = false,
+  adders = [...COMMANDS, ...cli.features.flatMap(({ commands = [] }) => commands)],
 ): Command {
   const program = addMeshOptions(new Command('populi'))
     .description("A person's own machines as one GPU mesh with no hub.")
@@ -131,9 +133,15 @@ export function buildProgram(
       // `reportUsage` prints these errors in the same form as all others.
       outputError: () => undefined,
     })
-  for (const add of [...COMMANDS, ...cli.features.flatMap(({ commands = [] }) => commands)]) add(cli, program)
+  for (const add of adders) add(cli, program)
   return program
 }
+
+/** Scripts call `run` in loops, and declaring all commands takes a tenth of its time. Its errors name options of `submit`. */
+const FOR_RUN = [addRun, addSubmit]
+
+const callsRun = ([first, , third]: readonly string[]): boolean =>
+  (first === '--data-dir' || first === '--profile' ? third : first) === 'run'
 
 /** Within each group, `--help` lists the commands in this order, and then those of the features. */
 const COMMANDS = [

@@ -189,7 +189,8 @@ function valueIn({ kind, payload }: Frame, schema: z.ZodType): unknown {
   if (kind === 'stdout' || kind === 'stderr') return { type: 'output', stream: kind, chunk: payload }
   const text = Buffer.from(payload).toString()
   if (kind === 'error') throw CodedError.fromShape(fromJson(errorSchema, text, ANSWER))
-  return fromJson(schema, text, ANSWER)
+  // Most streams have a few events, and compiling their schemas would take longer than checking them.
+  return fromJson(schema, text, ANSWER, { jitless: true })
 }
 
 /** The stream. `failure` translates errors of the stream, but not those of its reader; `undefined`: not an error. */

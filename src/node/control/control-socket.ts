@@ -13,7 +13,6 @@
  *
  * This works on Linux and macOS. Windows has named pipes instead of these sockets and is not supported yet.
  */
-import { createHash } from 'node:crypto'
 import { realpathSync, type Stats } from 'node:fs'
 import { lstat, mkdir, readlink, rename, rm, symlink } from 'node:fs/promises'
 import { connect } from 'node:net'
@@ -36,6 +35,8 @@ export function controlSocketPath(dataDir: string): string {
     runtimeDir === undefined || runtimeDir === ''
       ? join(tmpdir(), `populi-${process.getuid?.() ?? 'user'}`)
       : join(runtimeDir, 'populi')
+  // Loaded only here, because every command needs this file.
+  const { createHash } = process.getBuiltinModule('node:crypto')
   const name = createHash('sha256').update(path).digest('hex').slice(0, 32)
   return join(folder, `${name}.sock`)
 }

@@ -12,6 +12,7 @@ export function fromJson<Schema extends z.ZodType>(
   schema: Schema,
   text: string,
   what: string,
+  options?: { readonly jitless: boolean },
 ): z.output<Schema> {
   let value: unknown
   try {
@@ -19,7 +20,7 @@ export function fromJson<Schema extends z.ZodType>(
   } catch (cause) {
     throw new CodedError('wire.malformed', { what, reason: 'not JSON' }, { cause })
   }
-  const result = schema.safeParse(value)
+  const result = schema.safeParse(value, options)
   if (result.success) return result.data
   throw new CodedError('wire.malformed', { what, reason: firstIssue(result.error) })
 }
