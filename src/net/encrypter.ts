@@ -6,9 +6,8 @@
  * leave in one system call, which saves three quarters of a leader's writes.
  *
  * *Reads.* After each message the decoder looks for another one, and a `RangeError` tells it that there is none.
- * Creating an error with its stack costs more than decrypting a small message, so the same error is thrown each time.
- * The decoder catches it, so nothing else sees it. The package also copies each message that arrived in several reads, as
- * a target for the plain text that `node:crypto` never uses. That copy is left out.
+ * Throwing it costs more than decrypting a small message, so nothing is thrown here. The package also copies each message
+ * that arrived in several reads, as a target for the plain text that `node:crypto` never uses. That copy is left out.
  *
  * *Keys.* For large messages the package passes its key to `node:crypto` as bytes. Node 24 then throws and catches two
  * errors per message to find out that the bytes are not a `KeyObject`, which costs more than encrypting 1 KiB. So it
@@ -52,12 +51,10 @@ function inOnePiece<Connection extends MessageStream>(connection: Connection): C
 }
 
 const LENGTH_BYTES = 2
-const NO_LENGTH_YET = new RangeError('no length yet')
 
-function readLength(bytes: { readonly byteLength: number; getUint16(at: number): number }): number {
-  if (bytes.byteLength < LENGTH_BYTES) throw NO_LENGTH_YET
-  return bytes.getUint16(0)
-}
+/** Until a length has arrived, any length makes the decoder wait. */
+const readLength = (bytes: Sized & { getUint16(at: number): number }): number =>
+  bytes.byteLength < LENGTH_BYTES ? 1 : bytes.getUint16(0)
 
 /**
  * The fields in which the package keeps its decoder and cipher. `test/net/encrypter.test.ts` fails if a later version changes that.

@@ -55,18 +55,10 @@ test('messages of every length arrive as they were sent, in both directions', as
   }
 })
 
-test('the decoder reuses one error when no message is left', async () => {
+test('the decoder waits without an error when no message is left', async () => {
   for (const end of await secured()) {
     const { decoder } = end as unknown as { decoder: { lengthDecoder(bytes: unknown): number } }
-    const told = [1, 2].map(() => {
-      try {
-        return decoder.lengthDecoder({ byteLength: 1 })
-      } catch (thrown) {
-        return thrown
-      }
-    })
-    expect(told[0]).toBeInstanceOf(RangeError)
-    expect(told[0]).toBe(told[1])
+    expect(decoder.lengthDecoder({ byteLength: 1 })).toBe(1)
   }
 })
 
