@@ -16,7 +16,7 @@ const CLI = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 
 /** The flags that the first line of the `populi` program passes to Node. */
 export const NODE_FLAGS = ['--max-semi-space-size=16', '--']
-const MEMORY = { MALLOC_MMAP_THRESHOLD_: '131072', MALLOC_TRIM_THRESHOLD_: '131072' }
+const MEMORY = { MALLOC_MMAP_THRESHOLD_: '1048576', MALLOC_TRIM_THRESHOLD_: '131072' }
 
 export const DEMO_LEASE_TTL_MS = 5000
 

@@ -1,4 +1,4 @@
-#!/usr/bin/env -S MALLOC_MMAP_THRESHOLD_=131072 MALLOC_TRIM_THRESHOLD_=131072 node --max-semi-space-size=16 --
+#!/usr/bin/env -S MALLOC_MMAP_THRESHOLD_=1048576 MALLOC_TRIM_THRESHOLD_=131072 node --max-semi-space-size=16 --
 /**
  * The entry point for the shell. It has no static imports and uses only old syntax, so that a Node.js that is too old for
  * the program can still say so. Without `--` in the first line, Node.js takes `--env-file` from among the arguments.

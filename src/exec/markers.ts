@@ -28,8 +28,12 @@ const SERVICE_VARIABLES = [
   'LISTEN_FDNAMES',
 ]
 
-/** Settings for the C library that the first line of the `populi` program makes for the node itself. */
-const ALLOCATOR_SETTINGS = ['MALLOC_MMAP_THRESHOLD_=131072', 'MALLOC_TRIM_THRESHOLD_=131072']
+/** Settings for the C library that the first line of the `populi` program makes for the node itself. A service of version 0.2 has the second one. */
+const ALLOCATOR_SETTINGS = [
+  'MALLOC_MMAP_THRESHOLD_=1048576',
+  'MALLOC_MMAP_THRESHOLD_=131072',
+  'MALLOC_TRIM_THRESHOLD_=131072',
+]
 
 /** The owner's mark of the node that keeps its executions in `directory`, which must exist. */
 export function ownerOf(directory: string): string {
