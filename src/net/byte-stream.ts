@@ -5,6 +5,8 @@
  * On the libp2p stream are frames: a kind (1 byte), a number (unsigned, 32 bits, big endian), and for `data` as many
  * bytes. `credit` allows the other side to send that many more bytes, and `end` ends one direction. A reset of the libp2p
  * stream is a reset here. js-libp2p's own back-pressure is not reliable (ADR 0001).
+ *
+ * Written bytes are not copied, so they must not change afterwards.
  */
 import { Duplex } from 'node:stream'
 import type { Stream } from '@libp2p/interface'

@@ -47,6 +47,10 @@ function inOnePiece<Connection extends MessageStream>(connection: Connection): C
     socket.uncork()
     return { sentBytes: data.byteLength, canSendMore: socket.writableLength < socket.writableHighWaterMark }
   }
+  // A large corked write is followed by `drain` even if the system took it at once, and libp2p would tell every stream.
+  socket.removeAllListeners('drain').on('drain', () => {
+    if (connection.writableNeedsDrain) connection.dispatchEvent(new Event('drain'))
+  })
   return connection
 }
 
