@@ -81,6 +81,7 @@ const IMPURE_PACKAGES: Readonly<Record<string, readonly string[]>> = {
   // When garbage is collected changes no result.
   'src/base/collect-garbage.ts': ['node:v8', 'node:vm'],
   'src/base/text-marks.ts': ['cborg'],
+  'src/base/bulk-cbor.ts': ['cborg'],
   // These compute, and do nothing else.
   'src/words/cpace.ts': ['@noble/curves/ed25519.js', '@noble/hashes/sha2.js'],
   'src/words/confirmation.ts': ['@noble/hashes/hkdf.js', '@noble/hashes/hmac.js', '@noble/hashes/sha2.js'],

@@ -234,9 +234,8 @@ class FrameStream {
   /** Settles when the connection can take the next frame. Frames for a caller that has gone are dropped. */
   async write(kind: FrameKind, payload: string | Uint8Array): Promise<void> {
     if (this.gone.signal.aborted) return
-    const [header, body] = frameParts(kind, payload)
-    this.response.write(header)
-    if (this.response.write(body)) return
+    for (const part of frameParts(kind, payload)) this.response.write(part)
+    if (!this.response.writableNeedDrain) return
     try {
       await once(this.response, 'drain', { signal: this.gone.signal })
     } catch {

@@ -4,7 +4,7 @@
  * make output a third larger as base64 and need a scan for line ends.
  */
 
-import { assert, CodedError, LIMITS } from '../../base/index.ts'
+import { assert, CodedError, KiB, LIMITS } from '../../base/index.ts'
 import { frameHeader, frameSplitter } from '../transport/bytes.ts'
 
 export type FrameKind = 'event' | 'stdout' | 'stderr' | 'error'
@@ -14,17 +14,19 @@ export interface Frame {
   readonly payload: Uint8Array
 }
 
+const COPIED_BYTES_MAX = 64 * KiB
 const CODES: Readonly<Record<FrameKind, number>> = { event: 1, stdout: 2, stderr: 3, error: 4 }
 const KINDS = new Map(Object.entries(CODES).map(([kind, code]) => [code, kind as FrameKind]))
 
 export const encodeFrame = (kind: FrameKind, payload: string | Uint8Array): Uint8Array =>
   Buffer.concat(frameParts(kind, payload))
 
-/** Header and payload, without a copy. */
-export function frameParts(kind: FrameKind, payload: string | Uint8Array): readonly [Uint8Array, Uint8Array] {
+/** A frame for writing. A large payload is a part of its own, which saves a copy. */
+export function frameParts(kind: FrameKind, payload: string | Uint8Array): readonly Uint8Array[] {
   const body = typeof payload === 'string' ? Buffer.from(payload) : payload
   assert(body.length <= LIMITS.controlFrameBytesMax, 'a control frame fits its limit')
-  return [frameHeader(CODES[kind], body.length), body]
+  const parts = [frameHeader(CODES[kind], body.length), body]
+  return body.length < COPIED_BYTES_MAX ? [Buffer.concat(parts)] : parts
 }
 
 /**
