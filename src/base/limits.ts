@@ -122,7 +122,7 @@ export const LIMITS = {
   /** An event of `populi run` that repeats the request. Longer output is split into several frames. Any other frame above the limit is refused with `wire.malformed`. */
   controlFrameBytesMax: 2 * MiB,
   /** Output in one frame: large enough to make the cost of its 5-byte header and of one write negligible. */
-  controlOutputChunkBytesMax: 512 * KiB,
+  controlOutputChunkBytesMax: MiB,
   /** The largest answer to a CLI command: all leases and tasks at their limits. The caller refuses a larger one with `limit.exceeded`. */
   controlAnswerBytesMax: 64 * MiB,
   /** CLI commands that one node serves at a time, running tasks included. Above the limit, new ones are refused with `limit.exceeded`. */

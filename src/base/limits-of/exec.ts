@@ -51,9 +51,9 @@ export const EXEC_LIMITS = {
   execProcessesToldMax: 1024,
   /** Output of one attempt that may be sent but not acknowledged, and is kept in case it must be sent again. If a disk takes 10 ms for a sync, this allows 100 MiB/s. 64 attempts hold 64 MiB. */
   outputWindowBytesMin: MiB,
-  /** The same over a long distance, while the submitter reads as fast as the line can carry: twice the send buffer of TCP on Linux, because an acknowledgement also waits for the disk. */
+  /** The same over a long distance or at a high rate, while the submitter reads as fast as the line can carry: twice the send buffer of TCP on Linux, because an acknowledgement also waits for the disk. */
   outputWindowBytesMax: 8 * MiB,
-  /** Standard input of one task that was passed on and that the command has not read. It is kept in case it must be sent again. At the limit, the sender waits. */
+  /** Standard input of one task that was passed on and that the command has not read. It is kept in case it must be sent again. Released workers drop input beyond it. At the limit, one more piece is gathered, and then the sender waits. */
   inputWindowBytesMax: MiB,
   /** One message with standard input: two of them and a full pipe fit into the window. A larger piece is divided. */
   inputPieceBytesMax: 448 * KiB,

@@ -42,6 +42,11 @@ test('a long line with a fast reader gets a larger window, and is used almost fu
   expect(far.perSecond).toBeGreaterThan(18_000_000)
 })
 
+test('a fast reader nearby gets room for several full pieces', () => {
+  const near = send({ roundTripMs: 1, lineBytesPerMs: 100_000 })
+  expect(near.window).toBeGreaterThan(4 * LIMITS.execPieceBytesMax)
+})
+
 test('a slow reader gets no more than the least, however long the line is', () => {
   const slow = send({ roundTripMs: 150, lineBytesPerMs: 20_000, readerBytesPerMs: 300 })
   expect(slow.window).toBe(LIMITS.outputWindowBytesMin)
