@@ -29,8 +29,8 @@ export const STORE_LIMITS = {
   outputSegmentBytesMax: 4 * MiB,
   /** Output under one checksum. A damaged byte costs at most this much and the rest of its segment. Longer output is split. */
   outputFrameBytesMax: 64 * KiB,
-  /** Output in one write and sync: 300 MB/s if a sync takes 3 ms. The next write takes the rest. */
-  outputWriteBytesMax: MiB,
+  /** Output in one write and sync: several full pieces, and 300 MB/s if a sync takes 10 ms. The next write takes the rest. */
+  outputWriteBytesMax: 3 * MiB,
   /** Output that is read from a log at a time: at least one frame. */
   outputReadBytesMax: 256 * KiB,
   /** Open files of output logs: more commands than a machine runs at a time. Above the limit, the file that has been unused longest is closed. */
