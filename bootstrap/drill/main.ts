@@ -5,6 +5,7 @@ import { join } from 'node:path'
 import { drillAbsence } from './absence/run-absence.ts'
 import { type Cell, runCell } from './cell.ts'
 import type { CellOptions } from './cell-options.ts'
+import { drillCrowd } from './crowd.ts'
 import { DrillFailure } from './drill-failure.ts'
 import type { Stage } from './drill-mesh.ts'
 import { readFacadeOptions } from './facade/options.ts'
@@ -118,6 +119,8 @@ async function run(what: string | undefined, argv: readonly string[]): Promise<n
       return drillAbsence(argv, sayer(false))
     case 'rebirth':
       return drillRebirth(argv, sayer(false))
+    case 'crowd':
+      return drillCrowd(argv, sayer(false))
     case 'facade':
       return (await facade(argv)) ? 0 : 1
     case 'overlay':

@@ -1,4 +1,4 @@
-export const USAGE = `npm run drill -- tasks|files|absence|facade|overlay|rebirth [options]
+export const USAGE = `npm run drill -- tasks|files|absence|crowd|facade|overlay|rebirth [options]
 
   Tests real nodes with real faults (docs/internals/drills.md).
 
@@ -20,6 +20,14 @@ files: causes each fault at each step of a folder that goes along with a task. H
 absence: a laptop is away and works offline, while schedules run every ten seconds and the leader is killed
 
   --minutes N   length of the absence (2)
+
+crowd: many nodes start one after another on two cores, and then run a sweep that keeps both cores busy
+
+  --nodes N     number of nodes (25)
+  --tasks N     members of the sweep (100)
+  --minutes N   the drill fails when it takes longer (10)
+  --program P   dist/cli/main.js of another build; without it, this one is built
+  --keep        as above
 
 facade: old clients send requests to three nodes, while the leader is killed every five seconds
 
