@@ -247,9 +247,7 @@ export class Connector {
 
   /** Asks the Kad-DHT, one query at a time per peer. A new address is tried at once. */
   private async lookUp(target: Target): Promise<void> {
-    const hasAddress = target.given.length + target.learned.length > 0
-    const isDue = !hasAddress || target.failures >= this.init.settings.lookupAfterFailures
-    if (!isDue || target.lookingUp !== undefined) return
+    if (!this.isLookupDue(target) || target.lookingUp !== undefined) return
     this.init.counters.count('lookups')
     const controller = new AbortController()
     target.lookingUp = controller
@@ -263,6 +261,18 @@ export class Connector {
     )
     if (usable.length > 0) target.learned = usable
     if (hasNews) this.hurry(target)
+  }
+
+  /**
+   * All neighbours miss a machine at the same time, mostly because it is off or still starting, and each lookup keeps up to
+   * twenty peers busy. A neighbour that runs dials this node itself, and its record brings its addresses. So it is looked
+   * up late, and then each time that the number of failures has doubled.
+   */
+  private isLookupDue({ peer, given, learned, failures }: Target): boolean {
+    const { lookupAfterFailures, neighbourLookupAfterFailures } = this.init.settings
+    if (!this.isNeighbour(peer)) return given.length + learned.length === 0 || failures >= lookupAfterFailures
+    const doublings = Math.log2(failures / neighbourLookupAfterFailures)
+    return doublings >= 0 && Number.isInteger(doublings)
   }
 
   private async dial(target: Target, signal: AbortSignal): Promise<void> {

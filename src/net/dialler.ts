@@ -8,17 +8,18 @@ import { type TCPOptions, tcp } from '@libp2p/tcp'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { trySideBySide } from '../base/index.ts'
 import { nearestFirst } from './nearness.ts'
+import type { NetSettings } from './settings.ts'
 
 type TransportFactory = ReturnType<typeof tcp>
+type Timeouts = Pick<NetSettings, 'addressDialTimeoutMs' | 'handshakeTimeoutMs'>
 
 export class Dialler {
-  /** Time to dial one address. */
-  private readonly addressDialTimeoutMs: number
+  private readonly timeouts: Timeouts
   /** All addresses of the peers that are being dialled, by the one address that libp2p knows. */
   private readonly addresses = new Map<string, readonly Multiaddr[]>()
 
-  constructor({ addressDialTimeoutMs }: { readonly addressDialTimeoutMs: number }) {
-    this.addressDialTimeoutMs = addressDialTimeoutMs
+  constructor(timeouts: Timeouts) {
+    this.timeouts = timeouts
   }
 
   /**
@@ -54,7 +55,8 @@ export class Dialler {
             // A socket is destroyed whenever the signal that it was opened with aborts, even later. So the timer is
             // cleared after the dial.
             const timeout = new AbortController()
-            const timer = setTimeout(() => timeout.abort(), this.addressDialTimeoutMs)
+            let timer = setTimeout(() => timeout.abort(), this.timeouts.addressDialTimeoutMs)
+            let isReached = false
             try {
               return await dial(address, {
                 ...init,
@@ -62,7 +64,11 @@ export class Dialler {
                 // The first event from above TCP shows that this address was reached. No further address is tried then,
                 // because the addresses are in order of preference.
                 onProgress: ({ type }) => {
-                  if (type.startsWith('upgrader:')) answers()
+                  if (isReached || !type.startsWith('upgrader:')) return
+                  isReached = true
+                  answers()
+                  clearTimeout(timer)
+                  timer = setTimeout(() => timeout.abort(), this.timeouts.handshakeTimeoutMs)
                 },
               })
             } finally {

@@ -5,7 +5,7 @@
  * its stream was reset, or was on a duplicate connection that closed. A watchdog checks for each confirmed link what
  * gossip needs: one open stream in each direction and the peer's subscription. If something is missing for a while, it
  * repairs that in two steps, and counts both. First it runs identify again, which makes gossipsub open a stream that it
- * knows to be gone. If that does not help, it replaces the connection.
+ * knows to be gone. A busy peer may not answer in time, so that is repeated. If it does not help, it replaces the connection.
  */
 
 import { type GossipSub, type Message, TopicValidatorResult } from '@libp2p/gossipsub'
@@ -37,7 +37,7 @@ interface GossipInit {
 /** A link on which gossip lacks something. */
 interface Silence {
   readonly sinceMs: number
-  isRenewed: boolean
+  renewals: number
 }
 
 export class Gossip {
@@ -108,13 +108,13 @@ export class Gossip {
   private heal(link: Link, missing: string): void {
     const { clock, settings, counters, identify, hangUp } = this.init
     const now = clock.now()
-    const silence = this.silences.get(link) ?? { sinceMs: now, isRenewed: false }
+    const silence = this.silences.get(link) ?? { sinceMs: now, renewals: 0 }
     this.silences.set(link, silence)
     const silentMs = now - silence.sinceMs
     if (silentMs >= settings.gossipHangUpMs) {
       hangUp(link, `gossip stopped: no ${missing}`)
-    } else if (silentMs >= settings.gossipRenewMs && !silence.isRenewed) {
-      silence.isRenewed = true
+    } else if (silentMs >= settings.gossipRenewMs * 2 ** silence.renewals) {
+      silence.renewals += 1
       counters.count('gossipHeals')
       void identify(link)
     }

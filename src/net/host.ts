@@ -5,7 +5,7 @@
 import { type GossipSub, gossipsub } from '@libp2p/gossipsub'
 import { type Identify, type IdentifyPush, identify, identifyPush } from '@libp2p/identify'
 import type { ConnectionGater, Libp2p, PrivateKey } from '@libp2p/interface'
-import { type KadDHT, kadDHT, passthroughMapper } from '@libp2p/kad-dht'
+import { type KadDHT, passthroughMapper } from '@libp2p/kad-dht'
 import { type Ping, ping } from '@libp2p/ping'
 import { createLibp2p } from 'libp2p'
 import { LIMITS, type ScopeId } from '../base/index.ts'
@@ -13,12 +13,11 @@ import { announcedWith } from './addresses.ts'
 import type { Dialler } from './dialler.ts'
 import { encrypter } from './encrypter.ts'
 import { Listeners } from './listeners.ts'
+import { kadOnDemand } from './locate.ts'
 import { muxer } from './muxer.ts'
 import { nearestFirst } from './nearness.ts'
 import { gossipTopic, kadProtocol, servicePrefix } from './protocols.ts'
 import type { NetSettings } from './settings.ts'
-
-const KAD_SELF_QUERY_MS = 24 * 3_600_000
 
 type Services = {
   identify: Identify
@@ -119,15 +118,12 @@ function services({ scopeId, settings }: HostInit) {
       maxInboundDataLength: LIMITS.gossipFrameBytesMax,
       maxOutboundBufferSize: LIMITS.gossipQueueBytesMax,
     }),
-    kad: kadDHT({
+    kad: kadOnDemand({
       protocol: kadProtocol(scopeId),
       // With the defaults (client mode, private addresses removed) the routing table would stay empty on a LAN.
       clientMode: false,
       peerInfoMapper: passthroughMapper,
       datastorePrefix: `/populi/${scopeId}/kad`,
-      // The default is 5 minutes. Each query for the own id connects to a good part of the mesh and finds nothing
-      // useful, because neighbours are a random part of the mesh anyway.
-      querySelfInterval: KAD_SELF_QUERY_MS,
       networkDialTimeout: { minTimeout: settings.addressDialTimeoutMs, maxTimeout: settings.dialTimeoutMs },
     }),
   }

@@ -1,7 +1,32 @@
 /** Asks the connected peers for the addresses of another peer (Kad-DHT). */
+import type { Libp2p } from '@libp2p/interface'
+import { type KadDHT, type KadDHTComponents, type KadDHTInit, kadDHT } from '@libp2p/kad-dht'
 import { peerIdFromString } from '@libp2p/peer-id'
 import type { PeerId } from '../base/index.ts'
-import type { Host } from './host.ts'
+
+/** The parts of Kad-DHT that send queries by themselves. Its options cannot turn them off. */
+interface Upkeep {
+  readonly querySelf: { start(): void }
+  readonly routingTableRefresh: { afterStart(): void }
+}
+
+type Host = Libp2p<{ kad: KadDHT }>
+
+/**
+ * A Kad-DHT that sends a query only for `locate`. By default it fills its routing table with queries at the start and
+ * every five minutes. Each of them asks up to twenty peers, which read twenty records from their peer store for the
+ * answer. That was nearly half of the CPU time of a growing mesh. The table gets every connected peer without them.
+ */
+export const kadOnDemand =
+  (init: KadDHTInit) =>
+  (components: KadDHTComponents): KadDHT => {
+    // Without this option, every query would wait for the first query for the own id.
+    const kad = kadDHT({ ...init, allowQueryWithZeroPeers: true })(components)
+    const { querySelf, routingTableRefresh } = kad as unknown as Upkeep
+    querySelf.start = () => undefined
+    routingTableRefresh.afterStart = () => undefined
+    return kad
+  }
 
 /**
  * Returns the addresses that other peers know of `peer`, as multiaddrs, or an empty list. They may be wrong; Noise
@@ -11,7 +36,6 @@ import type { Host } from './host.ts'
  * new address, at the end of the query, or with the signal.
  */
 export async function locate(host: Host, peer: PeerId, signal: AbortSignal): Promise<string[]> {
-  // Without a connected peer the query would wait until the signal.
   if (host.getPeers().length === 0) return []
   const id = peerIdFromString(peer)
   const known = await storedAddresses(host, peer)

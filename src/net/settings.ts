@@ -11,8 +11,13 @@ export interface NetSettings {
   readonly queueBytesMax: number
   readonly queueMessagesMax: number
   readonly gossipBytesMax: number
-  /** Time to dial one address. A round trip of 300 ms needs about a second. */
+  /** Time to reach one address. */
   readonly addressDialTimeoutMs: number
+  /**
+   * Time for the handshake at an address that was reached. A node that starts has one with every neighbour at once, and
+   * each that is given up has to be repeated.
+   */
+  readonly handshakeTimeoutMs: number
   /** Time to dial all addresses of a peer. */
   readonly dialTimeoutMs: number
   /**
@@ -50,6 +55,8 @@ export interface NetSettings {
   readonly stableMs: number
   /** After this many failed attempts the Kad-DHT is asked for the peer's address. */
   readonly lookupAfterFailures: number
+  /** The same for a neighbour: after about two minutes. */
+  readonly neighbourLookupAfterFailures: number
   readonly lookupTimeoutMs: number
   /** First pause before a stream is reopened after a reset. It doubles, with jitter. */
   readonly reopenMsMin: number
@@ -59,11 +66,11 @@ export interface NetSettings {
   /** Interval at which gossip's streams are checked. */
   readonly gossipCheckMs: number
   /**
-   * When a connected peer has lacked gossip for this long, identify is run again. A new connection needs a few round
-   * trips for gossip.
+   * When a connected peer has lacked gossip for this long, identify is run again, and again each time that the time
+   * has doubled. A new connection needs a few round trips for gossip.
    */
   readonly gossipRenewMs: number
-  /** When a connected peer has lacked gossip for this long, its connection is replaced. */
+  /** When a connected peer has lacked gossip for this long, its connection is replaced. A busy peer needs many seconds. */
   readonly gossipHangUpMs: number
   /** A peer is barred after this many broken frames within `abuseWindowMs`. */
   readonly violationsMax: number
@@ -81,6 +88,7 @@ export const DEFAULT_SETTINGS: NetSettings = {
   queueMessagesMax: LIMITS.peerQueueMessagesMax,
   gossipBytesMax: LIMITS.gossipMessageBytesMax,
   addressDialTimeoutMs: 1500,
+  handshakeTimeoutMs: 4000,
   dialTimeoutMs: 10_000,
   confirmTimeoutMs: 10_000,
   simultaneousMs: 5000,
@@ -96,13 +104,14 @@ export const DEFAULT_SETTINGS: NetSettings = {
   addressCheckMs: 2000,
   stableMs: 5000,
   lookupAfterFailures: 3,
+  neighbourLookupAfterFailures: 16,
   lookupTimeoutMs: 5000,
   reopenMsMin: 50,
   reopenMsMax: 2000,
   reopenAttemptsMax: 6,
   gossipCheckMs: 2000,
   gossipRenewMs: 4000,
-  gossipHangUpMs: 12_000,
+  gossipHangUpMs: 30_000,
   violationsMax: 5,
   abuseWindowMs: 60_000,
   barredMsMin: 5000,

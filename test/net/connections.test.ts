@@ -1,5 +1,6 @@
 import { once } from 'node:events'
-import { type AddressInfo, connect, createServer } from 'node:net'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { pipeline } from 'node:stream'
 import { Worker } from 'node:worker_threads'
 import { multiaddr } from '@multiformats/multiaddr'
 import { afterEach, expect, test, vi } from 'vitest'
@@ -109,6 +110,31 @@ test('a peer whose first address swallows what it is sent is reached at the seco
   a.network.setPeers([{ peer: b.peer, addresses }])
   await vi.waitFor(isOnline(a, b.peer), WAIT)
   await silent.end()
+})
+
+test('a peer whose handshake takes longer than reaching an address may is not dialled again', async () => {
+  const keys = seeds(2)
+  const roster = new Set(keys.map(peerIdOfSeed))
+  const settings = { addressDialTimeoutMs: 60_000, handshakeTimeoutMs: 120_000, dialTimeoutMs: 120_000 }
+  const a = await startNode({ seed: present(keys[0], 'seed'), roster, settings })
+  const b = await startNode({ seed: present(keys[1], 'seed'), roster, settings })
+  const port = Number(/tcp\/(\d+)/.exec(present(b.listening()[0], 'an address'))?.[1])
+  const slow = createServer().listen(0, '127.0.0.1')
+  await once(slow, 'listening')
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'], shouldAdvanceTime: true })
+  try {
+    const addresses = [`/ip4/127.0.0.1/tcp/${(slow.address() as AddressInfo).port}`]
+    a.network.setPeers([{ peer: b.peer, addresses }])
+    const [socket] = (await once(slow, 'connection')) as [Socket]
+    slow.close()
+    await once(socket, 'readable')
+    vi.advanceTimersByTime(settings.addressDialTimeoutMs)
+    pipeline(socket, connect(port, '127.0.0.1'), socket, () => undefined)
+  } finally {
+    vi.useRealTimers()
+  }
+  await vi.waitFor(isOnline(a, b.peer), WAIT)
+  expect(a.network.counters['dialFailures']).toBe(0)
 })
 
 test('a peer that moved to another port is found through a third one (Kad-DHT)', async () => {

@@ -156,6 +156,25 @@ test('gossip that identify cannot heal: the connection is replaced, and gossip f
   expect(a.events.length).toBeGreaterThan(2)
 })
 
+test('a busy peer misses the first identify: the next one heals gossip, and the connection is kept', async () => {
+  const { a, b } = await startPair({
+    settings: { gossipCheckMs: 20, gossipRenewMs: 20, gossipHangUpMs: 600_000 },
+  })
+  await subscribed([a, b])
+  const identify = [a, b].map((node) =>
+    vi
+      .spyOn(hostOf(node).services['identify'] as Identify, 'identify')
+      .mockRejectedValue(new Error('timeout')),
+  )
+  await vi.waitFor(() => {
+    killGossip(a, 'outbound')
+    expect(identify[0]?.mock.calls.length).toBeGreaterThan(1)
+  }, WAIT)
+  for (const spy of identify) spy.mockRestore()
+  await gossipFlows(a, b)
+  expect(a.events).toHaveLength(1)
+})
+
 test('healthy gossip is left alone', async () => {
   const nodes = await startMesh(3, { settings: { gossipCheckMs: 20, gossipRenewMs: 2000 } })
   await subscribed(nodes)

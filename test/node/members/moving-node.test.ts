@@ -117,8 +117,8 @@ const [DESK, ATTIC, LAPTOP] = PEERS as [PeerId, PeerId, PeerId]
 
 test.each([
   // The new address is known only from the record, which comes from a third node by anti-entropy or gossip.
-  ['records of others', { lookupAfterFailures: 1_000_000 }],
-  ['records of others and the Kad-DHT', { lookupAfterFailures: 1 }],
+  ['records of others', { neighbourLookupAfterFailures: 1_000_000 }],
+  ['records of others and the Kad-DHT', { neighbourLookupAfterFailures: 1 }],
 ])(
   'a node that moves to another address and port, and knows one other, is found by all (%s)',
   async (_, settings) => {
