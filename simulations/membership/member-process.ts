@@ -1,6 +1,7 @@
 /** The process of one member: its core, its timer, and the events that wait while the process does not run. */
 import { type BootMs, bootMs, type PeerId, type Random } from '../../src/base/index.ts'
 import {
+  MEMBERSHIP_PRESETS,
   type MemberRoster,
   Membership,
   type MembershipEffect,
@@ -56,6 +57,7 @@ export class MemberProcess {
       self: this.peer,
       life: this.life,
       options,
+      farOptions: MEMBERSHIP_PRESETS.wan,
       roster,
       random: this.random.fork(),
       now: this.boot(nowMs),

@@ -6,6 +6,7 @@ import type { BootMs, PeerId, Random } from '../base/index.ts'
 import { Agenda, type Timer } from './agenda.ts'
 import type { MembershipEffect } from './events.ts'
 import { LocalHealth } from './local-health.ts'
+import type { Member } from './member.ts'
 import type { MembershipOptions } from './options.ts'
 
 interface ContextInit {
@@ -42,7 +43,11 @@ export class Context {
   }
 
   /** How patiently a member is probed and suspected. */
-  patienceWith({ isFar }: { readonly isFar: boolean }): MembershipOptions {
+  patienceWith({ isFar, busyUntil }: Pick<Member, 'isFar' | 'busyUntil'>): MembershipOptions {
+    return this.optionsFor(isFar || this.now < (busyUntil ?? 0))
+  }
+
+  optionsFor(isFar: boolean): MembershipOptions {
     return isFar ? this.farOptions : this.options
   }
 

@@ -4,8 +4,8 @@
  *
  * Other nodes have probed the member on behalf of this one, and the member says whether it had heard this node's own
  * ping. If it had, its answers get lost (`from_peer`). If not, the pings get lost (`to_peer`), and if nothing arrived
- * from the member meanwhile, perhaps both. A single such probe may be a slow packet. After `linkFaultProbes` of them in
- * a row the fault is reported and the connection is closed, so that it is dialled again, perhaps on another path. If
+ * from the member meanwhile, perhaps both. A single such probe may be a slow packet. After `linkFaultProbes` of them
+ * without even a late answer, the fault is reported and the connection is closed, so that it is dialled again, perhaps on another path. If
  * that does not help, this is repeated, each time after twice as many probes.
  *
  * The member counts as alive during all this: a member that any node can reach is not accused (SWIM §3.1).
@@ -16,8 +16,7 @@ import type { Member } from './member.ts'
 import type { Probe } from './probe.ts'
 
 /** The member answered the probe directly. */
-export function linkWorks(context: Context, member: Member, probe: Probe): void {
-  probe.faults = 0
+export function linkWorks(context: Context, member: Member): void {
   tell(context, member, undefined)
 }
 

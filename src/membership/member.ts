@@ -70,6 +70,8 @@ export class Member {
   sequence = 0
   /** The number of its last ping to this node. */
   lastPing = 0
+  /** Until then it counts as busy, because it has refuted a suspicion, or has started and not answered this node yet. */
+  busyUntil: BootMs | undefined
   roundTrip: RoundTrip | undefined
   probe: Probe | undefined
   suspicion: Suspicion | undefined

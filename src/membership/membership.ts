@@ -65,9 +65,12 @@ export class Membership {
   private readonly antiEntropy: AntiEntropy
   private connections = 0
   private hasLeft = false
+  /** When this process last noticed that it had stood still; at first, when it started. */
+  private lateAt: BootMs
 
   constructor(init: MembershipInit) {
     assert(init.life >= 1, 'the first life is 1')
+    this.lateAt = init.now
     this.context = new Context(init)
     const { context } = this
     this.table = new Table(context, init.roster)
@@ -136,8 +139,10 @@ export class Membership {
     const lateMs = now - context.agenda.dueAt
     context.now = now
     const { options } = context
+    if (lateMs < options.lateMs) return
+    this.lateAt = now
     if (lateMs >= options.absentAfterMs) this.comeBack()
-    else if (lateMs >= options.lateMs) {
+    else {
       context.health.worsen(1)
       this.suspicions.postpone(lateMs)
     }
@@ -284,7 +289,7 @@ export class Membership {
     this.connections -= 1
     if (!member.isNeighbour || !member.isThere) return
     // An absence of this process breaks connections even to healthy peers.
-    const isOurFault = this.context.now - this.context.backAt < this.context.options.probePeriodMs
+    const isOurFault = this.context.now - this.lateAt < this.context.options.probePeriodMs
     member.hasClosed = byPeer && !isOurFault
     // A ping that was under way is lost with the connection, so it is sent again.
     if (!member.hasClosed && member.probe?.isUnderWay !== true) return

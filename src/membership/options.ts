@@ -80,6 +80,11 @@ export interface MembershipOptions {
    */
   readonly freshMs: number
   /**
+   * A member that has refuted a suspicion is probed and suspected like one far away for this long, because it will
+   * probably be late again. So is one that has started, until its first answer. 0: off.
+   */
+  readonly busyMs: number
+  /**
    * After this many consecutive probes that only other nodes got an answer to, the link counts as faulty and its
    * connection is dialled again.
    */
@@ -88,13 +93,14 @@ export interface MembershipOptions {
   /** Lifeguard's S: the maximum local health score. 0: off. */
   readonly localHealthMax: number
   /**
-   * A call that is this late is a sign of bad local health, and the deadlines that passed meanwhile do not count.
-   * Infinity: off.
+   * A call or an answer that is this late is a sign of bad local health. After such a call, the deadlines that passed
+   * meanwhile do not count. Infinity: off.
    */
   readonly lateMs: number
   /**
    * A call that is this late means that the process was away (sleep, SIGSTOP). It then probes all neighbours again
-   * before it accuses any member. Infinity: off.
+   * before it accuses any member, and compares its table with theirs. That is too much work for a process that only
+   * waited for the CPU. Infinity: off.
    */
   readonly absentAfterMs: number
 
@@ -129,6 +135,7 @@ const COMMON = {
   suspicionMaxTimes: 6,
   confirmationsMax: 3,
   fallbackTimes: 3,
+  busyMs: 60_000,
   linkFaultProbes: 2,
   localHealthMax: 8,
   tombstoneMs: 24 * 3_600_000,
@@ -149,7 +156,7 @@ export const MEMBERSHIP_PRESETS = {
     closedSuspicionMs: 300,
     freshMs: 1000,
     lateMs: 250,
-    absentAfterMs: 2000,
+    absentAfterMs: 10_000,
     accusationBatchMs: 200,
     heartbeatIntervalMsMin: 5000,
     heartbeatPerMemberMs: 500,
@@ -169,7 +176,7 @@ export const MEMBERSHIP_PRESETS = {
     closedSuspicionMs: 5000,
     freshMs: 4000,
     lateMs: 1000,
-    absentAfterMs: 6000,
+    absentAfterMs: 30_000,
     accusationBatchMs: 400,
     heartbeatIntervalMsMin: 15_000,
     heartbeatPerMemberMs: 500,
@@ -188,7 +195,7 @@ export const MEMBERSHIP_PRESETS = {
     closedSuspicionMs: 150,
     freshMs: 500,
     lateMs: 200,
-    absentAfterMs: 1500,
+    absentAfterMs: 5000,
     accusationBatchMs: 50,
     heartbeatIntervalMsMin: 1000,
     heartbeatPerMemberMs: 200,

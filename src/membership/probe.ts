@@ -12,6 +12,12 @@ export class Probe {
   number = 0
   sentAt = 0 as BootMs
   endsAt = 0 as BootMs
+  /** The factor of local health with which `endsAt` was set. */
+  factor = 1
+  /** It is the regular probe of its period. */
+  isInTurn = false
+  /** This process stood still meanwhile, so the time until the answer says nothing about the member. */
+  isPostponed = false
   /** Other nodes have already been asked. */
   isIndirect = false
   /** The member had closed its connection when the probe began, so redialling must succeed soon. */

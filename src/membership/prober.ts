@@ -14,6 +14,7 @@
 import { bootMs } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
+import { firstIncarnation, lifeOf } from './incarnation.ts'
 import type { Member } from './member.ts'
 import { Probe } from './probe.ts'
 import { RoundTrip } from './rtt.ts'
@@ -65,26 +66,24 @@ export class Prober {
   }
 
   /** Probes `member`, in its turn or because something happened to it, unless a probe of it is under way. */
-  start(member: Member): void {
+  start(member: Member, isInTurn = false): void {
     member.probe ??= new Probe(() => this.timeOut(member))
     const { probe } = member
     if (probe.isUnderWay) return
     const { context } = this
-    const { health } = context
-    const options = context.patienceWith(member)
     probe.isHurried = member.hasClosed
-    const hurriedMs = Math.max(options.closedProbeMs, this.timeoutMs(member))
-    const lengthMs = (probe.isHurried ? hurriedMs : options.probePeriodMs) * health.factor
     probe.isUnderWay = true
+    probe.isInTurn = isInTurn
+    probe.isPostponed = false
     probe.number = this.newNumber()
     probe.sentAt = context.now
-    probe.endsAt = bootMs(context.now + lengthMs)
     probe.isIndirect = false
     probe.nacksDue = 0
     probe.nacks = 0
     probe.relayed = undefined
     probe.isAccusing = isAccused(member)
     this.underWay.set(probe.number, member)
+    const lengthMs = this.arm(member, probe)
     context.emit({
       type: 'send',
       peer: member.peer,
@@ -96,7 +95,20 @@ export class Prober {
         ...(probe.isAccusing ? { accused: member.incarnation } : {}),
       },
     })
-    context.after(probe.timer, Math.min(this.timeoutMs(member) * health.factor, lengthMs * DIRECT_PART))
+  }
+
+  /** Gives the probe its full time from now. @returns that time. */
+  private arm(member: Member, probe: Probe): number {
+    const { context } = this
+    const { factor } = context.health
+    const { closedProbeMs, probePeriodMs } = context.patienceWith(member)
+    const timeoutMs = this.timeoutMs(member)
+    const lengthMs = (probe.isHurried ? Math.max(closedProbeMs, timeoutMs) : probePeriodMs) * factor
+    probe.factor = factor
+    probe.endsAt = bootMs(context.now + lengthMs)
+    const directMs = Math.min(timeoutMs * factor, lengthMs * DIRECT_PART)
+    context.after(probe.timer, probe.isIndirect ? lengthMs : directMs)
+    return lengthMs
   }
 
   /** The neighbours changed. New ones get a random place in the rest of this round. */
@@ -112,13 +124,28 @@ export class Prober {
 
   acked(member: Member, ack: Ack): void {
     const { probe } = member
-    if (probe === undefined || !probe.isUnderWay || probe.number !== ack.number) return
-    const sampleMs = this.context.now - probe.sentAt
+    if (probe === undefined) return
+    // However late the answer is, the link works in both directions, and a new connection would only be more work.
+    probe.faults = 0
+    if (!probe.isUnderWay || probe.number !== ack.number) return
+    if (!probe.isPostponed) this.measure(member, probe)
+    this.end(probe)
+    this.outcomes.answered(member, probe)
+  }
+
+  /**
+   * An answer that has waited in queues warns of overload before any probe fails. The score that it causes makes probes
+   * four times as long as that wait.
+   */
+  private measure(member: Member, { sentAt, isInTurn }: Probe): void {
+    const { context } = this
+    const sampleMs = context.now - sentAt
     if (member.roundTrip === undefined) member.roundTrip = new RoundTrip(sampleMs)
     else member.roundTrip.add(sampleMs)
-    this.end(probe)
-    this.context.health.improve()
-    this.outcomes.answered(member, probe)
+    if (member.incarnation === firstIncarnation(lifeOf(member.incarnation))) member.busyUntil = undefined
+    const score = Math.floor((sampleMs - member.roundTrip.leastMs) / context.optionsFor(member.isFar).lateMs)
+    if (score > 0) context.health.worsenTo(score)
+    else if (isInTurn) context.health.improve()
   }
 
   /** @returns the member that the answer is about, if a probe of it is under way. */
@@ -132,6 +159,15 @@ export class Prober {
   nacked(number: number): void {
     const probe = this.underWay.get(number)?.probe
     if (probe !== undefined) probe.nacks += 1
+  }
+
+  /** This process was late, so answers may be waiting for it. Sending the pings again would make it later still. */
+  postpone(): void {
+    for (const member of this.underWay.values()) {
+      if (member.probe === undefined) continue
+      member.probe.isPostponed = true
+      this.arm(member, member.probe)
+    }
   }
 
   /** Repeats the probes under way, because this process was not there to receive their answers. */
@@ -160,7 +196,7 @@ export class Prober {
       if (isShared && member?.isFar === true && member.probe?.isUnderWay !== true) return
       this.next += 1
       if (member === undefined || !member.isThere || member.probe?.isUnderWay === true) continue
-      this.start(member)
+      this.start(member, true)
       if (!member.isFar) return
       isShared = true
     }
@@ -183,9 +219,11 @@ export class Prober {
       this.context.agenda.set(probe.timer, probe.endsAt)
       return
     }
+    // Overload has set in since the probe began.
+    if (this.context.health.factor > probe.factor) return void this.arm(member, probe)
     this.end(probe)
     if (probe.relayed !== undefined) {
-      this.context.health.improve()
+      if (probe.isInTurn) this.context.health.improve()
       this.outcomes.answeredOthers(member, probe)
       return
     }

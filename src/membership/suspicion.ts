@@ -71,13 +71,17 @@ export class Suspicion {
     return this.evidence === 'closed' && this.confirmations('closed') >= this.needed(options)
   }
 
-  /** The time to refute, counted from `since`. @param leastMs the time with all confirmations. */
-  timeoutMs(options: MembershipOptions, leastMs: number): number {
+  /**
+   * The time to refute, counted from `since`.
+   * @param leastMs the time with all confirmations.
+   * @param isHeard the member has sent something meanwhile. It runs, and has probably not read the accusation yet.
+   */
+  timeoutMs(options: MembershipOptions, leastMs: number, isHeard = false): number {
     const needed = this.needed(options)
     const longestMs = options.suspicionMaxTimes * leastMs
     const confirmed = Math.min(needed, this.accusers.size)
     const share = needed === 0 ? 1 : Math.log(confirmed + 1) / Math.log(needed + 1)
-    const ms = longestMs - (longestMs - leastMs) * share
+    const ms = isHeard ? longestMs : longestMs - (longestMs - leastMs) * share
     return this.isClosed(options) ? Math.min(options.closedSuspicionMs, ms) : ms
   }
 }

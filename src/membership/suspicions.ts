@@ -50,7 +50,7 @@ export class Suspicions implements ProbeOutcomes {
   }
 
   answered(member: Member, probe: Probe): void {
-    linkWorks(this.context, member, probe)
+    linkWorks(this.context, member)
     // The accusation came after the ping had been sent, so the member may not know of it.
     if (!probe.isAccusing) this.tell(member)
   }
@@ -126,7 +126,7 @@ export class Suspicions implements ProbeOutcomes {
       suspicion.since = bootMs(suspicion.since + ms)
       this.arm(member, suspicion)
     }
-    this.prober.restart()
+    this.prober.postpone()
   }
 
   /** This process was away. All evidence that it has against others is void, and it probes all its neighbours again. */
@@ -215,7 +215,7 @@ export class Suspicions implements ProbeOutcomes {
     const { suspicion } = member
     if (suspicion === undefined) return
     if (mayDeclare(suspicion)) {
-      // The mesh may have grown, or this node's health worsened, since the timer was set.
+      // Since the timer was set, the mesh may have grown, this node's health worsened, or the member spoken.
       if (this.deadline(member, suspicion) > this.context.now) {
         this.arm(member, suspicion)
         return
@@ -249,7 +249,9 @@ export class Suspicions implements ProbeOutcomes {
 
   private deadline(member: Member, suspicion: Suspicion): BootMs {
     const { context } = this
-    const ms = suspicion.timeoutMs(context.patienceWith(member), this.leastMs(member)) * context.health.factor
+    const isHeard = (member.lastSeen ?? 0) > suspicion.since
+    const ms =
+      suspicion.timeoutMs(context.patienceWith(member), this.leastMs(member), isHeard) * context.health.factor
     return bootMs(suspicion.since + ms * (1 + VERDICT_SPREAD * suspicion.chance))
   }
 

@@ -3,7 +3,7 @@
  * and strangers cannot fill it. Every change of a row goes through `learn`, which updates the values that depend on the
  * rows: the hash, the number of members that are there, the neighbours and the tombstones.
  */
-import { type NodeId, type PeerId, present } from '../base/index.ts'
+import { bootMs, type NodeId, type PeerId, present } from '../base/index.ts'
 import { Timer } from './agenda.ts'
 import type { Context } from './context.ts'
 import type { ChangeCause, MemberRoster, MemberStatus } from './events.ts'
@@ -53,6 +53,8 @@ export class Table {
     const wasThere = member.isThere
     const hadLeft = member.status === 'left'
     if (lifeOf(fact.incarnation) > lifeOf(member.incarnation)) startLife(member)
+    if (fact.incarnation > member.incarnation)
+      member.busyUntil = bootMs(this.context.now + this.context.options.busyMs)
     if (fact.incarnation > member.incarnation || !isDoubt(fact.status)) this.endDoubt(member)
     member.incarnation = fact.incarnation
     member.status = fact.status

@@ -275,17 +275,6 @@ describe('time', () => {
     expect(node.core.dueAt).toBe(dueAt)
   })
 
-  test('a call that is a little late is a sign of bad health, and pending questions are asked again', () => {
-    const node = wellConnected()
-    node.silence(ATTIC)
-    while (node.sentTo(ATTIC).length === 0) node.run(10)
-    node.beAway(node.core.dueAt - node.now + LAN.lateMs)
-    node.step({ type: 'connection_opened', peer: STRANGER })
-    expect(node.core.localHealth).toBe(1)
-    expect(node.sentTo(ATTIC)).toMatchObject([{ type: 'ping' }])
-    expect(node.status(ATTIC)).toBe('alive')
-  })
-
   test('after an absence, a ping that was lost with a connection closed by the peer is sent again', () => {
     const node = wellConnected()
     node.silence(ATTIC)
@@ -300,7 +289,7 @@ describe('time', () => {
     const suspectedAfterMs = (roundTripMs: number): number => {
       const node = wellConnected()
       node.silence(ATTIC)
-      for (let probes = 0; probes < 5; probes += 1) {
+      for (let probes = 0; probes < 12; probes += 1) {
         let number: number | undefined
         while (number === undefined) {
           node.run(10)

@@ -117,6 +117,7 @@ export function dead(accused: PeerId, incarnation: Incarnation = at(1)): GossipM
 interface DrivenInit {
   readonly roster?: ReadonlyMap<PeerId, NodeId>
   readonly options?: MembershipOptions
+  readonly farOptions?: MembershipOptions
   readonly life?: number
   readonly seed?: number
 }
@@ -137,11 +138,12 @@ export class Driven {
   private readonly reached = new Map<PeerId, boolean>()
   private answers: { readonly at: BootMs; readonly input: MembershipInput }[] = []
 
-  constructor({ roster = ROSTER, options = LAN, life = 1, seed = 1 }: DrivenInit = {}) {
+  constructor({ roster = ROSTER, options = LAN, farOptions, life = 1, seed = 1 }: DrivenInit = {}) {
     this.core = new Membership({
       self: SELF,
       life,
       options,
+      farOptions,
       roster,
       random: new Random(seed),
       now: this.now,
