@@ -144,6 +144,14 @@ export class RaftCore {
     return Math.max(1, Math.min(ticksToVerdict(state, leadership), writes.ticksUntilHanging))
   }
 
+  /**
+   * Makes every timeout that judges a peer or the disk `factor` times as long, because servers are slow at the moment. An election would
+   * only add to their load. Heartbeats keep their interval, so the other servers need not know.
+   */
+  setSlowness(factor: number): void {
+    this.state.slowness = factor
+  }
+
   /** One tick of time, the unit of the times in `RaftOptions`. */
   tick(): void {
     const { state, writes } = this

@@ -38,7 +38,7 @@ export function tickLeader(state: RaftState, leadership: Leadership): void {
   countIdleness(state, leadership)
   state.electionElapsed = quorumElapsed(state, leadership) + 1
   leadership.pace = paceOf(state, leadership)
-  if (state.electionElapsed >= state.options.electionTicks * leadership.pace) {
+  if (state.electionElapsed >= state.stretched(state.options.electionTicks, leadership.pace)) {
     state.electionElapsed = 0
     const isHeard = (peer: PeerId): boolean =>
       peer === state.self || leadership.progress.get(peer)?.active === true
@@ -84,7 +84,7 @@ export function ticksToDuty(state: RaftState, leadership: Leadership): number {
 
 /** The number of ticks until the leader checks for silent servers: its quorum, or the target of a transfer. */
 export function ticksToVerdict(state: RaftState, leadership: Leadership): number {
-  const electionTicks = state.options.electionTicks * paceOf(state, leadership)
+  const electionTicks = state.stretched(state.options.electionTicks, paceOf(state, leadership))
   const toTransferEnd = leadership.transfer?.ticksLeft ?? Number.POSITIVE_INFINITY
   return Math.min(electionTicks - quorumElapsed(state, leadership), toTransferEnd)
 }

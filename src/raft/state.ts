@@ -56,6 +56,8 @@ export class RaftState {
   private electionTimeout = 0
   /** The pace that the leader announced in its last heartbeat (`HeartbeatRequest.pace`). */
   private pace = 1
+  /** See `RaftCore.setSlowness`. */
+  slowness = 1
   /** A received snapshot that has already replaced the log but is not durable yet. */
   pendingSnapshot: Snapshot | undefined
   /** Messages that may be sent at once. */
@@ -141,7 +143,7 @@ export class RaftState {
   get ticksUntilTimeout(): number {
     const isLearner = !this.configurations.mayCampaign(this.self)
     const timeout = isLearner ? 3 * this.options.learnerHeartbeatTicks : this.electionTimeout
-    return timeout * this.pace - this.electionElapsed
+    return this.stretched(timeout, this.pace) - this.electionElapsed
   }
 
   /**
@@ -149,7 +151,15 @@ export class RaftState {
    * that a server that was cut off or removed cannot depose a working leader (§6, thesis §4.2.3).
    */
   get isLeaderLeaseInForce(): boolean {
-    return this.leader !== undefined && this.electionElapsed < this.options.electionTicks * this.pace
+    return (
+      this.leader !== undefined &&
+      this.electionElapsed < this.stretched(this.options.electionTicks, this.pace)
+    )
+  }
+
+  /** A timeout of `ticks`, made longer for an idle leader or for slow servers. */
+  stretched(ticks: number, pace = 1): number {
+    return ticks * Math.max(pace, this.slowness)
   }
 
   get isOverloaded(): boolean {

@@ -37,11 +37,14 @@ export class Writes {
 
   /** The disk has needed a whole election timeout for one write. */
   get isHanging(): boolean {
-    return this.isUnderWay && this.ticks >= this.state.options.electionTicks
+    return this.ticksUntilHanging <= 0
   }
 
   get ticksUntilHanging(): number {
-    return this.isUnderWay ? this.state.options.electionTicks - this.ticks : Number.POSITIVE_INFINITY
+    const { state } = this
+    return this.isUnderWay
+      ? state.stretched(state.options.electionTicks) - this.ticks
+      : Number.POSITIVE_INFINITY
   }
 
   /** Whether a write should begin, or waiting messages can leave without one. */

@@ -42,6 +42,8 @@ interface RaftDriverInit {
   readonly scheduler: Scheduler
   readonly logger: Logger
   readonly tickMs: number
+  /** The present factor for `RaftCore.setSlowness`. */
+  readonly slowness: () => number
   /**
    * `undefined`: `peer` has told this node what it remembers of it, and Raft can be used with it (`introductions.ts`).
    * Otherwise resolves when it is worth asking again.
@@ -99,8 +101,8 @@ export class RaftDriver {
 
   constructor(init: RaftDriverInit) {
     this.init = init
-    const { core, transport, scheduler, tickMs } = init
-    this.ticks = new RaftTicks({ core, scheduler, tickMs, onTicks: () => this.pump() })
+    const { core, transport, scheduler, tickMs, slowness } = init
+    this.ticks = new RaftTicks({ core, scheduler, tickMs, slowness, onTicks: () => this.pump() })
     this.sender = new SnapshotSender({
       scheduler,
       send: (peer, frame) => transport.send(peer, 'snapshot', frame),

@@ -20,9 +20,10 @@ import type { RaftCore } from '../../raft/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 
 interface RaftTicksInit {
-  readonly core: Pick<RaftCore, 'tick' | 'ticksUntilDue' | 'ticksUntilVerdict'>
+  readonly core: Pick<RaftCore, 'tick' | 'setSlowness' | 'ticksUntilDue' | 'ticksUntilVerdict'>
   readonly scheduler: Scheduler
   readonly tickMs: number
+  readonly slowness: () => number
   /** Called when ticks have passed with a timer, because the core may have something to do. */
   readonly onTicks: () => void
 }
@@ -65,6 +66,7 @@ export class RaftTicks {
     // Rounded up to whole milliseconds, because the runtime's timers round down and would fire too early.
     this.cancel = scheduler.after(Math.max(Math.ceil(wakeAt - scheduler.now()), 1), () => {
       this.cancel = undefined
+      core.setSlowness(this.init.slowness())
       this.count(Number.POSITIVE_INFINITY)
       this.init.onTicks()
     })

@@ -124,6 +124,11 @@ export class MembershipDriver {
     return this.core.member(peer)
   }
 
+  /** As `Membership.localHealth`. */
+  get localHealth(): number {
+    return this.core.localHealth
+  }
+
   /** Whether the peer has said who it is and can be asked. One without a connection counts while membership says that it is alive. */
   isThere(peer: PeerId): boolean {
     const { transport } = this.init

@@ -377,6 +377,7 @@ export class MeshNode {
       scheduler,
       logger: logger.child({ room: 'raft' }),
       tickMs: config.timings.raftTickMs,
+      slowness: () => 1 + this.membership.localHealth,
       untilMet: (peer) => this.disks.untilMet(peer),
       hasForgotten: (leader) => this.disks.hasForgotten(leader),
       features: this.features,

@@ -9,6 +9,8 @@ class World {
   now = 1000
   elapsed = 0
   wakeUps = 0
+  slowness = 1
+  private factor = 1
   /** The times at which the core acted. */
   readonly acted: number[] = []
   private readonly period: number
@@ -32,13 +34,18 @@ class World {
         every: () => () => undefined,
       },
       tickMs: TICK_MS,
+      slowness: () => this.slowness,
       onTicks: () => this.ticks.wait(),
     })
     this.ticks.start()
   }
 
   get ticksUntilDue(): number {
-    return this.period - this.elapsed
+    return this.period * this.factor - this.elapsed
+  }
+
+  setSlowness(factor: number): void {
+    this.factor = factor
   }
 
   get ticksUntilVerdict(): number {
@@ -47,7 +54,7 @@ class World {
 
   tick(): void {
     this.elapsed++
-    if (this.elapsed < this.period) return
+    if (this.ticksUntilDue > 0) return
     this.elapsed = 0
     this.acted.push(this.now)
   }
@@ -146,4 +153,12 @@ test('nothing is waited for after the end', () => {
   const world = new World(12)
   world.ticks.stop()
   expect(world.isTimerSet).toBe(false)
+})
+
+test('a node that finds the mesh slow during a timeout waits longer', () => {
+  const world = new World(12)
+  world.run(11 * TICK_MS)
+  world.slowness = 3
+  world.run(30 * TICK_MS)
+  expect(world.acted).toEqual([1000 + 36 * TICK_MS])
 })

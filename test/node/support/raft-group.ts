@@ -76,6 +76,7 @@ export class Member implements Transport {
       scheduler: group.time,
       logger: silentLogger,
       tickMs: TICK_MS,
+      slowness: () => 1,
       untilMet: () => undefined,
       features: {
         canRead: (peer, entries) => entries.length === 0 || !group.outdated.has(peer),
