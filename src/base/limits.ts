@@ -287,6 +287,8 @@ export const LIMITS = {
   ...FILES_LIMITS,
 
   // identity and enrolment
+  /** Tries of `populi invite` while the mesh has no leader. Each takes five seconds, and an overloaded mesh elects one within a minute. */
+  inviteTriesMax: 12,
   /** URLs in an invite: local network, VPN and a host name. With more of them, the invite would be too long to pass on. The first ones are used, and the CLI shows which. */
   inviteUrlsMax: 8,
   /** One URL of an invite: scheme, host and port. */

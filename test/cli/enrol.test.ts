@@ -55,6 +55,21 @@ test('invite --role --for: what the new machine becomes is asked of the node, an
   expect(err).toContain('This invite admits one machine within 15 min, as a worker and for 7 d. Run')
 })
 
+test.each([
+  [LIMITS.inviteTriesMax - 1, 0],
+  [LIMITS.inviteTriesMax, 5],
+])('invite waits for a leader: after %i tries without one, the exit code is %i', async (failures, code) => {
+  const control = new FakeControl()
+  let tries = 0
+  control.invite = async () => {
+    if (++tries <= failures) throw new CodedError('authority.no_leader')
+    return INVITE
+  }
+  const ended = await cli(['invite'], { control })
+  expect(ended.code).toBe(code)
+  expect(ended.err.match(/Trying again for up to a minute/g)).toHaveLength(1)
+})
+
 test('join: a machine that was invited as a worker for some time hears both', async () => {
   const untilUnixMs = Date.UTC(2026, 11, 27, 8)
   const join = async ({ dataDir }: { dataDir: string }) => {

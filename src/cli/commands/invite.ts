@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { LIMITS, ROLES, type Role } from '../../base/index.ts'
-import type { InviteView } from '../../node/control/index.ts'
+import { CodedError, LIMITS, ROLES, type Role } from '../../base/index.ts'
+import type { InviteRequest, InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { refuseOlderNode } from '../older-node.ts'
 import { choiceOption, durationOption } from '../options.ts'
@@ -27,7 +27,7 @@ export function addInvite(cli: Cli, program: Command): void {
         '--for': forMs,
         '--like': like,
       })
-      const made = await cli.client.invite({ ttlMs: ttl, role, forMs, like })
+      const made = await inviteWithRetries(cli, { ttlMs: ttl, role, forMs, like })
       await cli.answer(made, ({ invite }) => `${invite}\n`)
       if (cli.json) return
       const left = duration(Math.round((made.expiresUnixMs - cli.io.now()) / 1000) * 1000)
@@ -55,6 +55,20 @@ export function addInvite(cli: Cli, program: Command): void {
       'how long the machine belongs to the mesh (default: until it leaves or is expelled)',
       durationOption('--for', LIMITS.credentialValidityMs),
     )
+}
+
+/** The node waits some seconds for a leader in each try. A longer call could not be told from a node that hangs. */
+async function inviteWithRetries(cli: Cli, request: InviteRequest): Promise<InviteView> {
+  for (let tries = 1; ; tries += 1) {
+    try {
+      return await cli.client.invite(request)
+    } catch (thrown) {
+      const hasNoLeader = thrown instanceof CodedError && thrown.code === 'authority.no_leader'
+      if (!hasNoLeader || tries === LIMITS.inviteTriesMax) throw thrown
+      if (tries === 1)
+        await cli.say(`The mesh cannot answer yet: ${thrown.message}. Trying again for up to a minute.\n`)
+    }
+  }
 }
 
 const SUBMITTER_RISK =
