@@ -26,6 +26,8 @@ const SLOW_RATIO = 0.1
 /** According to Lifeguard §V a slow member is blocked for 128 ms to 32 s, and then runs for 1 ms to 16 s. */
 const BLOCKED_MS = [128, 32_768] as const
 const RUNNING_MS = [1, 16_384] as const
+const STARVED_MS = [100, 6000] as const
+const SERVED_MS = [10, 1000] as const
 const CUT_RATIO = 0.03
 const CUT_FOR_MS = 5 * MINUTE_MS
 const SLEEP_MS = 20 * MINUTE_MS
@@ -79,6 +81,13 @@ export const CASES: readonly Case[] = [
     // Long enough to detect a rate of one false death in 500 member-hours (`targets.ts`).
     hours: (nodes) => Math.max(0.15, 600 / nodes),
     script: slowObservers,
+  },
+  {
+    name: 'overload',
+    summary: 'every other minute, all members repeatedly wait 0.1 to 6 s for the CPU and run for up to 1 s',
+    quality: LAN,
+    hours: usualHours,
+    script: overload,
   },
   {
     name: 'churn',
@@ -155,6 +164,24 @@ function* slow(stage: Stage, node: number): Script {
     yield stage.anyMagnitude(RUNNING_MS)
     world.block(node)
     yield stage.anyMagnitude(BLOCKED_MS)
+    world.unblock(node)
+  }
+}
+
+function* overload(stage: Stage): Script {
+  while (stage.leftMs > 0) {
+    yield MINUTE_MS
+    for (let node = 0; node < stage.nodes; node += 1) stage.play(starve(stage, node, MINUTE_MS))
+    yield MINUTE_MS
+  }
+}
+
+function* starve(stage: Stage, node: number, forMs: number): Script {
+  const { world } = stage
+  for (const until = world.now + forMs; world.now < until; ) {
+    yield stage.anyMagnitude(SERVED_MS)
+    world.block(node)
+    yield stage.anyMagnitude(STARVED_MS)
     world.unblock(node)
   }
 }

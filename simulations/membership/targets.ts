@@ -22,8 +22,8 @@ const PAYLOAD_BYTES_PER_SECOND_MAX = 1500
 const CONVERGED_MS_MAX = 30_000
 /** With slow observers: one in 500 member-hours. */
 const FALSE_DEATHS_PER_HOUR_MAX = 0.002
-/** Cases with healthy members and at most 5 % loss. */
-const CALM = /^(steady-[015]|tcp-5)$/
+/** Cases with living members and at most 5 % loss. */
+const CALM = /^(steady-[015]|tcp-5|overload)$/
 
 export const verdicts = (all: readonly CaseFigures[]): readonly Verdict[] => all.flatMap(verdictsOf)
 

@@ -206,6 +206,7 @@ test('10 members, each safeguard switched off by its option: a silent one is dea
     confirmationsMax: 0,
     localHealthMax: 0,
     freshMs: 0,
+    busyMs: 0,
     lateMs: Number.POSITIVE_INFINITY,
     absentAfterMs: Number.POSITIVE_INFINITY,
   }

@@ -49,7 +49,7 @@ export interface Timings {
  * The election timeout is 300 to 600 ms. When two voters remain, the first wakes after 390 ms in the median (300 +
  * 300·(1 − 1/√2)), less half a heartbeat interval, because the last heartbeat came before the crash. Two rounds of
  * votes with one synced write follow, which makes about 450 ms without a leader. A node may stall for 300 ms (garbage
- * collection, a full disk queue) without an election.
+ * collection, a full disk queue) without an election, and longer once it has found the mesh slow (`RaftCore.setSlowness`).
  */
 const LAN = {
   raftTickMs: 25,

@@ -20,6 +20,10 @@ function run(slice: Slice): CaseFigures {
 
 const missed = (...all: CaseFigures[]): readonly unknown[] => verdicts(all).filter(({ isMet }) => !isMet)
 
+it('25 members that wait for the CPU send little more than idle ones', () => {
+  expect(missed(run({ name: 'overload', nodes: 25, hours: 0.1 }))).toEqual([])
+})
+
 describe('10 members', () => {
   it('a machine that loses its power is known to be dead everywhere within 6 s in the median', () => {
     const figures = run({ name: 'crash-silent', nodes: 10, hours: 0.3 })
@@ -57,6 +61,7 @@ describe('10 members', () => {
       confirmationsMax: 0,
       localHealthMax: 0,
       freshMs: 0,
+      busyMs: 0,
       lateMs: Number.POSITIVE_INFINITY,
       absentAfterMs: Number.POSITIVE_INFINITY,
     }
