@@ -42,7 +42,7 @@ it('3 voters, the far one leads: a near one that is in maintenance gets nothing,
 })
 
 it('3 voters, the far one leads: it hands over within 20 s after the near ones have stopped answering each other late', async () => {
-  await start(['box', 'desk', 'nas'], BOX_IS_FAR)
+  await start(['box', 'desk', 'nas'], [...BOX_IS_FAR, ['desk', 'nas']])
   const [desk, nas] = [mesh.get('desk').peer, mesh.get('nas').peer]
   mesh.net.setLatency(desk, nas, 200)
   await mesh.time.run(30_000)
