@@ -17,5 +17,7 @@ function exposed(): typeof globalThis.gc {
   setFlagsFromString('--expose-gc')
   const collect: unknown = process.getBuiltinModule('node:vm').runInNewContext('gc')
   setFlagsFromString('--no-expose-gc')
+  // Little survives these collections, so helper threads cost more to wake than they save.
+  setFlagsFromString('--no-parallel-scavenge')
   return collect as typeof globalThis.gc
 }
