@@ -8,7 +8,7 @@ export { type ModelCandidate, type ModelVerdict, mayAnswer, rankModels } from '.
 export { gpusToClear, hasModelOnGpu } from './model-room.ts'
 export { referenceOf, samenessOf, type VariantFacts } from './model-variants.ts'
 export { canPass } from './passing.ts'
-export { choose, place } from './place.ts'
+export { choose, mayRunOn, place } from './place.ts'
 export type {
   Candidate,
   Capacity,

@@ -6,7 +6,7 @@
  * explain the decision. The task core carries the decision out.
  */
 
-import { assert, type Reason } from '../base/index.ts'
+import { assert, type PeerId, type Reason } from '../base/index.ts'
 import { conditionsOf } from './conditions.ts'
 import { objections } from './eligibility.ts'
 import { sparingHome } from './filling.ts'
@@ -73,6 +73,17 @@ export function place(
     )
     .toSorted((a, b) => (a.nodeId < b.nodeId ? -1 : 1))
   return { ...choice, verdicts }
+}
+
+/** Whether one of the asked nodes could run the task, now or after a wait. */
+export function mayRunOn(
+  task: PlacementTask,
+  candidates: readonly Candidate[],
+  given: PlacementPolicy,
+  isAsked: (peer: PeerId) => boolean,
+): boolean {
+  const policy = sparingHome(task, candidates, given)
+  return candidates.some((one) => isAsked(one.peer) && objections(task, one, policy).every(canPass))
 }
 
 function verdictOn(

@@ -8,14 +8,12 @@ import type { TaskTime } from './submitter-events.ts'
 import { workSchema } from './work.ts'
 
 /** `resources` is an additive field. A worker of a version that does not know it reserves no device for the task. */
-const payloadSchema = z
-  .object({
-    task_description: z.string(),
-    resources: resourcesSchema.optional(),
-    priority: z.int().min(0).max(LIMITS.taskPriorityMax).optional().catch(undefined),
-    shared: sharedFactsSchema.optional().catch(undefined),
-  })
-  .and(workSchema)
+const payloadSchema = z.object({
+  task_description: z.string(),
+  resources: resourcesSchema.optional(),
+  priority: z.int().min(0).max(LIMITS.taskPriorityMax).optional().catch(undefined),
+  shared: sharedFactsSchema.optional().catch(undefined),
+})
 
 /**
  * Makes the record of a new offer.
@@ -75,14 +73,18 @@ function payloadOf(payload: string): Pick<OfferRecord, 'work' | 'resources' | 'p
   } catch (cause) {
     throw new CodedError('wire.malformed', { what: 'envelope payload', reason: 'not JSON' }, { cause })
   }
-  const parsed = payloadSchema.safeParse(value)
-  if (parsed.success) {
-    const { data } = parsed
-    const work = 'command' in data ? { command: data.command } : { function: data.function }
-    const { resources, priority, shared } = data
-    return { work, resources, ...(priority !== undefined && { priority }), ...(shared && { shared }) }
+  // An intersection of the two schemas takes twice as long.
+  const [parsed, work] = [payloadSchema.safeParse(value), workSchema.safeParse(value)]
+  if (parsed.success && work.success) {
+    const { resources, priority, shared } = parsed.data
+    return {
+      work: work.data,
+      resources,
+      ...(priority !== undefined && { priority }),
+      ...(shared && { shared }),
+    }
   }
-  const issue = parsed.error.issues[0]
+  const issue = (parsed.error ?? work.error)?.issues[0]
   const where = issue?.path.join('.') ?? ''
   throw new CodedError('wire.malformed', {
     what: 'envelope payload',

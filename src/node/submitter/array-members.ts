@@ -89,9 +89,11 @@ export class ArrayMembers {
     const { array, context } = this
     if (this.isMaking) return
     this.isMaking = true
+    let kind: MemberKind | undefined
     while (!context.isStopped() && makesMore(this.record, context.clock.wall()) && !this.hasWaitingMember()) {
       const { open = [], next = 0, atOnce } = this.record.array ?? {}
-      const kind = this.kindOfNext()
+      // The scan of a folder takes so long that the mesh may have changed.
+      if (kind === undefined || this.record.folder !== undefined) kind = this.kindOfNext()
       if (open.length >= (atOnce ?? (kind === 'few' ? AT_ONCE_ON_SMALL_MESH : LIMITS.arrayAtOnceMax))) break
       array.handle({ type: 'member-made' })
       await this.make(next, kind)

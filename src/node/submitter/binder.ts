@@ -4,7 +4,6 @@
  */
 
 import type { PeerId } from '../../base/index.ts'
-import { canPass } from '../../placement/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
 import { type Binding, bindCauseOf, isPlacedAnew, type TaskRecord } from '../../task/index.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
@@ -41,7 +40,7 @@ interface BinderParts {
   readonly authority: Pick<AuthorityDriver, 'leader'>
   readonly features: Pick<FeatureGate, 'knows'>
   readonly membership: Pick<MembershipDriver, 'member' | 'isThere'>
-  readonly queue: Pick<PlacementQueue, 'planFor'>
+  readonly queue: Pick<PlacementQueue, 'mayRunOn'>
   readonly rights: Pick<Rights, 'role'>
   readonly rollCall: Pick<RollCall, 'isSettled'>
   readonly submitter: { unfinished(): readonly Submission[] }
@@ -178,12 +177,7 @@ export class Binder {
   private hasOtherNode(record: TaskRecord, worker: PeerId): boolean {
     const runsNothing = this.node.rights.role === 'submitter'
     if (record.fallback === 'local' && !isPlacedAnew(record, { runsNothing })) return true
-    return this.node.queue
-      .planFor(record)
-      .verdicts.some(
-        ({ peer, eligible, reasons }) =>
-          peer !== worker && this.isThere(peer) && (eligible || reasons.every(canPass)),
-      )
+    return this.node.queue.mayRunOn(record, (peer) => peer !== worker && this.isThere(peer))
   }
 
   private isThere(peer: PeerId): boolean {

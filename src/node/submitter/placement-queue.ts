@@ -21,6 +21,7 @@ import {
   largestMachine,
   linesFor,
   machinesToWake,
+  mayRunOn,
   missingSwitches,
   type PlacementPlan,
   type PlacementTask,
@@ -215,6 +216,12 @@ export class PlacementQueue {
   /** The verdict of placement on a task, without a scan of the queue. */
   planFor(about: AboutTask): PlacementPlan {
     return place(this.taskOf(about), this.members(), { ...policyOf(this.init.config), exclude: new Set() })
+  }
+
+  /** Whether one of these nodes could run the task, now or after a wait. */
+  mayRunOn(about: AboutTask, isAsked: (peer: PeerId) => boolean): boolean {
+    const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
+    return mayRunOn(this.taskOf(about), this.members(), policy, isAsked)
   }
 
   /** The kind of connection to the node of a task. */
