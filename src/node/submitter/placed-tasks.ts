@@ -47,21 +47,25 @@ interface Kind {
   times: number
 }
 
-/** The tasks that have a place. Members of an array that need the same on the same machine count as one, because there are hundreds. */
+/** The tasks that have a place. Those that need the same on the same machine count as one, because there can be hundreds. */
 function kindsOf(unfinished: readonly TaskRecord[], except: TaskId | undefined): readonly Kind[] {
-  const kinds: Kind[] = []
-  const ofMembers: Kind[] = []
+  const singles: Kind[] = []
+  const many: Kind[] = []
   for (const record of unfinished) {
     if (!hasPlace(record)) continue
-    const { partOf, isFiller, attempt, demand, taskId } = record
-    const isOneOfMany = partOf !== undefined && taskId !== except && (demand.resources?.gpus ?? 0) === 0
+    const { partOf, attempt, demand, taskId } = record
+    const { gpus = 0, cores, memory_mib } = demand.resources ?? {}
+    const isOneOfMany = attempt !== undefined && taskId !== except && gpus === 0
     const isSame = ({ record: other }: Kind): boolean =>
-      other.attempt?.peer === attempt?.peer && other.partOf === partOf && other.isFiller === isFiller
-    const same = isOneOfMany ? ofMembers.find(isSame) : undefined
-    if (same === undefined) (isOneOfMany ? ofMembers : kinds).push({ record, times: 1 })
+      other.attempt?.peer === attempt?.peer &&
+      other.partOf === partOf &&
+      other.demand.resources?.cores === cores &&
+      other.demand.resources?.memory_mib === memory_mib
+    const same = isOneOfMany ? many.find(isSame) : undefined
+    if (same === undefined) (isOneOfMany ? many : singles).push({ record, times: 1 })
     else same.times += 1
   }
-  return [...kinds, ...ofMembers]
+  return [...singles, ...many]
 }
 
 /** A group that gathers its machines stands in for the members that it has not made yet. */
