@@ -46,7 +46,7 @@ export async function readLines(io: CliIo, typed: string): Promise<readonly stri
 }
 
 function linesOf(name: string, bytes: Buffer): readonly string[] {
-  // No line of UTF-16 ends with NUL after two other bytes, unless it has a byte-order mark.
+  // UTF-16 ends with NUL too, and is known by its byte-order mark or by its last line end.
   const isNulSeparated =
     bytes.at(-1) === 0 &&
     bytes.length > 1 &&
@@ -89,8 +89,11 @@ const INTERPRETERS: readonly (readonly [program: RegExp, option: RegExp])[] = [
 export function commandForLines(argv: readonly string[]): readonly string[] {
   for (const [program, option] of INTERPRETERS) {
     const at = argv.findIndex((word) => program.test(basename(word)))
-    const from = at < 0 ? -1 : argv.findIndex((word, place) => place > at && option.test(word))
-    const place = from < 0 ? -1 : argv.findIndex((word, later) => later > from && !word.startsWith('-'))
+    // After the name of a script file or a module, the options are those of that program.
+    const isOwn = (word: string, place: number): boolean =>
+      word.startsWith('-') || (program === SHELL && /^-\w*o$/.test(argv[place - 1] ?? ''))
+    const place = at < 0 ? -1 : argv.findIndex((word, later) => later > at && !isOwn(word, later))
+    if (place < 0 || !argv.slice(at + 1, place).some((word) => option.test(word))) continue
     const script = argv[place]
     if (script === undefined || script === '{}') continue
     if (hasPlaceholder(script)) throw new CodedError('task.line_in_script', { program: argv[at] ?? '' })

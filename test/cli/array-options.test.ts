@@ -25,20 +25,26 @@ it.each([
   [['--each', 'a', '--each', 'b', '--', 'x'], [], 'one list'],
   [['--each', '-', '--', 'python3', '-c', 'print("{/}")'], ['a'], 'POPULI_ARRAY_LINE'],
   [['--each', '-', '--', 'sh', '-c', 'gzip {}'], ['a'], 'POPULI_ARRAY_LINE'],
-  [['--each', '-', '--', 'nice', '/bin/bash', '-euc', '--', 'gzip "{}"'], ['a'], 'POPULI_ARRAY_LINE'],
+  [
+    ['--each', '-', '--', 'nice', '/bin/bash', '-o', 'pipefail', '-euc', '--', 'gzip "{}"'],
+    ['a'],
+    'POPULI_ARRAY_LINE',
+  ],
 ])('submit %j is refused with its cause', async (words, stdin, cause) => {
   const { code, err, array } = await submitted(words, stdin)
   expect([code, array]).toEqual([2, undefined])
   expect(err).toContain(cause)
 })
 
-it.each([[['sh', '-c', '{}']], [['sh', '-c', 'gzip "$1"', 'sh', '{}']], [['sh', 'script.sh', '{}']]])(
-  'a line may reach a shell as an argument or as its whole script: %j',
-  async (argv) => {
-    const { array } = await submitted(['--each', '-', '--', ...argv], ['a\r', '\nb'])
-    expect(array).toMatchObject({ indices: [[1, 2]], lines: ['a', 'b'] })
-  },
-)
+it.each([
+  [['sh', '-c', '{}']],
+  [['sh', '-c', 'gzip "$1"', 'sh', '{}']],
+  [['python3', 'train.py', '-c', 'configs/{}.yaml']],
+  [['sh', 'script.sh', '{}']],
+])('a line may reach a shell as an argument or as its whole script: %j', async (argv) => {
+  const { array } = await submitted(['--each', '-', '--', ...argv], ['a\r', '\nb'])
+  expect(array).toMatchObject({ indices: [[1, 2]], lines: ['a', 'b'] })
+})
 
 it.each([
   ['clips/a b.tar.gz', 'clips/a b.tar.gz|clips/a b.tar|a b.tar.gz|a b.tar|clips|7|{x}'],

@@ -270,10 +270,8 @@ export class LocalControl implements CoreHandlers {
     return {
       ...view,
       ...(view.folder && { folder: { ...view.folder, moved } }),
-      ...(view.array && {
-        array: { ...view.array, ...now },
-        waits: view.waits && view.waits + awayText,
-      }),
+      ...(view.array && { array: { ...view.array, ...now } }),
+      ...(view.waits && { waits: view.waits + awayText }),
     }
   }
 
