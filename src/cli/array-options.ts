@@ -17,7 +17,7 @@ export interface ArrayOptions {
   readonly atOnce?: number
 }
 
-/** What a node of version 0.2 does without `--at-once`. It needs the number. */
+/** The default of version 0.2, whose node needs the number in each request. */
 const OLDER_AT_ONCE = 4
 
 export const addArrayOptions = (command: Command): Command =>

@@ -15,7 +15,7 @@ import {
 } from '../base/index.ts'
 import type { Candidate, Capacity, PlacementTask } from './plan.ts'
 
-/** What further tasks can reserve. */
+/** The amount that further tasks can reserve. */
 const unreserved = ({ total, otherUse, reserved }: Capacity): Amount =>
   minus({ cores: total.cores, memoryMib: total.memoryMib - otherUse.memoryMib }, reserved)
 

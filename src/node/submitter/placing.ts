@@ -103,7 +103,7 @@ export const AT_ONCE_ON_SMALL_MESH = 4
 /** `asked`: what the options of the array say. `filler`: one core besides. `few`: nothing, because the mesh is too small to count cores. */
 export type MemberKind = 'asked' | 'filler' | 'few'
 
-/** What the next member of an array reserves. Members that have GPUs of their own are limited by those. */
+/** Decides the reservation of the next member of an array. Members that have GPUs of their own are limited by those. */
 export function memberKindOf(whole: AboutTask, coresFor: (member: AboutTask) => number): MemberKind {
   const {
     array,

@@ -23,9 +23,9 @@ export interface Ticket extends Request {
 interface Standing {
   /** The tickets that may take their need now. */
   readonly ready: ReadonlySet<Ticket>
-  /** What these and the due tickets keep from later ones. */
+  /** The amounts that these and the due tickets keep from later ones. */
   readonly heldBack: ReadonlyMap<Ticket, Amount>
-  /** What is left for a task at the end of the line. */
+  /** The amount that is left for a task at the end of the line. */
   readonly free: Amount
 }
 

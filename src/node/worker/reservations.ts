@@ -54,7 +54,7 @@ export const shortPeer = (peer: PeerId): string => peer.slice(-12)
 
 /** The measurements of this machine. */
 export interface MachineMeter {
-  /** What the machine gives out. */
+  /** The cores and memory that the machine gives out. */
   readonly total: Amount
   /** Memory that a new program could have. */
   availableMib(): number
