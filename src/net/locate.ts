@@ -8,6 +8,7 @@ import type { PeerId } from '../base/index.ts'
 interface Upkeep {
   readonly querySelf: { start(): void }
   readonly routingTableRefresh: { afterStart(): void }
+  readonly queryManager: { initialQuerySelfHasRun: unknown }
 }
 
 type Host = Libp2p<{ kad: KadDHT }>
@@ -20,9 +21,11 @@ type Host = Libp2p<{ kad: KadDHT }>
 export const kadOnDemand =
   (init: KadDHTInit) =>
   (components: KadDHTComponents): KadDHT => {
-    // Without this option, every query would wait for the first query for the own id.
-    const kad = kadDHT({ ...init, allowQueryWithZeroPeers: true })(components)
-    const { querySelf, routingTableRefresh } = kad as unknown as Upkeep
+    const kad = kadDHT(init)(components)
+    const { querySelf, routingTableRefresh, queryManager } = kad as unknown as Upkeep
+    // Every query would wait for the first query for the own id. `allowQueryWithZeroPeers` also ends that wait, but
+    // with it a query right after the first connection finds an empty routing table and returns nothing.
+    queryManager.initialQuerySelfHasRun = undefined
     querySelf.start = () => undefined
     routingTableRefresh.afterStart = () => undefined
     return kad
