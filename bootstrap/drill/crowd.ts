@@ -17,7 +17,7 @@ const AT_ONCE = 50
 /** About half a second of one core. */
 const BURN = ['awk', 'BEGIN { for (i = 0; i < 1e7; i++) sum += i }']
 
-/** What the lines of the logs look like that are counted. Each node logs its own view of every other node. */
+/** Patterns of the log lines that are counted. Each node logs its own view of every other node. */
 const COUNTED = {
   suspicions: /"to":"suspect".*"member changed"/,
   'false deaths': /"to":"dead".*"member changed"/,

@@ -23,7 +23,7 @@ export const plus = (one: Amount, other: Amount, times = 1): Amount => ({
 
 export const minus = (one: Amount, other: Amount): Amount => plus(one, other, -1)
 
-/** What is lacking first; `undefined` when the need fits. A part that is not needed never lacks, even if `free` is negative. */
+/** The first resource that lacks, or `undefined` when the need fits. A part that is not needed never lacks, even if `free` is negative. */
 export function lackOf(need: Amount, free: Amount): 'cores' | 'memory' | undefined {
   if (need.cores > 0 && need.cores > free.cores + ROUNDING) return 'cores'
   return need.memoryMib > 0 && need.memoryMib > free.memoryMib + ROUNDING ? 'memory' : undefined

@@ -54,7 +54,7 @@ export function indexAt(array: TaskArray, position: number): number {
   return present(array.indices[low], 'a range')[0] + position - (all[low] ?? 0)
 }
 
-/** What people call a member: its line, its machine, or its number. */
+/** The display name of a member: its line, its machine, or its number. */
 export function labelAt(array: TaskArray, position: number): string {
   const index = indexAt(array, position)
   return (array.lines ?? array.machines)?.[index - 1] ?? String(index)

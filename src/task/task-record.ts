@@ -151,7 +151,7 @@ const folderSchema = z.object({
 
 const rangeSchema = z.tuple([z.number(), z.number()]).readonly()
 
-/** What never changes about an array. The journal has a long list apart from the record (`array-list.ts`). */
+/** The immutable part of an array. The journal has a long list apart from the record (`array-list.ts`). */
 export const arrayListSchema = z.object({
   indices: z.array(rangeSchema).readonly(),
   /** For each index from 1, the line of `--each`. */

@@ -144,7 +144,7 @@ export const taskSchema = z.object({
   errorCode: optional(text),
   /** The processes that the command had left running at its end, and that were ended for this reason. */
   left: optional(list(z.object({ pid: number, command: text }))),
-  /** What the last attempt has used. For an array: the CPU time of all members, and the highest peaks among them. A peak is missing if the command was too short to measure it. */
+  /** Resource usage of the last attempt. For an array: the CPU time of all members, and the highest peaks among them. A peak is missing if the command was too short to measure it. */
   usage: optional(
     z.object({ cpuMs: count, peakMemoryMib: optional(count), peakGpuMemoryMib: optional(count) }),
   ),
