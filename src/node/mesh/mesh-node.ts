@@ -77,8 +77,7 @@ import { groupOf, LinkWishes } from '../transport/link-wishes.ts'
 import type { ByteStreams, Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import { TaskLink } from '../transport/task-link.ts'
 import { GroupSeats } from '../worker/group-seats.ts'
-import type { MachineMeter } from '../worker/reservations.ts'
-import { Reservations } from '../worker/reservations.ts'
+import { type MachineMeter, Reservations } from '../worker/reservations.ts'
 import { Worker } from '../worker/worker.ts'
 import {
   type Executor,
