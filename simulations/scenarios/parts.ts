@@ -62,6 +62,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     commandsCores: undefined,
     commandsMemoryMib: undefined,
     commandsNice: 0,
+    containerEngine: 'off',
     logLevel: 'error',
   }
 }

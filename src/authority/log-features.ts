@@ -26,6 +26,7 @@ export const LOG_FEATURES: LogFeatures = {
       case 'invite.create':
         return command.admits === undefined ? undefined : 'own_keys'
       case 'schedule.put':
+        if (command.needs !== undefined) return command.needs
         return (command.keepsDue ?? command.missed) === undefined ? 'schedules' : 'own_schedules'
       case 'schedule.anchor':
       case 'schedule.report':

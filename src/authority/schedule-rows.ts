@@ -98,6 +98,8 @@ export const SCHEDULE_COMMANDS = [
     replaces: count,
     signed,
     pauses: z.boolean().optional(),
+    /** A version without this feature would drop a part of the settings, and run something else. */
+    needs: z.enum(['images', 'secrets']).optional(),
     /** The new version has the same times, so those that wait stay due. */
     keepsDue: z.literal(true).optional(),
     /** It has other times, and these have waited in vain. */

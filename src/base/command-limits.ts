@@ -24,6 +24,8 @@ export function limitObjections(
   resources: Resources = {},
   obstacles: readonly string[] = ['limits_need_update'],
 ): readonly LimitObstacle[] {
+  // The container engine enforces them, or the task fails before its start.
+  if (resources.image !== undefined) return []
   // If a newer version reports an unknown obstacle, its worker refuses the tasks that it concerns.
   return obstacles
     .filter(isLimitObstacle)

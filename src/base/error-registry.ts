@@ -1,11 +1,13 @@
 import { type ErrorEntry, entry } from './error-entry.ts'
 import { ANYWHERE_ERRORS } from './errors-of/anywhere.ts'
 import { BACKUP_ERRORS } from './errors-of/backup.ts'
+import { CONTAINER_ERRORS } from './errors-of/containers.ts'
 import { DOCTOR_ERRORS } from './errors-of/doctor.ts'
 import { ENROLMENT_ERRORS } from './errors-of/enrolment.ts'
 import { FILES_ERRORS } from './errors-of/files.ts'
 import { FLEET_ERRORS } from './errors-of/fleet.ts'
 import { FORWARD_ERRORS } from './errors-of/forward.ts'
+import { GUEST_ERRORS } from './errors-of/guests.ts'
 import { LEGACY_ERRORS } from './errors-of/legacy.ts'
 import { MESH_FILE_ERRORS } from './errors-of/mesh-file.ts'
 import { MODELS_ERRORS } from './errors-of/models.ts'
@@ -15,6 +17,7 @@ import { PROJECT_ERRORS } from './errors-of/project.ts'
 import { REACTION_ERRORS } from './errors-of/reaction.ts'
 import { ROLLOUT_ERRORS } from './errors-of/rollout.ts'
 import { SCHEDULE_ERRORS } from './errors-of/schedule.ts'
+import { SECRET_ERRORS } from './errors-of/secrets.ts'
 import { SERVICE_ERRORS } from './errors-of/service.ts'
 import { STORE_ERRORS } from './errors-of/store.ts'
 import { TASK_ERRORS } from './errors-of/task.ts'
@@ -237,6 +240,9 @@ export const ERRORS = {
   ...FLEET_ERRORS,
   ...FORWARD_ERRORS,
   ...WAKE_ERRORS,
+  ...CONTAINER_ERRORS,
+  ...SECRET_ERRORS,
+  ...GUEST_ERRORS,
   ...ROLLOUT_ERRORS,
   ...PAGE_ERRORS,
   ...MODELS_ERRORS,

@@ -40,6 +40,7 @@ export { REASONS, type Reason } from './reasons.ts'
 export {
   type Demand,
   demandSchema,
+  IMAGE_NAME,
   QUEUE_MODES,
   type Resources,
   resourcesSchema,

@@ -8,12 +8,14 @@ import { ARTIFACT_LIMITS } from './limits-of/artifact.ts'
 import { AWAKE_LIMITS } from './limits-of/awake.ts'
 import { BACKUP_LIMITS } from './limits-of/backup.ts'
 import { BATCH_LIMITS } from './limits-of/batch.ts'
+import { CONTAINER_LIMITS } from './limits-of/container.ts'
 import { DOCTOR_LIMITS } from './limits-of/doctor.ts'
 import { EXEC_LIMITS } from './limits-of/exec.ts'
 import { FACADE_LIMITS } from './limits-of/facade.ts'
 import { FILES_LIMITS } from './limits-of/files.ts'
 import { FLEET_LIMITS } from './limits-of/fleet.ts'
 import { GROUP_LIMITS } from './limits-of/group.ts'
+import { GUESTS_LIMITS } from './limits-of/guests.ts'
 import { LEGACY_LIMITS } from './limits-of/legacy.ts'
 import { METRICS_LIMITS } from './limits-of/metrics.ts'
 import { MODELS_LIMITS } from './limits-of/models.ts'
@@ -22,6 +24,7 @@ import { PAGE_LIMITS } from './limits-of/page.ts'
 import { REACTION_LIMITS } from './limits-of/reaction.ts'
 import { ROLLOUT_LIMITS } from './limits-of/rollout.ts'
 import { SCHEDULE_LIMITS } from './limits-of/schedule.ts'
+import { SECRETS_LIMITS } from './limits-of/secrets.ts'
 import { STORE_LIMITS } from './limits-of/store.ts'
 import { WAKE_LIMITS } from './limits-of/wake.ts'
 import { WORDS_LIMITS } from './limits-of/words.ts'
@@ -97,6 +100,9 @@ export const LIMITS = {
   ...DOCTOR_LIMITS,
   ...AWAKE_LIMITS,
   ...WAKE_LIMITS,
+  ...CONTAINER_LIMITS,
+  ...SECRETS_LIMITS,
+  ...GUESTS_LIMITS,
 
   // arrays and groups
   ...BATCH_LIMITS,

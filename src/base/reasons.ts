@@ -111,6 +111,22 @@ export const REASONS = {
     'the node runs an older version of populi, which has no terminals and runs no commands inside a task',
     'update populi on that node, or use `populi run` without `-t`',
   ),
+  images_missing: reason(
+    'the node runs an older version of populi, which cannot run containers',
+    'update populi on that node',
+  ),
+  engine_missing: reason(
+    'the node has neither podman nor Docker, or its setting `containers.engine` rules them out',
+    'install podman on that node, such as with `sudo apt install podman`',
+  ),
+  secrets_missing: reason(
+    'the node runs an older version of populi, which would write the secrets of the task to its disk',
+    'update populi on that node',
+  ),
+  secrets_stay_home: reason(
+    'the node is a rented machine, and the task has secrets',
+    'name the node with `--on` to trust it with them',
+  ),
   files_missing: reason(
     'the node runs an older version of populi, which cannot receive files with commands',
     'update populi on that node',

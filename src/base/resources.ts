@@ -8,6 +8,9 @@ import { LIMITS } from './limits.ts'
 /** Such as `550`, `550.54` or `12.4`. Versions are compared number by number. */
 const version = z.string().regex(/^\d{1,5}(\.\d{1,5}){0,3}$/, 'must be a version such as 550.54')
 
+/** A name with its registry, tag or digest. It never begins with a dash, so no engine takes it for an option. */
+export const IMAGE_NAME = /^[A-Za-z0-9[][\w.:/@[\]-]*$/
+
 const neededSchema = z.object({
   /** GPUs that only this task may use. Without any, it sees no GPU. */
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
@@ -23,6 +26,8 @@ const neededSchema = z.object({
   labels: z.array(z.string().min(1).max(LIMITS.labelCharsMax)).max(LIMITS.labelsMax).readonly().optional(),
   /** Names that the node must have in its `[paths]`. Only these are replaced in the command. Version 0.1 tells of none, so it gets no such task. */
   paths: z.array(z.string().min(1).max(LIMITS.pathNameCharsMax)).max(LIMITS.pathsMax).readonly().optional(),
+  /** The command runs in a container of this image. Older workers tell of no container engine, so they get no such task. */
+  image: z.string().regex(IMAGE_NAME).max(LIMITS.imageNameCharsMax).optional(),
   min_driver: version.optional(),
   min_cuda: version.optional(),
   /** All of its GPUs must be connected by NVLink. */

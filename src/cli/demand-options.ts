@@ -1,6 +1,14 @@
 /** Options of `run` and `submit` for the machine that a task needs and for how it waits for one. */
 import type { Command } from 'commander'
-import { type Demand, LIMITS, MiB, QUEUE_MODES, WORK_TYPES, type WorkType } from '../base/index.ts'
+import {
+  type Demand,
+  IMAGE_NAME,
+  LIMITS,
+  MiB,
+  QUEUE_MODES,
+  WORK_TYPES,
+  type WorkType,
+} from '../base/index.ts'
 import {
   decimalKind,
   labelsKind,
@@ -26,6 +34,7 @@ export interface DemandOptions {
   readonly maxCores?: number
   readonly label?: readonly string[]
   readonly path?: readonly string[]
+  readonly image?: string
   readonly minDriver?: string
   readonly minCuda?: string
   readonly sameNvlink?: boolean
@@ -40,7 +49,24 @@ export interface DemandOptions {
 
 const WORK_TYPE_NAMES = Object.keys(WORK_TYPES) as WorkType[]
 
+const imageKind = wordKind(
+  'the name of an image, such as pytorch/pytorch or ghcr.io/team/app:1.2',
+  (text) => {
+    const name = text.replace(/^docker:\/\//, '')
+    return IMAGE_NAME.test(name) && name.length <= LIMITS.imageNameCharsMax ? name : new Refused()
+  },
+)
+
 export function addHardwareOptions(command: Command): Command {
+  command.option(
+    '--image <name>',
+    'run the command in a container of this image, with podman or Docker; it replaces the entry point of the image',
+    optionOf('--image', imageKind),
+  )
+  return addMachineOptions(command)
+}
+
+function addMachineOptions(command: Command): Command {
   return command
     .option(
       '--gpus <n>',
@@ -139,6 +165,7 @@ export function demandOf(options: DemandOptions): Demand {
     memory_mib: options.memory,
     labels: options.label,
     paths: options.path,
+    image: options.image,
     min_driver: options.minDriver,
     min_cuda: options.minCuda,
     same_nvlink: options.sameNvlink,

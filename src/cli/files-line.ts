@@ -27,9 +27,14 @@ export class FilesLine {
     const passedMs = now - this.begun.atMs
     if (passedMs < QUIET_MS) return
     const bytesPerSecond = ((moved.bytes - this.begun.bytes) * 1000) / passedMs
-    const text = `populi: ${movedText(moved, node, bytesPerSecond)}`
+    await this.replace(movedText(moved, node, bytesPerSecond))
+  }
+
+  async replace(text: string): Promise<void> {
+    const { stderr } = this.io
+    if (!stderr.isTerminal) return
     this.isShown = true
-    await stderr.write(`${CLEAR}${cutText(text, (stderr.columns ?? 80) - 1)}`)
+    await stderr.write(`${CLEAR}${cutText(`populi: ${text}`, (stderr.columns ?? 80) - 1)}`)
   }
 
   /** Clears the line before other text is printed. */

@@ -34,6 +34,7 @@ export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise
   await refuseOlderNode(cli, newerOptionsOf(request))
   const newest = {
     '--fallback wait': request.fallback === 'wait' || undefined,
+    '--image': request.demand?.resources?.image,
     '--cores': request.demand?.resources?.cores,
     '--memory': request.demand?.resources?.memory_mib,
     '--each': request.array?.lines,

@@ -115,6 +115,7 @@ export const USUAL_OPTIONS = [
   '--min-vram',
   '--files',
   '--with',
+  '--image',
   '--env',
   '--name',
   '--timeout',

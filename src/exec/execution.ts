@@ -25,6 +25,24 @@ export interface ExecutionSpec {
   readonly defaultEnv?: Readonly<Record<string, string>> | undefined
   /** Absent: the nice value of the node. */
   readonly nice?: number | undefined
+  /** What a container or sandbox must show of this machine, at unchanged paths. */
+  readonly folders?: readonly TaskFolder[] | undefined
+  readonly container?: ContainerSpec | undefined
+  /** The command gets only `env` and the marks: no variable of the node or of this machine. */
+  readonly isIsolated?: boolean | undefined
+}
+
+/** A folder or file that exists. */
+export interface TaskFolder {
+  readonly path: string
+  /** It is one of the owner's `[paths]`. Otherwise the node has made it for the task. */
+  readonly isNamedPath: boolean
+}
+
+export interface ContainerSpec {
+  readonly image: string
+  /** For a guest: no capabilities, no variables of this machine, and named paths that are read-only. */
+  readonly isConfined?: boolean | undefined
 }
 
 export interface CommandUsage {

@@ -267,6 +267,7 @@ export class GuardianClient {
 }
 
 function withDefaults(spec: ExecutionSpec, defaults: CommandDefaults | undefined): ExecutionSpec {
+  if (spec.isIsolated === true) return { ...spec, env: { ...spec.defaultEnv, ...spec.env } }
   if (defaults === undefined) return spec
   const home = spec.startsAtHome === true ? defaults.home : undefined
   const unset = Object.entries(spec.defaultEnv ?? {}).filter(([name]) => process.env[name] === undefined)

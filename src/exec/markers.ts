@@ -73,6 +73,12 @@ export function commandEnvironment(
   guardian: NodeJS.ProcessEnv,
   extra: Readonly<Record<string, string>>,
   executionId: ExecutionId,
+  isIsolated = false,
 ): NodeJS.ProcessEnv {
-  return { ...guardian, ...extra, [EXECUTION_ID]: executionId, [EXECUTION_OWNER]: guardian[EXECUTION_OWNER] }
+  return {
+    ...(isIsolated ? KEEP_ENVIRONMENT : guardian),
+    ...extra,
+    [EXECUTION_ID]: executionId,
+    [EXECUTION_OWNER]: guardian[EXECUTION_OWNER],
+  }
 }

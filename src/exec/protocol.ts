@@ -45,6 +45,8 @@ const runSchema = z.strictObject({
   input: z.literal(true).optional(),
   terminal: windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])) }).optional(),
   nice: z.int().optional(),
+  /** It inherits no variable of the guardian. */
+  isIsolated: z.literal(true).optional(),
   limits: z
     .strictObject({ memoryMib: z.int().positive().optional(), cores: z.number().positive().optional() })
     .optional(),

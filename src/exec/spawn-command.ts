@@ -92,7 +92,7 @@ function startLimited(
 function startProgram(command: RunCommand, start: CommandStarter): StartedCommand {
   const { argv, cwd, terminal, nice } = command
   const fed = command.fed || command.input === true
-  const env = commandEnvironment(OWN_ENVIRONMENT, command.env, command.executionId)
+  const env = commandEnvironment(OWN_ENVIRONMENT, command.env, command.executionId, command.isIsolated)
   let path: string | undefined
   try {
     path = findProgram(argv[0], env.PATH, cwd)

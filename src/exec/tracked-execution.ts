@@ -108,7 +108,7 @@ export class TrackedExecution implements FedExecution {
 
   /** Gives the command to the guardian. */
   submit(): void {
-    const { executionId, argv, cwd, env, input, terminal, limits, nice } = this.init.spec
+    const { executionId, argv, cwd, env, input, terminal, limits, nice, isIsolated } = this.init.spec
     const [program, ...args] = argv
     try {
       const { deadline, init } = this
@@ -125,6 +125,7 @@ export class TrackedExecution implements FedExecution {
         ...io,
         ...(limits && { limits }),
         ...(nice !== undefined && { nice }),
+        ...(isIsolated && { isIsolated }),
       })
       this.isGuarded = true
     } catch (thrown) {

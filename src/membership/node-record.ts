@@ -219,6 +219,8 @@ export const nodeRecordSchema = z
     files_room_bytes: count,
     /** Reasons why the owner cannot enforce limits of commands; empty when it can. Missing means that its version knows no limits. */
     limit_obstacles: texts,
+    /** The program with which the owner runs containers: `podman` or `docker`. */
+    container_engine: text,
     /** The cores and memory that the owner gives out to tasks. */
     capacity: z.looseObject(amount).nullish(),
     /**

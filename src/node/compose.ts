@@ -135,6 +135,7 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     savedState: await stores.state.load(),
     ...{ transport: network, streams: network.streams, freePort },
     ...{ executor: execution.executor, functions: execution.functions },
+    images: execution.images,
     ...{ devices: execution.gpus, machine: execution.meter, limitObstacles: delegation.obstacles },
     random: random.fork(),
     taskIds: unpredictableTaskIds,

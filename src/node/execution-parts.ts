@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path'
-import { toCodedError } from '../base/index.ts'
+import { CodedError, toCodedError } from '../base/index.ts'
 import { commandDefaults, type Delegation, FunctionRegistry, GuardianClient } from '../exec/index.ts'
 import { DriverClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
@@ -16,6 +16,7 @@ import type { OpenedNode } from './open-node.ts'
 import { MeteredExecutor } from './worker/metered-executor.ts'
 import { ProvenExecutor } from './worker/proven-executor.ts'
 import type { MachineMeter } from './worker/reservations.ts'
+import type { ContainerImages } from './worker/worker-context.ts'
 import { PROOF_MS } from './worker/worker-context.ts'
 
 /** Enough to start the probe process and wake a GPU. After it, an offer is decided from the last answer of the driver. */
@@ -28,6 +29,7 @@ export interface ExecutionParts {
   /** The machine's fields in this node's record. */
   readonly machineFields: () => ReturnType<MachineRecord['fields']>
   readonly executor: ProvenExecutor
+  readonly images: ContainerImages
   readonly meter: MachineMeter
   /** The functions of the program that embeds the node. */
   readonly functions: FunctionRegistry
@@ -77,6 +79,7 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
   })
   return {
     guardian,
+    images: { fetch: () => Promise.reject(new CodedError('internal', { reason: 'no container engine' })) },
     meter: systemMeter(config, scheduler, metered),
     devices,
     gpus,

@@ -35,11 +35,17 @@ export function objections(
     if (task.isForNow && candidate.machine !== undefined && !candidate.hasTerminals)
       found.push('terminals_missing')
     if (task.hasFiles && candidate.machine !== undefined && !candidate.takesFiles) found.push('files_missing')
+    if (task.hasSecrets === true) objectToSecrets(found, candidate, isNamed)
   }
   if (task.filesBytes > (candidate.filesRoomBytes ?? task.filesBytes)) found.push('room_missing')
   if (candidate.machine === undefined) found.push('worker_unknown')
   else objectToMachine(found, task, candidate, candidate.machine)
   return found
+}
+
+function objectToSecrets(found: Reason[], candidate: Candidate, isNamed: boolean): void {
+  if (candidate.machine !== undefined && candidate.takesSecrets !== true) found.push('secrets_missing')
+  if (candidate.surface === 'cloud' && !isNamed) found.push('secrets_stay_home')
 }
 
 function objectToMember(found: Reason[], on: readonly string[] | undefined, candidate: Candidate): void {
@@ -78,7 +84,7 @@ function objectToMachine(
   found: Reason[],
   task: PlacementTask,
   candidate: Candidate,
-  { gpus, driver, cuda, cpus = 0, labels, paths, gpuTrouble, limitObstacles }: Machine,
+  { gpus, driver, cuda, cpus = 0, labels, paths, gpuTrouble, limitObstacles, engine }: Machine,
 ): void {
   const { id, function: called, resources } = task
   const { functions, reservedFor } = candidate
@@ -87,6 +93,8 @@ function objectToMachine(
   const lack = cpus < (resources.cpus ?? 0) ? 'cores_missing' : capacityObjection(task, candidate)
   if (lack !== undefined) found.push(lack)
   if (labelsMissing(labels, resources.labels).length > 0) found.push('label_missing')
+  if (resources.image !== undefined && engine === undefined)
+    found.push(candidate.knowsImages === true ? 'engine_missing' : 'images_missing')
   if (hasLimits(resources)) found.push(...limitObjections(resources, limitObstacles))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return

@@ -25,6 +25,7 @@ export interface PlacementTask {
   readonly isForNow: boolean
   /** A rollout is under way, and its stage does not include the task. */
   readonly isOutsideCanary?: boolean
+  readonly hasSecrets?: boolean
   /** A folder goes along with the command. */
   readonly hasFiles: boolean
   /** Size of this folder; 0 when it is not known. */
@@ -42,6 +43,8 @@ export interface Machine {
   readonly paths?: readonly string[] | undefined
   /** The reason why the GPUs of the machine are unknown. */
   readonly gpuTrouble?: Reason | undefined
+  /** Its container engine. */
+  readonly engine?: string | undefined
   /** See `limitObjections`. */
   readonly limitObstacles?: readonly string[] | undefined
 }
@@ -104,6 +107,8 @@ export interface Candidate {
   readonly hasTerminals: boolean
   /** Whether the node can be one of several machines of a task. */
   readonly joinsGroups?: boolean
+  readonly knowsImages?: boolean
+  readonly takesSecrets?: boolean
   /** Whether the node takes files along with commands. */
   readonly takesFiles: boolean
   /** The room that the node has for files, according to its record; `undefined` when it says nothing of that. */

@@ -32,6 +32,7 @@ export {
   type FilesProgress,
   isAboutTheTask,
   type Outcome,
+  type Pull,
   type TaskMessage,
 } from './messages.ts'
 export { isPlacedAnew } from './newest-attempt.ts'

@@ -154,11 +154,20 @@ const inputRead = z.object({
   bytes: z.number().int().positive(),
 })
 
-/** How far the files of the task have travelled to the worker. Sent now and then while they do. */
+/** The worker's container engine fetches the image. `line` is the newest one that it has printed. */
+export const pullSchema = z.object({
+  image: z.string().max(LIMITS.imageNameCharsMax),
+  engine: z.string().max(LIMITS.idBytesMax),
+  line: z.string().max(LIMITS.engineLineCharsMax),
+})
+export type Pull = z.output<typeof pullSchema>
+
+/** How far the files of the task, or its image, have travelled to the worker. Sent now and then while they do. */
 const filesGoing = z.object({
   type: z.literal('remote_task_files'),
   ...attempt,
   ...filesProgress,
+  pull: pullSchema.optional(),
 })
 
 /** The submitter has passed on this many bytes in all. The worker may send up to its window beyond them. */

@@ -400,8 +400,9 @@ export class SubmittedTask {
     this.attempt.giveInput()
   }
 
-  private onFilesGoing({ files, filesTotal, bytes, bytesTotal }: TaskFilesMessage): void {
+  private onFilesGoing({ files, filesTotal, bytes, bytesTotal, pull }: TaskFilesMessage): void {
     if (!this.attempt.isWanted) return this.attempt.sendCancel()
+    if (pull !== undefined) return this.book.do({ type: 'pulling', pull })
     this.book.do({ type: 'files-going', progress: { files, filesTotal, bytes, bytesTotal } })
   }
 

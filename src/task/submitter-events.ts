@@ -5,7 +5,7 @@ import type { AttemptName } from './attempt-name.ts'
 import type { BindCause, Binding } from './binding.ts'
 import type { Meeting } from './group-messages.ts'
 import type { GrantedLease, LeaseTerms } from './lease-start.ts'
-import type { FilesProgress, TaskMessage, Usage } from './messages.ts'
+import type { FilesProgress, Pull, TaskMessage, Usage } from './messages.ts'
 import type { Attempt, ComeHome, EarlierAttempt, TaskChange, TaskRecord } from './task-record.ts'
 
 /** The time of an event, by the wall clock for the history and by the boot clock for the span of a lease. */
@@ -167,6 +167,7 @@ export type OrderedEffect =
   | { readonly type: 'input-read'; readonly bytes: number }
   /** The files of the task are on their way to its worker. */
   | { readonly type: 'files-going'; readonly progress: FilesProgress }
+  | { readonly type: 'pulling'; readonly pull: Pull }
   /** The task entered a state, which is reported to the user. */
   | { readonly type: 'changed'; readonly change: TaskChange }
   /** Only the history has changed. */

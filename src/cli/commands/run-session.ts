@@ -143,6 +143,13 @@ export class RunSession {
     this.leave.abort()
   }
 
+  /** One line stays, and on a terminal the progress follows below it. */
+  private async tellPull({ image, engine, line }: Extract<RunEvent, { type: 'pull' }>): Promise<void> {
+    if (line !== '') return await this.filesLine.replace(line)
+    await this.filesLine.clear()
+    await this.tell(`${this.node ?? 'the worker'} is fetching ${image} with ${engine}`, 'cyan')
+  }
+
   private async report(event: RunEvent): Promise<void> {
     if (event.type === 'state') this.begin(event.taskId)
     if (event.type === 'input') return this.input?.read(event.readBytes)
@@ -152,6 +159,7 @@ export class RunSession {
       return this.cli.io.stdout.write(`${toJson(shown)}\n`)
     }
     if (event.type === 'files') return this.filesLine.show(event, this.node)
+    if (event.type === 'pull') return this.tellPull(event)
     await this.filesLine.clear()
     await (event.type === 'result' ? this.progress.end() : this.progress.clear())
     switch (event.type) {

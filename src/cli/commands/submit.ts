@@ -181,14 +181,15 @@ async function followFiles(cli: Cli, { taskId: id, needsThisNode, state: first }
   if (first === 'running') return
   const line = new FilesLine(cli.io)
   for (;;) {
-    const { state, node, folder } = await cli.client.task(id)
+    const { state, node, folder, pull } = await cli.client.task(id)
     if (state !== 'placing' && state !== 'leasing' && state !== 'offered') {
       await line.clear()
       if (state === 'running' && needsThisNode === undefined)
         await cli.say(`populi: ${node} has everything that task ${id} needs: this machine may sleep now\n`)
       return
     }
-    if (folder?.moved !== undefined) await line.show(folder.moved, node)
+    if (pull !== undefined) await line.replace(`${node} is fetching ${pull.image}: ${pull.line}`)
+    else if (folder?.moved !== undefined) await line.show(folder.moved, node)
     await cli.io.pause(LOOK_EVERY_MS)
   }
 }

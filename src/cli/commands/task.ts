@@ -52,6 +52,11 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['reason', task.reason === undefined ? undefined : reasonText(task.reason)],
       ['kind', whole && kindText(whole)],
       ['needs', needsText(task.demand)],
+      [
+        'fetching',
+        task.pull &&
+          [`${task.pull.image} with ${task.pull.engine}`, task.pull.line].filter(Boolean).join(': '),
+      ],
       ['limits', limitsText(task.demand)],
       ['used', usageText(task)],
       ['work type', task.demand.workType],

@@ -3,8 +3,9 @@ import { type Demand, memoryText, type Resources } from '../../base/index.ts'
 
 /** Such as `2 GPUs, 20 GiB free each, joined by NVLink; 8 cores`; `undefined` when the task has no special needs. */
 export function needsText({ resources = {} }: Demand): string | undefined {
-  const { cpus, cores, memory_mib: mib, labels = [], paths = [] } = resources
+  const { cpus, cores, memory_mib: mib, labels = [], paths = [], image } = resources
   const needs = [
+    image === undefined ? undefined : `image ${image}`,
     gpusText(resources),
     cores === undefined ? undefined : `${coresText(cores)} reserved`,
     mib === undefined ? undefined : `${memoryText(mib)} of memory reserved`,

@@ -76,6 +76,7 @@ export interface NodeConfig {
   readonly commandsCores: number | undefined
   readonly commandsMemoryMib: number | undefined
   readonly commandsNice: number
+  readonly containerEngine: 'auto' | 'podman' | 'docker' | 'off'
   readonly hasPrivateTasks: boolean
   readonly logLevel: LogLevel
 }
@@ -157,7 +158,7 @@ export function loadConfig(init: {
     ...read('nvmlLibrary', 'gpuLookEveryMs', 'gpuDesktopMib', 'gpuIgnorePrograms', 'gpuYieldAfterMs'),
     ...read('gpuQuarantineMs', 'advertiseGpu', 'advertiseVulkan', 'advertiseWebgpu', 'advertiseNpu'),
     ...read('labels', 'provider', 'deviceClass', 'paths', 'commandsEnv', 'commandsCwd', 'logLevel'),
-    ...read('commandsCores', 'commandsMemoryMib', 'commandsNice'),
+    ...read('commandsCores', 'commandsMemoryMib', 'commandsNice', 'containerEngine'),
     facade: facadeConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
   }
 }

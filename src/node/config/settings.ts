@@ -402,6 +402,14 @@ export const SETTINGS = {
     default: 10,
     doc: 'How much commands yield the CPU to the node and to your own programs, as with `nice`. With 0 they do not. Commands with a terminal never do.',
   }),
+  containerEngine: setting<'auto' | 'podman' | 'docker' | 'off'>({
+    key: 'containers.engine',
+    env: ['POPULI_CONTAINERS_ENGINE'],
+    flag: 'containers-engine',
+    kind: choiceKind(['auto', 'podman', 'docker', 'off'] as const),
+    default: 'auto',
+    doc: 'The program that runs tasks with `--image` on this machine. `auto` takes podman if it is installed, and else Docker. With `off`, the machine takes no such tasks.',
+  }),
   commandsCwd: setting<string | undefined>({
     key: 'commands.cwd',
     env: ['POPULI_COMMANDS_CWD'],

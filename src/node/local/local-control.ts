@@ -264,12 +264,13 @@ export class LocalControl implements CoreHandlers {
 
   async task(id: TaskId): Promise<TaskDetailView> {
     const { submitter, queue } = this.init.node
-    const { task, output, moved } = submitter.find(taskId(id))
+    const { task, output, moved, pull } = submitter.find(taskId(id))
     const view = taskDetailView(task.record, await output.open(), queue.surfaceOf(task.record))
     const { awayText, ...now } = membersNow(task.taskId, submitter.unfinished())
     return {
       ...view,
       ...(view.folder && { folder: { ...view.folder, moved } }),
+      ...(pull && { pull }),
       ...(view.array && { array: { ...view.array, ...now } }),
       ...(view.waits && { waits: view.waits + awayText }),
     }

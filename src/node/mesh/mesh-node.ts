@@ -79,6 +79,7 @@ import { TaskLink } from '../transport/task-link.ts'
 import { GroupSeats } from '../worker/group-seats.ts'
 import { type MachineMeter, Reservations } from '../worker/reservations.ts'
 import { Worker } from '../worker/worker.ts'
+import type { ContainerImages } from '../worker/worker-context.ts'
 import {
   type Executor,
   type FunctionExecutor,
@@ -107,6 +108,7 @@ export interface MeshNodeInit {
   /** Finds a TCP port for a command. Absent in a simulation. */
   readonly freePort?: () => Promise<number>
   readonly executor: Executor
+  readonly images?: ContainerImages
   /** Absent in a simulation, which enforces no limits. */
   readonly limitObstacles?: readonly LimitObstacle[]
   /** Absent when no program embeds the node. */

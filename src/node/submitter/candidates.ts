@@ -68,6 +68,8 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
         self || knowsFeature(record, 'large_commands') ? LIMITS.commandBytesMax : LIMITS.commandBytesOldMax,
       hasTerminals: self || knowsFeature(record, 'terminals'),
       joinsGroups: self || knowsFeature(record, 'groups'),
+      knowsImages: self || knowsFeature(record, 'images'),
+      takesSecrets: self || knowsFeature(record, 'secrets'),
       takesFiles: self || knowsFeature(record, 'files'),
       filesRoomBytes: record?.files_room_bytes ?? undefined,
       functions: self ? mesh.functionsHere : (record?.functions ?? []),
@@ -129,6 +131,7 @@ function machineOf(record: NodeRecord): Machine {
     cpus: capabilities.cpu_cores ?? undefined,
     labels: capabilities.labels ?? [],
     limitObstacles: record.limit_obstacles ?? undefined,
+    engine: record.container_engine ?? undefined,
     paths: record.path_names ?? undefined,
     gpuTrouble: knownReason(record.gpus_withheld?.find(({ uuid }) => uuid === EVERY_DEVICE)?.reason),
   }

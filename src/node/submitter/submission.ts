@@ -14,6 +14,7 @@ import {
   type ScopeKey,
   toCodedError,
 } from '../../base/index.ts'
+import type { Pull } from '../../task/index.ts'
 import {
   type Attempt,
   attemptFields,
@@ -142,6 +143,8 @@ export class Submission {
   onDisk: TaskRecord | undefined
   /** How far the files have travelled. */
   moved: FilesMoved | undefined
+  /** The newest report about the image, until the state changes. */
+  pull: Pull | undefined
   /** Resolves when the task has ended and its files are home, or when it is known why they are not. */
   readonly home = async (): Promise<void> => {
     await this.ended
@@ -263,6 +266,9 @@ export class Submission {
         return wakeAt(this.context, effect.at, (event) => this.handle(event))
       case 'reach':
         return reach(this.context, effect.peer, (event) => this.handle(event))
+      case 'pulling':
+        this.pull = effect.pull
+        return void this.reader.say({ type: 'pull', ...effect.pull })
       case 'files-going':
         return this.filesMoved({ way: 'out', ...effect.progress })
       case 'journal':
@@ -328,6 +334,7 @@ export class Submission {
         if (this.input?.isPeekedAt) void this.reader.say({ type: 'input', readBytes: effect.bytes })
         return this.input?.read(effect.bytes)
       case 'changed':
+        this.pull = undefined
         if (effect.change.state === 'offered' && !this.task.record.attached) this.context.binder.watch()
         this.logChange(effect.change)
         return this.tell(effect.change)

@@ -3,6 +3,7 @@
 import { CodedError, type Logger, present } from '../../base/index.ts'
 import { pathVariable, withPath } from '../../base/values/index.ts'
 import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader } from '../../exec/index.ts'
+import type { Pull } from '../../task/index.ts'
 import {
   type Command,
   commandOf,
@@ -34,6 +35,7 @@ interface AttemptExecutionInit {
   readonly watch: AttemptWatch
   /** `undefined` for a command without files. */
   readonly files: AttemptFiles | undefined
+  readonly onPull: (pull: Pull) => void
   readonly onStarted: (pid: number) => Promise<void>
   readonly onEnded: (outcome: Outcome) => void
   readonly stop: (cause: StopCause) => void
@@ -155,7 +157,17 @@ export class AttemptExecution {
     const given = { ...devicesFor(command.env), ...(folder !== undefined && { POPULI_ARTIFACTS: folder }) }
     const spec = commandSpec(record, command, leases?.deadline, given, this.init.input)
     this.notes = overruledNotes(commandOf(work)?.env ?? {}, spec.env ?? {})
-    return executor.run(spec, reader)
+    const { paths = [], image } = (around ?? record).resources ?? {}
+    const own = [...context.files().foldersOf(around ?? record), ...(folder === undefined ? [] : [folder])]
+    const folders = [
+      ...own.map((path) => ({ path, isNamedPath: false })),
+      ...paths.map((name) => ({
+        path: present(context.config.paths[name], 'a named path'),
+        isNamedPath: true,
+      })),
+    ]
+    const whole = { ...spec, folders, ...(image !== undefined && { container: { image } }) }
+    return executor.run(context.confine?.(record, whole) ?? whole, reader)
   }
 
   /** The task inside which the command runs. @throws CodedError `task.ended` */

@@ -402,6 +402,13 @@ export class WorkerAttempt {
       files: attemptFiles(context, this.task.record, (going) =>
         this.say({ type: 'remote_task_files', ...this.names(), ...going }),
       ),
+      onPull: (pull) =>
+        this.say({
+          type: 'remote_task_files',
+          ...this.names(),
+          ...{ files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 },
+          pull,
+        }),
       onStarted: (pid) => this.handle({ type: 'started', pid }),
       onEnded: (outcome) => {
         // An interrupt leaves the output open, so that nothing is dropped while the command saves.

@@ -10,7 +10,7 @@ import {
 } from '../../base/index.ts'
 import type { Execution, ExecutionSpec, FunctionSpec, OutputReader } from '../../exec/index.ts'
 import type { Standing } from '../../membership/index.ts'
-import type { Command, FilesProgress, OfferRecord, Outcome, OutputLogs } from '../../task/index.ts'
+import type { Command, FilesProgress, OfferRecord, Outcome, OutputLogs, Pull } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventSources } from '../events/event-sources.ts'
@@ -22,6 +22,12 @@ import type { OfferJournal } from './offer-journal.ts'
 /** Runs commands: the guardian, or its replacement in a simulation. */
 export interface Executor {
   run(spec: ExecutionSpec, onOutput: OutputReader): Execution
+}
+
+/** The images of this machine's container engine. */
+export interface ContainerImages {
+  /** Pulls the image if it is missing. @returns its id. @throws CodedError `container.*` */
+  fetch(image: string, report: (pull: Pull) => void, signal: AbortSignal): Promise<string>
 }
 
 /** Runs the functions that the embedding program has registered at this node. */
@@ -75,6 +81,8 @@ export interface TaskFiles {
    * @param around the task inside which it runs, whose folder it then shares.
    */
   inFolder(record: OfferRecord, around: OfferRecord | undefined, command: Command): Command
+  /** What the command must be able to write: its copy, and the file with the state of its setup. */
+  foldersOf(record: OfferRecord): readonly string[]
   /**
    * Keeps what the command has made or changed until its submitter has it. Called when nothing of the command is left.
    * @param signal ends further tries, because the task may run elsewhere.
@@ -99,6 +107,7 @@ export interface ArtifactFolders {
 export const NO_FILES: TaskFiles = {
   bring: async () => [],
   inFolder: (_record, _around, command) => command,
+  foldersOf: () => [],
   collect: async () => undefined,
   leave: async () => undefined,
 }
@@ -106,6 +115,10 @@ export const NO_FILES: TaskFiles = {
 /** The parts of the node that all attempts share. */
 export interface WorkerContext {
   readonly executor: Executor
+  /** Absent in a simulation. */
+  readonly images?: ContainerImages | undefined
+  /** The last change to a command before it starts. @throws CodedError */
+  readonly confine?: (record: OfferRecord, spec: ExecutionSpec) => ExecutionSpec
   readonly functions: FunctionExecutor
   readonly devices: TaskDevices
   readonly reservations: { readonly hasWorkAhead: boolean }

@@ -5,7 +5,7 @@
  */
 
 import { createHash } from 'node:crypto'
-import { existsSync, lstatSync, readFileSync } from 'node:fs'
+import { appendFileSync, existsSync, lstatSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Command, FilesAlong } from '../../../task/index.ts'
 import { setupFileOf } from '../core/index.ts'
@@ -44,6 +44,13 @@ export function afterSetup(
     POPULI_SETUP_FILE: file,
   }
   return { ...command, argv: ['/bin/sh', '-c', SCRIPT, 'sh', ...command.argv], env }
+}
+
+/** Only a file that exists can be mounted into a container or sandbox. */
+export function existingSetupFile(folder: string): string {
+  const file = setupFileOf(folder)
+  appendFileSync(file, '')
+  return file
 }
 
 /** Also a link that leads nowhere. */

@@ -22,7 +22,7 @@ import {
 import type { FilesClient, Filled } from '../process/index.ts'
 import { askForFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
-import { afterSetup } from './setup.ts'
+import { afterSetup, existingSetupFile } from './setup.ts'
 
 /** After this time without a byte, the lease is released. The received data is kept for the next attempt. */
 const SILENCE_MS_MAX = 600_000
@@ -75,6 +75,13 @@ export class WorkerFiles implements TaskFiles {
     const along = filesOf(present((around ?? record).work, 'the work of what runs'))
     const inside = { ...command, env, cwd: join(root, along?.inside ?? ''), at_home: false }
     return around === undefined && along?.setup !== undefined ? afterSetup(inside, root, along.setup) : inside
+  }
+
+  foldersOf(record: OfferRecord): readonly string[] {
+    const root = this.folders.get(executionIdOf(record))?.folder
+    if (root === undefined) return []
+    const hasSetup = record.work !== undefined && filesOf(record.work)?.setup !== undefined
+    return hasSetup ? [root, existingSetupFile(root)] : [root]
   }
 
   async bring(

@@ -6,10 +6,12 @@ import { durationKind } from '../../../base/values/index.ts'
 import {
   addHardwareOptions,
   addRetriesOption,
+  type Cli,
   type CliIo,
   durationOption,
   envOption,
   optionOf,
+  refuseOlderNode,
   requestOf,
   type WorkOptions,
 } from '../../../cli/index.ts'
@@ -30,6 +32,11 @@ export function scheduleOf(io: CliIo, options: ScheduleOptions, words: readonly 
   const { argv, env, cwd, on, demand, timeoutMs } = requestOf(io, options, words)
   const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT, retries } = options
   return { argv, env, cwd, on, demand, timeoutMs, cron, zone, lateMs, retries }
+}
+
+/** @throws CodedError `control.older_node` */
+export function refuseScheduleForOlderNode(cli: Cli, { demand }: GivenSchedule): Promise<void> {
+  return refuseOlderNode(cli, { '--image': demand?.resources?.image }, '0.3')
 }
 
 export function addScheduleOptions(command: Command): Command {

@@ -32,7 +32,12 @@ import {
 } from '../spec.ts'
 import { firstAbsolutePath } from './absolute-paths.ts'
 import { outlookText, renderSchedule, renderSchedules, resultText, unheardText } from './render.ts'
-import { addScheduleOptions, type ScheduleOptions, scheduleOf } from './schedule-options.ts'
+import {
+  addScheduleOptions,
+  refuseScheduleForOlderNode,
+  type ScheduleOptions,
+  scheduleOf,
+} from './schedule-options.ts'
 
 const NUMBER_MAX = 2 ** 32
 
@@ -231,6 +236,7 @@ async function ask(
   request: ScheduleRequest,
   render: (schedule: ScheduleView) => string,
 ): Promise<ScheduleView> {
+  if ('settings' in request) await refuseScheduleForOlderNode(cli, request.settings)
   const view = await cli.clientOf(SCHEDULE_CALLS).schedules(request)
   const schedule = present(view.schedules[0], 'the schedule in the answer')
   const { noLeaderSinceUnixMs, unheardBy } = view

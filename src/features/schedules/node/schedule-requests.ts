@@ -230,6 +230,7 @@ export class ScheduleRequests {
       replaces: present?.number ?? 0,
       signed,
       ...(request.pauses && { pauses: true }),
+      ...(settings.demand?.resources?.image !== undefined && { needs: 'images' }),
     }
   }
 

@@ -54,11 +54,11 @@ export class WakeableBook {
 function withoutWork(record: NodeRecord): NodeRecord {
   const { id, version, features, wake_cards, capabilities, gpus, functions, path_names } = record
   const { remote_execute, remote_off, lending, fleet_role, provider } = record
-  const { nvidia_driver_version, cuda_driver_version, limit_obstacles, capacity } = record
+  const { nvidia_driver_version, cuda_driver_version, limit_obstacles, container_engine, capacity } = record
   return {
     ...{ id, version, features, wake_cards: wake_cards?.filter(isUsable), functions, path_names },
     ...{ remote_execute, remote_off, lending, fleet_role, provider },
-    ...{ nvidia_driver_version, cuda_driver_version, limit_obstacles, capacity },
+    ...{ nvidia_driver_version, cuda_driver_version, limit_obstacles, container_engine, capacity },
     last_seen_unix_ms: 0,
     capabilities: { cpu_cores: capabilities.cpu_cores, labels: capabilities.labels },
     gpus: gpus?.map(({ uuid, name, memory_mib, nvlink_group, compute, system_memory }) => {

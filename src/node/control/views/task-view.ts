@@ -81,6 +81,9 @@ const sentFolderSchema = z.object({
   unsaved: optional(z.object(filesCount)),
 })
 
+/** The worker fetches the image. `line` is the newest one of its container engine. */
+const pullSchema = z.object({ image: text, engine: text, line: text })
+
 /** How far the files have travelled: out to the worker, or home. */
 const filesMovedSchema = z.object({
   way: z.enum(['out', 'home']),
@@ -124,6 +127,7 @@ export const taskSchema = z.object({
   source: optional(z.enum(['worker', 'history', 'note'])),
   /** For people: the task, the retry or the members that it waits for. */
   waits: optional(text),
+  pull: optional(pullSchema),
   /** Why the task is bound to its node, as a code such as `named_node`. It then needs no lease authority, and does not move. */
   bound: optional(text),
   /** Since when the node of a bound task has been out of reach. */
@@ -259,6 +263,7 @@ export const runEventSchema = z.discriminatedUnion('type', [
   /** The files that are uploaded with the command, and those that are left out. */
   sentFolderSchema.extend({ type: z.literal('folder') }),
   filesMovedSchema.extend({ type: z.literal('files') }),
+  pullSchema.extend({ type: z.literal('pull') }),
   /** The command has read this many bytes of its standard input in all. */
   z.object({ type: z.literal('input'), readBytes: count }),
   /** The node has an older version, which passes no standard input to commands. */

@@ -7,6 +7,7 @@ import { type Colour, type Paint, printable } from '../../../../cli/render/index
 import type { Client } from '../../../../node/control/index.ts'
 import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
 import { unheardText } from '../render.ts'
+import { refuseScheduleForOlderNode } from '../schedule-options.ts'
 import type { WantedSchedule } from './read-mesh-file.ts'
 
 export interface ApplyOptions {
@@ -27,6 +28,7 @@ export async function apply(
   wanted: readonly WantedSchedule[],
   { yes = false, prune = false }: ApplyOptions,
 ): Promise<Applied> {
+  for (const { settings } of wanted) await refuseScheduleForOlderNode(cli, settings)
   const changes = await changesFor(cli.clientOf(SCHEDULE_CALLS), wanted, prune)
   const schedules = changes.map(differenceOf)
   if (!cli.json)

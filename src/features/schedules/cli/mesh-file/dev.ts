@@ -97,7 +97,8 @@ async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedS
   ).catch(() => true)
   if (fits) return { ...wanted, settings, paused: true }
   await cli.say(`populi: this machine cannot meet the demands of ${name}, so it runs here without them\n`)
-  const demand = { resources: { ...(resources.paths && { paths: resources.paths }) } }
+  const { paths, image } = resources
+  const demand = { resources: { ...(paths && { paths }), ...(image && { image }) } }
   return { ...wanted, settings: { ...settings, demand }, paused: true }
 }
 

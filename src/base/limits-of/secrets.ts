@@ -1,0 +1,2 @@
+/** The part of the limits about secrets. */
+export const SECRETS_LIMITS = {} as const
