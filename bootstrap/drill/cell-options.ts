@@ -1,5 +1,7 @@
 /** The options of a drill that plays a table of steps and faults. */
+
 import { parseArgs } from 'node:util'
+import type { EngineName } from '../containers/engine-lab.ts'
 import { DrillFailure } from './drill-failure.ts'
 import { USAGE } from './usage.ts'
 
@@ -22,6 +24,7 @@ export interface CellOptions<Step, Fault> {
   readonly lanes: number
   readonly ttlMs: number
   readonly seed: number
+  readonly engine?: EngineName | undefined
   readonly keep: boolean
   readonly json: boolean
 }

@@ -1,9 +1,12 @@
 /** One cell of the table: a task with one fault at one step of its life, and the facts about what happened. */
+
 import { join } from 'node:path'
 import type { LeaseView, TaskDetailView } from '../../src/node/control/index.ts'
+import { IMAGE } from '../containers/engine-lab.ts'
 import { outputAt, taskAt, whatIsLeft } from './after-task.ts'
 import type { Roles, Stage } from './drill-mesh.ts'
 import type { Fault } from './faults.ts'
+import { RunLimits } from './run-limits.ts'
 import type { Step } from './steps.ts'
 import { SubmissionProcess } from './submission-process.ts'
 import { type LifeOfExecution, TaskLife } from './task-life.ts'
@@ -36,6 +39,9 @@ export interface CellFacts {
   readonly leasesLeft: readonly LeaseView[]
   /** Nodes that ended without being told to. */
   readonly nodesEnded: readonly string[]
+  /** Processes that ran when they had to be over, or when the mesh had said so. */
+  readonly overdue?: readonly number[]
+  readonly isInContainer?: boolean
   readonly tookMs: number
 }
 
@@ -45,18 +51,31 @@ export interface Cell {
 }
 
 /** @throws DrillFailure when the step was not reached, or the mesh did not recover. */
-export async function runCell({ step, fault }: Cell, { mesh, ttlMs, folder }: Stage): Promise<CellFacts> {
+export async function runCell(
+  { step, fault }: Cell,
+  { mesh, ttlMs, folder, containers }: Stage,
+): Promise<CellFacts> {
   const roles = await mesh.whole()
   const startedAt = performance.now()
   const life = new TaskLife(join(folder, 'life'))
+  await containers?.lab.give(folder)
   const { submitter, worker } = roles
   const holder = roles[step.at]
   holder.holds.arm(step.hook)
   if (step.ends) life.finish()
-  const cli = new SubmissionProcess(step, submitter, worker.name, life)
+  const cli = new SubmissionProcess(
+    step,
+    submitter,
+    worker.name,
+    life,
+    containers && ['--image', IMAGE, '--path', 'drill'],
+  )
   try {
     await reachStep(step, roles, life, cli)
-    await fault.happens({ ...roles, ttlMs, release: () => holder.holds.release(step.hook) })
+    const limits = new RunLimits()
+    const { mustBeOver, wasUnguarded } = limits
+    const release = (): void => holder.holds.release(step.hook)
+    await fault.happens({ ...roles, ttlMs, containers, mustBeOver, wasUnguarded, release })
     life.finish()
     const withinMs = ttlMs * ENDS_WITHIN_TTLS + PATIENCE_MS
     let task: TaskDetailView | undefined
@@ -79,6 +98,8 @@ export async function runCell({ step, fault }: Cell, { mesh, ttlMs, folder }: St
       output: await outputAt(roles, cli.taskId),
       cli: { exitCode: cli.exitCode, results: cli.results },
       nodesEnded,
+      overdue: limits.overdue(life.executions(), task),
+      isInContainer: containers !== undefined,
       tookMs: Math.round(performance.now() - startedAt),
     }
   } finally {

@@ -2,6 +2,7 @@
 
 import { present } from '../../src/base/index.ts'
 import type { StatusView } from '../../src/node/control/index.ts'
+import type { EngineLab, EngineName } from '../containers/engine-lab.ts'
 import { formMesh } from '../demo/scenario.ts'
 import { DrillNode, homeOf } from './drill-node.ts'
 import { Machine } from './isolation.ts'
@@ -18,7 +19,16 @@ export interface Roles {
   readonly third: DrillNode
 }
 
+/** The tasks run in containers, and the nodes as the account of the lab. */
+export interface Containers {
+  readonly lab: EngineLab
+  readonly engine: EngineName
+  /** The nodes have it as the path `drill`. The lives of the commands are below it. */
+  readonly folder: string
+}
+
 interface MeshInit {
+  readonly containers?: Containers | undefined
   readonly folder: string
   readonly lane: number
   readonly ttlMs: number
@@ -32,6 +42,7 @@ interface MeshInit {
 /** Where a cell is played. */
 export interface Stage {
   readonly mesh: DrillMesh
+  readonly containers?: Containers | undefined
   readonly ttlMs: number
   /** No other cell uses it. */
   readonly folder: string
@@ -44,8 +55,13 @@ export class DrillMesh {
     this.nodes = nodes
   }
 
-  static async form({ folder, lane, ttlMs, isIsolated }: MeshInit): Promise<DrillMesh> {
+  static async form({ folder, lane, ttlMs, isIsolated, containers }: MeshInit): Promise<DrillMesh> {
     const env = {
+      ...containers?.lab.env,
+      ...(containers && {
+        POPULI_CONTAINERS_ENGINE: containers.engine,
+        POPULI_PATHS: `drill=${containers.folder}`,
+      }),
       POPULI_LEASE_TTL_MS: String(ttlMs),
       POPULI_LOG_LEVEL: 'debug',
     }
@@ -54,8 +70,9 @@ export class DrillMesh {
       const machine = isIsolated
         ? await Machine.make(lane, index + 2, `${folder}/${name}`, homeOf(folder, name))
         : undefined
-      nodes.push(new DrillNode(folder, name, env, machine))
+      nodes.push(new DrillNode(folder, name, env, machine, containers?.lab.prefix))
     }
+    await containers?.lab.give(folder)
     const mesh = new DrillMesh(nodes)
     await formMesh(
       first(nodes).node,

@@ -28,7 +28,13 @@ export class DrillNode {
   isUp = false
   private isStopped = false
 
-  constructor(folder: string, name: string, env: Readonly<Record<string, string>>, machine?: Machine) {
+  constructor(
+    folder: string,
+    name: string,
+    env: Readonly<Record<string, string>>,
+    machine?: Machine,
+    asAccount: readonly string[] = [],
+  ) {
     this.name = name
     this.machine = machine
     this.home = homeOf(folder, name)
@@ -36,7 +42,10 @@ export class DrillNode {
     const own = machine === undefined ? undefined : listen(machine)
     this.holds = new Holds(join(folder, `${name}.holds`))
     const held = { NODE_OPTIONS: `--import ${HOLD}`, POPULI_DRILL_HOLDS: this.holds.folder }
-    this.node = new DemoNode(folder, name, { ...env, ...held, ...own?.env }, own?.ports, machine?.prefix)
+    this.node = new DemoNode(folder, name, { ...env, ...held, ...own?.env }, own?.ports, [
+      ...(machine?.prefix ?? []),
+      ...asAccount,
+    ])
     this.control = controlClient(this.node.dataDir, SILENCE_MS_MAX)
   }
 
@@ -48,6 +57,7 @@ export class DrillNode {
   /** Resolves when the process has ended. */
   async end(signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     this.isUp = false
+    this.isStopped = false
     await this.node.end(signal)
   }
 

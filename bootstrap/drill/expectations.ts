@@ -53,6 +53,9 @@ const EXPECTED: Readonly<Record<string, string>> = {
   'worker cut off from everybody':                  'WSF    WS      WS      S       CW         WS    WS        W',
   'disk full at the submitter':                     'WSCF   WSCF    WSCF    WSCF    CW         WSC   WSC       W',
   'disk full at the worker':                        'WSF    WS      WS      WS      CW         WS    WS        W',
+  'kill -9 of the worker and its guardian':         'WSF    WS      WS      S       C          S     WS        W',
+  'engine frozen':                                  'W      W       W       W       C          W     W         W',
+  'engine frozen, and kill -STOP of the worker':    'S      S       S       S       C          SW    WS        W',
 }
 
 /** A detached task goes on whatever happens to its submitter. */

@@ -1,7 +1,7 @@
 /** The columns of the table: the faults, and how each is repaired. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { present } from '../../src/base/index.ts'
-import type { Roles } from './drill-mesh.ts'
+import type { Containers, Roles } from './drill-mesh.ts'
 import type { DrillNode } from './drill-node.ts'
 import type { Machine } from './isolation.ts'
 import { becomes } from './waiting.ts'
@@ -10,6 +10,12 @@ export interface FaultScene extends Roles {
   readonly ttlMs: number
   /** Lets the task continue from the step at which it was held. Has no effect on a dead or stopped process. */
   readonly release: () => void
+  /** With `--engine`. */
+  readonly containers?: Containers | undefined
+  /** An execution that had begun before the fault breaks a promise if it still runs now. */
+  readonly mustBeOver?: () => void
+  /** Until now nothing could end the command, so the mesh may have taken it for over too early ("Where P1 ends"). */
+  readonly wasUnguarded?: () => void
 }
 
 export interface Fault {
@@ -117,6 +123,37 @@ export const FAULTS: readonly Fault[] = [
   ),
   fault('disk full at the submitter', (scene) => fill(scene.submitter, scene), true),
   fault('disk full at the worker', (scene) => fill(scene.worker, scene), true),
+]
+
+async function frozen({ containers }: FaultScene, meanwhile: () => Promise<void>): Promise<void> {
+  const { lab, engine } = present(containers, 'the containers of the drill')
+  lab.freeze(engine)
+  await meanwhile().finally(() => lab.thaw())
+}
+
+/** For tasks in containers, which are no descendants of the guardian. */
+export const ENGINE_FAULTS: readonly Fault[] = [
+  fault('kill -9 of the worker and its guardian', async (scene) => {
+    // Neither may notice the death of the other.
+    scene.worker.stop()
+    scene.worker.killGuardian()
+    await crash(scene.worker, scene)
+    scene.wasUnguarded?.()
+    await sleep(RESTART_MS)
+    scene.mustBeOver?.()
+  }),
+  fault('engine frozen', (scene) =>
+    frozen(scene, async () => {
+      scene.release()
+      await sleep(scene.ttlMs * LONG)
+    }),
+  ),
+  fault('engine frozen, and kill -STOP of the worker', (scene) =>
+    frozen(scene, async () => {
+      await stall(scene.worker, scene)
+      scene.mustBeOver?.()
+    }),
+  ),
 ]
 
 function bothWays({ submitter, worker }: Roles): readonly Cut[] {

@@ -58,7 +58,9 @@ function unexpected(facts: CellFacts): readonly string[] {
     cancelled: 'C',
     failed: 'F',
   }
-  const expected = expectedOf(step, fault)
+  // A task with an image never moves to its submitter by itself. It is placed again.
+  const again = (ending: Ending): Ending => (ending === 'S' && facts.isInContainer ? 'W' : ending)
+  const expected = expectedOf(step, fault).map(again)
   const letter = letters[task?.state ?? '']
   if (letter !== undefined && expected.includes(letter)) return []
   return [`expected: ${expected.map(endingText).join(' or ')}`]
@@ -91,6 +93,7 @@ export function promisesBroken(
     task?.state === 'completed' && !isWhole(output) && !mayBeCut,
     'completed, but output of its last execution is missing',
   )
+  for (const pid of facts.overdue ?? []) found.push(`process ${pid} still ran when it had to be over`)
   say(leftovers.length > 0, `processes left: ${leftovers.join(' ')}`)
   for (const { leaseId, holder } of leasesLeft) found.push(`lease ${leaseId} of ${holder} is left`)
   say(

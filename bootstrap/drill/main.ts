@@ -1,13 +1,15 @@
 /** `npm run drill`: `options.ts` lists the options, and docs/internals/drills.md explains the drills. */
+
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { EngineLab, type EngineName } from '../containers/engine-lab.ts'
 import { drillAbsence } from './absence/run-absence.ts'
 import { type Cell, runCell } from './cell.ts'
 import type { CellOptions } from './cell-options.ts'
 import { drillCrowd } from './crowd.ts'
 import { DrillFailure } from './drill-failure.ts'
-import type { Stage } from './drill-mesh.ts'
+import type { Containers, Stage } from './drill-mesh.ts'
 import { readFacadeOptions } from './facade/options.ts'
 import { drillFacade } from './facade/run-facade.ts'
 import { playFilesCell } from './files/files-cell.ts'
@@ -42,6 +44,7 @@ async function drill<Step extends Row, Fault extends Row>(
   )
   await prepareWorld()
   const folder = await mkdtemp(join(tmpdir(), 'populi-drill-'))
+  const containers = options.engine && (await startEngine(options.engine, folder))
   const startedAt = performance.now()
   const verdicts = await runCells({
     cells,
@@ -50,8 +53,10 @@ async function drill<Step extends Row, Fault extends Row>(
     lanes: options.lanes,
     ttlMs: options.ttlMs,
     isIsolated: true,
+    containers,
     onVerdict: (verdict) => say(lineOf(verdict)),
   })
+  await containers?.lab.close()
   const failed = verdicts.filter(({ ok }) => !ok)
   const seconds = Math.round((performance.now() - startedAt) / 1000)
   say(`${verdicts.length} cells in ${seconds} s, ${failed.length} failed`)
@@ -59,6 +64,17 @@ async function drill<Step extends Row, Fault extends Row>(
   else await rm(folder, { recursive: true, force: true })
   if (options.json) process.stdout.write(`${JSON.stringify({ cells: verdicts.map(cellOf) })}\n`)
   return failed.length === 0 ? 0 : 1
+}
+
+async function startEngine(engine: EngineName, folder: string): Promise<Containers> {
+  try {
+    const lab = await EngineLab.open(true)
+    await lab.give(folder)
+    await lab.start(engine)
+    return { lab, engine, folder }
+  } catch (cause) {
+    throw new DrillFailure(`this machine refuses ${engine}: ${String(cause)}`, { cause })
+  }
 }
 
 function lineOf({ ok, step, fault, outcome, starts, turns, violations, tookMs, seed }: Verdict): string {

@@ -1,5 +1,7 @@
+import { ENGINES, labObstacle } from '../containers/engine-lab.ts'
 import { type CellOptions, readCells } from './cell-options.ts'
-import { FAULTS, type Fault } from './faults.ts'
+import { DrillFailure } from './drill-failure.ts'
+import { ENGINE_FAULTS, FAULTS, type Fault } from './faults.ts'
 import { STEPS, type Step } from './steps.ts'
 
 /** The default selection: each phase of a task's life, and each kind of fault. The others are variations of these. */
@@ -29,12 +31,31 @@ const USUAL_FAULTS: readonly string[] = [
   'disk full at the worker',
 ]
 
+const CONTAINER_STEPS: readonly string[] = ['offer taken, not started', 'output flowing', 'cancel arrived']
+const CONTAINER_FAULTS: readonly string[] = [
+  'kill -STOP of the worker',
+  ...ENGINE_FAULTS.map(({ name }) => name),
+]
+
 /** @param argv arguments after `tasks`. @throws DrillFailure when the options are invalid. */
 export function readOptions(argv: readonly string[]): CellOptions<Step, Fault> {
-  return readCells(argv, {
-    steps: STEPS,
-    faults: FAULTS,
-    usualSteps: USUAL_STEPS,
-    usualFaults: USUAL_FAULTS,
+  const at = argv.indexOf('--engine')
+  if (at < 0)
+    return readCells(argv, {
+      steps: STEPS,
+      faults: FAULTS,
+      usualSteps: USUAL_STEPS,
+      usualFaults: USUAL_FAULTS,
+    })
+  const engine = ENGINES.find((name) => name === argv[at + 1])
+  if (engine === undefined)
+    throw new DrillFailure(`--engine ${argv[at + 1] ?? ''}: expected ${ENGINES.join(' or ')}`)
+  const obstacle = labObstacle()
+  if (obstacle !== undefined) throw new DrillFailure(`--engine: ${obstacle}`)
+  const options = readCells(argv.toSpliced(at, 2), {
+    ...{ steps: STEPS, faults: [...FAULTS, ...ENGINE_FAULTS] },
+    ...{ usualSteps: CONTAINER_STEPS, usualFaults: CONTAINER_FAULTS },
   })
+  // All machines share the engine, and a fault of it would reach every mesh.
+  return { ...options, engine, lanes: 1 }
 }

@@ -1,7 +1,7 @@
 /** Runs cells one after another on a mesh, and several meshes in parallel. */
 import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { DrillMesh, type Stage } from './drill-mesh.ts'
+import { type Containers, DrillMesh, type Stage } from './drill-mesh.ts'
 import type { Verdict } from './judge.ts'
 
 /**
@@ -23,6 +23,7 @@ interface RunInit<Plan extends CellPlan> {
   readonly lanes: number
   readonly ttlMs: number
   readonly isIsolated: boolean
+  readonly containers?: Containers | undefined
   readonly onVerdict: (verdict: Verdict) => void
 }
 
@@ -78,7 +79,8 @@ class Lane<Plan extends CellPlan> {
   private async try(plan: Plan, folder: string): Promise<Verdict> {
     try {
       this.mesh ??= await this.form()
-      return await this.init.play(plan, { mesh: this.mesh, ttlMs: this.init.ttlMs, folder })
+      const { play, ttlMs, containers } = this.init
+      return await play(plan, { mesh: this.mesh, ttlMs, folder, containers })
     } catch (thrown) {
       // The state of this mesh is unknown, so the next turn gets a new one.
       await this.end()
@@ -87,11 +89,11 @@ class Lane<Plan extends CellPlan> {
   }
 
   private form(): Promise<DrillMesh> {
-    const { folder, ttlMs, isIsolated } = this.init
+    const { folder, ttlMs, isIsolated, containers } = this.init
     this.meshes += 1
     const own = join(folder, `mesh-${this.number}-${this.meshes}`)
     mkdirSync(own, { recursive: true })
-    return DrillMesh.form({ folder: own, lane: this.number, ttlMs, isIsolated })
+    return DrillMesh.form({ folder: own, lane: this.number, ttlMs, isIsolated, containers })
   }
 }
 

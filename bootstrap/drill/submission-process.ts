@@ -24,11 +24,21 @@ export class SubmissionProcess {
   private readonly isDetached: boolean
   private readonly children: ChildProcess[] = []
 
-  constructor(step: Step, node: DrillNode, on: string, life: TaskLife) {
+  constructor(step: Step, node: DrillNode, on: string, life: TaskLife, options: readonly string[] = []) {
     this.node = node
     this.isDetached = step.isDetached
     const variables = Object.entries(life.env).flatMap(([name, value]) => ['--env', `${name}=${value}`])
-    const work = ['--json', '--on', on, '--fallback', step.fallback, ...variables, '--', ...life.argv]
+    const work = [
+      '--json',
+      '--on',
+      on,
+      '--fallback',
+      step.fallback,
+      ...variables,
+      ...options,
+      '--',
+      ...life.argv,
+    ]
     if (step.isDetached) this.start(['submit', ...work])
     else this.follow(['run', ...work])
   }

@@ -14,7 +14,7 @@ const PADDING = '.'.repeat(2000)
  * resolution of 10 ms.
  */
 const scriptWith = (work: string): string => `
-life="$DRILL_LIFE/\${POPULI_FENCING_TOKEN:-0}.$$"
+life="$DRILL_LIFE/\${POPULI_FENCING_TOKEN:-0}.$$.$RANDOM"
 mark() { read -r up _ < /proc/uptime; echo "$1 $up" >> "$life"; }
 exec {quiet}<> <(:)
 mark start
@@ -77,7 +77,7 @@ export class TaskLife {
   }
 }
 
-/** @param name `token.pid` */
+/** @param name `token.pid.random`, because containers repeat their pids. */
 export function lifeOf(name: string, text: string): readonly LifeOfExecution[] {
   // KILL may have cut the last line.
   const lines = text.split('\n').slice(0, -1)

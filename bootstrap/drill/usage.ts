@@ -7,13 +7,14 @@ tasks: causes each fault at each step of a task's life. The default is 12 steps 
   --all         all steps with all faults
   --step S      only steps whose name contains S, with all faults; can be repeated
   --fault F     only faults whose name contains F, at all steps; can be repeated
+  --engine E    runs the task in a container of podman or docker, with one mesh at a time; adds faults of the engine; needs root
   --repeat N    runs of each combination (1)
   --lanes N     number of meshes that run in parallel (3)
   --ttl-ms N    TTL of the leases (3000); use a longer one on a busy machine
   --keep        keeps the logs of the nodes even if nothing failed
   --json        prints the result as one line of JSON; all other output goes to standard error
 
-files: causes each fault at each step of a folder that goes along with a task. Has the options above, and
+files: causes each fault at each step of a folder that goes along with a task. Has the options above except --engine, and
 
   --seed N      seed for the files, and for the one at which a transfer is interrupted (random)
 

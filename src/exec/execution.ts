@@ -28,6 +28,10 @@ export interface ExecutionSpec {
   /** What a container or sandbox must show of this machine, at unchanged paths. */
   readonly folders?: readonly TaskFolder[] | undefined
   readonly container?: ContainerSpec | undefined
+  /** The command is an engine's client for this container, which it either starts (`isOwn`) or enters. */
+  readonly client?: { readonly name: string; readonly isOwn: boolean } | undefined
+  /** See `containers/wrappers.ts`. */
+  readonly hasWrappers?: boolean | undefined
   /** The command gets only `env` and the marks: no variable of the node or of this machine. */
   readonly isIsolated?: boolean | undefined
 }
@@ -41,7 +45,15 @@ export interface TaskFolder {
 
 export interface ContainerSpec {
   readonly image: string
-  /** For a guest: no capabilities, no variables of this machine, and named paths that are read-only. */
+  /** The name could mean another image by now. */
+  readonly imageId?: string | undefined
+  /** The command joins the container of this execution. */
+  readonly inside?: ExecutionId | undefined
+  /** By uuid. */
+  readonly gpus?: readonly string[] | undefined
+  /** The variables that the engine must not store. */
+  readonly secretNames?: readonly string[] | undefined
+  /** For a guest: no capabilities, and named paths that are read-only. */
   readonly isConfined?: boolean | undefined
 }
 
@@ -127,6 +139,8 @@ export interface ExecutionEnd {
   /** The kernel killed a process for lack of memory. This is known only of commands with limits. */
   readonly shortage?: MemoryShortage
   readonly usage?: CommandUsage
+  /** The guardian has seen processes of the container, so it would also see one that is left. */
+  readonly sawContainer?: boolean
   /** Return value of a function, as JSON text. */
   readonly valueJson?: string
 }

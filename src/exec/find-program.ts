@@ -3,7 +3,7 @@ import { dirname, join, resolve } from 'node:path'
 import { SystemCallError } from '../os/native/index.ts'
 
 /** The search path of the C library when `PATH` is not set. */
-const USUAL_PATH = '/bin:/usr/bin'
+export const USUAL_PATH = '/bin:/usr/bin'
 
 /**
  * Finds the file of a program as execvp(3) does, from the command's own directory and with its own `PATH`.

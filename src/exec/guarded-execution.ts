@@ -25,6 +25,7 @@ import {
   type ProcessInfo,
   sendSignal,
 } from '../os/index.ts'
+import type { CommandContainers } from './containers/guardian-side.ts'
 import type { ExecutionDeadline, LeftProcess } from './execution.ts'
 import { InputPump } from './input-pump.ts'
 import { interruptGroup } from './interrupt.ts'
@@ -39,6 +40,8 @@ import type { SpawnedCommand } from './spawn-command.ts'
 export const LOOK_MS = 50
 
 const SAVING_POLL_MS = 10
+/** How long before KILL an engine is told to stop the containers that a command has started. */
+const ENGINE_LEAD_MS = 750
 
 type EndCause = Exclude<EndedEvent['cause'], 'spawn-failed'>
 
@@ -47,6 +50,7 @@ interface ExecutionParts {
   readonly send: (event: GuardianEvent) => void
   /** See `ProcessCriteria.ownerOfOrphan`. */
   readonly ownerOfOrphan: (orphan: ProcessInfo) => OrphanOwner
+  readonly containers: CommandContainers
 }
 
 interface Interruption {
@@ -58,6 +62,7 @@ interface Interruption {
 
 export class GuardedExecution {
   readonly quiet: Promise<boolean>
+  readonly containers: CommandContainers
   private readonly resolveQuiet: (quiet: boolean) => void
   private readonly command: RunCommand
   private readonly leader: ProcessIdentity
@@ -81,10 +86,11 @@ export class GuardedExecution {
   constructor(
     command: RunCommand,
     { exited, output, input, terminal, identity, controlGroup }: SpawnedCommand,
-    { clock, send, ownerOfOrphan }: ExecutionParts,
+    { clock, send, ownerOfOrphan, containers }: ExecutionParts,
   ) {
     const { executionId } = command
     this.command = command
+    this.containers = containers
     this.leader = identity
     this.input = input
     this.terminal = terminal
@@ -98,6 +104,7 @@ export class GuardedExecution {
       leader: identity,
       marker,
       controlGroup,
+      mounts: containers.mounts,
       groupOutlivesLeader: true,
       isNew: true,
       ownerOfOrphan,
@@ -121,6 +128,8 @@ export class GuardedExecution {
     if (now >= this.deadline.killAt) this.kill('deadline')
     else if (now >= this.deadline.termAt) void this.stop('deadline')
     else if (now >= (this.interruption?.until ?? Number.POSITIVE_INFINITY)) this.endInterrupted()
+    if (this.cause !== undefined && now >= this.deadline.killAt - ENGINE_LEAD_MS)
+      this.containers.stopStarted()
     const { nice } = this.command
     if (nice !== undefined && this.cause === undefined)
       this.isSessionLowered ||= lowerSession(this.leader.pid, nice)
@@ -195,9 +204,14 @@ export class GuardedExecution {
     this.cause ??= cause
     if (this.killing) return
     this.killing = true
+    const isClosed = this.containers.closeGate()
+    // A look from before that may have missed a container that was just starting.
+    const first = this.command.client === undefined ? seen : undefined
     // An error of this search (for example, no file descriptor left) is deliberately not caught: guessing could report
     // a false quiet. The guardian ends instead, and the node takes over.
-    void endProcesses(this.search, seen).then(this.resolveQuiet)
+    void endProcesses(this.search, first).then(async (isQuiet) =>
+      this.resolveQuiet((await this.containers.endStarted()) && isQuiet && isClosed),
+    )
   }
 
   /** Resolves to the last event of this execution, when no other can follow. */
@@ -226,6 +240,7 @@ export class GuardedExecution {
       ...(left.length > 0 && { left }),
       ...(remaining.length > 0 && { remaining }),
       ...(shortage !== undefined && { shortage }),
+      ...(this.containers.wasSeen && { sawContainer: true }),
       ...this.exit,
     }
   }
@@ -241,7 +256,9 @@ export class GuardedExecution {
     const { found } = await this.search.look()
     // A shell with a terminal ignores TERM, and each of its jobs has a group of its own.
     const hasTerminal = this.terminal !== undefined
-    const groups = hasTerminal ? new Set(found.map(({ group }) => group)) : [this.leader.pid]
+    const inner = this.containers.groupsIn(found)
+    const outer = hasTerminal ? new Set(found.map(({ group }) => group)) : [this.leader.pid]
+    const groups = inner.length > 0 ? inner : outer
     for (const group of groups) {
       sendSignal(-group, hasTerminal ? 'SIGHUP' : 'SIGTERM')
       // A stopped process handles a signal only after it continues.
@@ -251,7 +268,8 @@ export class GuardedExecution {
 
   private async sendInterrupt(interruption: Interruption): Promise<void> {
     const { found } = await this.search.look()
-    if (this.cause === undefined) interruption.handlers = interruptGroup(this.leader.pid, found)
+    const [group = this.leader.pid] = this.containers.groupsIn(found)
+    if (this.cause === undefined) interruption.handlers = interruptGroup(group, found)
   }
 
   private endInterrupted(): void {

@@ -44,7 +44,7 @@ interface GuardianClientInit {
  */
 export class GuardianClient {
   private readonly init: GuardianClientInit
-  private readonly directory: string
+  readonly directory: string
   readonly nodeGuard = new NodeGuard((command) => this.tellNodeGuard(command))
   private readonly executions = new Map<ExecutionId, TrackedExecution>()
   private phase: 'new' | 'started' | 'stopping' = 'new'
@@ -73,8 +73,14 @@ export class GuardianClient {
     assertSupportedSystem()
     const { logger, delegated } = this.init
     const journal = new ExecutionJournal(this.directory)
-    this.leftoversInit = { journal, owner: ownerOf(this.directory), logger, delegated }
-    const leftovers = await endLeftovers(this.leftoversInit, [])
+    this.leftoversInit = {
+      journal,
+      directory: this.directory,
+      owner: ownerOf(this.directory),
+      logger,
+      delegated,
+    }
+    const leftovers = await endLeftovers(this.leftoversInit, undefined)
     for (const leftover of leftovers)
       logger.warn(
         { executionId: leftover.executionId, quiet: leftover.quiet },
@@ -106,6 +112,11 @@ export class GuardianClient {
     const { guardian } = this
     this.guardian = undefined
     await guardian?.stop()
+  }
+
+  /** The owner's mark, which is known from `start` on. */
+  get owner(): string {
+    return present(this.leftoversInit, 'the owner of the directory').owner
   }
 
   /** Pid of the running guardian. */

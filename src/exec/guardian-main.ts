@@ -30,6 +30,7 @@ const openLibrary = (): CLibrary => {
   return library
 }
 const guardian = new Guardian({
+  directory,
   // If the node has already died, the parent is another process that adopts orphans. That process must never be killed.
   node: process.ppid === nodePid ? readProcess(nodePid) : undefined,
   journal: new ExecutionJournal(directory),

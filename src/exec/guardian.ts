@@ -8,8 +8,11 @@ import {
 } from '../base/index.ts'
 import { isAlive, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
 import type { CommandStarter } from './command-starter.ts'
+import { CommandContainers, guardianCall, isMonitor } from './containers/guardian-side.ts'
+import { StartedContainers, wrappersFolder } from './containers/wrappers.ts'
 import { GuardedExecution, LOOK_MS } from './guarded-execution.ts'
 import type { ExecutionJournal } from './journal.ts'
+import { marksOf, ownOwner } from './markers.ts'
 import type { GuardianCommand, GuardianEvent, RunCommand } from './protocol.ts'
 import type { OrphanOwner } from './quiet.ts'
 import { type SpawnedCommand, spawnCommand } from './spawn-command.ts'
@@ -24,6 +27,7 @@ const RECORD_AFTER_MS = 5
 interface GuardianInit {
   /** `undefined` when the node had ended before the guardian could read its identity. */
   readonly node: ProcessIdentity | undefined
+  readonly directory: string
   readonly journal: ExecutionJournal
   readonly start: CommandStarter
   /** See `Delegation.folder`. */
@@ -41,6 +45,7 @@ export class Guardian {
    * carries no mark, and must not be taken for a process of another execution.
    */
   private readonly lingering = new Set<GuardedExecution>()
+  private readonly started: StartedContainers
   private looking: NodeJS.Timeout | undefined
   private leaving = false
   /**
@@ -50,6 +55,8 @@ export class Guardian {
 
   constructor(init: GuardianInit) {
     this.init = init
+    const env = { ...process.env, ...marksOf(ownOwner(), 'engine' as ExecutionId) }
+    this.started = new StartedContainers(init.directory, ownOwner(), guardianCall(init.start, env))
   }
 
   /** A command about an execution that has already ended has no effect. */
@@ -101,7 +108,9 @@ export class Guardian {
       return
     }
     try {
-      void this.guard(command, spawnCommand(command, this.init.start, this.init.delegated))
+      const { start, delegated, directory } = this.init
+      const wrapped = command.hasWrappers ? { ...command, wrappers: wrappersFolder(directory) } : command
+      void this.guard(command, spawnCommand(wrapped, start, delegated))
     } catch (thrown) {
       const error = toCodedError(thrown).toShape()
       this.init.send({ kind: 'ended', executionId, cause: 'spawn-failed', quiet: true, error })
@@ -110,9 +119,10 @@ export class Guardian {
 
   private async guard(command: RunCommand, spawned: SpawnedCommand): Promise<void> {
     const { executionId } = command
-    const { journal, clock, send } = this.init
+    const { journal, clock, send, directory } = this.init
     const ownerOfOrphan = (orphan: ProcessInfo): OrphanOwner => this.ownerOfOrphan(orphan, executionId)
-    const execution = new GuardedExecution(command, spawned, { clock, send, ownerOfOrphan })
+    const containers = new CommandContainers(command, directory, this.started)
+    const execution = new GuardedExecution(command, spawned, { clock, send, ownerOfOrphan, containers })
     let isRecorded = false
     const record = setTimeout(() => {
       isRecorded = true
@@ -146,6 +156,8 @@ export class Guardian {
 
   /** Says whether an orphan belongs to this execution: only if it can belong to no other. */
   private ownerOfOrphan(orphan: ProcessInfo, executionId: ExecutionId): OrphanOwner {
+    if (isMonitor(orphan) && [...this.executions.values()].some(({ containers }) => containers.exist))
+      return 'strange'
     const others = [...this.executions].flatMap(([id, other]) => (id === executionId ? [] : other))
     const claims = [...others, ...this.lingering].map((other) => other.claims(orphan))
     if (claims.includes('ours')) return 'strange'

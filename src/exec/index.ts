@@ -8,9 +8,11 @@
  *     (TrackedExecution per command)                                  (ProcessSearch, InputPump, OutputPump, ExecutionJournal)
  *
  * A command also has a `CommandGroup`, if `delegation.ts` has found a control group.
+ * `containers/` runs commands in containers, and ends those that commands start themselves.
  * `functions/` runs the functions that a program registered at its node.
  */
 export { commandDefaults } from './command-defaults.ts'
+export { Containers } from './containers/containers.ts'
 export { claimDelegation, type Delegation, NO_DELEGATION } from './delegation.ts'
 export {
   type CommandUsage,
@@ -35,5 +37,6 @@ export {
 } from './functions/index.ts'
 export { GuardianClient } from './guardian-client.ts'
 export type { Leftover } from './leftovers.ts'
+export { executionOfProcess } from './markers.ts'
 export type { ProcessOwner } from './process-owner.ts'
 export type { TerminalStart, WindowSize } from './pseudo-terminal.ts'

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { realpathSync } from 'node:fs'
 import { type ExecutionId, isSecretVariable } from '../base/index.ts'
-import { folderIdentity } from '../os/index.ts'
+import { environmentOf, folderIdentity } from '../os/index.ts'
 
 /**
  * Marks in the environment. A process inherits them, whatever session or group it moves to and whichever process adopts
@@ -64,6 +64,18 @@ export function guardianEnvironment(node: NodeJS.ProcessEnv, owner: string): Nod
       !ALLOCATOR_SETTINGS.includes(`${name}=${value}`),
   )
   return { ...Object.fromEntries(kept), ...KEEP_ENVIRONMENT, [EXECUTION_OWNER]: owner }
+}
+
+/** What a command gets even if it inherits nothing. */
+export function marksOf(owner: string, executionId: ExecutionId): Readonly<Record<string, string>> {
+  return { ...KEEP_ENVIRONMENT, [EXECUTION_ID]: executionId, [EXECUTION_OWNER]: owner }
+}
+
+/** The owner's mark of this process, which must be a guardian. */
+export const ownOwner = (): string => process.env[EXECUTION_OWNER] ?? ''
+
+export function executionOfProcess(pid: number): string | undefined {
+  return environmentOf(pid, EXECUTION_MARK)?.[0]?.slice(EXECUTION_MARK.length)
 }
 
 /**

@@ -45,6 +45,8 @@ const runSchema = z.strictObject({
   input: z.literal(true).optional(),
   terminal: windowSchema.extend({ streams: z.array(z.enum(['stdin', 'stdout', 'stderr'])) }).optional(),
   nice: z.int().optional(),
+  client: z.strictObject({ name: z.string().regex(/^[\w-]+$/), isOwn: z.boolean() }).optional(),
+  hasWrappers: z.literal(true).optional(),
   /** It inherits no variable of the guardian. */
   isIsolated: z.literal(true).optional(),
   limits: z
@@ -135,6 +137,7 @@ const endedSchema = z.strictObject({
     .optional(),
   error: errorShapeSchema.optional(),
   shortage: z.enum(['limit', 'machine']).optional(),
+  sawContainer: z.literal(true).optional(),
   usage: z.strictObject({ cpuMs: z.int(), peakMemoryMib: z.int().optional() }).optional(),
 })
 

@@ -7,6 +7,7 @@
  *   - is in the group or session that the command was started with,
  *   - carries the execution's mark in its environment (inherited across fork, exec, setsid and adoption),
  *   - is in the control group of the command, if it has one,
+ *   - has the gate of the command's container among its mounts (`containers/places.ts`),
  *   - descends from a process that belongs to it (and may have cleared its environment),
  *   - was found to belong to it earlier, or
  *   - is an orphan that the guardian has adopted, and can belong to no other execution (`ProcessCriteria.ownerOfOrphan`).
@@ -30,7 +31,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises'
 import { assert, LIMITS } from '../base/index.ts'
-import { isProtected, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
+import { hasMount, isProtected, type ProcessIdentity, type ProcessInfo, sendSignal } from '../os/index.ts'
 import type { CommandGroup } from './command-group.ts'
 import { type ProcessTable, takeProcessTable } from './process-table.ts'
 
@@ -46,6 +47,8 @@ export interface ProcessCriteria {
    */
   readonly groupOutlivesLeader: boolean
   readonly controlGroup?: CommandGroup | undefined
+  /** See `gateMarkOf`. */
+  readonly mounts?: readonly string[]
   /** Processes that an earlier search found and could not end. */
   readonly known?: readonly ProcessIdentity[]
   /** The caller has just started the leader, which makes the first searches cheaper. */
@@ -126,11 +129,11 @@ export class ProcessSearch {
   }
 
   private isOurs(info: ProcessInfo, table: ProcessTable): boolean {
-    const { leader, marker, controlGroup } = this.criteria
+    const { leader, marker, controlGroup, mounts = [] } = this.criteria
     if (leader !== undefined && info.startTicks < leader.startTicks) return false
     if (this.knows(info) || controlGroup?.holds(info.pid) === true) return true
     if (this.groupIsOurs && (info.group === leader?.pid || info.session === leader?.pid)) return true
-    return info.alive && table.carries(info.pid, marker)
+    return info.alive && (table.carries(info.pid, marker) || mounts.some((mark) => hasMount(info.pid, mark)))
   }
 
   /** Children of this process that carry no mark and are young enough to belong to the execution. */

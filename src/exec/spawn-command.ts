@@ -1,13 +1,16 @@
 import { accessSync, constants } from 'node:fs'
-import { resolve } from 'node:path'
+import { join, resolve } from 'node:path'
 import { CodedError, present } from '../base/index.ts'
 import { type ProcessIdentity, readProcess } from '../os/index.ts'
 import { CommandGroup } from './command-group.ts'
 import type { CommandStarter, StartedCommand } from './command-starter.ts'
 import type { CommandLimits } from './execution.ts'
-import { findProgram, isFile, isFolder, placeOf } from './find-program.ts'
+import { findProgram, isFile, isFolder, placeOf, USUAL_PATH } from './find-program.ts'
 import { commandEnvironment } from './markers.ts'
-import type { RunCommand } from './protocol.ts'
+import type { RunCommand as Message } from './protocol.ts'
+
+/** `wrappers` is a folder that comes first in `PATH`. */
+type RunCommand = Message & { readonly wrappers?: string }
 
 /** Each read of `process.env` asks the C library, and the guardian never changes it. */
 const OWN_ENVIRONMENT = { ...process.env }
@@ -90,13 +93,24 @@ function startLimited(
 }
 
 function startProgram(command: RunCommand, start: CommandStarter): StartedCommand {
-  const { argv, cwd, terminal, nice } = command
+  const { argv, cwd, terminal, nice, wrappers } = command
   const fed = command.fed || command.input === true
   const env = commandEnvironment(OWN_ENVIRONMENT, command.env, command.executionId, command.isIsolated)
   let path: string | undefined
   try {
     path = findProgram(argv[0], env.PATH, cwd)
-    return start({ path, argv, env, cwd, fed, terminal, nice })
+    if (wrappers === undefined) return start({ path, argv, env, cwd, fed, terminal, nice })
+    const wrapper = join(wrappers, argv[0])
+    if (!argv[0].includes('/') && isFile(wrapper)) path = wrapper
+    return start({
+      path,
+      argv,
+      env: { ...env, PATH: `${wrappers}:${env['PATH'] ?? USUAL_PATH}` },
+      cwd,
+      fed,
+      terminal,
+      nice,
+    })
   } catch (thrown) {
     const code = thrown instanceof Error && 'code' in thrown ? thrown.code : undefined
     const isThere = path !== undefined && isFile(resolve(cwd ?? '.', path))

@@ -108,7 +108,8 @@ export class TrackedExecution implements FedExecution {
 
   /** Gives the command to the guardian. */
   submit(): void {
-    const { executionId, argv, cwd, env, input, terminal, limits, nice, isIsolated } = this.init.spec
+    const { executionId, argv, cwd, env, input, terminal, limits, nice, isIsolated, client, hasWrappers } =
+      this.init.spec
     const [program, ...args] = argv
     try {
       const { deadline, init } = this
@@ -126,6 +127,8 @@ export class TrackedExecution implements FedExecution {
         ...(limits && { limits }),
         ...(nice !== undefined && { nice }),
         ...(isIsolated && { isIsolated }),
+        ...(client && { client }),
+        ...(hasWrappers && { hasWrappers }),
       })
       this.isGuarded = true
     } catch (thrown) {
@@ -166,6 +169,7 @@ export class TrackedExecution implements FedExecution {
     error,
     shortage,
     usage,
+    sawContainer,
   }: EndedEvent): void {
     this.finish({
       ...{ exitCode, signal, cause, quiet, processes },
@@ -174,6 +178,7 @@ export class TrackedExecution implements FedExecution {
       ...(error === undefined ? {} : { error }),
       ...(shortage === undefined ? {} : { shortage }),
       ...(usage === undefined ? {} : { usage }),
+      ...(sawContainer && { sawContainer }),
     })
   }
 

@@ -4,8 +4,14 @@
  */
 
 import { join } from 'node:path'
-import { CodedError, toCodedError } from '../base/index.ts'
-import { commandDefaults, type Delegation, FunctionRegistry, GuardianClient } from '../exec/index.ts'
+import { toCodedError } from '../base/index.ts'
+import {
+  Containers,
+  commandDefaults,
+  type Delegation,
+  FunctionRegistry,
+  GuardianClient,
+} from '../exec/index.ts'
 import { DriverClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
 import { DeviceWatch } from './devices/device-watch.ts'
@@ -29,6 +35,7 @@ export interface ExecutionParts {
   /** The machine's fields in this node's record. */
   readonly machineFields: () => ReturnType<MachineRecord['fields']>
   readonly executor: ProvenExecutor
+  readonly containers: Containers
   readonly images: ContainerImages
   readonly meter: MachineMeter
   /** The functions of the program that embeds the node. */
@@ -39,13 +46,20 @@ export interface ExecutionParts {
 export function createExecutionParts(init: OpenedNode, delegation: Delegation): ExecutionParts {
   const { config, clock, scheduler, events, identity } = init
   const execLogger = init.logger.child({ room: 'exec' })
+  const defaults = commandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd })
   const guardian = new GuardianClient({
     directory: join(init.dataDir, 'exec'),
     logger: execLogger,
     delegated: delegation.folder,
     stopGraceMs: config.stopGraceMs,
-    commandDefaults: commandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd }),
+    commandDefaults: defaults,
     nice: config.commandsNice,
+  })
+  const containers = new Containers({
+    guardian,
+    setting: config.containerEngine,
+    env: defaults.env,
+    logger: execLogger,
   })
   const logger = init.logger.child({ room: 'gpu' })
   const { meta } = init.stores
@@ -73,19 +87,21 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
   })
   const machine = new MachineRecord(config)
   const metered = new MeteredExecutor({
-    executor: guardian,
+    executor: containers,
     scheduler,
     gpuMibOf: (pids) => gpus.memoryMibOf(pids),
   })
   return {
     guardian,
-    images: { fetch: () => Promise.reject(new CodedError('internal', { reason: 'no container engine' })) },
+    containers,
+    images: containers.images,
     meter: systemMeter(config, scheduler, metered),
     devices,
     gpus,
     machineFields: () => ({
       ...machine.fields(gpus.facts, clock.wall()),
       limit_obstacles: delegation.obstacles,
+      container_engine: containers.engine?.name,
     }),
     executor: new ProvenExecutor(metered, devices, PROOF_MS),
     functions: new FunctionRegistry({ guardian, clock, logger: execLogger }),

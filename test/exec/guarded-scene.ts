@@ -2,8 +2,11 @@
 import { expect, onTestFinished } from 'vitest'
 import { bootMs } from '../../src/base/index.ts'
 import { openStarter } from '../../src/exec/command-starter.ts'
+import { CommandContainers } from '../../src/exec/containers/guardian-side.ts'
+import { StartedContainers } from '../../src/exec/containers/wrappers.ts'
 import { NO_DEADLINE } from '../../src/exec/execution.ts'
 import { GuardedExecution } from '../../src/exec/guarded-execution.ts'
+import type { RunCommand } from '../../src/exec/protocol.ts'
 import { creditOf, type EndedEvent } from '../../src/exec/protocol.ts'
 import { spawnCommand } from '../../src/exec/spawn-command.ts'
 import { shell, specOf } from './world.ts'
@@ -21,6 +24,13 @@ interface Scene {
 
 const start = openStarter((message) => expect.unreachable(message))
 
+export const noContainers = (command: RunCommand) =>
+  new CommandContainers(
+    command,
+    '/nowhere',
+    new StartedContainers('/nowhere', '', () => expect.unreachable('no engine')),
+  )
+
 export function begin(script: string, deadline = NO_DEADLINE): Scene {
   let now = 0
   let asked = 0
@@ -29,6 +39,7 @@ export function begin(script: string, deadline = NO_DEADLINE): Scene {
   const command = { kind: 'run', executionId, argv, env: {}, deadline, fed: false } as const
   const spawned = spawnCommand({ ...command, argv: [...argv] }, start)
   const execution = new GuardedExecution({ ...command, argv: [...argv] }, spawned, {
+    containers: noContainers({ ...command, argv: [...argv] }),
     clock: {
       now: () => {
         asked += 1

@@ -10,6 +10,7 @@ import { OutputPump } from '../../src/exec/output-pump.ts'
 import { creditOf, type RunCommand } from '../../src/exec/protocol.ts'
 import { TrackedExecution } from '../../src/exec/tracked-execution.ts'
 import { readProcess } from '../../src/os/linux/processes.ts'
+import { noContainers } from './guarded-scene.ts'
 import {
   clock,
   program,
@@ -96,7 +97,7 @@ describe('output', () => {
     const execution = new GuardedExecution(
       command,
       { pid: identity.pid, exited, output, input: undefined, identity },
-      { clock, send: () => undefined, ownerOfOrphan: () => 'strange' },
+      { clock, send: () => undefined, ownerOfOrphan: () => 'strange', containers: noContainers(command) },
     )
     stdout.write(Buffer.alloc(LIMITS.execWindowBytesMax))
     await until(() => stdout.isPaused())

@@ -1,4 +1,59 @@
-import type { ErrorEntry } from '../error-entry.ts'
+import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about containers. */
-export const CONTAINER_ERRORS = {} as const satisfies Record<string, ErrorEntry>
+export const CONTAINER_ERRORS = {
+  'container.no_engine': entry(
+    'the worker has neither podman nor Docker',
+    503,
+    126,
+    'install one there, such as with `sudo apt install podman`',
+  ),
+  'container.engine_failed': entry(
+    '{engine} does not work on the worker: {said}',
+    503,
+    126,
+    'type `{engine} info` there, as the account of the node',
+  ),
+  'container.no_image': entry(
+    'the image {image} does not exist, or needs a login: {said}',
+    404,
+    126,
+    'check its name and tag; for a private image, type `{engine} login {registry}` on the worker',
+  ),
+  'container.pull_failed': entry(
+    '{engine} could not fetch {image}: {said}',
+    502,
+    126,
+    'type `{engine} pull {image}` on the worker to see more',
+  ),
+  'container.no_cdi_name': entry(
+    'podman does not know the GPU {gpu}, because no CDI file names it',
+    503,
+    126,
+    "install NVIDIA's container toolkit on the worker, and type `sudo nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml` there",
+  ),
+  'container.no_gpu_driver': entry(
+    "Docker cannot give GPUs to a container, because NVIDIA's container toolkit is missing",
+    503,
+    126,
+    'install the package nvidia-container-toolkit on the worker, and type `sudo systemctl restart docker` there',
+  ),
+  'container.no_limits': entry(
+    '{engine} cannot enforce the limits of the task on the worker: {said}',
+    501,
+    126,
+    'submit it without `--max-memory` and `--max-cores`, or use `populi service install` on a worker with version 2 of control groups',
+  ),
+  'container.not_started': entry(
+    '{engine} could not start a container of {image}: {said}',
+    500,
+    126,
+    'type `{engine} run --rm --init --network=host {image} true` on the worker to check the engine',
+  ),
+  'container.no_program': entry(
+    'the image {image} has no program {program}',
+    400,
+    127,
+    'name a program of the image or of the folder; `setup`, secrets and variables of several lines need /bin/sh in the image',
+  ),
+} as const satisfies Record<string, ErrorEntry>

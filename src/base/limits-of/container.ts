@@ -4,4 +4,18 @@ export const CONTAINER_LIMITS = {
   imageNameCharsMax: 512,
   /** A line of a container engine that is shown as progress or in an error. The rest is cut off. */
   engineLineCharsMax: 400,
+  /** Layers whose progress is added up during a pull. Engines mount at most 128. Further ones are not counted. */
+  imageLayersMax: 256,
+  /** Time for which a pull may show no progress. Podman says nothing while it unpacks a layer, which takes minutes on a slow disk. After it, the task fails. */
+  pullSilenceMsMax: 1_800_000,
+  /** Time for an engine to find an image or create a container, which may wait for a layer of another pull. After it, the task fails. */
+  enginePrepareMsMax: 300_000,
+  /** Time for an engine to answer while a container is ended. After it, the node tries again in the background. */
+  engineEndMsMax: 10_000,
+  /** Time between two tries to remove containers while the engine does not answer. */
+  engineRetryMsMin: 15_000,
+  /** Output of one call of an engine, enough for the ids of 15,000 containers. With more, the call counts as failed. */
+  engineOutputBytesMax: 1_048_576,
+  /** A line in the file of variables for an engine, which reads at most 64 KiB. A longer variable goes through a pipe. */
+  envFileLineBytesMax: 60_000,
 } as const

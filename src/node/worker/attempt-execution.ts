@@ -1,6 +1,6 @@
 /** The single execution that an attempt can have, from the last check before the start to the outcome. */
 
-import { CodedError, type Logger, present } from '../../base/index.ts'
+import { CodedError, type Logger, present, toCodedError } from '../../base/index.ts'
 import { pathVariable, withPath } from '../../base/values/index.ts'
 import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader } from '../../exec/index.ts'
 import type { Pull } from '../../task/index.ts'
@@ -20,7 +20,14 @@ import type { AttemptInput } from './attempt-input.ts'
 import type { AttemptLeases } from './attempt-leases.ts'
 import type { AttemptOutput } from './attempt-output.ts'
 import type { AttemptWatch } from './attempt-watch.ts'
-import { commandSpec, executionIdOf, functionSpec, outcomeOf, overruledNotes } from './execution-spec.ts'
+import {
+  commandSpec,
+  errorText,
+  executionIdOf,
+  functionSpec,
+  outcomeOf,
+  overruledNotes,
+} from './execution-spec.ts'
 import type { GroupSeat } from './group-seat.ts'
 import type { WorkerContext } from './worker-context.ts'
 
@@ -44,6 +51,9 @@ interface AttemptExecutionInit {
 export class AttemptExecution {
   private readonly init: AttemptExecutionInit
   private execution: Execution | undefined
+  /** Present while the image is being fetched. */
+  private fetching: AbortController | undefined
+  private imageId: string | undefined
   private seat: GroupSeat | undefined
   private started: Promise<void> = Promise.resolve()
   /** Lines for the user, which precede the output of the command. */
@@ -74,11 +84,44 @@ export class AttemptExecution {
     if (lost !== undefined) return this.notStarted(lost, 'the offer came too late: its lease is nearly over')
     if (record.work !== undefined && isMember(record.work))
       this.seat = present(context.groups, 'the groups of a worker').take(record, this.init.stop)
-    if (this.files === undefined) return this.launchInTurn(record)
+    if (this.files === undefined) return this.fetchImage(record)
     this.files.bring(
-      () => this.launchInTurn(record),
+      () => this.fetchImage(record),
       ({ message, code }, isAboutTheTask) =>
         this.notStarted(isAboutTheTask ? 'spawn-failed' : 'files-missing', message, code),
+    )
+  }
+
+  /** The lease is renewed meanwhile, and nothing of the task runs. */
+  private fetchImage(record: OfferRecord): void {
+    const image = record.resources?.image
+    if (image === undefined) return this.launchInTurn(record)
+    const { context, onPull } = this.init
+    const fetching = new AbortController()
+    this.fetching = fetching
+    const fetched =
+      context.images?.fetch(image, onPull, fetching.signal) ??
+      Promise.reject(new CodedError('container.no_engine'))
+    fetched.then(
+      (id) => {
+        if (fetching.signal.aborted) return
+        this.fetching = undefined
+        this.imageId = id
+        this.launchInTurn(record)
+      },
+      (thrown: unknown) => {
+        if (fetching.signal.aborted) return
+        this.fetching = undefined
+        this.failedToStart(toCodedError(thrown))
+      },
+    )
+  }
+
+  private failedToStart(error: CodedError): void {
+    this.notStarted(
+      'spawn-failed',
+      errorText(error.toShape()),
+      error.code.startsWith('container.') ? error.code : undefined,
     )
   }
 
@@ -102,7 +145,7 @@ export class AttemptExecution {
       this.follow(this.start(record), record)
     } catch (thrown) {
       if (!(thrown instanceof CodedError)) throw thrown
-      this.notStarted('spawn-failed', thrown.message)
+      this.failedToStart(thrown)
     }
     const close = (): void => this.init.context.artifacts?.()?.close(executionIdOf(record))
     void Promise.resolve(this.execution?.ended).then(close)
@@ -120,7 +163,11 @@ export class AttemptExecution {
   end(reason: StopCause | 'stopped'): void {
     this.files?.stop(reason)
     this.execution?.end(reason)
-    if (this.seat?.close() === true) this.notStarted('cancelled', 'it was ended before its start')
+    const { fetching } = this
+    this.fetching = undefined
+    fetching?.abort()
+    if (this.seat?.close() === true || fetching !== undefined)
+      this.notStarted('cancelled', 'it was ended before its start')
   }
 
   /** A member stops watching the others, because one that has saved sooner must not end it. */
@@ -147,17 +194,26 @@ export class AttemptExecution {
     logger.debug({ function: call?.name, command: commandOf(work)?.argv[0] }, 'execution starts')
     if (call !== undefined)
       return functions.run(functionSpec(record, call, leases?.deadline, devicesFor({})), reader)
-    const inFolder = context.files().inFolder(record, around, present(commandOf(work), 'a command'))
+    const asked = present(commandOf(work), 'a command')
+    // The setup of a folder runs again for another image.
+    const withId =
+      this.imageId === undefined ? asked : { ...asked, env: { ...asked.env, POPULI_IMAGE_ID: this.imageId } }
+    const inFolder = context.files().inFolder(record, around, withId)
+    const { paths = [], image } = (around ?? record).resources ?? {}
     const command = withPaths(
       within(around, { ...inFolder, env: { ...this.seat?.variables, ...inFolder.env } }),
       (around ?? record).resources?.paths,
       context.config.paths,
     )
     const folder = context.artifacts?.()?.open(executionIdOf(record), record.submitter)
-    const given = { ...devicesFor(command.env), ...(folder !== undefined && { POPULI_ARTIFACTS: folder }) }
+    // A container numbers its GPUs anew, so there they go by uuid.
+    const devices =
+      image === undefined
+        ? devicesFor(command.env)
+        : context.devices.environmentOf(executionIdOf(around ?? record))
+    const given = { ...devices, ...(folder !== undefined && { POPULI_ARTIFACTS: folder }) }
     const spec = commandSpec(record, command, leases?.deadline, given, this.init.input)
     this.notes = overruledNotes(commandOf(work)?.env ?? {}, spec.env ?? {})
-    const { paths = [], image } = (around ?? record).resources ?? {}
     const own = [...context.files().foldersOf(around ?? record), ...(folder === undefined ? [] : [folder])]
     const folders = [
       ...own.map((path) => ({ path, isNamedPath: false })),
@@ -166,7 +222,13 @@ export class AttemptExecution {
         isNamedPath: true,
       })),
     ]
-    const whole = { ...spec, folders, ...(image !== undefined && { container: { image } }) }
+    const gpus = devices['CUDA_VISIBLE_DEVICES']?.split(',').filter(Boolean)
+    const inside = around && executionIdOf(around)
+    const whole = {
+      ...spec,
+      folders,
+      ...(image !== undefined && { container: { image, imageId: this.imageId, gpus, inside } }),
+    }
     return executor.run(context.confine?.(record, whole) ?? whole, reader)
   }
 

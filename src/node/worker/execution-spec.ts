@@ -154,4 +154,6 @@ function remainingText(remaining: readonly RemainingProcess[]): string {
   return `${still}, and the account of the node may not end ${named.length === 1 ? 'it' : 'them'}: type \`sudo kill ${pids}\` there`
 }
 
-const errorText = ({ message }: ErrorShape): string => message.slice(0, LIMITS.errorTextBytesMax)
+/** Only the worker knows its engine, so the next command for a container is part of the text. */
+export const errorText = ({ code, message, hint }: ErrorShape): string =>
+  (code.startsWith('container.') ? `${message}; ${hint}` : message).slice(0, LIMITS.errorTextBytesMax)

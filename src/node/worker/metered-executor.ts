@@ -5,7 +5,13 @@
  */
 
 import { type ExecutionId, KiB } from '../../base/index.ts'
-import type { CommandUsage, Execution, ExecutionSpec, OutputReader } from '../../exec/index.ts'
+import {
+  type CommandUsage,
+  type Execution,
+  type ExecutionSpec,
+  executionOfProcess,
+  type OutputReader,
+} from '../../exec/index.ts'
 import { cpuMsOf, listProcesses, memoryKibOf, type ProcessInfo } from '../../os/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Executor } from './worker-context.ts'
@@ -23,6 +29,8 @@ interface MeteredExecutorInit {
 
 interface Metered {
   pid: number | undefined
+  /** Its processes are no descendants of `pid`, which is the engine's client. */
+  readonly isContainer: boolean
   usedMib: number
   usage: CommandUsage | undefined
 }
@@ -39,7 +47,12 @@ export class MeteredExecutor implements Executor {
   run(spec: ExecutionSpec, onOutput: OutputReader): Execution {
     const execution = this.init.executor.run(spec, onOutput)
     const { executionId, started } = execution
-    const metered: Metered = { pid: undefined, usedMib: 0, usage: undefined }
+    const metered: Metered = {
+      pid: undefined,
+      isContainer: spec.container !== undefined,
+      usedMib: 0,
+      usage: undefined,
+    }
     this.running.set(executionId, metered)
     started.then(
       ({ pid }) => Object.assign(metered, { pid }),
@@ -88,8 +101,15 @@ export class MeteredExecutor implements Executor {
     const all = listProcesses().filter(({ alive }) => alive)
     const bySession = Map.groupBy(all, ({ session }) => session)
     const byParent = Map.groupBy(all, ({ parent }) => parent)
-    for (const metered of [...this.running.values()]) {
-      const found = new Set<ProcessInfo>(metered.pid === undefined ? [] : bySession.get(metered.pid))
+    const hasContainers = [...this.running.values()].some(({ isContainer }) => isContainer)
+    const byMark = Map.groupBy(hasContainers ? all : [], ({ pid }) => executionOfProcess(pid))
+    for (const [executionId, metered] of [...this.running]) {
+      const { pid: leader = -1, isContainer } = metered
+      const found = new Set<ProcessInfo>(
+        isContainer
+          ? byMark.get(executionId)?.filter(({ session }) => session !== leader)
+          : bySession.get(leader),
+      )
       // The set grows during this loop, so that children of children are visited too.
       for (const { pid } of found) for (const child of byParent.get(pid) ?? []) found.add(child)
       const pids = Array.from(found, ({ pid }) => pid)

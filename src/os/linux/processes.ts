@@ -243,7 +243,7 @@ function isPid(name: string): boolean {
  * Returns `undefined` when the process has ended or belongs to another user. Any other failure (for example, no file
  * descriptor left) is thrown: treating it as an absent process would give a false proof of quiet.
  */
-function orUndefined<Text>(read: () => Text): Text | undefined {
+export function orUndefined<Text>(read: () => Text): Text | undefined {
   try {
     return read()
   } catch (error) {

@@ -30,7 +30,9 @@ export function afterSetup(
   { run, when }: NonNullable<FilesAlong['setup']>,
 ): Command {
   const file = setupFileOf(folder)
-  const hash = createHash('sha256').update(run)
+  const hash = createHash('sha256')
+    .update(run)
+    .update(command.env['POPULI_IMAGE_ID'] ?? '')
   for (const path of when) hash.update(`\0${path}\0`).update(contentOf(join(folder, path)))
   const state = hash.digest('hex')
   // The output of the setup may be gone, because the copy keeps only machine-specific and uploaded files.

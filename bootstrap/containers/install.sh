@@ -1,0 +1,17 @@
+#!/usr/bin/env bash
+# Installs the real container engines for tests and for `npm run drill -- tasks --engine`. Needs Debian and root.
+set -euo pipefail
+cd "$(dirname "${BASH_SOURCE[0]}")/../.."
+tools=$PWD/node_modules/.cache/docker
+export DEBIAN_FRONTEND=noninteractive
+
+apt-get -qq update
+apt-get -qq install -y --no-install-recommends podman runc conmon uidmap catatonit busybox-static tini bubblewrap >/dev/null
+
+# These are only unpacked, because their packages would start services on the machine.
+if [ ! -x "$tools/usr/sbin/dockerd" ]; then
+  mkdir -p "$tools"
+  (cd "$tools" && apt-get -qq -o APT::Sandbox::User=root download docker.io containerd docker-registry)
+  for package in "$tools"/*.deb; do dpkg -x "$package" "$tools" && rm "$package"; done
+  ln -sf /usr/bin/tini-static "$tools/usr/bin/docker-init"
+fi

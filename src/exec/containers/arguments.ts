@@ -1,0 +1,136 @@
+/** The command lines that create a container and run commands in it (ADR 0085). */
+import { LIMITS } from '../../base/index.ts'
+import type { ContainerSpec, ExecutionSpec } from '../execution.ts'
+import type { EngineName } from './engine.ts'
+import { GATE_INSIDE, NODE_LABEL } from './places.ts'
+
+type Variables = Readonly<Record<string, string>>
+
+export interface ContainerPlan {
+  readonly engine: EngineName
+  readonly spec: ExecutionSpec
+  readonly container: ContainerSpec
+  readonly name: string
+  readonly marks: Variables
+  /** Has the variables of `splitVariables().plain`. Values in the arguments would be visible to every account. */
+  readonly envFile: string
+  /** The name of a pipe in the gate, from which a shell reads the other variables. */
+  readonly pipe: string | undefined
+}
+
+interface CreatePlan extends ContainerPlan {
+  readonly owner: string
+  readonly gate: string
+  /** The account of the node, as the container sees it. */
+  readonly user: string
+  readonly sharedMemoryMib: number
+}
+
+export function createArguments(plan: CreatePlan): readonly string[] {
+  const { engine, spec, container, name } = plan
+  const { memoryMib, cores } = spec.limits ?? {}
+  const isConfined = container.isConfined === true
+  const [program, ...rest] = commandOf(plan)
+  return [
+    ...['create', `--name=${name}`, `--label=${NODE_LABEL}=${plan.owner}`, '--pull=never'],
+    // The death of process 1 ends all others. Output is stored once, by the node.
+    ...['--init', '--log-driver=none', '--no-healthcheck', '--network=host'],
+    // The node's account can then signal every process, and owns the results.
+    ...[`--user=${plan.user}`, '--userns=host', '--security-opt=label=disable'],
+    `--shm-size=${plan.sharedMemoryMib}m`,
+    mount(plan.gate, GATE_INSIDE, true),
+    ...(spec.folders ?? []).map(({ path, isNamedPath }) => mount(path, path, isConfined && isNamedPath)),
+    ...gpuArguments(engine, container.gpus ?? []),
+    ...(memoryMib === undefined ? [] : [`--memory=${memoryMib}m`, `--memory-swap=${memoryMib}m`]),
+    ...(cores === undefined ? [] : [`--cpus=${cores}`]),
+    ...(isConfined ? ['--cap-drop=ALL', '--security-opt=no-new-privileges'] : []),
+    ...(isConfined && engine === 'podman' ? ['--http-proxy=false'] : []),
+    ...processArguments(plan),
+    // Podman reads an entry point that looks like JSON as a list.
+    `--entrypoint=${engine === 'podman' ? JSON.stringify([program]) : program}`,
+    container.imageId ?? container.image,
+    ...rest,
+  ]
+}
+
+export function startArguments({ engine, spec, name }: ContainerPlan): readonly string[] {
+  // The guardian signals the container itself. Podman would write to the task's output when it cannot pass a signal on.
+  const signals = engine === 'podman' ? ['--sig-proxy=false'] : []
+  return [
+    'start',
+    '--attach',
+    ...signals,
+    ...(readsInput(spec) ? ['--interactive'] : []),
+    noDetachKeys(engine),
+    name,
+  ]
+}
+
+export function execArguments(plan: ContainerPlan): readonly string[] {
+  return ['exec', noDetachKeys(plan.engine), ...processArguments(plan), plan.name, ...commandOf(plan)]
+}
+
+/**
+ * An engine writes the variables of a container to its disk, and its file of variables has one line for each. So secrets and values of
+ * several lines are `piped`.
+ */
+export function splitVariables(
+  env: Variables,
+  secretNames: readonly string[] = [],
+): { readonly plain: string; readonly piped: string } {
+  const isPlain = ([name, value]: readonly [string, string]): boolean =>
+    !secretNames.includes(name) &&
+    !/[\r\n]/.test(value) &&
+    Buffer.byteLength(name + value) < LIMITS.envFileLineBytesMax
+  const all = Object.entries(env)
+  const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
+  const piped = all.filter((one) => !isPlain(one))
+  return {
+    plain: all.flatMap((one) => (isPlain(one) && !/^#|\s/.test(one[0]) ? `${one.join('=')}\n` : [])).join(''),
+    piped: piped.map((one) => `export ${quoted(one.join('='))}\n`).join(''),
+  }
+}
+
+/** Podman as Debian ships it knows no default registry, and people write names as for Docker Hub. */
+export function fullNameOf(image: string): string {
+  return /^(localhost|[^/]*[.:][^/]*)\//.test(image) ? image : `docker.io/${image}`
+}
+
+/** The program that the container's first process starts. */
+export function commandOf({
+  spec: { argv },
+  pipe,
+}: Pick<ContainerPlan, 'spec' | 'pipe'>): readonly [string, ...string[]] {
+  return pipe === undefined ? argv : ['/bin/sh', '-c', `. ${GATE_INSIDE}/${pipe} && exec "$@"`, 'sh', ...argv]
+}
+
+function processArguments({ spec, marks, envFile }: ContainerPlan): readonly string[] {
+  const streams = spec.terminal?.streams ?? []
+  return [
+    ...(readsInput(spec) ? ['--interactive'] : []),
+    // An engine's terminal carries all streams, and needs one for its own input.
+    ...(streams.includes('stdin') && streams.includes('stdout') ? ['--tty'] : []),
+    ...(spec.cwd === undefined ? [] : [`--workdir=${spec.cwd}`]),
+    `--env-file=${envFile}`,
+    ...Object.entries(marks).map((mark) => `--env=${mark.join('=')}`),
+  ]
+}
+
+const readsInput = ({ input, terminal }: ExecutionSpec): boolean => (input ?? terminal) !== undefined
+
+/** By default the client holds back Ctrl-P, and ends at Ctrl-P Ctrl-Q. Docker cannot switch that off, so it gets keys that nobody types. */
+const noDetachKeys = (engine: EngineName): string =>
+  `--detach-keys=${engine === 'podman' ? '' : 'ctrl-^,ctrl-@,ctrl-^,ctrl-@'}`
+
+/** Both engines read the fields as CSV, so a path may have commas and colons. */
+function mount(source: string, target: string, isReadOnly: boolean): string {
+  const fields = [csv(`source=${source}`), csv(`target=${target}`), ...(isReadOnly ? ['readonly'] : [])]
+  return `--mount=type=bind,${fields.join()}`
+}
+
+const csv = (field: string): string => `"${field.replaceAll('"', '""')}"`
+
+function gpuArguments(engine: EngineName, gpus: readonly string[]): readonly string[] {
+  if (engine === 'podman') return gpus.map((uuid) => `--device=nvidia.com/gpu=${uuid}`)
+  return gpus.length === 0 ? [] : [`--gpus=${csv(`device=${gpus.join()}`)}`]
+}

@@ -1,0 +1,214 @@
+/**
+ * One command in a container. The node creates the container, and the guardian runs the engine's client as an ordinary command. The
+ * guardian ends the container with signals, so its end does not wait for the engine.
+ */
+import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { totalmem } from 'node:os'
+import { join } from 'node:path'
+import { CodedError, type ExecutionId, LIMITS, MiB, toCodedError } from '../../base/index.ts'
+import type {
+  ContainerSpec,
+  Execution,
+  ExecutionDeadline,
+  ExecutionEnd,
+  ExecutionSpec,
+  OutputReader,
+} from '../execution.ts'
+import { marksOf } from '../markers.ts'
+import {
+  type ContainerPlan,
+  commandOf,
+  createArguments,
+  execArguments,
+  splitVariables,
+  startArguments,
+} from './arguments.ts'
+import type { Engine, EngineCall } from './engine.ts'
+import { causeIn, ignoredLimit, isMissingProgram, startFailure } from './engine-output.ts'
+import { containerNameOf, folderOf, gateOf } from './places.ts'
+import type { Removal } from './removal.ts'
+import { writeWhenRead } from './variable-pipe.ts'
+
+/** An engine that cannot start the container says why in its first lines. */
+const HEAD_CHARS_MAX = 4096
+
+export interface ContainerContext {
+  readonly engine: Engine
+  readonly call: EngineCall
+  readonly run: (spec: ExecutionSpec, reader: OutputReader) => Execution
+  readonly removal: Removal
+  readonly directory: string
+  readonly owner: string
+  /** The account of the node as a container sees it, and the variables that it lacks there. @throws CodedError */
+  readonly account: (
+    signal: AbortSignal,
+  ) => Promise<{ readonly user: string; readonly env: Readonly<Record<string, string>> }>
+}
+
+export class ContainerExecution implements Execution {
+  readonly executionId: ExecutionId
+  readonly started: Promise<{ readonly pid: number }>
+  readonly ended: Promise<ExecutionEnd>
+  private readonly context: ContainerContext
+  private readonly spec: ExecutionSpec
+  private readonly container: ContainerSpec
+  private readonly name: string
+  private readonly over = new AbortController()
+  private deadline: ExecutionDeadline
+  private client: Execution | undefined
+  private head = ''
+
+  constructor(
+    context: ContainerContext,
+    spec: ExecutionSpec,
+    container: ContainerSpec,
+    reader: OutputReader,
+  ) {
+    this.context = context
+    this.spec = spec
+    this.container = container
+    this.executionId = spec.executionId
+    this.deadline = spec.deadline
+    this.name = containerNameOf(context.owner, container.inside ?? spec.executionId)
+    if (container.inside === undefined) context.removal.keep(this.name)
+    const running = this.start(reader)
+    this.started = running.then(({ client }) => client.started)
+    this.started.catch(() => undefined)
+    this.ended = running
+      .then(
+        async ({ client, plan }) => this.after(await client.ended, plan),
+        (thrown: unknown) => this.notStarted(thrown),
+      )
+      .finally(() => this.over.abort())
+  }
+
+  extend(deadline: ExecutionDeadline): void {
+    this.deadline = deadline
+    this.client?.extend(deadline)
+  }
+
+  end(reason: string): void {
+    if (this.client === undefined) this.over.abort()
+    else this.client.end(reason)
+  }
+
+  interrupt(): void {
+    if (this.client?.interrupt === undefined) this.end('interrupted')
+    else this.client.interrupt()
+  }
+
+  private async start(reader: OutputReader): Promise<{ client: Execution; plan: ContainerPlan }> {
+    const { engine, directory, owner, run } = this.context
+    const { spec, container, name, executionId } = this
+    const { user, env } = await this.context.account(this.over.signal)
+    const all = { PYTHONUNBUFFERED: '1', ...env, ...spec.defaultEnv, ...spec.env }
+    const { plain, piped } = splitVariables(all, container.secretNames)
+    const own = containerNameOf(owner, executionId)
+    const gate = gateOf(directory, name)
+    const envFile = join(folderOf(directory, name), `${own}.env`)
+    const pipe = piped === '' ? undefined : own
+    const plan = {
+      engine: engine.name,
+      spec,
+      container,
+      name,
+      marks: marksOf(owner, executionId),
+      envFile,
+      pipe,
+    }
+    const isOwn = container.inside === undefined
+    if (isOwn) mkdirSync(gate, { recursive: true, mode: 0o700 })
+    if (isOwn) this.context.removal.note(name, engine, spec.folders ?? [])
+    writeFileSync(envFile, plain, { mode: 0o600 })
+    if (pipe !== undefined) await this.makePipe(join(gate, pipe), piped)
+    if (isOwn)
+      await this.create({ ...plan, owner, gate, user, sharedMemoryMib: Math.ceil(totalmem() / MiB / 2) })
+    this.over.signal.throwIfAborted()
+    const { input, terminal } = spec
+    const argv = [engine.path, ...(isOwn ? startArguments(plan) : execArguments(plan))] as const
+    const client = run(
+      // No variable of the task may reach the client, which runs on the machine itself.
+      {
+        executionId,
+        argv,
+        cwd: '/',
+        env: {},
+        deadline: this.deadline,
+        input,
+        terminal,
+        client: { name, isOwn },
+      },
+      (stream, chunk) => {
+        const isSaid = (stream === 'stderr' || terminal !== undefined) && this.head.length < HEAD_CHARS_MAX
+        if (isSaid) this.head += Buffer.from(chunk.subarray(0, HEAD_CHARS_MAX)).toString()
+        return reader(stream, chunk)
+      },
+    )
+    this.client = client
+    return { client, plan }
+  }
+
+  private async makePipe(path: string, text: string): Promise<void> {
+    const made = await this.context.call(
+      ['mkfifo', '-m', '600', path],
+      LIMITS.enginePrepareMsMax,
+      this.over.signal,
+    )
+    if (!made.isOk)
+      throw new CodedError('exec.spawn_failed', { command: 'mkfifo', reason: causeIn(made.stderr) })
+    void writeWhenRead(path, text, this.over.signal)
+  }
+
+  private async create(plan: Parameters<typeof createArguments>[0]): Promise<void> {
+    const { engine, call } = this.context
+    const argv = [engine.path, ...createArguments(plan)] as const
+    const { isOk, stderr } = await call(argv, LIMITS.enginePrepareMsMax, this.over.signal)
+    rmSync(plan.envFile, { force: true })
+    if (!isOk) throw startFailure({ engine: engine.name, image: this.container.image }, stderr)
+    const said = this.spec.limits && ignoredLimit(stderr)
+    if (said !== undefined) throw new CodedError('container.no_limits', { engine: engine.name, said })
+  }
+
+  private notStarted(thrown: unknown): ExecutionEnd {
+    if (this.container.inside === undefined) void this.context.removal.remove(this.name, this.context.engine)
+    const end = { exitCode: undefined, signal: undefined, quiet: true }
+    if (this.over.signal.aborted) return { ...end, cause: 'killed-on-order' }
+    return { ...end, cause: 'spawn-failed', error: toCodedError(thrown).toShape() }
+  }
+
+  /** What the guardian has measured and found left is about the engine's own programs. */
+  private async after(
+    { usage: _usage, left: _left, ...end }: ExecutionEnd,
+    plan: ContainerPlan,
+  ): Promise<ExecutionEnd> {
+    const { removal, engine } = this.context
+    if (this.container.inside !== undefined) return end
+    const failure = end.cause === 'exited' && end.exitCode !== 0 ? await this.failure(plan) : {}
+    if (end.quiet) await removal.repairOwners(this.name)
+    const removed = removal.remove(this.name, engine)
+    // The guardian sees nothing of a container in a virtual machine, as with Docker Desktop. There only the engine can tell.
+    const isProven = end.sawContainer === true || end.cause === 'spawn-failed' || (await removed)
+    return { ...end, ...failure, quiet: end.quiet && isProven }
+  }
+
+  /** The exit code of the client does not tell whether the command or the engine has failed. */
+  private async failure(plan: ContainerPlan): Promise<Partial<ExecutionEnd>> {
+    const { engine, call } = this.context
+    const { image } = this.container
+    const unstarted = (error: CodedError): Partial<ExecutionEnd> => ({
+      cause: 'spawn-failed',
+      exitCode: undefined,
+      error: error.toShape(),
+    })
+    if (isMissingProgram(this.head))
+      return unstarted(new CodedError('container.no_program', { image, program: commandOf(plan)[0] }))
+    const format = '--format={{json .State.StartedAt}} {{.State.OOMKilled}}'
+    const { stdout } = await call(
+      [engine.path, 'container', 'inspect', format, this.name],
+      LIMITS.engineEndMsMax,
+    )
+    if (stdout.startsWith('"0001-')) return unstarted(startFailure({ engine: engine.name, image }, this.head))
+    if (!stdout.trim().endsWith(' true')) return {}
+    return { shortage: this.spec.limits?.memoryMib === undefined ? 'machine' : 'limit' }
+  }
+}

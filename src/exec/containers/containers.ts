@@ -1,0 +1,192 @@
+import { setTimeout as pause } from 'node:timers/promises'
+import { CodedError, type ExecutionId, LIMITS, type Logger, present } from '../../base/index.ts'
+import type { Execution, ExecutionSpec, OutputReader } from '../execution.ts'
+import type { GuardianClient } from '../guardian-client.ts'
+import type { Leftover } from '../leftovers.ts'
+import { guardianEnvironment, MARK_PREFIX } from '../markers.ts'
+import { type ContainerContext, ContainerExecution } from './container-execution.ts'
+import { type Engine, type EngineCall, type EngineName, engineCall, findEngine } from './engine.ts'
+import { causeIn } from './engine-output.ts'
+import { Images } from './images.ts'
+import { Removal } from './removal.ts'
+import { StartedContainers, writeWrappers } from './wrappers.ts'
+
+/** An engine that was installed meanwhile is found after this time. */
+const SEARCH_EVERY_MS = 2000
+/** A stopping node waits this long for the removal of containers. Its next start does the rest. */
+const STOP_WAIT_MS = 3000
+
+interface ContainersInit {
+  readonly guardian: GuardianClient
+  readonly setting: EngineName | 'auto' | 'off'
+  /** `CommandDefaults.env`. The engine has the same variables whether the node or the guardian calls it. */
+  readonly env: Readonly<Record<string, string>>
+  readonly logger: Logger
+}
+
+export class Containers {
+  readonly images: Images
+  private readonly init: ContainersInit
+  private readonly env: NodeJS.ProcessEnv
+  private readonly stopped = new AbortController()
+  private readonly call: EngineCall
+  private readonly running = new Map<ExecutionId, Execution>()
+  private found:
+    | { readonly at: number; readonly engine: Engine | undefined; readonly hasWrappers: boolean }
+    | undefined
+  private parts: { readonly removal: Removal; readonly started: StartedContainers } | undefined
+  private retry: NodeJS.Timeout | undefined
+  private isDockerRootless: boolean | undefined
+
+  constructor(init: ContainersInit) {
+    this.init = init
+    // Without the marks, podman's long-lived process for the account does not count as a leftover.
+    const inherited = Object.entries(guardianEnvironment(process.env, '')).filter(
+      ([name]) => !name.startsWith(MARK_PREFIX),
+    )
+    this.env = { ...Object.fromEntries(inherited), ...init.env }
+    this.call = engineCall(this.env, this.stopped.signal)
+    const run: ContainerContext['run'] = (spec, reader) => init.guardian.run(spec, reader)
+    this.images = new Images({ engine: () => this.engine, call: this.call, run })
+  }
+
+  get engine(): Engine | undefined {
+    return this.search().engine
+  }
+
+  /** Call this after the guardian's start. @returns the leftovers, which are quiet only when the containers that they have started are too. */
+  async start(leftovers: readonly Leftover[]): Promise<readonly Leftover[]> {
+    const {
+      guardian: { directory, owner },
+      logger,
+    } = this.init
+    const removal = new Removal({
+      directory,
+      owner,
+      logger,
+      call: this.call,
+      onLeft: () => this.sweepLater(),
+    })
+    const started = new StartedContainers(directory, owner, this.call)
+    this.parts = { removal, started }
+    this.found = undefined
+    await Promise.all([
+      ...removal.left.map((name) => removal.repairOwners(name)),
+      ...started.executions.map((id) => started.end(id)),
+    ])
+    void this.sweep()
+    const unproven = started.executions.map((id) => ({
+      executionId: id as ExecutionId,
+      quiet: false,
+      processes: [],
+    }))
+    const rest = leftovers.filter(({ executionId }) => !started.has(executionId))
+    return [...rest, ...unproven]
+  }
+
+  /** Call this after the guardian's stop. */
+  async stop(): Promise<void> {
+    for (const execution of this.running.values()) execution.end('the node stops')
+    await Promise.race([this.parts?.removal.settled, pause(STOP_WAIT_MS, undefined, { ref: false })])
+    clearTimeout(this.retry)
+    this.stopped.abort()
+  }
+
+  /** @throws CodedError `container.no_engine`, and see `GuardianClient.run`. */
+  run(spec: ExecutionSpec, reader: OutputReader): Execution {
+    const { guardian } = this.init
+    const { engine, hasWrappers } = this.search()
+    const { removal } = present(this.parts, 'the start of the containers')
+    if (spec.container === undefined)
+      return hasWrappers && spec.isIsolated !== true
+        ? this.runWrapped(spec, reader)
+        : guardian.run(spec, reader)
+    if (engine === undefined) throw new CodedError('container.no_engine')
+    const context: ContainerContext = {
+      ...{ engine, removal, call: this.call, directory: guardian.directory, owner: guardian.owner },
+      run: (client, onOutput) => guardian.run(client, onOutput),
+      account: (signal) => this.account(engine, signal),
+    }
+    return this.track(new ContainerExecution(context, spec, spec.container, reader))
+  }
+
+  private runWrapped(spec: ExecutionSpec, reader: OutputReader): Execution {
+    const execution = this.init.guardian.run({ ...spec, hasWrappers: true }, reader)
+    const { executionId, started: begun } = execution
+    const { started } = present(this.parts, 'the start of the containers')
+    const ended = execution.ended.then(async (end) => {
+      if (!end.quiet) this.sweepLater()
+      // Otherwise the guardian has asked the engine.
+      if (end.cause !== 'guardian-lost' || (await started.end(executionId))) return end
+      this.sweepLater()
+      return { ...end, quiet: false }
+    })
+    return this.track({
+      ...{ executionId, started: begun, ended },
+      extend: (deadline) => execution.extend(deadline),
+      end: (reason) => execution.end(reason),
+      interrupt: () => execution.interrupt?.(),
+    })
+  }
+
+  private track(execution: Execution): Execution {
+    this.running.set(execution.executionId, execution)
+    void execution.ended.then(() => this.running.delete(execution.executionId))
+    return execution
+  }
+
+  private search(): NonNullable<Containers['found']> {
+    const at = performance.now()
+    if (this.found === undefined || at - this.found.at > SEARCH_EVERY_MS)
+      this.found = { at, engine: findEngine(this.init.setting, this.env), hasWrappers: this.writeWrappers() }
+    return this.found
+  }
+
+  private writeWrappers(): boolean {
+    const { guardian, logger } = this.init
+    try {
+      return this.parts !== undefined && writeWrappers(guardian.directory, guardian.owner, this.env)
+    } catch (err) {
+      logger.warn({ err }, 'containers that tasks start themselves may outlive them')
+      return this.found?.hasWrappers === true
+    }
+  }
+
+  /** An engine without root shows the account as root. Otherwise the image does not know the account, and programs need a name and a home. */
+  private async account(
+    { name, path }: Engine,
+    signal: AbortSignal,
+  ): ReturnType<ContainerContext['account']> {
+    const [uid, gid] = [process.getuid?.() ?? 0, process.getgid?.() ?? 0]
+    if (name === 'docker' && uid !== 0 && this.isDockerRootless === undefined) {
+      const { isOk, stdout, stderr } = await this.call(
+        [path, 'info', '--format={{json .SecurityOptions}}'],
+        LIMITS.enginePrepareMsMax,
+        signal,
+      )
+      if (!isOk) throw new CodedError('container.engine_failed', { engine: name, said: causeIn(stderr) })
+      this.isDockerRootless = stdout.includes('name=rootless')
+    }
+    if (name === 'podman' || uid === 0 || this.isDockerRootless === true) return { user: '0:0', env: {} }
+    return { user: `${uid}:${gid}`, env: { HOME: '/tmp', USER: 'populi', LOGNAME: 'populi' } }
+  }
+
+  private sweepLater(): void {
+    if (this.stopped.signal.aborted) return
+    this.retry ??= setTimeout(() => {
+      this.retry = undefined
+      void this.sweep()
+    }, LIMITS.engineRetryMsMin).unref()
+  }
+
+  private async sweep(): Promise<void> {
+    const { removal, started } = present(this.parts, 'the start of the containers')
+    try {
+      const ended = started.executions.filter((id) => !this.running.has(id as ExecutionId))
+      const done = await Promise.all([removal.sweep(), ...ended.map((id) => started.end(id))])
+      if (!done.every(Boolean)) this.sweepLater()
+    } catch (err) {
+      this.init.logger.warn({ err }, 'containers of ended tasks could not be removed')
+    }
+  }
+}

@@ -1,0 +1,109 @@
+/** Reads what podman and Docker print: the progress of a pull, and the causes of failures. */
+import { stripVTControlCharacters } from 'node:util'
+import { CodedError, LIMITS, sizeText } from '../../base/index.ts'
+import { fullNameOf } from './arguments.ts'
+import type { EngineName } from './engine.ts'
+
+interface About {
+  readonly engine: EngineName
+  readonly image: string
+}
+
+/** Such as `26a3c87857f2: Downloading [=>  ]  36.45kB/2.78MB` and `Copying blob 26a3c87857f2 [=>--] 1.0MiB / 2.7MiB`. */
+const LAYER_BYTES = /\b([0-9a-f]{12})\b.*?([\d.]+) ?([kKMGT]?)(i?)[bB] ?\/ ?([\d.]+) ?([kKMGT]?)(i?)[bB]/
+const LAYER_DONE = /\b([0-9a-f]{12})\b.*(Download complete|Verifying Checksum|Extracting|Pull complete| done)/
+
+/** Follows a pull that writes to a terminal. Only there do the engines count bytes. */
+export class PullProgress {
+  private readonly layers = new Map<string, { bytes: number; total: number }>()
+  private rest = ''
+  private last = ''
+
+  take(text: string): void {
+    const lines = (this.rest + text).split(/[\r\n]/)
+    this.rest = (lines.pop() ?? '').slice(-LIMITS.engineLineCharsMax)
+    for (const line of lines.map(cleaned)) if (/\w/.test(line)) this.read(line)
+  }
+
+  /** Such as `1.2 GB of 3.4 GB`. Before and after the download, the newest line of the engine. */
+  get line(): string {
+    const sum = (field: 'bytes' | 'total'): number =>
+      [...this.layers.values()].reduce((all, layer) => all + layer[field], 0)
+    return sum('bytes') < sum('total') ? `${sizeText(sum('bytes'))} of ${sizeText(sum('total'))}` : this.last
+  }
+
+  get lastLine(): string {
+    return cleaned(this.rest) || this.last
+  }
+
+  private read(line: string): void {
+    this.last = line
+    const [, done] = LAYER_DONE.exec(line) ?? []
+    const known = this.layers.get(done ?? '')
+    if (known !== undefined) known.bytes = known.total
+    const [, id, ...numbers] = (done === undefined && LAYER_BYTES.exec(line)) || []
+    if (id !== undefined && (this.layers.has(id) || this.layers.size < LIMITS.imageLayersMax))
+      this.layers.set(id, { bytes: bytesOf(numbers.slice(0, 3)), total: bytesOf(numbers.slice(3)) })
+  }
+}
+
+const bytesOf = ([number = '', unit = '', binary = '']: readonly string[]): number =>
+  Number(number) * (binary === '' ? 1000 : 1024) ** (unit === '' ? 0 : 1 + 'KMGT'.indexOf(unit.toUpperCase()))
+
+const cleaned = (line: string): string =>
+  stripVTControlCharacters(line)
+    .replace(/\[[=>\- ]*\]/, '')
+    .replace(/[\p{Cc}\s]+/gu, ' ')
+    .trim()
+    .slice(0, LIMITS.engineLineCharsMax)
+    .toWellFormed()
+
+/** The line that names the cause. Docker adds lines about its help and its own logging. */
+export function causeIn(stderr: string): string {
+  const lines = stderr
+    .split(/[\r\n]/)
+    .map((line) => cleaned(line.replace(/[0-9a-f]{64}/g, (id) => id.slice(0, 12))))
+  const said = lines.filter(
+    (line) =>
+      line !== '' && !/^(time=|ERRO\[|See '|Run 'docker|Error: failed to start containers)/.test(line),
+  )
+  return (said.at(-1) ?? 'it gave no reason').replace(/^Error( response from daemon)?: /, '')
+}
+
+export const isUnknownImage = (stderr: string): boolean =>
+  /image not known|no such image|failed to find image/i.test(stderr)
+
+export function pullFailure({ engine, image }: About, line: string): CodedError {
+  const said = causeIn(line)
+  const full = fullNameOf(image)
+  // Docker Hub answers the same for a private image as for one that does not exist.
+  if (
+    /manifest unknown|name unknown|access.* denied|unauthorized|repository does not exist|: not found/i.test(
+      said,
+    )
+  )
+    return new CodedError('container.no_image', { engine, image, said, registry: full.split('/')[0] ?? '' })
+  return new CodedError('container.pull_failed', { engine, image: full, said })
+}
+
+export function startFailure({ engine, image }: About, stderr: string): CodedError {
+  const [, gpu] = /(?:unresolvable CDI devices|stat) nvidia\.com\/gpu=([\w-]+)/.exec(stderr) ?? []
+  if (gpu !== undefined) return new CodedError('container.no_cdi_name', { gpu })
+  if (/could not select device driver|failed to discover GPU vendor/.test(stderr))
+    return new CodedError('container.no_gpu_driver')
+  return new CodedError('container.not_started', { engine, image: fullNameOf(image), said: causeIn(stderr) })
+}
+
+/** Both engines only warn when they cannot enforce a limit. A machine that does not count swap still limits memory. */
+export function ignoredLimit(stderr: string): string | undefined {
+  return stderr
+    .split('\n')
+    .map(cleaned)
+    .find((line) => /limits are not supported|discarded/i.test(line))
+}
+
+/** The words of catatonit and tini, which are process 1 with podman and Docker. */
+export const isMissingProgram = (stderr: string): boolean =>
+  /^(ERROR \(catatonit:\d+\): failed to exec pid1|\[FATAL tini \(\d+\)\] exec .* failed): No such file/.test(
+    stderr,
+  )

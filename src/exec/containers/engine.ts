@@ -1,0 +1,83 @@
+/** Finds the container engine of this machine, and calls its command line. */
+import { execFile } from 'node:child_process'
+import { accessSync, constants } from 'node:fs'
+import { LIMITS } from '../../base/index.ts'
+import { findProgram } from '../find-program.ts'
+
+export const ENGINE_NAMES = ['podman', 'docker'] as const
+export type EngineName = (typeof ENGINE_NAMES)[number]
+
+export interface Engine {
+  readonly name: EngineName
+  readonly path: string
+}
+
+export interface Answer {
+  readonly isOk: boolean
+  readonly stdout: string
+  readonly stderr: string
+}
+
+/** Runs a program of an engine. Never rejects. */
+export type EngineCall = (
+  argv: readonly [string, ...string[]],
+  timeoutMs: number,
+  signal?: AbortSignal,
+) => Promise<Answer>
+
+/** Asks no daemon, so it is quick and starts none that waits behind its socket. */
+export function findEngine(setting: EngineName | 'auto' | 'off', env: NodeJS.ProcessEnv): Engine | undefined {
+  for (const name of ENGINE_NAMES) {
+    const isWanted = setting === name || (setting === 'auto' && (name === 'podman' || mayReachDocker(env)))
+    const path = isWanted ? programIn(env, name) : undefined
+    if (path !== undefined) return { name, path }
+  }
+  return undefined
+}
+
+export function programIn(env: NodeJS.ProcessEnv, name: string): string | undefined {
+  try {
+    return findProgram(name, env['PATH'], '/')
+  } catch {
+    return undefined
+  }
+}
+
+/** Many machines have Docker's client alone, or an account outside its group. They would attract tasks and fail them. */
+function mayReachDocker(env: NodeJS.ProcessEnv): boolean {
+  if (env['DOCKER_HOST'] || env['DOCKER_CONTEXT']) return true
+  return ['/var/run', env['XDG_RUNTIME_DIR'] ?? '/run'].some((folder) => {
+    try {
+      accessSync(`${folder}/docker.sock`, constants.W_OK)
+      return true
+    } catch {
+      return false
+    }
+  })
+}
+
+/** For the node. The guardian has a call of its own, because it collects every child itself. */
+export function engineCall(env: NodeJS.ProcessEnv, stopped: AbortSignal): EngineCall {
+  return ([program, ...args], timeout, signal) =>
+    new Promise((resolve) => {
+      const options = {
+        env,
+        cwd: '/',
+        timeout,
+        killSignal: 'SIGKILL',
+        maxBuffer: LIMITS.engineOutputBytesMax,
+      } as const
+      const ends = signal === undefined ? stopped : AbortSignal.any([stopped, signal])
+      const child = execFile(program, args, options, (error, stdout, stderr) => {
+        ends.removeEventListener('abort', kill)
+        const why = error?.killed
+          ? `it has not answered within ${timeout / 1000} s`
+          : stderr || error?.message
+        resolve({ isOk: error === null, stdout, stderr: why ?? '' })
+      })
+      const kill = (): void => void child.kill('SIGKILL')
+      child.stdin?.end()
+      if (ends.aborted) kill()
+      else ends.addEventListener('abort', kill)
+    })
+}

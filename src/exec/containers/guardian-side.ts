@@ -1,0 +1,94 @@
+/** What the guardian does about containers: it finds their processes, and calls engines. */
+import { text } from 'node:stream/consumers'
+import { innerPidOf, type ProcessInfo, readStatus, sendSignal } from '../../os/index.ts'
+import type { CommandStarter } from '../command-starter.ts'
+import { findProgram } from '../find-program.ts'
+import type { RunCommand } from '../protocol.ts'
+import type { EngineCall } from './engine.ts'
+import { closeGate, gateMarkOf } from './places.ts'
+import type { StartedContainers } from './wrappers.ts'
+
+/** The containers of one command: the one of its image, or those that it starts itself. */
+export class CommandContainers {
+  /** See `ExecutionEnd.sawContainer`. */
+  wasSeen = false
+  private readonly command: RunCommand
+  private readonly directory: string
+  private readonly started: StartedContainers
+  private isStopping = false
+
+  constructor(command: RunCommand, directory: string, started: StartedContainers) {
+    this.command = command
+    this.directory = directory
+    this.started = started
+  }
+
+  get exist(): boolean {
+    return this.command.client !== undefined || this.hasStartedAny
+  }
+
+  get mounts(): readonly string[] {
+    const { client } = this.command
+    return client?.isOwn ? [gateMarkOf(client.name)] : []
+  }
+
+  /** The groups that get TERM or INT in place of the engine's client, which passes nothing on while its engine hangs. */
+  groupsIn(found: readonly ProcessInfo[]): readonly number[] {
+    const groups = this.command.client === undefined ? [] : innerGroupsOf(found)
+    this.wasSeen ||= groups.length > 0
+    return groups
+  }
+
+  /** @returns whether no engine can start the container any more. */
+  closeGate(): boolean {
+    const { client } = this.command
+    return !client?.isOwn || closeGate(this.directory, client.name)
+  }
+
+  /** An engine needs more time than is left after KILL, so it is asked before. */
+  stopStarted(): void {
+    if (this.isStopping || !this.hasStartedAny) return
+    this.isStopping = true
+    this.started.stop(this.command.executionId).catch(() => undefined)
+  }
+
+  /** Call this after KILL. @returns whether it is proven that no container runs that the command has started. */
+  async endStarted(): Promise<boolean> {
+    return !this.hasStartedAny || (await this.started.end(this.command.executionId))
+  }
+
+  private get hasStartedAny(): boolean {
+    return this.command.hasWrappers === true && this.started.has(this.command.executionId)
+  }
+}
+
+/** The process groups of the program in a container. Process 1 is left out, because it would pass a signal on a second time. */
+function innerGroupsOf(found: readonly ProcessInfo[]): readonly number[] {
+  const inner = found.filter(({ pid }) => (innerPidOf(pid) ?? 1) !== 1)
+  const pids = new Set(inner.map(({ pid }) => pid))
+  const first = inner.filter(({ parent, group }) => !pids.has(parent) && pids.has(group))
+  return [...new Set(first.map(({ group }) => group))]
+}
+
+/** Podman's monitor of a container. It leaves its parent and its environment behind, and ends by itself after the container. */
+export const isMonitor = ({ pid }: ProcessInfo): boolean => readStatus(pid)?.name === 'conmon'
+
+/** @param env has a mark, so that no execution takes the engine's client for an orphan of its own. */
+export function guardianCall(start: CommandStarter, env: NodeJS.ProcessEnv): EngineCall {
+  return async (argv, timeoutMs) => {
+    try {
+      const path = findProgram(argv[0], env['PATH'])
+      const { pid, output, exited } = start({ path, argv, env, cwd: '/', fed: false })
+      const timer = setTimeout(() => sendSignal(-pid, 'SIGKILL'), timeoutMs)
+      void exited.then(() => clearTimeout(timer))
+      const [stdout, stderr, { exitCode }] = await Promise.all([
+        text(output.stdout),
+        text(output.stderr),
+        exited,
+      ])
+      return { isOk: exitCode === 0, stdout, stderr }
+    } catch (thrown) {
+      return { isOk: false, stdout: '', stderr: String(thrown) }
+    }
+  }
+}

@@ -1,0 +1,118 @@
+/** Finds images, and pulls those that are missing. Tasks that need the same image share one pull. */
+import { randomUUID } from 'node:crypto'
+import { CodedError, type ExecutionId, LIMITS } from '../../base/index.ts'
+import { type Execution, type ExecutionSpec, NO_DEADLINE, type OutputReader } from '../execution.ts'
+import { fullNameOf } from './arguments.ts'
+import type { Engine, EngineCall } from './engine.ts'
+import { causeIn, isUnknownImage, PullProgress, pullFailure } from './engine-output.ts'
+
+const REPORT_MS = 500
+/** Wide enough for a progress bar with its numbers. */
+const TERMINAL = { columns: 200, rows: 200, streams: ['stdout', 'stderr'] } as const
+
+type Report = (pull: { image: string; engine: string; line: string }) => void
+
+interface ImagesInit {
+  readonly engine: () => Engine | undefined
+  readonly call: EngineCall
+  /** Under the guardian, so that a pull ends with the node. */
+  readonly run: (spec: ExecutionSpec, reader: OutputReader) => Execution
+}
+
+interface SharedPull {
+  readonly execution: Execution
+  readonly done: Promise<void>
+  readonly listeners: Set<(line: string) => void>
+}
+
+export class Images {
+  private readonly init: ImagesInit
+  private readonly pulls = new Map<string, SharedPull>()
+
+  constructor(init: ImagesInit) {
+    this.init = init
+  }
+
+  /** @param report gets an empty line when a pull begins. @returns the id of the image. @throws CodedError */
+  async fetch(image: string, report: Report, signal: AbortSignal): Promise<string> {
+    const engine = this.init.engine()
+    if (engine === undefined) throw new CodedError('container.no_engine')
+    const known = await this.idOf(engine, image, signal)
+    if (known !== undefined) return known
+    await this.pull(engine, image, (line) => report({ image, engine: engine.name, line }), signal)
+    const id = await this.idOf(engine, fullNameOf(image), signal)
+    if (id === undefined)
+      throw pullFailure({ engine: engine.name, image }, 'it was removed right after its pull')
+    return id
+  }
+
+  private async idOf(
+    { name, path }: Engine,
+    image: string,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const argv = [path, 'image', 'inspect', '--format={{.Id}}', image] as const
+    const { isOk, stdout, stderr } = await this.init.call(argv, LIMITS.enginePrepareMsMax, signal)
+    signal.throwIfAborted()
+    if (isOk) return stdout.trim().replace(/^sha256:/, '')
+    if (isUnknownImage(stderr)) return undefined
+    if (/reference format|must be lowercase/.test(stderr)) throw pullFailure({ engine: name, image }, stderr)
+    throw new CodedError('container.engine_failed', { engine: name, said: causeIn(stderr) })
+  }
+
+  private async pull(
+    engine: Engine,
+    image: string,
+    listener: (line: string) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const pull = this.pulls.get(image) ?? this.begin(engine, image)
+    const left = Promise.withResolvers<void>()
+    const leave = (): void => left.reject(signal.reason)
+    signal.addEventListener('abort', leave)
+    pull.listeners.add(listener)
+    listener('')
+    try {
+      await Promise.race([pull.done, left.promise])
+    } finally {
+      signal.removeEventListener('abort', leave)
+      pull.listeners.delete(listener)
+      if (pull.listeners.size === 0) this.pulls.delete(image)
+      if (pull.listeners.size === 0 && signal.aborted) pull.execution.end('no task needs the image')
+    }
+  }
+
+  private begin({ name, path }: Engine, image: string): SharedPull {
+    const progress = new PullProgress()
+    const decoder = new TextDecoder()
+    const execution = this.init.run(
+      {
+        executionId: `pull-${randomUUID()}` as ExecutionId,
+        argv: [path, 'pull', fullNameOf(image)],
+        ...{ cwd: '/', env: { TERM: 'xterm' }, deadline: NO_DEADLINE, terminal: TERMINAL },
+      },
+      async (_, chunk) => progress.take(decoder.decode(chunk, { stream: true })),
+    )
+    const listeners = new Set<(line: string) => void>()
+    let [shown, silentMs] = ['', 0]
+    const timer = setInterval(() => {
+      const { line } = progress
+      silentMs = line === shown ? silentMs + REPORT_MS : 0
+      shown = line
+      if (silentMs === 0) for (const listener of listeners) listener(line)
+      else if (silentMs === LIMITS.pullSilenceMsMax) execution.end('the pull makes no progress')
+    }, REPORT_MS)
+    const done = execution.ended.then(({ exitCode, error }) => {
+      clearInterval(timer)
+      if (exitCode === 0) return
+      const isStalled = silentMs >= LIMITS.pullSilenceMsMax
+      const said = isStalled
+        ? `it made no progress for ${LIMITS.pullSilenceMsMax / 60_000} minutes`
+        : progress.lastLine
+      throw pullFailure({ engine: name, image }, error?.message ?? said)
+    })
+    const pull = { execution, done, listeners }
+    this.pulls.set(image, pull)
+    return pull
+  }
+}

@@ -1,0 +1,53 @@
+/**
+ * Where a node keeps what belongs to its containers, below the guardian's directory.
+ *
+ * The *gate* of a container is an empty folder that is mounted into it. It is deleted before KILL, so a start that a hung engine carries out
+ * later fails. It also marks the container: the kernel lists it among the mounts of every process inside, from before the program starts.
+ */
+import { createHash } from 'node:crypto'
+import { readdirSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import type { ExecutionId } from '../../base/index.ts'
+
+/** The path of the gate inside the container. */
+export const GATE_INSIDE = '/.populi'
+
+/** A container with this label and the owner's mark was created for `--image`. */
+export const NODE_LABEL = 'populi.node'
+/** A container with this label was started by a command itself. */
+export const EXECUTION_LABEL = 'populi.execution'
+
+/** Unique among all nodes that share an engine. It begins with the id of the task, for a person who types `docker ps`. */
+export function containerNameOf(owner: string, executionId: ExecutionId): string {
+  const hash = createHash('sha256').update(`${owner} ${executionId}`).digest('hex').slice(0, 12)
+  return `populi-${/^\d*/.exec(executionId)?.[0]}-${hash}`
+}
+
+export const containersFolder = (directory: string): string => join(directory, 'containers')
+
+/** Has the gate, and what the node needs to clean up after a crash. */
+export const folderOf = (directory: string, name: string): string => join(containersFolder(directory), name)
+
+export const gateOf = (directory: string, name: string): string => join(folderOf(directory, name), 'gate')
+
+/** The part of the gate's path that the kernel shows on every file system. */
+export const gateMarkOf = (name: string): string => `/${name}/gate`
+
+/** @returns whether the gate is gone. */
+export function closeGate(directory: string, name: string): boolean {
+  try {
+    rmSync(gateOf(directory, name), { recursive: true, force: true })
+    return true
+  } catch {
+    return false
+  }
+}
+
+export function namesIn(folder: string): readonly string[] {
+  try {
+    return readdirSync(folder)
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return []
+    throw error
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * Cleans up after containers: gives their files back to the node's account, and removes them from the engine. What an engine does not
+ * answer is tried again, also after a restart of the node.
+ */
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { z } from 'zod'
+import { LIMITS, type Logger } from '../../base/index.ts'
+import type { TaskFolder } from '../execution.ts'
+import { ENGINE_NAMES, type Engine, type EngineCall } from './engine.ts'
+import { causeIn } from './engine-output.ts'
+import { closeGate, containersFolder, folderOf, NODE_LABEL, namesIn } from './places.ts'
+
+const noteSchema = z.object({
+  engine: z.object({ name: z.enum(ENGINE_NAMES), path: z.string() }),
+  folders: z.array(z.string()),
+})
+
+interface RemovalInit {
+  readonly directory: string
+  readonly owner: string
+  readonly call: EngineCall
+  readonly logger: Logger
+  /** Something is left for `sweep`. */
+  readonly onLeft: () => void
+}
+
+export class Removal {
+  private readonly init: RemovalInit
+  /** The containers of running executions. */
+  private readonly kept = new Set<string>()
+  private readonly removing = new Set<Promise<boolean>>()
+
+  constructor(init: RemovalInit) {
+    this.init = init
+  }
+
+  keep(name: string): void {
+    this.kept.add(name)
+  }
+
+  /** Call this before the container is created. */
+  note(name: string, engine: Engine, folders: readonly TaskFolder[]): void {
+    const own = folders.flatMap(({ path, isNamedPath }) => (isNamedPath ? [] : path))
+    writeFileSync(this.notePath(name), JSON.stringify({ engine, folders: own }))
+  }
+
+  /** With rootless podman, `tar` or `chown` in a container gives files to users that the account can neither read nor delete. */
+  async repairOwners(name: string): Promise<void> {
+    const note = this.read(name)
+    const folders = note?.folders.filter((path) => existsSync(path)) ?? []
+    if (note?.engine.name !== 'podman' || process.getuid?.() === 0 || folders.length === 0) return
+    const strange = ['-xdev', '(', '!', '-uid', '0', '-o', '!', '-gid', '0', ')']
+    const argv = [
+      note.engine.path,
+      'unshare',
+      'find',
+      ...folders,
+      ...strange,
+      '-exec',
+      'chown',
+      '-h',
+      '0:0',
+      '{}',
+      '+',
+    ] as const
+    const { isOk, stderr } = await this.init.call(argv, LIMITS.enginePrepareMsMax)
+    if (!isOk)
+      this.init.logger.warn(
+        { name, said: causeIn(stderr) },
+        'files of a container may belong to another user',
+      )
+  }
+
+  /** @returns whether the engine has confirmed that the container is gone. */
+  async remove(name: string, engine: Engine): Promise<boolean> {
+    closeGate(this.init.directory, name)
+    const removed = this.removeAll(engine, [name])
+    this.removing.add(removed)
+    const isGone = await removed
+    this.removing.delete(removed)
+    this.kept.delete(name)
+    if (isGone) this.forget(name)
+    else this.init.onLeft()
+    return isGone
+  }
+
+  get settled(): Promise<unknown> {
+    return Promise.all(this.removing)
+  }
+
+  /** The containers that belong to no running execution. */
+  get left(): readonly string[] {
+    return namesIn(containersFolder(this.init.directory)).filter((name) => !this.kept.has(name))
+  }
+
+  /** Asks an engine only if something is left. Its list also has containers that it created after the node had given up. @returns whether nothing is left. */
+  async sweep(): Promise<boolean> {
+    const { call, owner } = this.init
+    let isClean = true
+    for (const [, names] of Map.groupBy(this.left, (name) => this.read(name)?.engine.path)) {
+      const engine = this.read(names[0] ?? '')?.engine
+      if (engine !== undefined && existsSync(engine.path)) {
+        const filter = `--filter=label=${NODE_LABEL}=${owner}`
+        const listed = await call(
+          [engine.path, 'ps', '--all', filter, '--format={{.Names}}'],
+          LIMITS.engineEndMsMax,
+        )
+        const stale = listed.stdout.split('\n').filter((name) => name !== '' && !this.kept.has(name))
+        if (!listed.isOk || !(await this.removeAll(engine, stale))) {
+          isClean = false
+          continue
+        }
+      }
+      for (const name of names) this.forget(name)
+    }
+    return isClean
+  }
+
+  private async removeAll({ name, path }: Engine, names: readonly string[]): Promise<boolean> {
+    if (names.length === 0) return true
+    const argv = [
+      path,
+      'rm',
+      '--force',
+      '--volumes',
+      ...(name === 'podman' ? ['--time=0'] : []),
+      ...names,
+    ] as const
+    const { isOk, stderr } = await this.init.call(argv, LIMITS.engineEndMsMax)
+    if (!isOk) this.init.logger.warn({ names, said: causeIn(stderr) }, 'a container could not be removed yet')
+    return isOk
+  }
+
+  private forget(name: string): void {
+    try {
+      rmSync(folderOf(this.init.directory, name), { recursive: true, force: true })
+    } catch (err) {
+      this.init.logger.warn({ err }, 'the note of a container could not be removed')
+    }
+  }
+
+  /** Without a whole note, no container was created. */
+  private read(name: string): z.output<typeof noteSchema> | undefined {
+    try {
+      return noteSchema.parse(JSON.parse(readFileSync(this.notePath(name), 'utf8')))
+    } catch {
+      return undefined
+    }
+  }
+
+  private notePath(name: string): string {
+    return join(folderOf(this.init.directory, name), 'note.json')
+  }
+}

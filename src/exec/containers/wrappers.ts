@@ -1,0 +1,195 @@
+/**
+ * Containers that a command starts itself, with `docker run` or `podman run`. They belong to the engine, and would outlive the command.
+ * So scripts with these names come first in its `PATH`. They label the container, and leave a note that says how to reach the engine.
+ */
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { LIMITS } from '../../base/index.ts'
+import { ENGINE_NAMES, type EngineCall, programIn } from './engine.ts'
+import { EXECUTION_LABEL, namesIn } from './places.ts'
+
+export const wrappersFolder = (directory: string): string => join(directory, 'bin')
+const notesFolder = (directory: string): string => join(directory, 'started')
+
+/** Tells `run` from `create`. */
+const VERB_LABEL = 'populi.verb'
+/** A note that lacks it was cut short, before the engine was called. */
+const NOTE_END = 'end'
+const ROUNDS_MAX = 4
+
+/** They choose the engine's daemon or storage. */
+const ENGINE_VARIABLES =
+  'HOME XDG_RUNTIME_DIR XDG_CONFIG_HOME XDG_DATA_HOME DOCKER_HOST DOCKER_CONTEXT DOCKER_CONFIG DOCKER_TLS_VERIFY DOCKER_CERT_PATH CONTAINER_HOST CONTAINER_CONNECTION CONTAINERS_CONF CONTAINERS_STORAGE_CONF'
+/** The options before the verb that take a value, from `docker --help` and `podman --help`. */
+const WITH_VALUE =
+  '-H|--host|-c|--context|--config|-l|--log-level|--tlscacert|--tlscert|--tlskey|--connection|--url|--identity|--root|--runroot|--runtime|--runtime-flag|--storage-driver|--storage-opt|--cgroup-manager|--conmon|--events-backend|--hooks-dir|--module|--tmpdir|--volumepath|--imagestore|--ssh|--network-cmd-path'
+
+/** It looks for the engine only behind its own folder, because a node that runs in a task has wrappers too. */
+const wrapperScript = (name: string, owner: string): string => `#!/bin/sh
+# Written by populi: a container that a task starts ends with the task.
+here=\${0%/*} real=
+rest=:$PATH: && rest=\${rest##*":$here:"}
+while [ -n "$rest" ] && [ -z "$real" ]; do
+  file=\${rest%%:*}/${name} rest=\${rest#*:}
+  if [ -f "$file" ] && [ -x "$file" ]; then real=$file; fi
+done
+[ -n "$real" ] || { echo '${name}: command not found' >&2; exit 127; }
+[ "\${POPULI_EXECUTION_OWNER-}" = ${owner} ] && [ -n "\${POPULI_EXECUTION_ID-}" ] || exec "$real" "$@"
+
+options=0 at=0 verb= skip=
+for word do
+  at=$((at + 1))
+  if [ -n "$skip" ]; then skip= options=$at; continue; fi
+  case $word in
+    ${WITH_VALUE}) skip=1 ;;
+    -*) options=$at ;;
+    container) ;;
+    run | create) verb=$word; break ;;
+    *) break ;;
+  esac
+done
+[ -n "$verb" ] || exec "$real" "$@"
+
+# Calls $1 with the engine, the options before the verb, and $2.
+with_options() {
+  call=$1 last=$2 n=0 && shift 2
+  for word do shift; n=$((n + 1)); [ $n -gt $options ] || set -- "$@" "$word"; done
+  $call "$real" "$@" "$last"
+}
+write() {
+  for variable in ${ENGINE_VARIABLES}; do
+    eval "[ -z \\"\\\${$variable+x}\\" ] || set -- \\"$variable=\\$$variable\\" \\"\\$@\\""
+  done
+  printf '%s\\0' "$@"
+}
+notes=\${here%/*}/started/$POPULI_EXECUTION_ID
+note=$notes/${name}-$(with_options write ${NOTE_END} "$@" | cksum | tr ' ' -)
+# An engine that is out of reach starts nothing, and could not confirm an end either.
+if [ ! -s "$note" ] && with_options command version "$@" </dev/null >/dev/null 2>&1; then
+  mkdir -p "$notes" && with_options write ${NOTE_END} "$@" >"$note" || exit 125
+fi
+
+n=0
+for word do
+  shift
+  n=$((n + 1))
+  set -- "$@" "$word"
+  [ $n -ne $at ] || set -- "$@" "--label=${EXECUTION_LABEL}=${owner}-$POPULI_EXECUTION_ID" "--label=${VERB_LABEL}=$verb" \\
+    --env=POPULI_EXECUTION_ID --env=POPULI_EXECUTION_OWNER
+done
+exec "$real" "$@"
+`
+
+/** Only for engines that are installed, so that `command -v docker` tells the truth. @returns whether there is any. */
+export function writeWrappers(directory: string, owner: string, env: NodeJS.ProcessEnv): boolean {
+  const folder = wrappersFolder(directory)
+  // `PATH` cannot name a folder with a colon.
+  const installed = ENGINE_NAMES.filter((name) => !folder.includes(':') && programIn(env, name) !== undefined)
+  for (const name of ENGINE_NAMES) {
+    const [path, script] = [join(folder, name), wrapperScript(name, owner)]
+    if (!installed.includes(name)) rmSync(path, { force: true })
+    else if (!existsSync(path) || readFileSync(path, 'utf8') !== script) {
+      mkdirSync(folder, { recursive: true })
+      writeFileSync(`${path}.new`, script, { mode: 0o755 })
+      renameSync(`${path}.new`, path)
+    }
+  }
+  return installed.length > 0
+}
+
+/** The containers that commands of one node have started themselves. */
+export class StartedContainers {
+  private readonly folder: string
+  private readonly owner: string
+  private readonly call: EngineCall
+
+  constructor(directory: string, owner: string, call: EngineCall) {
+    this.folder = notesFolder(directory)
+    this.owner = owner
+    this.call = call
+  }
+
+  get executions(): readonly string[] {
+    return namesIn(this.folder)
+  }
+
+  has(executionId: string): boolean {
+    return existsSync(join(this.folder, executionId))
+  }
+
+  /** @returns whether every engine has confirmed that none of them runs. */
+  async stop(executionId: string): Promise<boolean> {
+    const folder = join(this.folder, executionId)
+    const ends = namesIn(folder).map((file) => {
+      const words = readFileSync(join(folder, file), 'utf8').split('\0').slice(0, -1)
+      return (
+        words.pop() !== NOTE_END || this.stopAt(['env', ...words], executionId, file.startsWith('docker'))
+      )
+    })
+    return (await Promise.all(ends)).every(Boolean)
+  }
+
+  /** Call this when no process of the command is left that could start another one. */
+  async end(executionId: string): Promise<boolean> {
+    try {
+      if (!(await this.stop(executionId))) return false
+      rmSync(join(this.folder, executionId), { recursive: true, force: true })
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  /** A container stays in the engine's list as it would after `docker stop`, because its user may want its files. */
+  private async stopAt(
+    engine: readonly [string, ...string[]],
+    executionId: string,
+    isDocker: boolean,
+  ): Promise<boolean> {
+    const ask = (...words: readonly string[]): ReturnType<EngineCall> =>
+      this.call([...engine, ...words], LIMITS.engineEndMsMax)
+    const format = `--format={{.Id}} {{.State.Status}} {{.HostConfig.AutoRemove}} {{index .Config.Labels "${VERB_LABEL}"}} {{.HostConfig.RestartPolicy.Name}}`
+    for (let round = 0; round < ROUNDS_MAX; round++) {
+      const listed = await ask(
+        'ps',
+        '--all',
+        '--quiet',
+        `--filter=label=${EXECUTION_LABEL}=${this.owner}-${executionId}`,
+      )
+      if (!listed.isOk) return false
+      const ids = listed.stdout.split('\n').filter(Boolean)
+      if (ids.length === 0) return true
+      const states = await ask('container', 'inspect', format, ...ids)
+      const { remove, stop } = endsOf(states.stdout, isDocker)
+      if (states.isOk && remove.length + stop.length === 0) return true
+      // Otherwise the daemon starts it again at its own next start.
+      if (stop.length > 0 && isDocker) await ask('update', '--restart=no', ...stop)
+      if (stop.length > 0) await ask('stop', '-t', '0', ...stop)
+      if (remove.length > 0) await ask('rm', '--force', ...(isDocker ? [] : ['--time=0']), ...remove)
+    }
+    return false
+  }
+}
+
+/**
+ * Two kinds of containers are removed because they could start again: one of `run` whose start may be under way, and one of podman with a
+ * restart policy, which older versions cannot change.
+ */
+function endsOf(
+  states: string,
+  isDocker: boolean,
+): { readonly remove: readonly string[]; readonly stop: readonly string[] } {
+  const ends = { remove: [] as string[], stop: [] as string[] }
+  for (const [id = '', status = '', autoRemove, verb, restart = ''] of states
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => line.split(' '))) {
+    const isUnstarted = ['created', 'configured', 'initialized'].includes(status)
+    if (isUnstarted && verb === 'create') continue
+    if (['removing', 'dead'].includes(status)) continue
+    const restarts = !isDocker && !['', 'no'].includes(restart)
+    if (isUnstarted || restarts || autoRemove === 'true') ends.remove.push(id)
+    else if (!['exited', 'stopped'].includes(status)) ends.stop.push(id)
+  }
+  return ends
+}

@@ -1,0 +1,360 @@
+/** Real nodes of an ordinary account, with rootless podman, Docker's daemon and a registry. */
+import { once } from 'node:events'
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { mkdir, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { text } from 'node:stream/consumers'
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
+import {
+  ENGINES,
+  EngineLab,
+  IMAGE,
+  LAB_UID,
+  labObstacle,
+  REGISTRY,
+} from '../../bootstrap/containers/engine-lab.ts'
+import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
+import { PATIENT, processesOf, taskShape, typedIn } from './support/mesh.ts'
+import { isInstalled, TestWindow } from './support/window.ts'
+
+let lab: EngineLab | undefined
+/** Why the tests of an engine are left out. */
+const refused = new Map<string, string>()
+const nodes = new Map<string, DemoNode>()
+let work = ''
+let projects = 0
+
+const node = (name: string) => nodes.get(name) ?? expect.unreachable(name)
+const theLab = () => lab ?? expect.unreachable('no lab')
+const populi = (args: readonly string[], folder = work) => typedIn(folder, node('desk'), args)
+const taskOf = (id: string) => node('desk').json(taskShape, ['task', id])
+
+beforeAll(async () => {
+  const obstacle = labObstacle()
+  lab = obstacle === undefined ? await EngineLab.open().catch(() => undefined) : undefined
+  for (const engine of ENGINES) {
+    if (lab === undefined) refused.set(engine, obstacle ?? 'this machine refuses namespaces')
+    await lab?.start(engine).catch((error) => refused.set(engine, `this machine refuses ${engine}: ${error}`))
+  }
+  if (lab === undefined) return
+  await lab.startRegistry()
+  work = join(lab.folder, 'work')
+  await mkdir(join(work, 'shared'), { recursive: true })
+  const fake = compiler === undefined ? undefined : FakeDriver.buildIn(work)
+  await lab.give(work)
+  for (const name of ['desk', ...ENGINES]) {
+    const env = {
+      ...lab.env,
+      ...(fake && { POPULI_NVML_LIBRARY: fake.library, FAKE_NVML_SCENARIO: fake.scenario }),
+      POPULI_CONTAINERS_ENGINE: name === 'desk' ? 'off' : name,
+      POPULI_PATHS: `shared=${join(work, 'shared')}`,
+      POPULI_LEASE_TTL_MS: '60000',
+      ONLY_ON_THE_MACHINE: 'yes',
+    }
+    nodes.set(name, new DemoNode(work, name, env, undefined, lab.prefix))
+  }
+  await formMesh(node('desk'), ENGINES.map(node), () => undefined)
+})
+
+afterAll(async () => {
+  await Promise.all([...nodes.values()].map((one) => one.end('SIGKILL')))
+  await lab?.close()
+})
+
+async function project(files: Record<string, string>, name = `project-${++projects}`) {
+  const folder = join(work, name)
+  await mkdir(folder)
+  for (const [file, content] of Object.entries(files)) await writeFile(join(folder, file), content)
+  await theLab().give(folder)
+  return folder
+}
+
+/** Submits a task, and waits until it has printed `ready`. */
+async function begin(args: readonly string[]) {
+  const { out, err } = await populi(['submit', ...args])
+  const id = out.trim()
+  expect(id, err).toMatch(/^\d+$/)
+  await expect.poll(async () => (await populi(['logs', id])).out, PATIENT).toContain('ready')
+  return id
+}
+
+/** The commands of containers with this word, whoever owns them. */
+const running = (word: string) =>
+  readdirSync('/proc').filter((pid) => {
+    try {
+      return readFileSync(`/proc/${pid}/cmdline`, 'utf8') === `sleep\0${word}\0`
+    } catch {
+      return false
+    }
+  })
+
+it('a machine without an engine names what to install', async ({ skip }) => {
+  skip(lab === undefined, refused.get('podman'))
+  const { err, code } = await populi(['run', '--on', 'desk', '--image', IMAGE, '--', 'true'])
+  expect(err).toContain('neither podman nor Docker')
+  expect(err).toContain('apt install podman')
+  expect(code).not.toBe(0)
+})
+
+describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
+  const inImage = ['--on', engine, '--image', IMAGE]
+  const run = (args: readonly string[], folder?: string) => populi(['run', '-q', ...inImage, ...args], folder)
+  const ask = (...args: string[]) => theLab().asAccount([engine, ...args])
+  const listed = () => ask('ps', '--all', '--quiet', '--filter=label=populi.node')
+
+  beforeEach(({ skip }) => skip(refused.has(engine), refused.get(engine)))
+  afterEach(() => lab?.thaw())
+
+  it('runs the command in the image, with its input, both outputs and its exit code, and removes the container', async () => {
+    const child = node('desk').start([
+      'run',
+      '-q',
+      ...inImage,
+      '--',
+      'sh',
+      '-c',
+      'tr a-z A-Z; ls /bin/busybox /usr >&2; exit 7',
+    ])
+    child.stdin.end('piped\n')
+    const [out, err, [code]] = await Promise.all([
+      text(child.stdout),
+      text(child.stderr),
+      once(child, 'close'),
+    ])
+    expect({ out, code }).toEqual({ out: 'PIPED\n', code: 7 })
+    expect(err).toContain('/usr: No such file')
+    await expect.poll(listed, PATIENT).toBe('')
+  })
+
+  it('passes the variables of the task as they are, and none of the machine', async () => {
+    const odd = [
+      '--env',
+      `LINES=one\n'two' "$(id)"`,
+      '--env',
+      'PLAIN= "a b" #c',
+      '--env',
+      'DOCKER_HOST=unix:///nowhere',
+    ]
+    const { out } = await run([
+      ...odd,
+      '--',
+      'sh',
+      '-c',
+      'echo "$LINES|$PLAIN|$DOCKER_HOST|$ONLY_ON_THE_MACHINE|$PATH"',
+    ])
+    expect(out).toBe(`one\n'two' "$(id)"| "a b" #c|unix:///nowhere||/bin\n`)
+  })
+
+  it('works in the uploaded folder, whatever its name, and the results belong to the account', async () => {
+    const folder = await project({ 'in.txt': 'data\n' }, `${engine}, "a: b"`)
+    const script =
+      'mkdir out; cp in.txt out/copy; chmod 700 out; chown -R 1234:1234 out 2>/dev/null; touch "$1/made-$2"'
+    const { err, code } = await run(
+      ['--files', '--path', 'shared', '--', 'sh', '-c', script, 'sh', '@shared', engine],
+      folder,
+    )
+    expect(code, err).toBe(0)
+    expect(readFileSync(join(folder, 'out/copy'), 'utf8')).toBe('data\n')
+    expect(statSync(join(work, `shared/made-${engine}`)).uid).toBe(LAB_UID)
+  })
+
+  it('runs the setup of a project in the container, once for each image', async () => {
+    const folder = await project({
+      'populi.project.toml': `image = "${IMAGE}"\nsetup = "test ! -e /usr"\n`,
+    })
+    const sets = async (...args: string[]) => {
+      const { err, code } = await populi(['run', '--on', engine, ...args, '--', 'true'], folder)
+      expect(code, err).toBe(0)
+      return err.includes('populi: setup: ')
+    }
+    await ask('import', '--change', 'ENV PATH=/bin:/other', join(theLab().folder, 'image.tar'), 'other')
+    expect([await sets(), await sets(), await sets('--image', 'other')]).toEqual([true, false, true])
+  })
+
+  it('pulls a missing image, and says so', async () => {
+    const image = `${REGISTRY}/pulled-by-${engine}:1`
+    await ask('import', '--change', 'ENV PATH=/bin:/pulled', join(theLab().folder, 'image.tar'), image)
+    await ask('push', image)
+    await ask('rmi', image)
+    const { out, err } = await populi([
+      'run',
+      '--on',
+      engine,
+      '--image',
+      image,
+      '--',
+      'sh',
+      '-c',
+      'echo $PATH',
+    ])
+    expect(err).toContain(`${engine} is fetching ${image} with ${engine}`)
+    expect(out).toBe('/bin:/pulled\n')
+  })
+
+  it.each([
+    [
+      'a missing image',
+      [`--image=${REGISTRY}/none`, '--', 'true'],
+      126,
+      `does not exist, or needs a login.*ENGINE login ${REGISTRY}`,
+    ],
+    [
+      'a failed pull',
+      ['--image=127.0.0.1:5001/x', '--', 'true'],
+      126,
+      'connection refused.*`ENGINE pull 127.0.0.1:5001/x`',
+    ],
+    ['a missing program', ['--', 'nope'], 127, 'has no program nope'],
+  ])('%s names the cause and the next step', async (_, args, exitCode, said) => {
+    const { err, code } = await run(args)
+    expect(err).toMatch(new RegExp(said.replace('ENGINE', engine)))
+    expect(code).toBe(exitCode)
+  })
+
+  it.skipIf(compiler === undefined)('a GPU that the engine cannot give names the toolkit', async () => {
+    const { err, code } = await run(['--gpus', '1', '--', 'true'])
+    expect(err).toContain(engine === 'podman' ? 'nvidia-ctk cdi generate' : 'nvidia-container-toolkit')
+    expect(code).toBe(126)
+  })
+
+  it.runIf(engine === 'podman' && compiler !== undefined)('shows only the GPU of the task', async () => {
+    const devices = DEVICES.map(({ uuid }, at) => ({
+      name: uuid,
+      containerEdits: {
+        mounts: [{ hostPath: '/dev/null', containerPath: `/dev/gpu-${uuid}`, options: ['bind'] }],
+        env: [`AT=${at}`],
+      },
+    }))
+    const file = JSON.stringify({ cdiVersion: '0.5.0', kind: 'nvidia.com/gpu', devices })
+    await theLab().asRoot(['sh', '-c', 'echo "$0" > /run/cdi/nvidia.json', file])
+    const { out, err } = await run(['--gpus', '1', '--', 'sh', '-c', 'echo /dev/gpu-* $CUDA_VISIBLE_DEVICES'])
+    await theLab().asRoot(['rm', '/run/cdi/nvidia.json'])
+    expect(out, err).toMatch(/^\/dev\/gpu-(GPU-\S+) \1\n$/)
+  })
+
+  it('enforces a limit of memory, or refuses the task', async () => {
+    const { err, code } = await run([
+      '--max-memory',
+      '32MiB',
+      '--',
+      'dd',
+      'if=/dev/zero',
+      'of=/dev/null',
+      'bs=200M',
+      'count=1',
+    ])
+    expect(err).toMatch(/needed more memory than its limit of 32 MiB|cannot enforce the limits/)
+    expect(code).not.toBe(0)
+  })
+
+  it('lets `exec` and the network of the machine into the container, and a cancel gives it time to save', async () => {
+    const port = engine === 'podman' ? 8101 : 8102
+    const script = `echo inner > /tmp/mark; httpd -p ${port} -h /tmp; trap 'echo saved; exit 3' TERM; echo ready; sleep 70001 & wait`
+    const id = await begin([...inImage, '--env', 'OWN=1', '--', 'sh', '-c', script])
+    expect((await populi(['exec', id, '--', 'sh', '-c', 'cat /tmp/mark; echo $OWN'])).out).toBe('inner\n1\n')
+    expect(await theLab().asAccount(['busybox', 'wget', '-qO-', `http://127.0.0.1:${port}/mark`])).toBe(
+      'inner\n',
+    )
+    await populi(['cancel', id])
+    expect([...running('70001'), ...(await processesOf(id))]).toEqual([])
+    expect((await populi(['logs', id])).out).toContain('saved')
+  })
+
+  it('a frozen engine does not delay a cancel, and the container is removed when it goes on', async () => {
+    const id = await begin([...inImage, '--', 'sh', '-c', 'trap "" TERM; echo ready; env -i sleep 70002'])
+    theLab().freeze(engine)
+    const { out } = await populi(['cancel', id, '--json'])
+    expect(running('70002')).toEqual([])
+    expect(JSON.parse(out)).toMatchObject({ state: 'cancelled' })
+    expect(JSON.parse(out).mayBeRunning).toBeFalsy()
+    theLab().thaw()
+    await expect.poll(listed, PATIENT).toBe('')
+  })
+
+  it('a command beside a container ends with its own proof', async () => {
+    const gate = join(work, `shared/go-${engine}`)
+    const plain = await begin([
+      '--on',
+      engine,
+      '--',
+      'sh',
+      '-c',
+      `echo ready; until [ -e ${gate} ]; do sleep 0.1; done`,
+    ])
+    const id = await begin([...inImage, '--', 'sh', '-c', 'echo ready; sleep 70003'])
+    await writeFile(gate, '')
+    await populi(['wait', plain])
+    expect(await taskOf(plain)).toMatchObject({ state: 'completed', error: null })
+    expect(running('70003')).toHaveLength(1)
+    await populi(['cancel', id])
+  })
+
+  it.skipIf(!isInstalled('tmux'))('gives a terminal with its size, in which Ctrl-P is a key', async () => {
+    const window = await TestWindow.open(work, engine, node('desk').dataDir)
+    try {
+      await window.enter(`$POPULI run -t ${inImage.join(' ')} -- bash --norc; echo "ended $?"`)
+      await window.shows(/bash-[\d.]+[#$]/)
+      await window.enter('echo "size $(stty size)"')
+      await window.shows('size 30 100')
+      await window.press('C-p', 'C-a')
+      await window.type('echo again; ')
+      await window.press('Enter')
+      await window.shows(/^again$/m)
+      await window.enter('exit 4')
+      await window.shows('ended 4')
+    } finally {
+      await window.end()
+    }
+  })
+
+  describe(`a plain \`${engine} run\` in a task`, () => {
+    const plain = (options: string, word: string) =>
+      `${engine} --log-level error run --network=host ${options} ${IMAGE} sh -c 'echo ready; exec sleep ${word}'`
+
+    it('ends with a cancel, and leaves its name free', async () => {
+      const id = await begin([
+        '--on',
+        engine,
+        '--',
+        'sh',
+        '-c',
+        plain('--rm --name mine --user 1234', '70004'),
+      ])
+      await populi(['cancel', id])
+      expect(running('70004')).toEqual([])
+      expect(await taskOf(id)).toMatchObject({ state: 'cancelled' })
+      await expect.poll(() => ask('ps', '--all', '--quiet', '--filter=name=mine'), PATIENT).toBe('')
+    })
+
+    it('ends with the task if it was detached, keeps its files, and spares other containers', async () => {
+      const other = await ask('run', '--detach', '--network=host', IMAGE, 'sleep', '70006')
+      const script = `${plain('--detach --name kept', '70005')}; ${plain('--detach --restart always', '70005')}; until [ $(pgrep -cxf 'sleep 70005') = 2 ]; do :; done`
+      const { err, code } = await populi(['run', '--on', engine, '--', 'sh', '-c', script])
+      expect(code, err).toBe(0)
+      expect([running('70005').length, running('70006').length]).toEqual([0, 1])
+      expect(await ask('ps', '--all', '--format={{.Names}} {{.Status}}', '--filter=name=kept')).toMatch(
+        /^kept Exited/,
+      )
+      expect((await ask('ps', '--quiet', '--no-trunc')).trim()).toBe(other.trim())
+      await ask('kill', other.trim())
+    })
+
+    it('ends when the node starts again after it has died with its guardian', async () => {
+      await begin(['--on', engine, '--fallback', 'none', '--', 'sh', '-c', plain('--rm', '70007')])
+      await begin([...inImage, '--fallback', 'none', '--', 'sh', '-c', 'echo ready; exec env -i sleep 70008'])
+      const worker = node(engine)
+      worker.signal('SIGSTOP')
+      for (const pid of readFileSync(`/proc/${worker.pid}/task/${worker.pid}/children`, 'utf8')
+        .split(' ')
+        .filter(Boolean))
+        process.kill(Number(pid), 'SIGKILL')
+      await worker.end('SIGKILL')
+      expect([running('70007').length, running('70008').length]).toEqual([1, 1])
+      await worker.up()
+      expect([...running('70007'), ...running('70008')]).toEqual([])
+      await expect.poll(listed, PATIENT).toBe('')
+    })
+  })
+})
