@@ -3,6 +3,7 @@ import { bootMs, CodedError, LIMITS, type PeerId, resourcesSchema, type UnixMs }
 import { attemptNameIn } from './attempt-name.ts'
 import type { Envelope, TaskMessage } from './messages.ts'
 import type { OfferRecord } from './offer-record.ts'
+import { withSecretValues } from './secrets.ts'
 import { sharedFactsSchema } from './shared-facts.ts'
 import type { TaskTime } from './submitter-events.ts'
 import { workSchema } from './work.ts'
@@ -32,7 +33,7 @@ export function offerFromEnvelope(envelope: Envelope, submitter: PeerId, now: Ta
     attachedTtlMs: envelope.attached_ttl_ms,
     traceparent: envelope.traceparent,
     deadlineAt: leftMs === undefined ? undefined : bootMs(now.boot + leftMs),
-    ...payloadOf(envelope.payload),
+    ...payloadOf(envelope),
     state: 'new',
     starts: 0,
     runs: [],
@@ -66,7 +67,10 @@ export function offerFromCancel(
   }
 }
 
-function payloadOf(payload: string): Pick<OfferRecord, 'work' | 'resources' | 'priority' | 'shared'> {
+function payloadOf({
+  payload,
+  secrets,
+}: Envelope): Pick<OfferRecord, 'work' | 'resources' | 'priority' | 'shared'> {
   let value: unknown
   try {
     value = JSON.parse(payload)
@@ -78,7 +82,7 @@ function payloadOf(payload: string): Pick<OfferRecord, 'work' | 'resources' | 'p
   if (parsed.success && work.success) {
     const { resources, priority, shared } = parsed.data
     return {
-      work: work.data,
+      work: withSecretValues(work.data, secrets),
       resources,
       ...(priority !== undefined && { priority }),
       ...(shared && { shared }),

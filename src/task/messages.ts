@@ -64,6 +64,8 @@ const envelope = z.object({
    * because the wall clocks of two machines can be hours apart.
    */
   deadline_in_ms: z.number().int().nonnegative().optional(),
+  /** Additive: the values of the secrets that the command in the payload names. */
+  secrets: z.record(z.string(), z.string()).optional(),
 })
 
 const ack = z.object({

@@ -4,6 +4,7 @@ import { leaseStartSchema } from './lease-start.ts'
 import { outcomeSchema } from './messages.ts'
 import { decodeRecord, encodeRecord } from './record-codec.ts'
 import { runChangeSchema } from './run-states.ts'
+import { hasSecrets, withoutSecretValues } from './secrets.ts'
 import { sharedFactsSchema } from './shared-facts.ts'
 import { STOPS, type StopCause } from './stop-causes.ts'
 import { workSchema } from './work.ts'
@@ -59,6 +60,10 @@ type Loose = z.output<typeof recordSchema>
  */
 export type OfferRecord = { readonly [Key in keyof Loose]: Loose[Key] }
 
-export const encodeOfferRecord = (record: OfferRecord): Uint8Array => encodeRecord(record)
+/** A restart ends the attempt, so the journal needs no values of secrets. */
+export const encodeOfferRecord = (record: OfferRecord): Uint8Array =>
+  encodeRecord(
+    record.work && hasSecrets(record.work) ? { ...record, work: withoutSecretValues(record.work) } : record,
+  )
 export const decodeOfferRecord = (bytes: Uint8Array): OfferRecord =>
   decodeRecord(recordSchema, bytes, 'offer record')

@@ -18,7 +18,10 @@ export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
 }
 
 function wishOf({ work, on, folder, group }: TaskRecord): string {
-  const does = 'command' in work ? [work.command.argv, work.command.cwd, work.command.env] : work.function
+  const does =
+    'command' in work
+      ? [work.command.argv, work.command.cwd, work.command.env, work.command.secrets]
+      : work.function
   return JSON.stringify([does, on, folder?.path, group?.size, group?.on])
 }
 

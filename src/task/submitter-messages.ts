@@ -1,6 +1,7 @@
 import type { UnixMs } from '../base/index.ts'
 import { type AttemptName, attemptFields, sameAttempt } from './attempt-name.ts'
 import type { TaskMessage } from './messages.ts'
+import { withoutSources } from './secrets.ts'
 import { sharedFactsOf } from './shared-facts.ts'
 import { type Attempt, maySave, type TaskRecord } from './task-record.ts'
 import { describeWork } from './work.ts'
@@ -25,7 +26,7 @@ export function envelopeMessage(
     capability_requirements_json: '{}',
     payload: JSON.stringify({
       task_description: describeWork(task.work),
-      ...task.work,
+      ...withoutSources(task.work),
       resources: task.demand.resources,
       priority: task.demand.priority,
       session_id: task.demand.session,

@@ -58,6 +58,11 @@ const commandSchema = z.object({
    */
   at_home: z.boolean().optional(),
   env: z.record(z.string(), z.string()),
+  /**
+   * Further variables, whose values are in no record (`secrets.ts`). Each name has the source of its value for a retry: `shell`,
+   * `store`, the path of an env file, or an empty text on another machine. Older workers are never asked for this.
+   */
+  secrets: z.record(z.string(), z.string()).optional(),
   /** Wall time after which the command is ended. */
   timeout_ms: z.number().int().positive().optional(),
   /** The command starts only when all members of its group have agreed. Older workers are never asked for this. */

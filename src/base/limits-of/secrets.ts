@@ -1,2 +1,17 @@
+import { KiB } from '../units.ts'
+
 /** The part of the limits about secrets. */
-export const SECRETS_LIMITS = {} as const
+export const SECRETS_LIMITS = {
+  /** The names and values of all secrets of one task, as JSON: enough for several private keys, and little enough to fit into a message beside the largest command. More is refused. */
+  secretsBytesMax: 48 * KiB,
+  /** The name of a secret, which becomes part of a file name. A longer one is refused. */
+  secretNameCharsMax: 128,
+  /** The secrets that `populi secret set` keeps on one machine. A further one is refused. */
+  storedSecretsMax: 1000,
+  /** An env file with its comments. A larger one is refused. */
+  envFileBytesMax: 256 * KiB,
+  /** The shortest value that is masked in output. Env files also have values such as `1` and `true`, and masking these would make output unreadable. */
+  maskedSecretCharsMin: 8,
+  /** How long output waits when its end could be the beginning of a secret. Then it is passed on, unless it is more than half of the value, so that prompts and echoes appear. */
+  maskHoldMsMax: 100,
+} as const

@@ -21,10 +21,12 @@ import {
   attemptKey,
   commandOf,
   encodeOfferRecord,
+  hasSecrets,
   hasTerminal,
   type OfferedTask,
   type OutputLog,
   type StopCause,
+  secretsIn,
   type TaskMessage,
   traceIdOf,
   type WorkerEffect,
@@ -38,8 +40,10 @@ import { AttemptLeases, type Renewed } from './attempt-leases.ts'
 import type { AttemptOutput, SendOutput } from './attempt-output.ts'
 import { AttemptWatch } from './attempt-watch.ts'
 import { executionIdOf } from './execution-spec.ts'
+import { MaskedOutput } from './masked-output.ts'
 import { OutputSpool } from './output-spool.ts'
 import { OutputWindow } from './output-window.ts'
+import { patternsOf } from './secret-mask.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 /** How long the start and the result of a command wait for other messages while this worker has work ahead. */
@@ -66,6 +70,7 @@ export class WorkerAttempt {
   private readonly output: AttemptOutput
   private readonly input: AttemptInput | undefined
   private readonly spool: OutputSpool | undefined
+  private readonly masked: MaskedOutput | undefined
   private readonly execution: AttemptExecution
   private chain: Promise<void> = Promise.resolve()
   private keptUntil = NEVER
@@ -89,7 +94,9 @@ export class WorkerAttempt {
     // An echo must not wait for the disk, and nobody reads a terminal later.
     const isKept = this.isDetached && !this.hasTerminal
     this.spool = isKept || hasSpool ? this.createSpool(hasSpool) : undefined
-    this.output = this.spool ?? new OutputWindow(this.sendOutput, context.clock)
+    const output = this.spool ?? new OutputWindow(this.sendOutput, context.clock)
+    this.masked = this.createMask(output)
+    this.output = this.masked ?? output
     const hasInput = record.work !== undefined && commandOf(record.work)?.input === true
     this.input = hasInput ? new AttemptInput((bytes) => this.sayRead(bytes)) : undefined
     this.execution = this.createExecution()
@@ -223,7 +230,11 @@ export class WorkerAttempt {
     this.leases?.keep()
   }
 
-  private async process(event: WorkerEvent): Promise<void> {
+  private async process(given: WorkerEvent): Promise<void> {
+    const event =
+      given.type === 'ended' && this.masked !== undefined
+        ? { ...given, outcome: await this.masked.end(given.outcome, this.hasTerminal ? '\r\n' : '\n') }
+        : given
     const effects = this.task.handle(event, this.context.clock.wall())
     if (this.task.record.state === 'ended') this.context.ended(this)
     if (this.ended && !this.task.keepsLease) this.leases?.end()
@@ -423,6 +434,16 @@ export class WorkerAttempt {
   private get isDetached(): boolean {
     const { attachedTtlMs } = this.task.record
     return attachedTtlMs === undefined && this.task.submitter !== this.context.transport.self
+  }
+
+  /** A command inside another task has the secrets of that one too. */
+  private createMask(output: AttemptOutput): MaskedOutput | undefined {
+    const { work, submitter } = this.task.record
+    const inside = work && commandOf(work)?.inside
+    const around = inside === undefined ? undefined : this.context.taskAround(inside, submitter)
+    if (!hasSecrets(work) && !hasSecrets(around?.work)) return undefined
+    const patterns = patternsOf([...secretsIn(work), ...secretsIn(around?.work)])
+    return patterns.length === 0 ? undefined : new MaskedOutput(output, patterns, this.context.scheduler)
   }
 
   private createSpool(isOnDisk: boolean): OutputSpool {

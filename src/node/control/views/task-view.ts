@@ -134,6 +134,8 @@ export const taskSchema = z.object({
   awaySinceUnixMs: optional(unixMsField),
   /** The name of the schedule whose run it is. */
   schedule: optional(text),
+  /** The names of its secrets, each with its source: `shell`, `store`, the path of an env file, or an empty text for another machine. */
+  secrets: optional(z.record(text, text).readonly()),
   /** Whether the command has a terminal. */
   terminal: optional(z.boolean()),
   /** A code of the reason vocabulary: why the task is where it is. */
@@ -286,6 +288,10 @@ export type LogEvent = z.infer<typeof logEventSchema> | OutputEvent
 const withoutNul = text.regex(/^[^\0]*$/, 'must not contain NUL')
 const variableName = text.regex(/^[^=\0]+$/, 'must not be empty nor contain "=" or NUL')
 
+export const secretName = text.regex(/^[A-Za-z_]\w*$/).max(LIMITS.secretNameCharsMax)
+export const secretValue = withoutNul
+const secretValues = optional(z.record(secretName, secretValue).readonly())
+
 const side = count.max(LIMITS.terminalSideMax)
 export const windowSchema = z.object({ columns: side, rows: side })
 export type WindowSize = z.infer<typeof windowSchema>
@@ -332,6 +338,10 @@ export const runRequestSchema = z.object({
   cwd: absent(withoutNul),
   /** Added to the environment of commands on the worker. */
   env: z.record(variableName, withoutNul).readonly(),
+  /** Further variables, with the source of each value: `store` for `populi secret`, `shell`, or the path of an env file. */
+  secrets: optional(z.record(secretName, withoutNul).readonly()),
+  /** The values of those that are not in this node's store. They never enter a record. */
+  secretValues,
   /** Run on this node and on no other. Absent: on any eligible other node, else here. */
   on: absent(text),
   /** The command runs on this many machines at once. `on` then names them, separated by commas. */
@@ -408,7 +418,7 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
     | undefined
 }
 
-export const retryRequestSchema = z.object({ onlyFailed: z.boolean() })
+export const retryRequestSchema = z.object({ onlyFailed: z.boolean(), secretValues })
 export type RetryRequest = z.infer<typeof retryRequestSchema>
 
 /** `force`: the task ends even if its node does not confirm that. `interrupt`: the command gets SIGINT first, and time to save. */

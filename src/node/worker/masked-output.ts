@@ -1,0 +1,98 @@
+/** The output of an attempt with secrets. Their values are masked before the output reaches a disk or another machine. */
+
+import { LIMITS } from '../../base/index.ts'
+import type { Outcome, OutputPiece } from '../../task/index.ts'
+import type { Scheduler, StopTimer } from '../transport/ports.ts'
+import type { AttemptOutput } from './attempt-output.ts'
+import { maskedText, type Pattern, SecretMask } from './secret-mask.ts'
+
+type Stream = OutputPiece['stream']
+
+const STREAMS = ['stdout', 'stderr'] as const
+const LINE_FEED = 0x0a
+
+export class MaskedOutput implements AttemptOutput {
+  private readonly output: AttemptOutput
+  private readonly patterns: readonly Pattern[]
+  private readonly scheduler: Pick<Scheduler, 'after'>
+  private readonly masks: Readonly<Record<Stream, SecretMask>>
+  private readonly timers = new Map<Stream, StopTimer>()
+  /** Pieces are passed on one after another, so that released bytes keep their place. */
+  private last: Promise<void> = Promise.resolve()
+  private isLineOpen = false
+
+  constructor(output: AttemptOutput, patterns: readonly Pattern[], scheduler: Pick<Scheduler, 'after'>) {
+    this.output = output
+    this.patterns = patterns
+    this.scheduler = scheduler
+    this.masks = { stdout: new SecretMask(patterns), stderr: new SecretMask(patterns) }
+  }
+
+  get totalBytes(): number {
+    return this.output.totalBytes
+  }
+
+  async take(stream: Stream, chunk: Uint8Array): Promise<void> {
+    const mask = this.masks[stream]
+    this.timers.get(stream)?.()
+    await this.pass(stream, mask.take(chunk))
+    // The pause counts from here, because a command that waits for a slow reader has not paused.
+    this.timers.get(stream)?.()
+    if (!mask.holdsLittle) return
+    const release = (): void => void this.pass(stream, mask.release()).catch(() => undefined)
+    this.timers.set(stream, this.scheduler.after(LIMITS.maskHoldMsMax, release))
+  }
+
+  /**
+   * Passes on what is held, and names the masked secrets, because a pipe may have carried data that is changed now.
+   * @returns the outcome with the final size of the output, and without values in its texts.
+   */
+  async end(outcome: Outcome, lineEnd: string): Promise<Outcome> {
+    for (const stop of this.timers.values()) stop()
+    const names = [...new Set(STREAMS.flatMap((stream) => [...this.masks[stream].found]))].sort()
+    try {
+      for (const stream of STREAMS) await this.pass(stream, this.masks[stream].release())
+      const note = `${this.isLineOpen ? lineEnd : ''}populi: the output has asterisks in place of the value of ${names.join(', ')}${lineEnd}`
+      if (names.length > 0) await this.pass('stderr', Buffer.from(note))
+    } catch {
+      // The result must not depend on a spool that cannot be opened.
+    }
+    const masked = (text: string): string => maskedText(this.patterns, text)
+    const { error, unproven, left } = outcome
+    return {
+      ...outcome,
+      outputBytes: this.output.totalBytes,
+      ...(error && { error: masked(error) }),
+      ...(unproven && { unproven: masked(unproven) }),
+      ...(left && { left: left.map(({ pid, command }) => ({ pid, command: masked(command) })) }),
+    }
+  }
+
+  private pass(stream: Stream, chunk: Uint8Array): Promise<void> {
+    if (chunk.length === 0) return this.last
+    this.isLineOpen = chunk.at(-1) !== LINE_FEED
+    const passed = this.last.then(() => this.output.take(stream, chunk))
+    this.last = passed.catch(() => undefined)
+    return passed
+  }
+
+  acknowledge(bytes: number): void {
+    this.output.acknowledge(bytes)
+  }
+
+  repeat(): void {
+    this.output.repeat()
+  }
+
+  whenSent(done: () => void): void {
+    this.output.whenSent(done)
+  }
+
+  close(): void {
+    this.output.close()
+  }
+
+  giveUp(): void {
+    this.output.giveUp()
+  }
+}

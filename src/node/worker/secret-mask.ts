@@ -1,0 +1,92 @@
+/** Replaces the values of secrets in one stream by asterisks, byte for byte, also where a value spans several chunks. */
+
+import { LIMITS } from '../../base/index.ts'
+
+const ASTERISK = 0x2a
+const NOTHING = Buffer.alloc(0)
+
+export interface Pattern {
+  readonly name: string
+  readonly bytes: Buffer
+}
+
+/** The lines of a value are masked separately too, because terminals and loggers change line breaks. */
+export function patternsOf(secrets: readonly (readonly [string, string])[]): readonly Pattern[] {
+  return secrets.flatMap(([name, value]) =>
+    [...new Set([value, ...value.split('\n')].map((text) => text.trim()))]
+      .filter((text) => text.length >= LIMITS.maskedSecretCharsMin)
+      .map((text) => ({ name, bytes: Buffer.from(text) })),
+  )
+}
+
+export class SecretMask {
+  /** The secrets that have occurred. */
+  readonly found = new Set<string>()
+  private readonly patterns: readonly Pattern[]
+  /** The end of the stream so far, if a value begins with it. */
+  private tail: Buffer = NOTHING
+  /** The last bytes of `tail`, which have not been passed on. Another value may have been masked in them. */
+  private held: Buffer = NOTHING
+
+  constructor(patterns: readonly Pattern[]) {
+    this.patterns = patterns
+  }
+
+  /** Whether bytes are held that are at most half of any value that begins with them, such as the last letter of a prompt. */
+  get holdsLittle(): boolean {
+    const { tail, held, patterns } = this
+    return (
+      held.length > 0 && patterns.every(({ bytes }) => (beginningAtEnd(tail, bytes) ?? 0) * 2 <= bytes.length)
+    )
+  }
+
+  get holds(): boolean {
+    return this.held.length > 0
+  }
+
+  /** @returns the bytes that can be passed on. */
+  take(chunk: Uint8Array): Uint8Array {
+    const raw = Buffer.concat([this.tail, chunk])
+    const passed = this.tail.length - this.held.length
+    const masked = Buffer.from(raw)
+    this.held.copy(masked, passed)
+    let open = 0
+    for (const { name, bytes } of this.patterns) {
+      for (let at = raw.indexOf(bytes), end = 0; at >= 0; at = raw.indexOf(bytes, at + 1)) {
+        masked.fill(ASTERISK, Math.max(at, end), at + bytes.length)
+        end = at + bytes.length
+        this.found.add(name)
+      }
+      open = Math.max(open, beginningAtEnd(raw, bytes) ?? 0)
+    }
+    const end = Math.max(passed, raw.length - open)
+    this.tail = raw.subarray(raw.length - open)
+    this.held = masked.subarray(end)
+    return masked.subarray(passed, end)
+  }
+
+  /** @returns the held bytes. If the rest of a value follows, that rest is still masked. */
+  release(): Uint8Array {
+    const { held } = this
+    this.held = NOTHING
+    return held
+  }
+}
+
+/** The length of the longest end of `bytes` that is an incomplete `value`. */
+function beginningAtEnd(bytes: Buffer, value: Buffer): number | undefined {
+  const first = value.subarray(0, 1)
+  const from = Math.max(0, bytes.length - value.length + 1)
+  for (let at = bytes.indexOf(first, from); at >= 0; at = bytes.indexOf(first, at + 1))
+    if (value.compare(bytes, at, bytes.length, 0, bytes.length - at) === 0) return bytes.length - at
+  return undefined
+}
+
+/** For a text that may have been cut off in the middle of a value. */
+export function maskedText(patterns: readonly Pattern[], text: string): string {
+  const mask = new SecretMask(patterns)
+  const most = mask.take(Buffer.from(text))
+  const rest = Buffer.from(mask.release())
+  if (rest.length >= LIMITS.maskedSecretCharsMin) rest.fill(ASTERISK)
+  return Buffer.concat([most, rest]).toString().slice(0, text.length).toWellFormed()
+}
