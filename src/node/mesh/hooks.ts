@@ -11,6 +11,7 @@ import type { RunEvent, RunRequest, TaskView } from '../control/views/task-view.
 import type { Family } from '../events/metric-family.ts'
 import type { Sleepers } from '../submitter/candidates.ts'
 import type { Homecomings } from '../submitter/submitter-context.ts'
+import type { TaskSecrets } from '../submitter/task-secrets.ts'
 import type { ArtifactFolders, Executor, TaskFiles } from '../worker/worker-context.ts'
 
 export interface Hooks {
@@ -68,6 +69,7 @@ export interface Hooks {
   readonly folders?: TaskFolders
   readonly taskFiles?: TaskFiles
   readonly homecomings?: Homecomings
+  readonly secrets?: TaskSecrets
   readonly artifacts?: ArtifactFolders
   readonly sleepers?: Sleepers
   /** While `isCut` is set, the node neither listens nor connects. */

@@ -72,6 +72,7 @@ import { RollCall } from '../submitter/roll-call.ts'
 import { Submitter } from '../submitter/submitter.ts'
 import { NO_HOMECOMINGS } from '../submitter/submitter-context.ts'
 import type { TaskIds } from '../submitter/task-ids.ts'
+import { NO_SECRETS } from '../submitter/task-secrets.ts'
 import { guardedTransport } from '../transport/guarded-transport.ts'
 import { groupOf, LinkWishes } from '../transport/link-wishes.ts'
 import type { ByteStreams, Scheduler, StopTimer, Transport } from '../transport/ports.ts'
@@ -487,6 +488,7 @@ export class MeshNode {
       onFreed: () => this.queue.changed(),
       runsSchedulesOf: (author) => this.hooks.all('runsSchedulesOf').some((runs) => runs(author)),
       homecomings: () => this.hooks.one('homecomings') ?? NO_HOMECOMINGS,
+      secrets: () => this.hooks.one('secrets') ?? NO_SECRETS,
       binder: this.binder,
       rollCall: this.rollCall,
       isRemoteOff: () => !config.remote.remoteExecute,

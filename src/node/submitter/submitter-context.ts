@@ -27,6 +27,7 @@ import type { Scheduler, Transport } from '../transport/ports.ts'
 import type { TaskLink } from '../transport/task-link.ts'
 import type { LeaseReturns } from './lease-returns.ts'
 import type { AboutTask } from './placing.ts'
+import type { TaskSecrets } from './task-secrets.ts'
 
 /**
  * A node that has just started knows no other node yet. Connections and records arrive within this time, or not soon.
@@ -102,6 +103,7 @@ export interface SubmitterContext {
   readonly takesInput: (peer: PeerId) => boolean
   readonly runsSchedulesOf: (author: PeerId) => boolean
   readonly homecomings: () => Homecomings
+  readonly secrets: () => TaskSecrets
   readonly binder: Bindings
   /** See `RollCall`. */
   readonly rollCall: {
