@@ -4,7 +4,7 @@ import type { RunRequest } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 
 /** Options that an older version lacks, each with its value, or `undefined` if it was not given. */
-type NewerOptions = Readonly<Record<`--${string}`, unknown>>
+type NewerOptions = Readonly<Record<string, unknown>>
 
 const statuses = new WeakMap<Cli, ReturnType<Cli['client']['status']>>()
 
@@ -32,6 +32,7 @@ export async function refuseOlderNode(
 /** @throws CodedError `control.older_node` */
 export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise<void> {
   await refuseOlderNode(cli, newerOptionsOf(request))
+  await refuseOlderNode(cli, secretOptionsOf(request), '0.3')
   const newest = {
     '--fallback wait': request.fallback === 'wait' || undefined,
     '--image': request.demand?.resources?.image,
@@ -43,6 +44,12 @@ export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise
     '--keeper': request.keeper === 'here' ? undefined : request.keeper,
   }
   await refuseOlderNode(cli, newest, '0.3')
+}
+
+export function secretOptionsOf({ secrets = {} }: Pick<RunRequest, 'secrets'>): NewerOptions {
+  const optionOf = (source: string): string =>
+    source === 'store' ? '--secret' : source === 'shell' ? '--env NAME' : '--env-file'
+  return Object.fromEntries(Object.values(secrets).map((source) => [optionOf(source), true]))
 }
 
 /** The options without which a command would do something else than its owner wants. */

@@ -1,4 +1,5 @@
 /** The common options of `run` and `submit`. */
+
 import type { Command } from 'commander'
 import { CodedError, LIMITS, unixMs } from '../base/index.ts'
 import { pathNameIn, textKind } from '../base/values/index.ts'
@@ -6,13 +7,14 @@ import type { RunRequest } from '../node/control/index.ts'
 import { addDemandOptions, type DemandOptions, demandOf } from './demand-options.ts'
 import { addFolderOptions, type FolderOptions, folderOf } from './folder-options.ts'
 import { absolutePath, type CliIo } from './io.ts'
-import { choiceOption, deadlineOption, durationOption, envOption, numberOption, optionOf } from './options.ts'
+import { choiceOption, deadlineOption, durationOption, numberOption, optionOf } from './options.ts'
+import type { VariableOptions } from './variable-options.ts'
+import { addVariableOptions, plainVariables } from './variable-options.ts'
 
-export interface WorkOptions extends DemandOptions, FolderOptions {
+export interface WorkOptions extends DemandOptions, FolderOptions, VariableOptions {
   readonly name?: string
   readonly on?: string
   readonly machines?: number
-  readonly env?: Readonly<Record<string, string>>
   readonly cwd?: string
   readonly timeout?: number
   /** As typed, because its meaning depends on the current time. */
@@ -40,7 +42,7 @@ export function addWorkOptions(command: Command): Command {
       'what lists call the task, also on your other machines (default: the name of its program)',
       nameOption,
     )
-    .option('--env <name=value>', 'set an environment variable for the command; can be repeated', envOption)
+  addVariableOptions(command)
     .option(
       '--cwd <folder>',
       'working directory on the node that runs the command (default: the home folder there)',
@@ -83,7 +85,7 @@ export function requestOf(io: CliIo, options: WorkOptions, argv: readonly string
     argv,
     cwd:
       options.cwd === undefined || startsInNamedPath(options) ? options.cwd : absolutePath(io, options.cwd),
-    env: options.env ?? {},
+    env: plainVariables(options),
     ...(options.name === undefined ? {} : { name: options.name }),
     on: options.on,
     ...(machines === 1 ? {} : { machines }),
@@ -117,6 +119,7 @@ export const USUAL_OPTIONS = [
   '--with',
   '--image',
   '--env',
+  '--env-file',
   '--name',
   '--timeout',
 ]

@@ -19,10 +19,12 @@ import { overviewFeature } from './overview/index.ts'
 import { reactionsFeature } from './reactions/index.ts'
 import { rolloutFeature } from './rollout/index.ts'
 import { schedulesFeature } from './schedules/index.ts'
+import { secretsFeature } from './secrets/index.ts'
 import { wakeFeature } from './wake/index.ts'
 
 /** Features are created, started and asked in this order, and stopped in reverse. */
 export const FEATURES = [
+  secretsFeature,
   filesFeature,
   artifactsFeature,
   keepersFeature,

@@ -59,7 +59,7 @@ test.each([
   ['ps --help', 'tasks'],
   ['start', 'up'],
   ['list', 'nodes` or `populi tasks'],
-  ['remove attic', 'admin retire attic` or `populi schedule remove attic'],
+  ['remove attic', 'admin retire attic` or `populi secret remove attic` or `populi schedule remove attic'],
   ['ps -a', 'tasks --all'],
   ['ls', 'nodes` or `populi tasks'],
   ['ssh attic', 'shell attic'],

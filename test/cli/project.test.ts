@@ -119,8 +119,8 @@ test.each([
   ['min-cuda = 12.10', 'invalid min-cuda "…": expected quotes around a number with a decimal point'],
   ['on = ["a", "b"]', 'invalid on "a, b": expected one text in quotes'],
   ['files = "perhaps"', 'invalid files "perhaps": expected on or off'],
-  ['env = "TOKEN=secret"', 'invalid env "…": expected a table such as env = { STEPS = "500" }'],
-  ['env.TOKEN = ["secret"]', 'invalid env.TOKEN "…": expected one text in quotes'],
+  ['env = "TOKEN=hunter2"', 'invalid env "…": expected a table such as env = { STEPS = "500" }'],
+  ['env.TOKEN = ["hunter2"]', 'invalid env.TOKEN "…": expected one text in quotes'],
   ['env.PYTHON = 3.10', 'invalid env.PYTHON "…": expected quotes around a number'],
   ['with = ["../other"]', 'invalid with "../other": expected a path in '],
   ['setup = true', 'invalid setup "true": expected a shell command, such as "uv sync"'],
@@ -128,7 +128,7 @@ test.each([
   ['setup = "x"\nsetup-when = ["/etc/hosts"]', 'invalid setup-when "/etc/hosts": expected a path in '],
   ['setup = "x"\nsetup-when = ["src"]', 'invalid setup-when "src": expected a file, not a folder'],
   ['gpus = 1\non = attic', 'invalid line 2 "on = attic": expected TOML with texts in quotes'],
-  ['env = { TOKEN = secret }', 'invalid line 1 "env = …": expected TOML with texts in quotes'],
+  ['env = { TOKEN = hunter2 }', 'invalid line 1 "env = …": expected TOML with texts in quotes'],
   ['dry-run = true', 'unknown option dry-run'],
 ])('%j is refused, with the file, the key and what it accepts', async (text, sentence) => {
   write(text)
@@ -136,7 +136,7 @@ test.each([
   expect({ code, runs: control.runs }).toStrictEqual({ code: 2, runs: [] })
   expect(err).toMatch(`populi: ${join(root, 'populi.project.toml')}: ${sentence}`)
   expect(err).toContain('`--no-project`')
-  expect(err).not.toContain('secret')
+  expect(err).not.toContain('hunter2')
 })
 
 test('an unknown key is answered with the nearest one', async () => {

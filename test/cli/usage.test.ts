@@ -74,8 +74,8 @@ test.each([
     'populi: invalid task id "x": expected a positive decimal number\n  hint: correct it and try again; `populi task --help` describes the options\n',
   ],
   [
-    ['run', '--env', 'secret', 'true'],
-    'populi: invalid --env "…": expected NAME=VALUE\n  hint: correct it and try again; `populi run --help` describes the options\n',
+    ['run', '--env', 'sk-secret', 'true'],
+    'populi: invalid --env "…": expected NAME=VALUE or NAME\n  hint: correct it and try again; `populi run --help` describes the options\n',
   ],
   [
     ['run', '--timeout', '10', 'true'],

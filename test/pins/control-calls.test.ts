@@ -98,6 +98,9 @@ const askAll = (client: ControlClient): readonly (() => Promise<unknown>)[] => [
   () => client.rollout({ does: 'wrong', id: 4 }),
   () => client.rollout({ does: 'next', wish: WISH, anyway: 'it is late' }),
   () => client.rollout({ does: 'end' }),
+  () => client.setSecret({ name: 'HF_TOKEN', value: 'hf_value' }),
+  () => client.secrets(),
+  () => client.removeSecret({ name: 'HF_TOKEN' }),
 ]
 
 /** The first line, and the beginning of the body. */

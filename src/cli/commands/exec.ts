@@ -1,24 +1,27 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { envOption } from '../options.ts'
+import { refuseOlderNode, secretOptionsOf } from '../older-node.ts'
 import { refuseGroup } from '../render/task.ts'
 import { runOnTerminal } from '../terminal-session.ts'
+import type { VariableOptions } from '../variable-options.ts'
+import { addVariableOptions, variablesOf } from '../variable-options.ts'
 import { RunSession } from './run-session.ts'
 
-interface ExecOptions {
+interface ExecOptions extends VariableOptions {
   readonly tty?: boolean
-  readonly env?: Readonly<Record<string, string>>
 }
 
 export function addExec(cli: Cli, program: Command): void {
-  addCommand<ExecOptions>(cli, program, 'exec', {
+  const command = addCommand<ExecOptions>(cli, program, 'exec', {
     group: 'tasks',
     summary: 'run a command inside a running task, to look at it',
     description:
       'The command runs on the machine of the task, in its folder, with its variables and its GPUs, and ends with the task at the latest.',
     examples: ['populi exec 4711 -- nvidia-smi', 'populi exec -t 4711 -- bash'],
-    run: async ({ tty, env = {} }, [id = '', ...words]) => {
+    run: async ({ tty, ...options }, [id = '', ...words]) => {
+      const variables = await variablesOf(cli.io, options)
+      await refuseOlderNode(cli, secretOptionsOf(variables), '0.3')
       // The separator stays in the arguments when another one stands before it.
       const argv = words[0] === '--' ? words.slice(1) : words
       const task = await cli.client.task(await cli.task(id))
@@ -27,7 +30,7 @@ export function addExec(cli: Cli, program: Command): void {
       refuseGroup(task)
       // A node of an older version does not name the execution.
       const inside = task.execution ?? `${task.taskId}-${task.leaseId ?? 'local'}`
-      const request = { argv, env, on: task.node, inside }
+      const request = { argv, ...variables, on: task.node, inside }
       if (tty === true) {
         cli.exitCode = await runOnTerminal(cli, request)
         return
@@ -39,6 +42,6 @@ export function addExec(cli: Cli, program: Command): void {
     .argument('<id>', 'id or name of the task, or `last`')
     .argument('<command...>', 'program and its arguments; put -- before them')
     .option('-t, --tty', 'give the command a terminal')
-    .option('--env <name=value>', 'set an environment variable for the command; can be repeated', envOption)
     .passThroughOptions()
+  addVariableOptions(command)
 }

@@ -9,6 +9,7 @@ import { withProject } from '../project/project-options.ts'
 import { renderExplanation } from '../render/explanation.ts'
 import { printable } from '../render/text.ts'
 import { runOnTerminal } from '../terminal-session.ts'
+import { withVariables } from '../variable-options.ts'
 import { addWorkOptions, requestOf, USUAL_OPTIONS, type WorkOptions } from '../work-options.ts'
 import { RunSession } from './run-session.ts'
 
@@ -38,7 +39,8 @@ export function addRun(cli: Cli, program: Command): void {
     ],
     run: async (typed, argv) => {
       const options = await withProject(cli, command, typed)
-      const request = await withArray(cli, options, requestOf(cli.io, options, argv))
+      const single = await withVariables(cli.io, options, requestOf(cli.io, options, argv))
+      const request = await withArray(cli, options, single)
       if (request.array !== undefined) {
         refuseBeside('an array', { '--tty': options.tty, '--interactive': options.interactive })
         await refuseOlderNode(cli, { '--array': true }, '0.3')

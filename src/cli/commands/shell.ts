@@ -1,16 +1,18 @@
 import type { Command } from 'commander'
 import { addCommand, type Cli } from '../command.ts'
 import { addCopyOptions, type FolderOptions, folderOf } from '../folder-options.ts'
-import { refuseOlderNode } from '../older-node.ts'
+import { refuseOlderNode, secretOptionsOf } from '../older-node.ts'
 import { withProject } from '../project/project-options.ts'
 import { printable } from '../render/text.ts'
 import { runOnTerminal } from '../terminal-session.ts'
+import type { VariableOptions } from '../variable-options.ts'
+import { addVariableOptions, withVariables } from '../variable-options.ts'
 
 /** The node gives every command the shell of its account. */
 const LOGIN_SHELL = ['sh', '-c', 'exec "$SHELL" -l'] as const
 
 export function addShell(cli: Cli, program: Command): void {
-  const command: Command = addCommand<FolderOptions>(cli, program, 'shell', {
+  const command: Command = addCommand<FolderOptions & VariableOptions>(cli, program, 'shell', {
     group: 'run',
     summary: 'open a shell on another machine',
     guessedAs: { ssh: (args) => (args[0]?.startsWith('-') ? [] : args.length > 1 ? undefined : args) },
@@ -19,15 +21,21 @@ export function addShell(cli: Cli, program: Command): void {
     examples: ['populi shell attic', 'populi shell attic --files'],
     run: async (options, [node]) => {
       const isAlong = (options.files ?? options.with ?? options.keep) !== undefined
-      const { folder } = isAlong ? folderOf(cli.io, await withProject(cli, command, options)) : {}
+      const all = isAlong ? await withProject(cli, command, options) : options
+      const { folder } = isAlong ? folderOf(cli.io, all) : {}
       await refuseOlderNode(cli, { '--files': folder })
       await refuseOlderNode(cli, { '--keep': folder?.keep }, '0.3')
-      const request = { argv: LOGIN_SHELL, env: {}, on: node, ...(folder && { folder }) }
+      const request = await withVariables(cli.io, all, {
+        argv: LOGIN_SHELL,
+        on: node,
+        ...(folder && { folder }),
+      })
+      await refuseOlderNode(cli, secretOptionsOf(request), '0.3')
       await tellIfAsleep(cli, node)
       cli.exitCode = await runOnTerminal(cli, request)
     },
   }).argument('[node]', 'the machine; without it, the mesh chooses one')
-  addCopyOptions(command)
+  addVariableOptions(addCopyOptions(command))
 }
 
 /** A shell prints nothing while it waits, and a machine may take minutes to wake. */

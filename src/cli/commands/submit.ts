@@ -14,6 +14,8 @@ import { withProject } from '../project/project-options.ts'
 import { alongText, unsavedText } from '../render/files.ts'
 import { endOf } from '../render/task.ts'
 import { duration } from '../render/time.ts'
+import type { VariableOptions } from '../variable-options.ts'
+import { addRetryVariableOptions, secretsAgain, withVariables } from '../variable-options.ts'
 import { addWorkOptions, requestOf, USUAL_OPTIONS, type WorkOptions } from '../work-options.ts'
 import { trainingRisk } from './run-session.ts'
 
@@ -90,7 +92,8 @@ export function addSubmit(cli: Cli, program: Command): void {
       'id=$(populi submit --deadline 8h -- make all) && populi logs -f $id && populi wait $id',
     ],
     run: async (options, argv) => {
-      const single = requestOf(cli.io, await withProject(cli, command, options), argv)
+      const all = await withProject(cli, command, options)
+      const single = await withVariables(cli.io, all, requestOf(cli.io, all, argv))
       const request = {
         ...(await withArray(cli, options, single)),
         ...(await batchOf(options, (typed) => cli.task(typed))),
@@ -133,17 +136,22 @@ export function addRetry(cli: Cli, program: Command): void {
     group: 'tasks',
     summary: 'submit a task again, or the failed members of an array',
     description:
-      'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed.',
+      'Prints the id of a new task with the same command and options, except --after and --deadline. A folder is uploaded as it is now. For a task of a keeper, that holds only on the machine where it was typed. Secrets are read again from this shell, their env file or the store.',
     examples: ['populi retry 4711', 'populi retry --failed 4711'],
   }
-  addCommand<{ failed?: boolean; force?: boolean }>(cli, program, 'retry', {
+  const command = addCommand<VariableOptions & { failed?: boolean; force?: boolean }>(cli, program, 'retry', {
     ...text,
     run: async (options, [id = '']) => {
       const { failed: onlyFailed = false, force } = options
-      await refuseOlderNode(cli, { '--force': force }, '0.3')
+      await refuseOlderNode(
+        cli,
+        { '--force': force, '--env': options.env, '--env-file': options.envFile },
+        '0.3',
+      )
       const task = await cli.task(id, force)
+      const secrets = await secretsAgain(cli, task, options)
       if (force === true) await giveUp(cli, task)
-      const again = await cli.client.retry(task, { onlyFailed })
+      const again = await cli.client.retry(task, { onlyFailed, ...secrets })
       await cli.answer(again, idLine)
       const remark = cli.json ? undefined : retryText(again)
       if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
@@ -155,6 +163,7 @@ export function addRetry(cli: Cli, program: Command): void {
       '--force',
       'first give an unfinished task up, as `populi cancel --force` does; both may then run at once',
     )
+  addRetryVariableOptions(command)
 }
 
 function retryText(task: TaskView): string | undefined {

@@ -57,6 +57,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
         task.pull &&
           [`${task.pull.image} with ${task.pull.engine}`, task.pull.line].filter(Boolean).join(': '),
       ],
+      ['secrets', task.secrets && Object.keys(task.secrets).join(', ')],
       ['limits', limitsText(task.demand)],
       ['used', usageText(task)],
       ['work type', task.demand.workType],

@@ -4,7 +4,7 @@ import { type CodedError, toCodedError } from '../../base/index.ts'
 import { shownText, switchKind, valueFrom } from '../../base/values/index.ts'
 
 /** Options that can be repeated take a list. */
-const LISTS: readonly string[] = ['with', 'keep', 'label', 'path']
+const LISTS: readonly string[] = ['with', 'keep', 'label', 'path', 'secret', 'env-file']
 
 export class OptionValues {
   private readonly invalid: (key: string, got: string, accepts: string) => CodedError

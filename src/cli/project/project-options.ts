@@ -1,5 +1,5 @@
 /**
- * Adds what `populi.project.toml` says to the options of `run` and `submit`. Options that were typed win, and `--env`, `--with` and `--keep`
+ * Adds what `populi.project.toml` says to the options of `run` and `submit`. Options that were typed win, and variables, `--with` and `--keep`
  * add to the file.
  */
 import { existsSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { ProjectReader, type Setup } from './read-project.ts'
 const NOT_IN_FILE = ['json', 'data-dir', 'profile', 'dry-run', 'no-project']
 
 /** Options on the command line add to these of the file. */
-const ADDED_TO = ['env', 'with', 'keep']
+const ADDED_TO = ['env', 'envFile', 'secret', 'with', 'keep']
 
 /**
  * @param command whose options were typed.
@@ -68,8 +68,8 @@ function effectText(
 
 /** `--cwd` names a folder of the other machine, and `--files` the copy of this one. If both are given, the typed one counts. */
 function merge(typed: Partial<WorkOptions>, inFile: Partial<WorkOptions>): Partial<WorkOptions> {
-  const { files, with: also, keep = [], delete: deletes, cwd, ...rest } = inFile
-  const common = { ...rest, ...typed, env: { ...rest.env, ...typed.env } }
+  const { files, with: also, keep = [], delete: deletes, cwd, env, envFile, secret, ...rest } = inFile
+  const common = { ...rest, ...typed, projectVariables: { env, envFile, secret } }
   const isAsked = typed.files === true || typed.with !== undefined || typed.keep !== undefined
   const isInFile = files ?? (cwd === undefined || also !== undefined)
   const isAlong = isAsked || (isInFile && typed.cwd === undefined)

@@ -77,13 +77,15 @@ export class ProjectReader {
   /** The line of an environment variable could contain a secret. */
   private withoutSecret(line: string): string {
     const [, key = ''] = /^([\w-]+)\s*=/.exec(line) ?? []
-    const isOption = key !== 'env' && (this.known.has(key) || key === SETUP || key === SETUP_WHEN)
+    const isOption =
+      key !== 'env' && key !== 'secret' && (this.known.has(key) || key === SETUP || key === SETUP_WHEN)
     return isOption || !line.includes('=') ? line : `${line.slice(0, line.indexOf('='))}= …`
   }
 
   /** Relative paths in the file begin at its folder. */
   private placed(key: string, text: string): string {
-    if (key === 'with' || key === 'keep') return resolve(this.root, this.inside(key, text))
+    if (key === 'with' || key === 'keep' || key === 'env-file')
+      return resolve(this.root, this.inside(key, text))
     return key === 'cwd' && !text.startsWith('@') ? resolve(this.root, text) : text
   }
 

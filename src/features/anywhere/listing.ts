@@ -63,7 +63,7 @@ export const pageOf = (tasks: readonly TaskView[], query: TaskQuery): Page =>
   merged([{ tasks: tasks.filter((task) => fits(task, query)), next: undefined }], query.limit)
 
 /** For the history and for other machines. */
-export function shortened(task: TaskView): TaskView {
+export function shortened({ secrets: _, ...task }: TaskView): TaskView {
   const argv: string[] = []
   let left: number = LIMITS.listedCommandCharsMax
   for (const word of task.argv) {

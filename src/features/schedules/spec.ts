@@ -54,6 +54,8 @@ const settingsSchema = z.object({
   argv: list(text),
   /** Only the names, because values may be secret. */
   variables: list(text),
+  /** The names of the secrets that its machine has stored. */
+  secrets: optional(list(text)),
   cwd: absent(text),
   on: absent(text),
   demand: demandSchema,
@@ -118,7 +120,16 @@ const schedulesSchema = z.object({
 export type SchedulesView = z.infer<typeof schedulesSchema>
 
 export const givenScheduleSchema = runRequestSchema
-  .pick({ argv: true, env: true, cwd: true, on: true, demand: true, timeoutMs: true, retries: true })
+  .pick({
+    argv: true,
+    env: true,
+    secrets: true,
+    cwd: true,
+    on: true,
+    demand: true,
+    timeoutMs: true,
+    retries: true,
+  })
   .extend({ cron: text, zone: text, lateMs: count.max(LIMITS.scheduleLateMsMax) })
 export type GivenSchedule = z.infer<typeof givenScheduleSchema>
 

@@ -56,6 +56,8 @@ import { dependenceOf, untilStarted } from '../submitter/task-dependence.ts'
 import { unpredictableTaskIds } from '../submitter/task-ids.ts'
 import { readTaskLog } from '../submitter/task-log-reader.ts'
 import { gapText } from '../submitter/task-output.ts'
+import type { TaskSecrets } from '../submitter/task-secrets.ts'
+import { NO_SECRETS, withSecretsKept } from '../submitter/task-secrets.ts'
 import { taskDetailView, taskView } from '../submitter/task-views.ts'
 import { workOf } from '../submitter/task-work.ts'
 import type { Scheduler } from '../transport/ports.ts'
@@ -397,6 +399,7 @@ export class LocalControl implements CoreHandlers {
   async plan(asked: RunRequest): Promise<ExplanationView> {
     const request = await this.folders.measure(this.accepted(asked))
     const { on, demand = {} } = request
+    if (request.secretValues !== undefined) this.secrets.valuesOf(request)
     const about = { taskId: unpredictableTaskIds.newTaskId(), on, demand, work: workOf(request) }
     return explanationView(
       this.init.node.queue.explain({
@@ -420,12 +423,13 @@ export class LocalControl implements CoreHandlers {
     report: (event: RunEvent) => Promise<void>,
     signal: AbortSignal,
   ): Promise<void> {
-    const { request: accepted, sent } = await this.folders.look(this.accepted(request))
-    if (sent !== undefined) await report({ type: 'folder', ...sent })
-    if (request.array !== undefined) return await this.runArray(accepted, report, signal)
-    // A laptop that sleeps must not end a task whose files have travelled.
-    const attached = request.terminal === undefined && sent === undefined
-    const submission = this.init.node.submitter.submit({ ...accepted, attached }, report)
+    if (request.array !== undefined) return await this.runArray(request, report, signal)
+    const submission = await this.admit(request, async (accepted, sent) => {
+      if (sent !== undefined) await report({ type: 'folder', ...sent })
+      // A laptop that sleeps must not end a task whose files have travelled.
+      const attached = request.terminal === undefined && sent === undefined
+      return this.init.node.submitter.submit({ ...accepted, attached }, report)
+    })
     const cancel = (): void => this.windows.readerGone(submission, signal.reason)
     if (signal.aborted) cancel()
     signal.addEventListener('abort', cancel, { once: true })
@@ -440,8 +444,11 @@ export class LocalControl implements CoreHandlers {
     signal: AbortSignal,
   ): Promise<void> {
     const { submitter } = this.init.node
-    const submission = submitter.submit({ ...request, attached: false, input: false }, async (event) => {
-      if (event.type === 'state') await report(event)
+    const submission = await this.admit(request, async (accepted, sent) => {
+      if (sent !== undefined) await report({ type: 'folder', ...sent })
+      return submitter.submit({ ...accepted, attached: false, input: false }, async (event) => {
+        if (event.type === 'state') await report(event)
+      })
     })
     const pass = (event: LogEvent): Promise<void> =>
       report(
@@ -466,9 +473,11 @@ export class LocalControl implements CoreHandlers {
   }
 
   async submitHere(request: RunRequest): Promise<TaskView> {
-    const { request: work, sent } = await this.folders.look(this.accepted(request))
     const { node, config, self, scheduler } = this.init
-    const submission = node.submitter.submit({ ...work, attached: false, input: false })
+    const { submission, sent } = await this.admit(request, async (accepted, sent) => ({
+      submission: node.submitter.submit({ ...accepted, attached: false, input: false }),
+      sent,
+    }))
     await submission.accepted
     if (request.awaitsStart === true) await untilStarted(submission, scheduler)
     const { record } = submission.task
@@ -490,6 +499,30 @@ export class LocalControl implements CoreHandlers {
     const repeated = repeatedTask(task.record, request)
     await homecoming.checkpoints(true)
     return this.submit(repeated)
+  }
+
+  /** Checks a request, stores its secrets and scans its folder, before `submit` makes the task. */
+  private admit<Result>(
+    asked: RunRequest,
+    submit: (request: RunRequest, sent: Awaited<ReturnType<TaskFolders['look']>>['sent']) => Promise<Result>,
+  ): Promise<Result> {
+    const accepted = this.accepted(asked)
+    const scanned = async (request: RunRequest): Promise<Result> => {
+      const found = await this.folders.look(request)
+      return await submit(found.request, found.sent)
+    }
+    if (accepted.secrets === undefined) return scanned(accepted)
+    const names = accepted.names ?? {
+      taskId: unpredictableTaskIds.newTaskId(),
+      idempotencyKey: unpredictableTaskIds.newIdempotencyKey(),
+    }
+    return withSecretsKept(this.secrets, names.taskId, accepted, () =>
+      scanned({ ...accepted, names, secretValues: undefined }),
+    )
+  }
+
+  private get secrets(): TaskSecrets {
+    return this.init.node.hooks.one('secrets') ?? NO_SECRETS
   }
 
   private submission(id: TaskId): Submission {
@@ -514,6 +547,7 @@ export class LocalControl implements CoreHandlers {
     const policy = fallbackOf({ ...request, demand }, self.nodeId)
     const isForeign = on !== undefined && !known.some((name) => name === on)
     const redirected = isForeign && this.init.node.hooks.one('redirect')?.(request, on, policy.fallback)
+    if (redirected && asked.secrets !== undefined) throw new CodedError('secret.legacy_worker', { node: on })
     if (redirected) return redirected
     checkRequestedNode(on, known)
     return { ...request, ...policy }

@@ -7,6 +7,7 @@ import {
   type Fallback,
   filesOf,
   functionOf,
+  hasSecrets,
   isForNow,
   type TaskRecord,
 } from '../../task/index.ts'
@@ -52,6 +53,7 @@ export function placementTaskOf({
     resources,
     commandBytes: 'command' in work ? workBytes(work) : 0,
     isForNow: isForNow(work),
+    ...(hasSecrets(work) && { hasSecrets: true }),
     hasFiles: filesOf(work) !== undefined,
     filesBytes: filesOf(work)?.bytes ?? 0,
   }

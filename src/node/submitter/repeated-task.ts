@@ -8,7 +8,7 @@ import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
  * The deadline and the dependencies are left out, because they would end the new task as they have ended the old one.
  * @throws CodedError `task.no_retry`
  */
-export function repeatedTask(record: TaskRecord, { onlyFailed }: RetryRequest): RunRequest {
+export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: RetryRequest): RunRequest {
   const { taskId, array, group, name, on, demand, retries, folder } = record
   const fallback = record.mayBind === true && record.fallback !== 'wait' ? undefined : record.fallback
   const refused = (why: string): CodedError => new CodedError('task.no_retry', { taskId, why })
@@ -17,10 +17,11 @@ export function repeatedTask(record: TaskRecord, { onlyFailed }: RetryRequest): 
   const obstacle = obstacleOf(record, command)
   if (obstacle !== undefined) throw refused(obstacle)
   if (onlyFailed && record.state === 'completed') throw refused('it has completed')
-  const { argv, cwd, env, timeout_ms: timeoutMs, files } = command
+  const { argv, cwd, env, timeout_ms: timeoutMs, files, secrets } = command
   const { inside, setup, checkpoint } = files ?? {}
   return {
     ...{ argv, cwd, env, timeoutMs, name, on, demand, fallback },
+    ...(secrets && { secrets, secretValues }),
     ...(group && { machines: group.size, on: group.on?.join(',') }),
     ...(record.typedOn && { typedOn: record.typedOn }),
     ...(files?.owner && { copyOf: { owner: files.owner, workspace: files.workspace } }),

@@ -14,12 +14,13 @@ import {
   type ScopeKey,
   toCodedError,
 } from '../../base/index.ts'
-import type { Pull } from '../../task/index.ts'
+import type { Pull, SecretValues } from '../../task/index.ts'
 import {
   type Attempt,
   attemptFields,
   attemptNameIn,
   commandOf,
+  hasSecrets,
   hasTerminal,
   isFinal,
   isMember,
@@ -43,6 +44,7 @@ import { TaskInput } from './task-input.ts'
 import { TaskLease } from './task-lease.ts'
 import { gapText, type Output, TaskOutput } from './task-output.ts'
 import { type Report, TaskReader } from './task-reader.ts'
+import { secretsOfTask } from './task-secrets.ts'
 import { taskView } from './task-views.ts'
 
 /** The parts of the node that a submission uses, and a callback to its submitter. */
@@ -382,11 +384,30 @@ export class Submission {
   }
 
   private place({ exclude, patient, short }: Extract<SubmitterEffect, { type: 'place' }>): void {
-    const look = (): void => this.handle(this.context.place(this.task.record, exclude, short))
+    const look = (): void =>
+      this.handle(this.missingSecret() ?? this.context.place(this.task.record, exclude, short))
     if (patient) this.context.scheduler.after(SETTLING_MS, look)
     // If the folder cannot be read, the attempt fails and says so.
     else if (needsNewLook(this.task.record)) this.lookAgain().then(look, look)
     else look()
+  }
+
+  private missingSecret(): SubmitterEvent | undefined {
+    const values = this.secretValues()
+    if (!(values instanceof CodedError)) return undefined
+    return { type: 'unplaceable', reason: 'cannot_start', detail: `${values.message}; ${values.hint}` }
+  }
+
+  private secretValues(): SecretValues | CodedError | undefined {
+    const { record } = this.task
+    return hasSecrets(record.work) ? secretsOfTask(this.context.secrets(), record) : undefined
+  }
+
+  /** Without the values, a worker refuses a new offer and still answers a repeated one. The next placement then names the secret. */
+  private withSecrets(message: TaskMessage): TaskMessage {
+    if (message.type !== 'remote_task_envelope') return message
+    const secrets = this.secretValues()
+    return secrets === undefined || secrets instanceof CodedError ? message : { ...message, secrets }
   }
 
   private send(to: PeerId, message: TaskMessage): void {
@@ -396,7 +417,7 @@ export class Submission {
       if (message.type === 'remote_task_envelope')
         this.handle({ type: 'offer-unsent', ...attemptNameIn(message) })
     }
-    if (canSend(this.context, this.task.record, to, message)) link.send(to, message, lost)
+    if (canSend(this.context, this.task.record, to, message)) link.send(to, this.withSecrets(message), lost)
     else lost()
   }
 
@@ -464,6 +485,7 @@ export class Submission {
       void this.homecoming.afterEnd().then(sayResult)
       this.context.homecomings().ended(record)
     }
+    if (hasSecrets(record.work)) this.context.secrets().release(record.taskId)
     this.context.ended(this)
     // The end of the output may be missing. The log learns that at the same time, so settling waits for it.
     void Promise.resolve(this.output.kept).then(() => this.settle())

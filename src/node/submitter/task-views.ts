@@ -1,6 +1,7 @@
 import {
   attemptLabel,
   cancelLatencyMs,
+  commandOf,
   countsOf,
   type EarlierAttempt,
   filesOf,
@@ -19,6 +20,7 @@ import type { TaskDetailView, TaskView } from '../control/views/task-view.ts'
 export function taskView(record: TaskRecord): TaskView {
   const { attempt, outcome, partOf, typedOn, array } = record
   const usage = array?.usage ?? outcome?.usage
+  const secrets = commandOf(record.work)?.secrets
   const hold = record.state === 'queued' ? holdOf(record) : undefined
   return {
     taskId: record.taskId,
@@ -28,6 +30,7 @@ export function taskView(record: TaskRecord): TaskView {
     ...(typedOn && { typedOn }),
     ...(array && { array: countsOf(array) }),
     ...(record.schedule && { schedule: record.schedule.name }),
+    ...(secrets && { secrets }),
     attached: record.attached,
     ...(hasTerminal(record.work) ? { terminal: true } : {}),
     state: record.state,

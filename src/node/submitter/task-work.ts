@@ -16,6 +16,7 @@ export function workOf(
     | 'argv'
     | 'cwd'
     | 'env'
+    | 'secrets'
     | 'timeoutMs'
     | 'input'
     | 'terminal'
@@ -36,6 +37,7 @@ export function workOf(
   const command: Command = {
     argv: [program, ...rest],
     env: { ...request.env },
+    ...(Object.keys(request.secrets ?? {}).length > 0 && { secrets: { ...request.secrets } }),
     ...(request.cwd === undefined || request.cwd === '' ? { at_home: true } : { cwd: request.cwd }),
     ...(request.timeoutMs === undefined ? {} : { timeout_ms: request.timeoutMs }),
     ...(request.input === true ? { input: true } : {}),

@@ -214,6 +214,15 @@ export class FakeControl implements NodeControl {
     return this.onFollow(query, report, signal)
   }
 
+  readonly storedSecrets = new Map<string, string>()
+  secrets: NodeControl['secrets'] = () =>
+    Array.from(this.storedSecrets.keys(), (name) => ({ name, setUnixMs: unixMs(NOW) }))
+  setSecret: NodeControl['setSecret'] = ({ name, value }) => {
+    this.storedSecrets.set(name, value)
+    return { name, setUnixMs: unixMs(NOW) }
+  }
+  removeSecret: NodeControl['removeSecret'] = ({ name }) => void this.storedSecrets.delete(name)
+
   backup: NodeControl['backup'] = async (_, report) =>
     report({ type: 'output', stream: 'stdout', chunk: Buffer.from('state') })
   schedules: NodeControl['schedules'] = async () => ({ schedules: [], noLeaderSinceUnixMs: undefined })

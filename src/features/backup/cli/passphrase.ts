@@ -2,16 +2,9 @@
 
 import { createReadStream } from 'node:fs'
 import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
-import { absolutePath, type Cli } from '../../../cli/index.ts'
+import { absolutePath, askUnseen, type Cli } from '../../../cli/index.ts'
 import { readUpTo } from '../../../node/index.ts'
 import { decodeText } from '../../../node/text-files/index.ts'
-
-const ENDS = ['\r', '\n']
-const ERASES = ['\x7f', '\b']
-/** Ctrl-C and Ctrl-D. */
-const CANCELS = ['\x03', '\x04']
-/** Ctrl-U. */
-const ERASES_ALL = '\x15'
 
 const refusal = (flaw: string): CodedError => new CodedError('backup.passphrase', { flaw })
 const tooLong = (): CodedError => refusal(`is longer than ${LIMITS.passphraseBytesMax} bytes`)
@@ -29,7 +22,7 @@ export async function passphraseFor(
   const isTyped = io.isStdinTerminal && (file ?? '-') === '-'
   const questions = use === 'seal' ? ['Passphrase for the backup: ', 'The same again: '] : ['Passphrase: ']
   const [first = '', second = first] = isTyped
-    ? await askUnseen(cli, questions)
+    ? await askUnseen(cli, questions, LIMITS.passphraseBytesMax, tooLong)
     : [await firstLine(cli, file)]
   if (first === '') throw refusal('is empty')
   if (first !== second) throw refusal('was not the same both times')
@@ -47,39 +40,4 @@ async function firstLine({ io }: Cli, file: string | undefined): Promise<string>
   })
   if (bytes.length > LIMITS.passphraseBytesMax) throw tooLong()
   return decodeText('the file with the passphrase', bytes).split(/[\r\n]/)[0] ?? ''
-}
-
-/** Standard input stays open for further questions. */
-async function askUnseen(cli: Cli, questions: readonly string[]): Promise<readonly string[]> {
-  const terminal = await cli.io.terminal.pass()
-  const keys = keysOf(cli.io.stdin)
-  const answers: string[] = []
-  try {
-    for (const question of questions) {
-      await cli.say(question)
-      answers.push(await lineOf(keys).finally(() => void cli.say('\r\n')))
-    }
-    return answers
-  } finally {
-    terminal.restore(false)
-  }
-}
-
-async function* keysOf(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<string> {
-  const decoder = new TextDecoder()
-  for await (const chunk of chunks) yield* decoder.decode(chunk, { stream: true }).replaceAll('\r\n', '\n')
-}
-
-async function lineOf(keys: AsyncIterator<string>): Promise<string> {
-  let typed: string[] = []
-  while (typed.length <= LIMITS.passphraseBytesMax) {
-    const { done, value: key } = await keys.next()
-    if (done === true || CANCELS.includes(key))
-      throw new CodedError('operation.cancelled', { what: 'the command' })
-    if (ENDS.includes(key)) return typed.join('')
-    if (ERASES.includes(key)) typed.pop()
-    else if (key === ERASES_ALL) typed = []
-    else typed.push(key)
-  }
-  throw tooLong()
 }

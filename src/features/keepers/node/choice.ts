@@ -23,10 +23,14 @@ export const sleeps = (record: NodeRecord | undefined): boolean =>
   record?.laptop === true || record?.fleet_role === 'workstation' || record?.voter_policy === 'never'
 
 /** Why a machine takes no task at all. */
-export function obstacleToKeeping({ isAdmin, isThere, record, standing }: Machine): string | undefined {
+export function obstacleToKeeping(
+  { isAdmin, isThere, record, standing }: Machine,
+  hasSecrets = false,
+): string | undefined {
   if (!isAdmin) return 'it is no admin'
   if (!isThere || record === undefined) return 'it is out of reach'
-  if (!knowsFeature(record, 'keepers')) return `populi ${record.version} there needs an update`
+  if (!knowsFeature(record, 'keepers') || (hasSecrets && !knowsFeature(record, 'secrets')))
+    return `populi ${record.version} there needs an update`
   if (record.remote_execute !== true || record.remote_off === true)
     return 'it does not lend itself (`populi lend on`)'
   const order = obstacleOf(standing)
@@ -38,16 +42,18 @@ interface Wishes {
   readonly on: readonly string[]
   /** The keepers of unfinished tasks with the same folder. */
   readonly related: readonly PeerId[]
+  readonly hasSecrets?: boolean
 }
 
 /** Why it is not chosen without `--keeper`. */
-function obstacleToChoosing(machine: Machine, { on }: Wishes): string | undefined {
+function obstacleToChoosing(machine: Machine, { on, hasSecrets }: Wishes): string | undefined {
   const { record, name, standing } = machine
-  const obstacle = obstacleToKeeping(machine)
+  const obstacle = obstacleToKeeping(machine, hasSecrets)
   if (obstacle !== undefined) return obstacle
   if (record?.laptop === true) return 'it has a battery'
   // The task needs the named machine anyway.
   if (on.includes(name)) return undefined
+  if (hasSecrets && typeof record?.provider === 'string') return 'it is rented, and the task has secrets'
   if (isFrozen(standing, record?.fleet_role ?? undefined)) return 'it is frozen'
   return sleeps(record) ? 'it is a machine that sleeps' : undefined
 }

@@ -13,6 +13,7 @@ import {
   toCodedError,
 } from '../../../base/index.ts'
 import type { FilesMoved, RunRequest, TaskView } from '../../../node/control/index.ts'
+import type { TaskSecrets } from '../../../node/index.ts'
 import {
   type Rpc,
   type Scheduler,
@@ -22,7 +23,8 @@ import {
   workspaceIdOf,
 } from '../../../node/index.ts'
 import type { ListedMetaStore } from '../../../store/index.ts'
-import { type Answer, REPORT, TAKE, type TaskReport, WITHDRAW } from './messages.ts'
+import { namesOnly } from '../../../task/index.ts'
+import { type Answer, type Offer, REPORT, TAKE, type TaskReport, WITHDRAW } from './messages.ts'
 import { endedHere, hasNewResults, isGivenUp, isUnanswered, type Note, noteSchema, seenHere } from './note.ts'
 import { Saved } from './saved.ts'
 
@@ -49,6 +51,8 @@ interface HandOversInit {
   readonly submit: (request: RunRequest) => Promise<unknown>
   /** The keeper has answered, so the snapshot is not needed any more, unless the task has stayed here. */
   readonly onAnswered?: (note: Note, refusal: CodedError | undefined) => void
+  /** Holds the values of secrets until the keeper has answered. A note has only their names. */
+  readonly secrets?: Pick<TaskSecrets, 'valuesOf' | 'release'>
   /** Downloads the new results of this task. It may decline, and is then called again. */
   readonly download?: (note: Note) => Promise<void>
   /** The keeper has reported on these tasks. */
@@ -127,6 +131,7 @@ export class HandOvers {
       const before = this.notes.get(id)
       const after = before && changed(before)
       if (after !== undefined && JSON.stringify(after) !== JSON.stringify(before)) await this.notes.put(after)
+      if (before?.offer && after?.offer === undefined && !this.init.own(id)) this.init.secrets?.release(id)
       return after
     })
     this.lastChange = done.catch(() => undefined)
@@ -225,7 +230,7 @@ export class HandOvers {
     const answer =
       note.state === 'withdrawn'
         ? await rpc.request(peer, WITHDRAW, { taskId }, TIMEOUT_MS)
-        : await rpc.request(peer, TAKE, note.offer, TIMEOUT_MS)
+        : await rpc.request(peer, TAKE, this.withSecrets(note.offer), TIMEOUT_MS)
     if (answer.verdict === 'pending') {
       if (answer.moved) this.moved.set(taskId, { way: 'out', ...answer.moved })
       return false
@@ -235,6 +240,19 @@ export class HandOvers {
       ? this.taken(note, answer)
       : this.refused(note, CodedError.fromShape(answer.error)))
     return this.notes.get(taskId)?.offer === undefined
+  }
+
+  /** If the values are lost, the keeper refuses the task and names the secret. */
+  private withSecrets(offer: Offer): Offer {
+    const { taskId, request } = offer
+    if (request.secrets === undefined) return offer
+    try {
+      const secretValues = this.init.secrets?.valuesOf({ taskId, secrets: request.secrets })
+      return { ...offer, request: { ...request, secrets: namesOnly(request.secrets), secretValues } }
+    } catch (thrown) {
+      if (thrown instanceof CodedError) return offer
+      throw thrown
+    }
   }
 
   private async taken(note: Note, { task }: Extract<Answer, { verdict: 'taken' }>): Promise<void> {

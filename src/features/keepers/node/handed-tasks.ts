@@ -2,6 +2,7 @@
 
 import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../base/index.ts'
+import type { RetryRequest } from '../../../node/control/index.ts'
 import {
   type Call,
   CORE_CALLS,
@@ -75,7 +76,7 @@ export class HandedTasks {
       case CORE_CALLS.cancel.route:
         return this.cancel(note, args)
       case CORE_CALLS.retry.route:
-        return this.retry(id, note, args[1] as { onlyFailed: boolean })
+        return this.retry(id, note, args[1] as RetryRequest)
       case FILES_CALLS.results.route:
         return this.forward(call, args).then((view) => this.withResults(id, view))
       case CORE_CALLS.logs.route:
@@ -198,7 +199,7 @@ export class HandedTasks {
   }
 
   /** The folder is uploaded as it is now, so the new task begins on this machine. */
-  private async retry(id: TaskId, note: Note, { onlyFailed }: { onlyFailed: boolean }): Promise<TaskView> {
+  private async retry(id: TaskId, note: Note, { onlyFailed, secretValues }: RetryRequest): Promise<TaskView> {
     const { host, downloads } = this.init
     const { keeper, folder } = note
     const isThere = machineOf(host, keeper.peer).isThere
@@ -211,6 +212,7 @@ export class HandedTasks {
         after: undefined,
         deadlineUnixMs: undefined,
         awaitsStart: false,
+        ...(secretValues && { secretValues }),
       },
       keeper: isThere ? note.request?.keeper : undefined,
     }
@@ -221,7 +223,8 @@ export class HandedTasks {
   private typedAs(repeated: RunRequest, taskId: TaskId, folder: string | undefined): RunRequest {
     const { name, array, env } = repeated
     const index = /^\d+$/.test(env[INDEX] ?? '') ? { [INDEX]: env[INDEX] ?? '' } : {}
-    const commandOf = ({ argv, cwd, env: own }: RunRequest): unknown => [
+    const commandOf = ({ argv, cwd, env: own, secrets = {} }: RunRequest): unknown => [
+      Object.keys(secrets).sort(),
       argv,
       cwd || undefined,
       { ...own, ...index },

@@ -1,6 +1,7 @@
 import { CodedError, type PeerId, present } from '../../../base/index.ts'
 import { obstacleOf } from '../../../membership/index.ts'
 import type { Host, Parts } from '../../../node/index.ts'
+import { NO_SECRETS } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
 import { filesFeature } from '../../files/index.ts'
 import { obstacleToKeeping } from './choice.ts'
@@ -85,6 +86,7 @@ function connect(host: Host): {
     onMissed: (peer) => host.hooks.one('sleepers')?.want(peer),
     isGone: (peer) => node.orders.isOut(peer),
     own: (id) => node.submitter.get(id),
+    secrets: host.hooks.one('secrets') ?? NO_SECRETS,
     submit: (request) => core.submitHere(request),
     onAnswered: ({ taskId, folder }, refusal) => {
       if (newTasks.refusals.has(taskId)) newTasks.refusals.set(taskId, refusal)

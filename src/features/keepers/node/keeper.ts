@@ -25,7 +25,7 @@ import {
 } from '../../../node/index.ts'
 import { peerErrorSchema } from '../../../node/peers/index.ts'
 import type { ListedMetaStore } from '../../../store/index.ts'
-import { type FilesProgress, filesOf, type TaskRecord } from '../../../task/index.ts'
+import { type FilesProgress, filesOf, namesOnly, type TaskRecord } from '../../../task/index.ts'
 import { shortened } from '../../anywhere/spec.ts'
 import type { KeeperFiles } from '../../files/index.ts'
 import { type Answer, type Offer, REPEAT, REPORT, TAKE, type TaskReport, WITHDRAW } from './messages.ts'
@@ -175,6 +175,8 @@ export class Keeper {
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: this.init.self, why })
     const own = {
       ...request,
+      // The store of this machine may have another value under the same name.
+      ...(request.secrets && { secrets: namesOnly(request.secrets) }),
       awaitsStart: false,
       names: { taskId, idempotencyKey },
       typedOn: rpc.nameOf(owner) as NodeId,

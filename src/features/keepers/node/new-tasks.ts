@@ -15,10 +15,12 @@ import {
   batchFields,
   checkSize,
   type Host,
+  NO_SECRETS,
   noSuchNode,
   sleep,
   taskView,
   unpredictableTaskIds,
+  withSecretsKept,
   workOf,
   workspaceIdOf,
 } from '../../../node/index.ts'
@@ -109,7 +111,9 @@ export class NewTasks {
     const { host } = this.init
     if (peer === host.identity.peerId) return undefined
     const machine = machineOf(host, peer)
-    const why = this.obstacleHere(request) ?? obstacleToKeeping({ ...machine, isThere: true })
+    const why =
+      this.obstacleHere(request) ??
+      obstacleToKeeping({ ...machine, isThere: true }, request.secrets !== undefined)
     if (why !== undefined) throw new CodedError('keeper.unfit', { node: machine.name, why })
     return machine
   }
@@ -200,7 +204,7 @@ export class NewTasks {
       .filter(({ self, peer }) => !self && !node.orders.standing(peer).isRetired)
     return chooseKeeper(
       others.map(({ peer }) => machineOf(host, peer)),
-      { on, related },
+      { on, related, hasSecrets: request.secrets !== undefined },
     )
   }
 
@@ -223,7 +227,7 @@ export class NewTasks {
     before: readonly Dependency[],
   ): Promise<TaskView> {
     const { host, handOvers, downloads } = this.init
-    const request = { ...asked, keeper: asked.keeper && keeper.name }
+    const { secretValues: _, ...request } = { ...asked, keeper: asked.keeper && keeper.name }
     const names = {
       taskId: unpredictableTaskIds.newTaskId(),
       idempotencyKey: unpredictableTaskIds.newIdempotencyKey(),
@@ -232,7 +236,9 @@ export class NewTasks {
     checkSize(workOf(host.core.accepted(request)))
     batchFields(request)
     const begin = (): ReturnType<NewTasks['note']> => this.note({ ...request, names }, keeper, before)
-    const sent = await (request.folder === undefined ? begin() : downloads.inTurn(request.folder.path, begin))
+    const sent = await withSecretsKept(host.hooks.one('secrets') ?? NO_SECRETS, taskId, asked, () =>
+      request.folder === undefined ? begin() : downloads.inTurn(request.folder.path, begin),
+    )
     this.refusals.set(taskId, undefined)
     const syncing = handOvers.untilAnswered({ taskId, keeper }, () => !machineOf(host, keeper.peer).isThere)
     void host.awake.during(syncing)

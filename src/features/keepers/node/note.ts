@@ -68,8 +68,10 @@ export const hasNewResults = ({ folder, task }: Note): boolean =>
   folder !== undefined && resultsMark(task) !== (folder.downloaded ?? NO_RESULTS)
 
 /** A view of the keeper as this machine shows it: with its own folder, in which results are only after the download. */
-export function seenHere<View extends TaskView>(note: Note, view: View): View {
-  const { folder, keeper } = note
+export function seenHere<View extends TaskView>(note: Note, reported: View): View {
+  const { folder, keeper, request } = note
+  // A retry reads the sources of secrets on this machine, so the keeper must not choose them.
+  const view = request?.secrets || reported.secrets ? { ...reported, secrets: request?.secrets } : reported
   const submitter = view.submitter ?? keeper.name
   if (folder === undefined || view.folder === undefined) return { ...view, submitter }
   const there = view.folder.home

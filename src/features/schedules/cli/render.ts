@@ -122,6 +122,7 @@ export function renderSchedule(schedule: ScheduleView, look: Look): string {
     ['limits', limitsText(demand)],
     ['folder', cwd],
     ['variables', variables.join(', ') || undefined],
+    ['secrets', settings?.secrets?.join(', ')],
     ['retries', settings?.retries],
     ['timeout', timeoutMs && duration(timeoutMs)],
     ['version', `${version}, written on ${author} on ${timeText(schedule, atUnixMs)}`],

@@ -6,6 +6,7 @@ import { durationKind } from '../../../base/values/index.ts'
 import {
   addHardwareOptions,
   addRetriesOption,
+  addSecretOption,
   type Cli,
   type CliIo,
   durationOption,
@@ -31,12 +32,15 @@ export interface ScheduleOptions extends WorkOptions {
 export function scheduleOf(io: CliIo, options: ScheduleOptions, words: readonly string[]): GivenSchedule {
   const { argv, env, cwd, on, demand, timeoutMs } = requestOf(io, options, words)
   const { cron, zone = zoneHere(), late: lateMs = LATE_MS_DEFAULT, retries } = options
-  return { argv, env, cwd, on, demand, timeoutMs, cron, zone, lateMs, retries }
+  const secrets = options.secret?.length
+    ? Object.fromEntries(options.secret.map((name) => [name, 'store']))
+    : undefined
+  return { argv, env, ...(secrets && { secrets }), cwd, on, demand, timeoutMs, cron, zone, lateMs, retries }
 }
 
 /** @throws CodedError `control.older_node` */
-export function refuseScheduleForOlderNode(cli: Cli, { demand }: GivenSchedule): Promise<void> {
-  return refuseOlderNode(cli, { '--image': demand?.resources?.image }, '0.3')
+export function refuseScheduleForOlderNode(cli: Cli, { demand, secrets }: GivenSchedule): Promise<void> {
+  return refuseOlderNode(cli, { '--image': demand?.resources?.image, '--secret': secrets }, '0.3')
 }
 
 export function addScheduleOptions(command: Command): Command {
@@ -69,6 +73,7 @@ export function addScheduleOptions(command: Command): Command {
       'end a run after this time',
       durationOption('--timeout', LIMITS.commandTimeoutMsMax),
     )
+  addSecretOption(command, 'the machine of --on')
   return addHardwareOptions(addRetriesOption(command))
 }
 

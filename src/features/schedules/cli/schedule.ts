@@ -65,12 +65,13 @@ function addAdd(cli: Cli, group: Command): void {
       '--gpus',
       '--min-vram',
       '--env',
+      '--secret',
       '--timeout',
       '--retries',
       '--replace',
     ],
     description:
-      'Each due time begins one run, on a machine that lends itself or on this one. Runs of one schedule never overlap. This machine need not be on, as long as most voters are. The command must be installed where it runs; no folder is uploaded. Every admin machine stores the command and its variables.',
+      'Each due time begins one run, on a machine that lends itself or on this one. Runs of one schedule never overlap. This machine need not be on, as long as most voters are. The command must be installed where it runs; no folder is uploaded. Every admin machine stores the command and the values of --env, so use --secret for tokens.',
     examples: [
       "populi schedule add photos --cron '30 2 * * *' --on attic -- restic backup /srv/photos",
       "populi schedule add report --cron '0 8 * * mon-fri' --zone Europe/Berlin --late 2h -- sh -c 'report | mail me'",

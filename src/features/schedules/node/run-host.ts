@@ -10,9 +10,10 @@ import { CodedError, LIMITS, type PeerId, taskId, type UnixMs, unixMs } from '..
 import { batchFields, type Submission, workOf } from '../../../node/index.ts'
 import { peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
-import type { TaskRecord } from '../../../task/index.ts'
+import { hasSecrets, type TaskRecord } from '../../../task/index.ts'
 import { lastChanceOf, shortWhy, taskOfDueTime } from './due-times.ts'
 import type { ScheduleContext } from './schedule-context.ts'
+import { MISSING_SECRETS, missingHere } from './schedule-secrets.ts'
 import { isGenuine, settingsOf } from './schedule-text.ts'
 
 /** The latest time that a `Date` can have. */
@@ -61,6 +62,7 @@ export class RunHost {
     this.own = own
     this.context = context
     context.node.rpc.handle(HOST_RUN, (question) => this.answer(question))
+    context.node.rpc.handle(MISSING_SECRETS, ({ names }) => ({ names: missingHere(context, names) }))
     // An expulsion counts without a leader.
     context.book.onGone((gone) => this.cancelRunsOf((author) => gone.includes(author)))
   }
@@ -155,8 +157,11 @@ export function answerOf({
   reason,
   error,
   runs,
+  work,
 }: TaskRecord): Exclude<RunAnswer, { type: 'unfinished' }> {
-  if (outcome === undefined && state !== 'cancelled')
+  // No other machine gets a run with secrets, so it would wait unnoticed for one that is missing.
+  const lacksSecret = reason === 'cannot_start' && hasSecrets(work)
+  if (outcome === undefined && state !== 'cancelled' && !lacksSecret)
     return { type: 'given-up', why: shortWhy(error ?? state) }
   const { exitCode, signal, errorCode } = outcome ?? {}
   const start = runs.findLast((run) => run.state === 'start')

@@ -10,6 +10,7 @@ import { dueAcrossVersions } from './due-times.ts'
 import { absentAnchorOf, authorGone, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import type { OwnSchedules } from './own-schedules.ts'
 import type { ScheduleContext } from './schedule-context.ts'
+import { checkSecrets } from './schedule-secrets.ts'
 import { readingOf, type Settings, settingsOf, signSettings } from './schedule-text.ts'
 import { planOf, scheduleView, withComingTimes } from './schedule-views.ts'
 
@@ -48,6 +49,7 @@ export class ScheduleRequests {
     if (request.does === 'cancel' && !isCurrent && this.cancelHere(this.find(request.name)))
       return this.view([this.find(request.name)], false)
     if (request.does !== 'show' && !isCurrent) throw new CodedError('authority.no_leader')
+    if ('settings' in request) await checkSecrets(this.context, request.settings)
     if (request.does === 'plan') return this.plan(request)
     const command = this.commandOf(request)
     if (command === undefined) return this.viewAfter(request, isCurrent)
@@ -230,6 +232,7 @@ export class ScheduleRequests {
       replaces: present?.number ?? 0,
       signed,
       ...(request.pauses && { pauses: true }),
+      ...(settings.secrets !== undefined && { needs: 'secrets' }),
       ...(settings.demand?.resources?.image !== undefined && { needs: 'images' }),
     }
   }

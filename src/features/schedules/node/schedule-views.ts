@@ -125,8 +125,8 @@ function versionView(
 }
 
 function settingsView(settings: Settings): NonNullable<ScheduleView['settings']> {
-  const { env, policy: _policy, demand = {}, ...shown } = settings
-  return { ...shown, demand, variables: Object.keys(env) }
+  const { env, secrets, policy: _policy, demand = {}, ...shown } = settings
+  return { ...shown, demand, variables: Object.keys(env), ...(secrets && { secrets: Object.keys(secrets) }) }
 }
 
 const isLeased = ({ node }: ScheduleContext, { place }: OpenRun | EndedRun): boolean =>

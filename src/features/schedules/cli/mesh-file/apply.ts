@@ -158,6 +158,7 @@ function textsOf(settings: SchedulePlanView['settings'] | undefined, changed: re
     ...Object.fromEntries(demands),
     'work-type': demand.workType,
     env: names.join(', ') || undefined,
+    secret: settings.secrets?.toSorted().join(', '),
     retries: retries?.toString(),
     timeout: timeoutMs === undefined ? undefined : duration(timeoutMs),
   }

@@ -7,7 +7,8 @@ import { type Cli, DEV_PROFILE, devDataDirectory, logOf } from '../../../../cli/
 import { printable } from '../../../../cli/render/index.ts'
 import { type ConfigFlags, replaceFile, SETTINGS, settingsToKeep } from '../../../../node/config/index.ts'
 import { REACTIONS_CALLS } from '../../../reactions/spec.ts'
-import { SCHEDULE_CALLS } from '../../spec.ts'
+import { SECRET_CALLS } from '../../../secrets/spec.ts'
+import { type GivenSchedule, SCHEDULE_CALLS } from '../../spec.ts'
 import { apply } from './apply.ts'
 import type { MeshFile, WantedSchedule } from './read-mesh-file.ts'
 
@@ -82,6 +83,21 @@ async function startOrReload(cli: Cli, settings: ConfigFlags): Promise<void> {
   await deps.startDetached(['up', '--json', '--data-dir', dataDir], logOf(dataDir), cli.untilEnd, env)
 }
 
+/** The node for development has a store of its own, so that a trial does not use real tokens by mistake. */
+async function secretsHere(
+  cli: Cli,
+  { name, settings }: WantedSchedule,
+): Promise<Pick<GivenSchedule, 'on' | 'secrets'>> {
+  if (settings.secrets === undefined) return { on: undefined }
+  const stored = (await cli.clientOf(SECRET_CALLS).secrets()).map((secret) => secret.name)
+  const missing = Object.keys(settings.secrets).find((secret) => !stored.includes(secret))
+  if (missing === undefined) return { on: (await cli.client.status()).nodeId }
+  await cli.say(
+    `populi: ${name} runs here without its secrets until you type \`populi secret set ${missing} --profile ${DEV_PROFILE}\` and save the file again\n`,
+  )
+  return { on: undefined, secrets: undefined }
+}
+
 /** This machine stands in for all others. `lateMs` is 0, so that a manually resumed schedule does not catch up after a restart. */
 async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedSchedule> {
   const { name } = wanted
@@ -89,7 +105,12 @@ async function forThisMachine(cli: Cli, wanted: WantedSchedule): Promise<WantedS
   const { labels: _labels, max_memory_mib: _memory, max_cores: _cores, ...resources } = asked
   if (hasLimits(asked))
     await cli.say(`populi: only a service can enforce limits, so ${name} runs here without them\n`)
-  const settings = { ...wanted.settings, on: undefined, lateMs: 0, demand: { resources } }
+  const settings = {
+    ...wanted.settings,
+    ...(await secretsHere(cli, wanted)),
+    lateMs: 0,
+    demand: { resources },
+  }
   // Other errors come again from `apply`, with their line.
   const fits = await succeeds(
     cli.clientOf(SCHEDULE_CALLS).schedules({ does: 'plan', name, settings }),

@@ -1,0 +1,56 @@
+/**
+ * Reads the text of an env file. It takes what dotenv, Docker Compose and a shell read alike. Where they differ, the line is
+ * refused, because a wrong token shows only hours later, as a refused login. No message has any text of the file.
+ */
+import { CodedError } from '../base/index.ts'
+
+const NAME = /^[ \t]*(?:export[ \t]+)?([A-Za-z_]\w*)[ \t]*=/
+const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', '"': '"', '\\': '\\', $: '$' }
+/** A shell and Compose put the value of another variable here, and Docker does not. */
+const REFERENCE = /\$[{(A-Za-z_]/
+const QUOTED = { "'": /^'([^']*)'/, '"': /^"((?:[^"\\]|\\.)*)"/s } as const
+const EXPANDS =
+  'has a `$` that other programs would expand; put the value in single quotes to keep it as it is'
+
+/** The last value of a name counts. @param path names the file in errors. @throws CodedError `secret.env_file_invalid` */
+export function parseEnvFile(path: string, text: string): ReadonlyMap<string, string> {
+  const values = new Map<string, string>()
+  // Files that were joined with `cat` have a byte order mark before each part.
+  let rest = text.replace(/\r+\n?/g, '\n').replace(/^\uFEFF/gm, '')
+  for (let line = 1; rest !== ''; ) {
+    const refuse = (flaw: string): never => {
+      throw new CodedError('secret.env_file_invalid', { path, line, flaw })
+    }
+    let length = firstLine(rest).length
+    if (!/^\s*(#|$)/.test(firstLine(rest))) {
+      const [head = '', name = ''] = NAME.exec(rest) ?? refuse('does not have the form NAME=VALUE')
+      const read = valueAt(rest.slice(head.length), refuse)
+      values.set(name, read.value)
+      length = head.length + read.length
+    }
+    line += rest.slice(0, length).split('\n').length
+    rest = rest.slice(length + 1)
+  }
+  return values
+}
+
+const firstLine = (text: string): string => /^[^\n]*/.exec(text)?.[0] ?? ''
+
+/** @returns the value at the beginning of `text`, and the length up to the end of its last line. */
+function valueAt(text: string, refuse: (flaw: string) => never): { value: string; length: number } {
+  const line = firstLine(text)
+  const start = line.length - line.trimStart().length
+  const quote = line[start] ?? ''
+  if (/[`‘’‚“”„]/.test(quote)) refuse('has a value in quotes other than \' and "')
+  if (quote !== '"' && quote !== "'") {
+    const value = line.replace(/\s#.*/s, '').trim()
+    return REFERENCE.test(value) ? refuse(EXPANDS) : { value, length: line.length }
+  }
+  const [whole = '', inner = ''] = QUOTED[quote].exec(text.slice(start)) ?? refuse('has no closing quote')
+  const after = firstLine(text.slice(start + whole.length))
+  if (!/^\s*(#|$)/.test(after)) refuse('has a quote that is not closed, or text after the closing quote')
+  const length = start + whole.length + after.length
+  if (quote === "'") return { value: inner, length }
+  if (REFERENCE.test(inner.replace(/\\./gs, ' '))) refuse(EXPANDS)
+  return { value: inner.replace(/\\(.)/gs, (both, one: string) => ESCAPES[one] ?? both), length }
+}

@@ -1,0 +1,182 @@
+/** `--env`, `--env-file` and `--secret`. Only the values of `--env NAME=VALUE` are no secrets. */
+import { isAbsolute, relative } from 'node:path'
+import type { Command } from 'commander'
+import { CodedError, fileTrouble, LIMITS, type TaskId } from '../base/index.ts'
+import { type RunRequest, secretName } from '../node/control/index.ts'
+import type { Cli } from './command.ts'
+import { parseEnvFile } from './env-file.ts'
+import { absolutePath, type CliIo } from './io.ts'
+import { envOption, repeated } from './options.ts'
+
+interface Layer {
+  /** `null`: the value comes from this shell. */
+  readonly env?: Readonly<Record<string, string | null>> | undefined
+  readonly envFile?: readonly string[] | undefined
+  readonly secret?: readonly string[] | undefined
+}
+
+export interface VariableOptions extends Layer {
+  /** Those of the project file, which the typed ones override. */
+  readonly projectVariables?: Layer
+}
+
+type Variables = Pick<RunRequest, 'env' | 'secrets' | 'secretValues'>
+
+/** Without a source, the value is no secret. Without a value, the node takes it from its store. */
+interface Variable {
+  readonly value?: string
+  readonly source?: string
+}
+
+/** @throws CodedError `input.invalid`, which does not repeat the text, because it could be a value. */
+export function secretNameOf(field: string, text: string): string {
+  if (secretName.safeParse(text).success) return text
+  const accepts = 'the name of a variable, such as HF_TOKEN'
+  throw new CodedError('input.invalid', { field, got: '…', accepts })
+}
+
+function variableOption(text: string, before: Layer['env'] = {}): Layer['env'] {
+  if (secretName.safeParse(text).success) return { ...before, [text]: null }
+  if (text.indexOf('=') > 0) return { ...before, ...envOption(text) }
+  throw new CodedError('input.invalid', { field: '--env', got: '…', accepts: 'NAME=VALUE or NAME' })
+}
+
+export const addSecretOption = (command: Command, store: string): Command =>
+  command.option(
+    '--secret <name>',
+    `set this variable to the value that \`populi secret set\` has stored on ${store}; can be repeated`,
+    repeated((text) => secretNameOf('--secret', text)),
+  )
+
+export function addRetryVariableOptions(command: Command): Command {
+  return command
+    .option(
+      '--env <name>',
+      'take this secret from this shell (default: from where the task had it); can be repeated',
+      (text: string, before: Layer['env'] = {}) => ({ ...before, [secretNameOf('--env', text)]: null }),
+    )
+    .option(
+      '--env-file <file>',
+      'take the secrets of the task from this file; can be repeated',
+      repeated((path) => path),
+    )
+}
+
+export function addVariableOptions(command: Command): Command {
+  command
+    .option(
+      '--env <name[=value]>',
+      'set an environment variable for the command; a name alone takes the value from this shell and treats it as a secret; can be repeated',
+      variableOption,
+    )
+    .option(
+      '--env-file <file>',
+      'set the variables of a file with lines such as NAME=VALUE, and treat them as secrets; can be repeated',
+      repeated((path) => path),
+    )
+  return addSecretOption(command, 'this machine')
+}
+
+/** The variables whose values were typed. */
+export const plainVariables = ({ env = {} }: Layer): Record<string, string> =>
+  Object.fromEntries(Object.entries(env).flatMap(([name, value]) => (value === null ? [] : [[name, value]])))
+
+/** @throws CodedError `secret.not_in_shell`, `secret.env_file_*`, `input.not_text`, `limit.exceeded` */
+export async function variablesOf(io: CliIo, options: VariableOptions): Promise<Variables> {
+  const all = [...(await collect(io, [options.projectVariables ?? {}, options]))]
+  const secret = all.filter(([, { source }]) => source !== undefined)
+  const field = (of: typeof all, key: keyof Variable): Record<string, string> =>
+    Object.fromEntries(of.flatMap(([name, { [key]: text }]) => (text === undefined ? [] : [[name, text]])))
+  const plain = all.filter(([, { source }]) => source === undefined)
+  return {
+    env: field(plain, 'value'),
+    ...(secret.length > 0 && { secrets: field(secret, 'source'), secretValues: field(secret, 'value') }),
+  }
+}
+
+/** An env file in the folder of a task is not uploaded, because its copies would outlast the task. `--with` overrides that. */
+export async function withVariables<Request extends Pick<RunRequest, 'folder'>>(
+  io: CliIo,
+  options: VariableOptions,
+  request: Request,
+): Promise<Request & Variables> {
+  const variables = await variablesOf(io, options)
+  const { folder } = request
+  const files = [options.projectVariables, options].flatMap((layer) => layer?.envFile ?? [])
+  if (folder === undefined) return { ...request, ...variables }
+  const inside = files
+    .map((file) => relative(folder.path, absolutePath(io, file)))
+    .filter((path) => !path.startsWith('../') && !folder.also.includes(path))
+  const keep = [...new Set([...(folder.keep ?? []), ...inside])]
+  return { ...request, ...variables, ...(inside.length > 0 && { folder: { ...folder, keep } }) }
+}
+
+/**
+ * The values for `populi retry`: the typed ones, and otherwise those from where the task had them.
+ * @throws as `variablesOf`, and CodedError `input.invalid`
+ */
+export async function secretsAgain(
+  cli: Cli,
+  taskId: TaskId,
+  options: VariableOptions,
+): Promise<Pick<RunRequest, 'secretValues'>> {
+  const values = new Map(await typedSecrets(cli, taskId, options))
+  // Only a record of this machine may say which variables and files are read here.
+  const { secrets = {} } = (await cli.client.tasks()).find((one) => one.taskId === taskId) ?? {}
+  const open = Object.entries(secrets).filter(([name]) => !values.has(name))
+  for (const [source, named] of Map.groupBy(open, ([, from]) => from)) {
+    const inFile = isAbsolute(source) ? await readEnvFile(source) : undefined
+    for (const [name] of named) {
+      const value = source === 'shell' ? fromShell(cli.io, name) : inFile?.get(name)
+      if (value !== undefined) values.set(name, value)
+    }
+  }
+  return values.size === 0 ? {} : { secretValues: Object.fromEntries(values) }
+}
+
+async function typedSecrets(cli: Cli, taskId: TaskId, options: VariableOptions): Promise<[string, string][]> {
+  if ((options.env ?? options.envFile) === undefined) return []
+  const { secrets = {} } = await cli.client.task(taskId)
+  const stray = Object.keys(options.env ?? {}).find((name) => !Object.hasOwn(secrets, name))
+  if (stray !== undefined)
+    throw new CodedError('input.invalid', {
+      field: '--env',
+      got: shownName(stray),
+      accepts: `a secret of the task, which has ${Object.keys(secrets).join(', ') || 'none'}`,
+    })
+  const { secretValues = {} } = await variablesOf(cli.io, options)
+  return Object.entries(secretValues).filter(([name]) => Object.hasOwn(secrets, name))
+}
+
+/** Later layers win, and within one `--env` wins over `--secret`, and that over files. */
+async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap<string, Variable>> {
+  const all = new Map<string, Variable>()
+  for (const { envFile = [], secret = [], env = {} } of layers) {
+    for (const source of envFile.map((file) => absolutePath(io, file)))
+      for (const [name, value] of await readEnvFile(source)) all.set(name, { value, source })
+    for (const name of secret) all.set(name, { source: 'store' })
+    for (const [name, value] of Object.entries(env))
+      all.set(name, value === null ? { value: fromShell(io, name), source: 'shell' } : { value })
+  }
+  return all
+}
+
+/** `--env $TOKEN` gives a value in place of a name, and most tokens have small letters. */
+const shownName = (name: string): string => (/^[A-Z_][A-Z\d_]*$/.test(name) ? name : 'NAME')
+
+function fromShell({ env }: CliIo, name: string): string {
+  const value = Object.hasOwn(env, name) ? env[name] : undefined
+  if (value === undefined) throw new CodedError('secret.not_in_shell', { name: shownName(name) })
+  return value
+}
+
+async function readEnvFile(path: string): Promise<ReadonlyMap<string, string>> {
+  // Most commands run without such a file.
+  const { readTextFile } = await import('../node/text-files/index.ts')
+  try {
+    return parseEnvFile(path, readTextFile(path, LIMITS.envFileBytesMax))
+  } catch (cause) {
+    if (cause instanceof CodedError) throw cause
+    throw new CodedError('secret.env_file_unreadable', { path, reason: fileTrouble(cause) }, { cause })
+  }
+}

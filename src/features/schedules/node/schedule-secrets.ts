@@ -1,0 +1,51 @@
+/** A schedule stores only the names of its secrets. The machine that it names takes the values from its own store. */
+
+import { z } from 'zod'
+import { CodedError, LIMITS, toCodedError } from '../../../base/index.ts'
+import { secretName } from '../../../node/control/index.ts'
+import { NO_SECRETS } from '../../../node/index.ts'
+import { peerRequest } from '../../../node/peers/index.ts'
+import { ADMIN } from '../../../node/roles/index.ts'
+import type { GivenSchedule } from '../spec.ts'
+import type { ScheduleContext } from './schedule-context.ts'
+
+const TIMEOUT_MS = 2000
+
+const namesSchema = z.object({ names: z.array(secretName).max(LIMITS.storedSecretsMax) })
+
+/** The answer has those of the names that the machine has not stored. */
+export const MISSING_SECRETS = peerRequest('schedules.secrets', {
+  roles: ADMIN,
+  input: namesSchema,
+  output: namesSchema,
+})
+
+export function missingHere({ node }: ScheduleContext, names: readonly string[]): string[] {
+  const store = node.hooks.one('secrets') ?? NO_SECRETS
+  return names.filter((name) => !store.has(name))
+}
+
+/**
+ * A missing secret is reported now, and not at night. A machine that does not answer is not waited for.
+ * @throws CodedError `secret.schedule_needs_machine`, `secret.unknown`
+ */
+export async function checkSecrets(
+  context: ScheduleContext,
+  { secrets = {}, on }: GivenSchedule,
+): Promise<void> {
+  const { book, node, self, logger } = context
+  const names = Object.keys(secrets)
+  if (names[0] === undefined) return
+  if (on === undefined) throw new CodedError('secret.schedule_needs_machine', { name: names[0] })
+  const { peer, nodeId } = book.find(on)
+  const unanswered = (thrown: unknown): { names: string[] } => {
+    logger.debug({ err: toCodedError(thrown) }, 'a machine could not be asked for its secrets')
+    return { names: [] }
+  }
+  const missing =
+    peer === self
+      ? missingHere(context, names)
+      : (await node.rpc.request(peer, MISSING_SECRETS, { names }, TIMEOUT_MS).catch(unanswered)).names
+  const name = names.find((one) => missing.includes(one))
+  if (name !== undefined) throw new CodedError('secret.unknown', { name, node: nodeId })
+}

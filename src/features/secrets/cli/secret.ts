@@ -1,0 +1,95 @@
+import type { Command } from 'commander'
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import {
+  addCommand,
+  addParentCommand,
+  askUnseen,
+  type Cli,
+  refuseOlderNode,
+  secretNameOf,
+  type Values,
+} from '../../../cli/index.ts'
+import { ago, renderTable } from '../../../cli/render/index.ts'
+import { SECRET_CALLS, type StoredSecretView } from '../spec.ts'
+
+const storedNames: Values = async (clientOf) =>
+  (await clientOf(SECRET_CALLS).secrets()).map(({ name }) => name)
+
+export function addSecret(cli: Cli, program: Command): void {
+  const group = addParentCommand(program, 'secret', 'tasks', 'keep tokens on this machine for `--secret`')
+  const client = async () => {
+    await refuseOlderNode(cli, { '`populi secret`': true }, '0.3')
+    return cli.clientOf(SECRET_CALLS)
+  }
+  addCommand(cli, group, 'set', {
+    summary: 'store a value under a name, or replace it',
+    description:
+      'Asks for the value without showing it, or reads it from standard input. The value is stored encrypted on this machine, and is not part of a backup. `--secret NAME` gives it to a command as the variable NAME.',
+    examples: ['populi secret set HF_TOKEN', 'pass show wandb | populi secret set WANDB_API_KEY'],
+    run: async (_, [typed = '', ...more]) => {
+      if (more.length > 0 || typed.includes('=')) throw new CodedError('secret.value_in_argument')
+      const name = secretNameOf('name of a secret', typed)
+      const node = await client()
+      const view = await node.setSecret({ name, value: await readValue(cli, name) })
+      await cli.answer(view, () => `${name} is stored; \`--secret ${name}\` gives it to a command.\n`)
+    },
+  })
+    .argument('<name>', 'name of the variable')
+    // The message of commander would repeat a value that was typed after the name.
+    .allowExcessArguments()
+  addCommand(cli, group, 'list', {
+    summary: 'list the names of the secrets of this machine',
+    guessedAs: { ls: () => [] },
+    examples: ['populi secret list'],
+    run: async () => cli.answer(await (await client()).secrets(), (all) => renderSecrets(cli, all)),
+  })
+  addCommand(cli, group, 'remove', {
+    summary: 'destroy a secret',
+    description: 'Commands that run keep the value. Tasks that need it for a later start fail.',
+    examples: ['populi secret remove HF_TOKEN'],
+    values: { name: storedNames },
+    run: async (_, [typed = '']) => {
+      const name = secretNameOf('name of a secret', typed)
+      await (await client()).removeSecret({ name })
+      await cli.answer({ name, removed: true }, () => `${name} was removed.\n`)
+    },
+  }).argument('<name>', 'name of the secret')
+}
+
+function renderSecrets(cli: Cli, secrets: readonly StoredSecretView[]): string {
+  if (secrets.length === 0) return 'This machine has no secrets; `populi secret set NAME` stores one.\n'
+  return renderTable<StoredSecretView>(
+    [
+      { title: 'NAME', cell: ({ name }) => name },
+      { title: 'SET', cell: ({ setUnixMs }) => ago(cli.io.now() - setUnixMs) },
+    ],
+    secrets,
+    cli.look,
+  )
+}
+
+/** @throws CodedError `secret.value_invalid`, `input.not_text`, `operation.cancelled` */
+async function readValue(cli: Cli, name: string): Promise<string> {
+  const refusal = (flaw: string): CodedError => new CodedError('secret.value_invalid', { name, flaw })
+  const max = LIMITS.secretsBytesMax
+  const tooLong = (): CodedError => refusal(`is longer than ${max} bytes`)
+  const value = cli.io.isStdinTerminal
+    ? await askUnseen(cli, [`Value of ${name}: `], max, tooLong, () => refusal('has several lines')).then(
+        ([typed = '']) => typed.trim(),
+      )
+    : await piped(cli, max, tooLong)
+  if (value === '') throw refusal('is empty')
+  return value
+}
+
+/** `echo` and most files end with a line break that is no part of a token. A text of several lines, such as a key, needs its last one. */
+async function piped({ io }: Cli, max: number, tooLong: () => CodedError): Promise<string> {
+  const { decodeText } = await import('../../../node/text-files/index.ts')
+  let bytes = Buffer.alloc(0)
+  for await (const chunk of io.stdin) {
+    bytes = Buffer.concat([bytes, chunk])
+    if (bytes.length > max) throw tooLong()
+  }
+  const text = decodeText('standard input', bytes)
+  return /^([^\r\n]*)[\r\n]*$/.exec(text)?.[1] ?? text
+}

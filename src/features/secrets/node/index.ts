@@ -1,0 +1,32 @@
+import { join } from 'node:path'
+import type { Host, Parts } from '../../../node/index.ts'
+import type { SECRET_CALLS } from '../spec.ts'
+import { SealedFiles } from './sealed-files.ts'
+import { Vault } from './vault.ts'
+
+export async function create(host: Host): Promise<Parts<typeof SECRET_CALLS>> {
+  const { dataDir, identity, clock, node, hooks } = host
+  const files = new SealedFiles(join(dataDir, 'secrets'), identity.key.exportSeed())
+  const vault = new Vault({
+    files,
+    clock,
+    self: identity.nodeId,
+    logger: host.logger.child({ room: 'secrets' }),
+  })
+  await vault.load()
+  host.onStop(() => files.settled())
+  return {
+    handlers: {
+      secrets: () => vault.list(),
+      setSecret: ({ name, value }) => vault.set(name, value),
+      removeSecret: ({ name }) => vault.remove(name),
+    },
+    secrets: vault,
+    // All features have started their work by now, so the hand-overs are known.
+    start: () => {
+      const handed = hooks.all('handedTasks').flatMap((more) => more())
+      const offered = new Set(handed.flatMap(({ taskId, needsThisNode }) => (needsThisNode ? [taskId] : [])))
+      vault.sweep((taskId) => offered.has(taskId) || node.submitter.get(taskId)?.isEnded === false)
+    },
+  }
+}

@@ -1,0 +1,47 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { typedIn } from '../e2e/support/mesh.ts'
+import type { Machine } from './support/machine.ts'
+import { ReleasedMachines, TODAY } from './support/released-machines.ts'
+
+const STEP_MS = 600_000
+
+describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('version $version', (release) => {
+  let released: ReleasedMachines
+  let desk: Machine
+  let attic: Machine
+
+  beforeAll(async () => {
+    released = await ReleasedMachines.of(release)
+    attic = released.add('attic')
+    desk = released.add('desk', TODAY)
+    await formMesh(attic, [desk], () => undefined)
+    // The old node keeps running, and only the command line is new.
+    attic.install(TODAY)
+  }, STEP_MS)
+
+  afterAll(() => released?.end(), STEP_MS)
+
+  const errorOf = async (node: Machine, line: string): Promise<string> => {
+    const { code, err } = await typedIn(released.folder, node, line.split(' '))
+    expect(code).not.toBe(0)
+    return err
+  }
+
+  it(
+    '2 real nodes: it gets no task or schedule with a secret, as a worker or as the local node',
+    async () => {
+      await desk.cli(['secret', 'set', 'A'], 'hf_0123456789')
+      expect(await errorOf(desk, 'run --on attic --fallback none --secret A -- true')).toContain(
+        'older version',
+      )
+      expect(await desk.cli(['run', '--secret', 'A', '--', 'printenv', 'A'])).toBe('*************\n')
+      expect(await errorOf(desk, 'schedule add s --cron @daily --on desk --secret A -- true')).toContain(
+        'attic',
+      )
+      expect(await errorOf(attic, 'run --env HOME -- true')).toContain('would ignore --env NAME')
+    },
+    STEP_MS,
+  )
+})
