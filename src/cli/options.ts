@@ -86,7 +86,7 @@ export const reasonOption = optionOf(
 
 export const kindOption = repeated(choiceOption('--kind', Object.keys(EVENT_KINDS) as EventKind[]))
 
-/** Collects the variables of several `--env` options. The last value of a name counts. */
+/** Collects the variables of several `--env` options of a schedule. The last value of a name counts. */
 export function envOption(
   text: string,
   before: Readonly<Record<string, string>> = {},
@@ -94,7 +94,11 @@ export function envOption(
   const at = text.indexOf('=')
   if (at > 0) return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
   // The text could be a secret value without its name, so the error does not repeat it.
-  throw new CodedError('input.invalid', { field: '--env', got: '…', accepts: 'NAME=VALUE' })
+  throw new CodedError('input.invalid', {
+    field: '--env',
+    got: '…',
+    accepts: 'NAME=VALUE; a schedule takes its secrets from `--secret NAME`',
+  })
 }
 
 /** The data directory: the option, the environment, or the default of the XDG base directories. */

@@ -6,7 +6,8 @@ import { type RunRequest, secretName } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 import { parseEnvFile } from './env-file.ts'
 import { absolutePath, type CliIo } from './io.ts'
-import { envOption, repeated } from './options.ts'
+import { repeated } from './options.ts'
+import { printable } from './render/text.ts'
 
 interface Layer {
   /** `null`: the value comes from this shell. */
@@ -37,7 +38,8 @@ export function secretNameOf(field: string, text: string): string {
 
 function variableOption(text: string, before: Layer['env'] = {}): Layer['env'] {
   if (secretName.safeParse(text).success) return { ...before, [text]: null }
-  if (text.indexOf('=') > 0) return { ...before, ...envOption(text) }
+  const at = text.indexOf('=')
+  if (at > 0) return { ...before, [text.slice(0, at)]: text.slice(at + 1) }
   throw new CodedError('input.invalid', { field: '--env', got: '…', accepts: 'NAME=VALUE or NAME' })
 }
 
@@ -141,7 +143,7 @@ async function typedSecrets(cli: Cli, taskId: TaskId, options: VariableOptions):
   if (stray !== undefined)
     throw new CodedError('input.invalid', {
       field: '--env',
-      got: shownName(stray),
+      got: mayBeValue(stray) ? '…' : stray,
       accepts: `a secret of the task, which has ${Object.keys(secrets).join(', ') || 'none'}`,
     })
   const { secretValues = {} } = await variablesOf(cli.io, options)
@@ -152,8 +154,14 @@ async function typedSecrets(cli: Cli, taskId: TaskId, options: VariableOptions):
 async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap<string, Variable>> {
   const all = new Map<string, Variable>()
   for (const { envFile = [], secret = [], env = {} } of layers) {
-    for (const source of envFile.map((file) => absolutePath(io, file)))
-      for (const [name, value] of await readEnvFile(source)) all.set(name, { value, source })
+    for (const path of envFile.map((file) => absolutePath(io, file))) {
+      // A retry cannot read a pipe again, and would wait for the terminal at `/dev/stdin`.
+      const source = /^\/(dev\/(stdin$|fd\/)|proc\/)/.test(path) ? '' : path
+      const values = await readEnvFile(path)
+      // A password manager that fails leaves an empty file or pipe.
+      if (values.size === 0) await io.stderr.write(`populi: warning: ${printable(path)} has no variables\n`)
+      for (const [name, value] of values) all.set(name, { value, source })
+    }
     for (const name of secret) all.set(name, { source: 'store' })
     for (const [name, value] of Object.entries(env))
       all.set(name, value === null ? { value: fromShell(io, name), source: 'shell' } : { value })
@@ -162,12 +170,14 @@ async function collect(io: CliIo, layers: readonly Layer[]): Promise<ReadonlyMap
 }
 
 /** `--env $TOKEN` gives a value in place of a name, and most tokens have small letters. */
-const shownName = (name: string): string => (/^[A-Z_][A-Z\d_]*$/.test(name) ? name : 'NAME')
+const mayBeValue = (name: string): boolean => /[a-z]/.test(name)
 
 function fromShell({ env }: CliIo, name: string): string {
   const value = Object.hasOwn(env, name) ? env[name] : undefined
-  if (value === undefined) throw new CodedError('secret.not_in_shell', { name: shownName(name) })
-  return value
+  if (value !== undefined) return value
+  throw mayBeValue(name)
+    ? new CodedError('secret.no_variable')
+    : new CodedError('secret.not_in_shell', { name })
 }
 
 async function readEnvFile(path: string): Promise<ReadonlyMap<string, string>> {

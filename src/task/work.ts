@@ -60,7 +60,7 @@ const commandSchema = z.object({
   env: z.record(z.string(), z.string()),
   /**
    * Further variables, whose values are in no record (`secrets.ts`). Each name has the source of its value for a retry: `shell`,
-   * `store`, the path of an env file, or an empty text on another machine. Older workers are never asked for this.
+   * `store`, the path of an env file, or an empty text if it cannot be read again. Older workers are never asked for this.
    */
   secrets: z.record(z.string(), z.string()).optional(),
   /** Wall time after which the command is ended. */

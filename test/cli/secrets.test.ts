@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
+import { taskId } from '../../src/base/index.ts'
 import { FakeControl, STATUS } from '../node/control/fake-control.ts'
 import { temporaryFolder } from '../node/control/harness.ts'
 import { cli, type Setup } from './support.ts'
@@ -32,6 +33,10 @@ test('an env file in Windows-1252 is refused with the number of its line', async
   expect(err).toContain('line 2')
 })
 
+test('an env file without variables gives a warning', async () => {
+  expect((await submitted('--env-file .env', { '.env': '' })).err).toContain('.env has no variables')
+})
+
 test('typed options win over the project file, and `--env` over `--secret` over an env file', async () => {
   const { request, cwd } = await submitted(
     '--env A=typed --env B --secret C --env-file typed.env',
@@ -55,6 +60,19 @@ test('an env file is uploaded with its folder only when `--with` names it', asyn
   const files = { '.env': 'A=1' }
   expect((await submitted('--files --env-file .env', files)).request?.folder?.keep).toEqual(['.env'])
   expect((await submitted('--with .env --env-file .env', files)).request?.folder?.keep).toBeUndefined()
+})
+
+test('a retry reads the shell only for a task of this machine, and only where the task had the value from there', async () => {
+  const control = new FakeControl()
+  const task = { ...(await control.task(taskId('17'))), secrets: { A: 'shell', B: '' } }
+  vi.spyOn(control, 'task').mockResolvedValue(task)
+  const listed = vi.spyOn(control, 'tasks')
+  const retry = vi.spyOn(control, 'retry')
+  for (const own of [[], [task]]) {
+    listed.mockResolvedValue(own)
+    await cli(['retry', task.taskId], { control, env: { A: '1', B: '2' } })
+  }
+  expect(retry.mock.calls.map(([, { secretValues }]) => secretValues)).toEqual([undefined, { A: '1' }])
 })
 
 test.each([

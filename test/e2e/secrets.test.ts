@@ -29,7 +29,7 @@ beforeAll(async () => {
       VOX_MESH_CODEX_TELEMETRY: '1',
       OTEL_EXPORTER_OTLP_ENDPOINT: collector.url,
     },
-    POPULI_PLACEMENT_GROUPS: 'true',
+    ...(name === 'attic' && { POPULI_PROVIDER: 'runpod' }),
     ...(name === 'laptop' && { VOX_MESH_DEVICE_CLASS: 'laptop' }),
   }))
   desk = mesh.get('desk')
@@ -84,9 +84,23 @@ async function outputAtEnd(node: DemoNode, id: string, ...options: readonly stri
 }
 
 /** A task that runs until it is opened, for others to wait behind. */
-async function gate(node: DemoNode, on: string): Promise<{ id: string; open: () => Promise<void> }> {
+async function gate(
+  node: DemoNode,
+  on: string,
+  ...options: readonly string[]
+): Promise<{ id: string; open: () => Promise<void> }> {
   const file = join(project, 'open')
-  const id = await submit(node, '--on', on, '--', 'sh', '-c', 'until [ -e "$0" ]; do sleep 0.1; done', file)
+  const id = await submit(
+    node,
+    '--on',
+    on,
+    ...options,
+    '--',
+    'sh',
+    '-c',
+    'until [ -e "$0" ]; do sleep 0.1; done',
+    file,
+  )
   return { id, open: () => writeFile(file, '') }
 }
 
@@ -213,8 +227,10 @@ it('3 real nodes: `retry` reads the shell, the file and the store again, and nam
 
 it('3 real nodes: a task whose stored secret is removed while it waits fails, and does not run without it', async () => {
   await desk.cli(['secret', 'set', 'GONE'], newValue())
-  const { id: before, open } = await gate(desk, 'attic')
-  const id = await submit(desk, '--on', 'attic', '--after', before, '--secret', 'GONE', '--', 'true')
+  const inTurn = ['--session', 'turns', '--queue', 'collect']
+  const { id: before, open } = await gate(desk, 'attic', ...inTurn)
+  await expect.poll(async () => (await viewOf(desk, before)).state, PATIENT).toBe('running')
+  const id = await submit(desk, '--on', 'attic', ...inTurn, '--secret', 'GONE', '--', 'true')
   await desk.cli(['secret', 'remove', 'GONE'])
   await open()
   await typed(desk, 'wait', id)
@@ -256,6 +272,14 @@ it('3 real nodes: a hand-over outlasts a crash of the laptop, and the keeper run
   const expected = `${hashOf(fromShell)}  -\n${hashOf(stored)}  -\n`
   expect(await outputAtEnd(laptop, id)).toBe(expected)
   expect(await outputAtEnd(laptop, (await shell.cli(['retry', id])).trim())).toBe(expected)
+})
+
+it('3 real nodes: a rented machine gets a task with secrets only when the task names it', async () => {
+  const explained = async (...options: readonly string[]) =>
+    (await typed(inShell(desk, { A: newValue() }), 'run', '--dry-run', ...options, '--', 'true')).out
+  expect(await explained('--env', 'A')).toContain('secrets_stay_home')
+  expect(await explained('--env', 'A', '--on', 'attic')).not.toContain('secrets_stay_home')
+  expect(await explained('--env', 'A=1')).not.toContain('secrets_stay_home')
 })
 
 it('3 real nodes: a schedule stores only the name, and its machine has the value', async () => {

@@ -8,14 +8,20 @@ export const SECRET_ERRORS = {
     2,
     'give it a value and type `export {name}`, or name a file that has it with `--env-file FILE`',
   ),
+  'secret.no_variable': entry(
+    'a word after --env is no variable that this shell has exported; it is not shown, because it may be a value',
+    400,
+    2,
+    'type the name without a dollar sign, as in `--env HF_TOKEN`, after `export HF_TOKEN`',
+  ),
   'secret.unknown': entry(
     '{node} has no secret {name}',
     404,
     2,
-    'type `populi secret set {name}` on {node}; `populi secret list` shows its secrets',
+    'on {node}, `populi secret list` shows the names, and `populi secret set {name}` stores this one',
   ),
   'secret.not_kept': entry(
-    'the value of the secret {name} is not available on the machine that has the task',
+    'the value of the secret {name} was not kept',
     409,
     2,
     'export it, and repeat the task with `populi retry --env {name} ID`',

@@ -66,14 +66,14 @@ test('a start destroys drafts and the values of tasks that do not need them, and
   vault.sweep((id) => id === ONE)
   await files.settled()
   expect((await readdir(folder)).sort()).toEqual(['stored-B', 'task-1'])
-  expect(() => vault.valuesOf({ taskId: OTHER, secrets })).toThrow('is not available')
+  expect(() => vault.valuesOf({ taskId: OTHER, secrets })).toThrow('was not kept')
   expect(() => vault.valuesOf({ secrets: { B: 'store' } })).toThrow('desk has no secret B')
 })
 
 test('a task of another machine does not get the stored secret of the same name', async () => {
   const { vault } = await opened()
   await vault.set('A', 'value')
-  expect(() => vault.valuesOf({ taskId: ONE, secrets: { A: '' } })).toThrow('is not available')
+  expect(() => vault.valuesOf({ taskId: ONE, secrets: { A: '' } })).toThrow('was not kept')
 })
 
 test('secrets that no offer could carry are refused', async () => {

@@ -45,6 +45,7 @@ export function addSecret(cli: Cli, program: Command): void {
   })
   addCommand(cli, group, 'remove', {
     summary: 'destroy a secret',
+    guessedAs: { rm: (args) => args },
     description: 'Commands that run keep the value. Tasks that need it for a later start fail.',
     examples: ['populi secret remove HF_TOKEN'],
     values: { name: storedNames },

@@ -134,7 +134,7 @@ export const taskSchema = z.object({
   awaySinceUnixMs: optional(unixMsField),
   /** The name of the schedule whose run it is. */
   schedule: optional(text),
-  /** The names of its secrets, each with its source: `shell`, `store`, the path of an env file, or an empty text for another machine. */
+  /** The names of its secrets, each with its source: `shell`, `store`, the path of an env file, or an empty text if it cannot be read again. */
   secrets: optional(z.record(text, text).readonly()),
   /** Whether the command has a terminal. */
   terminal: optional(z.boolean()),
