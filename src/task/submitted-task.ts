@@ -111,6 +111,8 @@ export class SubmittedTask {
         return this.onSubmitted()
       case 'placed':
         return this.onPlaced(event)
+      case 'secret-missing':
+        return this.onSecretMissing(event.detail)
       case 'unplaceable':
         return this.onUnplaceable(event.reason, event.detail)
       case 'must-wait':
@@ -202,6 +204,12 @@ export class SubmittedTask {
 
   private onUnplaceable(reason: Reason, detail: string): void {
     if (this.record.state === 'placing') this.book.finish('failed', { reason, error: detail })
+  }
+
+  private onSecretMissing(error: string): void {
+    const { state } = this.record
+    if (state === 'placing' || state === 'queued')
+      this.book.finish('failed', { reason: 'cannot_start', error })
   }
 
   /** The task returns to the queue. It never fails there for lack of room, because other nodes may have room later. */

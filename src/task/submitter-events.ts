@@ -29,6 +29,8 @@ export type SubmitterEvent =
       readonly detail?: string | undefined
     }
   | { readonly type: 'unplaceable'; readonly reason: Reason; readonly detail: string }
+  /** Comes in place of a placement, because the value of a secret is missing. */
+  | { readonly type: 'secret-missing'; readonly detail: string }
   /** No node has room for the task now. The event `placed` follows when one has. Repeated while the task waits. */
   | { readonly type: 'must-wait'; readonly reason: Reason; readonly detail: string }
   /** `binding` is absent when the attempt cannot be bound. */

@@ -1,7 +1,6 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
-import { taskId } from '../../src/base/index.ts'
 import { FakeControl, STATUS } from '../node/control/fake-control.ts'
 import { temporaryFolder } from '../node/control/harness.ts'
 import { cli, type Setup } from './support.ts'
@@ -64,7 +63,7 @@ test('an env file is uploaded with its folder only when `--with` names it', asyn
 
 test('a retry reads the shell only for a task of this machine, and only where the task had the value from there', async () => {
   const control = new FakeControl()
-  const task = { ...(await control.task(taskId('17'))), secrets: { A: 'shell', B: '' } }
+  const task = { ...control.detail, secrets: { A: 'shell', B: '' } }
   vi.spyOn(control, 'task').mockResolvedValue(task)
   const listed = vi.spyOn(control, 'tasks')
   const retry = vi.spyOn(control, 'retry')

@@ -180,7 +180,8 @@ export class Submission {
   }
 
   handle(event: SubmitterEvent): void {
-    this.events.push(event)
+    // A stored secret may have been removed while the task waited.
+    this.events.push(event.type === 'placed' ? (this.missingSecret() ?? event) : event)
     if (this.isHandling || this.context.isStopped()) return
     this.isHandling = true
     try {
@@ -395,7 +396,7 @@ export class Submission {
   private missingSecret(): SubmitterEvent | undefined {
     const values = this.secretValues()
     if (!(values instanceof CodedError)) return undefined
-    return { type: 'unplaceable', reason: 'cannot_start', detail: `${values.message}; ${values.hint}` }
+    return { type: 'secret-missing', detail: `${values.message}; ${values.hint}` }
   }
 
   private secretValues(): SecretValues | CodedError | undefined {
@@ -403,7 +404,7 @@ export class Submission {
     return hasSecrets(record.work) ? secretsOfTask(this.context.secrets(), record) : undefined
   }
 
-  /** Without the values, a worker refuses a new offer and still answers a repeated one. The next placement then names the secret. */
+  /** Without the values, a worker refuses a new offer and still answers a repeated one. */
   private withSecrets(message: TaskMessage): TaskMessage {
     if (message.type !== 'remote_task_envelope') return message
     const secrets = this.secretValues()

@@ -36,3 +36,11 @@ test.each([
 ])('a machine that cannot keep a task is named with the reason %#', (one, why) => {
   expect(chosen([one], ['a'])).toBe(`a: ${why}`)
 })
+
+test('a rented machine keeps a task with secrets only when the task names it', () => {
+  const rented = machine('pod', { provider: 'runpod', features: ['keepers', 'secrets'] })
+  const wishes = { related: [], hasSecrets: true }
+  expect(chooseKeeper([rented], { ...wishes, on: [] })).toBe('pod: it is rented, and the task has secrets')
+  expect(chooseKeeper([rented], { ...wishes, on: ['pod'] })).toBe(rented)
+  expect(chosen([rented])).toBe('pod')
+})
