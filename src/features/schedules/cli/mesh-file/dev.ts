@@ -93,7 +93,7 @@ async function secretsHere(
   const missing = Object.keys(settings.secrets).find((secret) => !stored.includes(secret))
   if (missing === undefined) return { on: (await cli.client.status()).nodeId }
   await cli.say(
-    `populi: ${name} runs here without its secrets until you type \`populi secret set ${missing} --profile ${DEV_PROFILE}\` and save the file again\n`,
+    `populi: ${name} runs here without its secrets until you type \`populi secret set ${missing} --profile ${DEV_PROFILE}\` and repeat \`populi dev\`\n`,
   )
   return { on: undefined, secrets: undefined }
 }
