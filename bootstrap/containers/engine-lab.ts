@@ -9,6 +9,7 @@ import { chmod, mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
+import { DrillFailure } from '../drill/drill-failure.ts'
 import { until } from '../drill/waiting.ts'
 
 export const ENGINES = ['podman', 'docker'] as const
@@ -109,8 +110,8 @@ export class EngineLab {
     return this.run([...this.prefix, ...argv])
   }
 
-  asRoot(argv: readonly string[]): Promise<string> {
-    return this.run([...this.enter, ...argv])
+  asRoot(argv: readonly string[], env: NodeJS.ProcessEnv = {}): Promise<string> {
+    return this.run([...this.enter, ...argv], env)
   }
 
   /** The account becomes the owner of the folder and of all in it. */
@@ -118,7 +119,7 @@ export class EngineLab {
     await this.asRoot(['chown', '-R', 'lab:', folder])
   }
 
-  /** Starts the engine, and gives it `IMAGE`. @throws Error when this machine refuses the engine. */
+  /** Starts the engine, and gives it `IMAGE`. Rejects when this machine refuses the engine. */
   async start(engine: EngineName): Promise<void> {
     if (engine === 'docker') await this.startDocker()
     await this.asAccount([
@@ -190,7 +191,7 @@ export class EngineLab {
       const holder = spawn('unshare', ['--mount', '--net', 'sh', '-c', 'echo; read -r _'])
       this.holder = holder
       const [first] = await Promise.race([once(holder.stdout, 'data'), once(holder, 'exit')])
-      if (!(first instanceof Buffer)) throw new Error('this machine refuses namespaces')
+      if (!(first instanceof Buffer)) throw new DrillFailure('this machine refuses namespaces')
       // Entering a mount namespace changes the current folder.
       const script = `exec nsenter --target=${holder.pid} --mount --net env --chdir="$(pwd -P)" "$@"`
       this.enter = ['sh', '-c', script, 'sh']
@@ -232,14 +233,17 @@ export class EngineLab {
   private async untilWorks(what: string, argv: readonly string[]): Promise<void> {
     const server = this.servers.at(-1)
     const works = async (): Promise<boolean> => {
-      if (server?.exitCode !== null) throw new Error(`${what} has ended with ${server?.exitCode}`)
+      if (server?.exitCode !== null) throw new DrillFailure(`${what} has ended with ${server?.exitCode}`)
       return (await this.asAccount(argv).catch(() => undefined)) !== undefined
     }
     await until(`${what} answers`, STARTS_WITHIN_MS, works, 100)
   }
 
-  private async run([program = '', ...rest]: readonly string[]): Promise<string> {
-    return (await execute(program, rest, { env: this.env, cwd: this.folder })).stdout
+  private async run(
+    [program = '', ...rest]: readonly string[],
+    env: NodeJS.ProcessEnv = {},
+  ): Promise<string> {
+    return (await execute(program, rest, { env: { ...this.env, ...env }, cwd: this.folder })).stdout
   }
 
   private isOfAccount(pid: number): boolean {

@@ -49,9 +49,9 @@ export const HAND_OVER_MUTATIONS: readonly Mutation[] = [
     edits: [
       {
         file: LAPTOP,
-        find: 'await rpc.request(peer, TAKE, note.offer, TIMEOUT_MS)',
+        find: 'await rpc.request(peer, TAKE, this.withSecrets(note.offer), TIMEOUT_MS)',
         replace:
-          "await rpc.request(peer, TAKE, note.offer, TIMEOUT_MS).catch((error) => ({ verdict: 'refused', error: error.toShape() }))",
+          "await rpc.request(peer, TAKE, this.withSecrets(note.offer), TIMEOUT_MS).catch((error) => ({ verdict: 'refused', error: error.toShape() }))",
       },
     ],
     scenarios,

@@ -116,8 +116,8 @@ export const REASONS = {
     'update populi on that node',
   ),
   engine_missing: reason(
-    'the node has neither podman nor Docker, or its setting `containers.engine` rules them out',
-    'install podman on that node, such as with `sudo apt install podman`',
+    'the node has neither podman nor Docker that it may use',
+    'type `sudo apt install podman` on that node, or add its account to the group `docker`; its setting `containers.engine` must not be `off`',
   ),
   secrets_missing: reason(
     'the node runs an older version of populi, which would write the secrets of the task to its disk',

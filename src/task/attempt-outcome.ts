@@ -119,8 +119,10 @@ export class AttemptOutcome {
     this.noteHowItEnded(outcome)
     const isAfterSleep = this.sleepBehind(outcome) !== undefined
     book.update(countStop(book.record, outcome, isAfterSleep))
-    // Its files were still on their way, so no machine has done anything yet.
-    const isUnbegun = filesOf(book.record.work) !== undefined && !attempt.current.started && outcome.quiet
+    // Its files or its image were still on their way, so no machine has done anything yet.
+    const { work, demand } = book.record
+    const isUnbegun =
+      (filesOf(work) ?? demand.resources?.image) !== undefined && !attempt.current.started && outcome.quiet
     if (isUnbegun && mayBeginAgain(book.record)) return this.parts.place({ detail: this.hadToStop(outcome) })
     if (attempt.isAtHome) return this.endedAtHome(outcome)
     if (outcome.cause === 'submitter-lost' && outcome.quiet && this.wasRestarted)

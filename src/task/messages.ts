@@ -157,7 +157,7 @@ const inputRead = z.object({
 })
 
 /** The worker's container engine fetches the image. `line` is the newest one that it has printed. */
-export const pullSchema = z.object({
+const pullSchema = z.object({
   image: z.string().max(LIMITS.imageNameCharsMax),
   engine: z.string().max(LIMITS.idBytesMax),
   line: z.string().max(LIMITS.engineLineCharsMax),

@@ -17,12 +17,12 @@ export function isReplaced(older: TaskRecord, newer: TaskRecord): boolean {
   return newer.demand.queue === 'collect' && isWaiting && wishOf(older) === wishOf(newer)
 }
 
-function wishOf({ work, on, folder, group }: TaskRecord): string {
+function wishOf({ work, on, folder, group, demand }: TaskRecord): string {
   const does =
     'command' in work
       ? [work.command.argv, work.command.cwd, work.command.env, work.command.secrets]
       : work.function
-  return JSON.stringify([does, on, folder?.path, group?.size, group?.on])
+  return JSON.stringify([does, on, folder?.path, group?.size, group?.on, demand.resources?.image])
 }
 
 /**

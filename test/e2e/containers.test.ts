@@ -1,7 +1,8 @@
 /** Real nodes of an ordinary account, with rootless podman, Docker's daemon and a registry. */
+import { randomUUID } from 'node:crypto'
 import { once } from 'node:events'
-import { readdirSync, readFileSync, statSync } from 'node:fs'
-import { mkdir, writeFile } from 'node:fs/promises'
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest'
@@ -31,6 +32,12 @@ const theLab = () => lab ?? expect.unreachable('no lab')
 const populi = (args: readonly string[], folder = work) => typedIn(folder, node('desk'), args)
 const taskOf = (id: string) => node('desk').json(taskShape, ['task', id])
 
+/** The real engine. While the file `hold` exists, it hangs at `start` and `rm`, and writes down that it was asked. */
+const slowEngine = (engine: string) => `#!/bin/sh
+case $1 in start | rm) while [ -e ${work}/hold ]; do touch ${work}/$1-${engine}; sleep 0.1; done ;; esac
+PATH=${theLab().env['PATH']} exec ${engine} "$@"
+`
+
 beforeAll(async () => {
   const obstacle = labObstacle()
   lab = obstacle === undefined ? await EngineLab.open().catch(() => undefined) : undefined
@@ -43,6 +50,9 @@ beforeAll(async () => {
   work = join(lab.folder, 'work')
   await mkdir(join(work, 'shared'), { recursive: true })
   const fake = compiler === undefined ? undefined : FakeDriver.buildIn(work)
+  await mkdir(join(work, 'bin'))
+  for (const engine of ENGINES)
+    await writeFile(join(work, 'bin', engine), slowEngine(engine), { mode: 0o755 })
   await lab.give(work)
   for (const name of ['desk', ...ENGINES]) {
     const env = {
@@ -50,6 +60,7 @@ beforeAll(async () => {
       ...(fake && { POPULI_NVML_LIBRARY: fake.library, FAKE_NVML_SCENARIO: fake.scenario }),
       POPULI_CONTAINERS_ENGINE: name === 'desk' ? 'off' : name,
       POPULI_PATHS: `shared=${join(work, 'shared')}`,
+      PATH: `${join(work, 'bin')}:${lab.env['PATH']}`,
       POPULI_LEASE_TTL_MS: '60000',
       ONLY_ON_THE_MACHINE: 'yes',
     }
@@ -271,6 +282,42 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     expect(JSON.parse(out).mayBeRunning).toBeFalsy()
     theLab().thaw()
     await expect.poll(listed, PATIENT).toBe('')
+  })
+
+  it('a start that the engine carries out after the cancel fails', async () => {
+    await expect.poll(listed, PATIENT).toBe('')
+    await writeFile(join(work, 'hold'), '')
+    const id = (await populi(['submit', ...inImage, '--', 'sleep', '70009'])).out.trim()
+    await expect.poll(() => existsSync(join(work, `start-${engine}`)), PATIENT).toBe(true)
+    await rm(join(work, `rm-${engine}`), { force: true })
+    const cancelled = populi(['cancel', id])
+    await expect.poll(() => existsSync(join(work, `rm-${engine}`)), PATIENT).toBe(true)
+    await expect(ask('start', (await listed()).trim())).rejects.toThrow(/gate/)
+    await rm(join(work, 'hold'))
+    await cancelled
+    await expect.poll(listed, PATIENT).toBe('')
+  })
+
+  it('a secret reaches the command and `exec`, but neither the files of the engine nor a command line', async () => {
+    const value = `token-${randomUUID()}`
+    await node('desk').cli(['secret', 'set', 'TOKEN'], value)
+    const id = await begin([
+      ...inImage,
+      '--secret',
+      'TOKEN',
+      '--',
+      'sh',
+      '-c',
+      'echo ready $(printf %s "$TOKEN" | wc -c); sleep 70010',
+    ])
+    expect((await populi(['logs', id])).out).toBe(`ready ${value.length}\n`)
+    expect((await populi(['exec', id, '--', 'sh', '-c', 'printf %s "$TOKEN" | wc -c'])).out).toBe(
+      `${value.length}\n`,
+    )
+    const places = `${theLab().folder} /run/user/lab /run/docker /run/containerd /proc/[0-9]*/cmdline`
+    const search = `printf %s "$PATTERN" | grep -rlsFf - -D skip --exclude-dir=merged ${places}; :`
+    expect(await theLab().asRoot(['sh', '-c', search], { PATTERN: value })).toBe('')
+    await populi(['cancel', id])
   })
 
   it('a command beside a container ends with its own proof', async () => {

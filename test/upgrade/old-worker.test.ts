@@ -28,6 +28,7 @@ describe.each(BEFORE_0_2)('a worker of version $version', (release) => {
     ['a terminal', 'terminals_missing', { terminal: TERMINAL }],
     ['limits', 'limits_need_update', { demand: { resources: { max_memory_mib: 64 } } }],
     ['a named path', 'path_missing', { demand: { resources: { paths: ['photos'] } } }],
+    ['an image', 'images_missing', { demand: { resources: { image: 'busybox' } } }],
     ['files', 'files_missing', { folder: { path: import.meta.dirname, also: [], deletes: false } }],
   ])(
     '2 real nodes: a command with %s is refused before anything starts',

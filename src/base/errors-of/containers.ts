@@ -8,6 +8,12 @@ export const CONTAINER_ERRORS = {
     126,
     'install one there, such as with `sudo apt install podman`',
   ),
+  'container.legacy_worker': entry(
+    '{node} is a worker of the legacy server, which cannot run containers',
+    409,
+    4,
+    'name another machine with `--on`; `populi nodes` lists them',
+  ),
   'container.engine_failed': entry(
     '{engine} does not work on the worker: {said}',
     503,
@@ -33,7 +39,7 @@ export const CONTAINER_ERRORS = {
     "install NVIDIA's container toolkit on the worker, and type `sudo nvidia-ctk cdi generate --output=/etc/cdi/nvidia.yaml` there",
   ),
   'container.no_gpu_driver': entry(
-    "Docker cannot give GPUs to a container, because NVIDIA's container toolkit is missing",
+    "the worker lacks NVIDIA's container toolkit, without which Docker cannot give GPUs to a container",
     503,
     126,
     'install the package nvidia-container-toolkit on the worker, and type `sudo systemctl restart docker` there',

@@ -59,7 +59,13 @@ export function hintFor(task: TaskView): string | undefined {
   const { taskId, reason, argv } = task
   if (reason === 'no_eligible_node' || reason === 'too_few_machines')
     return `\`populi explain ${taskId}\` shows what must change`
-  if (reason === 'out_of_memory' || isLimitObstacle(reason)) return REASONS[reason].hint
+  if (
+    reason === 'out_of_memory' ||
+    reason === 'engine_missing' ||
+    reason === 'images_missing' ||
+    isLimitObstacle(reason)
+  )
+    return REASONS[reason].hint
   if (reason !== 'cannot_start') return undefined
   if (!mayNeedShell(argv)) return hintForMissing(task, argv[0] ?? '')
   return `this command needs a shell: \`populi run ${task.folder === undefined ? '' : '--files '}-- ${inShell(argv)}\``

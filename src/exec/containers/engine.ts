@@ -12,7 +12,7 @@ export interface Engine {
   readonly path: string
 }
 
-export interface Answer {
+interface Answer {
   readonly isOk: boolean
   readonly stdout: string
   readonly stderr: string

@@ -69,13 +69,15 @@ export function checkSize(work: Work): void {
   checkBytes('the task', workBytes(work), max)
 }
 
-/** @throws CodedError `input.invalid` for a function with limits. */
+/** @throws CodedError `input.invalid` for a function with limits or an image. */
 export function checkLimits(work: Work, { resources }: Demand): void {
-  if ('command' in work || !hasLimits(resources)) return
+  if ('command' in work || !(hasLimits(resources) || resources?.image !== undefined)) return
   throw new CodedError('input.invalid', {
     field: 'demand.resources',
-    got: resources?.max_cores === undefined ? 'max_memory_mib' : 'max_cores',
-    accepts: 'limits only for a command, because calls of functions share their processes',
+    got:
+      (['image', 'max_cores', 'max_memory_mib'] as const).find((name) => resources?.[name] !== undefined) ??
+      '',
+    accepts: 'an image or limits only for a command, because calls of functions share their processes',
   })
 }
 

@@ -2,7 +2,13 @@
 
 import { CodedError, type Logger, present, toCodedError } from '../../base/index.ts'
 import { pathVariable, withPath } from '../../base/values/index.ts'
-import type { Execution, ExecutionDeadline, ExecutionEnd, OutputReader } from '../../exec/index.ts'
+import type {
+  Execution,
+  ExecutionDeadline,
+  ExecutionEnd,
+  ExecutionSpec,
+  OutputReader,
+} from '../../exec/index.ts'
 import type { Pull } from '../../task/index.ts'
 import {
   type Command,
@@ -22,6 +28,7 @@ import type { AttemptOutput } from './attempt-output.ts'
 import type { AttemptWatch } from './attempt-watch.ts'
 import {
   commandSpec,
+  containerSpec,
   errorText,
   executionIdOf,
   functionSpec,
@@ -181,55 +188,56 @@ export class AttemptExecution {
   /** @throws CodedError `node.stopping`, `limit.exceeded` */
   private start(record: OfferRecord): Execution {
     const { context, logger, leases } = this.init
-    const { executor, functions } = context
     const around = this.around(record)
-    const devicesFor = (env: Command['env']): Readonly<Record<string, string>> =>
-      context.devices.environmentOf(executionIdOf(around ?? record), {
-        ...context.config.commandsEnv,
-        ...env,
-      })
     const work = present(record.work, 'the work of what starts')
     const reader: OutputReader = (stream, chunk) => this.passOn(stream, chunk)
     const call = functionOf(work)
     logger.debug({ function: call?.name, command: commandOf(work)?.argv[0] }, 'execution starts')
     if (call !== undefined)
-      return functions.run(functionSpec(record, call, leases?.deadline, devicesFor({})), reader)
+      return context.functions.run(
+        functionSpec(record, call, leases?.deadline, this.devicesOf(record, {})),
+        reader,
+      )
     const asked = present(commandOf(work), 'a command')
+    const spec = this.specOf(record, around, asked)
+    this.notes = overruledNotes(asked.env, spec.env)
+    return context.executor.run(context.confine?.(record, spec) ?? spec, reader)
+  }
+
+  private specOf(record: OfferRecord, around: OfferRecord | undefined, asked: Command): ExecutionSpec {
+    const { context, leases, input } = this.init
+    const { imageId } = this
+    const owner = around ?? record
     // The setup of a folder runs again for another image.
-    const withId =
-      this.imageId === undefined ? asked : { ...asked, env: { ...asked.env, POPULI_IMAGE_ID: this.imageId } }
-    const inFolder = context.files().inFolder(record, around, withId)
-    const { paths = [], image } = (around ?? record).resources ?? {}
+    const env = imageId === undefined ? asked.env : { ...asked.env, POPULI_IMAGE_ID: imageId }
+    const inFolder = context.files().inFolder(record, around, { ...asked, env })
     const command = withPaths(
       within(around, { ...inFolder, env: { ...this.seat?.variables, ...inFolder.env } }),
-      (around ?? record).resources?.paths,
+      owner.resources?.paths,
       context.config.paths,
     )
     const folder = context.artifacts?.()?.open(executionIdOf(record), record.submitter)
-    // A container numbers its GPUs anew, so there they go by uuid.
-    const devices =
-      image === undefined
-        ? devicesFor(command.env)
-        : context.devices.environmentOf(executionIdOf(around ?? record))
+    const devices = this.devicesOf(owner, command.env)
     const given = { ...devices, ...(folder !== undefined && { POPULI_ARTIFACTS: folder }) }
-    const spec = commandSpec(record, command, leases?.deadline, given, this.init.input)
-    this.notes = overruledNotes(commandOf(work)?.env ?? {}, spec.env ?? {})
-    const own = [...context.files().foldersOf(around ?? record), ...(folder === undefined ? [] : [folder])]
-    const folders = [
-      ...own.map((path) => ({ path, isNamedPath: false })),
-      ...paths.map((name) => ({
-        path: present(context.config.paths[name], 'a named path'),
-        isNamedPath: true,
-      })),
-    ]
-    const gpus = devices['CUDA_VISIBLE_DEVICES']?.split(',').filter(Boolean)
-    const inside = around && executionIdOf(around)
-    const whole = {
-      ...spec,
-      folders,
-      ...(image !== undefined && { container: { image, imageId: this.imageId, gpus, inside } }),
+    const own = [...context.files().foldersOf(owner), ...(folder === undefined ? [] : [folder])]
+    const named = (owner.resources?.paths ?? []).map((name) =>
+      present(context.config.paths[name], 'a named path'),
+    )
+    return {
+      ...commandSpec(record, command, leases?.deadline, given, input),
+      folders: [
+        ...own.map((path) => ({ path, isNamedPath: false })),
+        ...named.map((path) => ({ path, isNamedPath: true })),
+      ],
+      container: containerSpec(record, around, imageId, devices),
     }
-    return executor.run(context.confine?.(record, whole) ?? whole, reader)
+  }
+
+  /** A container numbers its GPUs anew, so there they always go by uuid. */
+  private devicesOf(record: OfferRecord, env: Command['env']): Readonly<Record<string, string>> {
+    const { devices, config } = this.init.context
+    const asked = record.resources?.image === undefined ? { ...config.commandsEnv, ...env } : {}
+    return devices.environmentOf(executionIdOf(record), asked)
   }
 
   /** The task inside which the command runs. @throws CodedError `task.ended` */

@@ -25,6 +25,7 @@ import {
   type OfferRecord,
   type Outcome,
   runTraceparent,
+  secretsIn,
 } from '../../task/index.ts'
 
 /** The id of the single execution that an attempt can have. */
@@ -67,6 +68,22 @@ export function commandSpec(
     ...(hasLimits(resources) && {
       limits: { memoryMib: resources.max_memory_mib, cores: resources.max_cores },
     }),
+  }
+}
+
+/** @param around the task inside which the command runs. @returns `undefined` when neither has an image. */
+export function containerSpec(
+  record: OfferRecord,
+  around: OfferRecord | undefined,
+  imageId: string | undefined,
+  devices: Readonly<Record<string, string>>,
+): ExecutionSpec['container'] {
+  const image = (around ?? record).resources?.image
+  if (image === undefined) return undefined
+  return {
+    ...{ image, imageId, inside: around && executionIdOf(around) },
+    gpus: devices['CUDA_VISIBLE_DEVICES']?.split(',').filter(Boolean),
+    secretNames: [...secretsIn(record.work), ...secretsIn(around?.work)].map(([name]) => name),
   }
 }
 

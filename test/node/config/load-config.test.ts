@@ -76,6 +76,7 @@ describe('layers', () => {
       gpuLookEveryMs: 5000,
       gpuDesktopMib: 1536,
       commandsNice: 10,
+      containerEngine: 'auto',
       gpuIgnorePrograms: [],
       gpuQuarantineMs: 3_600_000,
       advertiseVulkan: false,

@@ -79,6 +79,8 @@ function toLegacyWorker(
   if (worker === undefined) return undefined
   const { env, demand = {} } = request
   if (node.queue.isOutsideCanary({ demand })) throw new CodedError('rollout.outside', { node: worker.nodeId })
+  if (demand.resources?.image !== undefined)
+    throw new CodedError('container.legacy_worker', { node: worker.nodeId })
   const [name] = demand.resources?.paths ?? []
   if (name !== undefined) throw new CodedError('path.missing', { node: worker.nodeId, name })
   return { ...request, fallback, on: identity.nodeId, env: { ...env, ...variablesFor(worker, fallback) } }

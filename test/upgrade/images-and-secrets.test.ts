@@ -44,4 +44,19 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
     },
     STEP_MS,
   )
+
+  it(
+    '2 real nodes: it gets no task or schedule with an image, which it would run on the host',
+    async () => {
+      expect(await errorOf(desk, 'run --on attic --image busybox -- true')).toContain('cannot run containers')
+      expect(await errorOf(desk, 'schedule add i --cron @daily --on desk --image busybox -- true')).toContain(
+        'attic',
+      )
+      expect(await errorOf(attic, 'run --image busybox -- true')).toContain('would ignore --image')
+      expect(await errorOf(attic, 'schedule add i --cron @daily --image busybox -- true')).toContain(
+        'would ignore --image',
+      )
+    },
+    STEP_MS,
+  )
 })
