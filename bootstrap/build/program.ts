@@ -14,6 +14,7 @@ const PROCESSES = {
   'host-main': 'src/exec/functions/host-main.ts',
   'probe-main': 'src/gpu/probe-main.ts',
   'files-main': 'src/features/files/process/files-main.ts',
+  'sandbox-main': 'src/features/guests/node/sandbox-main.ts',
 }
 const ENTRIES = { main: 'src/cli/main.ts', index: 'src/index.ts', ...PROCESSES }
 

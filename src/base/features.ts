@@ -35,6 +35,7 @@ export const PROTOCOL_FEATURES = {
   keepers: 'The node takes over tasks that were typed on a machine that sleeps.',
   waking: 'The node sends the magic packet for a sleeping machine in its network when another node asks.',
   reservations: 'The node gives out its cores and memory, and keeps a line of the tasks that wait for them.',
+  guests: 'The node confines the tasks of submitters that its owner does not trust.',
   images: 'The node knows that a task or schedule with an image must run in a container.',
   secrets: 'The node keeps the secret variables of a task in memory only, and masks them in its output.',
 } as const satisfies Record<string, string>

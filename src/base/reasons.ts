@@ -111,6 +111,14 @@ export const REASONS = {
     'the node runs an older version of populi, which has no terminals and runs no commands inside a task',
     'update populi on that node, or use `populi run` without `-t`',
   ),
+  sandbox_missing: reason(
+    'the node takes no tasks of guests, because bubblewrap is not installed there',
+    'install it on that node, such as with `sudo apt install bubblewrap`',
+  ),
+  sandbox_refused: reason(
+    'the node takes no tasks of guests, because bubblewrap cannot make a sandbox there',
+    '`populi guests` on that node shows the cause and how to fix it',
+  ),
   images_missing: reason(
     'the node runs an older version of populi, which cannot run containers',
     'update populi on that node',

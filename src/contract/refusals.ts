@@ -29,6 +29,11 @@ export const REFUSALS = {
     403,
     'populi: without a token only the account of the node is served; set VOX_MESH_TOKEN, or facade.otherAccounts = true',
   ),
+  /** Not part of the legacy interface either. */
+  guest: refusal(
+    403,
+    "populi: a guest's task runs on this machine, so callers in a sandbox, a container or an SSH tunnel need a token; set VOX_MESH_TOKEN",
+  ),
   unknownPath: refusal(404),
   wrongMethod: refusal(405),
   contentType: refusal(415, 'Expected request with `Content-Type: application/json`'),

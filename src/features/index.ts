@@ -10,6 +10,7 @@ import type { Feature } from './feature.ts'
 import { filesFeature } from './files/index.ts'
 import { fleetFeature } from './fleet/index.ts'
 import { forwardFeature } from './forward/index.ts'
+import { guestsFeature } from './guests/index.ts'
 import { keepersFeature } from './keepers/index.ts'
 import { legacyFeature } from './legacy/index.ts'
 import { metricsFeature } from './metrics/index.ts'
@@ -43,6 +44,7 @@ export const FEATURES = [
   schedulesFeature,
   doctorFeature,
   wakeFeature,
+  guestsFeature,
 ] as const satisfies readonly Feature[]
 
 type Both<Each> = (Each extends unknown ? (one: Each) => void : never) extends (all: infer All) => void

@@ -33,6 +33,7 @@ interface AuthenticationParts extends Credentials {
   readonly mesh: Pick<LegacyMesh, 'useOnce'>
   readonly clock: Clock
   readonly isOwnAccount?: ((socket: Socket) => Promise<boolean>) | undefined
+  readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
 }
 
 /** Where two roles share a token, the earlier one counts. */
@@ -56,7 +57,8 @@ export class Authentication {
   async callerOf(path: string, headers: IncomingHttpHeaders, socket?: Socket): Promise<Caller> {
     if (!this.isProtected) {
       const caller = openCaller(headers.host)
-      const { isOwnAccount } = this.parts
+      const { isOwnAccount, mayBeGuest } = this.parts
+      if (socket !== undefined && (await mayBeGuest?.(socket))) throw new Refused(REFUSALS.guest)
       if (isOwnAccount === undefined) return caller
       // A proxy such as `tailscale serve` runs as root, and speaks for other machines.
       if (socket !== undefined && !isRelayed(headers) && (await isOwnAccount(socket))) return caller

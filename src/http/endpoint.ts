@@ -11,6 +11,8 @@ export interface Call {
   readonly contentType: string | undefined
   readonly headers: IncomingHttpHeaders
   readonly query: URLSearchParams
+  /** Whether the request may come from the task of a guest, which gets nothing for being on loopback. */
+  mayBeGuest(): Promise<boolean>
   /**
    * Reads the body. Call it once.
    *

@@ -54,6 +54,8 @@ export interface FacadeParts {
   readonly tls?: TlsFiles | undefined
   /** When present and no credential is configured, only callers for which it is true get the older routes. */
   readonly isOwnAccount?: ((socket: Socket) => Promise<boolean>) | undefined
+  /** A caller for which it is true gets nothing without credentials. */
+  readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
   /** Why this machine does not serve the route. When absent, it serves all. */
   readonly refusal?: (route: RouteName) => CodedError | undefined
   /** Hears of each request to a route that needs credentials, after they were accepted. */
@@ -83,9 +85,9 @@ class HttpFacade implements Facade {
 
   constructor(parts: FacadeParts) {
     this.parts = parts
-    const { legacy, rate, clock } = parts
+    const { legacy, rate, clock, isOwnAccount, mayBeGuest } = parts
     this.shared = {
-      authentication: legacy && new Authentication({ ...legacy, clock, isOwnAccount: parts.isOwnAccount }),
+      authentication: legacy && new Authentication({ ...legacy, clock, isOwnAccount, mayBeGuest }),
       rateLimit: rate && new RateLimit(clock, rate, LIMITS.facadeClientsMax),
       room: new ByteRoom(LIMITS.facadeBodiesBytesMax),
       connections: new Connections(),
@@ -103,6 +105,7 @@ class HttpFacade implements Facade {
       ...(isOpen && { authentication: undefined }),
       refusal: this.parts.refusal ?? (() => undefined),
       onRequest: this.parts.onRequest,
+      mayBeGuest: this.parts.mayBeGuest,
       endpoints: endpointsOf(isOpen ? { ...this.parts, legacy: undefined } : this.parts),
       logger,
     })

@@ -1,4 +1,5 @@
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import { REFUSALS } from '../contract/index.ts'
 import type { ByteRoom } from './byte-room.ts'
 import { CALLERS, type Caller } from './caller.ts'
@@ -11,21 +12,22 @@ import { readBody } from './request-body.ts'
 /** The client has disconnected, so no answer is sent. */
 class ClientGone extends Error {}
 
+interface CallParts {
+  readonly room: ByteRoom
+  readonly connections: Connections
+  readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
+}
+
 export class HttpCall implements Call {
   caller: Caller = CALLERS.nobody
   private readonly request: IncomingMessage
   private readonly response: ServerResponse
-  private readonly parts: { readonly room: ByteRoom; readonly connections: Connections }
+  private readonly parts: CallParts
   /** The client waits for permission before it sends its body. */
   private isBodyHeldBack: boolean
   private heldBytes = 0
 
-  constructor(
-    request: IncomingMessage,
-    response: ServerResponse,
-    parts: { readonly room: ByteRoom; readonly connections: Connections },
-    isBodyHeldBack: boolean,
-  ) {
+  constructor(request: IncomingMessage, response: ServerResponse, parts: CallParts, isBodyHeldBack: boolean) {
     this.request = request
     this.response = response
     this.parts = parts
@@ -35,6 +37,10 @@ export class HttpCall implements Call {
 
   get remoteAddress(): string {
     return this.request.socket.remoteAddress ?? ''
+  }
+
+  async mayBeGuest(): Promise<boolean> {
+    return (await this.parts.mayBeGuest?.(this.request.socket)) === true
   }
 
   get client(): string {

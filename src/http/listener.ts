@@ -8,6 +8,7 @@
  */
 import { randomUUID } from 'node:crypto'
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import type { CodedError, Logger } from '../base/index.ts'
 import { FEATURES, REFUSALS, type RouteName } from '../contract/index.ts'
 import type { Authentication } from './authentication.ts'
@@ -27,6 +28,7 @@ export interface ListenerParts {
   readonly rateLimit: RateLimit | undefined
   readonly room: ByteRoom
   readonly connections: Connections
+  readonly mayBeGuest?: ((socket: Socket) => Promise<boolean>) | undefined
   /** Why this machine does not serve the route. */
   readonly refusal: (route: RouteName) => CodedError | undefined
   readonly onRequest?: ((route: RouteName, address: string) => void) | undefined

@@ -62,12 +62,16 @@ const targetOf = (node: string, address: string, scheme: string) => ({
 
 /** @throws Refused 401, 403 */
 async function admit(
-  { remoteAddress, headers }: Call,
+  call: Call,
   path: string,
   credentials: Credentials,
   authentication: Authentication,
 ): Promise<void> {
-  const isHere = isLoopback(remoteAddress) && !(isProtected(credentials) && isRelayed(headers))
+  const { remoteAddress, headers } = call
+  const isOnLoopback = isLoopback(remoteAddress)
+  const mayBeGuest = isOnLoopback && (await call.mayBeGuest())
+  if (mayBeGuest && !isProtected(credentials)) throw new Refused(REFUSALS.guest)
+  const isHere = isOnLoopback && !mayBeGuest && !(isProtected(credentials) && isRelayed(headers))
   // A web page can reach loopback, but under a foreign name only.
   if (isHere && isLocalName(headers.host)) return
   if (!isHere && !isProtected(credentials))

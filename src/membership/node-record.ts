@@ -221,6 +221,13 @@ export const nodeRecordSchema = z
     limit_obstacles: texts,
     /** The program with which the owner runs containers: `podman` or `docker`. */
     container_engine: text,
+    /** Why the owner cannot confine guests, and the ends of the peer ids of the submitters that it trusts. Missing means that it takes all. */
+    no_guests: z
+      .looseObject({
+        reason: z.string(),
+        trusted: z.array(z.string().max(LIMITS.idBytesMax)).max(LIMITS.rosterMax).readonly(),
+      })
+      .nullish(),
     /** The cores and memory that the owner gives out to tasks. */
     capacity: z.looseObject(amount).nullish(),
     /**

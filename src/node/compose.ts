@@ -112,6 +112,7 @@ export async function compose(
     },
     enrol: auditedEnrol((request, from) => enrolment.enrol(request, from), opened.audit),
     ownAddresses: reachableAddresses,
+    mayBeGuest: hooks.one('guests')?.mayBeGuest,
     refusal: (route) =>
       node.rights.refusalHere(ROLE_TABLE.route[route]) ??
       hooks.all('facade').flatMap(({ refusal }) => refusal?.(route) ?? [])[0],

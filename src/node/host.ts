@@ -54,7 +54,15 @@ export interface NodeFeature<Of extends Calls = Calls, Service = unknown> extend
 }
 
 /** The parts that a feature needs to serve other machines under the access rules. */
-export const peerContextOf = ({ node, network, config, clock, scheduler, events }: Host): PeerContext => ({
+export const peerContextOf = ({
+  node,
+  network,
+  config,
+  clock,
+  scheduler,
+  events,
+  hooks,
+}: Host): PeerContext => ({
   ...{
     clock,
     scheduler,
@@ -64,6 +72,7 @@ export const peerContextOf = ({ node, network, config, clock, scheduler, events 
     transport: network,
     remote: config.remote,
   },
+  mayBeGuest: async (socket) => (await hooks.one('guests')?.mayBeGuest(socket)) === true,
   standing: (peer) => node.orders.standing(peer),
   nameOf: (peer) => node.orders.nameOf(peer) ?? peer,
 })

@@ -9,6 +9,7 @@ export {
   mtuOf,
 } from './linux/network.ts'
 export { cardsBehind, type NetworkCard } from './linux/network-cards.ts'
+export { nvidiaNodes } from './linux/nvidia-nodes.ts'
 export { filesOpenForWriting, type OpenFiles } from './linux/open-files.ts'
 export { canSuspend, hasBattery, isOnBattery } from './linux/power.ts'
 export {
@@ -39,6 +40,15 @@ export {
   readStatus,
   sendSignal,
 } from './linux/processes.ts'
-export { accountOf, clientPortsOf, holderOf, listeningPorts, pidWith } from './linux/sockets.ts'
+export {
+  accountOf,
+  clientPortsOf,
+  desktopSocket,
+  holderOf,
+  isHeldInOwnNamespace,
+  listeningPorts,
+  otherEndOf,
+  pidWith,
+} from './linux/sockets.ts'
 export { cpuMsOf, cpuTicks, memoryKibOf } from './linux/usage.ts'
 export { openWaitingInput, type WaitingInput } from './linux/waiting-input.ts'

@@ -31,6 +31,8 @@ export function objections(
   if (!candidate.self) objectToWorker(found, candidate)
   if ((!isOwn || policy.sparesHome === true) && refusesOthers(candidate)) found.push('worker_refuses_remote')
   if (!candidate.self) {
+    // A function is code of the node's owner, and needs no sandbox.
+    if (candidate.noSandbox !== undefined && task.function === undefined) found.push(candidate.noSandbox)
     if (task.commandBytes > candidate.commandBytesMax) found.push('command_too_large')
     if (task.isForNow && candidate.machine !== undefined && !candidate.hasTerminals)
       found.push('terminals_missing')

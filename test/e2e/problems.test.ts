@@ -94,7 +94,7 @@ it('help and --json may come first', async () => {
 it('the audit log names the task that has typed a command, in local time', async () => {
   const populi = `${process.execPath} ${join(ROOT, 'src/cli/main.ts')} --data-dir ${mesh.get('desk').dataDir}`
   const answer = await typed(`run --on desk -- ${populi} invite --role submitter`, { at: 'attic' })
-  expect(answer).toContain('whom you trust like an admin')
+  expect(answer).toContain('It will be a guest')
   expect(await typed('audit')).toMatch(/ \+05:30 +task \d+ of attic +invite\.create/)
   expect(await typed('events')).toMatch(/^\S+\+05:30 /m)
 })

@@ -41,6 +41,8 @@ beforeAll(async () => {
     await node.cli(['join', '-', '--node-id', node.name], (await invite(role)).invite)
     await node.up()
   }
+  // guests.test.ts has the sandbox, which not every machine can make.
+  for (const node of [desk, box]) await vi.waitFor(() => node.cli(['guests', 'trust', 'ci']), PATIENT)
 })
 
 afterAll(async () => {

@@ -87,6 +87,7 @@ describe('another machine', () => {
       headers: { host: '10.0.0.2:9847', ...authorization },
       query: new URLSearchParams(),
       body: async () => Buffer.alloc(0),
+      mayBeGuest: async () => false,
     }
     try {
       return (await metrics?.answer(call))?.status ?? 0

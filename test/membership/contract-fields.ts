@@ -131,6 +131,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'path_names',
   'files_room_bytes',
   'limit_obstacles',
+  'no_guests',
   'container_engine',
   'gpus_withheld',
   'gpus',

@@ -1,4 +1,35 @@
-import type { ErrorEntry } from '../error-entry.ts'
+import { type ErrorEntry, entry } from '../error-entry.ts'
 
 /** The part of the error registry about guests. */
-export const GUEST_ERRORS = {} as const satisfies Record<string, ErrorEntry>
+export const GUEST_ERRORS = {
+  'guest.not_submitter': entry(
+    '{node} has the role {role}, and only submitters are confined or trusted',
+    400,
+    2,
+    '`populi guests` lists the submitters',
+  ),
+  'guest.no_sandbox': entry(
+    'the machine cannot confine the task of a guest: {reason}',
+    503,
+    1,
+    '`populi guests` on that machine says what to install',
+  ),
+  'guest.folder_hidden': entry(
+    'a guest does not see the folder {path}; leave out `--cwd`, or send your own folder with `--files`',
+    403,
+    1,
+    '`populi run --files -- COMMAND` runs in a copy of the current folder',
+  ),
+  'guest.desktop_exposed': entry(
+    "a guest's container could control the desktop of the machine through the socket {socket}; run the task without `--image`, or on a machine without a desktop",
+    403,
+    1,
+    'the owner of that machine can lift this with `populi guests trust NODE`',
+  ),
+  'guest.needs_token': entry(
+    "a guest's task runs on this machine, so callers in a sandbox, a container or an SSH tunnel need a token",
+    403,
+    4,
+    'set POPULI_MODELS_TOKEN for the node, and send it as the API key',
+  ),
+} as const satisfies Record<string, ErrorEntry>

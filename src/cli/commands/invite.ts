@@ -72,7 +72,7 @@ async function inviteWithRetries(cli: Cli, request: InviteRequest): Promise<Invi
 }
 
 const SUBMITTER_RISK =
-  'Invite only somebody whom you trust like an admin: on a machine that lends itself, tasks run with the account of its node, so they can read its key and act as that machine.\n'
+  'It will be a guest: machines that lend themselves run its tasks in a sandbox, which can still reach their network. `populi guests` on each of them shows whether it is ready for that. A machine with populi 0.2 or older has no sandbox, so update it first.\n'
 
 /** Such as `, as a worker and for 7 d`. */
 function membership(role: Role | undefined, forMs: number | undefined): string {

@@ -16,7 +16,7 @@ export function addLend(cli: Cli, program: Command): void {
     group: 'machines',
     summary: 'let your other machines run tasks on this one, or end that',
     description:
-      'Without on or off, the command tells how it stands. Off is the default. Tasks of other machines can do everything that the account of the node can do. The choice is kept as one line in populi.toml, and a running node follows at once: after `off`, it takes no new tasks, and running ones may finish. Using other machines needs no permission here. The exit code is 1 if another setting keeps the command from having an effect.',
+      'Without on or off, the command tells how it stands. Off is the default. Tasks of admins can do everything that the account of the node can do, and those of submitters run in a sandbox. The choice is kept as one line in populi.toml, and a running node follows at once: after `off`, it takes no new tasks, and running ones may finish. Using other machines needs no permission here. The exit code is 1 if another setting keeps the command from having an effect.',
     examples: ['populi lend on', 'populi lend'],
     run: async (_, [word]) => {
       const on = word === undefined ? undefined : valueFrom(switchKind, 'argument', word)
@@ -39,7 +39,7 @@ async function changed(cli: Cli, on: boolean | undefined): Promise<Answer> {
 
 function textOf({ lends, because, nodeRuns }: Answer): string {
   const state = lends
-    ? 'This machine runs tasks of your other machines, with all that the account of its node may do. That includes tasks of submitters, which can read the key of this node and act in its name.'
+    ? 'This machine runs tasks of your other machines, with all that the account of its node may do. Tasks of submitters run in a sandbox, unless `populi guests` shows them as trusted.'
     : 'This machine runs no tasks of your other machines.'
   const reason =
     because.length === 0

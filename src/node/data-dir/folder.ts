@@ -36,6 +36,7 @@ import {
   systemBackOff,
 } from '../identity/index.ts'
 import { saveRoster } from '../members/roster-store.ts'
+import { saveTrusted } from '../members/trust-store.ts'
 import { checkFolder } from './folder-access.ts'
 
 export interface MadeFolder {
@@ -165,6 +166,7 @@ async function withFreshStores(
       identity.roster.map((peer) => rosterEntryOf(identity, peer)),
     )
     await markOwnAccountOnly(stores.meta)
+    await saveTrusted(stores.meta, [])
     await work(stores)
   } finally {
     await stores.close()

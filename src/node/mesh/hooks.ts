@@ -1,10 +1,12 @@
 /** The points at which a feature plugs into the core. The core calls each hook of all features in the order of their list. */
 
+import type { Socket } from 'node:net'
 import type { AuthorityEvent } from '../../authority/index.ts'
-import { assert, type CodedError, type PeerId, type TaskId } from '../../base/index.ts'
+import { assert, type CodedError, type PeerId, type Reason, type TaskId } from '../../base/index.ts'
+import type { ExecutionSpec } from '../../exec/index.ts'
 import type { FacadeParts } from '../../http/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
-import type { Fallback, TaskRecord } from '../../task/index.ts'
+import type { Fallback, OfferRecord, TaskRecord } from '../../task/index.ts'
 import type { Call } from '../control/call.ts'
 import type { BannerView } from '../control/views/node-view.ts'
 import type { RunEvent, RunRequest, TaskView } from '../control/views/task-view.ts'
@@ -64,6 +66,7 @@ export interface Hooks {
   readonly handOver?: (request: RunRequest) => Promise<TaskView | string | undefined>
   /** Runs commands in place of `host.executor`. */
   readonly executor?: Executor
+  readonly guests?: GuestRules
   /** Turns a request for a target that is no machine of the mesh into one that this node can submit. */
   readonly redirect?: (request: RunRequest, target: string, fallback: Fallback) => RunRequest | undefined
   readonly folders?: TaskFolders
@@ -74,6 +77,16 @@ export interface Hooks {
   readonly sleepers?: Sleepers
   /** While `isCut` is set, the node neither listens nor connects. */
   readonly absence?: { readonly isCut: boolean; warnings(): readonly CodedError[] }
+}
+
+/** Keeps the tasks of submitters from the rights of the node's account. */
+export interface GuestRules {
+  /** Why this machine cannot run a command of that one. */
+  refusal(submitter: PeerId): Reason | undefined
+  /** The command as it may run here. @throws CodedError `guest.*` */
+  confine(record: OfferRecord, spec: ExecutionSpec): ExecutionSpec
+  /** Whether a connection on loopback may come from the task of a guest. Never rejects. */
+  mayBeGuest(socket: Socket): Promise<boolean>
 }
 
 /** Scans the folder of a new task. */

@@ -423,6 +423,8 @@ export class MeshNode {
       executor: { run: (...all) => (this.hooks.one('executor') ?? this.init.executor).run(...all) },
       files: () => this.hooks.one('taskFiles') ?? NO_FILES,
       artifacts: () => this.hooks.one('artifacts'),
+      guestRefusal: (submitter) => this.hooks.one('guests')?.refusal(submitter),
+      confine: (record, spec) => this.hooks.one('guests')?.confine(record, spec) ?? spec,
       reservations: this.reservations,
       groups: new GroupSeats({ ...this.init, rpc: this.rpc }),
       authority: this.client,

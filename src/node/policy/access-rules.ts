@@ -7,6 +7,7 @@ import { type Clock, CodedError, type PeerId } from '../../base/index.ts'
 import { endOf, type Obstacle, obstacleOf, type Standing } from '../../membership/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { EventSink } from '../events/node-events.ts'
+import type { GuestRules } from '../mesh/hooks.ts'
 import type { Rpc } from '../peers/rpc.ts'
 import type { StreamRouter } from '../peers/stream-router.ts'
 import type { Scheduler, Transport } from '../transport/ports.ts'
@@ -40,6 +41,8 @@ export interface PeerContext extends RuleContext {
   readonly streams: StreamRouter
   readonly scheduler: Scheduler
   readonly events: EventSink
+  /** See `GuestRules`. Absent in a simulation. */
+  readonly mayBeGuest?: GuestRules['mayBeGuest']
 }
 
 const HOW = {

@@ -61,6 +61,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       // A machine that was off since this node started has not told its version, so tasks may wait for it.
       isOutdated: member.record !== undefined && mesh.isOutdated(peer),
       isSubmitter: mesh.isSubmitter(peer),
+      noSandbox: guestObstacle(record, mesh),
       remoteExecute: record?.remote_execute === true,
       isRemoteOff: record?.remote_off === true,
       runningTasks: self ? mesh.runningHere : (record?.running_tasks ?? 0),
@@ -81,6 +82,14 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       machine: record === undefined ? (self ? NO_MACHINE : undefined) : machineOf(record),
     }
   })
+}
+
+function guestObstacle(record: NodeRecord | undefined, { self, isSubmitter }: MeshFacts): Reason | undefined {
+  const refusal = record?.no_guests
+  if (!refusal || self === undefined || !isSubmitter(self)) return undefined
+  return refusal.trusted.includes(shortPeer(self))
+    ? undefined
+    : (knownReason(refusal.reason) ?? 'sandbox_refused')
 }
 
 const amountOf = (recorded: { cores: number; memory_mib: number } | null | undefined): Amount => ({

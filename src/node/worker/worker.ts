@@ -67,6 +67,8 @@ interface WorkerInit extends Omit<AttemptContext, 'journal' | 'ended' | 'forget'
   /** This node is frozen, and the submitter is too old to know what that means. */
   readonly ignoresFreeze?: (submitter: PeerId) => boolean
   readonly isAdmin?: (peer: PeerId) => boolean
+  /** Why a command of this submitter cannot be confined here. */
+  readonly guestRefusal?: (submitter: PeerId) => Reason | undefined
 }
 
 export class Worker {
@@ -314,6 +316,8 @@ export class Worker {
     const call = record.work && functionOf(record.work)
     if (call !== undefined && !functions.names.includes(call.name))
       return this.refuse(from, envelope, 'function_not_registered')
+    const noSandbox = call === undefined ? this.init.guestRefusal?.(from) : undefined
+    if (noSandbox !== undefined) return this.refuse(from, envelope, noSandbox)
     if (waited === undefined && this.deferred.has(`${from} ${keyOf(envelope)}`)) return
     const mayWait = waited === undefined && this.deferred.size < LIMITS.waitingOffersMax
     // The owner may have taken a GPU since the last poll of the driver.
@@ -400,10 +404,19 @@ export class Worker {
     // There is one attempt per lease, whatever another message says.
     if (this.book.get(keyOf(envelope)) !== undefined) return 'lease_expired'
     if (leaseId !== undefined && this.book.underLease(leaseId) !== undefined) return 'lease_expired'
+    // The id of an execution leads to its folder and its GPUs, and without a lease its submitter chooses all of it.
+    if (remote && leaseId === undefined && this.isExecutionTaken(from, envelope)) return 'attempt_running'
     // No lease keeps a submitter whose journal was restored from offering a bound task a second time.
     if (this.runningFor(from).includes(envelope.task_id)) return 'attempt_running'
     if ((deadlineLeftMs(envelope, this.init.clock.wall()) ?? 1) <= 0) return 'timed_out'
     return this.stage === 'running' ? undefined : 'worker_full'
+  }
+
+  private isExecutionTaken(from: PeerId, envelope: Envelope): boolean {
+    const id = executionIdOf({ taskId: envelope.task_id, ...attemptNameIn(envelope) })
+    return [...this.book.live].some(
+      ({ task }) => task.submitter !== from && executionIdOf(task.record) === id,
+    )
   }
 
   private isLeasedEnough({ bound, exec_lease_id: leaseId, attempt_serial: serial }: Envelope): boolean {

@@ -1,5 +1,6 @@
 /** The TCP sockets of this machine and the programs that have them, as Linux tells it in `/proc` (proc_pid_net(5)). */
 
+import { readFileSync } from 'node:fs'
 import { readdir, readFile, readlink } from 'node:fs/promises'
 import type { Socket } from 'node:net'
 
@@ -69,7 +70,11 @@ export async function clientPortsOf(port: number): Promise<readonly number[]> {
 type Connection = Pick<Socket, 'localAddress' | 'localPort' | 'remoteAddress' | 'remotePort'>
 
 /** The account that has the other end of a connection on loopback; `undefined` when the kernel does not tell. */
-export async function accountOf(socket: Connection): Promise<number | undefined> {
+export const accountOf = async (socket: Connection): Promise<number | undefined> =>
+  (await otherEndOf(socket))?.uid
+
+/** The client's socket of a connection on loopback; `undefined` when no program has it any more. */
+export async function otherEndOf(socket: Connection): Promise<Pick<TcpSocket, 'uid' | 'inode'> | undefined> {
   const isAt = (end: SocketEnd, address = '', port = 0): boolean =>
     end.port === port && end.address === hexOf(address)
   // The kernel lists a socket that its program has closed as one of root, and without an inode.
@@ -78,7 +83,7 @@ export async function accountOf(socket: Connection): Promise<number | undefined>
       inode !== '0' &&
       isAt(local, socket.remoteAddress, socket.remotePort) &&
       isAt(remote, socket.localAddress, socket.localPort),
-  )?.uid
+  )
 }
 
 function hexOf(address: string): string | undefined {
@@ -88,10 +93,24 @@ function hexOf(address: string): string | undefined {
 }
 
 /** A process that has the socket. Those of other accounts cannot be told. */
-export async function pidWith(inode: string | undefined): Promise<number | undefined> {
+export const pidWith = (inode: string | undefined): Promise<number | undefined> =>
+  findHolder(inode, async () => true)
+
+/** Whether a process in the pid namespace of this one has the socket. No process can leave its pid namespace. */
+export async function isHeldInOwnNamespace(inode: string): Promise<boolean> {
+  const namespaceOf = (pid: string) => readlink(`/proc/${pid}/ns/pid`).catch(() => undefined)
+  const own = await namespaceOf('self')
+  if (own === undefined) return false
+  return (await findHolder(inode, async (pid) => (await namespaceOf(pid)) === own)) !== undefined
+}
+
+async function findHolder(
+  inode: string | undefined,
+  counts: (pid: string) => Promise<boolean>,
+): Promise<number | undefined> {
   const socket = `socket:[${inode}]`
   for (const pid of await readdir('/proc').catch(() => [])) {
-    if (!/^\d+$/.test(pid)) continue
+    if (!/^\d+$/.test(pid) || !(await counts(pid))) continue
     const files = await readdir(`/proc/${pid}/fd`).catch(() => [])
     const links = await Promise.all(files.map((file) => readlink(`/proc/${pid}/fd/${file}`).catch(() => '')))
     if (links.includes(socket)) return Number(pid)
@@ -108,3 +127,10 @@ export async function holderOf(inode: string | undefined): Promise<string> {
   // Node.js gives its main thread this name.
   return `${name === 'MainThread' ? 'node' : name} (pid ${pid})`
 }
+
+/** X servers and D-Bus accept every process of an account, and then run programs or type keys for it. */
+const DESKTOP_SOCKET = / (@\S*(?:\.X11-unix\/|dbus-)\S*)$/m
+
+/** An abstract socket of a desktop. Such a socket has no file, so every process in the network namespace reaches it. */
+export const desktopSocket = (table = readFileSync('/proc/self/net/unix', 'utf8')): string | undefined =>
+  DESKTOP_SOCKET.exec(table)?.[1]

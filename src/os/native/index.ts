@@ -2,5 +2,6 @@
 
 export { CLibrary, type Pipe, type ProcessExit, SystemCallError } from './c-library.ts'
 export { NotifySocket } from './notify-socket.ts'
+export { OwnProcess } from './own-process.ts'
 export { makeRaw } from './raw-terminal.ts'
 export { bindRename, type RenameWith } from './rename.ts'

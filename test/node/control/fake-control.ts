@@ -101,6 +101,7 @@ export class FakeControl implements NodeControl {
   models: NodeControl['models'] = () => Promise.reject(new CodedError('models.off'))
   wake: NodeControl['wake'] = ({ node }) => Promise.reject(new CodedError('wake.not_allowed', { node }))
   wakeSettings: NodeControl['wakeSettings'] = () => ({ wakeable: false, sleepWhenIdleMs: 0, cards: [] })
+  guests: NodeControl['guests'] = () => ({ lends: false, obstacle: undefined, submitters: [] })
   gpus: NodeControl['gpus'] = async () => GPUS
   reactions: NodeControl['reactions'] = async () => NO_REACTIONS
   replayRules: NodeControl['replayRules'] = () => ({ rules: 0, events: 0, matches: [] })

@@ -54,7 +54,8 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
       findFirewall(),
     ])
     const warnings = [...warningsOf(node, listening), ...takenNames(events, since)]
-    return { members, machine: own, firewall, warnings, cautions: cautionsOf(host) }
+    const cautions = host.hooks.all('cautions').flatMap((some) => some())
+    return { members, machine: own, firewall, warnings, cautions }
   }
 }
 
@@ -92,20 +93,6 @@ async function examine(
 /** A member that does not answer is a result, and no error. */
 function ignoreCoded(thrown: unknown): undefined {
   if (!(thrown instanceof CodedError)) throw thrown
-}
-
-function cautionsOf({ config, book, node, hooks }: Host): readonly string[] {
-  const isAdmin = node.rights.role === 'admin'
-  const guests = book.list().filter(({ peer }) => book.isAdmitted(peer) && book.roleOf(peer) === 'submitter')
-
-  return [
-    ...(config.remote.lends && guests.length > 0
-      ? [
-          `tasks of the submitter ${guests.map(({ nodeId }) => nodeId).join(' and ')} run here with the account of this node, so they can read its key${isAdmin ? ' and act as an admin' : ''}; \`populi lend off\` ends that`,
-        ]
-      : []),
-    ...hooks.all('cautions').flatMap((more) => more()),
-  ]
 }
 
 function watchLongMessages({ scheduler, events, node, network }: Host): LongMessages {

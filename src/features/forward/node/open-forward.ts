@@ -143,6 +143,9 @@ export class OpenForward {
     const isFull = this.sockets.size >= LIMITS.forwardConnectionsMax
     this.sockets.add(socket)
     socket.once('close', () => this.sockets.delete(socket))
+    // A guest does not see the unix sockets of this machine.
+    if (!isFull && this.localPort !== undefined && (await this.init.mayBeGuest?.(socket)))
+      return reset(socket)
     const stream = isFull ? 'too_many_connections' : await this.dial()
     if (typeof stream === 'string') {
       reset(socket)

@@ -58,7 +58,8 @@ export class LegacyExecutor implements Executor {
   run(spec: ExecutionSpec, onOutput: OutputReader): Execution {
     const { [VARIABLE]: first, [ONLY_VARIABLE]: only, ...env } = spec.env
     const task = env['POPULI_TASK_ID'] ?? ''
-    const target = only ?? first
+    // A legacy worker would run the command of a guest without a sandbox.
+    const target = spec.container?.isConfined === true ? undefined : (only ?? first)
     const [agent = '', ...name] = target?.split('@') ?? []
     if (target === undefined || (only === undefined && this.handedOver.has(task)))
       return this.executor.run({ ...spec, env }, onOutput)

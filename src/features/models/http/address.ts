@@ -1,5 +1,6 @@
 /** The model proxy: the HTTP server at which the programs of this machine ask for models. */
 import type { IncomingMessage, ServerResponse } from 'node:http'
+import type { Socket } from 'node:net'
 import type { Transform } from 'node:stream'
 import zlib from 'node:zlib'
 import { CodedError, LIMITS, sizeText, toCodedError } from '../../../base/index.ts'
@@ -29,11 +30,14 @@ const COMMENT_EVERY_MS = 10_000
 export class ModelProxy {
   readonly listeners: Listeners
   private readonly service: ModelService
+  private readonly mayBeGuest: ((socket: Socket) => Promise<boolean>) | undefined
   private rules: CallerRules = { origins: [], token: undefined }
   private readonly budget = new RequestBudget()
 
-  constructor(service: ModelService) {
+  /** @param mayBeGuest a caller for which it is true needs the token, also on loopback. */
+  constructor(service: ModelService, mayBeGuest?: (socket: Socket) => Promise<boolean>) {
     this.service = service
+    this.mayBeGuest = mayBeGuest
     this.listeners = new Listeners((request, response, isOnLoopback) => {
       // Programs that join a base URL and a path often double the slash.
       const asked = (request.url ?? '')
@@ -57,7 +61,9 @@ export class ModelProxy {
   private async serve(exchange: Exchange, path: string, isOnLoopback: boolean): Promise<void> {
     const { request, response, reply } = exchange
     const { method = '', headers } = request
-    checkCaller(method, headers, this.rules, isOnLoopback)
+    const mayBeGuest = isOnLoopback && (await this.mayBeGuest?.(request.socket)) === true
+    if (mayBeGuest && this.rules.token === undefined) throw new CodedError('guest.needs_token')
+    checkCaller(method, headers, this.rules, isOnLoopback && !mayBeGuest)
     if (headers.origin !== undefined) allowOrigin(exchange, headers.origin)
     const callPath = callPathOf(method, path)
     if (callPath !== undefined)

@@ -32,7 +32,7 @@ export class RunningModels {
       catalogue: this.catalogue,
       waitMs: () => this.config.waitMs,
     })
-    this.proxy = new ModelProxy(this.router)
+    this.proxy = new ModelProxy(this.router, context.mayBeGuest)
     this.stopPolling = context.scheduler.every(WAKEABLE_POLL_MS, () => {
       if (this.config.enabled) this.catalogue.peers.updateWakeable()
     })

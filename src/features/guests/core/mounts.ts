@@ -1,0 +1,54 @@
+/** Decides what the file system of a sandbox shows. It begins empty, so only what is listed here is in it. */
+
+export interface Shown {
+  /** The path in the sandbox. */
+  readonly path: string
+  /** The path on the machine, without links. */
+  readonly real: string
+}
+
+export interface Hidden {
+  /** The path on the machine, without links. */
+  readonly real: string
+  readonly isFolder: boolean
+}
+
+export interface View {
+  readonly readOnly: readonly Shown[]
+  /** These are covered wherever something in `readOnly` contains them. */
+  readonly hidden: readonly Hidden[]
+  /** None of them contains another mount, because the guest could put a link in the place of its mount point. */
+  readonly writable: readonly Shown[]
+  readonly devices: readonly string[]
+}
+
+export const isAtOrBelow = (path: string, folder: string): boolean =>
+  path === folder || path.startsWith(folder === '/' ? '/' : `${folder}/`)
+
+/** The options of bubblewrap. A later mount covers an earlier one, so outer paths come first. */
+export function mountOptions({ readOnly, hidden, writable, devices }: View): readonly string[] {
+  const covers = readOnly.flatMap((shown) =>
+    hidden
+      .filter(({ real }) => isAtOrBelow(real, shown.real))
+      .map(({ real, isFolder }) => ({ path: inSandbox(real, shown), isFolder })),
+  )
+  const mounts = [
+    ...readOnly.map(({ real, path }) => ({ path, options: ['--ro-bind', real, path] })),
+    ...covers.map(({ path, isFolder }) => ({
+      path,
+      options: isFolder ? ['--tmpfs', path] : ['--ro-bind', '/dev/null', path],
+    })),
+    { path: '/proc', options: ['--proc', '/proc'] },
+    { path: '/dev', options: ['--dev', '/dev'] },
+    ...['/tmp', '/var/tmp', '/run'].map((path) => ({ path, options: ['--tmpfs', path] })),
+    ...devices.map((path) => ({ path, options: ['--dev-bind', path, path] })),
+    ...writable.map(({ real, path }) => ({ path, options: ['--bind', real, path] })),
+  ]
+  const depthOf = (path: string): number => path.split('/').filter(Boolean).length
+  const inOrder = mounts.toSorted((one, other) => depthOf(one.path) - depthOf(other.path))
+  // Without the last option, a program could write beside its folder, and the files would vanish with the sandbox.
+  return [...inOrder.flatMap(({ options }) => options), '--remount-ro', '/']
+}
+
+const inSandbox = (real: string, shown: Shown): string =>
+  `${shown.path}/${real.slice(shown.real.length)}`.replace(/\/+/g, '/').replace(/(?<=.)\/$/, '')

@@ -1,0 +1,12 @@
+/** Confines the tasks of submitters (docs/guides/guests.md, ADR 0087). */
+
+import { defineFeature } from '../feature.ts'
+import { addGuests } from './cli/guests.ts'
+import { GUESTS_CALLS } from './spec.ts'
+
+export const guestsFeature = defineFeature({
+  name: 'guests',
+  calls: GUESTS_CALLS,
+  load: () => import('./node/index.ts'),
+  commands: [addGuests],
+})

@@ -1,0 +1,151 @@
+/** Knows who is a guest on this machine and whether the sandbox works, and confines commands. */
+
+import { mkdirSync } from 'node:fs'
+import { join } from 'node:path'
+import {
+  CodedError,
+  type ExecutionId,
+  fileTrouble,
+  type NodeId,
+  type PeerId,
+  type Reason,
+} from '../../../base/index.ts'
+import type { ExecutionSpec } from '../../../exec/index.ts'
+import { executionIdOf, type Host, saveTrusted } from '../../../node/index.ts'
+import { desktopSocket } from '../../../os/index.ts'
+import { commandOf, type OfferRecord } from '../../../task/index.ts'
+import { Callers } from './callers.ts'
+import { MISSING, type Obstacle, Sandbox } from './sandbox.ts'
+
+interface Submitter {
+  readonly peer: PeerId
+  readonly nodeId: NodeId
+  readonly isTrusted: boolean
+}
+
+export const homesIn = (dataDir: string): string => join(dataDir, 'guests')
+
+export class Guests {
+  readonly callers: Callers
+  /** From the last trial. Before the first one a command is simply tried, because it cannot start without its sandbox. */
+  obstacle: Obstacle | undefined
+  private readonly host: Host
+  private readonly sandbox: Sandbox
+  private trusted: readonly PeerId[]
+  private trying: Promise<void> | undefined
+  private saving: Promise<unknown> = Promise.resolve()
+
+  constructor(host: Host, trusted: readonly PeerId[]) {
+    this.host = host
+    this.trusted = trusted
+    this.sandbox = new Sandbox(host.dataDir, process.env['PATH'] ?? '/usr/bin')
+    this.obstacle = this.sandbox.isInstalled ? undefined : MISSING
+    this.callers = new Callers(host.scheduler, () => this.isGuestRunning())
+  }
+
+  submitters(): readonly Submitter[] {
+    const { book } = this.host
+    return book
+      .list()
+      .filter(({ peer }) => book.roleOf(peer) === 'submitter')
+      .map(({ peer }) => ({ peer, nodeId: book.nameOf(peer), isTrusted: this.trusted.includes(peer) }))
+  }
+
+  /** @throws CodedError `task.no_such_node`, `guest.not_submitter`, `store.write_failed` */
+  async setTrusted(name: string, isTrusted: boolean): Promise<void> {
+    const { book, stores } = this.host
+    const { peer, nodeId } = book.find(name)
+    const role = book.roleOf(peer) ?? 'none'
+    if (role !== 'submitter') throw new CodedError('guest.not_submitter', { node: nodeId, role })
+    const saved = this.saving.then(async () => {
+      const trusted = [...this.trusted.filter((other) => other !== peer), ...(isTrusted ? [peer] : [])]
+      await saveTrusted(stores.meta, trusted)
+      this.trusted = trusted
+    })
+    this.saving = saved.catch(() => undefined)
+    await saved
+  }
+
+  /** Never rejects. */
+  trySandbox(): Promise<void> {
+    this.trying ??= this.sandbox
+      .trial()
+      .then(
+        (obstacle) => {
+          this.obstacle = obstacle
+        },
+        (err: unknown) => this.host.logger.warn({ err }, 'the sandbox for guests could not be tried'),
+      )
+      .finally(() => {
+        this.trying = undefined
+      })
+    return this.trying
+  }
+
+  refusal(submitter: PeerId): Reason | undefined {
+    return this.isGuest(submitter) ? this.obstacle?.reason : undefined
+  }
+
+  /** @throws CodedError `guest.*` */
+  confine(record: OfferRecord, spec: ExecutionSpec): ExecutionSpec {
+    const guest = this.guestOf(record)
+    if (guest === undefined) return spec
+    this.callers.guestStarts()
+    try {
+      return spec.container === undefined
+        ? this.inSandbox(guest, this.taskAround(record), spec)
+        : inConfinedContainer(spec, spec.container)
+    } catch (cause) {
+      if (cause instanceof CodedError) throw cause
+      throw new CodedError('guest.no_sandbox', { reason: fileTrouble(cause) }, { cause })
+    }
+  }
+
+  private inSandbox(guest: PeerId, task: OfferRecord, spec: ExecutionSpec): ExecutionSpec {
+    const home = join(homesIn(this.host.dataDir), guest)
+    mkdirSync(home, { recursive: true, mode: 0o700 })
+    return { ...spec, ...this.sandbox.around(spec, home, this.gpusOf(executionIdOf(task))) }
+  }
+
+  private gpusOf(execution: ExecutionId): readonly string[] {
+    const listed = this.host.gpus.environmentOf(execution)['CUDA_VISIBLE_DEVICES'] ?? ''
+    return listed.split(',').filter((uuid) => uuid !== '')
+  }
+
+  private isGuest(peer: PeerId): boolean {
+    const { book, identity } = this.host
+    return peer !== identity.peerId && !book.isAdmin(peer) && !this.trusted.includes(peer)
+  }
+
+  /** An admin's `populi exec` in the task of a guest is confined too, because it gets the guest's variables and folder. */
+  private guestOf(record: OfferRecord): PeerId | undefined {
+    return [record, this.taskAround(record)]
+      .map(({ submitter }) => submitter)
+      .find((peer) => this.isGuest(peer))
+  }
+
+  /** The task inside which the command runs, or its own. */
+  private taskAround(record: OfferRecord): OfferRecord {
+    const inside = record.work && commandOf(record.work)?.inside
+    if (inside === undefined) return record
+    return this.running().find((other) => executionIdOf(other) === inside) ?? record
+  }
+
+  private isGuestRunning(): boolean {
+    return this.running().some(({ submitter }) => this.isGuest(submitter))
+  }
+
+  private running(): readonly OfferRecord[] {
+    return [...this.host.node.worker.book.live].map(({ task }) => task.record)
+  }
+}
+
+/** A container shares the network namespace, and its engine cannot hide abstract sockets. */
+function inConfinedContainer(
+  spec: ExecutionSpec,
+  container: NonNullable<ExecutionSpec['container']>,
+): ExecutionSpec {
+  const socket = desktopSocket()
+  if (socket !== undefined) throw new CodedError('guest.desktop_exposed', { socket })
+  return { ...spec, container: { ...container, isConfined: true } }
+}

@@ -1,0 +1,111 @@
+/** Connects the rules for guests with the worker, the node's record and `populi doctor`. */
+
+import { execFile } from 'node:child_process'
+import { readdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { promisify } from 'node:util'
+import type { PeerId } from '../../../base/index.ts'
+import { knowsFeature, type NodeRecord } from '../../../membership/index.ts'
+import { type Host, loadTrusted, type Parts, saveTrusted, shortPeer } from '../../../node/index.ts'
+import type { GUESTS_CALLS } from '../spec.ts'
+import { Guests, homesIn } from './guests.ts'
+
+/** How soon a machine takes guests after its owner has installed bubblewrap. */
+const TRIAL_EVERY_MS = 30_000
+
+export async function create(host: Host): Promise<Parts<typeof GUESTS_CALLS>> {
+  const guests = new Guests(host, await trustedAtStart(host))
+  return {
+    handlers: {
+      guests: async ({ change }) => {
+        if (change !== undefined) await guests.setTrusted(change.node, change.isTrusted)
+        await guests.trySandbox()
+        host.node.membership.refreshRecord()
+        const submitters = guests.submitters().map(({ nodeId, isTrusted }) => ({ nodeId, isTrusted }))
+        return { lends: host.config.remote.lends, obstacle: guests.obstacle, submitters }
+      },
+    },
+    guests: {
+      refusal: (submitter) => guests.refusal(submitter),
+      confine: (record, spec) => guests.confine(record, spec),
+      mayBeGuest: (socket) => guests.callers.mayBeGuest(socket),
+    },
+    start: () => start(host, guests),
+    recordFields: () => recordFields(guests),
+    cautions: () => [...ownCautions(host, guests), ...olderWorkers(host, guests)],
+  }
+}
+
+/** The submitters that a data directory of an older version knows keep the rights that they had. */
+async function trustedAtStart({ stores, book, logger }: Host): Promise<readonly PeerId[]> {
+  const saved = loadTrusted(stores.meta, logger)
+  if (saved !== undefined) return saved
+  const known = book.list().flatMap(({ peer }) => (book.roleOf(peer) === 'submitter' ? peer : []))
+  await saveTrusted(stores.meta, known)
+  return known
+}
+
+/** A trial starts a process, so a mesh without guests makes none. */
+function start(host: Host, guests: Guests): void {
+  const { book, scheduler, config, node } = host
+  let wasTried = false
+  let isStopped = false
+  const tryIfNeeded = (): void => {
+    if (isStopped || (wasTried && guests.obstacle === undefined)) return
+    if (!config.remote.lends || guests.submitters().every(({ isTrusted }) => isTrusted)) return
+    wasTried = true
+    void guests.trySandbox().then(() => isStopped || node.membership.refreshRecord())
+  }
+  const stopTrials = scheduler.every(TRIAL_EVERY_MS, tryIfNeeded)
+  book.onAdded(tryIfNeeded)
+  host.onStop(() => {
+    isStopped = true
+    stopTrials()
+    guests.callers.stop()
+  })
+  tryIfNeeded()
+  void deleteFormerHomes(host)
+}
+
+/** Runs at the start, when no task uses them. Tasks can leave read-only folders, which `rm` alone cannot empty. */
+async function deleteFormerHomes({ dataDir, book, logger }: Host): Promise<void> {
+  for (const name of await readdir(homesIn(dataDir)).catch(() => [])) {
+    if (book.isAdmitted(name as PeerId)) continue
+    const path = join(homesIn(dataDir), name)
+    await promisify(execFile)('/bin/sh', ['-c', 'chmod -R u+rwx -- "$0"; rm -rf -- "$0"', path]).catch(
+      (err: unknown) => logger.warn({ err }, 'the home folder of a former guest cannot be deleted'),
+    )
+  }
+}
+
+function recordFields(guests: Guests): Partial<NodeRecord> {
+  const { obstacle } = guests
+  const submitters = obstacle === undefined ? [] : guests.submitters()
+  if (obstacle === undefined || submitters.length === 0) return {}
+  const trusted = submitters.flatMap(({ peer, isTrusted }) => (isTrusted ? shortPeer(peer) : []))
+  return { no_guests: { reason: obstacle.reason, trusted } }
+}
+
+function ownCautions({ config, node }: Host, guests: Guests): readonly string[] {
+  if (!config.remote.lends) return []
+  const { obstacle } = guests
+  const rights = node.rights.role === 'admin' ? 'an admin' : 'this machine'
+  return guests.submitters().flatMap(({ nodeId, isTrusted }) => {
+    if (isTrusted)
+      return `the submitter ${nodeId} is trusted here, so its tasks can read the key of this node and act as ${rights}; \`populi guests confine ${nodeId}\` ends that`
+    return obstacle === undefined
+      ? []
+      : `this machine refuses the tasks of the guest ${nodeId}, because ${obstacle.cause}; ${obstacle.hint}`
+  })
+}
+
+function olderWorkers({ node }: Host, guests: Guests): readonly string[] {
+  if (node.rights.role !== 'admin' || guests.submitters().length === 0) return []
+  return node.membership
+    .members()
+    .filter(({ record }) => record?.remote_execute === true && !knowsFeature(record, 'guests'))
+    .map(
+      ({ nodeId }) =>
+        `${nodeId} runs tasks of submitters without a sandbox, because its version of populi has none; update it, or use \`populi lend off\` there`,
+    )
+}

@@ -1,0 +1,62 @@
+/** The folders of this machine that a guest sees, and the secrets in them that it does not. */
+
+import { accessSync, constants, lstatSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { controlSocketPath } from '../../../node/control/index.ts'
+import type { Hidden, Shown, View } from '../core/mounts.ts'
+
+/** Programs, libraries and their settings. */
+const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/opt', '/etc', '/sys']
+/** Often a link into `/run`. */
+const RESOLVER = '/etc/resolv.conf'
+/** Accounts of people begin here. Those of services have folders such as `/bin` as their home. */
+const FIRST_USER_ID = 1000
+
+/** @param named the owner's `[paths]` that the task has asked for. */
+export function machineView(dataDir: string, named: readonly string[]): Pick<View, 'readOnly' | 'hidden'> {
+  const resolver = shown([RESOLVER]).filter(({ real }) => !real.startsWith('/etc/'))
+  const secrets = [dataDir, controlSocketPath(dataDir), ...homes(), ...privateIn('/etc')]
+  return {
+    readOnly: [...shown([...SYSTEM, ...named]), ...resolver.map(({ real }) => ({ real, path: real }))],
+    hidden: shown([...new Set(secrets)]).flatMap(({ real }): Hidden[] =>
+      real === '/' || SYSTEM.includes(real) ? [] : [{ real, isFolder: statSync(real).isDirectory() }],
+    ),
+  }
+}
+
+/** Leaves out what does not exist, and what this account cannot reach. */
+export const shown = (paths: readonly string[]): readonly Shown[] =>
+  paths.flatMap((path) => orNothing(() => [{ path, real: realpathSync(path) }]))
+
+function homes(): readonly string[] {
+  const accounts = orNothing(() => readFileSync('/etc/passwd', 'utf8').split('\n'))
+  const listed = accounts
+    .map((line) => line.split(':'))
+    .flatMap(([, , id, , , home = '']) => (Number(id) >= FIRST_USER_ID && home.startsWith('/') ? home : []))
+  return [...orNothing(() => [homedir()]), ...listed]
+}
+
+/** What this account may read and others may not, such as a file with the node's tokens, or `/etc/shadow` for root. */
+export function privateIn(folder: string): readonly string[] {
+  return orNothing(() => readdirSync(folder, { withFileTypes: true })).flatMap((entry) =>
+    orNothing(() => {
+      if (entry.isSymbolicLink()) return []
+      const path = join(folder, entry.name)
+      if ((lstatSync(path).mode & constants.S_IROTH) !== 0) return entry.isDirectory() ? privateIn(path) : []
+      accessSync(path, entry.isDirectory() ? constants.X_OK : constants.R_OK)
+      return [path]
+    }),
+  )
+}
+
+/** The guest has the account of the node, so what the node cannot read needs no cover. Other errors must not uncover anything. */
+function orNothing<Item>(read: () => readonly Item[]): readonly Item[] {
+  try {
+    return read()
+  } catch (thrown) {
+    const { code = '' } = thrown as NodeJS.ErrnoException
+    if (['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP', 'ERR_SYSTEM_ERROR'].includes(code)) return []
+    throw thrown
+  }
+}

@@ -1,0 +1,37 @@
+/**
+ * Does what bubblewrap cannot do itself, and then becomes bubblewrap.
+ *
+ * Usage: node sandbox-main.ts BWRAP ARGUMENT..., with the guest's variables as `wrapVariables` gives them.
+ */
+
+import { writeSync } from 'node:fs'
+import { constants } from 'node:os'
+import { desktopSocket } from '../../../os/index.ts'
+import { OwnProcess } from '../../../os/native/index.ts'
+import { keyringFilter } from '../core/system-calls.ts'
+import { unwrapVariables } from '../core/variables.ts'
+
+/** As shells do for a program that cannot be executed. */
+const EXIT_NOT_STARTED = 126
+
+function becomeBubblewrap([bwrap = '', ...rest]: readonly string[]): void {
+  const own = new OwnProcess()
+  const exposed = own.scopeAbstractSockets() ? undefined : desktopSocket()
+  if (exposed !== undefined)
+    throw new Error(`this kernel cannot keep a guest from the desktop's socket ${exposed}`)
+  const filter = keyringFilter(process.arch)
+  if (filter === undefined) throw new Error(`there is no seccomp filter for the processor ${process.arch}`)
+  const { options, outside } = unwrapVariables(process.env)
+  const unlisted = own.memoryFile(Buffer.from(options.map((option) => `${option}\0`).join('')))
+  const files = ['--args', String(unlisted), '--seccomp', String(own.memoryFile(filter))]
+  // These signals go to the whole process group. bubblewrap would die of them, and the exit code of the command would be lost.
+  for (const name of ['SIGHUP', 'SIGINT', 'SIGQUIT', 'SIGTERM'] as const) own.ignore(constants.signals[name])
+  own.exec([bwrap, ...files, ...rest], outside)
+}
+
+try {
+  becomeBubblewrap(process.argv.slice(2))
+} catch (thrown) {
+  writeSync(2, `populi: the sandbox was not started: ${thrown instanceof Error ? thrown.message : thrown}\n`)
+  process.exitCode = EXIT_NOT_STARTED
+}

@@ -1,0 +1,147 @@
+/** Turns a command into one that runs under bubblewrap, and tries whether that works on this machine. */
+
+import { execFile, spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { delimiter, isAbsolute, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { CodedError, LIMITS, type Reason } from '../../../base/index.ts'
+import type { ExecutionSpec } from '../../../exec/index.ts'
+import { nvidiaNodes } from '../../../os/index.ts'
+import { isAtOrBelow, mountOptions, type Shown } from '../core/mounts.ts'
+import { GUEST_DEFAULTS, GUEST_HOME, renumberGpus, wrapVariables } from '../core/variables.ts'
+import { machineView, shown } from './machine-view.ts'
+
+/** `.ts` in the repository, `.js` in the package. */
+const PROGRAM = fileURLToPath(new URL(`./sandbox-main${import.meta.url.slice(-3)}`, import.meta.url))
+
+/**
+ * The network stays shared, for downloads, forwards and groups. `--new-session` would take the command out of reach of the guardian's
+ * TERM. It is not needed against TIOCSTI either, because the command's only terminal is its own.
+ */
+const NAMESPACES = [
+  '--unshare-user',
+  '--unshare-pid',
+  '--unshare-ipc',
+  '--unshare-cgroup-try',
+  '--cap-drop',
+  'ALL',
+]
+/** Since bubblewrap 0.8. Without it, the kernel still keeps a nested namespace from removing the mounts. */
+const NO_NESTING = '--disable-userns'
+
+const FIND_PROGRAM = `command -v "$1" >/dev/null && exec "$@"
+printf 'populi: %s was not found. A guest sees its own folder and the programs of the system, and none in a home folder of this machine.\\n' "$1" >&2
+exit 127`
+
+export interface Obstacle {
+  readonly reason: Reason
+  readonly cause: string
+  readonly hint: string
+}
+
+export const MISSING: Obstacle = {
+  reason: 'sandbox_missing',
+  cause: 'bubblewrap is not installed',
+  hint: 'install it, such as with `sudo apt install bubblewrap`',
+}
+
+type Command = Pick<ExecutionSpec, 'argv' | 'cwd' | 'env' | 'defaultEnv' | 'folders'>
+type Confined = Pick<ExecutionSpec, 'argv' | 'cwd' | 'env' | 'defaultEnv' | 'isIsolated'>
+
+export class Sandbox {
+  private readonly dataDir: string
+  private readonly searchPath: string
+  private known: { readonly bwrap: string; readonly options: readonly string[] } | undefined
+
+  /** @param searchPath where bubblewrap is looked for, as in `PATH`. */
+  constructor(dataDir: string, searchPath: string) {
+    this.dataDir = dataDir
+    this.searchPath = searchPath
+  }
+
+  get isInstalled(): boolean {
+    return this.find() !== undefined
+  }
+
+  /**
+   * @param home the folder of the machine that becomes the guest's home folder.
+   * @param gpus the uuids of the GPUs that the command may use.
+   * @throws CodedError `guest.no_sandbox`, `guest.folder_hidden`
+   */
+  around(command: Command, home: string | undefined, gpus: readonly string[]): Confined {
+    const bwrap = this.find()
+    if (bwrap === undefined) throw new CodedError('guest.no_sandbox', { reason: MISSING.cause })
+    const pathsOf = (isNamed: boolean): readonly string[] =>
+      (command.folders ?? []).flatMap(({ path, isNamedPath }) => (isNamedPath === isNamed ? path : []))
+    const nodes = nvidiaNodes(gpus)
+    const homes: readonly Shown[] = home === undefined ? [] : [{ real: home, path: GUEST_HOME }]
+    const view = {
+      ...machineView(this.dataDir, pathsOf(true)),
+      writable: [...homes, ...shown(pathsOf(false))],
+      devices: nodes.paths,
+    }
+    const cwd = resolve(GUEST_HOME, command.cwd ?? '.')
+    const visible = ['/tmp', ...[...view.readOnly, ...view.writable].map(({ path }) => path)]
+    if (cwd !== '/' && !visible.some((folder) => isAtOrBelow(cwd, folder)))
+      throw new CodedError('guest.folder_hidden', { path: cwd })
+    const SHELL = existsSync('/bin/bash') ? '/bin/bash' : '/bin/sh'
+    const env = { ...GUEST_DEFAULTS, SHELL, ...command.defaultEnv, ...command.env }
+    return {
+      argv: [
+        process.execPath,
+        // Otherwise Node.js takes some arguments of the guest, such as `--env-file`, for its own.
+        ...['--', PROGRAM, bwrap],
+        ...[...this.optionsOf(bwrap), ...mountOptions(view), '--chdir', cwd, '--'],
+        // The command must not inherit the signals that bubblewrap ignores.
+        ...['/usr/bin/env', '--default-signal', '/bin/sh', '-c', FIND_PROGRAM, 'sh', ...command.argv],
+      ],
+      cwd: '/',
+      env: wrapVariables(nodes.isExact ? renumberGpus(env) : env),
+      defaultEnv: undefined,
+      isIsolated: true,
+    }
+  }
+
+  /** Runs a command that does nothing. */
+  async trial(): Promise<Obstacle | undefined> {
+    if (!this.isInstalled) return MISSING
+    // It may have been updated.
+    this.known = undefined
+    const { argv, env } = this.around({ argv: ['true'], cwd: '/', env: {} }, undefined, [])
+    const [program, ...rest] = argv
+    const said = await new Promise<string | undefined>((done) => {
+      const options = { env, cwd: '/', timeout: LIMITS.sandboxTrialMsMax, killSignal: 'SIGKILL' } as const
+      execFile(program, rest, options, (error, _, stderr) =>
+        done(error ? stderr.trim() || `it ended with ${error.signal ?? error.code}` : undefined),
+      )
+    })
+    return said === undefined ? undefined : refusal(said)
+  }
+
+  private find(): string | undefined {
+    const folders = this.searchPath.split(delimiter).filter((folder) => isAbsolute(folder))
+    return folders.map((folder) => join(folder, 'bwrap')).find((path) => existsSync(path))
+  }
+
+  private optionsOf(bwrap: string): readonly string[] {
+    if (this.known?.bwrap === bwrap) return this.known.options
+    const help = spawnSync(bwrap, ['--help'], { encoding: 'utf8', timeout: LIMITS.sandboxTrialMsMax })
+    const isOld = help.status === 0 && !help.stdout.includes(NO_NESTING)
+    this.known = { bwrap, options: isOld ? NAMESPACES : [...NAMESPACES, NO_NESTING] }
+    return this.known.options
+  }
+}
+
+function refusal(said: string): Obstacle {
+  const [line = ''] = said.replace(/^populi: [^:]*: /, '').split('\n')
+  const hint = line.includes("desktop's socket")
+    ? 'boot Linux 6.12 or newer with Landlock, or end the desktop'
+    : line.includes('default-signal')
+      ? 'install GNU coreutils 8.31 or newer'
+      : 'allow user namespaces for bubblewrap: a container usually forbids them, and Ubuntu needs the AppArmor profile `bwrap-userns-restrict` from the package `apparmor-profiles`'
+  return {
+    reason: 'sandbox_refused',
+    cause: `a trial of the sandbox has failed (${line.slice(0, LIMITS.sandboxErrorCharsMax)})`,
+    hint,
+  }
+}

@@ -1,0 +1,25 @@
+/** `populi guests`. */
+
+import { z } from 'zod'
+import { call, list, nodeIdField, optional, text } from '../../node/control/index.ts'
+import { RUNS } from '../../node/roles/index.ts'
+
+const guestsSchema = z.object({
+  lends: z.boolean(),
+  /** Why this machine cannot confine guests. */
+  obstacle: optional(z.object({ reason: text, cause: text, hint: text })),
+  submitters: list(z.object({ nodeId: nodeIdField, isTrusted: z.boolean() })),
+})
+export type GuestsView = z.infer<typeof guestsSchema>
+
+export const GUESTS_CALLS = {
+  /** Trusts or confines a submitter on this machine, tries the sandbox, and returns what is in force. */
+  guests: call({
+    route: 'POST /v1/guests',
+    roles: RUNS,
+    input: z.object({ change: optional(z.object({ node: text, isTrusted: z.boolean() })) }),
+    output: guestsSchema,
+    audit: ({ change }) =>
+      change && { action: change.isTrusted ? 'guest.trust' : 'guest.confine', subject: change.node },
+  }),
+}

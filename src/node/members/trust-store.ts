@@ -1,0 +1,16 @@
+/** The submitters whose tasks run here without a sandbox. They are stored by key, because a joining machine chooses its own name. */
+
+import { z } from 'zod'
+import { encode, type Logger, type PeerId, peerId } from '../../base/index.ts'
+import { type MetaStore, savedItems } from '../../store/index.ts'
+
+const KEY = 'trusted-submitters'
+
+const peerSchema = z.string().transform((text): PeerId => peerId(text))
+
+/** `undefined` in a data directory of a version that confined nobody. */
+export const loadTrusted = (meta: MetaStore, logger: Logger): readonly PeerId[] | undefined =>
+  meta.get(KEY) && savedItems(meta, KEY, peerSchema, 'trusted submitter', logger)
+
+export const saveTrusted = (meta: MetaStore, peers: readonly PeerId[]): Promise<void> =>
+  meta.put(KEY, encode([...peers]))

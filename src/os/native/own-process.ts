@@ -1,0 +1,60 @@
+/** Restricts this process and replaces it with another program. The restrictions belong to the calling thread, which `exec` keeps. */
+
+import { writeSync } from 'node:fs'
+import { getSystemErrorName } from 'node:util'
+import koffi from 'koffi'
+import { SystemCallError } from './c-library.ts'
+
+/** As in prctl.h, fcntl.h and landlock.h. The system calls of Landlock have the same numbers on all processors. */
+const PR_SET_NO_NEW_PRIVS = 38
+const F_SETFD = 2
+const SIG_IGN = 1
+const [LANDLOCK_CREATE_RULESET, LANDLOCK_RESTRICT_SELF] = [444, 446]
+const LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET = 1n
+
+export class OwnProcess {
+  private readonly library = koffi.load(null)
+
+  /**
+   * Keeps this process and its descendants from abstract unix sockets that others have made.
+   * @returns false where the kernel cannot do that: before Linux 6.12, or without Landlock.
+   */
+  scopeAbstractSockets(): boolean {
+    const rules = BigUint64Array.of(0n, 0n, LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET)
+    const create = this.library.func('syscall', 'long', ['long', 'void *', 'ulong', 'ulong'])
+    const ruleset = create(LANDLOCK_CREATE_RULESET, rules, rules.byteLength, 0)
+    if (ruleset < 0) return false
+    const prctl = this.library.func('prctl', 'int', ['int', 'ulong', 'ulong', 'ulong', 'ulong'])
+    checked(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0))
+    checked(
+      this.library.func('syscall', 'long', ['long', 'long', 'ulong'])(LANDLOCK_RESTRICT_SELF, ruleset, 0),
+    )
+    return true
+  }
+
+  /** A file in memory, which the next program inherits and reads from its beginning. @returns its descriptor. */
+  memoryFile(bytes: Uint8Array): number {
+    const file = checked(this.library.func('memfd_create', 'int', ['str', 'uint'])('populi', 0))
+    for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at, bytes.length - at, at)
+    return file
+  }
+
+  /** The next program inherits this. */
+  ignore(signal: number): void {
+    this.library.func('signal', 'intptr', ['int', 'intptr'])(signal, SIG_IGN)
+  }
+
+  /** Returns only by throwing. @param environment as `NAME=value`. */
+  exec(argv: readonly [string, ...string[]], environment: readonly string[]): void {
+    // Node.js marks even the standard streams as close-on-exec.
+    const fcntl = this.library.func('fcntl', 'int', ['int', 'int', 'int'])
+    for (const stream of [0, 1, 2]) fcntl(stream, F_SETFD, 0)
+    const execve = this.library.func('execve', 'int', ['str', 'str *', 'str *'])
+    checked(execve(argv[0], [...argv, null], [...environment, null]))
+  }
+}
+
+function checked(result: number): number {
+  if (result < 0) throw new SystemCallError(getSystemErrorName(-koffi.errno()))
+  return result
+}
