@@ -37,6 +37,7 @@ import {
   saveEndedInvites,
   saveOrders,
   saveRoster,
+  saveTrusted,
   storePath,
 } from '../../../node/index.ts'
 import { takeoverBase, takeoverIndex } from '../../../raft/index.ts'
@@ -167,6 +168,7 @@ async function fillStores(
     await Promise.all([
       state.commit(index, machine.takeChanges()),
       saveRoster(meta, machine.roster()),
+      saveTrusted(meta, []),
       keepLife(meta, lifeAfterLoss(clock)),
       saveAddresses(meta, new Map(mesh.others.map(({ peer, addresses }) => [peer, addresses]))),
       saveOrders(meta, [...mesh.orders, ...expulsions(identity, mesh, now)]),
