@@ -28,3 +28,7 @@ export function filesOpenForWriting(folder: string): OpenFiles {
       }
   return open
 }
+
+/** Whether an open file lies in the folder. A check of its path could be overtaken by a program that replaces a folder with a link. */
+export const isOpenBelow = (file: number, folder: string): boolean =>
+  process.platform !== 'linux' || readlinkSync(`/proc/self/fd/${file}`).startsWith(`${realpathSync(folder)}/`)

@@ -185,7 +185,7 @@ export class Outbox {
     for (const [name, version] of found) {
       if (sent.has(name)) continue
       // The command may have deleted the file meanwhile.
-      const pieces = await piecesOf(join(box.path, name), name).catch(() => undefined)
+      const pieces = await piecesOf(join(box.path, name), name, box.path).catch(() => undefined)
       try {
         for (const piece of pieces ?? []) await this.init.send(box.submitter, box.execution, piece)
       } catch (thrown) {

@@ -1,7 +1,8 @@
 /** An artifact is sent in pieces, in order. A new version of it begins at offset 0 again. */
 import { constants, open } from 'node:fs/promises'
 import { z } from 'zod'
-import { bytesSchema, LIMITS } from '../../../base/index.ts'
+import { bytesSchema, CodedError, LIMITS } from '../../../base/index.ts'
+import { isOpenBelow } from '../../../os/index.ts'
 
 export const pieceSchema = z.object({
   /** Names the task and its lease. */
@@ -16,11 +17,14 @@ export type Piece = Omit<z.infer<typeof pieceSchema>, 'execution'>
 /**
  * Reads a file at once, because a task may write it again during the transfer. A file above the limit is not read, and gives one empty piece
  * with its size, which the receiver refuses.
+ * @param within the file must lie in this folder, in which a running command may replace a folder with a link.
  * @throws the error of the system, also for a symbolic link.
  */
-export async function piecesOf(path: string, name: string): Promise<readonly Piece[]> {
+export async function piecesOf(path: string, name: string, within?: string): Promise<readonly Piece[]> {
   const file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK)
   try {
+    if (within !== undefined && !isOpenBelow(file.fd, within))
+      throw new CodedError('files.changed', { path: name })
     const { size } = await file.stat()
     if (size === 0 || size > LIMITS.artifactBytesMax)
       return [{ name, size, offset: 0, bytes: new Uint8Array() }]

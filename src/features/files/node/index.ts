@@ -86,10 +86,10 @@ export function create(host: Host): Parts<typeof FILES_CALLS, KeeperFiles> {
     return host.control.as('node', FILES_CALLS).taskPath(id, { path, use })
   }
   const copies = new Copies({ ...parts, paths, inTask })
-  const { checkpointsOf } = taskFiles
+  const { checkpointsOf, guestCopyOf } = taskFiles
   const isAtWork = (execution: string): boolean => taskFiles.needs().executions.includes(execution)
   const keeperOf = (task: string): PeerId | undefined => keeperFiles.offered().get(task as TaskId)
-  serveFiles({ ...parts, keeperOf, paths, checkpointsOf, catchUp: keeper.catchUp, isAtWork })
+  serveFiles({ ...parts, keeperOf, paths, checkpointsOf, guestCopyOf, catchUp: keeper.catchUp, isAtWork })
   serveCheckpoints(parts, checkpointsOf)
   return {
     handlers: {

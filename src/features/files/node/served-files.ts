@@ -22,6 +22,8 @@ interface ServedFilesInit {
   readonly keeperOf?: (task: string) => PeerId | undefined
   /** Where a running execution has its checkpoints. */
   readonly checkpointsOf: (execution: string) => string | undefined
+  /** The copy of a running execution whose submitter is no admin, and may read nothing else here. */
+  readonly guestCopyOf?: (execution: string) => string | undefined
   /** Whether an execution of this life of the node has a copy. */
   readonly isAtWork: (execution: string) => boolean
   /** Fetches the last checkpoints of the attempt before. */
@@ -49,7 +51,8 @@ export function serveFiles(init: ServedFilesInit): void {
   const checkpointTree = ({ execution, name }: Extract<TaskTree, { kind: 'checkpoint' }>): Tree => {
     const folder = checkpointsOf(execution)
     if (folder === undefined) throw new CodedError('files.forgotten', { id: execution })
-    return { kind: 'path', path: join(folder, name) }
+    const within = init.guestCopyOf?.(execution)
+    return { kind: 'path', path: join(folder, name), ...(within !== undefined && { within }) }
   }
   /** A crash can leave results in a copy before the journal knows of their execution. */
   const serve = (tree: Tree): Promise<Served> =>

@@ -5,10 +5,11 @@
  */
 
 import { createHash } from 'node:crypto'
-import { appendFileSync, existsSync, lstatSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { appendFileSync, chmodSync, existsSync, lstatSync, readFileSync, realpathSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
 import type { Command, FilesAlong } from '../../../task/index.ts'
 import { setupFileOf } from '../core/index.ts'
+import { tryRead } from '../process/index.ts'
 
 /** Standard output belongs to the command alone, and so does standard input. */
 const SCRIPT = `
@@ -33,10 +34,10 @@ export function afterSetup(
   const hash = createHash('sha256')
     .update(run)
     .update(command.env['POPULI_IMAGE_ID'] ?? '')
-  for (const path of when) hash.update(`\0${path}\0`).update(contentOf(join(folder, path)))
+  for (const path of when) hash.update(`\0${path}\0`).update(contentIn(folder, path))
   const state = hash.digest('hex')
   // The output of the setup may be gone, because the copy keeps only machine-specific and uploaded files.
-  const [last, ...made] = contentOf(file).toString().trimEnd().split('\n')
+  const [last, ...made] = contentIn(dirname(file), basename(file)).toString().trimEnd().split('\n')
   if (last === state && made.every((name) => isThere(join(folder, name)))) return command
   const env = {
     ...command.env,
@@ -51,11 +52,21 @@ export function afterSetup(
 /** Only a file that exists can be mounted into a container or sandbox. */
 export function existingSetupFile(folder: string): string {
   const file = setupFileOf(folder)
+  // The last command may have taken the permissions away.
+  if (existsSync(file)) chmodSync(file, 0o600)
   appendFileSync(file, '')
   return file
 }
 
 /** Also a link that leads nowhere. */
-const isThere = (path: string): boolean => lstatSync(path, { throwIfNoEntry: false }) !== undefined
+const isThere = (path: string): boolean => tryRead(() => lstatSync(path)) !== undefined
 
-const contentOf = (path: string): Buffer => (existsSync(path) ? readFileSync(path) : Buffer.alloc(0))
+/** Empty unless it is a file in the folder. A guest could otherwise name the node's key, or a pipe that blocks the node. */
+function contentIn(folder: string, path: string): Buffer {
+  const content = tryRead(() => {
+    const real = realpathSync(join(folder, path))
+    const isFile = real.startsWith(`${realpathSync(folder)}/`) && lstatSync(real).isFile()
+    return isFile ? readFileSync(real) : undefined
+  })
+  return content ?? Buffer.alloc(0)
+}

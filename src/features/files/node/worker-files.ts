@@ -19,7 +19,7 @@ import {
   type OfferRecord,
   type Outcome,
 } from '../../../task/index.ts'
-import type { FilesClient, Filled } from '../process/index.ts'
+import { type FilesClient, type Filled, staysIn } from '../process/index.ts'
 import { askForFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 import { afterSetup, existingSetupFile } from './setup.ts'
@@ -45,6 +45,14 @@ interface WorkerFilesInit extends FileLinks {
   readonly isAdmin?: (peer: PeerId) => boolean
 }
 
+interface Watched {
+  readonly copy: string
+  readonly below: string
+  /** Its submitter is no admin. */
+  readonly isOfGuest: boolean
+  readonly stop: StopTimer
+}
+
 export class WorkerFiles implements TaskFiles {
   private readonly init: WorkerFilesInit
   /** The copies of running executions. */
@@ -52,7 +60,7 @@ export class WorkerFiles implements TaskFiles {
   /** Executions that have a copy or are getting one: the names of their results, and of their workspaces. */
   private readonly taking = new Map<string, string>()
   /** Where running executions have their checkpoints, by the id of their results. */
-  private readonly checkpoints = new Map<string, { readonly folder: string; readonly stop: StopTimer }>()
+  private readonly checkpoints = new Map<string, Watched>()
 
   constructor(init: WorkerFilesInit) {
     this.init = init
@@ -162,17 +170,27 @@ export class WorkerFiles implements TaskFiles {
     this.init.onEnded()
   }
 
-  readonly checkpointsOf = (execution: string): string | undefined => this.checkpoints.get(execution)?.folder
+  readonly checkpointsOf = (execution: string): string | undefined => {
+    const watched = this.checkpoints.get(execution)
+    if (watched === undefined) return undefined
+    const { copy, below, isOfGuest } = watched
+    return isOfGuest && !staysIn(copy, below) ? undefined : join(copy, below)
+  }
+
+  readonly guestCopyOf = (execution: string): string | undefined => {
+    const watched = this.checkpoints.get(execution)
+    return watched?.isOfGuest === true ? watched.copy : undefined
+  }
 
   /** After a power failure, the time of the file `alive` tells which checkpoints were complete. */
-  private watchCheckpoints(execution: string, copy: string, below: string): void {
+  private watchCheckpoints(execution: string, copy: string, below: string, isOfGuest: boolean): void {
     const alive = join(dirname(copy), '.populi', 'alive')
     const stop = this.init.scheduler.every(
       ALIVE_EVERY_MS,
       () => void writeFile(alive, '').catch(() => undefined),
     )
     this.endCheckpoints(execution)
-    this.checkpoints.set(execution, { folder: join(copy, below), stop })
+    this.checkpoints.set(execution, { copy, below, isOfGuest, stop })
   }
 
   private endCheckpoints(execution: string): void {
@@ -218,7 +236,12 @@ export class WorkerFiles implements TaskFiles {
     releaseFiles(this.init, record.submitter, tree)
     if (checkpoint !== undefined) {
       await this.restore(record, checkpoint, report, signal)
-      this.watchCheckpoints(results, filled.folder, checkpoint)
+      this.watchCheckpoints(
+        results,
+        filled.folder,
+        checkpoint,
+        this.init.isAdmin?.(record.submitter) === false,
+      )
     }
     this.folders.set(executionIdOf(record), filled)
     return filled.notes ?? []

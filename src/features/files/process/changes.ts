@@ -26,7 +26,7 @@ import {
   type Stamps,
   textNameOf,
 } from '../core/index.ts'
-import { makeWritable, statIfExists, tryRead } from './disk.ts'
+import { makeWritable, statIfExists, staysIn, tryRead } from './disk.ts'
 import type { Stays } from './operations.ts'
 import { fileEntry, folderEntry, portableTarget, walk } from './walk.ts'
 
@@ -60,7 +60,8 @@ interface Scope {
 export function changesIn(folder: string, before: Before, { below, hasEnded = false }: Scope): Changes {
   const scan = new Scan(folder, before, hasEnded)
   if (below === undefined) scan.enter('', 'all')
-  else if (statIfExists(`${folder}/${below}`)?.isDirectory() === true) scan.enter(below, 'all')
+  else if (staysIn(folder, below) && statIfExists(`${folder}/${below}`)?.isDirectory() === true)
+    scan.enter(below, 'all')
   const isMeant = (path: string): boolean =>
     (below === undefined || path.startsWith(`${below}/`)) && !path.split('/').some(isRepositoryName)
   const gone = [...before.placed.keys()].filter((path) => !scan.unchanged.has(path) && isMeant(path))

@@ -57,7 +57,7 @@ export function completeTree({ folder, entries: all, deleted, below, nowMs, open
     .filter((entry) => entry.kind !== 'folder' && !isServed(entry))
     .map(({ path }) => path)
   return new ServedTree({
-    ...{ folder: root, entries: selected(entries, isServed) },
+    ...{ folder: root, within: folder, entries: selected(entries, isServed) },
     ...{ deleted: deleted.filter(isInside).map(inside), about: { withheld, writing } },
   })
 }

@@ -28,6 +28,14 @@ export function statIfExists(path: string, stat: (path: string) => Stats = lstat
   }
 }
 
+/** Whether a path that another machine has named stays in a folder: it has no `..`, and passes no link that a command has made. */
+export function staysIn(folder: string, path: string): boolean {
+  const names = path.split('/')
+  const isPlain = (name: string, at: number): boolean =>
+    name !== '..' && statIfExists([folder, ...names.slice(0, at + 1)].join('/'))?.isSymbolicLink() !== true
+  return tryRead(() => names.every(isPlain)) === true
+}
+
 export const codeOf = (thrown: unknown): string =>
   thrown instanceof Error && 'code' in thrown ? String(thrown.code) : ''
 

@@ -21,7 +21,7 @@ import {
   type Served,
   type Tree,
 } from './operations.ts'
-import { pathTree } from './path-tree.ts'
+import { pathTree, treeWithin } from './path-tree.ts'
 import { PlacedTree } from './placed.ts'
 import { PlacedResults } from './placed-results.ts'
 import { SentFolders } from './sent-folders.ts'
@@ -141,7 +141,7 @@ export class FilesWork {
       case 'gathered':
         return this.keeperCopies.gathered(tree.copy)
       case 'path':
-        return pathTree(tree.path)
+        return tree.within === undefined ? pathTree(tree.path) : treeWithin(tree.within, tree.path)
     }
   }
 

@@ -4,6 +4,7 @@
  *
  *   FilesClient ── FilesProcess ══ IPC ══ files-main ── FilesWork ══ TLS ══ files-main of another machine
  */
+export { staysIn, tryRead } from './disk.ts'
 export { FilesClient } from './files-client.ts'
 export {
   type Copied,

@@ -20,8 +20,8 @@ const treeSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('checkpoints'), task: z.string() }),
   /** The results in a keeper's copy that the owner of the folder does not have yet. */
   z.strictObject({ kind: z.literal('gathered'), copy: z.string() }),
-  /** A file or folder, for `populi cp`. */
-  z.strictObject({ kind: z.literal('path'), path: z.string() }),
+  /** A file or folder, for `populi cp`. With `within`, no link is followed out of that folder. */
+  z.strictObject({ kind: z.literal('path'), path: z.string(), within: z.string().optional() }),
 ])
 export type Tree = z.infer<typeof treeSchema>
 

@@ -1,8 +1,8 @@
 import { realpathSync, type Stats, statSync } from 'node:fs'
-import { basename, dirname } from 'node:path'
+import { basename, dirname, relative } from 'node:path'
 import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../core/index.ts'
-import { tryRead } from './disk.ts'
+import { staysIn, tryRead } from './disk.ts'
 import { ServedTree } from './served-tree.ts'
 import { fileEntry, folderEntry, isPrivate, walk } from './walk.ts'
 
@@ -24,6 +24,20 @@ export function pathTree(path: string, deleted: readonly string[] = []): ServedT
     throw new CodedError('files.unreadable', { path, reason: 'it is no file and no folder' })
   const entries = [fileEntry(stats, basename(path), Date.now())]
   return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
+}
+
+/** A file or folder in the copy of a running command, without anything that a link leads to. */
+export function treeWithin(within: string, path: string): ServedTree {
+  if (!staysIn(within, relative(within, path)))
+    throw new CodedError('files.changed', { path: basename(path) })
+  const stats = statsOf(path)
+  const how = { within, tolerates: 'growth' } as const
+  if (!stats.isDirectory()) {
+    const entries = [fileEntry(stats, basename(path), Date.now())]
+    return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
+  }
+  const entries = walk(path).filter((one) => one.kind !== 'link' || linkStaysInside(one.path, one.target))
+  return new ServedTree({ ...how, folder: path, entries })
 }
 
 function statsOf(path: string): Stats {

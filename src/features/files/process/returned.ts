@@ -2,7 +2,7 @@ import { appendFileSync, lstatSync, mkdirSync, renameSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { z } from 'zod'
 import type { FileEntry, PlacedFile } from '../core/index.ts'
-import { codeOf, statIfExists, textOf, tryRead } from './disk.ts'
+import { codeOf, statIfExists, staysIn, textOf, tryRead } from './disk.ts'
 import { numbersOf, stampsAt } from './placed-results.ts'
 import type { Workspace } from './workspaces.ts'
 
@@ -41,7 +41,7 @@ export function returnResults(
   const moved = files.filter((entry) => {
     const to = `${folder}/${entry.path}`
     try {
-      if (statIfExists(to) !== undefined) return false
+      if (!staysIn(folder, entry.path) || statIfExists(to) !== undefined) return false
       mkdirSync(dirname(to), { recursive: true })
       renameSync(`${held}/${entry.path}`, to)
       lines.push(JSON.stringify([entry.path, [...numbersOf(entry), ...numbersOf(lstatSync(to))]]))

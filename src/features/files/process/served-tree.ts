@@ -1,5 +1,6 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
 import { CodedError, fileTrouble } from '../../../base/index.ts'
+import { isOpenBelow } from '../../../os/index.ts'
 import { type Entry, encodeManifest, type FileEntry, haveSameStamps } from '../core/index.ts'
 import { sha256 } from './blocks.ts'
 import { codeOf } from './disk.ts'
@@ -22,6 +23,8 @@ interface ServedTreeInit {
   readonly about?: About | undefined
   /** Whether a symbolic link in the place of a file stands for what it leads to. */
   readonly isFollowed?: boolean
+  /** A running command can change this folder. A file that a new link has put outside of it is refused. */
+  readonly within?: string | undefined
   /** Whether the tree is a single file that somebody has named. */
   readonly isFile?: boolean
   /** How a file may differ from its entry when it has been read. By default it may not. */
@@ -71,10 +74,14 @@ export class TreeFiles {
 
   /** Its content is that of the manifest if `check` does not throw. */
   open(entry: FileEntry): OpenFile {
-    const { folder, packed, isFollowed = false, tolerates } = this.init
+    const { folder, packed, isFollowed = false, tolerates, within } = this.init
     const { pack, offset = 0 } = packed?.(entry.path) ?? {}
-    if (pack === undefined)
-      return new OpenFile(open(`${folder}/${entry.path}`, entry, isFollowed), entry, { tolerates })
+    if (pack === undefined) {
+      const file = open(`${folder}/${entry.path}`, entry, isFollowed)
+      if (within === undefined || isOpenBelow(file, within)) return new OpenFile(file, entry, { tolerates })
+      closeSync(file)
+      throw new CodedError('files.changed', { path: entry.path })
+    }
     const file = this.packs.get(pack) ?? open(pack, entry, false)
     this.packs.set(pack, file)
     return new OpenFile(file, entry, { tolerates: 'changes', offset })
