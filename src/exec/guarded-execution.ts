@@ -23,6 +23,7 @@ import {
   lowerSession,
   type ProcessIdentity,
   type ProcessInfo,
+  readStatus,
   sendSignal,
 } from '../os/index.ts'
 import type { CommandContainers } from './containers/guardian-side.ts'
@@ -320,8 +321,9 @@ export class GuardedExecution {
   }
 }
 
-/** A process whose parent is named as well needs no name. */
-function namesOf(found: readonly ProcessInfo[]): readonly LeftProcess[] {
+/** A process whose parent is named as well needs no name. Process 1 of a sandbox only waits for the others. */
+function namesOf(all: readonly ProcessInfo[]): readonly LeftProcess[] {
+  const found = all.filter(({ pid }) => readStatus(pid)?.name !== 'bwrap')
   const pids = new Set(found.map(({ pid }) => pid))
   return found
     .filter(({ parent }) => !pids.has(parent))
