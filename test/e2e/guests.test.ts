@@ -3,7 +3,7 @@
  * the fake driver, so no real GPU is used.
  */
 import { once } from 'node:events'
-import { chmodSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { chmodSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -121,9 +121,14 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     expect((await asGuest(tries, '--files')).out).toBe('no\nno\nno\nyes\nyes\nyes\n')
   })
 
+  it("a guest inherits no open file of the node's store", async () => {
+    expect((await asGuest('ls /proc/$$/fd; true')).out).toBe('0\n1\n2\n')
+  })
+
   it('input and odd arguments arrive, and a missing program or folder is explained', async () => {
     expect(await laptop.cli([...ON_DESK, '--', 'cat'], 'piped')).toBe('piped')
     expect(await laptop.cli([...ON_DESK, '--', 'echo', '--env-file', '.env', ''])).toBe('--env-file .env \n')
+    expect(await laptop.cli([...ON_DESK, '--env', 'a.b=1', '--', 'printenv', 'a.b'])).toBe('1\n')
     const missing = await typedIn(project, laptop, [...ON_DESK, '--', 'conda'])
     expect(missing).toMatchObject({ code: 127, err: expect.stringContaining('conda was not found') })
     expect((await asGuest('true', '--cwd', owner.home)).err).toContain('a guest does not see the folder')
@@ -159,7 +164,7 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     expect(await laptop.json(z.looseObject({}), ['task', task.id])).toMatchObject({ exitCode: 3 })
   })
 
-  it("while a guest runs, the owner keeps the node's ports, and the guest gets neither the model proxy nor a forward", async () => {
+  it("while a guest runs, the owner keeps the node's ports, and the guest gets none of them", async () => {
     owner.sh(`printf '[models]\\nlisten = ["127.0.0.1:0"]\\n' >> desk/populi.toml`)
     const proxy = /http:\/\/127[\d.:]+/.exec(await desk.cli(['models', 'on']))?.[0]
     const urls = [`${facade}/v1/populi/nodes`, `${facade}/metrics`, `${proxy}/v1/models`]
@@ -184,6 +189,14 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     ])
     expect(inside.out).toBe('21\n')
     await laptop.cli(['cancel', task.id])
+  })
+
+  it("a guest's `populi exec` has ended before the node collects the results", async () => {
+    const task = await started('READY; until [ -e entered ]; do sleep 0.05; done', '--files')
+    const inner = "trap 'sleep 0.3; touch late; exit' TERM; touch entered; sleep 600 & wait"
+    await typedIn(project, laptop, ['exec', task.id, '--', 'sh', '-c', inner])
+    await task.ended
+    expect(existsSync(join(project, 'late'))).toBe(true)
   })
 
   it("a guest reaches no abstract socket of the owner, and not the kernel's keyrings", async () => {
@@ -211,7 +224,8 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     await desk.end('SIGTERM')
     desk = new DemoNode(owner.home, 'desk', owner.env, undefined, [...owner.prefix, 'env', 'PATH=/nowhere'])
     await desk.up()
-    await expect.poll(async () => (await asGuest('true')).err, PATIENT).toContain('apt install bubblewrap')
+    await expect.poll(async () => (await asGuest('true')).err, PATIENT).toContain('bubblewrap is not installed')
+    expect(await laptop.cli(['explain', '--', 'true']).catch(String)).toContain('apt install bubblewrap')
     expect(await desk.cli(['guests'])).toContain('takes no guests, because bubblewrap is not installed')
     await desk.cli(['guests', 'trust', 'laptop'])
     await expect

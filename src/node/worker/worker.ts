@@ -40,6 +40,7 @@ import { FinishedOffers } from './finished-offers.ts'
 import { OfferJournal } from './offer-journal.ts'
 import type { Reservations } from './reservations.ts'
 import { type AttemptContext, WorkerAttempt } from './worker-attempt.ts'
+import type { TaskFiles } from './worker-context.ts'
 
 /** Renewals are due at thirds of a TTL of at least one second, so a tenth of that is precise enough. */
 const TICK_MS = 50
@@ -82,6 +83,8 @@ export class Worker {
     string,
     { readonly execution: ExecutionId; readonly later: TaskMessage[] }
   >()
+  /** Attempts whose results are being collected, and which no command may enter any more. */
+  private readonly closed = new WeakSet<WorkerAttempt>()
   private lastEndNumber = 0
   /** Executions from before the restart that are not proven to be over. */
   private unquiet: readonly Leftover[] = []
@@ -95,14 +98,17 @@ export class Worker {
     this.context = {
       ...init,
       journal: this.journal,
+      files: () => this.filesAfterInnerCommands(),
       ended: (attempt) => {
         this.book.hasEnded(attempt)
         for (const one of this.book.inside(attempt)) void one.stop('task-ended')
         this.giveBack(attempt.task.record)
       },
       forget: (attempt) => this.forget(attempt),
-      taskAround: (execution, asker) =>
-        this.book.running(execution, asker, init.isAdmin?.(asker) === true)?.task.record,
+      taskAround: (execution, asker) => {
+        const around = this.book.running(execution, asker, init.isAdmin?.(asker) === true)
+        return around === undefined || this.closed.has(around) ? undefined : around.task.record
+      },
     }
     init.link.onMessage((from, message) => this.receive(from, message))
     init.transport.onPeer(({ type, peer }) => {
@@ -215,6 +221,24 @@ export class Worker {
     this.cancelTick?.()
     this.cancelTick = undefined
     await this.flush()
+  }
+
+  /** A guest's `populi exec` that still ran could replace a folder with a link while the node moves the results out of it. */
+  private filesAfterInnerCommands(): TaskFiles {
+    const files = this.init.files()
+    const endInner = async ({ submitter, ...name }: OfferRecord): Promise<void> => {
+      const attempt = this.book.get(attemptKey(name.idempotencyKey, name))
+      if (attempt === undefined || this.init.isAdmin?.(submitter) !== false) return
+      this.closed.add(attempt)
+      await Promise.all(this.book.inside(attempt).map((inner) => inner.shutDown('task-ended')))
+    }
+    return {
+      bring: (...all) => files.bring(...all),
+      inFolder: (...all) => files.inFolder(...all),
+      foldersOf: (...all) => files.foldersOf(...all),
+      collect: (record, ...rest) => endInner(record).then(() => files.collect(record, ...rest)),
+      leave: (record) => endInner(record).then(() => files.leave(record)),
+    }
   }
 
   private takeUpFinished(records: readonly OfferRecord[]): void {

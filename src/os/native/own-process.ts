@@ -1,13 +1,13 @@
 /** Restricts this process and replaces it with another program. The restrictions belong to the calling thread, which `exec` keeps. */
 
-import { writeSync } from 'node:fs'
+import { readdirSync, writeSync } from 'node:fs'
 import { getSystemErrorName } from 'node:util'
 import koffi from 'koffi'
 import { SystemCallError } from './c-library.ts'
 
 /** As in prctl.h, fcntl.h and landlock.h. The system calls of Landlock have the same numbers on all processors. */
 const PR_SET_NO_NEW_PRIVS = 38
-const F_SETFD = 2
+const [F_SETFD, FD_CLOEXEC] = [2, 1]
 const SIG_IGN = 1
 const [LANDLOCK_CREATE_RULESET, LANDLOCK_RESTRICT_SELF] = [444, 446]
 const LANDLOCK_SCOPE_ABSTRACT_UNIX_SOCKET = 1n
@@ -39,6 +39,14 @@ export class OwnProcess {
     return file
   }
 
+  /** The next program inherits the standard streams, and no other file that is open now. */
+  passOnlyStandardStreams(): void {
+    const fcntl = this.library.func('fcntl', 'int', ['int', 'int', 'int'])
+    // Node.js marks the standard streams as close-on-exec, and LevelDB does not mark its files.
+    for (const file of readdirSync('/proc/self/fd').map(Number))
+      fcntl(file, F_SETFD, file > 2 ? FD_CLOEXEC : 0)
+  }
+
   /** The next program inherits this. */
   ignore(signal: number): void {
     this.library.func('signal', 'intptr', ['int', 'intptr'])(signal, SIG_IGN)
@@ -46,9 +54,6 @@ export class OwnProcess {
 
   /** Returns only by throwing. @param environment as `NAME=value`. */
   exec(argv: readonly [string, ...string[]], environment: readonly string[]): void {
-    // Node.js marks even the standard streams as close-on-exec.
-    const fcntl = this.library.func('fcntl', 'int', ['int', 'int', 'int'])
-    for (const stream of [0, 1, 2]) fcntl(stream, F_SETFD, 0)
     const execve = this.library.func('execve', 'int', ['str', 'str *', 'str *'])
     checked(execve(argv[0], [...argv, null], [...environment, null]))
   }

@@ -3,6 +3,7 @@ import { afterEach, expect, it } from 'vitest'
 import type { Identity } from '../../../src/node/identity/index.ts'
 import { Expelling } from '../../../src/node/mesh/expelling.ts'
 import type { Submission } from '../../../src/node/submitter/submission.ts'
+import { shortPeer } from '../../../src/node/worker/reservations.ts'
 import { peerOf, TEST_CONFIG, VirtualMesh } from '../support/virtual-mesh.ts'
 
 const ROLES = { box: 'worker', shed: 'worker', laptop: 'submitter' } as const
@@ -116,4 +117,24 @@ it('a worker hears and obeys admin orders, gives none, and can leave', async () 
   await mesh.time.until('the others know it', () =>
     ['desk', 'shed'].every((name) => mesh.get(name).node.orders.isOut(peerOf('box'))),
   )
+})
+
+it('a guest avoids a worker without a sandbox unless it is trusted there, and that worker refuses it too', async () => {
+  await start(['desk', 'box', 'laptop'])
+  const end = async (): Promise<Submission['task']['record']> => {
+    await mesh.time.run(4000)
+    const task = submit(['sleep', '10'], 'box')
+    await mesh.time.until('it has ended', () => ['completed', 'failed'].includes(stateOf(task)), 60_000)
+    return task.task.record
+  }
+  mesh.facts.set('box', { no_guests: { reason: 'sandbox_missing', trusted: [] } })
+  expect(await end()).toMatchObject({ reason: 'sandbox_missing', attempts: 0 })
+  mesh.facts.set('box', { no_guests: { reason: 'sandbox_missing', trusted: [shortPeer(peerOf('laptop'))] } })
+  expect(await end()).toMatchObject({ state: 'completed' })
+  mesh.get('box').node.hooks.add({
+    guests: { refusal: () => 'sandbox_missing', confine: (_, spec) => spec, mayBeGuest: async () => false },
+  })
+  const { task } = submit(['sleep', '10'], 'box')
+  await mesh.time.run(10_000)
+  expect(task.record).toMatchObject({ attempts: 1, starts: 0 })
 })

@@ -21,6 +21,7 @@ function becomeBubblewrap([bwrap = '', ...rest]: readonly string[]): void {
     throw new Error(`this kernel cannot keep a guest from the desktop's socket ${exposed}`)
   const filter = keyringFilter(process.arch)
   if (filter === undefined) throw new Error(`there is no seccomp filter for the processor ${process.arch}`)
+  own.passOnlyStandardStreams()
   const { options, outside } = unwrapVariables(process.env)
   const unlisted = own.memoryFile(Buffer.from(options.map((option) => `${option}\0`).join('')))
   const files = ['--args', String(unlisted), '--seccomp', String(own.memoryFile(filter))]

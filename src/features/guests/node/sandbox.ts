@@ -81,11 +81,14 @@ export class Sandbox {
       devices: nodes.paths,
     }
     const cwd = resolve(GUEST_HOME, command.cwd ?? '.')
-    const visible = ['/tmp', ...[...view.readOnly, ...view.writable].map(({ path }) => path)]
-    if (cwd !== '/' && !visible.some((folder) => isAtOrBelow(cwd, folder)))
-      throw new CodedError('guest.folder_hidden', { path: cwd })
+    const isShown = [...view.readOnly, ...view.writable].some(({ path }) => isAtOrBelow(cwd, path))
+    if (!isShown && !['/', '/tmp'].includes(cwd)) throw new CodedError('guest.folder_hidden', { path: cwd })
     const SHELL = existsSync('/bin/bash') ? '/bin/bash' : '/bin/sh'
     const env = { ...GUEST_DEFAULTS, SHELL, ...command.defaultEnv, ...command.env }
+    // A shell would drop a variable with any other name.
+    const finder = Object.keys(env).every((name) => /^[A-Za-z_]\w*$/.test(name))
+      ? ['/bin/sh', '-c', FIND_PROGRAM, 'sh']
+      : []
     return {
       argv: [
         process.execPath,
@@ -93,7 +96,7 @@ export class Sandbox {
         ...['--', PROGRAM, bwrap],
         ...[...this.optionsOf(bwrap), ...mountOptions(view), '--chdir', cwd, '--'],
         // The command must not inherit the signals that bubblewrap ignores.
-        ...['/usr/bin/env', '--default-signal', '/bin/sh', '-c', FIND_PROGRAM, 'sh', ...command.argv],
+        ...['/usr/bin/env', '--default-signal', '--', ...finder, ...command.argv],
       ],
       cwd: '/',
       env: wrapVariables(nodes.isExact ? renumberGpus(env) : env),

@@ -1,0 +1,98 @@
+/** The parts that read this machine. None of these tests needs bubblewrap. */
+import { once } from 'node:events'
+import { chmodSync } from 'node:fs'
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { Callers } from '../../../src/features/guests/node/callers.ts'
+import { privateIn } from '../../../src/features/guests/node/machine-view.ts'
+import { Sandbox } from '../../../src/features/guests/node/sandbox.ts'
+import { SystemScheduler } from '../../../src/node/index.ts'
+import { desktopSocket, nvidiaNodes } from '../../../src/os/index.ts'
+import { temporaryFolder, write } from '../files/process/support.ts'
+
+test('a GPU gets its own device node, and an unknown one such as a MIG instance gets all', () => {
+  const root = temporaryFolder()
+  const information = (uuid: string, minor: number) => `GPU UUID: \t ${uuid}\nDevice Minor: \t ${minor}\n`
+  write(root, {
+    'proc/driver/nvidia/gpus/0000:01:00.0/information': information('GPU-a', 1),
+    'proc/driver/nvidia/gpus/0000:02:00.0/information': information('GPU-b', 0),
+    ...{ 'dev/nvidia0': '', 'dev/nvidia1': '', 'dev/nvidiactl': '', 'dev/nvidia-modeset': '' },
+  })
+  const names = (...uuids: string[]) => nvidiaNodes(uuids, root).paths.map((path) => path.split('/').at(-1))
+  expect(names()).toEqual([])
+  expect(names('GPU-a')).toEqual(['nvidiactl', 'nvidia1'])
+  expect(names('MIG-c')).toEqual(['nvidiactl', 'nvidia0', 'nvidia1'])
+})
+
+test('files and folders that other accounts cannot read are found', () => {
+  const etc = temporaryFolder()
+  write(etc, { hosts: '', 'populi/tokens': '', 'keys/one': '' })
+  const modes = { hosts: 0o644, populi: 0o755, 'populi/tokens': 0o640, keys: 0o700 }
+  for (const [path, mode] of Object.entries(modes)) chmodSync(join(etc, path), mode)
+  expect(privateIn(etc).toSorted()).toEqual([join(etc, 'keys'), join(etc, 'populi/tokens')])
+})
+
+test('only an abstract socket of X or D-Bus counts as that of a desktop', () => {
+  const row = (path: string) => `0000000000000000: 00000002 00000000 00010000 0001 01 20563 ${path}\n`
+  expect(
+    desktopSocket(row('/tmp/.X11-unix/X0') + row('@/org/kernel/linux/storage/multipathd')),
+  ).toBeUndefined()
+  expect(desktopSocket(row('/run/a') + row('@/tmp/.X11-unix/X0'))).toBe('@/tmp/.X11-unix/X0')
+  expect(desktopSocket(row('@/tmp/dbus-Ab3'))).toBe('@/tmp/dbus-Ab3')
+})
+
+function sandboxWith(script: string | undefined): Sandbox {
+  const folder = temporaryFolder()
+  if (script !== undefined) {
+    write(folder, { bwrap: `#!/bin/sh\n${script}` })
+    chmodSync(join(folder, 'bwrap'), 0o755)
+  }
+  return new Sandbox(folder, folder)
+}
+
+const COMMAND = { argv: ['python3'], cwd: '/', env: { HF_TOKEN: 'hf_secret' } } as const
+
+test('without bubblewrap no command is made', async () => {
+  const sandbox = sandboxWith(undefined)
+  expect(await sandbox.trial()).toMatchObject({ reason: 'sandbox_missing' })
+  expect(() => sandbox.around(COMMAND, undefined, [])).toThrow('bubblewrap is not installed')
+})
+
+test('a bubblewrap that the machine refuses is an obstacle', async () => {
+  const sandbox = sandboxWith('echo "bwrap: setting up uid map: Permission denied" >&2; exit 1')
+  expect(await sandbox.trial()).toMatchObject({ reason: 'sandbox_refused' })
+})
+
+test('no value of a variable is an argument, named paths are read-only, and an old bubblewrap gets no new option', () => {
+  const data = temporaryFolder()
+  const command = { ...COMMAND, folders: [{ path: data, isNamedPath: true }] }
+  const line = (help: string) => sandboxWith(`echo ${help}`).around(command, undefined, []).argv.join(' ')
+  expect(line('--unshare-user')).not.toMatch(/hf_secret|--disable-userns/)
+  expect(line('--disable-userns')).toMatch(new RegExp(`--disable-userns .*--ro-bind \\S+ ${data} `))
+})
+
+test('after a guest has started, a caller in the pid namespace of the node passes, and one that is gone does not', async () => {
+  const server = createServer({ allowHalfOpen: true }).listen(0, '127.0.0.1')
+  const callers = new Callers(new SystemScheduler(), () => true)
+  onTestFinished(() => {
+    callers.stop()
+    server.close()
+  })
+  await once(server, 'listening')
+  const call = async (stays: boolean): Promise<boolean> => {
+    const client = connect((server.address() as AddressInfo).port, '127.0.0.1')
+    const [[served]] = (await Promise.all([once(server, 'connection'), once(client, 'connect')])) as [
+      [Socket],
+      unknown,
+    ]
+    if (!stays) await once(client.destroy(), 'close')
+    const verdict = await callers.mayBeGuest(served)
+    client.destroy()
+    served.destroy()
+    return verdict
+  }
+  expect(await call(false)).toBe(false)
+  callers.guestStarts()
+  expect([await call(true), await call(false)]).toEqual([false, true])
+})
