@@ -116,7 +116,7 @@ export const REASONS = {
     'install it on that node, such as with `sudo apt install bubblewrap`',
   ),
   sandbox_refused: reason(
-    'the node takes no tasks of guests, because bubblewrap cannot make a sandbox there',
+    'the node takes no tasks of guests, because it cannot make a safe sandbox',
     '`populi guests` on that node shows the cause and how to fix it',
   ),
   images_missing: reason(

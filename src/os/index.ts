@@ -1,5 +1,6 @@
 /** os: everything that the program asks of the operating system beyond the API of Node.js. `linux/` reads the kernel's files, and `native/` calls the C library. */
 
+export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
 export { hasMount, innerPidOf } from './linux/namespaced.ts'
 export {
   defaultInterfaces,

@@ -76,7 +76,7 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
   worker_is_submitter: `${node} must join again with the role worker or admin`,
   worker_refuses_remote: `${node} must lend itself, with \`populi lend on\` there`,
   sandbox_missing: `${node} needs bubblewrap for the tasks of guests, such as with \`sudo apt install bubblewrap\` there`,
-  sandbox_refused: `bubblewrap must work on ${node} for the tasks of guests; \`populi guests\` there says why it does not`,
+  sandbox_refused: `the sandbox must work on ${node} for the tasks of guests; \`populi guests\` there says why it does not`,
   worker_unknown: `${node} must report its hardware`,
   reservations_missing: `populi must be updated on ${node}`,
   groups_missing: `populi must be updated on ${node}`,

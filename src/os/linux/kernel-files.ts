@@ -16,3 +16,6 @@ export function entriesOf(folder: string): readonly string[] {
     return []
   }
 }
+
+/** Where programs expect the kernel's file systems. */
+export const KERNEL_FOLDERS = { procfs: '/proc', sysfs: '/sys' } as const

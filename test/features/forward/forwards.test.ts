@@ -274,3 +274,11 @@ it('2 machines: files find a way through the nodes, also to a machine that does 
   expect(await ask(port, 'hello')).toBe('hello')
   tunnels.stop()
 })
+
+it("2 machines: the task of a guest cannot use the owner's forward", async () => {
+  const forward = scene.open({ port: await scene.program(echo) })
+  scene.areCallersGuests = true
+  await expect(ask(forward.port, 'guest')).rejects.toThrow()
+  scene.areCallersGuests = false
+  expect(await ask(forward.port, 'owner')).toBe('owner')
+})

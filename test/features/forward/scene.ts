@@ -60,6 +60,7 @@ export class Scene {
   readonly standings = new Map<PeerId, Standing>()
   readonly tasks = new Map<string, { record: Pick<TaskRecord, 'state' | 'attempt'> }>()
   readonly tooOld = new Set<PeerId>()
+  areCallersGuests = false
   private readonly servers: Server[] = []
   private readonly sockets = new Set<Socket>()
   private readonly opened: Opened[] = []
@@ -193,6 +194,7 @@ export class Scene {
         return { task }
       },
       isTooOld: (peer) => this.tooOld.has(peer),
+      mayBeGuest: async () => this.areCallersGuests,
       isAdmin: (peer) => !this.submitters.has(peer),
       hasTaskHere: (peer) => this.submitters.get(peer) === true,
       nodePorts: () => network.addresses().map((address) => Number(/\/tcp\/(\d+)/.exec(address)?.[1])),

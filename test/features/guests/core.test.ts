@@ -5,7 +5,7 @@ import { renumberGpus, unwrapVariables, wrapVariables } from '../../../src/featu
 
 const same = (path: string) => ({ path, real: path })
 const mounts = (view: Partial<View>): string =>
-  mountOptions({ readOnly: [], hidden: [], writable: [], devices: [], ...view }).join(' ')
+  mountOptions({ readOnly: [], hidden: [], writable: [], devices: [], procfs: '/proc', ...view }).join(' ')
 
 test("a data directory in a system folder is covered, and the task's folder in it is mounted afterwards", () => {
   const view = { readOnly: [same('/opt')], hidden: [{ real: '/opt/populi', isFolder: true }] }

@@ -42,13 +42,13 @@ test('only an abstract socket of X or D-Bus counts as that of a desktop', () => 
   expect(desktopSocket(row('@/tmp/dbus-Ab3'))).toBe('@/tmp/dbus-Ab3')
 })
 
-function sandboxWith(script: string | undefined): Sandbox {
+function sandboxWith(script: string | undefined, isRoot = false): Sandbox {
   const folder = temporaryFolder()
   if (script !== undefined) {
     write(folder, { bwrap: `#!/bin/sh\n${script}` })
     chmodSync(join(folder, 'bwrap'), 0o755)
   }
-  return new Sandbox(folder, folder)
+  return new Sandbox(folder, folder, isRoot)
 }
 
 const COMMAND = { argv: ['python3'], cwd: '/', env: { HF_TOKEN: 'hf_secret' } } as const
@@ -57,6 +57,10 @@ test('without bubblewrap no command is made', async () => {
   const sandbox = sandboxWith(undefined)
   expect(await sandbox.trial()).toMatchObject({ reason: 'sandbox_missing' })
   expect(() => sandbox.around(COMMAND, undefined, [])).toThrow('bubblewrap is not installed')
+})
+
+test('a node that runs as root takes no guests', async () => {
+  expect((await sandboxWith('exit 0', true).trial())?.cause).toContain('runs as root')
 })
 
 test('a bubblewrap that the machine refuses is an obstacle', async () => {

@@ -20,13 +20,15 @@ export interface View {
   /** None of them contains another mount, because the guest could put a link in the place of its mount point. */
   readonly writable: readonly Shown[]
   readonly devices: readonly string[]
+  /** Where the sandbox lists its own processes. */
+  readonly procfs: string
 }
 
 export const isAtOrBelow = (path: string, folder: string): boolean =>
   path === folder || path.startsWith(folder === '/' ? '/' : `${folder}/`)
 
 /** The options of bubblewrap. A later mount covers an earlier one, so outer paths come first. */
-export function mountOptions({ readOnly, hidden, writable, devices }: View): readonly string[] {
+export function mountOptions({ readOnly, hidden, writable, devices, procfs }: View): readonly string[] {
   const covers = readOnly.flatMap((shown) =>
     hidden
       .filter(({ real }) => isAtOrBelow(real, shown.real))
@@ -38,7 +40,7 @@ export function mountOptions({ readOnly, hidden, writable, devices }: View): rea
       path,
       options: isFolder ? ['--tmpfs', path] : ['--ro-bind', '/dev/null', path],
     })),
-    { path: '/proc', options: ['--proc', '/proc'] },
+    { path: procfs, options: ['--proc', procfs] },
     { path: '/dev', options: ['--dev', '/dev'] },
     ...['/tmp', '/var/tmp', '/run'].map((path) => ({ path, options: ['--tmpfs', path] })),
     ...devices.map((path) => ({ path, options: ['--dev-bind', path, path] })),

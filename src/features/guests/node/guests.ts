@@ -15,7 +15,7 @@ import { executionIdOf, type Host, saveTrusted } from '../../../node/index.ts'
 import { desktopSocket } from '../../../os/index.ts'
 import { commandOf, type OfferRecord } from '../../../task/index.ts'
 import { Callers } from './callers.ts'
-import { MISSING, type Obstacle, Sandbox } from './sandbox.ts'
+import { type Obstacle, Sandbox } from './sandbox.ts'
 
 interface Submitter {
   readonly peer: PeerId
@@ -38,8 +38,8 @@ export class Guests {
   constructor(host: Host, trusted: readonly PeerId[]) {
     this.host = host
     this.trusted = trusted
-    this.sandbox = new Sandbox(host.dataDir, process.env['PATH'] ?? '/usr/bin')
-    this.obstacle = this.sandbox.isInstalled ? undefined : MISSING
+    this.sandbox = new Sandbox(host.dataDir, process.env['PATH'] ?? '/usr/bin', process.geteuid?.() === 0)
+    this.obstacle = this.sandbox.plainObstacle()
     this.callers = new Callers(host.scheduler, () => this.isGuestRunning())
   }
 
@@ -90,6 +90,9 @@ export class Guests {
   confine(record: OfferRecord, spec: ExecutionSpec): ExecutionSpec {
     const guest = this.guestOf(record)
     if (guest === undefined) return spec
+    // The submitter may have been trusted when its offer was accepted.
+    const obstacle = this.sandbox.plainObstacle()
+    if (obstacle !== undefined) throw new CodedError('guest.no_sandbox', { reason: obstacle.cause })
     this.callers.guestStarts()
     try {
       return spec.container === undefined

@@ -4,20 +4,22 @@ import { accessSync, constants, lstatSync, readdirSync, readFileSync, realpathSy
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { controlSocketPath } from '../../../node/control/index.ts'
+import { KERNEL_FOLDERS } from '../../../os/index.ts'
 import type { Hidden, Shown, View } from '../core/mounts.ts'
 
 /** Programs, libraries and their settings. */
-const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/opt', '/etc', '/sys']
+const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/opt', '/etc', KERNEL_FOLDERS.sysfs]
 /** Often a link into `/run`. */
 const RESOLVER = '/etc/resolv.conf'
 /** Accounts of people begin here. Those of services have folders such as `/bin` as their home. */
 const FIRST_USER_ID = 1000
 
 /** @param named the owner's `[paths]` that the task has asked for. */
-export function machineView(dataDir: string, named: readonly string[]): Pick<View, 'readOnly' | 'hidden'> {
+export function machineView(dataDir: string, named: readonly string[]): Omit<View, 'writable' | 'devices'> {
   const resolver = shown([RESOLVER]).filter(({ real }) => !real.startsWith('/etc/'))
   const secrets = [dataDir, controlSocketPath(dataDir), ...homes(), ...privateIn('/etc')]
   return {
+    procfs: KERNEL_FOLDERS.procfs,
     readOnly: [...shown([...SYSTEM, ...named]), ...resolver.map(({ real }) => ({ real, path: real }))],
     hidden: shown([...new Set(secrets)]).flatMap(({ real }): Hidden[] =>
       real === '/' || SYSTEM.includes(real) ? [] : [{ real, isFolder: statSync(real).isDirectory() }],
@@ -37,7 +39,7 @@ function homes(): readonly string[] {
   return [...orNothing(() => [homedir()]), ...listed]
 }
 
-/** What this account may read and others may not, such as a file with the node's tokens, or `/etc/shadow` for root. */
+/** What this account may read and others may not, such as a file with the node's tokens. */
 export function privateIn(folder: string): readonly string[] {
   return orNothing(() => readdirSync(folder, { withFileTypes: true })).flatMap((entry) =>
     orNothing(() => {

@@ -14,13 +14,18 @@ import { unwrapVariables } from '../core/variables.ts'
 /** As shells do for a program that cannot be executed. */
 const EXIT_NOT_STARTED = 126
 
+function refuse(cause: string): void {
+  writeSync(2, `populi: the sandbox was not started: ${cause}\n`)
+  process.exitCode = EXIT_NOT_STARTED
+}
+
 function becomeBubblewrap([bwrap = '', ...rest]: readonly string[]): void {
   const own = new OwnProcess()
   const exposed = own.scopeAbstractSockets() ? undefined : desktopSocket()
   if (exposed !== undefined)
-    throw new Error(`this kernel cannot keep a guest from the desktop's socket ${exposed}`)
+    return refuse(`this kernel cannot keep a guest from the desktop's socket ${exposed}`)
   const filter = keyringFilter(process.arch)
-  if (filter === undefined) throw new Error(`there is no seccomp filter for the processor ${process.arch}`)
+  if (filter === undefined) return refuse(`there is no seccomp filter for the processor ${process.arch}`)
   own.passOnlyStandardStreams()
   const { options, outside } = unwrapVariables(process.env)
   const unlisted = own.memoryFile(Buffer.from(options.map((option) => `${option}\0`).join('')))
@@ -33,6 +38,5 @@ function becomeBubblewrap([bwrap = '', ...rest]: readonly string[]): void {
 try {
   becomeBubblewrap(process.argv.slice(2))
 } catch (thrown) {
-  writeSync(2, `populi: the sandbox was not started: ${thrown instanceof Error ? thrown.message : thrown}\n`)
-  process.exitCode = EXIT_NOT_STARTED
+  refuse(thrown instanceof Error ? thrown.message : String(thrown))
 }

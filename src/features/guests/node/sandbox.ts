@@ -39,7 +39,14 @@ export interface Obstacle {
   readonly hint: string
 }
 
-export const MISSING: Obstacle = {
+/** Even without capabilities, root owns the settings of the kernel, and can run programs outside the sandbox through them. */
+const AS_ROOT: Obstacle = {
+  reason: 'sandbox_refused',
+  cause: 'its node runs as root, which no sandbox can hold',
+  hint: 'run the node under an ordinary account',
+}
+
+const MISSING: Obstacle = {
   reason: 'sandbox_missing',
   cause: 'bubblewrap is not installed',
   hint: 'install it, such as with `sudo apt install bubblewrap`',
@@ -51,16 +58,20 @@ type Confined = Pick<ExecutionSpec, 'argv' | 'cwd' | 'env' | 'defaultEnv' | 'isI
 export class Sandbox {
   private readonly dataDir: string
   private readonly searchPath: string
+  private readonly isRoot: boolean
   private known: { readonly bwrap: string; readonly options: readonly string[] } | undefined
 
   /** @param searchPath where bubblewrap is looked for, as in `PATH`. */
-  constructor(dataDir: string, searchPath: string) {
+  constructor(dataDir: string, searchPath: string, isRoot: boolean) {
+    this.isRoot = isRoot
     this.dataDir = dataDir
     this.searchPath = searchPath
   }
 
-  get isInstalled(): boolean {
-    return this.find() !== undefined
+  /** What is known without a trial. */
+  plainObstacle(): Obstacle | undefined {
+    if (this.isRoot) return AS_ROOT
+    return this.find() === undefined ? MISSING : undefined
   }
 
   /**
@@ -107,7 +118,8 @@ export class Sandbox {
 
   /** Runs a command that does nothing. */
   async trial(): Promise<Obstacle | undefined> {
-    if (!this.isInstalled) return MISSING
+    const plain = this.plainObstacle()
+    if (plain !== undefined) return plain
     // It may have been updated.
     this.known = undefined
     const { argv, env } = this.around({ argv: ['true'], cwd: '/', env: {} }, undefined, [])

@@ -1,0 +1,46 @@
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { z } from 'zod'
+import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { typedIn } from '../e2e/support/mesh.ts'
+import { type Machine, PATIENT } from './support/machine.ts'
+import { ReleasedMachines, TODAY } from './support/released-machines.ts'
+
+const STEP_MS = 600_000
+
+it.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))(
+  '3 real nodes: an admin of $version keeps trusting its submitter and no later one, and names a worker without a sandbox',
+  async (release) => {
+    const released = await ReleasedMachines.of(release)
+    onTestFinished(() => released.end())
+    const desk = released.add('desk')
+    const admit = async (name: string, role: string): Promise<Machine> => {
+      const invited = z.looseObject({ invite: z.string() })
+      const { invite } = await vi.waitFor(() => desk.json(invited, ['invite', '--role', role]), PATIENT)
+      const machine = released.add(name)
+      await machine.cli(['join', '-', '--node-id', name], invite)
+      return machine
+    }
+    await desk.cli(['init', '--node-id', 'desk'])
+    await desk.up()
+    const ci = await admit('ci', 'submitter')
+    await ci.up()
+    await (await admit('box', 'worker')).up()
+    await desk.end('SIGTERM')
+    desk.install(TODAY)
+    await desk.up()
+    await admit('friend', 'submitter')
+
+    const readKey = ['run', '--on', 'desk', '--', 'test', '-r', `${desk.dataDir}/identity.key`]
+    await vi.waitFor(() => ci.cli(readKey), PATIENT)
+    expect(await desk.json(z.looseObject({}), ['guests'])).toMatchObject({
+      submitters: [
+        { nodeId: 'ci', isTrusted: true },
+        { nodeId: 'friend', isTrusted: false },
+      ],
+    })
+    await expect
+      .poll(async () => (await typedIn(released.folder, desk, ['doctor'])).out, PATIENT)
+      .toMatch(/submitter ci is trusted here.*box runs tasks of submitters without a sandbox/s)
+  },
+  STEP_MS,
+)
