@@ -69,7 +69,9 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     project = join(friend.home, 'project')
     friend.sh('mkdir project && echo 21 > project/data')
     await desk.cli(['init', '--node-id', 'desk'])
-    owner.sh(`echo dear > diary; printf '[commands.env]\\nOWN = "${SECRET}"\\n' >> desk/populi.toml`)
+    owner.sh(
+      `echo dear > diary; printf '[commands.env]\\nOWN = "${SECRET}"\\n[paths]\\nall = "${folder}"\\n' >> desk/populi.toml`,
+    )
     await desk.up()
     const invited = z.looseObject({ invite: z.string() })
     const { invite } = await vi.waitFor(() => desk.json(invited, ['invite', '--role', 'submitter']), PATIENT)
@@ -119,6 +121,16 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     const tries =
       'for at in /usr /etc / ~ /tmp $POPULI_ARTIFACTS; do touch $at/.x && echo yes || echo no; done'
     expect((await asGuest(tries, '--files')).out).toBe('no\nno\nno\nyes\nyes\nyes\n')
+  })
+
+  it("a named path is read-only, and the owner's home folder in it is covered", async () => {
+    const line =
+      'cd $POPULI_PATH_ALL; head -c6 scenario; ls -A $0 | grep -v desk; ls $0/desk | grep key; touch x'
+    const args = [...ON_DESK, '--path', 'all', '--', 'sh', '-c', line, owner.name]
+    expect(await typedIn(project, laptop, args)).toMatchObject({
+      out: 'driver',
+      err: expect.stringContaining('Read-only'),
+    })
   })
 
   it("a guest inherits no open file of the node's store", async () => {
@@ -224,8 +236,10 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     await desk.end('SIGTERM')
     desk = new DemoNode(owner.home, 'desk', owner.env, undefined, [...owner.prefix, 'env', 'PATH=/nowhere'])
     await desk.up()
-    await expect.poll(async () => (await asGuest('true')).err, PATIENT).toContain('bubblewrap is not installed')
-    expect(await laptop.cli(['explain', '--', 'true']).catch(String)).toContain('apt install bubblewrap')
+    await expect
+      .poll(async () => (await asGuest('true', '--no-wait')).err, PATIENT)
+      .toContain('bubblewrap is not installed')
+    expect(await laptop.cli(['explain', 'sh']).catch(String)).toContain('apt install bubblewrap')
     expect(await desk.cli(['guests'])).toContain('takes no guests, because bubblewrap is not installed')
     await desk.cli(['guests', 'trust', 'laptop'])
     await expect

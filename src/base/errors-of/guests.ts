@@ -26,6 +26,12 @@ export const GUEST_ERRORS = {
     1,
     'the owner of that machine can lift this with `populi guests trust NODE`',
   ),
+  'guest.path_exposed': entry(
+    "a guest's container cannot have the path {path}, because it contains files of the machine's owner that must stay hidden; run the task without `--image`",
+    403,
+    1,
+    'the owner of that machine can name a folder in `[paths]` that contains no home folder and no data directory',
+  ),
   'guest.needs_token': entry(
     "a guest's task runs on this machine, so callers in a sandbox, a container or an SSH tunnel need a token",
     403,

@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Callers } from '../../../src/features/guests/node/callers.ts'
-import { privateIn } from '../../../src/features/guests/node/machine-view.ts'
+import { exposingPath, privateIn } from '../../../src/features/guests/node/machine-view.ts'
 import { Sandbox } from '../../../src/features/guests/node/sandbox.ts'
 import { SystemScheduler } from '../../../src/node/index.ts'
 import { desktopSocket, nvidiaNodes } from '../../../src/os/index.ts'
@@ -31,6 +31,12 @@ test('files and folders that other accounts cannot read are found', () => {
   const modes = { hosts: 0o644, populi: 0o755, 'populi/tokens': 0o640, keys: 0o700 }
   for (const [path, mode] of Object.entries(modes)) chmodSync(join(etc, path), mode)
   expect(privateIn(etc).toSorted()).toEqual([join(etc, 'keys'), join(etc, 'populi/tokens')])
+})
+
+test('a named path that contains the data directory is found, and one beside it is not', () => {
+  const disk = temporaryFolder()
+  write(disk, { 'node/identity.key': '', 'photos/one': '' })
+  expect(exposingPath(join(disk, 'node'), [join(disk, 'photos'), disk])).toBe(disk)
 })
 
 test('only an abstract socket of X or D-Bus counts as that of a desktop', () => {

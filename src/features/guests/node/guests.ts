@@ -15,6 +15,7 @@ import { executionIdOf, type Host, saveTrusted } from '../../../node/index.ts'
 import { desktopSocket } from '../../../os/index.ts'
 import { commandOf, type OfferRecord } from '../../../task/index.ts'
 import { Callers } from './callers.ts'
+import { exposingPath } from './machine-view.ts'
 import { type Obstacle, Sandbox } from './sandbox.ts'
 
 interface Submitter {
@@ -97,7 +98,7 @@ export class Guests {
     try {
       return spec.container === undefined
         ? this.inSandbox(guest, this.taskAround(record), spec)
-        : inConfinedContainer(spec, spec.container)
+        : inConfinedContainer(this.host.dataDir, spec, spec.container)
     } catch (cause) {
       if (cause instanceof CodedError) throw cause
       throw new CodedError('guest.no_sandbox', { reason: fileTrouble(cause) }, { cause })
@@ -143,12 +144,16 @@ export class Guests {
   }
 }
 
-/** A container shares the network namespace, and its engine cannot hide abstract sockets. */
+/** An engine hides neither the abstract sockets of the shared network namespace nor parts of a named path. */
 function inConfinedContainer(
+  dataDir: string,
   spec: ExecutionSpec,
   container: NonNullable<ExecutionSpec['container']>,
 ): ExecutionSpec {
   const socket = desktopSocket()
   if (socket !== undefined) throw new CodedError('guest.desktop_exposed', { socket })
+  const named = (spec.folders ?? []).flatMap(({ path, isNamedPath }) => (isNamedPath ? path : []))
+  const path = exposingPath(dataDir, named)
+  if (path !== undefined) throw new CodedError('guest.path_exposed', { path })
   return { ...spec, container: { ...container, isConfined: true } }
 }

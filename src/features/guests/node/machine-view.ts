@@ -5,7 +5,7 @@ import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { controlSocketPath } from '../../../node/control/index.ts'
 import { KERNEL_FOLDERS } from '../../../os/index.ts'
-import type { Hidden, Shown, View } from '../core/mounts.ts'
+import { type Hidden, isAtOrBelow, type Shown, type View } from '../core/mounts.ts'
 
 /** Programs, libraries and their settings. */
 const SYSTEM = ['/usr', '/bin', '/sbin', '/lib', '/lib32', '/lib64', '/opt', '/etc', KERNEL_FOLDERS.sysfs]
@@ -25,6 +25,12 @@ export function machineView(dataDir: string, named: readonly string[]): Omit<Vie
       real === '/' || SYSTEM.includes(real) ? [] : [{ real, isFolder: statSync(real).isDirectory() }],
     ),
   }
+}
+
+/** The first of the named paths that contains something hidden. */
+export function exposingPath(dataDir: string, named: readonly string[]): string | undefined {
+  const { hidden } = machineView(dataDir, named)
+  return shown(named).find((folder) => hidden.some(({ real }) => isAtOrBelow(real, folder.real)))?.path
 }
 
 /** Leaves out what does not exist, and what this account cannot reach. */
