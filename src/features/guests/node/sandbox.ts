@@ -153,7 +153,7 @@ function refusal(said: string): Obstacle {
     ? 'boot Linux 6.12 or newer with Landlock, or end the desktop'
     : line.includes('default-signal')
       ? 'install GNU coreutils 8.31 or newer'
-      : 'allow user namespaces for bubblewrap: a container usually forbids them, and Ubuntu needs the AppArmor profile `bwrap-userns-restrict` from the package `apparmor-profiles`'
+      : 'allow user namespaces for bubblewrap: a container usually forbids them, and Ubuntu 24.04 needs an AppArmor profile that grants `userns` to /usr/bin/bwrap'
   return {
     reason: 'sandbox_refused',
     cause: `a trial of the sandbox has failed (${line.slice(0, LIMITS.sandboxErrorCharsMax)})`,
