@@ -10,7 +10,7 @@ import { flushCompileCache } from 'node:module'
 import { Socket } from 'node:net'
 import { present, SystemClock } from '../base/index.ts'
 import { readProcess } from '../os/index.ts'
-import { CLibrary } from '../os/native/index.ts'
+import { CLibrary, OwnProcess } from '../os/native/index.ts'
 import { openStarter } from './command-starter.ts'
 import { FrameWriter, readFrames } from './frames.ts'
 import { Guardian } from './guardian.ts'
@@ -27,6 +27,8 @@ const directory = present(process.argv[2], 'the directory')
 const openLibrary = (): CLibrary => {
   const library = new CLibrary()
   library.adoptOrphans()
+  // This process has inherited the open files of the node's database.
+  new OwnProcess().passOnlyStandardStreams()
   return library
 }
 const guardian = new Guardian({

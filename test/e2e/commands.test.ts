@@ -33,6 +33,12 @@ describe('2 real nodes run difficult commands', () => {
       )
   })
 
+  it('a command inherits no open file of the database', async () => {
+    const { output } = await ran(mesh.get('b'), 'b', ['ls', '-l', '/proc/self/fd/'])
+    expect(output).toContain(' 1 -> ')
+    expect(output).not.toContain('/db/')
+  })
+
   it('what a command leaves running is ended and named', async () => {
     const result = await ran(mesh.get('a'), 'b', ['sh', '-c', 'sleep 1234 & echo $!'])
     expect(result).toMatchObject({ exitCode: 0, task: { state: 'completed' } })
