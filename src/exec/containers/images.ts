@@ -85,10 +85,12 @@ export class Images {
   private begin({ name, path }: Engine, image: string): SharedPull {
     const progress = new PullProgress()
     const decoder = new TextDecoder()
+    // Podman would read a name such as `dir:/home/image` as a path of this machine.
+    const source = `${name === 'podman' ? 'docker://' : ''}${fullNameOf(image)}`
     const execution = this.init.run(
       {
         executionId: `pull-${randomUUID()}` as ExecutionId,
-        argv: [path, 'pull', fullNameOf(image)],
+        argv: [path, 'pull', source],
         ...{ cwd: '/', env: { TERM: 'xterm' }, deadline: NO_DEADLINE, terminal: TERMINAL },
       },
       async (_, chunk) => progress.take(decoder.decode(chunk, { stream: true })),
