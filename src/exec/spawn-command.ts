@@ -4,6 +4,7 @@ import { CodedError, present } from '../base/index.ts'
 import { type ProcessIdentity, readProcess } from '../os/index.ts'
 import { CommandGroup } from './command-group.ts'
 import type { CommandStarter, StartedCommand } from './command-starter.ts'
+import { ENGINE_NAMES } from './containers/engine.ts'
 import type { CommandLimits } from './execution.ts'
 import { findProgram, isFile, isFolder, placeOf, USUAL_PATH } from './find-program.ts'
 import { commandEnvironment } from './markers.ts'
@@ -99,7 +100,8 @@ function startProgram(command: RunCommand, start: CommandStarter): StartedComman
   let path: string | undefined
   try {
     path = findProgram(argv[0], env.PATH, cwd)
-    if (wrappers === undefined) return start({ path, argv, env, cwd, fed, terminal, nice })
+    if (wrappers === undefined || !hasEngine(env['PATH']))
+      return start({ path, argv, env, cwd, fed, terminal, nice })
     const wrapper = join(wrappers, argv[0])
     if (!argv[0].includes('/') && isFile(wrapper)) path = wrapper
     return start({
@@ -119,6 +121,10 @@ function startProgram(command: RunCommand, start: CommandStarter): StartedComman
     throw spawnFailed(command, reasonOf(code, thrown))
   }
 }
+
+/** A command that cannot find an engine keeps its `PATH` as it is. */
+const hasEngine = (path = USUAL_PATH): boolean =>
+  path.split(':').some((folder) => ENGINE_NAMES.some((name) => isFile(join(folder, name))))
 
 const spawnFailed = ({ argv: [program] }: RunCommand, reason: string): CodedError =>
   new CodedError('exec.spawn_failed', { command: program, reason })

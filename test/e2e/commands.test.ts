@@ -25,7 +25,7 @@ describe('2 real nodes run difficult commands', () => {
   })
 
   it('a command finds the variables of its machine, and the home folder of the account, here and there', async () => {
-    const script = 'pwd; echo $PLACE $USER $PYTHONUNBUFFERED $PATH'
+    const script = 'pwd; echo $PLACE $USER $PYTHONUNBUFFERED $(echo $PATH | sed "s|^[^:]*/exec/bin:||")'
     const { homedir, username } = userInfo()
     for (const on of ['a', 'b'])
       expect((await ran(mesh.get('a'), on, ['sh', '-c', script])).output).toBe(
