@@ -23,8 +23,12 @@ export function parseEnvFile(path: string, text: string): ReadonlyMap<string, st
     }
     let length = firstLine(rest).length
     if (!/^\s*(#|$)/.test(firstLine(rest))) {
-      const [head = '', name = ''] = NAME.exec(rest) ?? refuse('does not have the form NAME=VALUE')
+      const [head = '', name = ''] = NAME.exec(rest) ?? refuse(flawOfHead(firstLine(rest)))
       const read = valueAt(rest.slice(head.length), refuse)
+      const isTwo =
+        /^\s*export\s/.test(head) &&
+        /^[^\s"']*\s+[A-Za-z_]\w*=/.test(rest.slice(head.length, head.length + read.value.length))
+      if (isTwo) refuse('sets two variables; give each its own line')
       values.set(name, read.value)
       length = head.length + read.length
     }
@@ -33,6 +37,11 @@ export function parseEnvFile(path: string, text: string): ReadonlyMap<string, st
   }
   return values
 }
+
+const flawOfHead = (line: string): string =>
+  /^\s*[\w.-]+\s*=/.test(line)
+    ? 'has a name that a shell does not accept; use letters, digits and `_`'
+    : 'does not have the form NAME=VALUE'
 
 const firstLine = (text: string): string => /^[^\n]*/.exec(text)?.[0] ?? ''
 

@@ -14,9 +14,14 @@ const secretNamesOf = (work: Work | undefined): readonly string[] =>
 export const hasSecrets = (work: Work | undefined): boolean =>
   work !== undefined && commandOf(work)?.secrets !== undefined
 
-/** A source can be a path of the machine on which the task was typed, and means nothing on another one. */
+const FROM_FILE = 'file'
+
+/** A source can be a path of the machine on which the task was typed. Other machines learn only that it was a file. */
 export const namesOnly = (secrets: Readonly<Record<string, string>>): Record<string, string> =>
-  Object.fromEntries(Object.keys(secrets).map((name) => [name, '']))
+  Object.fromEntries(Object.entries(secrets).map(([name, from]) => [name, isFile(from) ? FROM_FILE : '']))
+
+const isFile = (source: string | undefined): boolean =>
+  source === FROM_FILE || source?.startsWith('/') === true
 
 export function withoutSources(work: Work): Work {
   if (!('command' in work) || work.command.secrets === undefined) return work
@@ -44,4 +49,22 @@ export function withoutSecretValues(work: Work): Work {
 export function secretsIn(work: Work | undefined): readonly (readonly [string, string])[] {
   const { env = {} } = (work && commandOf(work)) ?? {}
   return secretNamesOf(work).flatMap((name) => (Object.hasOwn(env, name) ? [[name, env[name] ?? '']] : []))
+}
+
+const SECRET_NAME =
+  /KEY|TOKEN|SECRET|PASS|PW|PHRASE|CRED|AUTH|PRIVATE|SEED|MNEMONIC|SALT|COOKIE|SESSION|HOOK|DSN|PIN/i
+/** Such as `production`, `resnet50`, `Llama` and `8000`. */
+const ORDINARY_WORD = /^([A-Z]?[a-z]{0,14}|[A-Z]{1,10})\d{0,5}[A-Za-z]?$/
+
+/**
+ * The secrets that are masked in output. An env file also has settings such as `ENV=production`, and masking those would damage data in
+ * a pipe. So a value of a file is left alone if neither its name nor its form suggests a credential.
+ */
+export function secretsToMask(work: Work | undefined): readonly (readonly [string, string])[] {
+  const { secrets = {} } = (work && commandOf(work)) ?? {}
+  const isSetting = ([name, value]: readonly [string, string]): boolean =>
+    isFile(secrets[name]) &&
+    !SECRET_NAME.test(name) &&
+    value.split(/[\s/:.,_-]+/).every((word) => ORDINARY_WORD.test(word))
+  return secretsIn(work).filter((secret) => !isSetting(secret))
 }

@@ -22,6 +22,8 @@ test.each([
 test.each([
   ['hunter2', 'does not have the form NAME=VALUE'],
   ['A: hunter2', 'does not have the form NAME=VALUE'],
+  ['my.key=hunter2', 'a name that a shell does not accept'],
+  ['export A=1 B=hunter2', 'sets two variables'],
   ['A="hunter2', 'has no closing quote'],
   ['A="hunter2\nB="x"', 'has a quote that is not closed'],
   ["A='hunter'2", 'text after the closing quote'],

@@ -26,7 +26,7 @@ import {
   type OfferedTask,
   type OutputLog,
   type StopCause,
-  secretsIn,
+  secretsToMask,
   type TaskMessage,
   traceIdOf,
   type WorkerEffect,
@@ -442,7 +442,7 @@ export class WorkerAttempt {
     const inside = work && commandOf(work)?.inside
     const around = inside === undefined ? undefined : this.context.taskAround(inside, submitter)
     if (!hasSecrets(work) && !hasSecrets(around?.work)) return undefined
-    const patterns = patternsOf([...secretsIn(work), ...secretsIn(around?.work)])
+    const patterns = patternsOf([...secretsToMask(work), ...secretsToMask(around?.work)])
     return patterns.length === 0 ? undefined : new MaskedOutput(output, patterns, this.context.scheduler)
   }
 
