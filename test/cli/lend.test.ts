@@ -8,7 +8,7 @@ test('lend on, and off: the node follows, and the answer says how to change it b
   const on = await cli(['lend', 'on'], { control })
   expect(on).toMatchObject({ code: 0, err: '' })
   expect(on.out).toBe(
-    'This machine runs tasks of your other machines, with all that the account of its node may do. That includes tasks of submitters, which can read the key of this node and act in its name.\nTo change this, use `populi lend off`.\n',
+    'This machine runs tasks of your other machines, with all that the account of its node may do. Tasks of submitters run in a sandbox, unless `populi guests` shows them as trusted.\nTo change this, use `populi lend off`.\n',
   )
   expect(control.lending.lends).toBe(true)
   expect((await cli(['lend', 'no'], { control })).out).toContain('runs no tasks of your other machines')
