@@ -116,7 +116,7 @@ export const REASONS = {
     'install it on that node, such as with `sudo apt install bubblewrap`',
   ),
   sandbox_refused: reason(
-    'the node takes no tasks of guests, because it cannot make a safe sandbox',
+    'the node runs no tasks of guests, because it cannot make a safe sandbox',
     '`populi guests` on that node shows the cause and how to fix it',
   ),
   images_missing: reason(
@@ -126,6 +126,10 @@ export const REASONS = {
   engine_missing: reason(
     'the node has neither podman nor Docker that it may use',
     'type `sudo apt install podman` on that node, or add its account to the group `docker`; its setting `containers.engine` must not be `off`',
+  ),
+  engine_down: reason(
+    'the container engine of the node does not answer',
+    'start it; `populi doctor` on that node shows what it has said',
   ),
   secrets_missing: reason(
     'the node runs an older version of populi, which would write the secrets of the task to its disk',

@@ -49,21 +49,31 @@ export interface DemandOptions {
 
 const WORK_TYPE_NAMES = Object.keys(WORK_TYPES) as WorkType[]
 
+/** Registry, path, tag and digest, as both engines read them. */
+const REFERENCE =
+  /^(([\w.-]+[.:][\w.-]+|\[[\w:]+\](:\d+)?)\/)?[a-z0-9][a-z0-9._-]*(\/[a-z0-9][a-z0-9._-]*)*(:\w[\w.-]*)?(@\w+:[0-9a-f]+)?$/
+
 const imageKind = wordKind(
   'the name of an image, such as pytorch/pytorch or ghcr.io/team/app:1.2',
   (text) => {
     const name = text.replace(/^docker:\/\//, '')
-    return IMAGE_NAME.test(name) && name.length <= LIMITS.imageNameCharsMax ? name : new Refused()
+    const isValid = name.length <= LIMITS.imageNameCharsMax && IMAGE_NAME.test(name) && REFERENCE.test(name)
+    return isValid
+      ? name
+      : new Refused(/[A-Z]/.test(name) ? 'only a tag may have capital letters' : undefined)
   },
 )
 
 export function addHardwareOptions(command: Command): Command {
-  command.option(
+  return addMachineOptions(addImageOption(command))
+}
+
+export function addImageOption(command: Command): Command {
+  return command.option(
     '--image <name>',
     'run the command in a container of this image, with podman or Docker; it replaces the entry point of the image',
     optionOf('--image', imageKind),
   )
-  return addMachineOptions(command)
 }
 
 function addMachineOptions(command: Command): Command {

@@ -53,7 +53,7 @@ export interface ContainerSpec {
   readonly gpus?: readonly string[] | undefined
   /** The variables that the engine must not store. */
   readonly secretNames?: readonly string[] | undefined
-  /** For a guest: no capabilities, and named paths that are read-only. */
+  /** For a guest: hardly any capabilities, and named paths that are read-only. */
   readonly isConfined?: boolean | undefined
 }
 

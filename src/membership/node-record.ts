@@ -221,6 +221,8 @@ export const nodeRecordSchema = z
     limit_obstacles: texts,
     /** The program with which the owner runs containers: `podman` or `docker`. */
     container_engine: text,
+    /** Its last call has failed. */
+    container_engine_down: z.boolean().nullish(),
     /** Why the owner cannot confine guests, and the ends of the peer ids of the submitters that it trusts. Missing means that it takes all. */
     no_guests: z
       .looseObject({

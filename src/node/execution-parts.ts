@@ -102,6 +102,7 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
       ...machine.fields(gpus.facts, clock.wall()),
       limit_obstacles: delegation.obstacles,
       container_engine: containers.engine?.name,
+      ...(containers.images.trouble !== undefined && { container_engine_down: true }),
     }),
     executor: new ProvenExecutor(metered, devices, PROOF_MS),
     functions: new FunctionRegistry({ guardian, clock, logger: execLogger }),

@@ -103,6 +103,7 @@ async function bringUp(
   for (const start of hooks.all('start')) await start()
   // A change of the GPUs is announced at once, and not with the next refresh of the record.
   gpus.onChanged(() => node.membership.refreshRecord())
+  composed.containers.images.onTrouble = () => node.membership.refreshRecord()
   gpus.onYielded((execution) => node.worker.yieldDevices(execution))
   lifecycle.onStop(() => facade.close())
   await listening.add(facadeDoor(facade, config), { host: config.facadeHost, always: ['127.0.0.1'] })

@@ -86,7 +86,7 @@ function objectToMachine(
   found: Reason[],
   task: PlacementTask,
   candidate: Candidate,
-  { gpus, driver, cuda, cpus = 0, labels, paths, gpuTrouble, limitObstacles, engine }: Machine,
+  { gpus, driver, cuda, cpus = 0, labels, paths, gpuTrouble, limitObstacles, engine, isEngineDown }: Machine,
 ): void {
   const { id, function: called, resources } = task
   const { functions, reservedFor } = candidate
@@ -97,6 +97,7 @@ function objectToMachine(
   if (labelsMissing(labels, resources.labels).length > 0) found.push('label_missing')
   if (resources.image !== undefined && engine === undefined)
     found.push(candidate.knowsImages === true ? 'engine_missing' : 'images_missing')
+  if (resources.image !== undefined && isEngineDown === true) found.push('engine_down')
   if (hasLimits(resources)) found.push(...limitObjections(resources, limitObstacles))
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return

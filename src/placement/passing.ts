@@ -27,6 +27,7 @@ const PASSING: ReadonlySet<Reason> = new Set<Reason>([
   'gpu_driver_updated',
   'gpu_lost',
   'gpu_unreadable',
+  'engine_down',
 ])
 
 export const canPass = (reason: Reason): boolean => PASSING.has(reason)

@@ -45,6 +45,7 @@ export interface Machine {
   readonly gpuTrouble?: Reason | undefined
   /** Its container engine. */
   readonly engine?: string | undefined
+  readonly isEngineDown?: boolean
   /** See `limitObjections`. */
   readonly limitObstacles?: readonly string[] | undefined
 }

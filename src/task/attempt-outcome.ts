@@ -4,9 +4,10 @@
  * An outcome about a machine leads to another attempt, unless no attempt is left or the
  * program that reads the output is gone. An attempt that was given up before changes nothing.
  */
+
 import type { Reason } from '../base/index.ts'
 import { sleepBehind } from './after-sleep.ts'
-import { countStop, mayBeginAgain, whyNotAgain } from './beginning-again.ts'
+import { countStop, isContainerTrouble, mayBeginAgain, whyNotAgain } from './beginning-again.ts'
 import type { FallbackWait } from './fallback-wait.ts'
 import { nextRetry } from './holds.ts'
 import { type EndCause, isAboutTheTask, type Outcome } from './messages.ts'
@@ -81,6 +82,7 @@ export class AttemptOutcome {
     const isOutdated = outcome.errorCode === 'files.changed' && book.record.folder?.followsChanges === true
     if (isOutdated && !book.record.cancelRequested && mayBeginAgain(book.record))
       return this.placeAgain(outcome, 'its folder has changed before it arrived')
+    if (this.triesAnotherEngine(outcome)) return
     book.update({ outcome })
     const { cause, error, exitCode } = outcome
     const unproven = outcome.quiet ? undefined : error
@@ -91,6 +93,17 @@ export class AttemptOutcome {
     book.finish(exitCode === 0 ? 'completed' : 'failed', { error: unproven, agoMs })
   }
 
+  private triesAnotherEngine(outcome: Outcome): boolean {
+    const { book, attempt } = this.parts
+    const { on, cancelRequested, refusedBy } = book.record
+    if (on !== undefined || cancelRequested || !mayBeginAgain(book.record) || !outcome.quiet) return false
+    if (!isContainerTrouble(outcome)) return false
+    const { peer, nodeId } = attempt.current
+    book.update({ refusedBy: [...refusedBy, peer] })
+    this.placeAgain(outcome, `it could not start on ${nodeId}: ${outcome.error}`)
+    return true
+  }
+
   private beginsRetry(outcome: Outcome): boolean {
     const { book, attempt } = this.parts
     const retries = nextRetry(book.record, outcome, book.now.wall)
@@ -99,7 +112,11 @@ export class AttemptOutcome {
     const { exitCode, signal, outOfMemory } = outcome
     book.update({ retries, error: undefined })
     const how = outOfMemory ? 'for lack of memory' : `with ${signal ?? `exit code ${exitCode}`}`
-    this.placeAgain(outcome, `it failed on ${nodeId} ${how}`)
+    const detail =
+      outcome.cause === 'exited'
+        ? `it failed on ${nodeId} ${how}`
+        : `it could not start on ${nodeId}: ${outcome.error}`
+    this.placeAgain(outcome, detail)
     return true
   }
 

@@ -3,7 +3,7 @@
  * its owner says little about the next attempt. But when the mesh has ended a task three times for the same reason, a
  * fourth attempt would most likely end in the same way.
  */
-import { LIMITS, type Reason } from '../base/index.ts'
+import { type ErrorCode, LIMITS, type Reason } from '../base/index.ts'
 import type { EndCause, Outcome } from './messages.ts'
 import type { TaskRecord } from './task-record.ts'
 import { filesOf, isForNow, isMember } from './work.ts'
@@ -16,6 +16,20 @@ const BY_THE_MESH: ReadonlySet<EndCause> = new Set([
   'guardian-lost',
   'files-missing',
 ])
+
+/** They are about one machine's engine, images or network, and nothing of the command has run. */
+const CONTAINER_TROUBLES: ReadonlySet<string | undefined> = new Set([
+  'container.no_engine',
+  'container.engine_failed',
+  'container.no_image',
+  'container.pull_failed',
+  'container.no_cdi_name',
+  'container.no_gpu_driver',
+  'container.no_limits',
+] satisfies ErrorCode[])
+
+export const isContainerTrouble = (outcome: Outcome | undefined): outcome is Outcome =>
+  outcome?.cause === 'spawn-failed' && CONTAINER_TROUBLES.has(outcome.errorCode)
 
 export function mayBeginAgain(record: TaskRecord): boolean {
   const { work, attempts, declined = 0, stops, retries, inputRead = 0 } = record

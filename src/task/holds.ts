@@ -35,12 +35,13 @@ const pauseMsBefore = (retry: number): number =>
 /** @returns the retries of the task with one more, or `undefined` when the outcome is final. */
 export function nextRetry(
   record: TaskRecord,
-  { cause, exitCode, quiet }: Outcome,
+  { cause, exitCode, quiet, errorCode }: Outcome,
   now: UnixMs,
 ): TaskRecord['retries'] {
   const { retries, attempt, cancelRequested, deadlineUnixMs = Number.POSITIVE_INFINITY } = record
+  const mayPass = errorCode === 'container.pull_failed' || errorCode === 'container.engine_failed'
   // A second execution must not start beside what may be left of the first.
-  if (cause !== 'exited' || exitCode === 0 || !quiet || cancelRequested) return undefined
+  if ((cause !== 'exited' && !mayPass) || exitCode === 0 || !quiet || cancelRequested) return undefined
   if (retries === undefined || attempt === undefined || retries.failedOn.length >= retries.max)
     return undefined
   const failedOn = [...retries.failedOn, attempt.peer]

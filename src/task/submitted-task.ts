@@ -28,7 +28,7 @@ import {
 import { lossSeen } from './after-sleep.ts'
 import { type AttemptName, attemptNameIn, isSameAttempt } from './attempt-name.ts'
 import { AttemptOutcome } from './attempt-outcome.ts'
-import { mayBeginAgain, waitsForItsMachine } from './beginning-again.ts'
+import { isContainerTrouble, mayBeginAgain, waitsForItsMachine } from './beginning-again.ts'
 import { BoundAttempt } from './bound-attempt.ts'
 import { noteEarlierFiles, setAttemptAside, takeLateMessage } from './earlier-attempts.ts'
 import { FallbackWait } from './fallback-wait.ts'
@@ -203,7 +203,13 @@ export class SubmittedTask {
   }
 
   private onUnplaceable(reason: Reason, detail: string): void {
-    if (this.record.state === 'placing') this.book.finish('failed', { reason, error: detail })
+    if (this.record.state !== 'placing') return
+    const outcome = this.record.attempt?.outcome
+    if (!isContainerTrouble(outcome)) return this.book.finish('failed', { reason, error: detail })
+    // No other machine can try, so the failure on the last one is the result.
+    this.book.update({ outcome })
+    this.attempt.change({ outcome: undefined })
+    this.book.finish('failed', { reason: 'cannot_start', error: outcome.error })
   }
 
   private onSecretMissing(error: string): void {

@@ -34,6 +34,7 @@ const taskOf = (id: string) => node('desk').json(taskShape, ['task', id])
 
 /** The real engine. While the file `hold` exists, it hangs at `start` and `rm`, and writes down that it was asked. */
 const slowEngine = (engine: string) => `#!/bin/sh
+[ ! -e ${work}/down-${engine} ] || { echo 'the daemon is down' >&2; exit 1; }
 case $1 in start | rm) while [ -e ${work}/hold ]; do touch ${work}/$1-${engine}; sleep 0.1; done ;; esac
 PATH=${theLab().env['PATH']} exec ${engine} "$@"
 `
@@ -109,6 +110,54 @@ it('a machine without an engine names what to install', async ({ skip }) => {
   expect(code).not.toBe(0)
 })
 
+describe('3 real nodes, and two workers with engines', () => {
+  beforeEach(({ skip }) => skip(refused.size > 0, [...refused.values()].join('; ')))
+
+  it('members leave a worker whose engine is down, a task for it waits, and doctor names the cause', async () => {
+    await writeFile(join(work, 'down-docker'), '')
+    expect((await populi(['run', '--on', 'docker', '--image', IMAGE, '--', 'true'])).err).toContain(
+      '`docker info`',
+    )
+    expect((await populi(['run', '--array', '1-4', '--image', IMAGE, '--', 'true'])).code).toBe(0)
+    expect((await typedIn(work, node('docker'), ['doctor'])).out).toContain('the daemon is down')
+    await expect
+      .poll(async () => (await populi(['run', '--dry-run', '--image', IMAGE, '--', 'true'])).out, PATIENT)
+      .toContain('does not answer')
+    const id = (await populi(['submit', '--on', 'docker', '--image', IMAGE, '--', 'true'])).out.trim()
+    expect(await taskOf(id)).toMatchObject({ state: 'queued', reason: 'engine_down' })
+    await rm(join(work, 'down-docker'))
+    expect((await populi(['wait', id])).code).toBe(0)
+  })
+
+  it.each(ENGINES)(
+    'an image that only %s has is found, and one that nobody has names its cause',
+    async (engine) => {
+      const image = `${REGISTRY}/only-${engine}`
+      expect(await populi(['run', '--image', image, '--', 'true'])).toMatchObject({
+        code: 126,
+        err: expect.stringMatching(/failed.*does not exist/),
+      })
+      await theLab().asAccount([engine, 'tag', IMAGE, image])
+      expect((await populi(['run', '--image', image, '--', 'true'])).err).toContain(`completed on ${engine}`)
+    },
+  )
+
+  it('`--retries` repeats a pull that has failed', async () => {
+    const id = (
+      await populi(['submit', '--on', 'docker', '--retries', '1', '--image=127.0.0.1:5001/x', '--', 'true'])
+    ).out.trim()
+    expect((await populi(['wait', id])).code).toBe(126)
+    expect(await taskOf(id)).toMatchObject({ attempts: 2, reason: 'cannot_start' })
+  })
+
+  it.each(['https://example.org/app', 'App:1', 'app:', 'python 3.12'])(
+    'the name "%s" is refused at once',
+    async (name) => {
+      expect((await populi(['run', '--image', name, '--', 'true'])).code).toBe(2)
+    },
+  )
+})
+
 describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
   const inImage = ['--on', engine, '--image', IMAGE]
   const run = (args: readonly string[], folder?: string) => populi(['run', '-q', ...inImage, ...args], folder)
@@ -156,6 +205,10 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
       'echo "$LINES|$PLAIN|$DOCKER_HOST|$ONLY_ON_THE_MACHINE|$PATH"',
     ])
     expect(out).toBe(`one\n'two' "$(id)"| "a b" #c|unix:///nowhere||/bin\n`)
+  })
+
+  it('a variable whose name a shell refuses arrives beside one of several lines', async () => {
+    expect((await run(['--env', 'a.b=1', '--env', 'LINES=one\ntwo', '--', 'env'])).out).toMatch(/^a\.b=1$/m)
   })
 
   it('works in the uploaded folder, whatever its name, and the results belong to the account', async () => {
@@ -217,6 +270,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
       126,
       'connection refused.*`ENGINE pull 127.0.0.1:5001/x`',
     ],
+    ['a file that is no program', ['--', '/etc/hosts'], 126, 'is not executable'],
     ['a missing program', ['--', 'nope'], 127, 'has no program nope'],
   ])('%s names the cause and the next step', async (_, args, exitCode, said) => {
     const { err, code } = await run(args)
@@ -265,6 +319,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     const script = `echo inner > /tmp/mark; httpd -p ${port} -h /tmp; trap 'echo saved; exit 3' TERM; echo ready; sleep 70001 & wait`
     const id = await begin([...inImage, '--env', 'OWN=1', '--', 'sh', '-c', script])
     expect((await populi(['exec', id, '--', 'sh', '-c', 'cat /tmp/mark; echo $OWN'])).out).toBe('inner\n1\n')
+    expect((await populi(['cp', `${id}:/etc/passwd`, '.'])).err).toContain('runs in a container')
     expect(await theLab().asAccount(['busybox', 'wget', '-qO-', `http://127.0.0.1:${port}/mark`])).toBe(
       'inner\n',
     )
@@ -338,23 +393,30 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     await populi(['cancel', id])
   })
 
-  it.skipIf(!isInstalled('tmux'))('gives a terminal with its size, in which Ctrl-P is a key', async () => {
-    const window = await TestWindow.open(work, engine, node('desk').dataDir)
-    try {
-      await window.enter(`$POPULI run -t ${inImage.join(' ')} -- bash --norc; echo "ended $?"`)
-      await window.shows(/bash-[\d.]+[#$]/)
-      await window.enter('echo "size $(stty size)"')
-      await window.shows('size 30 100')
-      await window.press('C-p', 'C-a')
-      await window.type('echo again; ')
-      await window.press('Enter')
-      await window.shows(/^again$/m)
-      await window.enter('exit 4')
-      await window.shows('ended 4')
-    } finally {
-      await window.end()
-    }
-  })
+  it.skipIf(!isInstalled('tmux'))(
+    'gives a terminal with its size, in which Ctrl-P and Ctrl-Z work',
+    async () => {
+      const window = await TestWindow.open(work, engine, node('desk').dataDir)
+      try {
+        await window.enter(`$POPULI shell ${engine} --image ${IMAGE}; echo "ended $?"`)
+        await window.shows(/bash-[\d.]+[#$]/)
+        await window.enter('echo "size $(stty size)"')
+        await window.shows('size 30 100')
+        await window.press('C-p', 'C-a')
+        await window.type('echo again; ')
+        await window.press('Enter')
+        await window.shows(/^again$/m)
+        await window.enter('sleep 70011')
+        await expect.poll(() => running('70011'), PATIENT).toHaveLength(1)
+        await window.press('C-z')
+        await window.shows('Stopped')
+        await window.enter('kill -9 %1; disown -a; exit 4')
+        await window.shows('ended 4')
+      } finally {
+        await window.end()
+      }
+    },
+  )
 
   describe(`a plain \`${engine} run\` in a task`, () => {
     const plain = (options: string, word: string) =>

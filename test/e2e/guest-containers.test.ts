@@ -8,7 +8,7 @@ import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { PATIENT, typedIn } from './support/mesh.ts'
 
 it.for(ENGINES)(
-  "2 real nodes, %s: a guest's container has no capabilities, variables or older routes, and only reads a named path",
+  "2 real nodes, %s: a guest's container can change no user or owner, has no variables or older routes, and only reads a named path",
   async (engine, { skip }) => {
     const obstacle = labObstacle()
     if (obstacle !== undefined) skip(`left out, because ${obstacle}`)
@@ -55,7 +55,7 @@ it.for(ENGINES)(
     const { facadeUrls } = await desk.json(z.looseObject({ facadeUrls: z.array(z.string()) }), ['status'])
     const tries = [
       'echo runs $HF_TOKEN',
-      "grep -q 'CapEff:.0*$' /proc/self/status && echo powerless",
+      "grep -q 'CapEff:.0*[0a]$' /proc/self/status && echo powerless",
       `env -i /bin/wget -qO /dev/null ${facadeUrls[0]}/v1/populi/nodes && echo routes`,
       'touch $POPULI_PATH_SHARED/file && echo writes',
       'true',

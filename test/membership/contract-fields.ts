@@ -133,6 +133,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'limit_obstacles',
   'no_guests',
   'container_engine',
+  'container_engine_down',
   'gpus_withheld',
   'gpus',
   'gpu_free_mib',

@@ -56,10 +56,34 @@ export const CONTAINER_ERRORS = {
     126,
     'type `{engine} run --rm --init --network=host {image} true` on the worker to check the engine',
   ),
+  'container.no_copy': entry(
+    'task {taskId} runs in a container, of which `populi cp` reaches only an uploaded folder',
+    409,
+    4,
+    '`populi exec {taskId} -- cat PATH > FILE` fetches a file from the container, and `populi cp {node}:PATH .` one from the machine',
+  ),
+  'container.no_folder': entry(
+    'the image {image} has no folder {path}',
+    400,
+    126,
+    'give `--cwd` a folder of the image, or use `--files`',
+  ),
   'container.no_program': entry(
-    'the image {image} has no program {program}',
+    'the container of {image} has no program {program}, or lacks the interpreter in its first line',
     400,
     127,
-    'name a program of the image or of the folder; `setup`, secrets and variables of several lines need /bin/sh in the image',
+    'name a program of the image, or upload yours with `--files`',
+  ),
+  'container.no_shell': entry(
+    'the image {image} has no /bin/sh, which `setup`, secrets and variables of several lines need',
+    400,
+    127,
+    'use an image with a shell, or submit the task without them',
+  ),
+  'container.not_executable': entry(
+    'the program {program} is not executable in the container',
+    400,
+    126,
+    'type `chmod +x {program}`, or put its interpreter before it',
   ),
 } as const satisfies Record<string, ErrorEntry>

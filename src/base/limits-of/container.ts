@@ -14,6 +14,8 @@ export const CONTAINER_LIMITS = {
   engineEndMsMax: 10_000,
   /** Time between two tries to remove containers while the engine does not answer. */
   engineRetryMsMin: 15_000,
+  /** Time between two checks of an engine that does not work. Tasks with an image wait meanwhile, or go elsewhere. */
+  engineCheckMsMin: 5000,
   /** Output of one call of an engine, enough for the ids of 15,000 containers. With more, the call counts as failed. */
   engineOutputBytesMax: 1_048_576,
   /** A line in the file of variables for an engine, which reads at most 64 KiB. A longer variable goes through a pipe. */

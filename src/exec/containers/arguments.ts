@@ -34,7 +34,8 @@ export function createArguments(plan: CreatePlan): readonly string[] {
   return [
     ...['create', `--name=${name}`, `--label=${NODE_LABEL}=${plan.owner}`, '--pull=never'],
     // The death of process 1 ends all others. Output is stored once, by the node.
-    ...['--init', '--log-driver=none', '--no-healthcheck', '--network=host'],
+    ...(engine === 'podman' && isShellOnTerminal(spec) ? [] : ['--init']),
+    ...['--log-driver=none', '--no-healthcheck', '--network=host'],
     // The node's account can then signal every process, and owns the results.
     ...[`--user=${plan.user}`, '--userns=host', '--security-opt=label=disable'],
     `--shm-size=${plan.sharedMemoryMib}m`,
@@ -44,6 +45,8 @@ export function createArguments(plan: CreatePlan): readonly string[] {
     ...(memoryMib === undefined ? [] : [`--memory=${memoryMib}m`, `--memory-swap=${memoryMib}m`]),
     ...(cores === undefined ? [] : [`--cpus=${cores}`]),
     ...(isConfined ? ['--cap-drop=ALL', '--security-opt=no-new-privileges'] : []),
+    // They let it write the folders of the image's own user. With CHOWN or SETUID it could pass for another account at the node's ports.
+    ...(isConfined && plan.user === '0:0' ? ['--cap-add=DAC_OVERRIDE', '--cap-add=FOWNER'] : []),
     ...(isConfined && engine === 'podman' ? ['--http-proxy=false'] : []),
     ...processArguments(plan),
     // Podman reads an entry point that looks like JSON as a list.
@@ -84,10 +87,16 @@ export function splitVariables(
     Buffer.byteLength(name + value) < LIMITS.envFileLineBytesMax
   const all = Object.entries(env)
   const quoted = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`
-  const piped = all.filter((one) => !isPlain(one))
+  const isForShell = ([name]: readonly [string, string]): boolean => /^[A-Za-z_]\w*$/.test(name)
+  const needsPipe = !all.every(isPlain)
+  // A shell drops variables with other names, such as `discovery.type`, so `env` sets them after it.
+  const odd = needsPipe ? all.filter((one) => !isForShell(one)).map((one) => quoted(one.join('='))) : []
+  const exports = all
+    .filter((one) => !isPlain(one) && isForShell(one))
+    .map((one) => `export ${quoted(one.join('='))}\n`)
   return {
     plain: all.flatMap((one) => (isPlain(one) && !/^#|\s/.test(one[0]) ? `${one.join('=')}\n` : [])).join(''),
-    piped: piped.map((one) => `export ${quoted(one.join('='))}\n`).join(''),
+    piped: exports.join('') + (odd.length === 0 ? '' : `set -- env -- ${odd.join(' ')} "$@"\n`),
   }
 }
 
@@ -114,6 +123,13 @@ function processArguments({ spec, marks, envFile }: ContainerPlan): readonly str
     `--env-file=${envFile}`,
     ...Object.entries(marks).map((mark) => `--env=${mark.join('=')}`),
   ]
+}
+
+/** Podman's process 1 leaves Ctrl-Z blocked for all programs below it. An interactive shell can be process 1 itself. */
+function isShellOnTerminal({ terminal, argv: [program, ...rest] }: ExecutionSpec): boolean {
+  const isInteractive =
+    rest.every((word) => /^(-[il]+|--\w+)$/.test(word)) || rest.at(-1)?.endsWith(' -l') === true
+  return terminal !== undefined && /(^|\/)(ba|da|a|z|fi)?sh$/.test(program) && isInteractive
 }
 
 const readsInput = ({ input, terminal }: ExecutionSpec): boolean => (input ?? terminal) !== undefined

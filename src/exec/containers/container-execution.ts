@@ -24,7 +24,7 @@ import {
   startArguments,
 } from './arguments.ts'
 import type { Engine, EngineCall } from './engine.ts'
-import { causeIn, ignoredLimit, isMissingProgram, startFailure } from './engine-output.ts'
+import { causeIn, ignoredLimit, programFailure, startFailure } from './engine-output.ts'
 import { containerNameOf, folderOf, gateOf } from './places.ts'
 import type { Removal } from './removal.ts'
 import { writeWhenRead } from './variable-pipe.ts'
@@ -101,7 +101,9 @@ export class ContainerExecution implements Execution {
     const { engine, directory, owner, run } = this.context
     const { spec, container, name, executionId } = this
     const { user, env } = await this.context.account(this.over.signal)
-    const all = { PYTHONUNBUFFERED: '1', ...env, ...spec.defaultEnv, ...spec.env }
+    // As root, tar would try to restore the owners of files, which a guest may not do.
+    const forGuest = container.isConfined === true && { TAR_OPTIONS: '--no-same-owner' }
+    const all = { PYTHONUNBUFFERED: '1', ...forGuest, ...env, ...spec.defaultEnv, ...spec.env }
     const { plain, piped } = splitVariables(all, container.secretNames)
     const own = containerNameOf(owner, executionId)
     const gate = gateOf(directory, name)
@@ -200,8 +202,8 @@ export class ContainerExecution implements Execution {
       exitCode: undefined,
       error: error.toShape(),
     })
-    if (isMissingProgram(this.head))
-      return unstarted(new CodedError('container.no_program', { image, program: commandOf(plan)[0] }))
+    const notRun = programFailure(image, commandOf(plan)[0], this.head)
+    if (notRun !== undefined) return unstarted(notRun)
     const format = '--format={{json .State.StartedAt}} {{.State.OOMKilled}}'
     const { stdout } = await call(
       [engine.path, 'container', 'inspect', format, this.name],

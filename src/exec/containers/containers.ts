@@ -89,6 +89,7 @@ export class Containers {
     for (const execution of this.running.values()) execution.end('the node stops')
     await Promise.race([this.parts?.removal.settled, pause(STOP_WAIT_MS, undefined, { ref: false })])
     clearTimeout(this.retry)
+    this.images.stop()
     this.stopped.abort()
   }
 

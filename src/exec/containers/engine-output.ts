@@ -89,6 +89,8 @@ export function pullFailure({ engine, image }: About, line: string): CodedError 
 export function startFailure({ engine, image }: About, stderr: string): CodedError {
   const [, gpu] = /(?:unresolvable CDI devices|stat) nvidia\.com\/gpu=([\w-]+)/.exec(stderr) ?? []
   if (gpu !== undefined) return new CodedError('container.no_cdi_name', { gpu })
+  const [, path] = /workdir "(.*)" does not exist/.exec(stderr) ?? []
+  if (path !== undefined) return new CodedError('container.no_folder', { image, path })
   if (/could not select device driver|failed to discover GPU vendor/.test(stderr))
     return new CodedError('container.no_gpu_driver')
   return new CodedError('container.not_started', { engine, image: fullNameOf(image), said: causeIn(stderr) })
@@ -102,8 +104,16 @@ export function ignoredLimit(stderr: string): string | undefined {
     .find((line) => /limits are not supported|discarded/i.test(line))
 }
 
-/** The words of catatonit and tini, which are process 1 with podman and Docker. */
-export const isMissingProgram = (stderr: string): boolean =>
-  /^(ERROR \(catatonit:\d+\): failed to exec pid1|\[FATAL tini \(\d+\)\] exec .* failed): No such file/.test(
-    stderr,
-  )
+/** Reads the words of catatonit and tini, which are process 1 with podman and Docker. @returns `undefined` when the program has started. */
+export function programFailure(image: string, program: string, stderr: string): CodedError | undefined {
+  const [, cause] =
+    /^(?:ERROR \(catatonit:\d+\): failed to exec pid1|\[FATAL tini \(\d+\)\] exec .* failed): (No such file|Permission denied)/.exec(
+      stderr,
+    ) ?? []
+  if (cause === undefined) return undefined
+  if (cause === 'Permission denied') return new CodedError('container.not_executable', { program })
+  return new CodedError(program === '/bin/sh' ? 'container.no_shell' : 'container.no_program', {
+    image,
+    program,
+  })
+}

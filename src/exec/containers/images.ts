@@ -26,6 +26,10 @@ interface SharedPull {
 }
 
 export class Images {
+  /** Why the engine does not work. It is asked again until it does. */
+  trouble: CodedError | undefined
+  onTrouble: (() => void) | undefined
+  private recheck: NodeJS.Timeout | undefined
   private readonly init: ImagesInit
   private readonly pulls = new Map<string, SharedPull>()
 
@@ -57,7 +61,29 @@ export class Images {
     if (isOk) return stdout.trim().replace(/^sha256:/, '')
     if (isUnknownImage(stderr)) return undefined
     if (/reference format|must be lowercase/.test(stderr)) throw pullFailure({ engine: name, image }, stderr)
-    throw new CodedError('container.engine_failed', { engine: name, said: causeIn(stderr) })
+    const failure = new CodedError('container.engine_failed', { engine: name, said: causeIn(stderr) })
+    // The fault may be that of this one name, which must not close the machine for all tasks.
+    if (!(await this.works())) this.note(failure)
+    throw failure
+  }
+
+  stop(): void {
+    clearTimeout(this.recheck)
+    this.onTrouble = undefined
+  }
+
+  private async works(): Promise<boolean> {
+    const path = this.init.engine()?.path
+    return path === undefined || (await this.init.call([path, 'ps', '--quiet'], LIMITS.engineEndMsMax)).isOk
+  }
+
+  private note(trouble: CodedError | undefined): void {
+    this.trouble = trouble
+    this.onTrouble?.()
+    clearTimeout(this.recheck)
+    if (trouble === undefined || this.onTrouble === undefined) return
+    const again = async (): Promise<void> => this.note((await this.works()) ? undefined : trouble)
+    this.recheck = setTimeout(() => void again(), LIMITS.engineCheckMsMin).unref()
   }
 
   private async pull(

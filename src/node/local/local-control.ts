@@ -390,10 +390,14 @@ export class LocalControl implements CoreHandlers {
   readonly expel: CoreHandlers['expel'] = (request) => this.init.expelling.expel(request)
 
   explain(id: TaskId): ExplanationView {
-    const { record } = this.submission(id).task
+    const { task, pull } = this.submission(id)
+    const { record } = task
     const { plan, ahead } = this.init.node.queue.explain(record)
+    const fetches =
+      pull &&
+      `waits for ${record.attempt?.nodeId}, which is fetching ${pull.image}${pull.line && `: ${pull.line}`}`
     const away = record.array ? membersNow(record.taskId, this.init.node.submitter.unfinished()).awayText : ''
-    return explanationView(plan, stateText(record) + away, ahead)
+    return explanationView(plan, fetches ?? stateText(record) + away, ahead)
   }
 
   async plan(asked: RunRequest): Promise<ExplanationView> {

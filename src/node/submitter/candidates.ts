@@ -141,6 +141,7 @@ function machineOf(record: NodeRecord): Machine {
     labels: capabilities.labels ?? [],
     limitObstacles: record.limit_obstacles ?? undefined,
     engine: record.container_engine ?? undefined,
+    isEngineDown: record.container_engine_down === true,
     paths: record.path_names ?? undefined,
     gpuTrouble: knownReason(record.gpus_withheld?.find(({ uuid }) => uuid === EVERY_DEVICE)?.reason),
   }

@@ -56,9 +56,9 @@ test('a missing image and an unreachable registry have different next steps', ()
 
 test('a failed start names its cause, without the long id and the log of the client', () => {
   const id = '6f38b19ced60ecc4fd56f54083e8d316206a2b4a5238c6cf6646d123e965c20d'
-  const said = `Error: unable to start container ${id}: workdir "/nope" does not exist\ntime="2026-12-26T23:13:28Z" level=error msg="context canceled"\n`
+  const said = `Error: unable to start container ${id}: runc: runc create failed\ntime="2026-12-26T23:13:28Z" level=error msg="context canceled"\n`
   expect(startFailure({ engine: 'podman', image: 'app' }, said).message).toBe(
-    'podman could not start a container of docker.io/app: unable to start container 6f38b19ced60: workdir "/nope" does not exist',
+    'podman could not start a container of docker.io/app: unable to start container 6f38b19ced60: runc: runc create failed',
   )
 })
 

@@ -54,7 +54,12 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
       findFirewall(),
     ])
     const warnings = [...warningsOf(node, listening), ...takenNames(events, since)]
-    const cautions = host.hooks.all('cautions').flatMap((some) => some())
+    const { trouble } = host.containers.images
+    const engine =
+      trouble === undefined
+        ? []
+        : [`this machine gets no tasks with an image, because ${trouble.message}; ${trouble.hint}`]
+    const cautions = [...host.hooks.all('cautions').flatMap((some) => some()), ...engine]
     return { members, machine: own, firewall, warnings, cautions }
   }
 }

@@ -114,8 +114,9 @@ export function create(host: Host): Parts<typeof FILES_CALLS, KeeperFiles> {
 function placeOf({ node, identity }: Host, id: TaskId): TaskPlace {
   const offer = node.submitter.get(id) ? undefined : node.worker.sharedOf(id)?.task.record
   if (offer?.work === undefined) return node.submitter.find(id).task.record
-  const { idempotencyKey, work, submitter, leaseId, serial, starts, outcome } = offer
+  const { idempotencyKey, work, submitter, leaseId, serial, starts, outcome, resources } = offer
   return {
+    demand: { resources },
     ...{ taskId: id, idempotencyKey, work, submitter, state: outcome ? 'fallback' : 'running' },
     attempt: { peer: identity.peerId, nodeId: identity.nodeId, started: starts > 0, leaseId, serial },
   }

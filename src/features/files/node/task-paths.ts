@@ -27,6 +27,7 @@ export type TaskPlace = Pick<
 > & {
   readonly attempt?: Pick<Attempt, 'peer' | 'nodeId' | 'started' | 'leaseId' | 'serial'> | undefined
   readonly submitter?: PeerId
+  readonly demand?: TaskRecord['demand']
 }
 
 export type End = CopyRequestView['from'] & {
@@ -63,7 +64,11 @@ export function taskPaths({
       throw new CodedError('files.not_running', { taskId: name, state })
     const { peer, nodeId: node } = attempt
     const { files, cwd = '~' } = commandOf(work) ?? {}
-    if (/^(\/|~$|~\/)/.test(typed)) return { node, path: typed }
+    const isAbsolute = /^(\/|~$|~\/)/.test(typed)
+    // The worker would take the path for one of its own.
+    if (record.demand?.resources?.image !== undefined && (isAbsolute || files === undefined))
+      throw new CodedError('container.no_copy', { taskId: name, node })
+    if (isAbsolute) return { node, path: typed }
     // A slash at the end says that the copy belongs into that folder.
     const end = /(^|\/)\.{0,2}$/.test(typed) ? '/' : ''
     if (files === undefined) return { node, path: `${cwd}/${typed}` }

@@ -30,7 +30,9 @@ interface AbsolutePath {
   readonly keys: readonly string[]
 }
 
-export function firstAbsolutePath({ argv, cwd = '', env }: GivenSchedule): AbsolutePath | undefined {
+export function firstAbsolutePath({ argv, cwd = '', env, demand }: GivenSchedule): AbsolutePath | undefined {
+  // An image has the same paths on every machine.
+  if (demand?.resources?.image !== undefined) return undefined
   for (const [key, text] of Object.entries({ command: argv.join(' '), cwd })) {
     const what = absolutePathIn(text)
     if (what !== undefined) return { what, keys: [key] }
