@@ -44,7 +44,7 @@ const LONG = [
   // A thousand damaged stores, each opened.
   'test/store/two-bytes.test.ts',
   // Whole simulations: some seeds of each scenario, and runs that failed once. `npm test` has whole nodes in virtual time in test/node.
-  'test/simulations/{corpus,more-runs,runs}.test.ts',
+  'test/simulations/{corpus,more-runs,runs,wrong-clock}.test.ts',
   'test/node/group-faults.test.ts',
   'test/features/keepers/crash-points.test.ts',
   // Ten thousand cron patterns, against another implementation.

@@ -54,6 +54,7 @@ export async function runSeed({ scenario, seed, replay, observers = [] }: SeedIn
     {
       driftRatio: plan.config.driftRatio,
       driftBounded: !plan.clocksAreUnbounded,
+      overlaps: plan.overlaps,
       // The operations of a copied machine are not observed.
       historiesComplete: plan.journalsGoBack !== true,
       journalsGoBack: plan.journalsGoBack === true,

@@ -11,6 +11,7 @@ import { AppliedLeases } from './applied-leases.ts'
 import { AttachedSpan } from './attached-span.ts'
 import { BoundAttempts } from './bound-attempts.ts'
 import { BoundStays } from './bound-stays.ts'
+import { BoundedOverlap, type OverlapLimits } from './bounded-overlap.ts'
 import type { Checker, Sink } from './checker.ts'
 import { Clocks } from './clocks.ts'
 import { Commitments } from './commitments.ts'
@@ -50,6 +51,8 @@ export interface SuiteOptions {
   readonly driftRatio: number
   /** Whether clock rates keep that bound. If not, only fencing protects, and timing is not checked. */
   readonly driftBounded: boolean
+  /** What is left of P1 if they do not. */
+  readonly overlaps?: OverlapLimits | undefined
   /** Whether every lease operation of every client is observed. If not, histories are not judged. */
   readonly historiesComplete: boolean
   /** Whether submitters are restored from older copies. They then forget results, output and promises to their users. */
@@ -109,6 +112,7 @@ export class CheckerSuite implements Observer {
             new NoEarlyExpiry(sink, { leases, clocks, takeovers }, options.driftRatio),
           ]
         : []),
+      ...(options.overlaps === undefined ? [] : [new BoundedOverlap(sink, options.overlaps)]),
       ...(options.historiesComplete ? [new Linearizability(sink, leases)] : []),
     ]
   }

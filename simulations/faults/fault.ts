@@ -17,8 +17,8 @@ const fault = z.discriminatedUnion('kind', [
   /** `process`: SIGKILL, and the kernel closes the connections. `power`: the connections are not closed. */
   z.object({ kind: z.literal('crash'), machine, how: z.enum(['process', 'power']), forMs: ms }),
   z.object({ kind: z.literal('stop'), machine, forMs: ms }),
-  /** The machine is suspended. */
-  z.object({ kind: z.literal('sleep'), machine, forMs: ms }),
+  /** The machine is suspended. `stopsClock`: it is a virtual machine, whose clocks omit the sleep of its host. */
+  z.object({ kind: z.literal('sleep'), machine, forMs: ms, stopsClock: z.boolean().optional() }),
   /** The node's process stands still, but its guardian runs on. */
   z.object({ kind: z.literal('stall'), machine, forMs: ms }),
   /** The process repeatedly stands still for `stallMs`, with pauses of the same length. */

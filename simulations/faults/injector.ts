@@ -157,6 +157,7 @@ export class FaultInjector {
         return this.startLater(machine, fault.forMs)
       case 'sleep':
         machine.suspend()
+        if (fault.stopsClock === true) machine.clock.stopWhileAsleep()
         return this.during(fault.forMs, () => machine.wake())
       case 'stall':
         machine.process?.stall(fault.forMs)

@@ -15,6 +15,7 @@ import { partitions } from './partitions.ts'
 import type { Scenario } from './scenario.ts'
 import { schedules } from './schedules.ts'
 import { tasks } from './tasks.ts'
+import { wrongClock } from './wrong-clock.ts'
 
 export type { Plan, Scenario } from './scenario.ts'
 
@@ -33,6 +34,7 @@ export const SCENARIOS: readonly Scenario[] = [
   legacy,
   schedules,
   keepers,
+  wrongClock,
 ]
 
 export const isScenario = (name: string): boolean => SCENARIOS.some((scenario) => scenario.name === name)

@@ -35,6 +35,7 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     bindsTasks: true,
     hasPrivateTasks: false,
     driftRatio: DRIFT_RATIO,
+    leaseClock: 'auto',
     stopGraceMs: 300,
     voterPolicy: 'auto',
     witness: false,

@@ -5,6 +5,7 @@
 import type { Random } from '../../src/base/index.ts'
 import type { NodeConfig } from '../../src/node/config/index.ts'
 import type { RaftOptions } from '../../src/raft/index.ts'
+import type { OverlapLimits } from '../checkers/bounded-overlap.ts'
 import type { TimedFault } from '../faults/fault.ts'
 import type { LeaseWorkload } from '../workload/lease-client.ts'
 import type { LegacyWorkload } from '../workload/legacy-request.ts'
@@ -29,6 +30,8 @@ export interface Plan {
   readonly clockRateSpread: number
   /** Clock rates exceed the drift bound, so only fencing (P2) is checked. */
   readonly clocksAreUnbounded: boolean
+  /** With such clocks, P1 is still checked within these limits. */
+  readonly overlaps?: OverlapLimits
   readonly leases: LeaseWorkload | undefined
   readonly tasks: TaskWorkload | undefined
   readonly legacy: LegacyWorkload | undefined

@@ -1,6 +1,6 @@
 /**
  * The clocks of one machine. Its boot clock runs slightly too fast or too slow, also while the machine is suspended or
- * dead. Its wall clock can jump. Its timers stand still during a suspend, as on Linux.
+ * dead. That of a virtual machine can stop during a suspend instead. Its wall clock can jump. Its timers stand still during a suspend, as on Linux.
  */
 import { type BootMs, bootMs, type Clock, type UnixMs, unixMs } from '../../src/base/index.ts'
 import type { EventQueue } from './event-queue.ts'
@@ -16,6 +16,7 @@ export class HardwareClock implements Clock {
   private wallOffsetMs = 0
   private asleepSinceMs: number | undefined
   private sleptMs = 0
+  private isStopped = false
   private readonly onWake: (() => void)[] = []
 
   /** @param rate ms of this clock per ms of real time. @param startMs value of the boot clock when the world begins. */
@@ -30,7 +31,8 @@ export class HardwareClock implements Clock {
   }
 
   now(): BootMs {
-    return bootMs(this.bootAtSince + (this.queue.nowMs - this.sinceMs) * this.ratePerMs)
+    const passedMs = this.isStopped ? 0 : this.queue.nowMs - this.sinceMs
+    return bootMs(this.bootAtSince + passedMs * this.ratePerMs)
   }
 
   wall(): UnixMs {
@@ -61,8 +63,17 @@ export class HardwareClock implements Clock {
     this.asleepSinceMs ??= this.queue.nowMs
   }
 
+  /** Both clocks stand still until the machine wakes. */
+  stopWhileAsleep(): void {
+    if (!this.isAsleep) return
+    this.setRate(this.ratePerMs)
+    this.isStopped = true
+  }
+
   wake(): void {
     if (this.asleepSinceMs === undefined) return
+    if (this.isStopped) this.setRate(this.ratePerMs)
+    this.isStopped = false
     this.sleptMs += this.queue.nowMs - this.asleepSinceMs
     this.asleepSinceMs = undefined
     for (const work of this.onWake.splice(0)) work()

@@ -4,12 +4,14 @@
  *
  * Leases need a clock that never goes back and also counts the time during which a machine is suspended. Otherwise a laptop that was
  * suspended longer than its lease would wake up and believe that it still holds it. On Linux, the fine monotonic clock (`hrtime`) stops during a
- * suspend. `os.uptime()` counts this time (`CLOCK_BOOTTIME` on Linux, wall clock minus boot time on macOS), but only in steps of 10 ms.
+ * suspend. `os.uptime()` counts this time (`CLOCK_BOOTTIME`), but only in steps of 10 ms.
  * `SystemClock` uses the fine clock, and adds the difference when the two have moved apart by more than the coarse step.
  *
  * Reading the uptime opens a file, which is too slow for every call. A suspend also moves the wall clock ahead, and that clock costs
  * nothing to read. So the uptime is read only after a jump of the wall clock, and otherwise every 50 ms, in case the wall clock was set back
  * at the same moment.
+ *
+ * On macOS the fine clock itself counts a suspend (`mach_continuous_time`), and the uptime has whole seconds, so it is not used.
  *
  * All processes of one machine agree within one coarse step, so the guardian can be given absolute deadlines.
  */
@@ -30,9 +32,11 @@ export interface ClockSource {
   wallMs(): number
 }
 
+const fineMs = (): number => Number(process.hrtime.bigint()) / 1e6
+
 const SYSTEM: ClockSource = {
-  monotonicMs: () => Number(process.hrtime.bigint()) / 1e6,
-  uptimeMs: () => uptime() * 1000,
+  monotonicMs: fineMs,
+  uptimeMs: process.platform === 'darwin' ? fineMs : () => uptime() * 1000,
   wallMs: () => Date.now(),
 }
 

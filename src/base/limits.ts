@@ -179,6 +179,8 @@ export const LIMITS = {
   // node configuration
   /** The clock rates of healthy machines differ by less than 0.1 %. With a bound above a tenth, a lease would leave no time for ending its task. */
   driftRatioMax: 0.1,
+  /** Time for which a boot clock counts as unreliable after it has disagreed with the others. It outlasts the time between two nights. */
+  clockFaultKeptMs: 48 * 3_600_000,
 
   // membership
   /** The record in which a node describes itself has about 2 KiB with 16 addresses and all fields. The node refuses to publish a larger one, with `limit.exceeded`. */

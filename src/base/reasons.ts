@@ -127,6 +127,10 @@ export const REASONS = {
     'the node has neither podman nor Docker that it may use',
     'type `sudo apt install podman` on that node, or add its account to the group `docker`; its setting `containers.engine` must not be `off`',
   ),
+  clock_unreliable: reason(
+    'the clock of the node is unreliable, so the node gets no task that could move to another machine',
+    'name the node with `--on`, and leave out `--fallback local`',
+  ),
   engine_down: reason(
     'the container engine of the node does not answer',
     'start it; `populi doctor` on that node shows what it has said',

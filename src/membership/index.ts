@@ -3,6 +3,8 @@
  * peers, connections, roster changes and time go in; messages, wanted connections and changes of the member table come
  * out. Read `member.ts` first, then `suspicions.ts`.
  */
+
+export { ClockCheck, type ClockSample } from './clock-check.ts'
 export type {
   LinkFault,
   MemberChanged,
@@ -16,7 +18,7 @@ export { type Expulsion, judgeExpulsions } from './expulsions.ts'
 export { decodeGossip, encodeGossip, type GossipMessage } from './gossip.ts'
 export { lifeOf } from './incarnation.ts'
 export { Membership } from './membership.ts'
-export { knowsFeature, type NodeRecord, nodeRecordSchema } from './node-record.ts'
+export { hasUnreliableClock, knowsFeature, type NodeRecord, nodeRecordSchema } from './node-record.ts'
 export { MEMBERSHIP_PRESETS, type MembershipOptions, membershipTimings } from './options.ts'
 export {
   encodeStatement,

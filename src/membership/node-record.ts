@@ -188,6 +188,8 @@ export const nodeRecordSchema = z
     remote_off: flag,
     /** The setting `lease.bind` is off, so the owner runs tasks of other nodes only under a lease. */
     needs_leases: flag,
+    /** Why leases cannot rely on the owner's boot clock: `wsl`, `unreliable` by its setting, or it was seen `behind` or `ahead`. */
+    unreliable_clock: text,
     /** The machine sleeps and travels, so its absence is no news. */
     laptop: flag,
     /** The owner has rules. `hear` lists the types of events that they need, each with the time in ms that a task must have run. */
@@ -272,3 +274,6 @@ export type NodeRecord = Readonly<z.output<typeof nodeRecordSchema>>
 /** Whether the node that the record describes knows `feature`. A node without a record counts as one that does not. */
 export const knowsFeature = (record: NodeRecord | undefined, feature: ProtocolFeature): boolean =>
   record?.features?.includes(feature) === true
+
+export const hasUnreliableClock = (record: NodeRecord | undefined): boolean =>
+  typeof record?.unreliable_clock === 'string'

@@ -53,3 +53,4 @@ export {
 } from './linux/sockets.ts'
 export { cpuMsOf, cpuTicks, memoryKibOf } from './linux/usage.ts'
 export { openWaitingInput, type WaitingInput } from './linux/waiting-input.ts'
+export { isWsl, wslConfigFiles } from './linux/wsl.ts'

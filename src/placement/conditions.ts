@@ -70,6 +70,7 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
   work_type_gated: '`placement.openGates` must be switched on here',
   work_type_by_name_only: `the task must be submitted with \`--on ${node}\``,
   work_type_out_of_scope: `the task must have another work type, or ${node} must be in the same local network`,
+  clock_unreliable: `the task must be submitted with \`--on ${node}\` and without \`--fallback local\`, because leases cannot rely on the clock of ${node}`,
   worker_suspect: `${node} must answer again`,
   worker_not_alive: `${node} must come back`,
   worker_not_connected: `${node} must be connected to this node`,

@@ -38,12 +38,18 @@ export function objections(
       found.push('terminals_missing')
     if (task.hasFiles && candidate.machine !== undefined && !candidate.takesFiles) found.push('files_missing')
     if (task.hasSecrets === true) objectToSecrets(found, candidate, isNamed)
+    if (candidate.hasUnreliableClock === true && mayLeave(task, candidate, policy))
+      found.push('clock_unreliable')
   }
   if (task.filesBytes > (candidate.filesRoomBytes ?? task.filesBytes)) found.push('room_missing')
   if (candidate.machine === undefined) found.push('worker_unknown')
   else objectToMachine(found, task, candidate, candidate.machine)
   return found
 }
+
+const mayLeave = ({ moves }: PlacementTask, candidate: Candidate, policy: PlacementPolicy): boolean =>
+  policy.onlyMachine !== candidate.peer &&
+  (moves === 'always' || (moves === 'unless-bound' && candidate.needsLeases === true))
 
 function objectToSecrets(found: Reason[], candidate: Candidate, isNamed: boolean): void {
   if (candidate.machine !== undefined && candidate.takesSecrets !== true) found.push('secrets_missing')

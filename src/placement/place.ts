@@ -26,7 +26,7 @@ export function choose(
   given: PlacementPolicy,
 ): Choice {
   if (task.group !== undefined) return chooseGroup(task, candidates, given)
-  const policy = sparingHome(task, candidates, given)
+  const policy = policyFor(task, candidates, given)
   let best: Ranked | undefined
   let nearest: Obstructed | undefined
   let selves = 0
@@ -59,7 +59,7 @@ export function place(
   candidates: readonly Candidate[],
   given: PlacementPolicy,
 ): PlacementPlan {
-  const policy = sparingHome(task, candidates, given)
+  const policy = policyFor(task, candidates, given)
   const choice = choose(task, candidates, policy)
   const chosen = choice.surface === 'none' ? undefined : candidates.find(({ peer }) => peer === choice.peer)
   // A node that fits a group stays eligible while another one is missing.
@@ -82,8 +82,24 @@ export function mayRunOn(
   given: PlacementPolicy,
   isAsked: (peer: PeerId) => boolean,
 ): boolean {
-  const policy = sparingHome(task, candidates, given)
+  const policy = policyFor(task, candidates, given)
   return candidates.some((one) => isAsked(one.peer) && objections(task, one, policy).every(canPass))
+}
+
+/** Adds what depends on all candidates to the policy. */
+function policyFor(
+  task: PlacementTask,
+  candidates: readonly Candidate[],
+  given: PlacementPolicy,
+): PlacementPolicy {
+  const policy = sparingHome(task, candidates, given)
+  const isFree = task.on === undefined && task.group === undefined
+  if (!isFree || !candidates.some((one) => one.hasUnreliableClock)) return policy
+  const [only, second] = candidates.filter(
+    (one) =>
+      one.machine !== undefined && objections(task, one, { ...policy, onlyMachine: one.peer }).every(canPass),
+  )
+  return only === undefined || second !== undefined ? policy : { ...policy, onlyMachine: only.peer }
 }
 
 function verdictOn(

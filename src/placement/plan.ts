@@ -25,6 +25,8 @@ export interface PlacementTask {
   readonly isForNow: boolean
   /** A rollout is under way, and its stage does not include the task. */
   readonly isOutsideCanary?: boolean
+  /** The task may begin elsewhere when its machine is lost. `unless-bound`: its submitter can promise that it will not. */
+  readonly moves?: 'always' | 'unless-bound' | undefined
   readonly hasSecrets?: boolean
   /** A folder goes along with the command. */
   readonly hasFiles: boolean
@@ -110,6 +112,10 @@ export interface Candidate {
   readonly hasTerminals: boolean
   /** Whether the node can be one of several machines of a task. */
   readonly joinsGroups?: boolean
+  /** Its leases may last longer than the others believe. */
+  readonly hasUnreliableClock?: boolean
+  /** Its setting `lease.bind` is off. */
+  readonly needsLeases?: boolean
   readonly knowsImages?: boolean
   readonly takesSecrets?: boolean
   /** Whether the node takes files along with commands. */
@@ -136,6 +142,8 @@ export interface PlacementPolicy {
   readonly author?: PeerId
   /** This node takes the task only if it lends itself (`filling.ts`). */
   readonly sparesHome?: boolean
+  /** No other machine could run the task, so it cannot move away from this one. */
+  readonly onlyMachine?: PeerId
   /** The setting `remote.execute` of this node. */
   readonly remoteExecuteEnabled: boolean
   /** The setting `remote.leaseGating` of this node. Without it, no task may run on another node. */

@@ -10,6 +10,7 @@ export const BIND_CAUSES = {
   named_node: 'it names that machine',
   attached: 'the lease of its submitter is enough for an attached task',
   own_machine: 'it runs on the machine where it was submitted',
+  unreliable_clock: 'leases cannot rely on the clock of that machine',
   no_other_node: 'no other machine could run it',
   no_leader: 'the lease authority had no leader',
   voters_sleep: 'the majority of the voters needs a machine that sleeps',
@@ -30,6 +31,7 @@ interface VoterFacts {
 /** What the submitter knows of the mesh. */
 interface BindFacts {
   readonly isAtHome: boolean
+  readonly hasUnreliableClock?: boolean
   readonly hasLeader: boolean
   /** Empty for a node that does not follow the log. */
   readonly voters: readonly VoterFacts[]
@@ -43,8 +45,10 @@ export function bindCauseOf(
     on,
     attached,
   }: { readonly fallback: string; readonly on?: string | undefined; readonly attached: boolean },
-  { isAtHome, hasLeader, voters, hasOtherNode }: BindFacts,
+  { isAtHome, hasUnreliableClock, hasLeader, voters, hasOtherNode }: BindFacts,
 ): BindCause | undefined {
+  // This cause comes first, because it is the only one that keeps an attached task from moving.
+  if (hasUnreliableClock && on === undefined && !isAtHome) return 'unreliable_clock'
   if (fallback === 'wait') return 'fallback_wait'
   if (on !== undefined) return 'named_node'
   if (attached) return 'attached'

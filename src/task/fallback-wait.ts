@@ -10,7 +10,8 @@
  */
 import type { Reason } from '../base/index.ts'
 import { mayBeginAgain, returnsToItsMachine, wasRestarted } from './beginning-again.ts'
-import type { Binding } from './binding.ts'
+import { BIND_CAUSES, type Binding } from './binding.ts'
+import { mayRunText } from './earlier-attempts.ts'
 import type { GrantedLease } from './lease-start.ts'
 import { type Home, isPlacedAnew, type NewestAttempt } from './newest-attempt.ts'
 import type { RecordKeeper, Why } from './record-keeper.ts'
@@ -138,7 +139,7 @@ export class FallbackWait {
       this.book.cancelled(`${error ?? 'its worker did not answer'}; nothing of it can run any more`)
       return true
     }
-    if (this.book.endsAtDeadline()) return true
+    if (this.book.endsAtDeadline() || this.failsWithoutProof()) return true
     const mayMove = fallback === 'local' || (fallback === 'wait' && on === undefined)
     const mayGoOn = (mayMove || returnsToItsMachine(record)) && mayBeginAgain(record)
     const { peer, nodeId, bound, outcome, isReportedLate } = this.attempt.current
@@ -154,6 +155,17 @@ export class FallbackWait {
       this.book.update({ refusedBy: isBack ? refusedBy : [...refusedBy, peer], returnsTo })
       this.placeAnew()
     }
+    return true
+  }
+
+  /** The end of an attached task's span proves nothing about a worker whose clock may have stood still meanwhile. */
+  private failsWithoutProof(): boolean {
+    const { attached, reason, error } = this.book.record
+    const { bound, outcome, isUnbegun, nodeId } = this.attempt.current
+    if (!attached || bound !== 'unreliable_clock' || outcome !== undefined || isUnbegun === true) return false
+    const why = `it does not begin again, because ${BIND_CAUSES[bound]}`
+    this.book.update({ isAbandoned: true })
+    this.book.finish('failed', { reason, error: `${error}; ${why}; ${mayRunText(nodeId)}` })
     return true
   }
 

@@ -144,6 +144,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'copy_at',
   'laptop',
   'needs_leases',
+  'unreliable_clock',
   'rules',
   'models_version',
   'wake_cards',

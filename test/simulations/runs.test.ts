@@ -9,8 +9,8 @@ import { commandFor } from '../../simulations/runner/failure.ts'
 import { SCENARIOS, scenarioNamed } from '../../simulations/scenarios/index.ts'
 import { Random } from '../../src/base/index.ts'
 
-// A day of the laptop scenario takes minutes. `corpus.test.ts` runs an hour of it.
-const SHORT = SCENARIOS.filter(({ name }) => name !== 'laptop')
+// A day of the laptop scenario takes minutes. `corpus.test.ts` runs an hour of it. `wrong-clock.test.ts` has the other long one.
+const SHORT = SCENARIOS.filter(({ name }) => name !== 'laptop' && name !== 'wrong-clock')
 const firstRuns = new Map<string, SeedResult>()
 
 it.each(SHORT)('scenario $name, seed 1', async (scenario) => {

@@ -26,6 +26,12 @@ export const PROBLEM_ERRORS = {
     1,
     'if it is no work of yours, end it; to let tasks run beside every program with this name, add "{program}" to `gpu.ignorePrograms` in populi.toml on {node} and restart the node there',
   ),
+  'problem.clock_unreliable': entry(
+    'the boot clock of {node} {fault} compared with the other machines, so {node} gets only tasks that do not move when it is lost',
+    503,
+    1,
+    'if {node} is a virtual machine, write `clock = "unreliable"` below [lease] in its populi.toml, so that this holds from each start; then restart the node there',
+  ),
   'problem.schedule_failing': entry(
     'the schedule {name} {result}',
     503,

@@ -118,8 +118,14 @@ function updateOf({ update }: NodeView): string | undefined {
   return update.isNeeded ? `needed: the mesh uses ${names}` : `would allow ${names}`
 }
 
-function clockOf({ clockAheadMs }: NodeView): string | undefined {
-  return clockAheadMs === undefined ? undefined : clockText(clockAheadMs)
+function clockOf({ clockAheadMs, unreliableClock }: NodeView): string | undefined {
+  const notes = [
+    ...(clockAheadMs === undefined ? [] : [clockText(clockAheadMs)]),
+    ...(unreliableClock === undefined
+      ? []
+      : [unreliableClock === 'wsl' ? 'unreliable (WSL2)' : 'unreliable']),
+  ]
+  return notes.length === 0 ? undefined : notes.join(', ')
 }
 
 const TASKS_WIDTH = 24

@@ -34,7 +34,7 @@ interface AutopilotDriverInit extends Pick<LeaderPlaceInit, 'rpc' | 'member'> {
   readonly isConnected: (peer: PeerId) => boolean
   readonly wishOf: (peer: PeerId) => VoterWish
   readonly kindOf: (peer: PeerId) => MachineKind
-  /** An admin order keeps new work from this node, or its clock is too wrong for schedules, so it should not lead if another one can. */
+  /** An admin order keeps new work from this node, or its clock is too wrong for schedules or leases, so it should not lead if another one can. */
   readonly isBarred: (peer: PeerId) => boolean
   /** Only admins that are not expelled have a place in the configuration. */
   readonly mayFollow: (peer: PeerId) => boolean

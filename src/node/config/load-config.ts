@@ -1,8 +1,9 @@
 /** The configuration of one node, checked as a whole before anything starts. */
 
 import { join } from 'node:path'
-import { CodedError } from '../../base/index.ts'
+import { CodedError, LIMITS } from '../../base/index.ts'
 import type { Setting, Settings, SettingsOwner, ValuesOf } from '../../base/values/index.ts'
+import { isWsl } from '../../os/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
 import { type Layers, readSetting, sourceOf } from './read-setting.ts'
@@ -36,6 +37,8 @@ export interface NodeConfig {
   readonly bindsTasks: boolean
   /** The bound ρ on the drift between two clocks. */
   readonly driftRatio: number
+  /** `wsl`: unreliable, because the setting is `auto` under WSL2. */
+  readonly leaseClock: 'auto' | 'reliable' | 'unreliable' | 'wsl'
   /** Between TERM and KILL. */
   readonly stopGraceMs: number
   /** The autopilot's policy for this node; for a witness `always`. */
@@ -154,13 +157,23 @@ export function loadConfig(init: {
     ...partInFleet(flags, layers, witness),
     remote: readRemoteUse(flags, layers, witness),
     ...read('hasPrivateTasks'),
-    ...read('bindsTasks', 'driftRatio', 'meshEnabled', 'keepsAwake', 'gatesOpen', 'hasGroups', 'isScored'),
+    ...clockOfLeases(flags, layers),
+    ...read('bindsTasks', 'meshEnabled', 'keepsAwake', 'gatesOpen', 'hasGroups', 'isScored'),
     ...read('nvmlLibrary', 'gpuLookEveryMs', 'gpuDesktopMib', 'gpuIgnorePrograms', 'gpuYieldAfterMs'),
     ...read('gpuQuarantineMs', 'advertiseGpu', 'advertiseVulkan', 'advertiseWebgpu', 'advertiseNpu'),
     ...read('labels', 'provider', 'deviceClass', 'paths', 'commandsEnv', 'commandsCwd', 'logLevel'),
     ...read('commandsCores', 'commandsMemoryMib', 'commandsNice', 'containerEngine'),
     facade: facadeConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
   }
+}
+
+/** The timing argument of leases needs a bound only for a machine's own clock, so one machine can widen it alone. */
+function clockOfLeases(flags: ConfigFlags, layers: Layers): Pick<NodeConfig, 'leaseClock' | 'driftRatio'> {
+  const given = readSetting(SETTINGS.leaseClock, flags.leaseClock, layers)
+  const leaseClock = given === 'auto' && isWsl() ? 'wsl' : given
+  const isUnreliable = leaseClock === 'wsl' || leaseClock === 'unreliable'
+  const drift = { ...SETTINGS.driftRatio, ...(isUnreliable && { default: LIMITS.driftRatioMax }) }
+  return { leaseClock, driftRatio: readSetting(drift, flags.driftRatio, layers) }
 }
 
 /** The fleet role replaces only defaults, so a setting that was given wins. */

@@ -136,7 +136,16 @@ export const SETTINGS = {
     flag: 'lease-drift-ratio',
     kind: decimalKind(0.000_1, LIMITS.driftRatioMax),
     default: 0.01,
-    doc: 'Largest difference in speed between the clocks of any two nodes. As long as the real difference is smaller, no task runs on two nodes at the same time.',
+    defaultText: '0.01, or 0.1 under WSL2 and with `lease.clock` = `unreliable`',
+    doc: 'Largest part by which the clock of this machine runs too fast or too slow. As long as the real error is smaller on all nodes, no task runs on two nodes at the same time.',
+  }),
+  leaseClock: setting<'auto' | 'reliable' | 'unreliable'>({
+    key: 'lease.clock',
+    env: ['POPULI_LEASE_CLOCK'],
+    flag: 'lease-clock',
+    kind: choiceKind(['auto', 'reliable', 'unreliable']),
+    default: 'auto',
+    doc: 'Whether leases can rely on the boot clock of this machine. A machine with an [unreliable clock](../concepts/leases.md#unreliable-clocks) gets only tasks that do not move when it is lost. With `auto`, the clock counts as unreliable under WSL2, and after it has disagreed with those of other machines. Set `unreliable` in a virtual machine that is paused at times.',
   }),
   stopGraceMs: setting<number | undefined>({
     key: 'lease.stopGraceMs',

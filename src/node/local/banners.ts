@@ -44,6 +44,7 @@ export function bannersOf(facts: MeshFacts): readonly BannerView[] {
           ? []
           : [banner('order_unconfirmed', { node: machine.nodeId, subject: undefined })]),
         ...clockBanners(machine),
+        ...bootClockBanners(machine),
       ]),
   ]
 }
@@ -119,6 +120,13 @@ function clockBanners({ nodeId: node, clockAheadMs = 0 }: MeshMachineView): read
   if (seconds === 0) return []
   const clocks = `${node} is ${durationText(seconds * 1000)} ${clockAheadMs > 0 ? 'ahead' : 'behind'}`
   return [problemOf(new CodedError('clock.apart', { clocks }))]
+}
+
+/** A clock that is unreliable by its setting, or under WSL2, is no news. */
+function bootClockBanners({ nodeId: node, unreliableClock }: MeshMachineView): readonly BannerView[] {
+  if (unreliableClock !== 'behind' && unreliableClock !== 'ahead') return []
+  const fault = unreliableClock === 'behind' ? 'has stood still or runs slowly' : 'runs fast'
+  return [{ ...problemOf(new CodedError('problem.clock_unreliable', { node, fault })), node }]
 }
 
 /** The sentence of an error names the machines that it is about. */

@@ -409,6 +409,8 @@ export class LocalControl implements CoreHandlers {
       this.init.node.queue.explain({
         ...about,
         ...groupFields(request),
+        fallback: request.fallback ?? 'local',
+        mayBind: request.mayBind,
         array: request.array && batchFields(request).array,
       }).plan,
       undefined,

@@ -168,6 +168,7 @@ export function nodeView(
       sinceUnixMs: unixMs(since),
     })),
     ...(clockAheadMs === 0 ? {} : { clockAheadMs }),
+    ...(typeof record?.unreliable_clock === 'string' && { unreliableClock: record.unreliable_clock }),
   }
 }
 

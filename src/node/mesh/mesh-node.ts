@@ -24,7 +24,13 @@ import {
   type UnixMs,
 } from '../../base/index.ts'
 import type { Leftover } from '../../exec/index.ts'
-import { isFrozen, membershipTimings, type NodeRecord, obstacleOf } from '../../membership/index.ts'
+import {
+  hasUnreliableClock,
+  isFrozen,
+  membershipTimings,
+  type NodeRecord,
+  obstacleOf,
+} from '../../membership/index.ts'
 import {
   RAFT_DEFAULTS,
   RaftCore,
@@ -58,6 +64,7 @@ import { MembershipDriver } from '../members/membership-driver.ts'
 import type { OrderKeys } from '../members/order-judge.ts'
 import { ownOrderFields } from '../members/order-views.ts'
 import type { OrdersDriver } from '../members/orders-driver.ts'
+import { OwnClock } from '../members/own-clock.ts'
 import type { RosterBook } from '../members/roster-book.ts'
 import { RosterExchange } from '../members/roster-exchange.ts'
 import type { TraitBook } from '../members/trait-book.ts'
@@ -187,6 +194,7 @@ export class MeshNode {
   private readonly wishes: LinkWishes
   private readonly link: TaskLink
   private readonly clocks: WorkerClocks
+  private readonly ownClock: OwnClock
   private cancelAutopilot: StopTimer | undefined
   private stopping = false
 
@@ -203,7 +211,8 @@ export class MeshNode {
     this.rpc.audit = (change) => init.audit?.record(change)
     this.streams = new StreamRouter(init.streams ?? NO_STREAMS, rights)
     this.clocks = new WorkerClocks({ ...init, rpc: this.rpc })
-    this.wallClocks = new WallClocks({ ...init, rpc: this.rpc })
+    this.ownClock = new OwnClock(init, this)
+    this.wallClocks = new WallClocks({ ...init, rpc: this.rpc, onSample: this.ownClock.take })
     this.absences = new Absences({ ...init, self: init.identity.nodeId })
     this.core = createRaftCore(init)
     this.features = new FeatureGate(init, this)
@@ -242,10 +251,7 @@ export class MeshNode {
     const serves = (peer: PeerId): boolean => peer === transport.self || init.config.remote.lends
     this.reservations = new Reservations({ ...init, rpc: this.rpc, serves })
     this.worker = this.createWorker()
-    const onGpusWanted = (peer: PeerId, uuids: readonly string[]): void => {
-      for (const tell of this.hooks.all('onGpusWanted')) tell(peer, uuids)
-    }
-    this.queue = new PlacementQueue({ ...init, onGpusWanted }, this)
+    this.queue = this.createQueue()
     this.binder = new Binder({ ...init, clocks: this.clocks }, this)
     this.rollCall = this.createRollCall()
     this.submitter = this.createSubmitter()
@@ -447,6 +453,13 @@ export class MeshNode {
     })
   }
 
+  private createQueue(): PlacementQueue {
+    const onGpusWanted = (peer: PeerId, uuids: readonly string[]): void => {
+      for (const tell of this.hooks.all('onGpusWanted')) tell(peer, uuids)
+    }
+    return new PlacementQueue({ ...this.init, onGpusWanted }, this)
+  }
+
   private createRollCall(): RollCall {
     return new RollCall({
       ...this.init,
@@ -479,7 +492,7 @@ export class MeshNode {
       leaseTtlMs: config.leaseTtlMs,
       taskIds: this.init.taskIds,
       random: random.fork(),
-      spanMs: (ttlMs) => expirySpanMs(ttlMs, config.driftRatio),
+      spanMs: (ttlMs) => expirySpanMs(ttlMs, this.ownClock.driftRatio),
       rights: this.rights,
       sharesTasks: !config.hasPrivateTasks,
       onForgotten: (records) => {
@@ -524,6 +537,7 @@ export class MeshNode {
         ...this.reservations.recordFields(this.worker.running),
         ...ownOrderFields(this.orders.standing(transport.self)),
         ...Object.assign({}, ...this.hooks.all('recordFields').map((fields) => fields())),
+        ...this.ownClock.recordFields(),
         rejoining: this.disks.reason,
         copy_at: this.disks.copyAddress,
         ...(!config.bindsTasks && { needs_leases: true }),
@@ -585,6 +599,7 @@ function createAutopilot(
       ),
     isBarred: (peer) =>
       obstacleOf(node.orders.standing(peer)) !== undefined ||
+      hasUnreliableClock(node.membership.member(peer)?.record) ||
       node.hooks.all('isUnfitToLead').some((isUnfit) => isUnfit(peer)),
     mayFollow: (peer) => book.isAdmin(peer) && !node.orders.isOut(peer),
     duties: () => {

@@ -4,16 +4,19 @@
  * here before it is compared with this machine's clock. A machine whose clock is wrong can be named.
  *
  * Each peer is asked for its clock at every new connection and every few minutes. The clock of a peer that was never
- * asked, or does not answer, counts as right.
+ * asked, or does not answer, counts as right. The same answers show whether the boot clock of this machine is right.
  */
 
 import { type Clock, CodedError, type PeerId, type UnixMs, unixMs } from '../../base/index.ts'
+import type { ClockSample } from '../../membership/index.ts'
 import type { Scheduler, StopTimer, Transport } from '../transport/ports.ts'
 import type { Rpc } from './rpc.ts'
 import { READ_CLOCK } from './worker-clocks.ts'
 
 /** A clock that was changed is noticed within this time. */
 const ASK_EVERY_MS = 5 * 60_000
+/** A wrong rate shows at the second answer, so that one comes early. */
+const ASK_AGAIN_MS = 60_000
 const TIMEOUT_MS = 10_000
 /** Unsynchronised clocks drift by seconds, and an answer takes time, so a smaller difference counts as none. */
 const APART_MS_MIN = 2000
@@ -23,6 +26,7 @@ interface WallClocksInit {
   readonly transport: Pick<Transport, 'onPeer' | 'connectedPeers' | 'self'>
   readonly clock: Clock
   readonly scheduler: Scheduler
+  readonly onSample: (peer: PeerId, sample: ClockSample) => void
 }
 
 export class WallClocks {
@@ -43,8 +47,12 @@ export class WallClocks {
 
   start(): void {
     const { scheduler, transport } = this.init
-    this.cancelAsking = scheduler.every(ASK_EVERY_MS, () => {
+    const askAll = (): void => {
       for (const peer of transport.connectedPeers()) void this.ask(peer)
+    }
+    this.cancelAsking = scheduler.after(ASK_AGAIN_MS, () => {
+      this.cancelAsking = scheduler.every(ASK_EVERY_MS, askAll)
+      askAll()
     })
   }
 
@@ -71,11 +79,13 @@ export class WallClocks {
   }
 
   private async ask(peer: PeerId): Promise<void> {
-    const { rpc, clock } = this.init
+    const { rpc, clock, onSample } = this.init
     const sentAt = clock.now()
     try {
-      const { wallMs } = await rpc.request(peer, READ_CLOCK, undefined, TIMEOUT_MS)
-      if (wallMs !== undefined) this.offsets.set(peer, wallMs - (sentAt + clock.now()) / 2)
+      const { life, clockMs, wallMs } = await rpc.request(peer, READ_CLOCK, undefined, TIMEOUT_MS)
+      const answeredAt = clock.now()
+      if (wallMs !== undefined) this.offsets.set(peer, wallMs - (sentAt + answeredAt) / 2)
+      onSample(peer, { life, clockMs, wallMs, sentAt, answeredAt, ownWallMs: clock.wall() })
     } catch (thrown) {
       // The peer is gone again, or runs an older version. It is asked again later.
       if (!(thrown instanceof CodedError)) throw thrown

@@ -4,6 +4,7 @@
  */
 
 import type { PeerId } from '../../base/index.ts'
+import { hasUnreliableClock } from '../../membership/index.ts'
 import type { RaftCore } from '../../raft/index.ts'
 import { type Binding, bindCauseOf, isPlacedAnew, type TaskRecord } from '../../task/index.ts'
 import type { AuthorityDriver } from '../authority/authority-driver.ts'
@@ -72,7 +73,8 @@ export class Binder {
     })
     const isAtHome = worker === this.init.transport.self
     const hasOtherNode = (): boolean => this.hasOtherNode(record, worker)
-    return { cause: bindCauseOf(record, { isAtHome, hasLeader, voters, hasOtherNode }) }
+    const clock = { hasUnreliableClock: hasUnreliableClock(membership.member(worker)?.record) }
+    return { cause: bindCauseOf(record, { ...clock, isAtHome, hasLeader, voters, hasOtherNode }) }
   }
 
   canBind({ mayBind }: Pick<TaskRecord, 'mayBind'>, worker: PeerId): boolean {

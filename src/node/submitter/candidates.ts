@@ -5,6 +5,7 @@
 import type { Amount } from '../../base/index.ts'
 import { LIMITS, NO_AMOUNT, type PeerId, plus, REASONS, type Reason } from '../../base/index.ts'
 import {
+  hasUnreliableClock,
   isFrozen,
   knowsFeature,
   type MemberView,
@@ -69,6 +70,8 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
         self || knowsFeature(record, 'large_commands') ? LIMITS.commandBytesMax : LIMITS.commandBytesOldMax,
       hasTerminals: self || knowsFeature(record, 'terminals'),
       joinsGroups: self || knowsFeature(record, 'groups'),
+      hasUnreliableClock: hasUnreliableClock(record),
+      needsLeases: record?.needs_leases === true,
       knowsImages: self || knowsFeature(record, 'images'),
       takesSecrets: self || knowsFeature(record, 'secrets'),
       takesFiles: self || knowsFeature(record, 'files'),

@@ -320,7 +320,8 @@ export class PlacementQueue {
   private taskOf(about: AboutTask): PlacementTask {
     // An array is judged as its next member.
     const isFiller = memberKindOf(about, (member) => this.coresFor(member)) === 'filler'
-    const task = placementTaskOf(isFiller ? asFiller(about) : about)
+    const judged = this.init.config.bindsTasks ? about : { ...about, mayBind: false }
+    const task = placementTaskOf(isFiller ? asFiller(judged) : judged)
     const overbooking = about.partOf && this.node.submitter.overbookingOf(about.partOf)
     if (!overbooking && !this.isOutsideCanary(about)) return task
     return { ...task, ...(overbooking && { overbooking }), isOutsideCanary: this.isOutsideCanary(about) }

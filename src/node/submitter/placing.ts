@@ -29,18 +29,21 @@ export type AboutTask = Pick<
   | 'isFiller'
   | 'partOf'
   | 'array'
+  | 'fallback'
+  | 'mayBind'
 >
 
-export function placementTaskOf({
-  taskId,
-  returnsTo,
-  on = returnsTo,
-  work,
-  demand,
-  group,
-  typedOn,
-  isFiller,
-}: AboutTask): PlacementTask {
+/** Whether the task may begin on another machine when its own is lost. */
+function movesOf(about: AboutTask): PlacementTask['moves'] {
+  const { on, group, fallback, mayBind, work } = about
+  if (group !== undefined) return group.on === undefined ? 'always' : undefined
+  if (fallback === 'none' || isForNow(work)) return undefined
+  if (on === undefined) return mayBind === true ? 'unless-bound' : 'always'
+  return fallback === 'local' && !asksForResources(about) ? 'always' : undefined
+}
+
+export function placementTaskOf(about: AboutTask): PlacementTask {
+  const { taskId, returnsTo, on = returnsTo, work, demand, group, typedOn, isFiller } = about
   const { resources = {} } = demand
   return {
     id: taskId,
@@ -53,6 +56,7 @@ export function placementTaskOf({
     resources,
     commandBytes: 'command' in work ? workBytes(work) : 0,
     isForNow: isForNow(work),
+    moves: movesOf(about),
     ...(hasSecrets(work) && { hasSecrets: true }),
     hasFiles: filesOf(work) !== undefined,
     filesBytes: filesOf(work)?.bytes ?? 0,

@@ -38,6 +38,12 @@ function refusal(given: Given): CodedError {
 }
 
 describe('layers', () => {
+  test('an unreliable clock widens only the default of the drift bound', () => {
+    const toml = '[lease]\nclock = "unreliable"\n'
+    expect(load({ toml })).toMatchObject({ leaseClock: 'unreliable', driftRatio: 0.1 })
+    expect(load({ toml, flags: { driftRatio: '0.03' } }).driftRatio).toBe(0.03)
+  })
+
   test('without flags, environment and file a node listens on loopback only and executes nothing remotely', () => {
     expect(load()).toEqual({
       peerOn: [],
@@ -69,6 +75,7 @@ describe('layers', () => {
       gatesOpen: false,
       hasGroups: false,
       bindsTasks: true,
+      leaseClock: 'auto',
       isScored: true,
       meshEnabled: true,
       keepsAwake: true,
@@ -235,6 +242,7 @@ describe('values', () => {
     ['a witness that must not vote', { flags: { witness: '1', voterPolicy: 'never' } }],
     ['a witness that executes', { flags: { witness: '1', remoteExecute: '1' } }],
     ['a drift bound above a tenth', { flags: { driftRatio: '0.2' } }],
+    ['a clock that is neither reliable nor unreliable', { flags: { leaseClock: 'wsl' } }],
     ['a drift bound of nothing', { flags: { driftRatio: '0' } }],
     ['an announced address that is no multiaddr', { flags: { announce: '10.0.0.1' } }],
     ['an announced URL of another protocol', { flags: { announceUrls: 'ftp://10.0.0.1' } }],

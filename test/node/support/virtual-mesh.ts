@@ -195,6 +195,7 @@ export const TEST_CONFIG = {
   leaseTtlMs: 3000,
   bindsTasks: true,
   driftRatio: 0.01,
+  leaseClock: 'auto',
   stopGraceMs: 500,
   remote: { remoteExecute: true, leaseGating: true, lends: true, because: [] },
   preset: 'lan',

@@ -26,7 +26,9 @@ function questionOf(
   { name, settings, author, exclude }: Wish,
 ): Parameters<typeof place> {
   const { on, demand = {}, policy } = settings
-  const task = placementTaskOf({ taskId: taskIds.newTaskId(), on, demand, work: workOf(settings) })
+  // The leader places a run again when its machine is lost.
+  const fallback = on === undefined ? 'local' : 'none'
+  const task = placementTaskOf({ taskId: taskIds.newTaskId(), on, demand, fallback, work: workOf(settings) })
   // For the author, this machine is a remote one like any other.
   const surface = config.provider === undefined ? 'lan' : 'cloud'
   const candidates = node.queue.members().map(

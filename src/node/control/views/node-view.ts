@@ -168,6 +168,8 @@ export const nodeSchema = z.object({
   gpusWithheld,
   /** How far its wall clock is ahead of the answering node's; negative: behind. Absent where they agree, or nothing is known. */
   clockAheadMs: number.optional(),
+  /** Why leases cannot rely on its boot clock: `wsl`, `unreliable` by its setting, or it was seen `behind` or `ahead`. */
+  unreliableClock: text.optional(),
 })
 export type NodeView = z.infer<typeof nodeSchema>
 

@@ -1,0 +1,68 @@
+/** Says in the record of this node whether leases can rely on its boot clock (ADR 0090). */
+
+import { type Clock, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
+import { ClockCheck, type ClockSample, hasUnreliableClock, type NodeRecord } from '../../membership/index.ts'
+import type { NodeConfig } from '../config/index.ts'
+import type { Transport } from '../transport/ports.ts'
+import type { MembershipDriver } from './membership-driver.ts'
+import type { RosterBook } from './roster-book.ts'
+
+interface OwnClockInit {
+  readonly config: Pick<NodeConfig, 'leaseClock' | 'driftRatio'>
+  readonly transport: Pick<Transport, 'onPeer' | 'isConnected'>
+  readonly book: Pick<RosterBook, 'isAdmin'>
+  readonly clock: Clock
+  readonly logger: Logger
+}
+
+/** Parts of the node that are created later. */
+interface OwnClockParts {
+  readonly membership: Pick<MembershipDriver, 'member'>
+}
+
+export class OwnClock {
+  private readonly init: OwnClockInit
+  private readonly node: OwnClockParts
+  private readonly check: ClockCheck
+
+  constructor(init: OwnClockInit, node: OwnClockParts) {
+    this.init = init
+    this.node = node
+    this.check = new ClockCheck(init.config.driftRatio)
+    init.transport.onPeer(({ type, peer }) => {
+      if (type === 'disconnected') this.check.lose(peer)
+    })
+  }
+
+  readonly take = (peer: PeerId, sample: ClockSample): void => {
+    if (this.init.config.leaseClock !== 'auto') return
+    const before = this.doubt
+    this.check.take(peer, sample, this.isWitness)
+    const fault = this.doubt
+    if (fault !== before)
+      this.init.logger.warn({ fault }, 'the boot clock of this machine disagrees with those of the others')
+  }
+
+  /** How much longer this node waits for a lease that it has given. */
+  get driftRatio(): number {
+    return this.doubt === 'ahead' ? LIMITS.driftRatioMax : this.init.config.driftRatio
+  }
+
+  recordFields(): Pick<NodeRecord, 'unreliable_clock'> {
+    const { doubt } = this
+    return doubt === undefined ? {} : { unreliable_clock: doubt }
+  }
+
+  private get doubt(): string | undefined {
+    const { config, clock } = this.init
+    if (config.leaseClock === 'auto') return this.check.faultAt(clock.now())
+    return config.leaseClock === 'reliable' ? undefined : config.leaseClock
+  }
+
+  /** A machine with fewer rights must not be able to keep tasks from this one. */
+  private readonly isWitness = (peer: PeerId): boolean => {
+    const { transport, book } = this.init
+    const { record } = this.node.membership.member(peer) ?? {}
+    return transport.isConnected(peer) && book.isAdmin(peer) && !hasUnreliableClock(record)
+  }
+}
