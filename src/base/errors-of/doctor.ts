@@ -86,6 +86,24 @@ export const DOCTOR_ERRORS = {
     1,
     'on {node}, run {command}; if this machine never suspends, set `node.keepAwake = false` instead',
   ),
+  'wsl.nat': entry(
+    '{node} runs under WSL2 behind the NAT of Windows, so other machines cannot connect to it',
+    503,
+    1,
+    'in Windows on {node}, write `networkingMode=mirrored` below [wsl2] in %UserProfile%\\.wslconfig, and run `wsl --shutdown`; that needs Windows 11, so on Windows 10 install Tailscale inside WSL instead',
+  ),
+  'wsl.idle_shutdown': entry(
+    'the idle timeout of WSL2 on {node} stops the node and its tasks soon after the last terminal was closed',
+    503,
+    1,
+    'in Windows on {node}, write `instanceIdleTimeout=-1` below [general] in %UserProfile%\\.wslconfig, and run `wsl --update` and `wsl --shutdown`',
+  ),
+  'wsl.no_systemd': entry(
+    '{node} runs under WSL2 without systemd, so the node cannot be a service that starts with it',
+    503,
+    1,
+    'on {node}, write `systemd=true` below [boot] in /etc/wsl.conf, run `wsl --shutdown` in Windows, and then `populi service install`',
+  ),
   'service.not_at_boot': entry(
     'the node runs only while you are logged in',
     503,

@@ -18,6 +18,8 @@ export const DOCTOR_LIMITS = {
   firewallChainsMax: 4,
   /** The answer of Tailscale, which has 1 KiB for each machine in its network. A longer one is not read. */
   tailscaleAnswerCharsMax: 4 * MiB,
+  /** A `.wslconfig` of Windows, which has a few lines. A longer one is not read. */
+  wslConfigBytesMax: MiB,
   /** The path of a data directory: `PATH_MAX` of Linux. */
   folderPathCharsMax: 4096,
 } as const

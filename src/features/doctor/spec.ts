@@ -27,6 +27,8 @@ const firewall = z.object({
   kind: z.enum(['ufw', 'firewalld', 'nft']),
   /** The chains of nftables that decide about incoming packets, such as `inet filter input`, as far as this account may see them. */
   chains: z.array(short).max(LIMITS.firewallChainsMax).readonly(),
+  /** The firewall of Hyper-V in Windows comes first. This is no `kind`, because version 0.2 refuses those that it does not know. */
+  isWsl: optional(z.boolean()),
 })
 export type FirewallView = z.infer<typeof firewall>
 
@@ -56,6 +58,15 @@ const tailscale = z.object({
 })
 export type TailscaleView = z.infer<typeof tailscale>
 
+const wsl = z.object({
+  /** As `wslinfo` prints it, such as `nat` or `mirrored`. Absent when that is unknown. */
+  networking: optional(short),
+  /** Whether `.wslconfig` switches the idle timeout off. Absent when the files of Windows cannot be read. */
+  staysOn: optional(z.boolean()),
+  hasSystemd: z.boolean(),
+})
+export type WslView = z.infer<typeof wsl>
+
 /** Facts that only the machine itself knows. */
 export const machineSchema = z.object({
   dataDir: text.max(LIMITS.folderPathCharsMax),
@@ -66,6 +77,8 @@ export const machineSchema = z.object({
   sleepLockDeniedTo: optional(short.regex(/^[\w.@-]+$/)),
   /** Absent unless the machine may be woken. */
   wake: optional(wakeCheckSchema),
+  /** Absent unless the node runs under WSL2. */
+  wsl: optional(wsl),
 })
 export type MachineView = z.infer<typeof machineSchema>
 

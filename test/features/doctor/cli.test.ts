@@ -1,12 +1,18 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises'
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 /** `populi doctor` as a table: facts in, findings out. `test/e2e/doctor.test.ts` breaks real networks. */
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { CodedError, present } from '../../../src/base/index.ts'
+import { findingsOf } from '../../../src/features/doctor/cli/findings.ts'
 import * as atRest from '../../../src/features/doctor/node/at-rest.ts'
-import type { AddressTrialView, DoctorView, ExaminedMember } from '../../../src/features/doctor/spec.ts'
+import type {
+  AddressTrialView,
+  DoctorView,
+  ExaminedMember,
+  WslView,
+} from '../../../src/features/doctor/spec.ts'
 import type { NodeView } from '../../../src/node/control/index.ts'
 import { FakeService } from '../../cli/service/fake-service.ts'
 import { cli } from '../../cli/support.ts'
@@ -72,6 +78,10 @@ test('an absent machine does not blame the network', async () => {
 const waking = (wake: DoctorView['machine']['wake']): Partial<DoctorView> => ({
   machine: { dataDir: '/data', isDiskFull: false, wake },
 })
+const underWsl = (wsl: Partial<WslView>): Partial<DoctorView> => ({
+  machine: { ...SOUND_EXAMINATION.machine, wsl: { staysOn: true, hasSystemd: true, ...wsl } },
+})
+const FAR_AND_SILENT = trial({ outcome: 'silent', isNear: false })
 const DETOUR = { through: 'tailscale0', insteadOf: 'eth0', ownHost: WORKS.host }
 const RELAYED = { relayed: [{ host: '100.64.0.2', relay: 'fra' }] }
 const OVERLAY = { path: 'overlay', remoteAddress: '100.64.0.2' } as const
@@ -217,19 +227,63 @@ test.each<[string, Case, string, RegExp]>([
     /^desk: The GPU driver of the node does not answer/,
   ],
   [
+    'the firewall of Windows in front of WSL2',
+    {
+      member: {
+        there: [SILENT],
+        back: { trials: [WORKS], firewall: { kind: 'nft', chains: [], isWsl: true } },
+      },
+    },
+    'path.blocked',
+    /On attic, run `New-NetFirewallHyperVRule .*'\{40E0AC32-.*\}' -Protocol TCP -LocalPorts 9846` in PowerShell/,
+  ],
+  [
+    'WSL2 behind NAT',
+    { member: { back: { trials: [FAR_AND_SILENT] } }, examination: underWsl({ networking: 'nat' }) },
+    'wsl.nat',
+    /^desk: Desk runs under WSL2 behind the NAT of Windows.* `networkingMode=mirrored` below \[wsl2\]/,
+  ],
+  [
+    'WSL2 that stops when it is idle',
+    { examination: underWsl({ staysOn: false }) },
+    'wsl.idle_shutdown',
+    /`instanceIdleTimeout=-1` below \[general\] in %UserProfile%\\\.wslconfig/,
+  ],
+  [
+    'WSL2 without systemd',
+    { examination: underWsl({ hasSystemd: false }) },
+    'wsl.no_systemd',
+    /`systemd=true` below \[boot\]/,
+  ],
+  [
     'a warning of `populi status`',
     { examination: { warnings: [{ code: 'node.doubled', message: 'attic runs twice', hint: 'Stop one' }] } },
     'node.doubled',
     /^desk: Attic runs twice\. Stop one\./,
   ],
-])('%s: one finding, with its remedy', async (_, given, code, words) => {
-  const control = controlOf(given)
-  const { findings } = JSON.parse((await doctor(control, '--json')).out)
-  expect(findings.map((one: { code: string }) => one.code)).toEqual([code])
-  const text = await doctor(control)
-  expect(text.code).toBe(1)
-  expect(text.out).toMatch(words)
-})
+])(
+  '%s: one finding with its remedy, which a report without names plays back',
+  async (_, given, code, words) => {
+    const control = controlOf(given)
+    const { findings } = JSON.parse((await doctor(control, '--json')).out)
+    expect(findings.map((one: { code: string }) => one.code)).toEqual([code])
+    const text = await doctor(control)
+    expect(text.code).toBe(1)
+    expect(text.out).toMatch(words)
+    const written = await reportOf(control)
+    expect(written).not.toMatch(/desk|attic|\bada\b|192\.168|100\.64|office|\/data/i)
+    const { facts, findings: told } = JSON.parse(written)
+    expect(findingsOf(facts).map((one) => ({ code: one.code, node: one.node }))).toEqual(told)
+    expect(told).toMatchObject([{ code }])
+  },
+)
+
+async function reportOf(control: FakeControl): Promise<string> {
+  const folder = await mkdtemp(join(tmpdir(), 'populi-report-'))
+  onTestFinished(() => rm(folder, { recursive: true }))
+  await doctor(control, '--report', join(folder, 'report.json'))
+  return readFile(join(folder, 'report.json'), 'utf8')
+}
 
 describe('no fault is', () => {
   test.each<[string, Case]>([
@@ -257,6 +311,7 @@ describe('no fault is', () => {
         }),
       },
     ],
+    ['WSL2 behind NAT that a VPN leads through', { examination: underWsl({ networking: 'nat' }) }],
     ['a machine that is off', { member: { there: [SILENT], back: undefined }, view: { status: 'dead' } }],
     [
       'a node that was stopped in good order',

@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { findFirewall } from '../../../src/features/doctor/node/firewall.ts'
 import { askTailscale } from '../../../src/features/doctor/node/tailscale.ts'
+import { switchesIdleTimeoutOff } from '../../../src/features/doctor/node/wsl.ts'
 
 /** Plays the service of Tailscale, which was not tried itself. */
 async function tailscaled(answer: string): Promise<string> {
@@ -86,4 +87,14 @@ test.each([
 ])('the active firewall is %s', async (_, found: Readonly<Record<string, string>>, firewall) => {
   const host = { run: async (program: string) => found[program], read: async () => found['ufw'] }
   expect(await findFirewall(host)).toEqual(firewall)
+})
+
+test.each([
+  ['[general]\ninstanceIdleTimeout=-1\n', true],
+  ['[wsl2]\r\nmemory=8GB\r\n\r\n[General]\r\n  instanceidletimeout = -1 # for the mesh\r\n', true],
+  ['[wsl2]\ninstanceIdleTimeout=-1\nvmIdleTimeout=-1\n', false],
+  ['[general]\n# instanceIdleTimeout=-1\n', false],
+  ['[general]\ninstanceIdleTimeout=600000\n', false],
+])('the .wslconfig %j keeps WSL2 on: %s', (wslConfig, staysOn) => {
+  expect(switchesIdleTimeoutOff(wslConfig)).toBe(staysOn)
 })

@@ -1,5 +1,6 @@
 /** `populi doctor`: finds what is wrong, and names the command that fixes it. */
 
+import { writeFile } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
 import { addCommand, type Cli, EXIT_FAILED, userOf } from '../../../cli/index.ts'
@@ -9,6 +10,7 @@ import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
 import { type Facts, type Finding, findingOf } from './finding.ts'
 import { findingsOf } from './findings.ts'
 import { isRunning } from './path-findings.ts'
+import { wslNotes } from './wsl-findings.ts'
 
 const LEADER_POLLS = 10
 const LEADER_POLL_MS = 500
@@ -28,16 +30,29 @@ export function addDoctor(cli: Cli, program: Command): void {
     summary: 'find what is wrong with a machine or its connections',
     description:
       'The command checks this machine and its connections to all other nodes, in both directions. With a node, it checks that one in more detail. For each problem it prints the command that fixes it. It changes nothing. Its exit code is 1 when something is wrong.',
-    examples: ['populi doctor', 'populi doctor attic'],
-    run: async (_, [about]) => {
-      const diagnosis = await diagnose(cli, about)
+    examples: ['populi doctor', 'populi doctor attic', 'populi doctor --report populi-report.json'],
+    run: async ({ report }: { readonly report?: string }, [about]) => {
+      const { facts, ...diagnosis } = await diagnose(cli, about)
+      if (report !== undefined) await writeReport(cli, report, diagnosis, facts)
       if (diagnosis.findings.length > 0) cli.exitCode = EXIT_FAILED
       await cli.answer(diagnosis, () => renderDiagnosis(cli, diagnosis))
     },
-  }).argument('[node]', 'as `populi nodes` lists it')
+  })
+    .argument('[node]', 'as `populi nodes` lists it')
+    .option('--report <file>', 'also write a file for a bug report, without secrets, names and addresses')
 }
 
-async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis> {
+async function writeReport(
+  cli: Cli,
+  path: string,
+  { findings }: Diagnosis,
+  facts: Facts | undefined,
+): Promise<void> {
+  const { reportOf } = await import('./report.ts')
+  await writeFile(path, JSON.stringify(reportOf(cli.deps.version, findings, facts), undefined, 2))
+}
+
+async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis & { facts?: Facts }> {
   let status: StatusView
   try {
     status = await cli.client.status()
@@ -60,7 +75,7 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis>
   const { flawInSettings } = await import('../node/at-rest.ts')
   const flaw = flawInSettings(cli.dataDir, cli.features)
   const findings = [...findingsOf(facts), ...(flaw === undefined ? [] : [findingOf(status.nodeId, flaw)])]
-  return { findings, checked: checkedText(facts), notes: notesOf(facts, findings) }
+  return { findings, checked: checkedText(facts), notes: notesOf(facts, findings), facts }
 }
 
 async function examine(cli: Cli, about: string | undefined, status: Facts['status']): Promise<Facts> {
@@ -138,7 +153,7 @@ function notesOf(facts: Facts, findings: readonly Finding[]): readonly string[] 
   const unchecked = facts.isMeshOff
     ? ['The switch `mesh` is off, so the other machines were not checked.']
     : uncheckedText(facts, findings)
-  return [...unchecked, ...wakeNotes(facts), ...cautions]
+  return [...unchecked, ...wakeNotes(facts), ...wslNotes(facts), ...cautions]
 }
 
 /** A card on which wake-on-LAN is off is a finding, unless another one wakes the machine. */

@@ -6,6 +6,7 @@ import type { WakeCheck } from '../../wake/spec.ts'
 import type { MachineView } from '../spec.ts'
 import { type Facts, type Finding, finding, findingOf } from './finding.ts'
 import { pathFindings } from './path-findings.ts'
+import { wslFindings } from './wsl-findings.ts'
 
 const DAY_MS = 24 * 3_600_000
 /** Two weeks leave time to react, even during a holiday. */
@@ -20,6 +21,7 @@ export function findingsOf(facts: Facts): readonly Finding[] {
     ...(isAway ? [] : leaderFindings(facts)),
     ...examined.warnings.map((warning) => findingOf(status.nodeId, warning)),
     ...(isAway ? [] : pathFindings(facts)),
+    ...wslFindings(facts),
     ...clockFindings(facts),
     ...machineFindings(facts, status.nodeId, examined.machine),
     ...(about === undefined || memberMachine === undefined

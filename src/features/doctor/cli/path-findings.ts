@@ -212,10 +212,15 @@ const USUAL_CHAIN = 'inet filter input'
 
 /** The command that opens a port in the firewall of a machine. Without a known firewall, it names all that are common. */
 function openPort(firewall: FirewallView | undefined, port: number, protocol: Protocol = 'tcp'): string {
+  if (firewall?.isWsl === true) return `\`${hyperVRule(port, protocol)}\` in PowerShell as administrator`
   const kinds = firewall === undefined ? (['ufw', 'firewalld', 'nft'] as const) : [firewall.kind]
   const chains = firewall === undefined || firewall.chains.length === 0 ? [USUAL_CHAIN] : firewall.chains
   return kinds.map((kind) => `\`${COMMANDS[kind](port, protocol, chains)}\``).join(' or ')
 }
+
+/** The id is that of WSL on every Windows. */
+const hyperVRule = (port: number, protocol: Protocol): string =>
+  `New-NetFirewallHyperVRule -Name populi-${protocol}-${port} -DisplayName populi -Direction Inbound -VMCreatorId '{40E0AC32-46A5-438A-A0B2-2B479E8F2E90}' -Protocol ${protocol.toUpperCase()} -LocalPorts ${port}`
 
 const COMMANDS: Readonly<
   Record<FirewallView['kind'], (port: number, protocol: Protocol, chains: readonly string[]) => string>

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
 import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
+import { isWsl } from '../../../os/index.ts'
 import type { FirewallView } from '../spec.ts'
 
 /** The parts of this machine that are asked. Tests replace them. */
@@ -15,7 +16,7 @@ interface FirewallHost {
 /** Ordinary accounts seldom have these folders on their PATH, and `firewall-cmd` and `nft` are there. */
 const SYSTEM_FOLDERS = '/usr/sbin:/sbin'
 
-const THIS_MACHINE: FirewallHost = {
+export const THIS_MACHINE: FirewallHost = {
   run: (program, args) =>
     new Promise((resolve) => {
       const env = { ...process.env, PATH: `${process.env['PATH'] ?? ''}:${SYSTEM_FOLDERS}` }
@@ -28,6 +29,11 @@ const THIS_MACHINE: FirewallHost = {
 
 /** `undefined`: none of the known ones is there. */
 export async function findFirewall(host = THIS_MACHINE): Promise<FirewallView | undefined> {
+  const found = await firewallOfLinux(host)
+  return found !== undefined && isWsl() ? { ...found, isWsl: true } : found
+}
+
+async function firewallOfLinux(host: FirewallHost): Promise<FirewallView | undefined> {
   const [ufw, firewalld, chains] = await Promise.all([
     host.read('/etc/ufw/ufw.conf'),
     host.run('firewall-cmd', ['--state']),

@@ -2,19 +2,22 @@
 import { existsSync } from 'node:fs'
 import { userInfo } from 'node:os'
 import { isBlockingDenied } from '../../../node/index.ts'
-import { canSuspend } from '../../../os/index.ts'
+import { canSuspend, isWsl } from '../../../os/index.ts'
 import { isDiskFull } from '../../../store/index.ts'
 import { type MachineView, machineSchema } from '../spec.ts'
 import { askTailscale } from './tailscale.ts'
+import { askWsl } from './wsl.ts'
 
 /** @param hasToStayAwake others rely on this machine, and its owner allows sleep locks. */
 export async function ownMachine(dataDir: string, hasToStayAwake: boolean): Promise<MachineView> {
-  const [isFull, tailscale, sleepLockDeniedTo] = await Promise.all([
+  const [isFull, tailscale, sleepLockDeniedTo, wsl] = await Promise.all([
     isDiskFull(dataDir),
     askTailscale(),
-    hasToStayAwake ? accountWithoutSleepLock() : undefined,
+    // No lock of Linux keeps Windows awake.
+    hasToStayAwake && !isWsl() ? accountWithoutSleepLock() : undefined,
+    isWsl() ? askWsl() : undefined,
   ])
-  return { dataDir, isDiskFull: isFull, tailscale, sleepLockDeniedTo }
+  return { dataDir, isDiskFull: isFull, tailscale, sleepLockDeniedTo, ...(wsl && { wsl }) }
 }
 
 /**

@@ -1,0 +1,71 @@
+/**
+ * The file of `populi doctor --report`, which its owner can publish. It has the facts from which the findings were made, so a
+ * test can make them again.
+ *
+ * No text stays unless its field is known to hold a word of ours. Every other text becomes a placeholder, the same one wherever
+ * it stands, so a field that is added later cannot leak.
+ */
+import { isIP } from 'node:net'
+import { arch, availableParallelism, platform, release, totalmem } from 'node:os'
+import { isWsl } from '../../../os/index.ts'
+import type { Facts, Finding } from './finding.ts'
+
+export interface Report {
+  readonly format: 1
+  readonly version: string
+  readonly system: Readonly<Record<string, string | number | boolean>>
+  readonly findings: readonly Pick<Finding, 'code' | 'node'>[]
+  /** Absent when no node has answered. */
+  readonly facts: Facts | undefined
+}
+
+export function reportOf(version: string, findings: readonly Finding[], facts: Facts | undefined): Report {
+  const system = {
+    ...{ platform: platform(), arch: arch(), isWsl: isWsl(), nodeJs: process.version },
+    // The owner of a self-built kernel may have put a name after its number.
+    kernel: /^[\d.]*/.exec(release())?.[0] ?? '',
+    ...{ cores: availableParallelism(), memoryBytes: totalmem() },
+  }
+  const found = findings.map(({ code, node }) => ({ code, node }))
+  return { format: 1, version, system, ...new Placeholders().put({ findings: found, facts }) }
+}
+
+const OUR_WORDS: ReadonlySet<string> = new Set([
+  ...['code', 'reason', 'outcome', 'status', 'state', 'kind', 'role', 'fleetRole', 'authority', 'service'],
+  ...['path', 'downgradedFrom', 'fault', 'disk', 'version', 'features', 'networking', 'unreliableClock'],
+])
+const WORD = /^[\w.+-]{1,48}$/
+const INTERFACE_FIELDS: ReadonlySet<string> = new Set(['name', 'through', 'insteadOf'])
+/** The rest of a name can be a hardware address, or a word of the owner. */
+const KIND_OF_INTERFACE = /^(tailscale|wg|utun|eth|en|wl)/
+
+class Placeholders {
+  private readonly given = new Map<string, string>()
+
+  put<Value>(value: Value, field = ''): Value {
+    if (typeof value === 'string') return this.textFor(value, field) as Value
+    if (Array.isArray(value)) return value.map((one: unknown) => this.put(one, field)) as Value
+    if (typeof value !== 'object' || value === null) return value
+    return Object.fromEntries(
+      Object.entries(value).map(([name, one]) => [name, this.put(one, name)]),
+    ) as Value
+  }
+
+  private textFor(text: string, field: string): string {
+    if (OUR_WORDS.has(field) && WORD.test(text)) return text
+    const known = this.given.get(text)
+    if (known !== undefined) return known
+    const placeholder = placeholderFor(text, field, this.given.size + 1)
+    this.given.set(text, placeholder)
+    return placeholder
+  }
+}
+
+/** An address stays one, from the ranges for benchmarks and for documentation. */
+function placeholderFor(text: string, field: string, number: number): string {
+  const [, host = '', bits = ''] = /^([^/]+)(\/\d+)?$/.exec(text) ?? []
+  if (isIP(host) === 4) return `198.18.${(number >> 8) & 255}.${number & 255}${bits}`
+  if (isIP(host) === 6) return `2001:db8::${(number & 0xffff).toString(16)}${bits}`
+  const kind = INTERFACE_FIELDS.has(field) ? KIND_OF_INTERFACE.exec(text)?.[0] : undefined
+  return `${kind ?? 'text'}-${number}`
+}

@@ -1,0 +1,40 @@
+/** Findings and notes about machines whose node runs under WSL2. */
+
+import type { AddressTrialView, WslView } from '../spec.ts'
+import { type Facts, type Finding, finding } from './finding.ts'
+
+interface WslMachine extends WslView {
+  readonly node: string
+  /** The attempts of other machines to connect to it. */
+  readonly trials: readonly AddressTrialView[]
+}
+
+function wslMachines({ status, examined }: Facts): readonly WslMachine[] {
+  const { machine, members } = examined
+  const backs = members.flatMap(({ back }) => back?.trials ?? [])
+  return [
+    ...(machine.wsl === undefined ? [] : [{ ...machine.wsl, node: status.nodeId, trials: backs }]),
+    ...members.flatMap(({ node, machine: far, there }) =>
+      far?.wsl === undefined ? [] : [{ ...far.wsl, node, trials: there }],
+    ),
+  ]
+}
+
+/** NAT is no fault where a VPN or a forwarded port leads through it. */
+export const wslFindings = (facts: Facts): readonly Finding[] =>
+  wslMachines(facts).flatMap(({ node, networking, trials, staysOn, hasSystemd }) => {
+    const isHidden = trials.length > 0 && !trials.some(({ outcome }) => outcome === 'works')
+    return [
+      ...(networking === 'nat' && isHidden ? [finding(node, 'wsl.nat', { node })] : []),
+      ...(staysOn === false ? [finding(node, 'wsl.idle_shutdown', { node })] : []),
+      ...(hasSystemd ? [] : [finding(node, 'wsl.no_systemd', { node })]),
+    ]
+  })
+
+export const wslNotes = (facts: Facts): readonly string[] =>
+  wslMachines(facts).flatMap(({ node, staysOn }) => [
+    `${node} runs under WSL2, and cannot keep Windows awake for a task: \`powercfg /change standby-timeout-ac 0\` in Windows does.`,
+    ...(staysOn === undefined
+      ? [`Whether Windows stops an idle WSL2 on ${node} is unknown, because /mnt/c/Users cannot be read.`]
+      : []),
+  ])
