@@ -27,7 +27,10 @@ export function planWithClock(kind: WrongClock, random: Random): Plan {
     const alone = at === 0 ? [{ atMs, fault: { ...isolated, forMs: forMs + LEASE_TTL_MS } }] : []
     return [{ atMs, fault: { kind: 'sleep', machine: VIRTUAL, forMs, stopsClock: true } }, ...alone]
   })
+  // A task that waits for the machine and may move goes on waiting until the owner has repaired the clock.
+  const repair: TimedFault = { atMs: SAFETY_MS - 1, fault: { kind: 'stop', machine: VIRTUAL, forMs: 1000 } }
   const rate = kind === 'slow' ? 1 - RATE_ERROR : 1 + RATE_ERROR
+  const drift: TimedFault = { atMs: 0, fault: { kind: 'clock-rate', machine: VIRTUAL, rate } }
   return {
     ...HOME,
     config: { ...HOME.config, leaseTtlMs: LEASE_TTL_MS },
@@ -42,8 +45,7 @@ export function planWithClock(kind: WrongClock, random: Random): Plan {
     tasks: { pauseMs: 4000, workMsMax: 3 * LEASE_TTL_MS, kinds: 'nights' },
     safetyMs: SAFETY_MS,
     restWithinMs: 10 * LEASE_TTL_MS,
-    faults:
-      kind === 'stops' ? away : [{ atMs: 0, fault: { kind: 'clock-rate', machine: VIRTUAL, rate } }, ...away],
+    faults: [...(kind === 'stops' ? [] : [drift]), ...away, repair],
   }
 }
 
