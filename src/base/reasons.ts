@@ -87,6 +87,10 @@ export const REASONS = {
     'the node has the role submitter, so it gives commands to other nodes and runs none',
     '`populi nodes` shows the role of each node; start or add one that may run commands',
   ),
+  worker_runs_no_commands: reason(
+    'the node is a Mac, and populi runs commands only on Linux',
+    'use a Linux machine of the mesh; `populi nodes` lists them, and `populi invite` adds one',
+  ),
   submitter_is_worker: reason(
     'the node that submitted the task has the role worker, so it may not give commands to other nodes',
     'submit the task on a node with the role admin or submitter',

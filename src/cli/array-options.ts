@@ -108,7 +108,9 @@ async function lendingMachines(
     cli.client.plan({ ...request, folder: undefined }),
     cli.client.nodes(),
   ])
-  const unlent = views.find(({ self, remoteExecute }) => self && !remoteExecute)?.nodeId
+  const unlent = views.find(
+    ({ self, remoteExecute, runsNoCommands }) => self && !remoteExecute && !runsNoCommands,
+  )?.nodeId
   const judged = nodes
     .filter(({ reasons }) => !reasons.includes('retired'))
     .map(({ node, eligible, reasons }) => ({

@@ -1,14 +1,16 @@
 /** Decides which part of this process's standard input is sent with a command. */
 
-import { fstatSync, type Stats } from 'node:fs'
+import { fstatSync, type Stats, statSync } from 'node:fs'
 import { setTimeout as pause } from 'node:timers/promises'
 import { isatty } from 'node:tty'
 import { openWaitingInput } from '../os/index.ts'
 import { LookedAtInput, type PassedInput, streamedInput } from './passed-input.ts'
 
 const STDIN = 0
+
 /** `/dev/null`, which a service manager or a shell gives to programs in the background. */
-const NULL_DEVICE = 0x103
+const isNullDevice = (stat: Stats): boolean =>
+  stat.isCharacterDevice() && stat.rdev === statSync('/dev/null', { throwIfNoEntry: false })?.rdev
 
 /**
  * @param isTyped whether the user wants to type the input. Otherwise a terminal passes nothing.
@@ -16,7 +18,7 @@ const NULL_DEVICE = 0x103
  */
 export async function processInput(isTyped: boolean): Promise<PassedInput | undefined> {
   const stat = statOf(STDIN)
-  if (stat === undefined || stat.isDirectory() || stat.rdev === NULL_DEVICE) return undefined
+  if (stat === undefined || stat.isDirectory() || isNullDevice(stat)) return undefined
   if (isatty(STDIN)) return isTyped ? streamedInput(process.stdin) : undefined
   const waiting = await openWaitingInput(STDIN)
   if (waiting === undefined) return streamedInput(process.stdin)

@@ -167,6 +167,8 @@ export const nodeRecordSchema = z
     facade_urls: addresses,
     /** Whether the owner accepts work of other nodes. Missing means no. */
     remote_execute: flag,
+    /** The owner's system runs no commands, so `remote_execute` is false. `lends`: it permits the rest of what `populi lend on` does. */
+    no_commands: z.looseObject({ lends: flag }).nullish(),
     /** How readily the owner lends the machine: `first`, `normal` or `last`. Missing means `normal`. */
     lending: text,
     /** The setting `node.role`: `production`, `workstation` or `legacy`. */

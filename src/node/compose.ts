@@ -162,7 +162,9 @@ function ownRecord(
     peer_id: identity.peerId,
     addresses: network.addresses().slice(0, LIMITS.addressesMax),
     facade_urls: facadeUrls().slice(0, LIMITS.addressesMax),
-    remote_execute: config.remote.lends,
+    // Released versions know only this field, and send no task where it is false.
+    remote_execute: config.remote.lends && !config.runsNoCommands,
+    ...(config.runsNoCommands && { no_commands: { lends: config.remote.lends } }),
     ...(!config.remote.remoteExecute && { remote_off: true }),
     lending: config.lending === 'normal' ? undefined : config.lending,
     fleet_role: config.fleetRole,

@@ -57,7 +57,7 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
   })
   const containers = new Containers({
     guardian,
-    setting: config.containerEngine,
+    setting: config.runsNoCommands ? 'off' : config.containerEngine,
     env: defaults.env,
     logger: execLogger,
   })

@@ -6,7 +6,13 @@
 
 import { resolve } from 'node:path'
 import { type Logger, toCodedError } from '../base/index.ts'
-import { claimDelegation, type FunctionHandler, type FunctionRegistry, NO_DELEGATION } from '../exec/index.ts'
+import {
+  claimDelegation,
+  type FunctionHandler,
+  type FunctionRegistry,
+  type Leftover,
+  NO_DELEGATION,
+} from '../exec/index.ts'
 import { type Composed, compose } from './compose.ts'
 import { type ConfigFlags, loadConfig, type NodeConfig, type WholeConfig } from './config/index.ts'
 import type { Control } from './control/control.ts'
@@ -82,17 +88,14 @@ async function bringUp(
   composed: Composed,
   lifecycle: Lifecycle,
 ): Promise<Omit<EmbeddableNode, 'stopped' | 'stop'>> {
-  const { dataDir, config, book, hooks, logger, stores, fatal, network, guardian, devices, gpus, executor } =
-    composed
+  const { dataDir, config, book, hooks, logger, stores, fatal, network, devices, gpus, executor } = composed
   const { node, functions, listening, awake, facade, control, core } = composed
   recordStart(composed)
   lifecycle.onStop(() => recordLife(composed, 'node:stopped'))
   devices.start()
   void gpus.start()
   lifecycle.onStop(() => devices.stop())
-  const ended = await guardian.start()
-  lifecycle.onStop(() => guardian.stop().then(() => composed.containers.stop()))
-  const leftovers = await composed.containers.start(ended)
+  const leftovers = config.runsNoCommands ? [] : await startGuardian(composed, lifecycle)
   await network.start()
   lifecycle.onStop(() => network.stop())
   await listening.add(peerDoor(network, config), { host: config.peerHost })
@@ -122,6 +125,15 @@ async function bringUp(
   lifecycle.onStop(() => stores.stopWaiting())
   // No peer is connected yet, so none is asked.
   return { control, node, functions, config, book, ready: await core.status(0) }
+}
+
+async function startGuardian(
+  { guardian, containers }: Composed,
+  lifecycle: Lifecycle,
+): Promise<readonly Leftover[]> {
+  const ended = await guardian.start()
+  lifecycle.onStop(() => guardian.stop().then(() => containers.stop()))
+  return containers.start(ended)
 }
 
 function recordStart({ events, identity, life }: OpenedNode): void {

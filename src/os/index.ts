@@ -1,4 +1,4 @@
-/** os: everything that the program asks of the operating system beyond the API of Node.js. `linux/` reads the kernel's files, and `native/` calls the C library. */
+/** os: everything that the program asks of the operating system beyond the API of Node.js. `linux/` reads the kernel's files, `macos/` asks programs, and `native/` calls the C library. */
 
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
 export { hasMount, innerPidOf } from './linux/namespaced.ts'
@@ -12,7 +12,7 @@ export {
 export { cardsBehind, type NetworkCard } from './linux/network-cards.ts'
 export { nvidiaNodes } from './linux/nvidia-nodes.ts'
 export { filesOpenForWriting, isOpenBelow, type OpenFiles } from './linux/open-files.ts'
-export { canSuspend, hasBattery, isOnBattery } from './linux/power.ts'
+export { canSuspend } from './linux/power.ts'
 export {
   ancestryOf,
   failsIfAlive,
@@ -54,3 +54,6 @@ export {
 export { cpuMsOf, cpuTicks, memoryKibOf } from './linux/usage.ts'
 export { openWaitingInput, type WaitingInput } from './linux/waiting-input.ts'
 export { isWsl, wslConfigFiles } from './linux/wsl.ts'
+export { availableMemoryBytes } from './macos/memory.ts'
+export { isMacos } from './macos/programs.ts'
+export { hasBattery, isOnBattery } from './power.ts'

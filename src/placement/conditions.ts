@@ -75,6 +75,7 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
   worker_not_alive: `${node} must come back`,
   worker_not_connected: `${node} must be connected to this node`,
   worker_is_submitter: `${node} must join again with the role worker or admin`,
+  worker_runs_no_commands: `the task needs a Linux machine, but ${node} is a Mac`,
   worker_refuses_remote: `${node} must lend itself, with \`populi lend on\` there`,
   sandbox_missing: `${node} needs bubblewrap for the tasks of guests, such as with \`sudo apt install bubblewrap\` there`,
   sandbox_refused: `the sandbox must work on ${node} for the tasks of guests; \`populi guests\` there says why it does not`,

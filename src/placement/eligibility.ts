@@ -17,6 +17,8 @@ export function objections(
 ): readonly Reason[] {
   const found: Reason[] = []
   if (task.on !== undefined && candidate.nodeId !== task.on) found.push('not_requested_node')
+  // Nothing else about such a node is worth changing.
+  if (candidate.runsNoCommands) return [...found, 'worker_runs_no_commands']
   if (task.group !== undefined) objectToMember(found, task.group.on, candidate)
   if (policy.exclude.has(candidate.peer)) found.push('worker_tried_before')
   if (candidate.barredBy !== undefined) found.push(candidate.barredBy)

@@ -99,6 +99,8 @@ export interface Candidate {
   readonly isOutdated: boolean
   /** Its role lets it give commands, and run none. */
   readonly isSubmitter: boolean
+  /** Its system runs no commands, not even its own. */
+  readonly runsNoCommands?: boolean
   /** The node that places the task is a guest there, and this is why it cannot be confined. */
   readonly noSandbox?: Reason | undefined
   /** Whether the node accepts tasks from other nodes, according to its record. */

@@ -11,8 +11,8 @@ export function missingSwitches(
   switchedOffBecause?: string,
 ): string | undefined {
   const others = candidates.filter(
-    ({ self, status, nodeId, isSubmitter }) =>
-      !self && !isSubmitter && status === 'alive' && (on === undefined || nodeId === on),
+    ({ self, status, nodeId, isSubmitter, runsNoCommands }) =>
+      !self && !isSubmitter && !runsNoCommands && status === 'alive' && (on === undefined || nodeId === on),
   )
   if (others.length === 0) return undefined
   const here = candidates.find(({ self }) => self)

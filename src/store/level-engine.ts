@@ -4,8 +4,11 @@
  * is checked before LevelDB opens it (`level-folder.ts`), and the records that LevelDB returns are checked again by the
  * code above this file.
  */
+import { open } from 'node:fs/promises'
+import { join } from 'node:path'
 import { Level } from 'level'
 import { CodedError, LIMITS } from '../base/index.ts'
+import { isMacos } from '../os/index.ts'
 import type { DiskRoom } from './disk-room.ts'
 import type { Engine, Operation, Visitor } from './engine.ts'
 import { openError, reasonOf } from './level-errors.ts'
@@ -89,7 +92,10 @@ class LevelEngine implements Engine {
    * reached the disk.
    */
   write(operations: readonly Operation[]): Promise<void> {
-    return this.inTurn((database) => database.batch([...operations], { sync: true }))
+    return this.inTurn(async (database) => {
+      await database.batch([...operations], { sync: true })
+      if (isMacos()) await flushDrive(this.path)
+    })
   }
 
   discard(from: Uint8Array, to: Uint8Array): void {
@@ -145,6 +151,15 @@ class LevelEngine implements Engine {
       throw corrupt(this.path, reasonOf(cause), cause)
     }
   }
+}
+
+/**
+ * LevelDB calls `fsync`, after which macOS leaves the data in the drive's cache. Node.js uses `F_FULLFSYNC`, which empties that cache,
+ * whichever file it names (fcntl(2) of macOS).
+ */
+async function flushDrive(database: string): Promise<void> {
+  const file = await open(join(database, 'CURRENT'), 'r')
+  await file.sync().finally(() => file.close())
 }
 
 async function openLevel(

@@ -44,7 +44,7 @@ export interface Home {
   readonly nodeId: NodeId
   /** How long after this node's last answer the worker may still execute, by this node's clock: `T·(1+ρ)`. */
   readonly spanMs: (ttlMs: number) => number
-  /** This node only gives tasks to others, because of its role. */
+  /** This node only gives tasks to others, because of its role or its system. */
   readonly runsNothing: boolean
   /** Workers may answer admins about its tasks. */
   readonly sharesTasks?: boolean | undefined

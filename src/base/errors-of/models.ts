@@ -21,6 +21,12 @@ export const MODELS_ERRORS = {
     5,
     '`populi models` shows which servers can answer',
   ),
+  'models.start_impossible': entry(
+    'this node cannot start the server of `[models.start.{name}]`, because a Mac runs no commands',
+    400,
+    2,
+    'remove that table from populi.toml, start the server yourself, and share it with `populi models share on`',
+  ),
   'models.barred': entry(
     '{node} is {how}, so no requests for models go to it or come from it',
     403,

@@ -127,7 +127,7 @@ export const TASK_ERRORS = {
     'this node cannot run commands on {system}: populi needs the process table of Linux to prove that a command has ended',
     501,
     1,
-    'run the command on a Linux node with `--on NODE`; this node can still submit tasks and vote',
+    'use a Linux machine, or WSL2 on Windows',
   ),
   'task.cancelled': entry('task {taskId} was cancelled ({reason}): {error}', 499, 1, 'nothing to do'),
   'task.failed': entry(

@@ -35,6 +35,10 @@ export const EXEC_LIMITS = {
   commandCoresMin: 0.01,
   /** The highest `--max-cores` and `--cpus`: more than any machine has. A higher value is refused. */
   commandCoresMax: 10_000,
+  /** Time that `pmset` or `vm_stat` has to answer on macOS. After it, the program is ended, and its earlier output counts. */
+  macosProgramMsMax: 2000,
+  /** Age at which the output of these programs is renewed. Each renewal starts a process. */
+  macosOutputAgeMsMax: 10_000,
   /** Time for systemd to say whether it has delegated a control group, which can be long while a machine boots. After it, the node starts and takes no commands with limits. */
   delegationAnswerMsMax: 30_000,
   /** Functions that one node offers. With names of maximum length they take 1.6 KiB of the node record, which may have 6 KiB. Above the limit, new ones are refused with `limit.exceeded`. */

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { CodedError } from '../../base/index.ts'
 import { switchKind, valueFrom } from '../../base/values/index.ts'
 import type { LendView } from '../../node/control/index.ts'
+import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 
 /** The exit code when another setting keeps the command from having an effect. */
@@ -37,14 +38,21 @@ async function changed(cli: Cli, on: boolean | undefined): Promise<Answer> {
   }
 }
 
-function textOf({ lends, because, nodeRuns }: Answer): string {
-  const state = lends
+function stateText(lends: boolean): string {
+  if (isMacos())
+    return lends
+      ? 'Your other machines may read and write the files of this account with `populi cp`, reach its ports with `populi forward`, and leave tasks with it as their keeper. This machine runs no commands, because it is a Mac.'
+      : 'Your other machines may not use the files and ports of this machine. It runs no commands in any case, because it is a Mac.'
+  return lends
     ? 'This machine runs tasks of your other machines, with all that the account of its node may do. Tasks of submitters run in a sandbox, unless `populi guests` shows them as trusted.'
     : 'This machine runs no tasks of your other machines.'
+}
+
+function textOf({ lends, because, nodeRuns }: Answer): string {
   const reason =
     because.length === 0
       ? `To change this, use \`populi lend ${lends ? 'off' : 'on'}\`.`
       : `\`populi lend\` cannot change this, because ${because.join(' and ')}.`
   const when = nodeRuns ? '' : '\nIts node is not running, so this counts from the next start.'
-  return `${state}\n${reason}${when}\n`
+  return `${stateText(lends)}\n${reason}${when}\n`
 }

@@ -162,7 +162,10 @@ const COLUMNS: readonly NodeColumn[] = [
     cell: (node) => (node.authority === 'none' ? undefined : node.authority),
     isNeeded: never,
   },
-  { title: 'REMOTE', cell: (node) => (node.remoteExecute ? 'on' : 'off') },
+  {
+    title: 'REMOTE',
+    cell: (node) => (node.runsNoCommands ? 'no commands' : node.remoteExecute ? 'on' : 'off'),
+  },
   { title: 'RUNNING', align: 'right', cell: (node) => node.runningTasks },
   {
     title: 'LINK',

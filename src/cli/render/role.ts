@@ -26,6 +26,8 @@ export const isUsual = ({ role, untilUnixMs }: Membership): boolean =>
 export function remoteText({ remoteExecute, role }: Pick<StatusView, 'remoteExecute' | 'role'>): string {
   const { enabled, reason } = remoteExecute
   if (enabled) return 'on: this machine runs tasks of your other machines'
+  if (reason === 'worker_runs_no_commands')
+    return `this machine ${role === 'worker' ? '' : 'can use your other machines, and '}runs no commands, because it is a Mac`
   if (role === 'submitter')
     return 'this machine can use your other machines, and runs nothing, because its role is submitter'
   if (role === 'worker')

@@ -4,6 +4,7 @@
  */
 import { CodedError, commandLine, fileTrouble, LIMITS } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
+import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
 import { readInvite, waiting } from '../commands/join.ts'
 import type { EnrolledNode } from '../deps.ts'
@@ -162,6 +163,7 @@ async function askAndMake(cli: Cli, { nodeId, settings }: Plan, at: string | und
       forWords,
       interfaces: proposedInterfaces(cli.io.interfaces()),
       hasBattery: cli.io.hasBattery(),
+      runsNoCommands: isMacos(),
       isListenSet: settings.peerHost !== undefined || settings.peerOn !== undefined,
       isLendSet: settings.lend !== undefined,
     })

@@ -1,4 +1,5 @@
 import { commandLine } from '../../base/index.ts'
+import type { StatusView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { bootAdvice } from '../commands/service.ts'
 import { asRole, endText, isUsual, type Membership } from '../render/role.ts'
@@ -34,12 +35,18 @@ export async function introduce(
         ? ''
         : `It belongs to the mesh ${asRole(machine.role)}${endText(machine.untilUnixMs)}.\n`,
       bootAdvice(cli, service),
-      remoteExecute.enabled
-        ? ''
-        : `It runs nothing for your other machines until you say ${populi(cli, 'lend', 'on')}.\n`,
+      lendingText(cli, remoteExecute),
       next,
     ].join(''),
   )
+}
+
+function lendingText(cli: Cli, { enabled, reason }: StatusView['remoteExecute']): string {
+  if (reason === 'worker_runs_no_commands')
+    return 'It is a Mac, so your commands run on the Linux machines of the mesh.\n'
+  return enabled
+    ? ''
+    : `It runs nothing for your other machines until you say ${populi(cli, 'lend', 'on')}.\n`
 }
 
 /** How another machine joins this one. @param isAsked a person reads this, and gets an invite. */

@@ -23,6 +23,7 @@ interface Known {
   readonly interfaces: readonly ProposedInterface[]
   /** The machine is carried to networks of other people. */
   readonly hasBattery: boolean
+  readonly runsNoCommands?: boolean
   readonly isListenSet: boolean
   readonly isLendSet: boolean
 }
@@ -38,9 +39,10 @@ interface Answers {
 export async function askAll(person: Person, known: Known): Promise<Answers> {
   const invite = await askForInvite(person, WORDS_OR_ENTER, known.forWords)
   const on = known.isListenSet ? [] : await askForInterfaces(person, known)
-  const lend = known.isLendSet
-    ? undefined
-    : await yesOrNo(person, 'May they run commands here, with all that your account may do?', false)
+  const question = known.runsNoCommands
+    ? 'May they read and write the files of your account here, and reach its ports?'
+    : 'May they run commands here, with all that your account may do?'
+  const lend = known.isLendSet ? undefined : await yesOrNo(person, question, false)
   return { invite, on, lend }
 }
 

@@ -1,6 +1,7 @@
 /** `populi join --wait-ready`: waits until the node of a new machine is of use to its mesh. */
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { StatusView } from '../../node/control/index.ts'
+import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
 import { duration } from '../render/time.ts'
 
@@ -12,7 +13,7 @@ export interface Readiness {
   readonly leader: string
   readonly gpus: number
   readonly lends: boolean
-  /** `false` where the role allows none. */
+  /** `false` where the role or the system allows none. */
   readonly hasRunTrial: boolean
 }
 
@@ -24,7 +25,9 @@ export async function waitUntilReady(cli: Cli, withinMs: number): Promise<Readin
     const found = await look(cli).catch(messageOf)
     if (typeof found !== 'string') {
       const trial =
-        found.role !== 'submitter' && (await runTrial(cli, found.nodeId, withinMs).catch(messageOf))
+        found.role !== 'submitter' &&
+        !isMacos() &&
+        (await runTrial(cli, found.nodeId, withinMs).catch(messageOf))
       if (typeof trial === 'string') throw notReady(`a trial task failed: ${trial}`)
       const gpus = (await cli.client.gpus()).find(({ self }) => self)?.gpus.length ?? 0
       return {

@@ -6,10 +6,10 @@
 import { execFile, spawn } from 'node:child_process'
 import { createInterface } from 'node:readline'
 import { LIMITS } from '../../base/index.ts'
-import { hasBattery } from '../../os/index.ts'
+import { hasBattery, isMacos } from '../../os/index.ts'
 
 /**
- * - `logind` blocks a suspend.
+ * - `logind` blocks a suspend. On macOS, `caffeinate` takes this part, and the other two are missing.
  * - `gnome` stops GNOME's idle timer. Before version 257, logind ignores a lock when the same account asks to suspend.
  * - `delay` makes logind announce a suspend and wait for the release of the lock.
  */
@@ -47,6 +47,7 @@ const SLEEP_SIGNAL = 'org.freedesktop.login1.Manager.PrepareForSleep (true,)'
 function commandOf(kind: LockKind): readonly [string, ...string[]] {
   switch (kind) {
     case 'logind': {
+      if (isMacos()) return ['caffeinate', '-i', 'cat']
       const lock = [...SLEEP, `--why=${WHY}`, 'cat']
       return hasBattery()
         ? ['sh', '-c', WEAKEST_BLOCK, 'sh', ...lock]

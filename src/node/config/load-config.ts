@@ -3,7 +3,7 @@
 import { join } from 'node:path'
 import { CodedError, LIMITS } from '../../base/index.ts'
 import type { Setting, Settings, SettingsOwner, ValuesOf } from '../../base/values/index.ts'
-import { isWsl } from '../../os/index.ts'
+import { isMacos, isWsl } from '../../os/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
 import { type Layers, readSetting, sourceOf } from './read-setting.ts'
@@ -45,6 +45,8 @@ export interface NodeConfig {
   readonly voterPolicy: VoterPolicy
   /** A witness votes and never executes. */
   readonly witness: boolean
+  /** Portable mode: this system cannot prove that a command has ended, so the node runs none (ADR 0088). No setting changes it. */
+  readonly runsNoCommands?: boolean
   readonly remote: RemoteUse
   readonly lending: Lending
   readonly fleetRole?: FleetRole | undefined
@@ -155,6 +157,7 @@ export function loadConfig(init: {
     ...read('peerHost', 'peerPort', 'announce', 'facadeHost', 'facadePort', 'announceUrls'),
     stopGraceMs: fittingGrace(stopGraceMs, leaseTtlMs),
     ...partInFleet(flags, layers, witness),
+    ...(isMacos() && { runsNoCommands: true }),
     remote: readRemoteUse(flags, layers, witness),
     ...read('hasPrivateTasks'),
     ...clockOfLeases(flags, layers),

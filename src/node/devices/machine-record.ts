@@ -4,10 +4,11 @@
  * the owner's own settings. A setting can take a GPU out of the offer and never adds one. Flags that no probe can check
  * (Vulkan, WebGPU, an NPU) are passed on as claims of the owner.
  */
-import { availableParallelism, freemem, hostname } from 'node:os'
+import { availableParallelism, hostname } from 'node:os'
 import { LIMITS, MiB, type UnixMs } from '../../base/index.ts'
 import type { DriverLook, SystemGpu } from '../../gpu/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
+import { availableMemoryBytes } from '../../os/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
 import { recordedGpu } from './recorded-gpu.ts'
@@ -44,7 +45,7 @@ export class MachineRecord {
   ): Omit<Partial<NodeRecord>, 'capabilities'> & { readonly capabilities: Capabilities } {
     const { config } = this
     const gpus = config.advertiseGpu === false ? [] : found
-    const memory_free_bytes = this.coarse('memory', freemem() / MiB, MEMORY_STEP_MIB) * MiB
+    const memory_free_bytes = this.coarse('memory', availableMemoryBytes() / MiB, MEMORY_STEP_MIB) * MiB
     const path_names = Object.keys(config.paths)
     const machine = {
       host_triple: hostTriple(),

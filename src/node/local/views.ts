@@ -146,6 +146,7 @@ export function nodeView(
     fleetRole: record?.fleet_role ?? undefined,
     untilUnixMs: mesh.book.endOf(peer),
     remoteExecute: record?.remote_execute === true,
+    ...(record?.no_commands && { runsNoCommands: true }),
     runningTasks: self ? mesh.runningHere : isThere ? (record?.running_tasks ?? 0) : 0,
     cores: record?.capabilities.cpu_cores ?? undefined,
     freeMemoryBytes: (isThere ? record?.memory_free_bytes : undefined) ?? undefined,
@@ -234,9 +235,10 @@ export function countMembers(members: readonly MemberView[]): Readonly<Record<Me
   return { alive: count('alive'), suspect: count('suspect'), dead: count('dead'), left: count('left') }
 }
 
-export function remoteExecuteView({ remote }: NodeConfig): StatusView['remoteExecute'] {
+export function remoteExecuteView({ remote, runsNoCommands }: NodeConfig): StatusView['remoteExecute'] {
   const { remoteExecute, leaseGating, lends } = remote
   if (!remoteExecute) return { enabled: false, reason: 'remote_execute_disabled' }
   if (!leaseGating) return { enabled: false, reason: 'lease_gating_disabled' }
+  if (runsNoCommands) return { enabled: false, reason: 'worker_runs_no_commands' }
   return lends ? { enabled: true, reason: 'enabled' } : { enabled: false, reason: 'worker_refuses_remote' }
 }

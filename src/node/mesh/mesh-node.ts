@@ -494,6 +494,7 @@ export class MeshNode {
       random: random.fork(),
       spanMs: (ttlMs) => expirySpanMs(ttlMs, this.ownClock.driftRatio),
       rights: this.rights,
+      runsNoCommands: config.runsNoCommands,
       sharesTasks: !config.hasPrivateTasks,
       onForgotten: (records) => {
         for (const tell of this.hooks.all('onTasksForgotten')) tell(records)

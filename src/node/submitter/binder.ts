@@ -28,7 +28,7 @@ const CONFIRM_MS = 1000
 const CONFIRM_POLL_MS = 20
 
 interface BinderInit {
-  readonly config: Pick<NodeConfig, 'bindsTasks' | 'leaseTtlMs'>
+  readonly config: Pick<NodeConfig, 'bindsTasks' | 'leaseTtlMs' | 'runsNoCommands'>
   readonly transport: Pick<Transport, 'self' | 'isConnected' | 'canReach'>
   readonly scheduler: Scheduler
   readonly book: Pick<RosterBook, 'isAdmitted'>
@@ -177,7 +177,7 @@ export class Binder {
   }
 
   private hasOtherNode(record: TaskRecord, worker: PeerId): boolean {
-    const runsNothing = this.node.rights.role === 'submitter'
+    const runsNothing = this.node.rights.role === 'submitter' || this.init.config.runsNoCommands === true
     if (record.fallback === 'local' && !isPlacedAnew(record, { runsNothing })) return true
     return this.node.queue.mayRunOn(record, (peer) => peer !== worker && this.isThere(peer))
   }

@@ -34,6 +34,7 @@ export interface MeshFacts {
   readonly canReach: (peer: PeerId) => boolean
   readonly linkOf: (peer: PeerId) => LinkState | undefined
   readonly runningHere: number
+  readonly runsNoCommandsHere?: boolean | undefined
   /** The peer id of this node, whose own reservations are left out: it knows them better than any record. */
   readonly self?: PeerId
   /** Functions that are registered at this node. */
@@ -62,6 +63,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       // A machine that was off since this node started has not told its version, so tasks may wait for it.
       isOutdated: member.record !== undefined && mesh.isOutdated(peer),
       isSubmitter: mesh.isSubmitter(peer),
+      ...((self ? mesh.runsNoCommandsHere : record?.no_commands) && { runsNoCommands: true }),
       noSandbox: guestObstacle(record, mesh),
       remoteExecute: record?.remote_execute === true,
       isRemoteOff: record?.remote_off === true,

@@ -394,6 +394,7 @@ export class PlacementQueue {
       canReach: (peer) => this.node.canReach(peer),
       linkOf: (peer) => links.linkOf(peer),
       runningHere: worker.running,
+      runsNoCommandsHere: this.init.config.runsNoCommands,
       self: this.init.transport.self,
       functionsHere: (this.init.functions ?? NO_FUNCTIONS).names,
       standing: orders.standing,

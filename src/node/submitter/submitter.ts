@@ -60,6 +60,7 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'i
   /** The authority's `expirySpanMs`, with this mesh's drift bound. */
   readonly spanMs: (ttlMs: number) => number
   readonly rights: Pick<Rights, 'role'>
+  readonly runsNoCommands?: boolean | undefined
   readonly sharesTasks?: boolean
   /** A task has ended, so what it had reserved is free. */
   readonly onFreed: () => void
@@ -327,7 +328,7 @@ export class Submitter {
 
   private adopt(record: TaskRecord, reader: Report | undefined): Submission {
     const { self, spanMs, rights, sharesTasks } = this.init
-    const runsNothing = rights.role === 'submitter'
+    const runsNothing = rights.role === 'submitter' || this.init.runsNoCommands === true
     const submission = new Submission(
       this.context,
       new SubmittedTask({ ...self, spanMs, runsNothing, sharesTasks }, record),

@@ -124,7 +124,7 @@ export interface WorkerContext {
   readonly reservations: { readonly hasWorkAhead: boolean }
   readonly files: () => TaskFiles
   readonly artifacts?: () => ArtifactFolders | undefined
-  readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv'>
+  readonly config: Pick<NodeConfig, 'paths' | 'bindsTasks' | 'commandsEnv' | 'runsNoCommands'>
   readonly groups?: GroupSeats
   readonly authority: AuthorityClient
   readonly journal: OfferJournal

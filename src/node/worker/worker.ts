@@ -420,6 +420,8 @@ export class Worker {
     const remote = from !== this.init.transport.self
     const { exec_lease_id: leaseId } = envelope
     if (envelope.populi_scope_id !== this.init.scope) return 'wrong_scope'
+    // A submitter that makes this offer may be too old to know the exact reason.
+    if (this.init.config.runsNoCommands) return remote ? 'worker_refuses_remote' : 'worker_runs_no_commands'
     const obstacle = obstacleOf(this.init.standing())
     if (obstacle !== undefined) return obstacle
     if (remote && (!this.init.remote.lends || this.init.ignoresFreeze?.(from))) return 'worker_refuses_remote'

@@ -1,6 +1,7 @@
 /** The kernel's facts about network interfaces, routes and neighbours. Other systems have none of these files. */
 
 import { join } from 'node:path'
+import { isMacos } from '../macos/programs.ts'
 import { entriesOf, textOf } from './kernel-files.ts'
 
 /**
@@ -20,6 +21,7 @@ const IFF_TUN = 1
 /** Where the kernel says nothing, the name decides. @param system the folder in which Linux describes its interfaces. */
 export function kindOfInterface(name: string, system: string = SYSTEM): InterfaceKind {
   if (OVERLAY_NAME.test(name)) return 'overlay'
+  if (isMacos()) return kindOnMacos(name)
   const folder = join(system, name)
   const type = /^DEVTYPE=(.*)$/m.exec(textOf(join(folder, 'uevent')))?.[1]
   if (type === 'wireguard' || (Number(textOf(join(folder, 'tun_flags'))) & IFF_TUN) !== 0) return 'overlay'
@@ -30,6 +32,13 @@ export function kindOfInterface(name: string, system: string = SYSTEM): Interfac
   // A home server with virtual machines has its network card in a bridge, which then has the address.
   const ports = entriesOf(join(folder, 'brif'))
   return ports.some((port) => entriesOf(join(system, port)).includes('device')) ? 'hardware' : 'containers'
+}
+
+/** Wi-Fi and Ethernet are `en0`, `en1` and so on. Virtual machines are behind `bridge100` and following, and ZeroTier uses `feth`. */
+function kindOnMacos(name: string): InterfaceKind {
+  if (/^en\d/.test(name)) return 'hardware'
+  if (name.startsWith('feth')) return 'overlay'
+  return /^bridge1\d\d/.test(name) || CONTAINERS_NAME.test(name) ? 'containers' : 'other'
 }
 
 /** `undefined` on systems that do not tell it in a file. In a container, `/sys` can describe the host. */

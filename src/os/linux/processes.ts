@@ -2,8 +2,7 @@
  * Everything that this module asks of the operating system besides starting processes: which processes live, in which
  * group, since when, and with which environment. The answers come from `/proc`, so this works on Linux only.
  *
- * On macOS, `sysctl(KERN_PROC)` and `KERN_PROCARGS2` offer the same facts and could go into a second file beside this
- * one. Windows has job objects, which make the search needless. Until then `assertSupportedSystem` refuses other
+ * A node on macOS runs no commands (ADR 0088), and `assertSupportedSystem` refuses all other
  * systems: without proof of quiet a lease cannot be given back, and two nodes could execute the same task.
  *
  * The calls are synchronous. Reading `/proc` never waits for a disk, and a list of all processes has to be as close to

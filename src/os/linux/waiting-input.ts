@@ -13,8 +13,9 @@ export interface WaitingInput {
   take(bytes: number): void
 }
 
-/** `undefined` for a kind of input that nobody can look at without taking it. */
+/** `undefined` for a kind of input that nobody can look at without taking it, and on macOS, which has neither `tee` nor `/proc`. */
 export async function openWaitingInput(descriptor: number): Promise<WaitingInput | undefined> {
+  if (process.platform !== 'linux') return undefined
   const stat = fstatSync(descriptor)
   if (stat.isFile()) return waitingFile(descriptor)
   if (stat.isFIFO() || stat.isSocket()) return waitingPipe(descriptor, stat.isSocket())

@@ -2,7 +2,8 @@ import koffi from 'koffi'
 
 const TCSADRAIN = 1
 
-const TERMIOS_BYTES = 64
+/** `struct termios` has 60 bytes on Linux, and 72 on macOS. */
+const TERMIOS_BYTES = 128
 
 /** Raw mode of Node.js still turns a line feed into two characters, which damages the screens of tmux and others. */
 export function makeRaw(descriptor: number): () => void {

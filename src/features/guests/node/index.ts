@@ -13,16 +13,19 @@ import { Guests, homesIn } from './guests.ts'
 /** How soon a machine takes guests after its owner has installed bubblewrap. */
 const TRIAL_EVERY_MS = 30_000
 
+const runsTasksOfOthers = ({ remote, runsNoCommands }: Host['config']): boolean =>
+  remote.lends && !runsNoCommands
+
 export async function create(host: Host): Promise<Parts<typeof GUESTS_CALLS>> {
   const guests = new Guests(host, await trustedAtStart(host))
   return {
     handlers: {
       guests: async ({ change }) => {
         if (change !== undefined) await guests.setTrusted(change.node, change.isTrusted)
-        await guests.trySandbox()
+        if (!host.config.runsNoCommands) await guests.trySandbox()
         host.node.membership.refreshRecord()
         const submitters = guests.submitters().map(({ nodeId, isTrusted }) => ({ nodeId, isTrusted }))
-        return { lends: host.config.remote.lends, obstacle: guests.obstacle, submitters }
+        return { lends: runsTasksOfOthers(host.config), obstacle: guests.obstacle, submitters }
       },
     },
     guests: {
@@ -52,7 +55,7 @@ function start(host: Host, guests: Guests): void {
   let isStopped = false
   const tryIfNeeded = (): void => {
     if (isStopped || (wasTried && guests.obstacle === undefined)) return
-    if (!config.remote.lends || guests.submitters().every(({ isTrusted }) => isTrusted)) return
+    if (!runsTasksOfOthers(config) || guests.submitters().every(({ isTrusted }) => isTrusted)) return
     wasTried = true
     void guests.trySandbox().then(() => isStopped || node.membership.refreshRecord())
   }
@@ -87,7 +90,7 @@ function recordFields(guests: Guests): Partial<NodeRecord> {
 }
 
 function ownCautions({ config, node }: Host, guests: Guests): readonly string[] {
-  if (!config.remote.lends) return []
+  if (!runsTasksOfOthers(config)) return []
   const { obstacle } = guests
   const rights = node.rights.role === 'admin' ? 'an admin' : 'this machine'
   return guests.submitters().flatMap(({ nodeId, isTrusted }) => {

@@ -31,7 +31,7 @@ export function obstacleToKeeping(
   if (!isThere || record === undefined) return 'it is out of reach'
   if (!knowsFeature(record, 'keepers') || (hasSecrets && !knowsFeature(record, 'secrets')))
     return `populi ${record.version} there needs an update`
-  if (record.remote_execute !== true || record.remote_off === true)
+  if ((record.no_commands?.lends ?? record.remote_execute) !== true || record.remote_off === true)
     return 'it does not lend itself (`populi lend on`)'
   const order = obstacleOf(standing)
   return order && `it is ${order === 'maintenance' ? 'in maintenance' : order}`

@@ -1,11 +1,11 @@
 /** Connects the model proxy and the model servers with the parts of the node that they use. */
 
-import type { PeerId } from '../../../base/index.ts'
+import { CodedError, type PeerId } from '../../../base/index.ts'
 import { knowsFeature, type NodeRecord } from '../../../membership/index.ts'
 import { settingsOf } from '../../../node/config/index.ts'
 import { type Host, type Parts, peerContextOf } from '../../../node/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
-import { MODELS_SETTINGS, modelsConfig } from '../settings.ts'
+import { MODELS_SETTINGS, type ModelsConfig, modelsConfig } from '../settings.ts'
 import type { MODELS_CALLS } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
 import { CLEAR_GPUS } from './messages.ts'
@@ -13,6 +13,15 @@ import { Models } from './models.ts'
 
 const DRIVER_TIMEOUT_MS = 1000
 const CLEAR_TIMEOUT_MS = 1000
+
+/** @throws CodedError `models.start_impossible` */
+function possibleConfig(config: Host['config']): ModelsConfig {
+  const models = modelsConfig(settingsOf(config, MODELS_SETTINGS))
+  const [first] = models.start
+  if (config.runsNoCommands && first !== undefined)
+    throw new CodedError('models.start_impossible', { name: first.name })
+  return models
+}
 
 export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
   const { dataDir, config, node, gpus, devices, guardian } = host
@@ -37,16 +46,14 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     refreshRecord: () => membership.refreshRecord(),
     awakeDuring: (request) => host.awake.during(host.use(wakeFeature)?.during(request) ?? request),
   }
-  const models = new Models(context, {
-    dataDir,
-    readConfig: () => modelsConfig(settingsOf(host.readConfig(), MODELS_SETTINGS)),
-  })
+  const atStart = possibleConfig(config)
+  const models = new Models(context, { dataDir, readConfig: () => possibleConfig(host.readConfig()) })
   return {
     handlers: { models: (request) => models.control(request) },
     service: models,
     ready: () => {
       host.onStop(() => models.stop())
-      return models.follow(modelsConfig(settingsOf(config, MODELS_SETTINGS)))
+      return models.follow(atStart)
     },
     recordFields: () => ({ models_version: models.version }),
     warnings: () => models.warnings,

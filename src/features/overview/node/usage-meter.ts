@@ -1,7 +1,8 @@
 /** Measures the CPU, memory and disk of this machine when somebody asks. It has no timer. */
 
 import { statfsSync } from 'node:fs'
-import { availableParallelism, cpus, freemem, loadavg, totalmem } from 'node:os'
+import { availableParallelism, cpus, loadavg, totalmem } from 'node:os'
+import { availableMemoryBytes } from '../../../os/index.ts'
 import type { UsageView } from '../spec.ts'
 
 /** The kernel counts CPU time in steps of 10 ms, so a shorter interval is too coarse. */
@@ -31,7 +32,7 @@ export class UsageMeter {
     return {
       cores: availableParallelism(),
       cpuPercent: this.cpuPercent(nowMs),
-      memory: { bytes: totalmem(), freeBytes: freemem() },
+      memory: { bytes: totalmem(), freeBytes: availableMemoryBytes() },
       disk: diskOf(this.dataDir),
     }
   }

@@ -81,6 +81,7 @@ export class RunHost {
   /** Promise P7. It is checked before every attempt, also after a restart. */
   runsFor(author: PeerId): boolean {
     const { self, config, book } = this.context
+    if (config.runsNoCommands) return false
     return author === self || (config.remote.lends && book.isAdmitted(author))
   }
 

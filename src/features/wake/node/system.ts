@@ -81,8 +81,8 @@ export function cardsOf(table: ReturnType<typeof networkInterfaces>, system?: st
       return addresses.flatMap(({ address, cidr, mac, internal }): readonly OwnCard[] => {
         if (internal || cidr === null || address.startsWith('169.254.')) return []
         if (cards.length > 0) return cards.map((card) => ({ ...card, cidr }))
-        // A container that is bridged into the local network has no card, and can still send.
-        return kind === 'other' ? [{ name, mac, cidr, isWireless: false, mayWake: undefined }] : []
+        // A container that is bridged into the local network has no card, and can still send. So can a Mac.
+        return kind !== 'containers' ? [{ name, mac, cidr, isWireless: false, mayWake: undefined }] : []
       })
     })
     .filter(isUsable)

@@ -140,6 +140,8 @@ export const nodeSchema = z.object({
   /** Until when it belongs to the mesh. Absent when its invite has set no end. */
   untilUnixMs: optional(unixMsField),
   remoteExecute: z.boolean(),
+  /** It is a Mac, which runs no commands. */
+  runsNoCommands: optional(z.boolean()),
   runningTasks: count,
   /** Absent when an older node answers. Free memory is also absent while the machine is away. */
   cores: optional(count),

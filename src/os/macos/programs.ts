@@ -1,0 +1,32 @@
+/** macOS has no `/proc` and `/sys`, so its programs are asked instead. */
+import { execFile, execFileSync } from 'node:child_process'
+import { LIMITS } from '../../base/index.ts'
+
+export const isMacos = (): boolean => process.platform === 'darwin'
+
+/**
+ * Returns a function that gives the latest output of a program, or an empty text if it failed. Only the first call waits for the
+ * program. Later calls renew an old output in the background, because the node's event loop must not stand still.
+ */
+export function latestOutput(program: string, args: readonly string[]): () => string {
+  let latest: string | undefined
+  let askedAt = 0
+  return () => {
+    if (latest !== undefined && performance.now() - askedAt < LIMITS.macosOutputAgeMsMax) return latest
+    askedAt = performance.now()
+    const env = { PATH: `${process.env['PATH'] ?? '/bin'}:/usr/bin`, LC_ALL: 'C' }
+    const options = { env, encoding: 'utf8', timeout: LIMITS.macosProgramMsMax } as const
+    if (latest !== undefined) {
+      execFile(program, args, options, (failure, stdout) => {
+        if (failure === null) latest = stdout
+      })
+      return latest
+    }
+    try {
+      latest = execFileSync(program, args, { ...options, stdio: ['ignore', 'pipe', 'ignore'] })
+    } catch {
+      latest = ''
+    }
+    return latest
+  }
+}

@@ -1,0 +1,8 @@
+import * as linux from './linux/power.ts'
+import { macPower } from './macos/power.ts'
+import { isMacos } from './macos/programs.ts'
+
+/** Whether this machine runs on a battery when it is carried around. */
+export const hasBattery = (): boolean => (isMacos() ? macPower().hasBattery : linux.hasBattery())
+
+export const isOnBattery = (): boolean => (isMacos() ? macPower().isOnBattery : linux.isOnBattery())
