@@ -19,6 +19,12 @@ const { values: options } = parseArgs({
   },
 })
 
+if (process.platform !== 'linux') {
+  const next = 'Run it on a Linux machine. docs/operating/macos.md says what a Mac can do in a mesh.'
+  process.stderr.write(`demo: its nodes run commands, and populi does that only on Linux. ${next}\n`)
+  process.exit(1)
+}
+
 const startedAt = performance.now()
 const elapsedMs = (): number => Math.round(performance.now() - startedAt)
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs Populi Mesh on Linux. `sh install.sh --help` lists the options.
+# Installs Populi Mesh on Linux or macOS. `sh install.sh --help` lists the options.
 # The last line calls the functions, so a script that was only half downloaded does nothing.
 set -eu
 
@@ -40,6 +40,7 @@ main() {
     shift
   done
 
+  system=$(uname -s)
   prefix=$HOME/.local
   [ "$(id -u)" != 0 ] || prefix=/usr/local
   programs=$prefix/lib/populi
@@ -62,13 +63,13 @@ install() {
   unpacked=$work
   trap 'rm -rf "$work" "$unpacked"' EXIT
   trap 'exit 1' HUP INT TERM
-  if [ "$(id -u)" = 0 ] && command -v dpkg >/dev/null; then
+  if wants_debian_package; then
     get_package "populi_${VERSION}_$debian.deb"
     change dpkg --install "$package"
     command=populi
     programs=/usr/lib/populi
   else
-    get_package "populi-$VERSION-linux-$cpu.tar.gz"
+    get_package "populi-$VERSION-$platform.tar.gz"
     install_archive
   fi
   [ -z "$dry" ] || return 0
@@ -77,12 +78,34 @@ install() {
   echo "populi $VERSION is installed.$next"
 }
 
+# A release that was built on a Mac has none.
+wants_debian_package() {
+  [ "$system" = Linux ] && [ "$(id -u)" = 0 ] && command -v dpkg >/dev/null || return 1
+  case $HASHES in *_"$debian".deb*) ;; *) return 1 ;; esac
+}
+
 check_system() {
-  [ "$(uname -s)" = Linux ] || fail "Populi Mesh runs on Linux, and this system is $(uname -s)."
+  case $system in
+    Linux) check_linux ;;
+    Darwin) check_macos ;;
+    *) fail "Populi Mesh runs on Linux and macOS, and this system is $system." ;;
+  esac
+}
+
+check_macos() {
+  platform=darwin-arm64
+  [ "$(uname -m)" = arm64 ] || fail "Populi Mesh needs a Mac with Apple silicon, and this shell runs on $(uname -m)."
+  macos=$(sw_vers -productVersion)
+  case $macos in
+    1[012].* | 13.[0-4] | 13.[0-4].*) fail "Populi Mesh needs macOS 13.5 or newer, and this Mac has $macos." ;;
+  esac
+}
+
+check_linux() {
   # A processor with 64 bits can have a system with 32.
   case $(uname -m)-$(getconf LONG_BIT 2>/dev/null || echo 64) in
-    x86_64-64) cpu=x64 debian=amd64 ;;
-    aarch64-64) cpu=arm64 debian=arm64 ;;
+    x86_64-64) platform=linux-x64 debian=amd64 ;;
+    aarch64-64) platform=linux-arm64 debian=arm64 ;;
     *) fail "Populi Mesh needs a system for 64-bit x86 or ARM processors, and this one is for $(uname -m)." ;;
   esac
   glibc=$(getconf GNU_LIBC_VERSION 2>/dev/null) ||
@@ -110,7 +133,7 @@ get_package() {
       [ -f "$package" ] || fail "There is no $package."
       ;;
   esac
-  hash=$(sha256sum <"$package")
+  if [ "$system" = Darwin ]; then hash=$(shasum -a 256 <"$package"); else hash=$(sha256sum <"$package"); fi
   case $HASHES in
     *"${hash%% *}  $1"*) ;;
     *) fail "$package is damaged, or is not the package that belongs to this script. Nothing was installed." ;;
@@ -173,7 +196,9 @@ find_bin() {
   done
   bin=$prefix/bin
   command=$bin/populi
-  echo "The folder $bin is not on your PATH. To type only \`populi\`, add this line to ~/.profile and log in again:"
+  profile=.profile
+  [ "$system" != Darwin ] || profile=.zprofile
+  echo "The folder $bin is not on your PATH. To type only \`populi\`, add this line to ~/$profile and log in again:"
   echo "  PATH=\"$bin:\$PATH\""
 }
 
@@ -191,7 +216,18 @@ remove_others() {
 
 # Whether a program runs whose path begins like this.
 is_running() {
-  ls -l /proc/[0-9]*/exe 2>/dev/null | grep -qF -- "-> $1"
+  if [ "$system" = Darwin ]; then
+    [ -n "$(mac_processes "$1" '')" ]
+  else
+    ls -l /proc/[0-9]*/exe 2>/dev/null | grep -qF -- "-> $1"
+  fi
+}
+
+# The pids of the programs whose path begins with $1, and whose arguments contain $2. macOS has no /proc.
+mac_processes() {
+  ps -A -ww -o pid= -o command= | while read -r pid line; do
+    case "$line " in "$1"*"$2"*) echo "$pid" ;; esac
+  done
 }
 
 # Stops the nodes that were started without a service. They would go on running the commands of other machines.
@@ -213,6 +249,10 @@ stop_nodes() {
 
 # The pids of `populi up` with a program below this folder.
 nodes_of() {
+  if [ "$system" = Darwin ]; then
+    mac_processes "$1" ' up '
+    return
+  fi
   for process in /proc/[0-9]*; do
     case $(readlink "$process/exe" 2>/dev/null) in "$1"*) ;; *) continue ;; esac
     if tr '\0' '\n' <"$process/cmdline" 2>/dev/null | grep -qx up; then echo "${process#/proc/}"; fi

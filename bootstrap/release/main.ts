@@ -1,6 +1,6 @@
 /** `npm run release`: writes the packages into `release/`. The same commit gives the same bytes (docs/decisions/0037). */
 import { createHash } from 'node:crypto'
-import { cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, mkdtemp, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join, resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -8,14 +8,14 @@ import { parseArgs } from 'node:util'
 import { addDebianFiles } from './debian.ts'
 import { installer } from './installer.ts'
 import { makeUniform, writeArchive, writeDebianPackage } from './pack.ts'
-import { type Cpu, PLATFORMS } from './platforms.ts'
+import { PLATFORMS, type Platform } from './platforms.ts'
 import { makeTree } from './program-tree.ts'
 import { addShellFiles } from './shell-files.ts'
 import { tool } from './tool.ts'
 
 const USAGE = `npm run release -- [options]
 
-  Builds the packages for Linux from this commit.
+  Builds the packages for Linux and macOS from this commit. A Mac leaves out those for Debian.
 
   --url URL      the address from which people will get the packages; install.sh loads them from there
   --out FOLDER   where to write the packages, instead of release/. An existing folder is replaced
@@ -37,8 +37,7 @@ async function release(out: string, url: string): Promise<void> {
   await tool('npm', ['run', 'build'], { cwd: root })
   const stage = await mkdtemp(join(tmpdir(), 'populi-release-'))
   try {
-    const cpus = Object.keys(PLATFORMS) as Cpu[]
-    await Promise.all(cpus.map((cpu) => pack(join(stage, cpu), out, cpu, manifest, at)))
+    await Promise.all(PLATFORMS.map((one) => pack(join(stage, one.nodePackage), out, one, manifest, at)))
     await packForNpm(join(stage, 'npm'), out, manifest, at)
   } finally {
     await rm(stage, { recursive: true, force: true })
@@ -49,19 +48,30 @@ async function release(out: string, url: string): Promise<void> {
 }
 
 /** Writes the archive and the Debian package for one kind of machine. */
-async function pack(folder: string, out: string, cpu: Cpu, manifest: Manifest, at: Date): Promise<void> {
+async function pack(
+  folder: string,
+  out: string,
+  platform: Platform,
+  manifest: Manifest,
+  at: Date,
+): Promise<void> {
   const { version, devDependencies } = manifest
-  const architecture = PLATFORMS[cpu].debian
+  const { os, cpu, debian: architecture } = platform
   const tree = join(folder, 'usr/lib/populi')
-  await makeTree(root, tree, cpu, devDependencies.node)
-  await addShellFiles(join(folder, 'usr/share'), version, at, 'vendor-completions')
-  await addDebianFiles(folder, { version, architecture, at })
-  await makeUniform(folder, at)
-  await writeDebianPackage(join(out, `populi_${version}_${architecture}.deb`), folder, at)
+  await makeTree(root, tree, platform, devDependencies.node)
+  // A Mac has no dpkg-deb.
+  if (architecture !== undefined && process.platform === 'linux') {
+    await addShellFiles(join(folder, 'usr/share'), version, at, 'vendor-completions')
+    await addDebianFiles(folder, { version, architecture, at })
+    await makeUniform(folder, at)
+    await writeDebianPackage(join(out, `populi_${version}_${architecture}.deb`), folder, at)
+  }
+  const archived = join(folder, `populi-${version}`)
+  await rename(tree, archived)
   // The archive has them in its own folder, to which install.sh links.
-  await addShellFiles(join(tree, 'share'), version, at, 'site-functions')
-  await makeUniform(tree, at)
-  await writeArchive(join(out, `populi-${version}-linux-${cpu}.tar.gz`), tree, `populi-${version}`)
+  await addShellFiles(join(archived, 'share'), version, at, 'site-functions')
+  await makeUniform(archived, at)
+  await writeArchive(join(out, `populi-${version}-${os}-${cpu}.tar.gz`), archived)
 }
 
 async function packForNpm(folder: string, out: string, { files }: Manifest, at: Date): Promise<void> {

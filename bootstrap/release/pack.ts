@@ -1,6 +1,6 @@
 /** Turns a folder into packages whose bytes depend on nothing but its content and the time of the commit. */
-import { chmod, lutimes, readdir, stat } from 'node:fs/promises'
-import { join } from 'node:path'
+import { chmod, lutimes, readdir, rm, stat, writeFile } from 'node:fs/promises'
+import { basename, dirname, join } from 'node:path'
 import { tool } from './tool.ts'
 
 /** Gives every file the usual mode and the same time, because both depend on the machine. */
@@ -15,12 +15,19 @@ export async function makeUniform(folder: string, at: Date): Promise<void> {
   await lutimes(folder, at, at)
 }
 
-/** @param name the folder in which the archive has the content of `folder`. */
-export async function writeArchive(path: string, folder: string, name: string): Promise<void> {
-  const owner = ['--owner=0', '--group=0', '--numeric-owner']
-  const content = [`--transform=s,^\\.,${name},`, `--directory=${folder}`, '.']
-  const compression = '--use-compress-program=gzip --no-name'
-  await tool('tar', ['--create', `--file=${path}`, compression, '--sort=name', ...owner, ...content])
+/** The archive has the folder under its last name. This works with GNU tar, and with the BSD tar of macOS. */
+export async function writeArchive(path: string, folder: string): Promise<void> {
+  const entries = await readdir(folder, { recursive: true })
+  const list = `${folder}.list`
+  await writeFile(list, ['', ...entries.sort()].map((entry) => `${join(basename(folder), entry)}\n`).join(''))
+  const own = (await tool('tar', ['--version'])).startsWith('bsdtar')
+    ? ['--uid=0', '--gid=0', '--no-xattrs', '--gzip', '--options=gzip:!timestamp']
+    : ['--owner=0', '--group=0', '--use-compress-program=gzip --no-name']
+  const content = ['-C', dirname(folder), '--no-recursion', '-T', list]
+  // Otherwise macOS adds a file `._NAME` for each one with attributes.
+  const env = { ...process.env, COPYFILE_DISABLE: '1' }
+  await tool('tar', ['-c', '-f', path, '--numeric-owner', ...own, ...content], { env })
+  await rm(list)
 }
 
 export async function writeDebianPackage(path: string, folder: string, at: Date): Promise<void> {

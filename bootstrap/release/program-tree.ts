@@ -3,14 +3,19 @@ import { createHash } from 'node:crypto'
 import { chmod, copyFile, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises'
 import { dirname, join, relative } from 'node:path'
 import { launcher } from './launcher.ts'
-import { type Cpu, HASHED_NODE, PLATFORMS } from './platforms.ts'
+import { HASHED_NODE, type Platform } from './platforms.ts'
 import { ReleaseFailure, tool } from './tool.ts'
 
-export async function makeTree(root: string, tree: string, cpu: Cpu, nodeVersion: string): Promise<void> {
+export async function makeTree(
+  root: string,
+  tree: string,
+  platform: Platform,
+  nodeVersion: string,
+): Promise<void> {
   await mkdir(tree, { recursive: true })
-  await addNode(tree, cpu, nodeVersion)
+  await addNode(tree, platform, nodeVersion)
   await copyFiles(join(root, 'dist'), join(tree, 'dist'), (path) => !/\.(d\.ts|map)$/.test(path))
-  await addModules(root, tree, cpu)
+  await addModules(root, tree, platform)
   for (const name of ['package.json', 'LICENSE']) await copyFile(join(root, name), join(tree, name))
   const command = join(tree, 'bin/populi')
   await writeFile(command, launcher(await readFile(join(tree, 'dist/cli/main.js'), 'utf8')))
@@ -18,16 +23,16 @@ export async function makeTree(root: string, tree: string, cpu: Cpu, nodeVersion
 }
 
 /** Takes Node.js from npm, where `npm ci` gets it as well. */
-async function addNode(tree: string, cpu: Cpu, version: string): Promise<void> {
-  const name = `node-linux-${cpu}@${version}`
+async function addNode(tree: string, { nodePackage, nodeHash }: Platform, version: string): Promise<void> {
+  const name = `${nodePackage}@${version}`
   const packed = (await tool('npm', ['pack', '--silent', name, '--pack-destination', tree])).trim()
   const file = join(tree, packed)
   const hash = `sha512-${createHash('sha512')
     .update(await readFile(file))
     .digest('base64')}`
-  if (hash !== PLATFORMS[cpu].nodeHash)
+  if (hash !== nodeHash)
     throw new ReleaseFailure(
-      `${name} has the hash ${hash}. bootstrap/release/platforms.ts has the one of Node ${HASHED_NODE}: ${PLATFORMS[cpu].nodeHash}`,
+      `${name} has the hash ${hash}. bootstrap/release/platforms.ts has the one of Node ${HASHED_NODE}: ${nodeHash}`,
     )
   await tool('tar', ['-xzf', file, '-C', tree, '--strip-components=1', 'package/bin/node', 'package/LICENSE'])
   await rename(join(tree, 'LICENSE'), join(tree, 'LICENSE-node'))
@@ -35,21 +40,25 @@ async function addNode(tree: string, cpu: Cpu, version: string): Promise<void> {
 }
 
 /** Installs what package.json lists under `dependencies`, and takes over the files that this platform loads. */
-async function addModules(root: string, tree: string, cpu: Cpu): Promise<void> {
+async function addModules(root: string, tree: string, platform: Platform): Promise<void> {
   const folder = `${tree}-modules`
   await mkdir(folder)
   for (const name of ['package.json', 'package-lock.json', '.npmrc'])
     await copyFile(join(root, name), join(folder, name))
-  const platform = ['--os=linux', `--cpu=${cpu}`, '--libc=glibc']
-  await tool('npm', ['ci', '--omit=dev', '--ignore-scripts', ...platform], { cwd: folder })
-  await copyFiles(join(folder, 'node_modules'), join(tree, 'node_modules'), (path) => isLoaded(path, cpu))
+  const target = [`--os=${platform.os}`, `--cpu=${platform.cpu}`, '--libc=glibc']
+  await tool('npm', ['ci', '--omit=dev', '--ignore-scripts', ...target], { cwd: folder })
+  await copyFiles(join(folder, 'node_modules'), join(tree, 'node_modules'), (path) =>
+    isLoaded(path, platform),
+  )
   await rm(folder, { recursive: true })
 }
 
 /** Packages also contain sources, tests, documentation, and binaries for other systems. */
-export function isLoaded(path: string, cpu: Cpu): boolean {
+export function isLoaded(path: string, { os, cpu }: Pick<Platform, 'os' | 'cpu'>): boolean {
   if (path.includes('/test/')) return false
-  if (path.endsWith('.node')) return path.includes(`linux-${cpu}/`) && !path.includes('musl')
+  // One binary can serve two processors: `darwin-x64+arm64`.
+  if (path.endsWith('.node'))
+    return new RegExp(`${os}-(\\w+\\+)?${cpu}/`).test(path) && !path.includes('musl')
   return /^[^.].*\.([cm]?js|json)$|(^|\/)licen[cs]e[^/]*$/i.test(path)
 }
 

@@ -12,12 +12,14 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { installer } from '../../../bootstrap/release/installer.ts'
 
 const CPU = process.arch === 'arm64' ? 'arm64' : 'x64'
+let platform = ''
 let folder = ''
 let home = ''
 
 beforeEach(async () => {
   folder = await mkdtemp(join(tmpdir(), 'populi install '))
   home = join(folder, 'home')
+  platform = `linux-${CPU}`
   await mkdir(join(home, '.local/share/populi'), { recursive: true })
   await mkdir(join(folder, 'tools'))
   // An ordinary account, whoever runs the tests.
@@ -46,7 +48,7 @@ async function release(version: string, url = '', shared: readonly string[] = []
     await mkdir(join(bin, '../share', path, '..'), { recursive: true })
     await writeFile(join(bin, '../share', path), `${version}\n`)
   }
-  const name = `populi-${version}-linux-${CPU}.tar.gz`
+  const name = `populi-${version}-${platform}.tar.gz`
   execFileSync('tar', ['-czf', join(place, name), '-C', place, `populi-${version}`])
   const hash = createHash('sha256').update(await readFile(join(place, name)))
   await writeFile(
@@ -112,6 +114,36 @@ test('it starts nothing from /tmp, and stops a node without a service before it 
   expect(node.signalCode).toBe('SIGTERM')
 })
 
+test('a Mac gets its own archive, and its node is found without /proc', async () => {
+  platform = 'darwin-arm64'
+  await pretend('uname', '[ "$1" = -s ] && echo Darwin || echo arm64')
+  await pretend('shasum', '[ "$*" = "-a 256" ] && PATH=/usr/bin:/bin exec sha256sum')
+  await pretend('sha256sum', 'exit 127')
+  const place = await release('1.0.0')
+  await pretend('sw_vers', 'echo 13.4.1')
+  expect((await install(place)).printed).toMatch(/needs macOS 13\.5 or newer, and this Mac has 13\.4\.1/)
+  await pretend('sw_vers', 'echo 15.1')
+  expect((await install(place)).printed).toBe('populi 1.0.0 is installed. Next, type: populi up\n')
+
+  // Only `ps` tells that this is the node.
+  const argv0 = join(home, '.local/lib/populi/1.0.0/bin/node')
+  const node = spawn('/bin/sh', ['-c', 'read -r line', 'up'], { argv0 })
+  onTestFinished(() => void node.kill('SIGKILL'))
+  await once(node, 'spawn')
+  const newer = await release('1.1.0')
+  expect((await install(newer)).printed).toMatch(/A node still runs with the program from before/)
+  expect((await install(newer, '--uninstall')).printed).toMatch(
+    /^The node was stopped\.\nThe program is removed/,
+  )
+  expect(node.signalCode).toBe('SIGTERM')
+})
+
+test('root on Debian gets the archive of a release that was built on a Mac', async () => {
+  await pretend('id', 'echo 0')
+  await pretend('dpkg', 'exit 1')
+  expect((await install(await release('1.0.0'), '--dry-run')).printed).toMatch(/tar -xzf .* -C \/usr\/local/)
+})
+
 test('it is piped into a shell, and loads the package from its URL', async () => {
   const place = await release('1.0.0')
   const server = createServer(async ({ url = '' }, response) => {
@@ -150,7 +182,12 @@ test('half a download, a damaged package and a dry run install nothing', async (
 })
 
 test.for([
-  ['uname', '[ "$1" = -s ] && echo Darwin || echo arm64', /runs on Linux, and this system is Darwin/],
+  [
+    'uname',
+    '[ "$1" = -s ] && echo FreeBSD || echo arm64',
+    /runs on Linux and macOS, and this system is FreeBSD/,
+  ],
+  ['uname', '[ "$1" = -s ] && echo Darwin || echo x86_64', /needs a Mac with Apple silicon/],
   ['uname', '[ "$1" = -s ] && echo Linux || echo riscv64', /this one is for riscv64/],
   ['getconf', '[ "$1" = LONG_BIT ] && echo 32', /64-bit x86 or ARM/],
   ['getconf', '[ "$1" = LONG_BIT ] && echo 64', /Alpine Linux, for example, has musl/],
