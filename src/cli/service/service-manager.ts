@@ -27,7 +27,7 @@ export interface ServiceManager {
 }
 
 export interface ServiceView {
-  /** `restarting`: the node has failed, and systemd will start it again within seconds. */
+  /** `restarting`: the node has failed, and the system will start it again within seconds. */
   readonly state: 'running' | 'starting' | 'restarting' | 'stopping' | 'stopped' | 'failed'
   readonly dataDir: string
   /** The file that tells the system how to run the node. */

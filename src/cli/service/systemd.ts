@@ -7,8 +7,7 @@ import { existsSync } from 'node:fs'
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { CodedError, commandLine } from '../../base/index.ts'
-import type { CoreClient } from '../../node/control/index.ts'
-import type { ProgramCommand } from './program.ts'
+import { mustCall, runningNode, type ServiceHost, sudoObstacle } from './service-host.ts'
 import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
 import { dataDirOf, type UnitSpec, unitText } from './unit.ts'
 import { SHOW, unitState } from './unit-state.ts'
@@ -19,27 +18,9 @@ const UNIT = 'populi.service'
 const MANAGER_START_MS = 15_000
 const LOOK_EVERY_MS = 200
 
-interface Ended {
-  readonly code: number
-  readonly stdout: string
-  readonly stderr: string
-}
-
-/** Everything outside of this file that the service depends on. */
-export interface ServiceHost {
-  readonly uid: number
-  readonly env: Readonly<Record<string, string | undefined>>
-  /** Where the units of this account lie. */
-  readonly unitFolder: string
+export interface SystemdHost extends ServiceHost {
   /** systemd creates this folder when it is the first process of the machine. */
   readonly bootedPath: string
-  /** Runs a program. Never rejects. */
-  call(argv: readonly string[]): Promise<Ended>
-  pause(ms: number): Promise<void>
-  connect(dataDir: string): Pick<CoreClient, 'status'>
-  program(): ProgramCommand
-  /** Reads the settings that the unit depends on. @throws CodedError `store.absent`, `config.…` */
-  settings(dataDir: string): Promise<{ readonly witness: boolean; readonly stopGraceMs: number }>
 }
 
 interface Unit {
@@ -48,12 +29,12 @@ interface Unit {
 }
 
 export class SystemdService implements ServiceManager {
-  private readonly host: ServiceHost
+  private readonly host: SystemdHost
   private readonly kind: UnitSpec['kind']
   private readonly unitPath: string
   private readonly log: string
 
-  constructor(host: ServiceHost) {
+  constructor(host: SystemdHost) {
     this.host = host
     this.kind = host.uid === 0 ? 'system' : 'user'
     this.unitPath = join(host.unitFolder, UNIT)
@@ -61,11 +42,8 @@ export class SystemdService implements ServiceManager {
   }
 
   obstacle(): CodedError | undefined {
-    const { uid, env, bootedPath } = this.host
-    const user = env['SUDO_USER'] || 'root'
-    if (uid === 0 && user !== 'root')
-      return new CodedError('service.under_sudo', { user, command: 'populi service install' })
-    if (existsSync(bootedPath)) return undefined
+    const underSudo = sudoObstacle(this.host)
+    if (underSudo !== undefined || existsSync(this.host.bootedPath)) return underSudo
     return new CodedError('service.impossible', { reason: 'systemd does not run here' })
   }
 
@@ -78,7 +56,7 @@ export class SystemdService implements ServiceManager {
       throw new CodedError('service.other_folder', { path: before.dataDir })
     if (this.kind === 'user') await this.startManager()
     const { state, pid } = await this.state()
-    const running = await this.runningNode(dataDir)
+    const running = await runningNode(this.host, dataDir)
     if (running !== undefined && running !== pid) throw new CodedError('service.node_runs', { path: dataDir })
     const text = unitText({
       ...settings,
@@ -160,16 +138,6 @@ export class SystemdService implements ServiceManager {
     return unit
   }
 
-  /** The process id of the node that uses the folder. */
-  private async runningNode(dataDir: string): Promise<number | undefined> {
-    try {
-      return (await this.host.connect(dataDir).status()).pid
-    } catch (thrown) {
-      if (thrown instanceof CodedError && thrown.code === 'node.not_running') return undefined
-      throw thrown
-    }
-  }
-
   /**
    * Lets the systemd of this account run without a login. Where only root may allow that, the service still works while
    * the person is logged in, and `startsAtBoot` is false.
@@ -207,11 +175,7 @@ export class SystemdService implements ServiceManager {
   }
 
   /** @throws CodedError `service.command_failed` */
-  private async systemctl(...args: readonly string[]): Promise<void> {
-    const argv = this.command(...args)
-    const { code, stderr } = await this.host.call(argv)
-    if (code === 0) return
-    const reason = stderr.trim() || `exit code ${code}`
-    throw new CodedError('service.command_failed', { command: commandLine(argv), reason })
+  private systemctl(...args: readonly string[]): Promise<void> {
+    return mustCall(this.host, this.command(...args))
   }
 }

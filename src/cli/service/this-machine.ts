@@ -1,30 +1,37 @@
 /** The service manager of the machine on which this program runs. */
 
 import { execFile } from 'node:child_process'
-import { homedir } from 'node:os'
+import { homedir, userInfo } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout } from 'node:timers/promises'
 import type { SettingsOwner } from '../../base/values/index.ts'
 import { CORE_CALLS, connect } from '../../node/control/index.ts'
+import { isMacos } from '../../os/index.ts'
+import { LaunchdService } from './launchd.ts'
 import { runningProgram } from './program.ts'
+import type { ServiceHost } from './service-host.ts'
 import type { ServiceManager } from './service-manager.ts'
-import { type ServiceHost, SystemdService } from './systemd.ts'
+import { SystemdService } from './systemd.ts'
 
 export function serviceOfThisMachine(features: readonly SettingsOwner[]): ServiceManager {
   const { env } = process
   const uid = process.getuid?.() ?? 0
-  const settings = env['XDG_CONFIG_HOME'] || join(homedir(), '.config')
-  return new SystemdService({
+  const host = {
     uid,
     env,
-    unitFolder: uid === 0 ? '/etc/systemd/system' : join(settings, 'systemd', 'user'),
-    bootedPath: '/run/systemd/system',
     call: (argv) => call(argv, { XDG_RUNTIME_DIR: `/run/user/${uid}`, ...env, LC_ALL: 'C', TZ: 'UTC' }),
     pause: (ms) => setTimeout(ms),
     connect: (dataDir) => connect(dataDir, CORE_CALLS),
     program: runningProgram,
     settings: (dataDir) => readSettings(dataDir, features),
-  })
+  } satisfies Omit<ServiceHost, 'unitFolder'>
+  if (isMacos()) {
+    const user = userInfo().username
+    return new LaunchdService({ ...host, unitFolder: '/Library/LaunchDaemons', user, home: homedir() })
+  }
+  const settings = env['XDG_CONFIG_HOME'] || join(homedir(), '.config')
+  const unitFolder = uid === 0 ? '/etc/systemd/system' : join(settings, 'systemd', 'user')
+  return new SystemdService({ ...host, unitFolder, bootedPath: '/run/systemd/system' })
 }
 
 /** `env` has the language and the time zone in which the output is read. A shell opened by `su` lacks the runtime folder. */

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { CodedError } from '../../../src/base/index.ts'
-import { type ServiceHost, SystemdService } from '../../../src/cli/service/systemd.ts'
+import { type SystemdHost, SystemdService } from '../../../src/cli/service/systemd.ts'
 import { STATUS } from '../../node/control/fake-control.ts'
 
 const STOPPED = { ActiveState: 'inactive', SubState: 'dead', MainPID: '0', NRestarts: '0' }
@@ -17,7 +17,7 @@ const RUNNING = {
 }
 
 /** A systemd that does what it is told. `calls` lists the commands that change something. */
-async function machine(changes: Partial<ServiceHost> = {}) {
+async function machine(changes: Partial<SystemdHost> = {}) {
   const folder = await mkdtemp(join(tmpdir(), 'populi-units-'))
   onTestFinished(() => rm(folder, { recursive: true, force: true }))
   const calls: string[] = []
@@ -29,7 +29,7 @@ async function machine(changes: Partial<ServiceHost> = {}) {
     /** The node that answers on the control socket. */
     node: undefined as number | undefined,
   }
-  const call: ServiceHost['call'] = async (argv) => {
+  const call: SystemdHost['call'] = async (argv) => {
     const line = argv.filter((word) => word !== '--user').join(' ')
     if (line.includes('show-user')) return done(`Linger=${system.isLingering ? 'yes' : 'no'}\n`)
     if (line.startsWith('systemctl show --property'))
@@ -44,7 +44,7 @@ async function machine(changes: Partial<ServiceHost> = {}) {
     if (/systemctl (re)?start/.test(line)) system.state = system.started
     return done('')
   }
-  const host: ServiceHost = {
+  const host: SystemdHost = {
     uid: 1000,
     env: { PATH: '/usr/bin' },
     unitFolder: join(folder, 'systemd/user'),

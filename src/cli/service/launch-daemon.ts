@@ -1,0 +1,81 @@
+/** Writes the property list of a node's launch daemon (launchd.plist(5)), and reads what `launchctl print` says about it. */
+import { logOf } from '../detached-node.ts'
+import type { ProgramCommand } from './program.ts'
+
+export interface DaemonSpec {
+  readonly label: string
+  readonly user: string
+  readonly home: string
+  readonly program: ProgramCommand
+  readonly dataDir: string
+  /** The `PATH` in which the node looks for programs, such as git. */
+  readonly searchPath: string
+}
+
+type Value = string | number | boolean | readonly string[] | { readonly [key: string]: Value }
+
+/** The node has no commands to end, and only returns its leases. */
+export const STOP_TIMEOUT_S = 60
+
+export function plistText({ label, user, home, program, dataDir, searchPath }: DaemonSpec): string {
+  const daemon: Value = {
+    Label: label,
+    UserName: user,
+    ProgramArguments: [...program.argv, 'up', '--data-dir', dataDir],
+    EnvironmentVariables: { ...program.env, HOME: home, PATH: searchPath },
+    WorkingDirectory: home,
+    RunAtLoad: true,
+    // The node stays down after a stop in good order, so `populi down` needs no password.
+    KeepAlive: { SuccessfulExit: false },
+    ExitTimeOut: STOP_TIMEOUT_S,
+    // Otherwise macOS throttles its CPU and disk, and heartbeats come late.
+    ProcessType: 'Interactive',
+    StandardErrorPath: logOf(dataDir),
+  }
+  return [
+    '<?xml version="1.0" encoding="UTF-8"?>',
+    '<!DOCTYPE plist PUBLIC "-//Apple//DTD PLIST 1.0//EN" "http://www.apple.com/DTDs/PropertyList-1.0.dtd">',
+    '<plist version="1.0">',
+    ...linesOf(daemon),
+    '</plist>\n',
+  ].join('\n')
+}
+
+function linesOf(value: Value): readonly string[] {
+  if (typeof value === 'string') return [`<string>${escaped(value)}</string>`]
+  if (typeof value === 'number') return [`<integer>${value}</integer>`]
+  if (typeof value === 'boolean') return [`<${value}/>`]
+  const [tag, inner] = Array.isArray(value)
+    ? ['array', value.flatMap(linesOf)]
+    : ['dict', Object.entries(value).flatMap(([key, one]) => [`<key>${escaped(key)}</key>`, ...linesOf(one)])]
+  return [`<${tag}>`, ...inner.map((line) => `  ${line}`), `</${tag}>`]
+}
+
+const escaped = (text: string): string => text.replace(/[&<>\r\n]/g, (char) => `&#${char.charCodeAt(0)};`)
+
+/** The data directory in a text of `plistText`. */
+export function dataDirOfPlist(text: string): string | undefined {
+  const [, found] = /<string>--data-dir<\/string>\s*<string>([^<]*)</.exec(text) ?? []
+  return found?.replace(/&#(\d+);/g, (_, code: string) => String.fromCharCode(Number(code)))
+}
+
+export interface Job {
+  readonly pid: number | undefined
+  /** How often launchd has started it since it was loaded. */
+  readonly runs: number
+  /** How its last process ended, unless that was in good order. */
+  readonly failure: string | undefined
+}
+
+/** @param text the output of `launchctl print`. Lines with more than one tab describe parts of the job. */
+export function jobOf(text: string): Job {
+  const field = (name: string): string | undefined => new RegExp(`^\t${name} = (.*)$`, 'm').exec(text)?.[1]
+  const code = Number.parseInt(field('last exit code') ?? '', 10)
+  const signal = field('last terminating signal')
+  const killed = signal === undefined ? undefined : `a signal ended it (${signal})`
+  return {
+    pid: Number(field('pid')) || undefined,
+    runs: Number(field('runs') ?? 0),
+    failure: killed ?? (code > 0 ? `it ended with exit code ${code}` : undefined),
+  }
+}

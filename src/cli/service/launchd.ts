@@ -1,0 +1,199 @@
+/**
+ * The service on macOS: a launch daemon that runs with the user's account (docs/decisions/0088). Only root may load a daemon, so
+ * changes go through `sudo`, which asks for the password on the terminal.
+ */
+
+import { appendFile, readFile, rm, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { CodedError, commandLine } from '../../base/index.ts'
+import type { CoreClient } from '../../node/control/index.ts'
+import { logOf } from '../detached-node.ts'
+import { dataDirOfPlist, type Job, jobOf, plistText, STOP_TIMEOUT_S } from './launch-daemon.ts'
+import { mustCall, runningNode, type ServiceHost, sudoObstacle } from './service-host.ts'
+import type { InstalledService, ServiceManager, ServiceView } from './service-manager.ts'
+
+const POLL_MS = 200
+/** As under systemd: a node checks its whole database before it is ready. */
+const START_MS = 900_000
+/** After its own timeout, launchd kills the node. */
+const STOP_MS = (STOP_TIMEOUT_S + 10) * 1000
+const SUDO = ['sudo', '-p', 'Password of %p, to change the service of populi: ']
+
+export interface LaunchdHost extends ServiceHost {
+  readonly user: string
+  readonly home: string
+  connect(dataDir: string): Pick<CoreClient, 'status' | 'stop'>
+}
+
+interface Daemon {
+  readonly text: string
+  readonly dataDir: string
+}
+
+export class LaunchdService implements ServiceManager {
+  private readonly host: LaunchdHost
+  private readonly label: string
+  private readonly target: string
+  private readonly unitPath: string
+
+  constructor(host: LaunchdHost) {
+    this.host = host
+    // The daemons of all accounts share one folder.
+    this.label = `populi.node.${host.uid}`
+    this.target = `system/${this.label}`
+    this.unitPath = join(host.unitFolder, `${this.label}.plist`)
+  }
+
+  obstacle(): CodedError | undefined {
+    return sudoObstacle(this.host)
+  }
+
+  async install(dataDir: string): Promise<InstalledService> {
+    const obstacle = this.obstacle()
+    if (obstacle !== undefined) throw obstacle
+    await this.check(dataDir)
+    const before = await this.installed()
+    if (before !== undefined && before.dataDir !== dataDir)
+      throw new CodedError('service.other_folder', { path: before.dataDir })
+    const isRunning = await this.isServed(dataDir)
+    const { user, home, env } = this.host
+    const program = this.host.program()
+    const text = plistText({ label: this.label, user, home, program, dataDir, searchPath: env['PATH'] ?? '' })
+    const isChanged = text !== before?.text
+    if (isChanged) await this.write({ text, dataDir })
+    const view = isRunning ? await this.view(dataDir) : await this.start(dataDir)
+    return { ...view, needsRestart: isRunning && isChanged }
+  }
+
+  async status(): Promise<ServiceView | undefined> {
+    const daemon = await this.installed()
+    return daemon && this.view(daemon.dataDir)
+  }
+
+  async check(dataDir: string): Promise<void> {
+    await this.host.settings(dataDir)
+  }
+
+  async restart(): Promise<ServiceView> {
+    const { dataDir } = await this.present()
+    await this.isServed(dataDir)
+    return this.start(dataDir)
+  }
+
+  async stop(): Promise<void> {
+    const { dataDir } = await this.present()
+    const pid = await runningNode(this.host, dataDir)
+    // A node that does not answer would be started again.
+    if (pid === undefined || pid !== (await this.job())?.pid) return this.unload()
+    await this.host.connect(dataDir).stop()
+    await this.until(STOP_MS, async () => (await this.job())?.pid !== pid)
+  }
+
+  async remove(): Promise<void> {
+    await this.present()
+    await this.unload()
+    await this.sudo('rm', '-f', this.unitPath)
+  }
+
+  /** Whether the daemon's node answers. @throws CodedError `service.node_runs` when another one does. */
+  private async isServed(dataDir: string): Promise<boolean> {
+    const pid = await runningNode(this.host, dataDir)
+    if (pid !== undefined && pid !== (await this.job())?.pid)
+      throw new CodedError('service.node_runs', { path: dataDir })
+    return pid !== undefined
+  }
+
+  /** launchd refuses a file that does not belong to root, or that others may write. */
+  private async write({ text, dataDir }: Daemon): Promise<void> {
+    const draft = join(dataDir, `${this.label}.plist`)
+    await writeFile(draft, text)
+    try {
+      await this.sudo('install', '-m', '644', '-o', '0', '-g', '0', draft, this.unitPath)
+    } finally {
+      await rm(draft, { force: true })
+    }
+  }
+
+  /** launchd reads the file only when it loads the job. @throws CodedError `service.not_started` */
+  private async start(dataDir: string): Promise<ServiceView> {
+    await this.unload()
+    // Otherwise launchd creates the log, and other accounts can read it.
+    await appendFile(logOf(dataDir), '', { mode: 0o600 })
+    await this.sudo('launchctl', 'enable', this.target)
+    await this.sudo('launchctl', 'bootstrap', 'system', this.unitPath)
+    // A job that was just loaded sometimes waits in spite of `RunAtLoad`. This leaves a running one alone.
+    await this.sudo('launchctl', 'kickstart', this.target)
+    await this.until(START_MS, async () => (await this.view(dataDir)).state !== 'starting')
+    const view = await this.view(dataDir)
+    if (view.state === 'running') return view
+    const { failure: reason = `it is ${view.state}`, log } = view
+    const next = 'correct the cause, then run `populi service install` again'
+    throw new CodedError('service.not_started', { reason, next, log })
+  }
+
+  /** `bootout` returns while the node still stops, and until then the job cannot be loaded again. */
+  private async unload(): Promise<void> {
+    if ((await this.job()) === undefined) return
+    await this.sudo('launchctl', 'bootout', this.target)
+    await this.until(STOP_MS, async () => (await this.job()) === undefined)
+  }
+
+  private async view(dataDir: string): Promise<ServiceView> {
+    const job = await this.job()
+    const state = await this.stateOf(job, dataDir)
+    return {
+      ...{ state, dataDir, unitPath: this.unitPath, pid: job?.pid, sinceUnixMs: undefined },
+      restarts: Math.max(0, (job?.runs ?? 0) - 1),
+      failure: state === 'restarting' ? ((await lastErrorIn(logOf(dataDir))) ?? job?.failure) : undefined,
+      startsAtBoot: true,
+      log: commandLine(['tail', '-n', '50', logOf(dataDir)]),
+    }
+  }
+
+  /** launchd does not know when a node is ready, so the node is asked. */
+  private async stateOf(job: Job | undefined, dataDir: string): Promise<ServiceView['state']> {
+    if (job === undefined) return 'stopped'
+    if (job.pid !== undefined)
+      return job.pid === (await runningNode(this.host, dataDir).catch(() => undefined))
+        ? 'running'
+        : 'starting'
+    if (job.failure !== undefined) return 'restarting'
+    return job.runs === 0 ? 'starting' : 'stopped'
+  }
+
+  /** `undefined`: it is not loaded. */
+  private async job(): Promise<Job | undefined> {
+    const { code, stdout } = await this.host.call(['launchctl', 'print', this.target])
+    return code === 0 ? jobOf(stdout) : undefined
+  }
+
+  private async installed(): Promise<Daemon | undefined> {
+    const text = await readFile(this.unitPath, 'utf8').catch(() => '')
+    const dataDir = dataDirOfPlist(text)
+    return dataDir === undefined ? undefined : { text, dataDir }
+  }
+
+  private async present(): Promise<Daemon> {
+    const daemon = await this.installed()
+    if (daemon === undefined) throw new CodedError('service.absent')
+    return daemon
+  }
+
+  /** Also returns when the time is over. */
+  private async until(withinMs: number, isDone: () => Promise<boolean>): Promise<void> {
+    for (let waitedMs = 0; waitedMs < withinMs && !(await isDone()); waitedMs += POLL_MS)
+      await this.host.pause(POLL_MS)
+  }
+
+  /** @throws CodedError `service.command_failed` */
+  private sudo(...argv: readonly string[]): Promise<void> {
+    return mustCall(this.host, [...SUDO, ...argv], ['sudo', ...argv])
+  }
+}
+
+/** `populi up` prints its error after the JSON lines of the log, with one line for the hint. */
+async function lastErrorIn(log: string): Promise<string | undefined> {
+  const lines = (await readFile(log, 'utf8').catch(() => '')).trimEnd().split('\n')
+  const plain = lines.slice(lines.findLastIndex((line) => line.startsWith('{')) + 1)
+  return plain.findLast((line) => line.startsWith('populi: '))?.slice('populi: '.length)
+}

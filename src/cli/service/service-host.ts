@@ -1,0 +1,48 @@
+/** What the service managers need of their machine, and the checks that they share. */
+import { CodedError, commandLine } from '../../base/index.ts'
+import type { CoreClient } from '../../node/control/index.ts'
+import type { ProgramCommand } from './program.ts'
+
+interface Ended {
+  readonly code: number
+  readonly stdout: string
+  readonly stderr: string
+}
+
+export interface ServiceHost {
+  readonly uid: number
+  readonly env: Readonly<Record<string, string | undefined>>
+  /** Where the units of this account lie. */
+  readonly unitFolder: string
+  /** Runs a program. Never rejects. */
+  call(argv: readonly string[]): Promise<Ended>
+  pause(ms: number): Promise<void>
+  connect(dataDir: string): Pick<CoreClient, 'status'>
+  program(): ProgramCommand
+  /** Reads the settings that the unit depends on. @throws CodedError `store.absent`, `config.…` */
+  settings(dataDir: string): Promise<{ readonly witness: boolean; readonly stopGraceMs: number }>
+}
+
+export function sudoObstacle({ uid, env }: ServiceHost): CodedError | undefined {
+  const user = env['SUDO_USER'] || 'root'
+  if (uid !== 0 || user === 'root') return undefined
+  return new CodedError('service.under_sudo', { user, command: 'populi service install' })
+}
+
+/** The process id of the node that uses the folder. */
+export async function runningNode(host: ServiceHost, dataDir: string): Promise<number | undefined> {
+  try {
+    return (await host.connect(dataDir).status()).pid
+  } catch (thrown) {
+    if (thrown instanceof CodedError && thrown.code === 'node.not_running') return undefined
+    throw thrown
+  }
+}
+
+/** @throws CodedError `service.command_failed` */
+export async function mustCall(host: ServiceHost, argv: readonly string[], shown = argv): Promise<void> {
+  const { code, stderr } = await host.call(argv)
+  if (code === 0) return
+  const reason = stderr.trim() || `exit code ${code}`
+  throw new CodedError('service.command_failed', { command: commandLine(shown), reason })
+}
