@@ -1,5 +1,5 @@
 /**
- * Types the commands of the README and of the tutorial, as their Markdown has them, on two real nodes on loopback.
+ * Types the commands of the README and of the tutorial, as their Markdown has them, on real nodes on loopback.
  * The comment `# on desk` or `# on laptop` in a block chooses the machine for the commands after it.
  */
 import { execFile } from 'node:child_process'
@@ -8,10 +8,14 @@ import { rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import { expect, onTestFinished, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
+import { controlClient } from '../../bootstrap/control-client.ts'
 import { NODE_FLAGS } from '../../bootstrap/demo/demo-node.ts'
+import { PlayedServer } from '../features/models/http/played-server.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
+import { canPlayMac, macPrefix } from './support/mac.ts'
 import { PATIENT } from './support/mesh.ts'
+import { answerer, chat } from './support/models.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
@@ -32,7 +36,7 @@ const RUN_ELSEWHERE: Readonly<Record<string, readonly [file: string, text: strin
  * Options that answer the questions of `populi up`, and keep it from installing a service for the account that runs the tests.
  * three-words.test.ts types the answers, and test/packages/debian.test.ts installs the service.
  */
-const ANSWERS = { desk: '--new --lend', laptop: '--join - <"$INVITE"' }
+const ANSWERS = { desk: '--new --lend', laptop: '--join - <"$INVITE"', attic: '--lend --join - <"$INVITE"' }
 const ON_LOOPBACK = '--detach --peer-port 0 --facade-port 0'
 
 type Machine = keyof typeof ANSWERS
@@ -48,18 +52,23 @@ function commandsOf(page: string): { machine: Machine; line: string }[] {
     })
 }
 
-/** Two machines with the files and programs that the pages expect. The GPU driver is the fake one. */
+/** Machines with the files and programs that the pages expect. The GPU driver is the fake one. */
 class Household {
   readonly folder = mkdtempSync(join(tmpdir(), 'populi-manual-'))
   private readonly driver = FakeDriver.buildIn(this.folder)
+  private readonly laptopPrefix: readonly string[]
 
-  constructor() {
+  constructor(laptop: 'Linux' | 'Mac') {
+    this.laptopPrefix = laptop === 'Mac' ? macPrefix(this.folder) : []
     const populi = [process.execPath, ...NODE_FLAGS, join(ROOT, 'src/cli/main.ts')].join("' '")
     const files = {
       'bin/populi': `#!/bin/sh\nexec '${populi}' "$@"\n`,
+      'bin/laptop-populi': `#!/bin/sh\nexec '${[...this.laptopPrefix, populi].join("' '")}' "$@"\n`,
       'bin/nvidia-smi': '#!/bin/sh\necho "$CUDA_VISIBLE_DEVICES"\n',
       'desk/home/Makefile': 'test:\n\t@echo tested\n',
       'desk/project/README': '',
+      'attic/home/README': '',
+      'attic/project/README': '',
       'laptop/home/README': '',
       'laptop/project/photos/cat.jpg': 'cat',
       'laptop/project/train.py': /```python\n(.*?)```/s.exec(TUTORIAL)?.[1] ?? '',
@@ -84,24 +93,27 @@ class Household {
   }
 
   async end(): Promise<void> {
-    await Promise.allSettled([this.type('laptop', 'populi down'), this.type('desk', 'populi down')])
+    await Promise.allSettled(
+      (['laptop', 'attic', 'desk'] as const).map((one) => this.type(one, 'populi down')),
+    )
     await rm(this.folder, { recursive: true, force: true, maxRetries: 10 })
   }
 
   /** Both pages set the machines up with the same commands, so they share one mesh. */
-  private async up(machine: Machine): Promise<void> {
+  async up(machine: Machine): Promise<void> {
     if (existsSync(join(this.folder, machine, 'data'))) return
-    if (machine === 'laptop') await this.type('desk', 'populi invite >"$INVITE"')
+    if (machine !== 'desk') await this.type('desk', 'populi invite >"$INVITE"')
     await this.type(machine, `populi up ${ON_LOOPBACK} --node-id ${machine} ${ANSWERS[machine]}`)
     if (machine === 'desk') return
     const deskIsReady = () => this.type(machine, 'populi run --dry-run --on desk --gpus 1 -- true')
-    await expect.poll(deskIsReady, PATIENT).toContain('desk')
+    await vi.waitFor(async () => expect(await deskIsReady()).toContain('desk'), PATIENT)
   }
 
-  private async shell(machine: Machine, line: string): Promise<void> {
+  async shell(machine: Machine, line: string): Promise<void> {
     const window = await TestWindow.open(this.folder, machine, join(this.folder, machine, 'data'))
     try {
-      await window.enter(`${line.replace('populi', '$POPULI')}; echo "ended $?"`)
+      const populi = `${this.programOf(machine)} --data-dir ${join(this.folder, machine, 'data')}`
+      await window.enter(`${line.replace('populi', populi)}; echo "ended $?"`)
       await window.enter('exit 7')
       await window.shows('ended 7')
     } finally {
@@ -109,10 +121,15 @@ class Household {
     }
   }
 
+  private programOf(machine: Machine): string {
+    return join(this.folder, machine === 'laptop' ? 'bin/laptop-populi' : 'bin/populi')
+  }
+
   /** Each line has a shell of its own, so the variable `id` passes through a file. */
-  private async type(machine: Machine, line: string): Promise<string> {
+  async type(machine: Machine, line: string): Promise<string> {
     const variables = join(this.folder, 'variables')
-    const script = `exec </dev/null; . '${variables}'; ${line}; echo "id=$id" >'${variables}'`
+    const populi = `populi() { '${this.programOf(machine)}' "$@"; }`
+    const script = `exec </dev/null; ${populi}; . '${variables}'; ${line}; echo "id=$id" >'${variables}'`
     const { stdout } = await promisify(execFile)('bash', ['-eo', 'pipefail', '-c', script], {
       cwd: join(this.folder, machine, 'project'),
       env: {
@@ -122,7 +139,9 @@ class Household {
         NODE_COMPILE_CACHE: join(this.folder, 'compile-cache'),
         POPULI_DATA_DIR: join(this.folder, machine, 'data'),
         POPULI_COMMANDS_CWD: join(this.folder, machine, 'home'),
-        POPULI_NVML_LIBRARY: this.driver.library,
+        ...(machine === 'laptop' && this.laptopPrefix.length > 0
+          ? { POPULI_VOTER: 'always' }
+          : { POPULI_NVML_LIBRARY: this.driver.library }),
         FAKE_NVML_SCENARIO: this.driver.scenario,
       },
     })
@@ -142,7 +161,7 @@ test('each command that is not typed here is in the pages, and is run by CI or b
 })
 
 test.skipIf(lacksTools)('2 nodes: every command of the README and of the tutorial works', async () => {
-  const household = new Household()
+  const household = new Household('Linux')
   onTestFinished(() => household.end())
   const model = join(household.folder, 'laptop/project/model.txt')
 
@@ -156,4 +175,65 @@ test.skipIf(lacksTools)('2 nodes: every command of the README and of the tutoria
   const tutorial = await household.follow(TUTORIAL)
   expect(tutorial['populi logs -f $id']).toContain('step 100: loss')
   expect(tutorial['cat model.txt']).toBe('3.00\n')
+})
+
+const isMacPlayable = canPlayMac()
+if (!isMacPlayable) process.stderr.write('the tutorial with a Mac is skipped: it needs a mount namespace\n')
+
+describe.skipIf(lacksTools || !isMacPlayable)('3 nodes, of which the laptop is a Mac', () => {
+  let household: Household
+  const mac = (line: string): Promise<string> => household.type('laptop', line)
+  const desk = (line: string): Promise<string> => household.type('desk', line)
+  const NO_COMMANDS = /^laptop +no .*the node is a Mac.*\(worker_runs_no_commands\)$/m
+
+  beforeAll(async () => {
+    household = new Household('Mac')
+    await household.up('desk')
+    await household.up('attic')
+  })
+  afterAll(() => household.end())
+
+  test('every command of the tutorial works', async () => {
+    const tutorial = await household.follow(TUTORIAL)
+    expect(tutorial['populi nodes']).toMatch(/^laptop \(here\) .* 7 GiB .* no commands/m)
+    expect(tutorial['populi logs -f $id']).toContain('step 100: loss')
+    expect(tutorial['cat model.txt']).toBe('3.00\n')
+  })
+
+  test('it votes, and is not chosen although it lends itself; explain says why there and on Linux', async () => {
+    await mac(`populi up ${ON_LOOPBACK} --lend`)
+    await expect.poll(() => desk('populi status'), PATIENT).toMatch(/^voters .*laptop/m)
+    const failed = 'id=$(populi submit --on laptop -- touch ran || true); populi explain $id'
+    expect(await mac(failed)).toMatch(NO_COMMANDS)
+    expect(await desk(failed)).toMatch(NO_COMMANDS)
+    expect(await mac('populi run --dry-run -- true')).toMatch(NO_COMMANDS)
+    await expect(mac("populi schedule add here --cron '0 3 * * *' --on laptop -- true")).rejects.toThrow(
+      'is a Mac',
+    )
+  })
+
+  test('pipes, files as input, shells and cp work', async () => {
+    const input =
+      'echo piped | populi run -q --on desk -- cat; populi run -q --on desk -- cat <photos/cat.jpg'
+    expect(await mac(input)).toBe('piped\ncat')
+    await household.shell('laptop', 'populi shell desk')
+    const picture = join(household.folder, 'laptop/project/photos/cat.jpg')
+    expect(await desk(`populi cp laptop:${picture} . && cat cat.jpg`)).toBe('cat')
+  })
+
+  test('its model server answers another machine', async () => {
+    const server = await PlayedServer.start('tiny')
+    onTestFinished(() => server.close())
+    const settings = (machine: Machine, servers: string): Promise<string> =>
+      household.type(
+        machine,
+        `printf '[models]\\nlisten = 0\\nservers = [${servers}]\\n' >>../data/populi.toml; populi models on`,
+      )
+    await Promise.all([settings('laptop', `"${server.address}"`), settings('desk', '')])
+    await mac('populi models share on')
+    const { urls } = await controlClient(join(household.folder, 'desk/data')).models({})
+    await expect.poll(() => answerer(chat(urls[0] ?? '', 'tiny')), PATIENT).toBe('laptop')
+    const start = `printf '[models.start.big]\\ncommand = ["llama-server", "--port", "$PORT"]\\n' >>../data/populi.toml`
+    await expect(mac(`${start}; populi models on`)).rejects.toThrow('because a Mac runs no commands')
+  })
 })

@@ -27,6 +27,16 @@ describe('where a task runs', () => {
     expect(reasonsOf(place(shell, [HERE, unknown], OPEN), 'attic')).toEqual(['worker_unknown'])
   })
 
+  test('a Mac is no place for its own task, for a schedule that it wrote, or for a group', () => {
+    const mac = { ...HERE, runsNoCommands: true }
+    expect(place(task(), [mac], OPEN)).toMatchObject({ surface: 'none', reason: 'no_eligible_node' })
+    expect(place(task(), [mac, { ...DESK, status: 'dead' }], OPEN).reason).toBe('worker_not_alive')
+    const author = { ...ATTIC, runsNoCommands: true }
+    const plan = place(task('1', 'attic'), [HERE, author], { ...OPEN, author: ATTIC.peer })
+    expect(plan).toMatchObject({ surface: 'none', reason: 'worker_runs_no_commands' })
+    expect(place({ ...task(), group: { size: 2 } }, [HERE, author], OPEN).surface).toBe('none')
+  })
+
   test('a node without enough room for the files is not chosen, and one that says nothing of its room is', () => {
     const work = { ...task(), hasFiles: true, filesBytes: 9_700_000_000 }
     const full = candidate('attic', { filesRoomBytes: 6_000_000_000 })

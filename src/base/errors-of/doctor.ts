@@ -26,6 +26,12 @@ export const DOCTOR_ERRORS = {
     1,
     'on {node}, run {command}; then run `populi doctor` on {other}',
   ),
+  'path.local_network_denied': entry(
+    '{node} has no route to {others} in the local network (EHOSTUNREACH); unless they are off, macOS denies the node that network',
+    503,
+    1,
+    'on {node}, run `populi down` and `populi service install`, because macOS lets a service use the local network',
+  ),
   'path.captured': entry(
     'the messages of {node} for {other} at {address} go through {through}{router} instead of {insteadOf}, although both machines are in that network',
     503,

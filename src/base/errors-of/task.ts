@@ -127,7 +127,13 @@ export const TASK_ERRORS = {
     'this node cannot run commands on {system}: populi needs the process table of Linux to prove that a command has ended',
     501,
     1,
-    'use a Linux machine, or WSL2 on Windows',
+    'use Linux or macOS, or WSL2 on Windows',
+  ),
+  'exec.linux_only': entry(
+    '`populi {command}` needs Linux, and this machine is a Mac',
+    501,
+    1,
+    'type it on a Linux machine of the mesh; `populi nodes` lists them',
   ),
   'task.cancelled': entry('task {taskId} was cancelled ({reason}): {error}', 499, 1, 'nothing to do'),
   'task.failed': entry(

@@ -2,6 +2,7 @@ import type { Command } from 'commander'
 import { commandLine, memoryText } from '../../base/index.ts'
 import { localIsoText } from '../../base/values/index.ts'
 import type { TaskDetailView } from '../../node/control/index.ts'
+import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { limitsText, needsText } from '../render/demand.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
@@ -105,7 +106,7 @@ function kindText({ attached, fallback, demand, members, bound, node }: TaskDeta
   if (fallback === 'wait') return `${kind}; if its node is lost, it waits for that node`
   // This node may lack the hardware that such a task needs, so the task starts again on one that has it.
   const otherwise =
-    (needsText(demand) ?? limitsText(demand)) === undefined
+    (needsText(demand) ?? limitsText(demand)) === undefined && !isMacos()
       ? 'if no other node can run it, it runs here'
       : 'if its node is lost, it starts again on another suitable node'
   return `${kind}; ${fallback === 'local' ? otherwise : 'if no other node can run it to its end, it fails'}`

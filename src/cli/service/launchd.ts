@@ -134,7 +134,10 @@ export class LaunchdService implements ServiceManager {
   /** `bootout` returns while the node still stops, and until then the job cannot be loaded again. */
   private async unload(): Promise<void> {
     if ((await this.job()) === undefined) return
-    await this.sudo('launchctl', 'bootout', this.target)
+    await this.sudo('launchctl', 'bootout', this.target).catch((thrown: unknown) => {
+      // Some versions report that as the error EINPROGRESS.
+      if (!String(thrown).includes('now in progress')) throw thrown
+    })
     await this.until(STOP_MS, async () => (await this.job()) === undefined)
   }
 
@@ -191,7 +194,7 @@ export class LaunchdService implements ServiceManager {
   }
 }
 
-/** `populi up` prints its error after the JSON lines of the log, with one line for the hint. */
+/** `populi up` prints its error after the JSON lines of the log. */
 async function lastErrorIn(log: string): Promise<string | undefined> {
   const lines = (await readFile(log, 'utf8').catch(() => '')).trimEnd().split('\n')
   const plain = lines.slice(lines.findLastIndex((line) => line.startsWith('{')) + 1)

@@ -1,8 +1,13 @@
 /** macOS has no `/proc` and `/sys`, so its programs are asked instead. */
 import { execFile, execFileSync } from 'node:child_process'
-import { LIMITS } from '../../base/index.ts'
+import { CodedError, LIMITS } from '../../base/index.ts'
 
 export const isMacos = (): boolean => process.platform === 'darwin'
+
+/** @param command the words after `populi`. @throws CodedError `exec.linux_only` */
+export function refuseOnMacos(command: string): void {
+  if (isMacos()) throw new CodedError('exec.linux_only', { command })
+}
 
 /**
  * Returns a function that gives the latest output of a program, or an empty text if it failed. Only the first call waits for the

@@ -75,6 +75,21 @@ test('an absent machine does not blame the network', async () => {
   expect(out).toMatch(/^desk: This machine stays away.*\nChecked/)
 })
 
+test('a Mac gets no commands of Linux, and hears that macOS may deny it the local network', async () => {
+  const blocked = await doctor(controlOf({ member: { there: [SILENT] }, view: { runsNoCommands: true } }))
+  expect(blocked.out).toMatch(/On attic, allow incoming connections for `node` under System Settings/)
+
+  const member = { there: [trial({ outcome: 'no_route', isNear: false })] }
+  const findings = async (here: Partial<NodeView>, pid: number): Promise<string> => {
+    const control = controlOf({ member, here })
+    const deps = { service: new FakeService({ dataDir: '/data', pid }) }
+    return (await cli(['doctor', '--data-dir', '/data'], { control, deps })).out
+  }
+  expect(await findings({ runsNoCommands: true }, 1)).toMatch(/no route to attic .*`populi service install`/)
+  expect(await findings({ runsNoCommands: true }, STATUS.pid)).not.toContain('macOS')
+  expect(await findings({}, 1)).not.toContain('macOS')
+})
+
 const waking = (wake: DoctorView['machine']['wake']): Partial<DoctorView> => ({
   machine: { dataDir: '/data', isDiskFull: false, wake },
 })

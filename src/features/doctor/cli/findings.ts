@@ -5,6 +5,7 @@ import { clocksText, listed } from '../../../cli/render/index.ts'
 import type { WakeCheck } from '../../wake/spec.ts'
 import type { MachineView } from '../spec.ts'
 import { type Facts, type Finding, finding, findingOf } from './finding.ts'
+import { withMacs } from './macos-findings.ts'
 import { pathFindings } from './path-findings.ts'
 import { wslFindings } from './wsl-findings.ts'
 
@@ -20,7 +21,7 @@ export function findingsOf(facts: Facts): readonly Finding[] {
   const examinedHere = [
     ...(isAway ? [] : leaderFindings(facts)),
     ...examined.warnings.map((warning) => findingOf(status.nodeId, warning)),
-    ...(isAway ? [] : pathFindings(facts)),
+    ...(isAway ? [] : withMacs(facts, pathFindings(facts))),
     ...wslFindings(facts),
     ...clockFindings(facts),
     ...machineFindings(facts, status.nodeId, examined.machine),

@@ -3,6 +3,7 @@ import { CodedError } from '../../../base/index.ts'
 import { choiceKind, valueFrom } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { capital, printable } from '../../../cli/render/index.ts'
+import { refuseOnMacos } from '../../../os/index.ts'
 import { GUESTS_CALLS, type GuestsView } from '../spec.ts'
 
 export function addGuests(cli: Cli, program: Command): void {
@@ -13,6 +14,7 @@ export function addGuests(cli: Cli, program: Command): void {
       'A machine with the role submitter is a guest: its tasks run in a sandbox of bubblewrap. Without arguments, the command tries the sandbox and lists the submitters. After `trust`, tasks of that submitter can do everything that the account of this node can do, which includes acting as this machine. `confine` ends that for new tasks. The choice counts on this machine only.',
     examples: ['populi guests', 'populi guests trust ci', 'populi guests confine ci'],
     run: async (_, [word, node]) => {
+      refuseOnMacos('guests')
       const action = word && valueFrom(choiceKind(['trust', 'confine']), 'action', word)
       if (action && node === undefined)
         throw new CodedError('input.invalid', {

@@ -22,10 +22,10 @@ export async function create(host: Host): Promise<Parts<typeof GUESTS_CALLS>> {
     handlers: {
       guests: async ({ change }) => {
         if (change !== undefined) await guests.setTrusted(change.node, change.isTrusted)
-        if (!host.config.runsNoCommands) await guests.trySandbox()
+        await guests.trySandbox()
         host.node.membership.refreshRecord()
         const submitters = guests.submitters().map(({ nodeId, isTrusted }) => ({ nodeId, isTrusted }))
-        return { lends: runsTasksOfOthers(host.config), obstacle: guests.obstacle, submitters }
+        return { lends: host.config.remote.lends, obstacle: guests.obstacle, submitters }
       },
     },
     guests: {

@@ -8,6 +8,7 @@ import { CodedError, fileTrouble, isSecretVariable, LIMITS, unreachable } from '
 import { durationText } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import { requestOutside, toJson } from '../../../node/index.ts'
+import { isMacos } from '../../../os/index.ts'
 import { newsSchema } from './news.ts'
 import type { Argv, Channel } from './rule.ts'
 
@@ -55,11 +56,19 @@ function send(channel: Channel, message: Message, signal: AbortSignal): Promise<
     case 'command':
       return execute(channel, channel.command, message, signal)
     case 'desktop':
-      // The text is the summary, because desktops read markup in the body.
-      return execute(channel, ['notify-send', `--app-name=${TITLE}`, '--', text], message, signal)
+      return execute(channel, desktopCommand(text), message, signal)
     default:
       return unreachable(channel)
   }
+}
+
+/** The text is an argument of the script, so nothing in it is run. */
+const APPLE_SCRIPT = ['on run argv', `display notification (item 1 of argv) with title "${TITLE}"`, 'end run']
+
+function desktopCommand(text: string): readonly [string, ...string[]] {
+  if (isMacos()) return ['osascript', ...APPLE_SCRIPT.flatMap((line) => ['-e', line]), '--', text]
+  // The text is the summary, because desktops read markup in the body.
+  return ['notify-send', `--app-name=${TITLE}`, '--', text]
 }
 
 /** The environment variables that describe the event to a command. */

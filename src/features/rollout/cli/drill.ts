@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { CodedError, fileTrouble } from '../../../base/index.ts'
 import { type Cli, EXIT_FAILED, exitCodeOfSignal } from '../../../cli/index.ts'
 import { toJson } from '../../../node/control/index.ts'
+import { refuseOnMacos } from '../../../os/index.ts'
 import { DRILL_FILE, type DrillView } from '../spec.ts'
 import { DrillNode, type Pair, until } from './drill-node.ts'
 import { drillText } from './render.ts'
@@ -17,6 +18,7 @@ const INVITE_MS = 600_000
 const FLAGS = ['--lease-ttl-ms=6000', '--log-level=debug']
 
 export async function drill(cli: Cli): Promise<void> {
+  refuseOnMacos('rollout drill')
   if (!cli.json)
     await cli.say('Two temporary nodes run on loopback for up to a minute. Your mesh is not touched.\n')
   const view = await onTwoNodes(cli)

@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
 import { addCommand, type Cli, type CommandText, DEV_PROFILE, type MeshOptions } from '../../../cli/index.ts'
+import { refuseOnMacos } from '../../../os/index.ts'
 import { type ApplyOptions, appliedText, apply } from './mesh-file/apply.ts'
 
 const FILE = ['[file]', 'the file that describes the mesh (default: mesh.toml)'] as const
@@ -54,6 +55,7 @@ export function addDev(cli: Cli, program: Command): void {
   addCommand<MeshOptions>(cli, program, 'dev', {
     ...text,
     run: async ({ dataDir, profile = DEV_PROFILE }, [file]) => {
+      refuseOnMacos('dev')
       if (dataDir !== undefined || profile !== DEV_PROFILE)
         throw new CodedError('input.invalid', {
           field: dataDir === undefined ? '--profile' : '--data-dir',

@@ -4,6 +4,7 @@ import type { Command } from 'commander'
 import { durationText, switchKind, valueFrom } from '../../../base/values/index.ts'
 import { addCommand, type Cli, EXIT_FAILED } from '../../../cli/index.ts'
 import { listed, printable } from '../../../cli/render/index.ts'
+import { refuseOnMacos } from '../../../os/index.ts'
 import { idleKind, WAKE_CALLS, WAKE_SETTINGS, type WakeChange, type WakeSettingsView } from '../spec.ts'
 
 const KEPT = 'The choice is kept in populi.toml, and the running node follows at once.'
@@ -28,6 +29,7 @@ export function addSleepWhenIdle(cli: Cli, program: Command): void {
     run: (_, [word]) => {
       if (word === undefined) return change(cli, {})
       const sleepWhenIdleMs = valueFrom(idleKind, 'duration', word)
+      if (sleepWhenIdleMs > 0) refuseOnMacos('sleep-when-idle')
       return change(cli, { sleepWhenIdleMs, ...(sleepWhenIdleMs > 0 && { wakeable: true }) })
     },
   }).argument('[duration|off]', 'such as 20min; without it, the command shows the setting')

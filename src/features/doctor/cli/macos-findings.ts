@@ -1,0 +1,48 @@
+/** Fits the findings about paths to Macs, which have other tools than Linux and can be denied the local network. */
+
+import { listed } from '../../../cli/render/index.ts'
+import { type Facts, type Finding, finding } from './finding.ts'
+import { isRunning } from './path-findings.ts'
+
+const FIREWALL = 'allow incoming connections for `node` under System Settings > Network > Firewall > Options'
+
+/** These replace the hints that name programs of Linux. */
+const HINTS: Readonly<Record<string, string>> = {
+  'path.blocked': FIREWALL,
+  'path.apart': `${FIREWALL}, and run \`populi doctor\` on the other machine`,
+  'path.long_lost': 'set the MTU of that network or VPN to 1280, and do the same on the other machines',
+  'path.captured': 'remove the route to the local network from the VPN; `netstat -rn` lists the routes',
+  'tailscale.relayed': 'run `tailscale netcheck`, which shows what is in the way',
+}
+
+export function withMacs(facts: Facts, found: readonly Finding[]): readonly Finding[] {
+  const macs = facts.nodes.flatMap(({ nodeId, runsNoCommands }): string | [] =>
+    runsNoCommands ? nodeId : [],
+  )
+  const fitted = found.map((one) => {
+    const hint = macs.includes(one.node) ? HINTS[one.code] : undefined
+    return hint === undefined ? one : { ...one, hint: `on ${one.node}, ${hint}` }
+  })
+  const denied = macs.includes(facts.status.nodeId) ? deniedNetwork(facts) : undefined
+  return denied === undefined ? fitted : [denied, ...fitted.filter(({ code }) => code !== 'path.apart')]
+}
+
+const LOCAL_NETWORK = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/
+
+/**
+ * macOS answers EHOSTUNREACH to a program that may not use the local network, and exempts launch daemons. A machine that is off
+ * gives the same answer, so it counts only while no other machine is known to run.
+ */
+function deniedNetwork({ examined, nodes, service, status }: Facts): Finding | undefined {
+  if (typeof service === 'object' && service.pid === status.pid) return undefined
+  const members = examined.members.map((member) => {
+    const view = nodes.find(({ nodeId }) => nodeId === member.node)
+    const outcomes = member.there.flatMap(({ host, outcome }) => (LOCAL_NETWORK.test(host) ? outcome : []))
+    return { node: member.node, outcomes, runs: view !== undefined && isRunning({ view, member }) }
+  })
+  if (members.some(({ outcomes }) => outcomes.some((outcome) => outcome !== 'no_route'))) return undefined
+  const suspects = members.some(({ runs }) => runs) ? members.filter(({ runs }) => runs) : members
+  const others = suspects.flatMap(({ node, outcomes }) => (outcomes.length > 0 ? node : []))
+  if (others.length === 0) return undefined
+  return finding(status.nodeId, 'path.local_network_denied', { node: status.nodeId, others: listed(others) })
+}

@@ -1,0 +1,60 @@
+import { mkdtemp, open, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { proposedInterfaces } from '../../src/cli/setup/proposed-interfaces.ts'
+import { ownInterfaces } from '../../src/net/interfaces/index.ts'
+import { availableIn } from '../../src/os/macos/memory.ts'
+import { macPower } from '../../src/os/macos/power.ts'
+import { DiskRoom } from '../../src/store/disk-room.ts'
+import { openLevelEngine } from '../../src/store/level-engine.ts'
+
+function asMac(): void {
+  const { platform } = process
+  Object.defineProperty(process, 'platform', { value: 'darwin' })
+  onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }))
+}
+
+const BATTERY = ' -InternalBattery-0 (id=4653155)\t61%; discharging; 4:07 remaining present: true\n'
+
+test.for([
+  [`Now drawing from 'Battery Power'\n${BATTERY}`, true, true],
+  [`Now drawing from 'AC Power'\n${BATTERY}`, true, false],
+  ["Now drawing from 'AC Power'\n", false, false],
+  ['', false, false],
+] as const)('pmset tells a MacBook, and whether it is plugged in: %j', ([text, hasBattery, isOnBattery]) => {
+  expect(macPower(text)).toEqual({ hasBattery, isOnBattery })
+})
+
+test('pages of the file cache count as available memory', () => {
+  const counts = 'Pages free:   1.\nPages active:   20.\nPages inactive:   300.\nPages speculative:   4000.\n'
+  expect(availableIn(`Mach Virtual Memory Statistics: (page size of 16384 bytes)\n${counts}`)).toBe(
+    4301 * 16_384,
+  )
+  expect(availableIn('')).toBeUndefined()
+})
+
+test('Wi-Fi and Tailscale are proposed, and the bridge of virtual machines is not', () => {
+  asMac()
+  const at = (address: string) => [
+    { address, netmask: '', family: 'IPv4' as const, mac: '', internal: false, cidr: null },
+  ]
+  const table = { en0: at('192.168.1.7'), bridge100: at('192.168.64.1'), utun4: at('100.64.0.7') }
+  expect(proposedInterfaces(ownInterfaces(table)).map(({ name }) => name)).toEqual(['en0', 'utun4'])
+})
+
+test('a batch of the database is done only when Node.js has synced, which empties the cache of the drive', async () => {
+  const folder = await mkdtemp(join(tmpdir(), 'populi-macos-'))
+  onTestFinished(() => rm(folder, { recursive: true, force: true }))
+  const engine = await openLevelEngine(join(folder, 'db'), true, DiskRoom.of(folder))
+  onTestFinished(() => engine.close().catch(() => undefined))
+  const handle = await open(folder)
+  await handle.close()
+  const sync = vi.spyOn(Object.getPrototypeOf(handle), 'sync').mockRejectedValue(new Error('EIO'))
+  onTestFinished(() => sync.mockRestore())
+  const write = (): Promise<void> =>
+    engine.write([{ type: 'put', key: Uint8Array.of(1), value: Uint8Array.of(2) }])
+  await write()
+  asMac()
+  await expect(write()).rejects.toMatchObject({ code: 'store.write_failed' })
+})
