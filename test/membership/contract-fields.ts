@@ -131,6 +131,7 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'path_names',
   'files_room_bytes',
   'limit_obstacles',
+  'no_commands',
   'no_guests',
   'container_engine',
   'container_engine_down',

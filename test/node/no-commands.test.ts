@@ -17,7 +17,7 @@ it('3 nodes: a task that would fall back to the Mac waits for its worker instead
   scene.mesh.kill('b')
   await scene.mesh.time.until('it waits', () => submission.task.record.state === 'queued')
   await scene.mesh.boot('b')
-  expect(await scene.finish(submission)).toMatchObject({ state: 'completed' })
+  expect(await scene.finish(submission)).toMatchObject({ state: 'completed', attempts: 2 })
   expect(scene.spans(submission.task.taskId).map(({ at }) => at)).toEqual(['b', 'b'])
 })
 

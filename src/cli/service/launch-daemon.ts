@@ -2,7 +2,7 @@
 import { logOf } from '../detached-node.ts'
 import type { ProgramCommand } from './program.ts'
 
-export interface DaemonSpec {
+interface DaemonSpec {
   readonly label: string
   readonly user: string
   readonly home: string
