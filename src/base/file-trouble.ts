@@ -3,7 +3,11 @@ const WORDS: Readonly<Record<string, string>> = {
   ENOTDIR: 'a part of the path is not a folder',
   EISDIR: 'it is a folder',
   EACCES: 'this user does not have permission',
-  EPERM: 'this user does not have permission',
+  EPERM:
+    // biome-ignore lint/style/noRestrictedGlobals: only the wording depends on it.
+    process.platform === 'darwin'
+      ? 'macOS protects it; a service reaches Desktop, Documents and Downloads only with Full Disk Access, so use a folder such as ~/code'
+      : 'this user does not have permission',
   ENOSPC: 'the disk is full',
   EIO: 'the disk reports an error',
 }

@@ -27,7 +27,7 @@ export function withMacs(facts: Facts, found: readonly Finding[]): readonly Find
   return denied === undefined ? fitted : [denied, ...fitted.filter(({ code }) => code !== 'path.apart')]
 }
 
-const LOCAL_NETWORK = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/
+export const LOCAL_NETWORK = /^(10\.|192\.168\.|172\.(1[6-9]|2\d|3[01])\.)/
 
 /**
  * macOS answers EHOSTUNREACH to a program that may not use the local network, and exempts launch daemons. A machine that is off

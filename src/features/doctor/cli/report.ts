@@ -9,6 +9,7 @@ import { isIP } from 'node:net'
 import { arch, availableParallelism, platform, release, totalmem } from 'node:os'
 import { isWsl } from '../../../os/index.ts'
 import type { Facts, Finding } from './finding.ts'
+import { LOCAL_NETWORK } from './macos-findings.ts'
 
 export interface Report {
   readonly format: 1
@@ -61,10 +62,11 @@ class Placeholders {
   }
 }
 
-/** An address stays one, from the ranges for benchmarks and for documentation. */
+/** An address stays one, and one of a local network stays in such a network. */
 function placeholderFor(text: string, field: string, number: number): string {
   const [, host = '', bits = ''] = /^([^/]+)(\/\d+)?$/.exec(text) ?? []
-  if (isIP(host) === 4) return `198.18.${(number >> 8) & 255}.${number & 255}${bits}`
+  const network = LOCAL_NETWORK.test(host) ? '10.0' : '198.18'
+  if (isIP(host) === 4) return `${network}.${(number >> 8) & 255}.${number & 255}${bits}`
   if (isIP(host) === 6) return `2001:db8::${(number & 0xffff).toString(16)}${bits}`
   const kind = INTERFACE_FIELDS.has(field) ? KIND_OF_INTERFACE.exec(text)?.[0] : undefined
   return `${kind ?? 'text'}-${number}`
