@@ -88,6 +88,8 @@ export default defineConfig({
       NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/populi'),
       // The nodes of tests take no sleep locks on the machine of a developer.
       POPULI_KEEP_AWAKE: 'false',
+      // Nor do they find the GPU in the processor of a developer's laptop.
+      POPULI_GPU_SYSTEM_ROOT: '/nonexistent',
       // Times for people are local.
       TZ: 'UTC',
     },

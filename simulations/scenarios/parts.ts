@@ -47,6 +47,8 @@ export function configFor(preset: NodeConfig['preset']): NodeConfig {
     gatesOpen: false,
     isScored: true,
     nvmlLibrary: undefined,
+    gpuSystemRoot: '/',
+    gpuIntegrated: undefined,
     gpuLookEveryMs: 5000,
     gpuDesktopMib: 1536,
     gpuIgnorePrograms: [],

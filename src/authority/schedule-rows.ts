@@ -99,7 +99,7 @@ export const SCHEDULE_COMMANDS = [
     signed,
     pauses: z.boolean().optional(),
     /** A version without this feature would drop a part of the settings, and run something else. */
-    needs: z.enum(['images', 'secrets']).optional(),
+    needs: z.enum(['images', 'secrets', 'gpu_kinds']).optional(),
     /** The new version has the same times, so those that wait stay due. */
     keepsDue: z.literal(true).optional(),
     /** It has other times, and these have waited in vain. */

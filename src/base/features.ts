@@ -37,6 +37,7 @@ export const PROTOCOL_FEATURES = {
   reservations: 'The node gives out its cores and memory, and keeps a line of the tasks that wait for them.',
   guests: 'The node confines the tasks of submitters that its owner does not trust.',
   images: 'The node knows that a task or schedule with an image must run in a container.',
+  gpu_kinds: 'The node knows that a task or schedule can ask for GPUs of another kind than NVIDIA.',
   secrets: 'The node keeps the secret variables of a task in memory only, and masks them in its output.',
 } as const satisfies Record<string, string>
 

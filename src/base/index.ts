@@ -38,9 +38,14 @@ export { firstDifference, isPlainData, refuseUnstorable } from './plain-data.ts'
 export { Random } from './random.ts'
 export { REASONS, type Reason } from './reasons.ts'
 export {
+  acceptsKind,
   type Demand,
   demandSchema,
+  GPU_KIND_CHOICES,
+  GPU_KINDS,
+  type GpuKind,
   IMAGE_NAME,
+  needsNvidia,
   QUEUE_MODES,
   type Resources,
   resourcesSchema,

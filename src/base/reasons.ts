@@ -233,6 +233,10 @@ export const REASONS = {
     'update the driver; `populi explain` shows both versions',
   ),
   gpu_missing: reason('the node has fewer GPUs than the task needs', 'ask for fewer GPUs with `--gpus`'),
+  gpu_kind_missing: reason(
+    'the GPUs of the node are of another kind than the task needs',
+    'choose the kind with `--gpu-kind`; `populi gpus` shows what each node has',
+  ),
   gpu_too_small: reason(
     'the GPUs of the node have less memory than the task needs',
     'ask for less memory with `--min-vram`',
@@ -344,6 +348,10 @@ export const REASONS = {
   gpu_driver_updated: reason(
     'the GPU driver of the node was updated, so the machine must be restarted',
     'restart that machine; its GPUs are available again afterwards',
+  ),
+  gpu_no_access: reason(
+    'the account of the node may not open the device files of an AMD GPU',
+    'type `sudo usermod -aG render $USER` on that machine, and restart the machine',
   ),
   gpu_lost: reason('a GPU of the node has disappeared from its driver', RESTART_DRIVER),
   gpu_unreadable: reason('a GPU of the node does not report which programs use it', RESTART_DRIVER),

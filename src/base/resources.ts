@@ -11,9 +11,16 @@ const version = z.string().regex(/^\d{1,5}(\.\d{1,5}){0,3}$/, 'must be a version
 /** A name with its registry, tag or digest. It never begins with a dash, so no engine takes it for an option. */
 export const IMAGE_NAME = /^[A-Za-z0-9[][\w.:/@[\]-]*$/
 
+export const GPU_KINDS = ['nvidia', 'amd'] as const
+export type GpuKind = (typeof GPU_KINDS)[number]
+/** `any`: one of the kinds, and the same for all GPUs of the task. */
+export const GPU_KIND_CHOICES = [...GPU_KINDS, 'any'] as const
+
 const neededSchema = z.object({
   /** GPUs that only this task may use. Without any, it sees no GPU. */
   gpus: z.number().int().min(0).max(LIMITS.gpuDevicesMax).optional(),
+  /** Workers read a missing kind as `nvidia`, as older versions mean it. A submitter writes `amd` if its mesh has no other kind. */
+  gpu_kind: z.enum(GPU_KIND_CHOICES).optional(),
   /** Free memory that each of its GPUs must have, in MiB. */
   min_vram_mib: z.number().int().positive().optional(),
   /** Cores that the machine must have, whether or not they are free. */
@@ -43,11 +50,20 @@ export type Resources = Readonly<z.output<typeof neededSchema>>
 
 /** Demands about GPUs without a number of GPUs ask for one GPU. */
 export const resourcesSchema = neededSchema.transform((needed): Resources => {
-  const { gpus, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed
-  const aboutGpus = [min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu]
+  const { gpus, gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu } = needed
+  const aboutGpus = [gpu_kind, min_vram_mib, min_driver, min_cuda, same_nvlink, share_gpu]
   const asksForOne = gpus === undefined && aboutGpus.some((value) => value !== undefined && value !== false)
   return asksForOne ? { ...needed, gpus: 1 } : needed
 })
+
+/** Whether the task asks for something that only NVIDIA's GPUs have. */
+export const needsNvidia = ({ min_driver, min_cuda, same_nvlink }: Resources): boolean =>
+  min_driver !== undefined || min_cuda !== undefined || same_nvlink === true
+
+export function acceptsKind(resources: Resources, kind: GpuKind): boolean {
+  const { gpu_kind: wanted = 'nvidia' } = resources
+  return (wanted === kind || wanted === 'any') && (kind === 'nvidia' || !needsNvidia(resources))
+}
 
 /** Kinds of work. They decide over which connections a task may be sent. */
 export const WORK_TYPES = {

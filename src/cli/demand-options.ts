@@ -1,11 +1,15 @@
 /** Options of `run` and `submit` for the machine that a task needs and for how it waits for one. */
 import type { Command } from 'commander'
 import {
+  CodedError,
   type Demand,
+  GPU_KIND_CHOICES,
   IMAGE_NAME,
   LIMITS,
   MiB,
+  needsNvidia,
   QUEUE_MODES,
+  type Resources,
   WORK_TYPES,
   type WorkType,
 } from '../base/index.ts'
@@ -23,6 +27,7 @@ import { choiceOption, memoryOption, numberOption, optionOf } from './options.ts
 
 export interface DemandOptions {
   readonly gpus?: number
+  readonly gpuKind?: Resources['gpu_kind']
   /** In MiB. */
   readonly minVram?: number
   readonly cpus?: number
@@ -65,7 +70,7 @@ const imageKind = wordKind(
 )
 
 export function addHardwareOptions(command: Command): Command {
-  return addMachineOptions(addImageOption(command))
+  return addMachineOptions(addGpuOptions(addImageOption(command)))
 }
 
 export function addImageOption(command: Command): Command {
@@ -76,12 +81,17 @@ export function addImageOption(command: Command): Command {
   )
 }
 
-function addMachineOptions(command: Command): Command {
+function addGpuOptions(command: Command): Command {
   return command
     .option(
       '--gpus <n>',
       'number of GPUs that only this task may use',
       numberOption('--gpus', LIMITS.gpuDevicesMax),
+    )
+    .option(
+      '--gpu-kind <kind>',
+      'kind of the GPUs: nvidia, amd or any; asks for one GPU if --gpus is missing (default: amd if the mesh has no other kind, otherwise nvidia)',
+      choiceOption('--gpu-kind', GPU_KIND_CHOICES),
     )
     .option(
       '--min-vram <size>',
@@ -100,6 +110,10 @@ function addMachineOptions(command: Command): Command {
     )
     .option('--same-nvlink', 'use only GPUs that are connected by NVLink')
     .option('--share-gpu', 'share the GPUs with other tasks that also have this option')
+}
+
+function addMachineOptions(command: Command): Command {
+  return command
     .option(
       '--cores <n>',
       'reserve this many CPU cores, such as 8 or 0.5, and wait until they are free',
@@ -169,6 +183,7 @@ export function demandOf(options: DemandOptions): Demand {
   const { workType, priority, session, queue, wait } = options
   const resources = given({
     gpus: options.gpus,
+    gpu_kind: options.gpuKind,
     min_vram_mib: options.minVram,
     cpus: options.cpus,
     cores: options.cores,
@@ -183,6 +198,12 @@ export function demandOf(options: DemandOptions): Demand {
     max_memory_mib: options.maxMemory,
     max_cores: options.maxCores,
   })
+  if (options.gpuKind === 'amd' && needsNvidia(resources))
+    throw new CodedError('input.invalid', {
+      field: '--gpu-kind',
+      got: 'amd',
+      accepts: 'nvidia, because --min-driver, --min-cuda and --same-nvlink are about its GPUs',
+    })
   return given({
     resources: Object.keys(resources).length === 0 ? undefined : resources,
     workType,

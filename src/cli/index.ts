@@ -17,6 +17,7 @@ export type { CliDeps, CliNode } from './deps.ts'
 export { logOf } from './detached-node.ts'
 export { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from './exit-code.ts'
 export { FilesLine } from './files-line.ts'
+export { gpuCaptureOf } from './gpu-capture.ts'
 export {
   COMMON_OPTIONS,
   type CommandText,
@@ -27,7 +28,7 @@ export {
 } from './help/command-text.ts'
 export { groupedCommands } from './help/layout.ts'
 export { absolutePath, type CliIo, type Sink, streamSink } from './io.ts'
-export { refuseOlderNode } from './older-node.ts'
+export { kindOptionOf, refuseOlderNode } from './older-node.ts'
 export {
   attemptOption,
   choiceOption,

@@ -36,6 +36,7 @@ export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise
   const newest = {
     '--fallback wait': request.fallback === 'wait' || undefined,
     '--image': request.demand?.resources?.image,
+    ...kindOptionOf(request.demand),
     '--cores': request.demand?.resources?.cores,
     '--memory': request.demand?.resources?.memory_mib,
     '--each': request.array?.lines,
@@ -45,6 +46,11 @@ export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise
   }
   await refuseOlderNode(cli, newest, '0.3')
 }
+
+/** An older node gives NVIDIA's GPUs to every task. */
+export const kindOptionOf = (demand: RunRequest['demand']): NewerOptions => ({
+  '--gpu-kind': (demand?.resources?.gpu_kind ?? 'nvidia') === 'nvidia' ? undefined : true,
+})
 
 export function secretOptionsOf({ secrets = {} }: Pick<RunRequest, 'secrets'>): NewerOptions {
   const optionOf = (source: string): string =>

@@ -43,14 +43,21 @@ export interface TaskFolder {
   readonly isNamedPath: boolean
 }
 
+export interface DeviceFile {
+  readonly path: string
+  /** The id of the group that owns it. */
+  readonly group: number
+}
+
 export interface ContainerSpec {
   readonly image: string
   /** The name could mean another image by now. */
   readonly imageId?: string | undefined
   /** The command joins the container of this execution. */
   readonly inside?: ExecutionId | undefined
-  /** By uuid. */
+  /** NVIDIA's GPUs by uuid, and the files of AMD's. */
   readonly gpus?: readonly string[] | undefined
+  readonly deviceFiles?: readonly DeviceFile[] | undefined
   /** The variables that the engine must not store. */
   readonly secretNames?: readonly string[] | undefined
   /** For a guest: hardly any capabilities, and named paths that are read-only. */

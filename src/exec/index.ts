@@ -16,6 +16,7 @@ export { Containers } from './containers/containers.ts'
 export { claimDelegation, type Delegation, NO_DELEGATION } from './delegation.ts'
 export {
   type CommandUsage,
+  type DeviceFile,
   type Execution,
   type ExecutionDeadline,
   type ExecutionEnd,

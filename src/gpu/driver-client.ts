@@ -13,9 +13,10 @@
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { LIMITS, type Logger } from '../base/index.ts'
+import { amdFolders } from './amd-cards.ts'
 import { type DevicePower, devicePower } from './device-power.ts'
 import type { DriverLook } from './driver-look.ts'
-import { ProbeProcess } from './probe-process.ts'
+import { ProbeProcess, type ProbeSource } from './probe-process.ts'
 
 const DEFAULT_LIBRARY = 'libnvidia-ml.so.1'
 const KERNEL_FOLDER = '/proc/driver/nvidia'
@@ -24,16 +25,24 @@ const WSL_DOOR = '/dev/dxg'
 /** A driver that cannot be used stays so until an installation or a reboot, so it is rarely asked again. */
 const UNUSABLE_RETRY_MS = 30_000
 
-interface DriverClientInit {
-  /** Replaces the system's own library. It is then used even if the kernel knows of no driver. */
-  readonly library: string | undefined
+interface ProbeClientInit {
   readonly logger: Logger
   /** Replaces the usual time limit, so that tests need not wait as long. */
   readonly answerMsMax?: number
 }
 
-export class DriverClient {
-  private readonly init: DriverClientInit
+interface Driver {
+  readonly source: ProbeSource
+  /** Must be cheap. @param hasProbe whether a probe of this driver is running. */
+  readonly isLoaded: (hasProbe: boolean) => boolean
+  readonly power: () => DevicePower
+}
+
+class ProbeClient {
+  private readonly init: ProbeClientInit
+  private readonly driver: Driver
+  /** Whether the next look serves only proofs. */
+  private isForProof = true
   private probe: ProbeProcess | undefined
   /** Settles when a killed probe has ended. `undefined` when none is left. */
   private hanging: Promise<void> | undefined
@@ -42,24 +51,25 @@ export class DriverClient {
   private unusable: { readonly look: DriverLook; readonly until: number } | undefined
   private stopped = false
 
-  constructor(init: DriverClientInit) {
+  constructor(init: ProbeClientInit, driver: Driver) {
     this.init = init
+    this.driver = driver
   }
 
-  /** Whether there is a driver to ask. This checks only two file names, so it may be called often. */
+  /** Whether there is a driver to ask. It may be called often. */
   get isThere(): boolean {
     if (this.stopped) return false
     if (this.unusable !== undefined && performance.now() < this.unusable.until) return false
-    return (
-      this.init.library !== undefined || existsSync(join(KERNEL_FOLDER, 'version')) || existsSync(WSL_DOOR)
-    )
+    return this.driver.isLoaded(this.probe !== undefined)
   }
 
   /**
    * Looks at the driver after this call. Never rejects. Answers within `gpuAnswerMsMax`, or twice that if another look
    * has to finish first.
+   * @param isForProof the caller needs only the processes that compute.
    */
-  look(): Promise<DriverLook> {
+  look(isForProof = false): Promise<DriverLook> {
+    this.isForProof &&= isForProof
     // A look that has not begun yet also answers this caller.
     if (this.next !== undefined) return this.next
     if (this.running === undefined) return this.begin()
@@ -71,7 +81,7 @@ export class DriverClient {
   }
 
   get power(): DevicePower {
-    return devicePower()
+    return this.driver.power()
   }
 
   /** Closes the library, because an open one may keep the devices awake. The next look opens it again. */
@@ -89,27 +99,24 @@ export class DriverClient {
   }
 
   private begin(): Promise<DriverLook> {
-    this.running = this.ask().then((look) => {
+    const { isForProof } = this
+    this.isForProof = true
+    this.running = this.ask(isForProof).then((look) => {
       this.running = undefined
       return look
     })
     return this.running
   }
 
-  private async ask(): Promise<DriverLook> {
+  private async ask(isForProof: boolean): Promise<DriverLook> {
     if (!this.isThere) return this.unusable?.look ?? { state: 'absent', reason: 'no driver is loaded' }
     if (this.hanging !== undefined) return { state: 'silent', reason: 'a probe still hangs in the driver' }
-    this.probe ??= this.startProbe()
+    this.probe ??= new ProbeProcess(this.driver.source, this.init.logger)
     const { probe } = this
-    const look = await probe.ask(this.init.answerMsMax ?? LIMITS.gpuAnswerMsMax)
+    const look = await probe.ask(this.init.answerMsMax ?? LIMITS.gpuAnswerMsMax, isForProof)
     if (look.state === 'silent') this.abandon(probe)
     else if (look.state !== 'ready') this.markUnusable(probe, look)
     return look
-  }
-
-  private startProbe(): ProbeProcess {
-    const library = this.init.library ?? DEFAULT_LIBRARY
-    return new ProbeProcess({ library, kernelFolder: KERNEL_FOLDER }, this.init.logger)
   }
 
   private abandon(probe: ProbeProcess): void {
@@ -125,5 +132,30 @@ export class DriverClient {
     this.probe = undefined
     probe.kill()
     this.unusable = { look, until: performance.now() + UNUSABLE_RETRY_MS }
+  }
+}
+
+/** NVIDIA's driver. */
+export class DriverClient extends ProbeClient {
+  /** `library` replaces the system's own. It is then used even if the kernel knows of no driver. */
+  constructor({ library, ...init }: ProbeClientInit & { readonly library: string | undefined }) {
+    super(init, {
+      source: { library: library ?? DEFAULT_LIBRARY, kernelFolder: KERNEL_FOLDER },
+      isLoaded: () =>
+        library !== undefined || existsSync(join(KERNEL_FOLDER, 'version')) || existsSync(WSL_DOOR),
+      power: () => devicePower(),
+    })
+  }
+}
+
+export class AmdClient extends ProbeClient {
+  constructor({ root, ...init }: ProbeClientInit & { readonly root: string }) {
+    super(init, {
+      source: { amdRoot: root },
+      // A running probe reports a card that has vanished as lost.
+      isLoaded: (hasProbe) => hasProbe || amdFolders(root).length > 0,
+      // The probe itself lets each card sleep, so asking costs no power.
+      power: () => 'always-on',
+    })
   }
 }

@@ -29,7 +29,19 @@ const instanceSchema = z.strictObject({
   processes,
 })
 
-const deviceSchema = z.strictObject({
+/** What only an AMD GPU has. */
+const amdSchema = z.strictObject({
+  isIntegrated: z.boolean(),
+  /** The device files that a program must open, with the groups that own them. Missing when this account cannot open them. */
+  files: z
+    .array(z.strictObject({ path: z.string(), group: count }))
+    .readonly()
+    .optional(),
+  /** `selector` names the GPU in `ROCR_VISIBLE_DEVICES`. Missing when the kernel does not offer the GPU to ROCm. */
+  rocm: z.strictObject({ architecture: text, selector: text }).optional(),
+})
+
+const factsSchema = z.strictObject({
   /**
    * The driver's index of the device. It is valid for this look only, because it depends on the devices that are
    * present.
@@ -65,6 +77,8 @@ const deviceSchema = z.strictObject({
   paths: fact(z.array(z.strictObject({ to: count, path: z.enum(PCI_PATHS) })).readonly()),
 })
 
+const deviceSchema = factsSchema.extend({ amd: amdSchema.optional() })
+
 export const driverLookSchema = z.discriminatedUnion('state', [
   /** There is no driver, or its library is missing. */
   z.strictObject({ state: z.literal('absent'), reason: text }),
@@ -94,6 +108,6 @@ export type DeviceProcess = Readonly<z.output<typeof processSchema>>
 
 /** A device about which only the reason for the missing facts is known. */
 export function deviceWithout(index: number, all: Absence): Device {
-  const facts = Object.keys(deviceSchema.shape).map((name) => [name, all])
+  const facts = Object.keys(factsSchema.shape).map((name) => [name, all])
   return { ...Object.fromEntries(facts), index }
 }

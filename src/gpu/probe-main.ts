@@ -3,26 +3,32 @@
  * cannot be ended, but a process can be killed or at least abandoned. The probe answers one look per request, in order.
  * It ends together with its node: the closed channel ends it while it is idle, and the kernel while it hangs.
  *
- * Usage: node probe-main.ts SOURCE, with an `NvmlSource` as JSON, and an IPC channel.
+ * Usage: node probe-main.ts SOURCE, with a `ProbeSource` as JSON, and an IPC channel.
  */
 import { flushCompileCache } from 'node:module'
 import { z } from 'zod'
 import { conform, LIMITS, present } from '../base/index.ts'
 import type { DriverLook } from './driver-look.ts'
 
-const sourceSchema = z.strictObject({ library: z.string(), kernelFolder: z.string() })
+const sourceSchema = z.union([
+  z.strictObject({ library: z.string(), kernelFolder: z.string() }),
+  z.strictObject({ amdRoot: z.string() }),
+])
 const argument: unknown = JSON.parse(present(process.argv[2], 'the source'))
 const source = conform(sourceSchema, argument, 'the source')
 
 /** If koffi does not support this system, the driver cannot be used and counts as absent. */
-async function openDriver(): Promise<{ look(): DriverLook }> {
+async function openDriver(): Promise<{ look(isForProof: boolean): DriverLook }> {
   try {
     const { endWithParent } = await import('./parent-death.ts')
     endWithParent()
-    const { NvmlDriver } = await import('./nvml-driver.ts')
+    const driver =
+      'amdRoot' in source
+        ? new (await import('./amd-driver.ts')).AmdDriver(source.amdRoot)
+        : new (await import('./nvml-driver.ts')).NvmlDriver(source)
     // The probe is ended by KILL, after which Node writes no compile cache, so it is written here for the next one.
     flushCompileCache()
-    return new NvmlDriver(source)
+    return driver
   } catch (thrown) {
     const reason = `no FFI: ${String(thrown)}`.slice(0, LIMITS.gpuTextCharsMax)
     return { look: () => ({ state: 'absent', reason }) }
@@ -33,4 +39,4 @@ async function openDriver(): Promise<{ look(): DriverLook }> {
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.on(signal, () => undefined)
 process.on('disconnect', () => process.exit(0))
 const driver = openDriver()
-process.on('message', async () => void process.send?.((await driver).look()))
+process.on('message', async (question) => void process.send?.((await driver).look(question === 'proof')))

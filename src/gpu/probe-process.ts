@@ -9,6 +9,8 @@ const PROGRAM = fileURLToPath(new URL(`./probe-main${import.meta.url.slice(-3)}`
 /** The probe keeps no data between two looks. */
 const SMALL_HEAP = ['--max-semi-space-size=1', '--max-old-space-size=64']
 
+export type ProbeSource = NvmlSource | { readonly amdRoot: string }
+
 /** One process of the probe, which answers one question at a time. */
 export class ProbeProcess {
   /** Never rejects. */
@@ -18,7 +20,7 @@ export class ProbeProcess {
   private lastWords = ''
   private wasKilled = false
 
-  constructor(source: NvmlSource, logger: Logger) {
+  constructor(source: ProbeSource, logger: Logger) {
     this.child = spawn(process.execPath, [...SMALL_HEAP, PROGRAM, JSON.stringify(source)], {
       // In a session of its own the probe does not get the Ctrl-C that is meant for the node.
       detached: true,
@@ -41,7 +43,7 @@ export class ProbeProcess {
   }
 
   /** Never rejects. If the probe ends or does not answer in time, the result is `silent`. */
-  async ask(answerMsMax: number): Promise<DriverLook> {
+  async ask(answerMsMax: number, isForProof: boolean): Promise<DriverLook> {
     const { promise, resolve } = Promise.withResolvers<DriverLook>()
     this.answer = resolve
     const overdue = setTimeout(
@@ -49,7 +51,7 @@ export class ProbeProcess {
       answerMsMax,
     )
     // A failure means that the process has ended, which `close` reports.
-    this.child.send('look', () => undefined)
+    this.child.send(isForProof ? 'proof' : 'look', () => undefined)
     const look = await promise
     clearTimeout(overdue)
     this.answer = undefined

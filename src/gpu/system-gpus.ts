@@ -1,10 +1,10 @@
 /**
- * GPUs that NVIDIA's library does not report, as the operating system lists them: those of other makers, and those of
- * NVIDIA if the library is missing. They are shown and counted only. Nothing tells which processes use such a device,
+ * GPUs that no probe reports, as the operating system lists them: those of Intel and Apple, and those of NVIDIA if the
+ * library is missing. They are shown and counted only. Nothing tells which processes use such a device,
  * so no task gets one for itself.
  *
  * On Linux the facts come from files: `/proc/driver/nvidia` of NVIDIA's kernel module, and `/sys/class/drm` for all
- * others (memory and load for amdgpu, little more than the name for i915 and xe). On macOS they come from a program
+ * others (little more than the name). On macOS they come from a program
  * that takes about a second. Each result names its source. Facts that cannot be read are left out, and no function
  * throws.
  */
@@ -16,13 +16,12 @@ import { z } from 'zod'
 import { LIMITS, MiB } from '../base/index.ts'
 
 export interface SystemGpu {
-  readonly layer: 'nvidia-proc' | 'drm' | 'metal'
+  /** `integrated`: an APU that the probe has found, and that the node does not offer. */
+  readonly layer: 'nvidia-proc' | 'drm' | 'metal' | 'integrated'
   /** Stays the same after a restart: the device's own id, or its position on the bus. */
   readonly id: string
   readonly name: string
   readonly memoryMib: number | undefined
-  readonly usedMib: number | undefined
-  readonly busyPercent: number | undefined
 }
 
 interface SystemGpusInit {
@@ -42,7 +41,8 @@ const REAL: SystemGpusInit = {
     (await promisify(execFile)(program, [...args], { timeout: RUN_MS_MAX, encoding: 'utf8' })).stdout,
 }
 
-export async function findSystemGpus(init: SystemGpusInit = REAL): Promise<readonly SystemGpu[]> {
+export async function findSystemGpus(given: Partial<SystemGpusInit> = {}): Promise<readonly SystemGpu[]> {
+  const init = { ...REAL, ...given }
   if (init.platform === 'darwin') return ofMac(init)
   const [nvidia, others] = await Promise.all([ofNvidiaModule(init), ofDrm(init)])
   return [...nvidia, ...others].slice(0, LIMITS.gpuDevicesMax)
@@ -59,7 +59,7 @@ async function ofNvidiaModule({ root }: SystemGpusInit): Promise<readonly System
         layer: 'nvidia-proc',
         id: field('GPU UUID') ?? address,
         name: cut(field('Model') ?? 'NVIDIA'),
-        ...NOTHING_MORE,
+        memoryMib: undefined,
       }
     }),
   )
@@ -81,19 +81,16 @@ async function ofCard(folder: string, card: string): Promise<readonly SystemGpu[
   const events = (await fact('uevent')) ?? ''
   const [, driver = ''] = /^DRIVER=(.*)$/m.exec(events) ?? []
   const maker = MAKERS[(await fact('vendor')) ?? '']
-  // NVIDIA's own kernel module has already listed this device.
-  if (maker === undefined || driver === 'nvidia') return []
-  const memory = (await fact('mem_info_vram_total')) ?? (await read(join(folder, 'lmem_total_bytes')))
+  // NVIDIA's own kernel module has already listed its devices, and those of amdgpu have a probe.
+  if (maker === undefined || driver === 'nvidia' || driver === 'amdgpu') return []
   const [, place] = /^PCI_SLOT_NAME=(.*)$/m.exec(events) ?? []
   const [, model = ''] = /^PCI_ID=(.*)$/m.exec(events) ?? []
   return [
     {
       layer: 'drm',
-      id: (await fact('unique_id')) ?? place ?? card,
-      name: cut((await fact('product_name')) ?? `${maker} ${model.toLowerCase()} (${driver})`),
-      memoryMib: inMib(memory),
-      usedMib: inMib(await fact('mem_info_vram_used')),
-      busyPercent: numberOf(await fact('gpu_busy_percent')),
+      id: place ?? card,
+      name: cut(`${maker} ${model.toLowerCase()} (${driver})`),
+      memoryMib: inMib(await read(join(folder, 'lmem_total_bytes'))),
     },
   ]
 }
@@ -116,14 +113,12 @@ async function ofMac({ run }: SystemGpusInit): Promise<readonly SystemGpu[]> {
       const name = display.sppci_model ?? display._name ?? 'GPU'
       const [, size, unit] = /^(\d+) (MB|GB)$/.exec(display.spdisplays_vram ?? '') ?? []
       const memoryMib = size === undefined ? undefined : Number(size) * (unit === 'GB' ? 1024 : 1)
-      return { layer: 'metal', id: `${name} ${at}`, name: cut(name), ...NOTHING_MORE, memoryMib }
+      return { layer: 'metal', id: `${name} ${at}`, name: cut(name), memoryMib }
     })
   } catch {
     return []
   }
 }
-
-const NOTHING_MORE = { memoryMib: undefined, usedMib: undefined, busyPercent: undefined }
 
 const cut = (text: string): string => text.slice(0, LIMITS.gpuNameCharsMax)
 

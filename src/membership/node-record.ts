@@ -219,6 +219,9 @@ export const nodeRecordSchema = z
     gpus: z.array(gpuSchema).max(LIMITS.gpuDevicesMax).readonly().nullish(),
     /** The memory in MiB that a new task may use on each of `gpus`. It is rounded, so that it seldom changes. */
     gpu_free_mib: z.array(z.number().int().nonnegative()).max(LIMITS.gpuDevicesMax).readonly().nullish(),
+    /** The same two for AMD's GPUs, with an architecture such as `gfx1030` in `compute`. Older nodes take all of `gpus` for NVIDIA's. */
+    amd_gpus: z.array(gpuSchema).max(LIMITS.gpuDevicesMax).readonly().nullish(),
+    amd_gpu_free_mib: z.array(z.number().int().nonnegative()).max(LIMITS.gpuDevicesMax).readonly().nullish(),
     /** How much more the owner can take of files that go along with tasks. It is measured and rounded, so that it seldom changes. */
     files_room_bytes: count,
     /** Reasons why the owner cannot enforce limits of commands; empty when it can. Missing means that its version knows no limits. */

@@ -4,7 +4,7 @@
  */
 
 import { join } from 'node:path'
-import { toCodedError } from '../base/index.ts'
+import { GPU_KINDS, toCodedError } from '../base/index.ts'
 import {
   Containers,
   commandDefaults,
@@ -12,9 +12,9 @@ import {
   FunctionRegistry,
   GuardianClient,
 } from '../exec/index.ts'
-import { DriverClient } from '../gpu/index.ts'
+import { AmdClient, DriverClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
-import { DeviceWatch } from './devices/device-watch.ts'
+import { allWatches, DeviceWatch, type DeviceWatches } from './devices/device-watch.ts'
 import { Gpus } from './devices/gpus.ts'
 import { MachineRecord } from './devices/machine-record.ts'
 import { systemMeter } from './devices/system-meter.ts'
@@ -30,7 +30,7 @@ const DRIVER_TIMEOUT_MS = 2000
 
 export interface ExecutionParts {
   readonly guardian: GuardianClient
-  readonly devices: DeviceWatch
+  readonly devices: DeviceWatches
   readonly gpus: Gpus
   /** The machine's fields in this node's record. */
   readonly machineFields: () => ReturnType<MachineRecord['fields']>
@@ -44,7 +44,7 @@ export interface ExecutionParts {
 
 /** Starts nothing. */
 export function createExecutionParts(init: OpenedNode, delegation: Delegation): ExecutionParts {
-  const { config, clock, scheduler, events, identity } = init
+  const { config, clock, scheduler } = init
   const execLogger = init.logger.child({ room: 'exec' })
   const defaults = commandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd })
   const guardian = new GuardianClient({
@@ -61,30 +61,7 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
     env: defaults.env,
     logger: execLogger,
   })
-  const logger = init.logger.child({ room: 'gpu' })
-  const { meta } = init.stores
-  const failed = (thrown: unknown): void => init.fatal(toCodedError(thrown))
-  const driver = new DriverClient({ library: config.nvmlLibrary, logger })
-  const gpus: Gpus = new Gpus({
-    ...{ clock, logger, meta, events, failed, self: identity.nodeId },
-    ownerOf: (pid) => guardian.ownerOfProcess(pid),
-    withheld: () => devices.withheld(),
-    desktopMib: config.gpuDesktopMib,
-    ignoredPrograms: config.gpuIgnorePrograms,
-    hasDriver: () => driver.isThere,
-    renew: () => devices.renew(DRIVER_TIMEOUT_MS),
-    quarantineMs: config.gpuQuarantineMs,
-    yieldAfterMs: config.gpuYieldAfterMs,
-  })
-  const devices = new DeviceWatch({
-    ...{ clock, scheduler, logger, meta, events, failed, self: identity.nodeId },
-    driver,
-    desktopMib: config.gpuDesktopMib,
-    livesAs: (pid) => readProcess(pid)?.startTicks,
-    lookEveryMs: config.gpuLookEveryMs,
-    onLook: (look) => gpus.observe(look),
-    onWithheld: (finding) => gpus.heldChanged(finding),
-  })
+  const { gpus, devices } = createGpus(init, guardian)
   const machine = new MachineRecord(config)
   const metered = new MeteredExecutor({
     executor: containers,
@@ -107,4 +84,41 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
     executor: new ProvenExecutor(metered, devices, PROOF_MS),
     functions: new FunctionRegistry({ guardian, clock, logger: execLogger }),
   }
+}
+
+function createGpus(init: OpenedNode, guardian: GuardianClient): Pick<ExecutionParts, 'gpus' | 'devices'> {
+  const { config, clock, scheduler, events, identity } = init
+  const logger = init.logger.child({ room: 'gpu' })
+  const failed = (thrown: unknown): void => init.fatal(toCodedError(thrown))
+  const common = { clock, logger, meta: init.stores.meta, events, failed, self: identity.nodeId }
+  const drivers = {
+    nvidia: new DriverClient({ library: config.nvmlLibrary, logger }),
+    amd: new AmdClient({ root: config.gpuSystemRoot, logger }),
+  }
+  const gpus: Gpus = new Gpus({
+    ...common,
+    ownerOf: (pid) => guardian.ownerOfProcess(pid),
+    withheld: () => devices.withheld(),
+    desktopMib: config.gpuDesktopMib,
+    ignoredPrograms: config.gpuIgnorePrograms,
+    hasDriver: () => drivers.nvidia.isThere,
+    offersIntegrated: config.gpuIntegrated,
+    renew: () => devices.renew(DRIVER_TIMEOUT_MS),
+    quarantineMs: config.gpuQuarantineMs,
+    yieldAfterMs: config.gpuYieldAfterMs,
+  })
+  const watches = GPU_KINDS.map(
+    (kind) =>
+      new DeviceWatch({
+        ...{ ...common, scheduler, kind },
+        driver: drivers[kind],
+        desktopMib: config.gpuDesktopMib,
+        livesAs: (pid) => readProcess(pid)?.startTicks,
+        lookEveryMs: config.gpuLookEveryMs,
+        onLook: (look) => gpus.observe(look, kind),
+        onWithheld: (finding) => gpus.heldChanged(finding),
+      }),
+  )
+  const devices = allWatches(watches)
+  return { gpus, devices }
 }

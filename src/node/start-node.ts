@@ -93,7 +93,7 @@ async function bringUp(
   recordStart(composed)
   lifecycle.onStop(() => recordLife(composed, 'node:stopped'))
   devices.start()
-  void gpus.start()
+  void gpus.start(config.gpuSystemRoot)
   lifecycle.onStop(() => devices.stop())
   const leftovers = config.runsNoCommands ? [] : await startGuardian(composed, lifecycle)
   await network.start()

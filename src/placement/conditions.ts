@@ -5,7 +5,7 @@
 
 import { REASONS, type Reason, sizeText } from '../base/index.ts'
 import { capacityConditions } from './capacity.ts'
-import { type Device, fitDevices } from './devices.ts'
+import { type Device, fitDevices, kindOf, ofAcceptedKinds } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, PlacementTask } from './plan.ts'
 
@@ -31,7 +31,11 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
   const { nodeId: node, machine, reservedFor, sleep } = candidate
   const { gpus = [], driver, cuda, labels = [] } = machine ?? {}
   const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
-  const largest = Math.max(0, ...gpus.map(({ memoryMib }) => memoryMib))
+  const largest = Math.max(0, ...ofAcceptedKinds(resources, gpus).map(({ memoryMib }) => memoryMib))
+  const kinds = [...Map.groupBy(gpus, kindOf)].map(
+    ([kind, { length }]) => `${length} of \`--gpu-kind ${kind}\``,
+  )
+  const wanted = resources.gpu_kind === 'any' ? 'one kind' : `kind ${resources.gpu_kind ?? 'nvidia'}`
   const missing = labelsMissing(labels, resources.labels).map((label) => `\`${label}\``)
   const unnamed = resources.paths?.filter((name) => !machine?.paths?.includes(name)) ?? []
   return {
@@ -47,6 +51,7 @@ function lacking(task: PlacementTask, candidate: Candidate): Partial<Record<Reas
     driver_too_old: `the task needs driver ${resources.min_driver}, but ${node} has ${driver ?? 'no known version'}`,
     cuda_too_old: `the task needs CUDA ${resources.min_cuda}, but ${node} supports ${cuda ?? 'no known version'}`,
     gpu_missing: `the task needs ${counted(count, 'GPU')}, but ${node} has ${gpus.length}`,
+    gpu_kind_missing: `the task needs ${counted(count, 'GPU')} of ${wanted}, but ${node} has ${kinds.join(' and ')}`,
     gpu_too_small: `the task needs ${counted(count, 'GPU')} with ${gib(vram)}, but the largest of ${node} has ${gib(largest)}`,
     gpu_not_linked: `the task needs ${counted(count, 'GPU')} joined by NVLink, but ${node} has fewer`,
     reserved_for_earlier: `task ${reservedFor} must run first, because ${node} is reserved for it`,
@@ -91,6 +96,7 @@ const standing = (node: string): Partial<Record<Reason, string>> => ({
   memory_not_delegated: `${node} must get the memory controller (${REASONS.memory_not_delegated.hint})`,
   cpu_not_delegated: `${node} must get the cpu controller (${REASONS.cpu_not_delegated.hint})`,
   worker_full: `one of the tasks on ${node} must end`,
+  gpu_no_access: `the account of ${node} must be allowed to use its GPU (${REASONS.gpu_no_access.hint})`,
   gpu_driver_updated: `${node} must be restarted`,
 })
 
@@ -110,7 +116,9 @@ const HOLDING: ReadonlySet<Reason> = new Set<Reason>([
 /** Frees devices one by one, the easiest first, until there are enough of them. */
 function freeing({ resources }: PlacementTask, gpus: readonly Device[]): readonly string[] {
   const conditions: string[] = []
-  let devices = gpus.filter(({ memoryMib }) => memoryMib >= (resources.min_vram_mib ?? 0))
+  let devices = ofAcceptedKinds(resources, gpus).filter(
+    ({ memoryMib }) => memoryMib >= (resources.min_vram_mib ?? 0),
+  )
   const held = devices
     .filter((device) => fitDevices({ ...resources, gpus: 1 }, [device]) === undefined)
     .toSorted((one, other) => EFFORT[one.state] - EFFORT[other.state] || other.freeMib - one.freeMib)

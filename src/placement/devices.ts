@@ -4,12 +4,15 @@
  * There are two kinds of reasons. A task does not wait if the hardware itself is not sufficient (too few GPUs, too little memory, no NVLink). It
  * waits if the GPUs are only in use. The choice here serves to rank nodes and to calculate the remaining GPUs. The worker itself assigns the GPUs.
  */
-import type { Reason, Resources } from '../base/index.ts'
+import { acceptsKind, GPU_KINDS, type GpuKind, type Reason, type Resources } from '../base/index.ts'
+import { canPass } from './passing.ts'
 
 /** One GPU. The states are those of the field `gpus` in the node record. */
 export interface Device {
   readonly uuid: string
   readonly name: string
+  /** Missing means `nvidia`. */
+  readonly kind?: GpuKind | undefined
   readonly memoryMib: number
   /** Memory that a new task may use. */
   readonly freeMib: number
@@ -28,10 +31,16 @@ interface Fit {
   readonly left: number
 }
 
-/** Chooses GPUs for a task; `undefined` when not enough are free. */
+export const kindOf = ({ kind = 'nvidia' }: Pick<Device, 'kind'>): GpuKind => kind
+
+/** The GPUs of the kinds that the task accepts. */
+export const ofAcceptedKinds = (resources: Resources, gpus: readonly Device[]): readonly Device[] =>
+  gpus.filter((device) => acceptsKind(resources, kindOf(device)))
+
+/** Chooses GPUs of one kind for a task; `undefined` when not enough are free. */
 export function fitDevices(resources: Resources, gpus: readonly Device[]): Fit | undefined {
   const { gpus: count = 0 } = resources
-  const usable = gpus.filter((device) => whyNot(device, resources) === undefined)
+  const usable = ofAcceptedKinds(resources, gpus).filter((device) => whyNot(device, resources) === undefined)
   const sets = linkedSets(usable, resources).filter((set) => set.length >= count)
   // The smallest set that is large enough is used, so that larger sets stay complete.
   const [best] = sets.toSorted((one, other) => one.length - other.length)
@@ -41,9 +50,23 @@ export function fitDevices(resources: Resources, gpus: readonly Device[]): Fit |
 
 /** All reasons against the GPUs of a machine; empty when the task can have its GPUs now. This runs for every task and node, so cheap checks come first. */
 export function deviceObjections(resources: Resources, gpus: readonly Device[]): readonly Reason[] {
-  const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
+  const { gpus: count = 0 } = resources
   if (count === 0) return []
   if (gpus.length < count) return ['gpu_missing']
+  const each = GPU_KINDS.filter((kind) => acceptsKind(resources, kind))
+    .map((kind) => gpus.filter((device) => kindOf(device) === kind))
+    .filter((set) => set.length >= count)
+    .map((set) => objectionsToKind(resources, set))
+  const [nearest] = each.toSorted((one, other) => distanceOf(one) - distanceOf(other))
+  return nearest ?? ['gpu_kind_missing']
+}
+
+/** A kind that the task can wait for is nearer than one that will never do. */
+const distanceOf = (reasons: readonly Reason[]): number =>
+  reasons.length === 0 ? 0 : reasons.every(canPass) ? 1 : 2
+
+function objectionsToKind(resources: Resources, gpus: readonly Device[]): readonly Reason[] {
+  const { gpus: count = 0, min_vram_mib: vram = 0 } = resources
   const isLarge = ({ memoryMib }: Device): boolean => memoryMib >= vram
   if (countOf(gpus, isLarge) < count) return ['gpu_too_small']
   const isFree = (device: Device): boolean => whyNot(device, resources) === undefined
@@ -52,7 +75,9 @@ export function deviceObjections(resources: Resources, gpus: readonly Device[]):
   const large = gpus.filter(isLarge)
   if (isLinked && !linkedSets(large, resources).some((set) => set.length >= count)) return ['gpu_not_linked']
   if (isLinked && fitDevices(resources, large) !== undefined) return []
-  return [...new Set(large.flatMap((device) => whyNot(device, resources) ?? []))]
+  const open = large.filter(({ reason }) => reason !== 'gpu_no_access')
+  if (open.length < count) return ['gpu_no_access']
+  return [...new Set(open.flatMap((device) => whyNot(device, resources) ?? []))]
 }
 
 function countOf(gpus: readonly Device[], has: (device: Device) => boolean): number {
@@ -82,9 +107,11 @@ function whyNot(device: Device, { min_vram_mib: vram = 0, share_gpu }: Resources
   return device.freeMib < vram ? 'gpu_memory_taken' : undefined
 }
 
-/** Groups of GPUs that are connected by NVLink if the task needs that, otherwise one group with all GPUs. */
+/** Groups of GPUs that are connected by NVLink if the task needs that, otherwise the GPUs of each kind. */
 function linkedSets(gpus: readonly Device[], resources: Resources): readonly (readonly Device[])[] {
   const { gpus: count = 0, same_nvlink } = resources
+  if (resources.gpu_kind === 'any' && same_nvlink !== true)
+    return GPU_KINDS.map((kind) => gpus.filter((device) => kindOf(device) === kind))
   if (same_nvlink !== true || count < 2) return [gpus]
   const groups = Map.groupBy(gpus, ({ nvlinkGroup }) => nvlinkGroup)
   groups.delete(undefined)

@@ -1,6 +1,6 @@
-import { hasLimits, limitObjections, type Reason } from '../base/index.ts'
+import { acceptsKind, hasLimits, limitObjections, type Reason } from '../base/index.ts'
 import { capacityObjection, isFull } from './capacity.ts'
-import { deviceObjections } from './devices.ts'
+import { deviceObjections, ofAcceptedKinds } from './devices.ts'
 import { labelsMissing } from './labels.ts'
 import type { Candidate, Machine, PlacementPolicy, PlacementTask } from './plan.ts'
 import { isAtLeast } from './version.ts'
@@ -94,7 +94,19 @@ function objectToMachine(
   found: Reason[],
   task: PlacementTask,
   candidate: Candidate,
-  { gpus, driver, cuda, cpus = 0, labels, paths, gpuTrouble, limitObstacles, engine, isEngineDown }: Machine,
+  {
+    gpus,
+    driver,
+    cuda,
+    cpus = 0,
+    labels,
+    paths,
+    gpuTrouble,
+    amdTrouble,
+    limitObstacles,
+    engine,
+    isEngineDown,
+  }: Machine,
 ): void {
   const { id, function: called, resources } = task
   const { functions, reservedFor } = candidate
@@ -110,7 +122,10 @@ function objectToMachine(
   if (resources.paths?.some((name) => !paths?.includes(name))) found.push('path_missing')
   if (resources.gpus === undefined || resources.gpus === 0) return
   // The GPUs are unknown while their driver has a problem, so the task can wait until that is solved.
-  if (gpus.length === 0 && gpuTrouble !== undefined) return void found.push(gpuTrouble)
+  const trouble =
+    (acceptsKind(resources, 'nvidia') ? gpuTrouble : undefined) ??
+    (acceptsKind(resources, 'amd') ? amdTrouble : undefined)
+  if (trouble !== undefined && ofAcceptedKinds(resources, gpus).length === 0) return void found.push(trouble)
   if (!isAtLeast(driver, resources.min_driver)) found.push('driver_too_old')
   if (!isAtLeast(cuda, resources.min_cuda)) found.push('cuda_too_old')
   if (reservedFor !== undefined && reservedFor !== id) found.push('reserved_for_earlier')

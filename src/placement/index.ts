@@ -1,9 +1,10 @@
 /** placement: a pure core that chooses the node for a task, with the reasons for and against every candidate. */
 
 export { largestMachine, withReservation } from './capacity.ts'
-export { type Device, deviceObjections, fitDevices } from './devices.ts'
+export { type Device, deviceObjections, fitDevices, kindOf } from './devices.ts'
 export { explain } from './explain.ts'
 export { coresFor, lacksOnlyFree, linesFor } from './filling.ts'
+export { settledKind } from './gpu-kind.ts'
 export { type ModelCandidate, type ModelVerdict, mayAnswer, rankModels } from './model-choice.ts'
 export { gpusToClear, hasModelOnGpu } from './model-room.ts'
 export { referenceOf, samenessOf, type VariantFacts } from './model-variants.ts'

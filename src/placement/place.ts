@@ -151,6 +151,7 @@ function whyChosen(
 /** If a node has only these reasons against it, it would be eligible with more GPU memory. */
 const ABOUT_MEMORY: ReadonlySet<Reason> = new Set<Reason>([
   'gpu_missing',
+  'gpu_kind_missing',
   'gpu_too_small',
   'gpu_memory_taken',
 ])

@@ -1,4 +1,4 @@
-import type { Amount, NodeId, PeerId, Reason, Resources, TaskId, WorkType } from '../base/index.ts'
+import type { Amount, GpuKind, NodeId, PeerId, Reason, Resources, TaskId, WorkType } from '../base/index.ts'
 import type { Device } from './devices.ts'
 import type { Surface } from './work-types.ts'
 
@@ -43,8 +43,11 @@ export interface Machine {
   readonly labels: readonly string[]
   /** The names in its `[paths]`. */
   readonly paths?: readonly string[] | undefined
-  /** The reason why the GPUs of the machine are unknown. */
+  /** The reasons why the NVIDIA and the AMD GPUs of the machine are unknown. */
   readonly gpuTrouble?: Reason | undefined
+  readonly amdTrouble?: Reason | undefined
+  /** The kinds of its GPUs, also of those whose driver has a problem. */
+  readonly gpuKinds?: readonly GpuKind[]
   /** Its container engine. */
   readonly engine?: string | undefined
   readonly isEngineDown?: boolean

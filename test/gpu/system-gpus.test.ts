@@ -26,28 +26,9 @@ const card = (number: number, files: Readonly<Record<string, string>>): Record<s
   )
 
 describe('Linux', () => {
-  it('reports memory and load of an AMD card', async () => {
-    const gpus = await onLinux(
-      card(1, {
-        'device/vendor': '0x1002',
-        'device/uevent': 'DRIVER=amdgpu\nPCI_ID=1002:744C\nPCI_SLOT_NAME=0000:03:00.0',
-        'device/unique_id': '3d5fa1b2c3d4e5f6',
-        'device/product_name': '',
-        'device/mem_info_vram_total': String(24 * 1024 ** 3),
-        'device/mem_info_vram_used': String(2 * 1024 ** 3),
-        'device/gpu_busy_percent': '37',
-      }),
-    )
-    expect(gpus).toEqual([
-      {
-        layer: 'drm',
-        id: '3d5fa1b2c3d4e5f6',
-        name: 'AMD 1002:744c (amdgpu)',
-        memoryMib: 24_576,
-        usedMib: 2048,
-        busyPercent: 37,
-      },
-    ])
+  it('leaves the cards of amdgpu to their probe', async () => {
+    const files = { 'device/vendor': '0x1002', 'device/uevent': 'DRIVER=amdgpu\nPCI_ID=1002:744C' }
+    expect(await onLinux(card(1, files))).toEqual([])
   })
 
   it('reports the name of an Intel chip, and ignores the console of a server', async () => {
@@ -56,7 +37,7 @@ describe('Linux', () => {
       ...card(1, { 'device/vendor': '0x1a03', 'device/uevent': 'DRIVER=ast' }),
       'sys/class/drm/card0-HDMI-A-1/status': 'connected',
     })
-    expect(gpus).toMatchObject([{ id: '0000:00:02.0', memoryMib: undefined, busyPercent: undefined }])
+    expect(gpus).toMatchObject([{ id: '0000:00:02.0', memoryMib: undefined }])
   })
 
   it('reports an NVIDIA card without its library from the kernel module, once', async () => {

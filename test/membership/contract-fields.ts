@@ -138,6 +138,8 @@ export const ADDITIVE_FIELDS: readonly string[] = [
   'gpus_withheld',
   'gpus',
   'gpu_free_mib',
+  'amd_gpus',
+  'amd_gpu_free_mib',
   'lending',
   'fleet_role',
   'features',

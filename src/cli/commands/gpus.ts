@@ -1,7 +1,10 @@
+import { writeFile } from 'node:fs/promises'
+import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { REASONS } from '../../base/index.ts'
+import { CodedError, fileTrouble, REASONS } from '../../base/index.ts'
 import { CORE_CALLS, type GpuView, type NodeGpusView, toJson } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { gpuCaptureOf } from '../gpu-capture.ts'
 import type { Colour } from '../render/paint.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { printable } from '../render/text.ts'
@@ -13,17 +16,23 @@ const WATCH_EVERY_MS = 1000
 const CLEAR = '\u001b[H\u001b[J'
 
 export function addGpus(cli: Cli, program: Command): void {
-  const command = addCommand<{ readonly watch?: boolean }>(cli, program, 'gpus', {
+  const command = addCommand<{ readonly watch?: boolean; readonly capture?: string }>(cli, program, 'gpus', {
     group: 'mesh',
     summary: 'list the GPUs of the mesh, what uses them, and their errors',
     description:
       'With --watch, the command shows the GPUs of this node once a second until you press Ctrl-C. docs/guides/gpus.md explains the states.',
     examples: ['populi gpus', 'populi gpus --watch', 'populi gpus release GPU-1f2e3d4c'],
-    run: async ({ watch }) => {
-      if (watch === true) await watchOwn(cli)
+    run: async ({ watch, capture }) => {
+      if (capture !== undefined) await writeCapture(cli, capture)
+      else if (watch === true) await watchOwn(cli)
       else await cli.answer(await cli.client.gpus(), (nodes) => renderMesh(cli, nodes))
     },
-  }).option('-w, --watch', 'show the GPUs of this node and update the list every second')
+  })
+    .option('-w, --watch', 'show the GPUs of this node and update the list every second')
+    .option(
+      '--capture <file>',
+      'write what the drivers of this machine report into a new file for a bug report, without personal data; needs no node',
+    )
   addCommand(cli, command, 'release', {
     summary: 'end the quarantine or probation of a GPU of this node',
     values: {
@@ -37,6 +46,25 @@ export function addGpus(cli: Cli, program: Command): void {
     run: async (_, [uuid = '']) =>
       cli.answer(await cli.client.releaseGpu({ uuid }), (gpu) => `${printable(gpu.uuid)} is ${gpu.state}.\n`),
   }).argument('<uuid>', 'uuid of the GPU, from `populi gpus`')
+}
+
+async function writeCapture(cli: Cli, file: string): Promise<void> {
+  const path = resolve(cli.io.cwd, file)
+  const capture = await gpuCaptureOf(cli)
+  const text = `${JSON.stringify({ version: cli.deps.version, ...capture }, undefined, 2)}\n`
+  await writeFile(path, text, { flag: 'wx' }).catch((cause: NodeJS.ErrnoException) => {
+    const why = cause.code === 'EEXIST' ? 'it exists already' : fileTrouble(cause)
+    const accepts = `the path of a new file in a folder that you may write to (${why})`
+    throw new CodedError('input.invalid', { field: '--capture', got: file, accepts }, { cause })
+  })
+  const [nvidia, amd] = [capture.nvidia, capture.amd].map((look) =>
+    'devices' in look ? look.devices.length : 0,
+  )
+  await cli.answer(
+    { path, nvidia, amd },
+    () =>
+      `Wrote ${printable(path)} (GPUs: ${nvidia} of NVIDIA, ${amd} of AMD).\nThe ids of the GPUs and the names of your programs are replaced. You can read the file before you send it.\n`,
+  )
 }
 
 /** Until Ctrl-C ends the program. */
@@ -78,6 +106,7 @@ const STATE: Column<Row> = {
 const MESH: readonly Column<Row>[] = [
   { title: 'NODE', cell: ({ node }) => (node.self ? `${node.nodeId} (here)` : node.nodeId) },
   GPU,
+  { title: 'KIND', cell: ({ gpu }) => gpu.kind ?? 'nvidia' },
   NAME,
   STATE,
   { title: 'FREE', cell: ({ gpu }) => `${gib(gpu.freeMib)} of ${totalOf(gpu)}` },
@@ -127,7 +156,7 @@ function renderOwn(cli: Cli, nodes: readonly NodeGpusView[]): string {
 }
 
 /** Notes that do not fit into the table: why a node has no GPUs, which GPUs no task can use, and the errors of single GPUs. */
-function notesOn(cli: Cli, { nodeId, trouble, others, gpus }: NodeGpusView): readonly string[] {
+function notesOn(cli: Cli, { nodeId, self, trouble, others, gpus }: NodeGpusView): readonly string[] {
   const besides = others.map(({ name, memoryMib, layer }) =>
     [name, memoryMib === undefined ? '' : `${gib(memoryMib)} GiB`, layer === undefined ? '' : `(${layer})`]
       .filter((part) => part !== '')
@@ -142,6 +171,29 @@ function notesOn(cli: Cli, { nodeId, trouble, others, gpus }: NodeGpusView): rea
   return [
     ...(trouble === undefined ? [] : [`${nodeId}: ${trouble}`]),
     ...(besides.length === 0 ? [] : [`${nodeId}: tasks cannot use ${besides.join(', ')}`]),
+    ...(others.some(({ layer }) => layer === 'integrated')
+      ? [`${nodeId}: \`gpu.integrated = true\` in populi.toml offers the integrated GPU to tasks`]
+      : []),
+    ...gpus.flatMap((gpu) =>
+      limitsOf(gpu, self).map((limit) => `${nodeId}: ${gpu.uuid.slice(0, 12)} ${limit}`),
+    ),
     ...evidence,
   ].map((line) => `${printable(line)}\n`)
+}
+
+function limitsOf(
+  { kind, reason, architecture, isSystemMemory }: GpuView,
+  isOwn: boolean,
+): readonly string[] {
+  if (kind !== 'amd') return []
+  if (reason === 'gpu_no_access')
+    return [`may not be opened by the account of the node: ${REASONS[reason].hint}`]
+  return [
+    ...(architecture === undefined
+      ? ['is for Vulkan only, because the kernel does not offer it to ROCm']
+      : []),
+    ...(isSystemMemory && isOwn
+      ? ['is integrated, so games and Vulkan programs of other accounts go unnoticed']
+      : []),
+  ]
 }

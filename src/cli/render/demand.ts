@@ -21,6 +21,7 @@ function gpusText(resources: Resources): string | undefined {
   if (gpus === 0) return undefined
   return [
     `${gpus} ${gpus === 1 ? 'GPU' : 'GPUs'}${share_gpu === true ? ', shared' : ''}`,
+    ...(resources.gpu_kind === undefined ? [] : [`kind ${resources.gpu_kind}`]),
     ...(vram === undefined ? [] : [`${memoryText(vram)} free${gpus === 1 ? '' : ' each'}`]),
     ...(same_nvlink === true ? ['joined by NVLink'] : []),
     ...(min_driver === undefined ? [] : [`driver ${min_driver}`]),

@@ -42,6 +42,7 @@ export function createArguments(plan: CreatePlan): readonly string[] {
     mount(plan.gate, GATE_INSIDE, true),
     ...(spec.folders ?? []).map(({ path, isNamedPath }) => mount(path, path, isConfined && isNamedPath)),
     ...gpuArguments(engine, container.gpus ?? []),
+    ...deviceArguments(plan),
     ...(memoryMib === undefined ? [] : [`--memory=${memoryMib}m`, `--memory-swap=${memoryMib}m`]),
     ...(cores === undefined ? [] : [`--cpus=${cores}`]),
     ...(isConfined ? ['--cap-drop=ALL', '--security-opt=no-new-privileges'] : []),
@@ -149,4 +150,16 @@ const csv = (field: string): string => `"${field.replaceAll('"', '""')}"`
 function gpuArguments(engine: EngineName, gpus: readonly string[]): readonly string[] {
   if (engine === 'podman') return gpus.map((uuid) => `--device=nvidia.com/gpu=${uuid}`)
   return gpus.length === 0 ? [] : [`--gpus=${csv(`device=${gpus.join()}`)}`]
+}
+
+/** The account may open the files through its groups, which an engine drops by default. */
+function deviceArguments({ engine, user, container: { deviceFiles = [] } }: CreatePlan): readonly string[] {
+  if (deviceFiles.length === 0) return []
+  const owners = user === '0:0' ? [] : new Set(deviceFiles.map(({ group }) => group))
+  // Without root, podman cannot map a group of the machine. It can only keep them all.
+  const groups = engine === 'podman' ? ['keep-groups'] : [...owners]
+  return [
+    ...deviceFiles.map(({ path }) => `--device=${path}`),
+    ...groups.map((group) => `--group-add=${group}`),
+  ]
 }

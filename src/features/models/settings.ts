@@ -1,7 +1,8 @@
 /** The settings `models.*`. */
 
 import { isIP } from 'node:net'
-import { LIMITS, MiB } from '../../base/index.ts'
+import type { GpuKind } from '../../base/index.ts'
+import { GPU_KINDS, LIMITS, MiB } from '../../base/index.ts'
 import {
   acceptedBy,
   durationKind,
@@ -82,6 +83,7 @@ function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Read
 type StartTable = {
   readonly command: readonly string[]
   readonly gpus?: number
+  readonly gpu_kind?: string
   readonly min_vram?: string
   readonly idle?: string
 }
@@ -90,6 +92,7 @@ export interface StartedModel {
   readonly name: string
   readonly command: readonly string[]
   readonly gpus: number | undefined
+  readonly gpuKind?: GpuKind
   readonly minVramMib: number | undefined
   readonly idleMs: number
 }
@@ -110,12 +113,16 @@ const commandKind: ValueKind<readonly string[]> = {
 const KINDS = {
   command: commandKind,
   gpus: wholeKind(0, LIMITS.gpuDevicesMax),
+  gpu_kind: wordKind(
+    GPU_KINDS.join(' or '),
+    (text) => GPU_KINDS.find((kind) => kind === text) ?? new Refused(),
+  ),
   min_vram: sizeKind({ unitBytes: MiB }),
   idle: durationKind({ minMs: 1000, maxMs: 7 * 24 * 3_600_000 }),
 } as const
 
 const startTableKind: ValueKind<StartTable> = {
-  accepts: 'a table with command, and optionally gpus, min_vram and idle',
+  accepts: 'a table with command, and optionally gpus, gpu_kind, min_vram and idle',
   read: (given) => {
     const table = typeof given === 'string' ? fromJson(given) : given
     if (typeof table !== 'object' || table === null || Array.isArray(table)) return new Refused()
@@ -140,11 +147,12 @@ function fromJson(text: string): unknown {
 
 const startedModel = (
   name: string,
-  { command, gpus, min_vram, idle = '10min' }: StartTable,
+  { command, gpus, gpu_kind, min_vram, idle = '10min' }: StartTable,
 ): StartedModel => ({
   name,
   command: valueFrom(KINDS.command, 'command', command),
   gpus: gpus === undefined ? undefined : valueFrom(KINDS.gpus, 'gpus', gpus),
+  ...(gpu_kind !== undefined && { gpuKind: valueFrom(KINDS.gpu_kind, 'gpu_kind', gpu_kind) }),
   minVramMib: min_vram === undefined ? undefined : valueFrom(KINDS.min_vram, 'min_vram', min_vram),
   idleMs: valueFrom(KINDS.idle, 'idle', idle),
 })

@@ -59,6 +59,9 @@ export interface NodeConfig {
   isScored: boolean
   /** `undefined`: the system's own library, if the kernel has a driver. */
   readonly nvmlLibrary: string | undefined
+  readonly gpuSystemRoot: string
+  /** `undefined`: only on a machine without a card. */
+  readonly gpuIntegrated: boolean | undefined
   readonly gpuLookEveryMs: number
   readonly gpuDesktopMib: number
   readonly gpuIgnorePrograms: readonly string[]
@@ -163,6 +166,7 @@ export function loadConfig(init: {
     ...clockOfLeases(flags, layers),
     ...read('bindsTasks', 'meshEnabled', 'keepsAwake', 'gatesOpen', 'hasGroups', 'isScored'),
     ...read('nvmlLibrary', 'gpuLookEveryMs', 'gpuDesktopMib', 'gpuIgnorePrograms', 'gpuYieldAfterMs'),
+    ...read('gpuSystemRoot', 'gpuIntegrated'),
     ...read('gpuQuarantineMs', 'advertiseGpu', 'advertiseVulkan', 'advertiseWebgpu', 'advertiseNpu'),
     ...read('labels', 'provider', 'deviceClass', 'paths', 'commandsEnv', 'commandsCwd', 'logLevel'),
     ...read('commandsCores', 'commandsMemoryMib', 'commandsNice', 'containerEngine'),

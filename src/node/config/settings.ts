@@ -14,6 +14,7 @@ import {
   nameKind,
   olderOff,
   olderTrimmedNumber,
+  Refused,
   type Settings,
   type SettingsOwner,
   setting,
@@ -22,6 +23,7 @@ import {
   switchKind,
   textKind,
   wholeKind,
+  wordKind,
 } from '../../base/values/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
@@ -283,6 +285,23 @@ export const SETTINGS = {
     default: undefined,
     defaultText: '`libnvidia-ml.so.1`, if the kernel has an NVIDIA driver',
     doc: 'Library of the NVIDIA driver, which reports the GPUs and the programs that use them.',
+  }),
+  gpuSystemRoot: setting({
+    key: 'gpu.systemRoot',
+    env: ['POPULI_GPU_SYSTEM_ROOT'],
+    flag: 'gpu-system-root',
+    kind: wordKind('an absolute path', (text) => (text.startsWith('/') ? text : new Refused())),
+    default: '/',
+    doc: "Folder below which the node reads the kernel's files about AMD and Intel GPUs. Tests set it to a made-up tree.",
+  }),
+  gpuIntegrated: setting<boolean | undefined>({
+    key: 'gpu.integrated',
+    env: ['POPULI_GPU_INTEGRATED'],
+    flag: 'gpu-integrated',
+    kind: switchKind,
+    default: undefined,
+    defaultText: 'only on a machine without a graphics card',
+    doc: 'Whether tasks can have the GPU that is built into an AMD processor.',
   }),
   gpuLookEveryMs: setting({
     key: 'gpu.lookEveryMs',

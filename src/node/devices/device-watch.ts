@@ -13,7 +13,7 @@
  * driver's pids are not those of the namespace.
  */
 
-import { type BootMs, type Clock, LIMITS, type Logger, type NodeId } from '../../base/index.ts'
+import { type BootMs, type Clock, type GpuKind, LIMITS, type Logger, type NodeId } from '../../base/index.ts'
 import type { Device, DevicePower, DriverLook } from '../../gpu/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
@@ -21,7 +21,7 @@ import type { EventSink } from '../events/node-events.ts'
 import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
 import { type Finding, findingsOf, isUnproven, uuidOf } from './device-findings.ts'
 import { isDesktop } from './gpu-users.ts'
-import { EVERY_DEVICE, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
+import { EVERY_DEVICE_OF, type WithheldDevice, WithheldDevices } from './withheld-devices.ts'
 
 /** The driver of this machine, or its replacement in a test. */
 export interface DeviceDriver {
@@ -32,11 +32,12 @@ export interface DeviceDriver {
   /** Nothing will be asked for a while, so the devices may sleep. */
   rest(): void
   /** Never rejects. Returns the result of a probe that began after the call. */
-  look(): Promise<DriverLook>
+  look(isForProof: boolean): Promise<DriverLook>
   stop(): void
 }
 
 interface DeviceWatchInit {
+  readonly kind: GpuKind
   readonly driver: DeviceDriver
   readonly clock: Clock
   readonly scheduler: Scheduler
@@ -64,6 +65,23 @@ const PAUSE_MS_MAX = 100
 const FALLING_ASLEEP_MS = 30_000
 /** Enough for at least one probe, however late the execution ended. */
 const PROOF_MS_MIN = 100
+
+export type DeviceWatches = Pick<DeviceWatch, 'start' | 'stop' | 'withheld' | 'renew' | 'prove'>
+
+/** Each driver has its own watch, so that a broken one hides no GPU of the other. */
+export const allWatches = (watches: readonly DeviceWatch[]): DeviceWatches => ({
+  start: () => {
+    for (const watch of watches) watch.start()
+  },
+  stop: () => {
+    for (const watch of watches) watch.stop()
+  },
+  withheld: () => watches.flatMap((watch) => watch.withheld()),
+  renew: async (timeoutMs) => void (await Promise.all(watches.map((watch) => watch.renew(timeoutMs)))),
+  prove: async (processes, by) =>
+    (await Promise.all(watches.map((watch) => watch.prove(processes, by)))).every(Boolean),
+})
+
 export class DeviceWatch {
   private readonly init: DeviceWatchInit
   private readonly held: WithheldDevices
@@ -102,15 +120,16 @@ export class DeviceWatch {
    */
   withheld(): readonly WithheldDevice[] {
     const held = this.held.list()
-    if (!this.isProbing || this.lastState !== '' || held.some(({ uuid }) => uuid === EVERY_DEVICE))
+    if (!this.isProbing || this.lastState !== '' || held.some(({ uuid }) => uuid === this.everyDevice))
       return held
-    const finding = { uuid: EVERY_DEVICE, reason: 'gpu_driver_silent', detail: 'no answer yet' } as const
+    const finding = { uuid: this.everyDevice, reason: 'gpu_driver_silent', detail: 'no answer yet' } as const
     return [...held, { ...finding, sinceUnixMs: this.init.clock.wall(), processes: [] }]
   }
 
   /** Probes the devices for a person, or before one is given out. After `timeoutMs` the older facts must do. */
   async renew(timeoutMs: number): Promise<void> {
-    if (this.init.driver.isThere && !this.isSilent) await this.probeUntil(this.init.clock.now() + timeoutMs)
+    const { driver, clock } = this.init
+    if (driver.isThere && !this.isSilent) await this.probeUntil(clock.now() + timeoutMs, false)
   }
 
   /**
@@ -131,7 +150,7 @@ export class DeviceWatch {
     )
     let seen: readonly Finding[] | undefined
     for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
-      const look = this.isSilent ? undefined : await this.probeUntil(end)
+      const look = this.isSilent ? undefined : await this.probeUntil(end, true)
       if (this.stopped) return false
       if (look === undefined || look.state === 'silent') return this.unproven(seen, processes)
       if (look.state !== 'ready') return true
@@ -145,25 +164,29 @@ export class DeviceWatch {
     }
   }
 
+  private get everyDevice(): string {
+    return EVERY_DEVICE_OF[this.init.kind]
+  }
+
   private get isSilent(): boolean {
     return this.lastState === 'silent'
   }
 
   /** `undefined`: no answer in time. */
-  private probeUntil(end: number): Promise<DriverLook | undefined> {
+  private probeUntil(end: number, isForProof: boolean): Promise<DriverLook | undefined> {
     return new Promise((resolve) => {
       const cancel = this.init.scheduler.after(Math.max(0, end - this.init.clock.now()), () =>
         resolve(undefined),
       )
-      void this.probe().then((look) => {
+      void this.probe(isForProof).then((look) => {
         cancel()
         resolve(look)
       })
     })
   }
 
-  private async probe(): Promise<DriverLook> {
-    const look = await this.init.driver.look()
+  private async probe(isForProof: boolean): Promise<DriverLook> {
+    const look = await this.init.driver.look(isForProof)
     if (look.state === 'ready' && look.devices.length > 0) this.known = look.devices.map(uuidOf)
     if (look.state !== this.lastState) this.report(look)
     this.lastState = look.state
@@ -181,7 +204,7 @@ export class DeviceWatch {
 
   /** The driver does not answer, so the execution may have used any device that was there. */
   private silence(): readonly Finding[] {
-    const devices = this.known.length > 0 ? this.known : [EVERY_DEVICE]
+    const devices = this.known.length > 0 ? this.known : [this.everyDevice]
     return devices.map((uuid) => ({ uuid, reason: 'gpu_driver_silent', detail: 'no answer' }))
   }
 
@@ -206,14 +229,14 @@ export class DeviceWatch {
     const isWanted = this.init.driver.isThere || wasThere || this.held.list().length > 0
     if (this.isProbing || !isWanted || this.letsSleep()) return
     this.isProbing = true
-    const look = await this.probe()
+    const look = await this.probe(false)
     this.isProbing = false
     if (this.stopped) return
     this.mayRest(look)
     if (look.state === 'absent') for (const { uuid } of this.held.list()) this.release(uuid)
     if (look.state === 'ready') for (const device of this.held.list()) this.judgeAgain(device, look)
     if (look.state === 'outdated')
-      this.withhold([{ uuid: EVERY_DEVICE, reason: 'gpu_driver_updated', detail: look.reason }], [])
+      this.withhold([{ uuid: this.everyDevice, reason: 'gpu_driver_updated', detail: look.reason }], [])
   }
 
   /** While the same devices sleep, the last probe result is still right. A device that has woken up is probed. */
@@ -236,7 +259,7 @@ export class DeviceWatch {
   /** A device that was unplugged is no longer listed, and nothing can hold it any more. */
   private judgeAgain(device: WithheldDevice, look: Extract<DriverLook, { state: 'ready' }>): void {
     const findings = findingsOf(look, device.processes, this.init.livesAs)
-    const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === EVERY_DEVICE)
+    const about = findings.filter(({ uuid }) => device.uuid === uuid || device.uuid === this.everyDevice)
     this.withhold(about, device.processes)
     if (!about.some(({ uuid }) => uuid === device.uuid)) this.release(device.uuid)
   }

@@ -6,6 +6,7 @@
 import { MiB } from '../../base/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import type { MemberView } from '../../membership/index.ts'
+import { kindOf } from '../../placement/index.ts'
 import type { GpuNowView, GpuView, NodeGpusView } from '../control/views/gpu-view.ts'
 import { type MachineFacts, troubleOf } from './machine-record.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
@@ -19,13 +20,19 @@ const isThere = ({ status, self }: MemberView): boolean => self || status === 'a
 
 function viewOf(member: MemberView): NodeGpusView {
   const { nodeId, self, record } = member
-  const others = Math.max(0, (record?.gpu_total_count ?? 0) - (record?.gpus ?? []).length)
+  const gpus = gpusOfRecord(record ?? {})
+  const others = Math.max(0, (record?.gpu_total_count ?? 0) - gpus.length)
+  // The readiness is that of NVIDIA's driver, which a machine with AMD's GPUs need not have.
+  const isExpected = !record?.amd_gpus?.length || Boolean(record.probe_failures?.length)
   return {
     ...{ nodeId, self, isThere: isThere(member) },
     driver: record?.nvidia_driver_version ?? undefined,
     cuda: record?.cuda_driver_version ?? undefined,
-    trouble: record?.gpu_readiness_ok === false ? (record.gpu_readiness_reason ?? undefined) : undefined,
-    gpus: gpusOfRecord(record ?? {}).map((gpu) => ({ ...gpu, now: undefined })),
+    trouble:
+      isExpected && record?.gpu_readiness_ok === false
+        ? (record.gpu_readiness_reason ?? undefined)
+        : undefined,
+    gpus: gpus.map((gpu) => ({ ...gpu, now: undefined })),
     others: Array.from({ length: others }, () => ({ ...NOT_TOLD })),
   }
 }
@@ -33,23 +40,27 @@ function viewOf(member: MemberView): NodeGpusView {
 const NOT_TOLD = { layer: undefined, name: 'not offered', memoryMib: undefined }
 
 /** Includes GPUs and facts that this node does not tell to the mesh. */
-function ownView(member: MemberView, { gpus, look, others }: MachineFacts): NodeGpusView {
+function ownView(member: MemberView, { gpus, look, amdLook, others }: MachineFacts): NodeGpusView {
   const fact = (name: 'driverVersion' | 'cudaVersion'): string | undefined =>
     look?.state === 'ready' && 'value' in look[name] ? look[name].value : undefined
   const isExpected =
-    gpus.length > 0 || others.length > 0 || look?.state === 'unusable' || look?.state === 'outdated'
+    gpus.some((gpu) => kindOf(gpu) === 'nvidia') ||
+    others.length > 0 ||
+    look?.state === 'unusable' ||
+    look?.state === 'outdated'
+  const amdTrouble = amdLook?.state === 'silent' ? `amdgpu: ${amdLook.reason}` : undefined
   return {
     ...{ nodeId: member.nodeId, self: true, isThere: true },
     driver: fact('driverVersion'),
     cuda: fact('cudaVersion'),
-    trouble: look === undefined || look.state === 'ready' || !isExpected ? undefined : troubleOf(look),
+    trouble: look === undefined || look.state === 'ready' || !isExpected ? amdTrouble : troubleOf(look),
     gpus: gpus.map(ownGpu),
     others: others.map(({ layer, name, memoryMib }) => ({ layer, name, memoryMib })),
   }
 }
 
 export const ownGpu = (gpu: OfferedGpu): GpuView => ({
-  ...gpuOfRecord(recordedGpu(gpu), gpu.freeMib),
+  ...gpuOfRecord(recordedGpu(gpu), gpu.freeMib, kindOf(gpu)),
   now: nowOf(gpu),
 })
 

@@ -9,13 +9,15 @@ import {
   CodedError,
   type ExecutionId,
   encode,
+  type GpuKind,
+  LIMITS,
   type Logger,
   MiB,
   type NodeId,
   present,
   type Reason,
 } from '../../base/index.ts'
-import type { ProcessOwner } from '../../exec/index.ts'
+import type { DeviceFile, ProcessOwner } from '../../exec/index.ts'
 import { type Device, type DriverLook, findSystemGpus, type SystemGpu } from '../../gpu/index.ts'
 import { type MetaStore, savedItems } from '../../store/index.ts'
 import type { OfferRecord } from '../../task/index.ts'
@@ -27,7 +29,14 @@ import { DeviceLedger } from './device-ledger.ts'
 import { ForeignUse } from './foreign-use.ts'
 import { GpuHealth, healthEntrySchema } from './gpu-health.ts'
 import { GpuHours } from './gpu-hours.ts'
-import { type Gpu, inventoryOf, processesOn, type Variables, visibleDevices } from './inventory.ts'
+import {
+  type Gpu,
+  inventoryOf,
+  processesOn,
+  type Variables,
+  visibleAmdDevices,
+  visibleDevices,
+} from './inventory.ts'
 import type { MachineFacts } from './machine-record.ts'
 import { type ModelUse, type OfferedGpu, offerOf } from './offered-gpus.ts'
 import type { WithheldDevice } from './withheld-devices.ts'
@@ -46,7 +55,9 @@ interface GpusInit {
   readonly ignoredPrograms: readonly string[]
   /** Whether the machine has an NVIDIA driver, which may not have answered yet. */
   readonly hasDriver: () => boolean
-  /** Asks the driver, and settles when `observe` has its answer or the driver is too slow. */
+  /** Whether integrated AMD GPUs are offered; `undefined`: only on a machine without a card. */
+  readonly offersIntegrated?: boolean | undefined
+  /** Asks the drivers, and settles when `observe` has its answer or the driver is too slow. */
   readonly renew: () => Promise<void>
   readonly quarantineMs: number
   /** How long a task may continue beside the owner's programs; `undefined`: to its end. */
@@ -64,8 +75,10 @@ export class Gpus implements TaskDevices {
   private readonly ledger = new DeviceLedger()
   private readonly health: GpuHealth
   private readonly foreign: ForeignUse
-  private look: DriverLook | undefined
-  /** Devices of the last probe that showed any. */
+  private readonly looks: Partial<Record<GpuKind, DriverLook>> = {}
+  /** Devices of each driver's last probe that showed any. */
+  private readonly probed: Record<GpuKind, readonly Gpu[]> = { nvidia: [], amd: [] }
+  /** Those of them that tasks may have. */
   private found: readonly Gpu[] = []
   private offered: readonly OfferedGpu[] = []
   private others: readonly SystemGpu[] = []
@@ -84,8 +97,8 @@ export class Gpus implements TaskDevices {
   }
 
   /** Looks once for GPUs that only the operating system knows. It lists them, but not their users. */
-  async start(): Promise<void> {
-    this.others = await findSystemGpus()
+  async start(root: string): Promise<void> {
+    this.others = await findSystemGpus({ root })
     this.onChange()
   }
 
@@ -94,10 +107,14 @@ export class Gpus implements TaskDevices {
   }
 
   get facts(): MachineFacts {
-    const { offered: gpus, look, others } = this
+    const { offered: gpus, others } = this
+    const { nvidia: look, amd: amdLook } = this.looks
+    const spare = this.probed.amd
+      .filter((gpu) => !this.found.includes(gpu))
+      .map(({ uuid: id, name, memoryMib }): SystemGpu => ({ layer: 'integrated', id, name, memoryMib }))
     // Devices that the driver lists are left out here.
     const isOther = ({ layer }: SystemGpu): boolean => layer !== 'nvidia-proc' || look?.state !== 'ready'
-    return { gpus, look, others: others.filter(isOther) }
+    return { gpus, look, amdLook, others: [...others.filter(isOther), ...spare] }
   }
 
   /** `handler` is called when the devices that can be had have changed. */
@@ -113,15 +130,16 @@ export class Gpus implements TaskDevices {
     this.onYield = handler
   }
 
-  observe(look: DriverLook): void {
+  observe(look: DriverLook, kind: GpuKind): void {
     const { clock } = this.init
-    this.look = look
+    this.looks[kind] = look
     if (look.state === 'ready') {
-      this.found = inventoryOf(look)
-      this.hours.observe(this.found, clock.now())
+      this.probed[kind] = inventoryOf(look)
+      this.hours.observe(this.probed[kind], clock.now())
       this.lastXids.observe(look.devices)
       if (this.health.observe(look.devices, clock.wall())) this.save()
-    } else if (look.state !== 'silent') this.found = []
+    } else if (look.state !== 'silent') this.probed[kind] = []
+    this.found = this.forTasks()
     this.foreign.observe(this.found, (uuid) => this.ledger.holdersOf(uuid).length > 0, clock.now())
     this.refresh()
     this.yieldDevices()
@@ -137,7 +155,8 @@ export class Gpus implements TaskDevices {
   }
 
   renewFor({ resources }: OfferRecord): Promise<void> | undefined {
-    return (resources?.gpus ?? 0) > 0 && this.look?.state === 'ready' ? this.init.renew() : undefined
+    const isReady = Object.values(this.looks).some(({ state }) => state === 'ready')
+    return (resources?.gpus ?? 0) > 0 && isReady ? this.init.renew() : undefined
   }
 
   take(record: OfferRecord): Reason | undefined {
@@ -163,10 +182,42 @@ export class Gpus implements TaskDevices {
   }
 
   environmentOf(execution: ExecutionId, asked: Variables = {}): Variables {
-    const isUnknown = (this.look === undefined || this.look.state === 'silent') && this.init.hasDriver()
+    const amd = this.amdGpusOf(execution)
+    const hasAmd = this.found.some(({ kind }) => kind === 'amd')
+    const ofAmd = hasAmd ? visibleAmdDevices(amd) : {}
     // AMD's HIP obeys CUDA_VISIBLE_DEVICES too, so an empty value would hide GPUs that this node does not manage.
-    if (this.found.length === 0 && !isUnknown) return {}
-    return visibleDevices(this.ledger.devicesOf(execution), this.found, asked)
+    if (!this.mayHaveNvidia)
+      return hasAmd && amd.length === 0 ? { CUDA_VISIBLE_DEVICES: '', ...ofAmd } : ofAmd
+    const nvidia = amd.length > 0 ? [] : this.ledger.devicesOf(execution)
+    return { ...visibleDevices(nvidia, this.found, asked), ...ofAmd }
+  }
+
+  deviceFilesOf(execution: ExecutionId): readonly DeviceFile[] {
+    const files = this.amdGpusOf(execution).flatMap(({ facts }) => facts.amd?.files ?? [])
+    return [...new Map(files.map((file) => [file.path, file])).values()]
+  }
+
+  private amdGpusOf(execution: ExecutionId): readonly Gpu[] {
+    return this.ledger
+      .devicesOf(execution)
+      .flatMap((own) => this.probed.amd.filter(({ uuid }) => uuid === own))
+  }
+
+  private get mayHaveNvidia(): boolean {
+    const state = this.looks.nvidia?.state ?? 'silent'
+    return this.probed.nvidia.length > 0 || (state === 'silent' && this.init.hasDriver())
+  }
+
+  /** Placement prefers small GPUs, so it would give a task the integrated one while the card beside it is idle. */
+  private forTasks(): readonly Gpu[] {
+    const { nvidia, amd } = this.probed
+    const isIntegrated = ({ facts }: Gpu): boolean => facts.amd?.isIntegrated === true
+    const isBroken = this.looks.nvidia?.state === 'unusable' || this.looks.nvidia?.state === 'outdated'
+    const offersIntegrated =
+      this.init.offersIntegrated ?? (!this.mayHaveNvidia && !isBroken && amd.every(isIntegrated))
+    const isOffered = (gpu: Gpu): boolean =>
+      offersIntegrated || !isIntegrated(gpu) || this.ledger.holdersOf(gpu.uuid).length > 0
+    return [...nvidia, ...amd.filter(isOffered)].slice(0, LIMITS.gpuDevicesMax)
   }
 
   /**
@@ -208,7 +259,7 @@ export class Gpus implements TaskDevices {
       models: this.models,
       ownerOf,
       withheld: withheld(),
-      isSilent: this.look?.state === 'silent',
+      isSilent: (kind: GpuKind) => this.looks[kind]?.state === 'silent',
       healthOf: (device: string) => this.health.of(device, wall),
     }
     this.offered = this.found.map((gpu) => offerOf(gpu, facts))

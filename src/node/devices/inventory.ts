@@ -3,13 +3,14 @@
  * because CUDA sees the parts and not the whole. They are ordered by uuid, which does not change with a restart or
  * another slot.
  */
-import { LIMITS, MiB } from '../../base/index.ts'
+import { type GpuKind, LIMITS, MiB } from '../../base/index.ts'
 import type { Device, DeviceProcess, DriverLook } from '../../gpu/index.ts'
 import type { WithholdReason } from './device-findings.ts'
 
 export interface Gpu {
   readonly uuid: string
   readonly name: string
+  readonly kind: GpuKind
   /** The uuid of the whole device. Evidence against it counts for all of its parts. */
   readonly device: string
   readonly isPart: boolean
@@ -24,8 +25,8 @@ export interface Gpu {
   readonly drawing: readonly DeviceProcess[] | undefined
   /** Everything that the driver says of the whole device. */
   readonly facts: Device
-  /** Why nothing can be said of the device now. */
-  readonly trouble: Extract<WithholdReason, 'gpu_lost' | 'gpu_unreadable'> | undefined
+  /** Why nothing can be said of the device now, or why no program of this account can use it. */
+  readonly trouble: Extract<WithholdReason, 'gpu_lost' | 'gpu_unreadable'> | 'gpu_no_access' | undefined
 }
 
 type ReadyLook = Extract<DriverLook, { state: 'ready' }>
@@ -46,9 +47,9 @@ export const processesOn = ({ computing = [], drawing = [] }: Gpu): readonly Dev
 ]
 
 function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[] {
-  const { mig } = device
+  const { mig, amd } = device
   const uuid = known(device.uuid) ?? ''
-  const whole = { device: uuid, facts: device }
+  const whole = { device: uuid, facts: device, kind: amd === undefined ? 'nvidia' : 'amd' } as const
   const isDivided = 'value' in mig && mig.value.isEnabled
   if (!isDivided)
     return [
@@ -58,7 +59,8 @@ function gpusOf(device: Device, nvlinkGroup: number | undefined): readonly Gpu[]
         ...memoryOf(device.memory),
         computing: known(device.processes),
         drawing: known(device.graphics),
-        trouble: troubleOf(device.processes),
+        trouble:
+          troubleOf(device.processes) ?? (amd && amd.files === undefined ? 'gpu_no_access' : undefined),
       },
     ]
   return mig.value.instances.flatMap((part) => {
@@ -119,7 +121,23 @@ export type Variables = Readonly<Record<string, string>>
 const BY_BUS = 'PCI_BUS_ID'
 
 /**
- * The variables with which a command sees its own GPUs and no others.
+ * The variables with which ROCm shows a command these AMD GPUs and no others. ROCm's runtime filters first, and HIP
+ * numbers the rest from 0. Some versions of Ray refuse `ROCR_VISIBLE_DEVICES`, so other tasks do not get it.
+ */
+export function visibleAmdDevices(own: readonly Gpu[]): Variables {
+  const [first, second] = own
+  if (first === undefined) return { HIP_VISIBLE_DEVICES: '' }
+  const selectors = own.flatMap(({ facts }) => facts.amd?.rocm?.selector ?? [])
+  return {
+    ROCR_VISIBLE_DEVICES: selectors.join(),
+    HIP_VISIBLE_DEVICES: [...selectors.keys()].join(),
+    // Mesa can narrow Vulkan to one GPU, but not to several.
+    ...(second === undefined && { DRI_PRIME: `pci-${addressOf(first.facts).replace(/[:.]/g, '_')}!` }),
+  }
+}
+
+/**
+ * The variables with which a command sees its own NVIDIA GPUs and no others.
  * Uuids cannot name the wrong device, so they are the default. CUDA reads a uuid without `GPU-`, as on a Jetson, as an
  * index. Programs that accept only indices, such as vLLM up to 0.20.1, ask for them with `CUDA_DEVICE_ORDER`.
  * @param asked the variables that the command would have otherwise.

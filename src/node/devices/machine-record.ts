@@ -24,7 +24,9 @@ const MEMORY_STEP_MIB = 1024
 
 export interface MachineFacts {
   readonly gpus: readonly OfferedGpu[]
+  /** The last answers of NVIDIA's and of AMD's driver. */
   readonly look: DriverLook | undefined
+  readonly amdLook?: DriverLook | undefined
   /** Devices that no task can have. */
   readonly others: readonly SystemGpu[]
 }
@@ -44,7 +46,10 @@ export class MachineRecord {
     now: UnixMs,
   ): Omit<Partial<NodeRecord>, 'capabilities'> & { readonly capabilities: Capabilities } {
     const { config } = this
-    const gpus = config.advertiseGpu === false ? [] : found
+    const offered = config.advertiseGpu === false ? [] : found
+    // Older nodes and legacy clients take every GPU that they may use for one with CUDA.
+    const gpus = offered.filter(({ kind }) => kind !== 'amd')
+    const amd = offered.filter(({ kind }) => kind === 'amd')
     const memory_free_bytes = this.coarse('memory', availableMemoryBytes() / MiB, MEMORY_STEP_MIB) * MiB
     const path_names = Object.keys(config.paths)
     const machine = {
@@ -54,11 +59,12 @@ export class MachineRecord {
     }
     const capabilities = { ...this.claims, ...capabilitiesOf(gpus, others) }
     const isAskedFor = config.advertiseGpu === true || look?.state === 'outdated'
-    if (gpus.length === 0 && others.length === 0 && !isAskedFor) return { ...machine, capabilities }
+    if (offered.length === 0 && others.length === 0 && !isAskedFor) return { ...machine, capabilities }
     return {
       ...machine,
       capabilities,
-      ...countsOf(gpus, others),
+      ...countsOf(gpus, amd.length + others.length),
+      ...(amd.length > 0 && { amd_gpus: amd.map(recordedGpu), amd_gpu_free_mib: amd.map(this.freeMib) }),
       ...driverFields(look, now),
       ...(gpus.length === 0 ? {} : { gpus: gpus.map(recordedGpu), gpu_free_mib: gpus.map(this.freeMib) }),
     }
@@ -104,9 +110,9 @@ function capabilitiesOf(gpus: readonly OfferedGpu[], others: readonly SystemGpu[
 const isHealthy = ({ state }: OfferedGpu): boolean => state !== 'quarantined' && state !== 'withheld'
 const isAllocatable = ({ state }: OfferedGpu): boolean => state === 'free' || state === 'probation'
 
-function countsOf(gpus: readonly OfferedGpu[], others: readonly SystemGpu[]): Partial<NodeRecord> {
+function countsOf(gpus: readonly OfferedGpu[], others: number): Partial<NodeRecord> {
   return {
-    gpu_total_count: gpus.length + others.length,
+    gpu_total_count: gpus.length + others,
     gpu_healthy_count: gpus.filter(isHealthy).length,
     gpu_allocatable_count: gpus.filter(isAllocatable).length,
     gpu_inventory_source: 'probed',

@@ -4,7 +4,7 @@
  * program. The task comes before the program, because the program may well belong to the task, for instance in a
  * container.
  */
-import type { Reason } from '../../base/index.ts'
+import type { GpuKind, Reason } from '../../base/index.ts'
 import type { ProcessOwner } from '../../exec/index.ts'
 import type { DeviceProcess } from '../../gpu/index.ts'
 import type { Device } from '../../placement/index.ts'
@@ -13,7 +13,7 @@ import type { ForeignUse } from './foreign-use.ts'
 import type { Evidence } from './gpu-health.ts'
 import { nameOf } from './gpu-users.ts'
 import { type Gpu, processesOn } from './inventory.ts'
-import { EVERY_DEVICE, type WithheldDevice } from './withheld-devices.ts'
+import { EVERY_DEVICE_OF, type WithheldDevice } from './withheld-devices.ts'
 
 export interface OfferedGpu extends Device {
   readonly usedMib: number
@@ -43,7 +43,7 @@ interface GpuFacts {
   readonly ledger: DeviceLedger
   readonly withheld: readonly WithheldDevice[]
   /** The driver does not answer, so the facts are old. */
-  readonly isSilent: boolean
+  readonly isSilent: (kind: GpuKind) => boolean
   readonly foreign: ForeignUse
   readonly models: ModelUse | undefined
   readonly ownerOf: (pid: number) => ProcessOwner
@@ -56,10 +56,10 @@ interface GpuFacts {
 type Verdict = Pick<OfferedGpu, 'state' | 'reason' | 'heldBy'>
 
 export function offerOf(gpu: Gpu, facts: GpuFacts): OfferedGpu {
-  const { uuid, name, memoryMib, usedMib, isSystemMemory, nvlinkGroup, device } = gpu
+  const { uuid, name, kind, memoryMib, usedMib, isSystemMemory, nvlinkGroup, device } = gpu
   const verdict = verdictOn(gpu, facts)
   return {
-    ...{ uuid, name, memoryMib, usedMib, isSystemMemory, nvlinkGroup },
+    ...{ uuid, name, kind, memoryMib, usedMib, isSystemMemory, nvlinkGroup },
     ...verdict,
     ...(verdict.reason === 'gpu_foreign_use' && facts.foreign.isSmallOn(uuid) && { isHolderSmall: true }),
     freeMib: verdict.state === 'leased' ? 0 : freeMib(gpu, facts.ledger),
@@ -77,9 +77,11 @@ function freeMib({ uuid, memoryMib, usedMib }: Gpu, ledger: DeviceLedger): numbe
 
 function verdictOn(gpu: Gpu, facts: GpuFacts): Verdict {
   const { uuid, device } = gpu
-  const withheld = facts.withheld.find((entry) => entry.uuid === device || entry.uuid === EVERY_DEVICE)
+  const withheld = facts.withheld.find(
+    (entry) => entry.uuid === device || entry.uuid === EVERY_DEVICE_OF[gpu.kind],
+  )
   if (gpu.trouble !== undefined) return verdict('withheld', gpu.trouble)
-  if (facts.isSilent) return verdict('withheld', 'gpu_driver_silent')
+  if (facts.isSilent(gpu.kind)) return verdict('withheld', 'gpu_driver_silent')
   if (withheld !== undefined) return verdict('withheld', withheld.reason)
   const health = facts.healthOf(device)
   if (health?.state === 'quarantined') return verdict('quarantined', health.evidence.at(-1)?.reason)

@@ -2,7 +2,7 @@
  * Translates a GPU into the form that its node writes into its record, and back into the form that people and placement
  * see.
  */
-import { LIMITS } from '../../base/index.ts'
+import { type GpuKind, LIMITS } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { GpuView } from '../control/views/gpu-view.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
@@ -11,6 +11,8 @@ type RecordedGpu = NonNullable<NodeRecord['gpus']>[number]
 
 export function recordedGpu(gpu: OfferedGpu): RecordedGpu {
   const { uuid, name, memoryMib, state, reason, heldBy, nvlinkGroup, facts } = gpu
+  const compute =
+    'value' in facts.computeCapability ? facts.computeCapability.value : facts.amd?.rocm?.architecture
   return {
     uuid,
     name: name.slice(0, LIMITS.gpuNameCharsMax),
@@ -20,16 +22,17 @@ export function recordedGpu(gpu: OfferedGpu): RecordedGpu {
     ...(heldBy === undefined ? {} : { held_by: heldBy.slice(0, LIMITS.gpuNameCharsMax) }),
     ...(gpu.isHolderSmall === true && { small_holder: true }),
     ...(nvlinkGroup === undefined ? {} : { nvlink_group: nvlinkGroup }),
-    ...('value' in facts.computeCapability ? { compute: facts.computeCapability.value } : {}),
+    ...(compute !== undefined && { compute }),
     ...(gpu.isSystemMemory ? { system_memory: true } : {}),
   }
 }
 
 /** Everything of the view except the metrics that only the GPU's own node knows. */
-export function gpuOfRecord(gpu: RecordedGpu, freeMib: number) {
+export function gpuOfRecord(gpu: RecordedGpu, freeMib: number, kind: GpuKind) {
   return {
     uuid: gpu.uuid,
     name: gpu.name,
+    kind,
     memoryMib: gpu.memory_mib,
     freeMib,
     state: gpu.state,
@@ -37,10 +40,13 @@ export function gpuOfRecord(gpu: RecordedGpu, freeMib: number) {
     heldBy: gpu.held_by ?? undefined,
     ...(gpu.small_holder === true && { isHolderSmall: true }),
     nvlinkGroup: gpu.nvlink_group ?? undefined,
-    computeCapability: gpu.compute ?? undefined,
+    computeCapability: kind === 'nvidia' ? (gpu.compute ?? undefined) : undefined,
+    ...(kind === 'amd' && typeof gpu.compute === 'string' && { architecture: gpu.compute }),
     isSystemMemory: gpu.system_memory === true,
   } satisfies Omit<GpuView, 'now'>
 }
 
-export const gpusOfRecord = ({ gpus, gpu_free_mib: free }: Pick<NodeRecord, 'gpus' | 'gpu_free_mib'>) =>
-  (gpus ?? []).map((gpu, at) => gpuOfRecord(gpu, free?.[at] ?? 0))
+export const gpusOfRecord = (record: Partial<NodeRecord>) => [
+  ...(record.gpus ?? []).map((gpu, at) => gpuOfRecord(gpu, record.gpu_free_mib?.[at] ?? 0, 'nvidia')),
+  ...(record.amd_gpus ?? []).map((gpu, at) => gpuOfRecord(gpu, record.amd_gpu_free_mib?.[at] ?? 0, 'amd')),
+]

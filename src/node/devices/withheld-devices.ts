@@ -1,7 +1,7 @@
 /** The devices that get no work, with the reason and the time, in memory and on disk. */
 
 import { z } from 'zod'
-import { encode, LIMITS, type Logger, type NodeId, type UnixMs } from '../../base/index.ts'
+import { encode, type GpuKind, LIMITS, type Logger, type NodeId, type UnixMs } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
 import type { ProcessIdentity } from '../../os/index.ts'
 import type { MetaStore } from '../../store/index.ts'
@@ -10,12 +10,12 @@ import type { WithheldGpuView } from '../control/views/node-view.ts'
 import type { EventSink } from '../events/node-events.ts'
 import type { Finding, WithholdReason } from './device-findings.ts'
 
-const KEY = 'withheld-devices'
+const KEYS = { nvidia: 'withheld-devices', amd: 'withheld-amd-devices' } as const
 
 /** Stands for a uuid when the driver stopped answering before it had listed any device. */
-export const EVERY_DEVICE = 'every device'
+export const EVERY_DEVICE_OF = { nvidia: 'every device', amd: 'every AMD device' } as const
 
-/** One entry for each device that a driver can list, and one for `EVERY_DEVICE`. */
+/** One entry for each device that a driver can list, and one for `EVERY_DEVICE_OF`. */
 const ENTRIES_MAX = LIMITS.gpuDevicesMax + 1
 
 const reasons = [
@@ -40,6 +40,7 @@ const entrySchema = z.strictObject({
 export type WithheldDevice = Readonly<z.output<typeof entrySchema>>
 
 interface WithheldDevicesInit {
+  readonly kind: GpuKind
   readonly logger: Logger
   readonly meta: MetaStore
   readonly events: EventSink
@@ -56,7 +57,7 @@ export class WithheldDevices {
   /** Starts with the devices that were withheld before the restart. */
   constructor(init: WithheldDevicesInit) {
     this.init = init
-    const entries = savedItems(init.meta, KEY, entrySchema, 'withheld device', init.logger)
+    const entries = savedItems(init.meta, KEYS[init.kind], entrySchema, 'withheld device', init.logger)
     this.entries = new Map(entries.map((entry) => [entry.uuid, entry]))
   }
 
@@ -106,7 +107,7 @@ export class WithheldDevices {
   }
 
   private save(): void {
-    this.init.meta.put(KEY, encode(this.list())).catch(this.init.failed)
+    this.init.meta.put(KEYS[this.init.kind], encode(this.list())).catch(this.init.failed)
   }
 }
 

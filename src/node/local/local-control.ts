@@ -30,7 +30,7 @@ import type {
   TaskDetailView,
   TaskView,
 } from '../control/views/task-view.ts'
-import type { DeviceWatch } from '../devices/device-watch.ts'
+import type { DeviceWatches } from '../devices/device-watch.ts'
 import { gpusOfMesh, ownGpu } from '../devices/gpu-views.ts'
 import type { Gpus } from '../devices/gpus.ts'
 import { withheldView } from '../devices/withheld-devices.ts'
@@ -114,7 +114,7 @@ const NO_FOLDERS: TaskFolders = {
 }
 
 interface LocalControlInit {
-  readonly devices: Pick<DeviceWatch, 'withheld' | 'renew'>
+  readonly devices: Pick<DeviceWatches, 'withheld' | 'renew'>
   readonly gpus: Pick<Gpus, 'facts' | 'release'>
   /** When a machine was last seen before this node started. */
   readonly seenBefore: (node: NodeId) => number | undefined
@@ -405,17 +405,14 @@ export class LocalControl implements CoreHandlers {
     const { on, demand = {} } = request
     if (request.secretValues !== undefined) this.secrets.valuesOf(request)
     const about = { taskId: unpredictableTaskIds.newTaskId(), on, demand, work: workOf(request) }
-    return explanationView(
-      this.init.node.queue.explain({
-        ...about,
-        ...groupFields(request),
-        fallback: request.fallback ?? 'local',
-        mayBind: request.mayBind,
-        array: request.array && batchFields(request).array,
-      }).plan,
-      undefined,
-      undefined,
-    )
+    const { queue } = this.init.node
+    const whole = {
+      ...about,
+      ...groupFields(request),
+      ...{ fallback: request.fallback ?? 'local', mayBind: request.mayBind },
+      array: request.array && batchFields(request).array,
+    }
+    return explanationView(queue.explain(queue.withGpuKind(whole)).plan, undefined, undefined)
   }
 
   async gpus(): Promise<readonly NodeGpusView[]> {

@@ -202,9 +202,15 @@ export class MembershipDriver {
    */
   refreshRecord(): void {
     const record = this.init.ownRecord()
-    const { memory_free_bytes, gpu_free_mib, files_room_bytes, other_use, ...rest } = record
+    const { memory_free_bytes, gpu_free_mib, amd_gpu_free_mib, files_room_bytes, other_use, ...rest } = record
     const text = JSON.stringify({ ...rest, last_seen_unix_ms: 0, gpu_readiness_checked_unix_ms: 0 })
-    const counters = JSON.stringify([memory_free_bytes, gpu_free_mib, files_room_bytes, other_use])
+    const counters = JSON.stringify([
+      memory_free_bytes,
+      gpu_free_mib,
+      amd_gpu_free_mib,
+      files_room_bytes,
+      other_use,
+    ])
     const canWait = text === this.lastRecord
     if (canWait && counters === this.lastCounters) return
     this.lastRecord = text

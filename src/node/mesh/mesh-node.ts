@@ -501,6 +501,7 @@ export class MeshNode {
       },
       place: (record, exclude, short) => this.queue.place(record, exclude, short),
       coresFor: (record) => this.queue.coresFor(record),
+      withGpuKind: (record) => this.queue.withGpuKind(record),
       onFreed: () => this.queue.changed(),
       runsSchedulesOf: (author) => this.hooks.all('runsSchedulesOf').some((runs) => runs(author)),
       homecomings: () => this.hooks.one('homecomings') ?? NO_HOMECOMINGS,

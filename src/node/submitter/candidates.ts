@@ -2,8 +2,8 @@
  * The nodes of the mesh as candidates for placement, from membership, links, admin orders and each node's own record.
  */
 
-import type { Amount } from '../../base/index.ts'
-import { LIMITS, NO_AMOUNT, type PeerId, plus, REASONS, type Reason } from '../../base/index.ts'
+import type { Amount, GpuKind } from '../../base/index.ts'
+import { GPU_KINDS, LIMITS, NO_AMOUNT, type PeerId, plus, REASONS, type Reason } from '../../base/index.ts'
 import {
   hasUnreliableClock,
   isFrozen,
@@ -15,7 +15,7 @@ import {
 } from '../../membership/index.ts'
 import type { Candidate, Capacity, Machine, Sleep, Surface } from '../../placement/index.ts'
 import { gpusOfRecord } from '../devices/recorded-gpu.ts'
-import { EVERY_DEVICE } from '../devices/withheld-devices.ts'
+import { EVERY_DEVICE_OF } from '../devices/withheld-devices.ts'
 import type { LinkState } from '../members/link-watch.ts'
 import { shortPeer } from '../worker/reservations.ts'
 
@@ -138,8 +138,16 @@ function machineOf(record: NodeRecord): Machine {
   const known = machines.get(record)
   if (known !== undefined) return known
   const { capabilities } = record
+  const gpus = gpusOfRecord(record).map((gpu) => ({ ...gpu, reason: knownReason(gpu.reason) }))
+  const troubleOf = (kind: GpuKind): Reason | undefined =>
+    knownReason(record.gpus_withheld?.find(({ uuid }) => uuid === EVERY_DEVICE_OF[kind])?.reason)
+  const has = (kind: GpuKind): boolean =>
+    gpus.some((gpu) => gpu.kind === kind) ||
+    troubleOf(kind) !== undefined ||
+    (kind === 'nvidia' && (record.probe_failures ?? []).length > 0)
   const machine: Machine = {
-    gpus: gpusOfRecord(record).map((gpu) => ({ ...gpu, reason: knownReason(gpu.reason) })),
+    gpus,
+    gpuKinds: GPU_KINDS.filter(has),
     driver: record.nvidia_driver_version ?? undefined,
     cuda: record.cuda_driver_version ?? undefined,
     cpus: capabilities.cpu_cores ?? undefined,
@@ -148,7 +156,8 @@ function machineOf(record: NodeRecord): Machine {
     engine: record.container_engine ?? undefined,
     isEngineDown: record.container_engine_down === true,
     paths: record.path_names ?? undefined,
-    gpuTrouble: knownReason(record.gpus_withheld?.find(({ uuid }) => uuid === EVERY_DEVICE)?.reason),
+    gpuTrouble: troubleOf('nvidia'),
+    amdTrouble: troubleOf('amd'),
   }
   machines.set(record, machine)
   return machine

@@ -29,6 +29,7 @@ import {
   placeWaiting,
   type Share,
   type Surface,
+  settledKind,
   type Waiting,
   weightOf,
 } from '../../placement/index.ts'
@@ -307,6 +308,16 @@ export class PlacementQueue {
     for (const peer of this.toWake) this.init.hooks.one('sleepers')?.want(peer)
     this.scanIn(SCAN_MS)
     this.renewClaims()
+  }
+
+  /** The new task with the kind of its GPUs, where the mesh decides that. */
+  withGpuKind<About extends AboutTask>(about: About): About {
+    const { demand } = about
+    if ((demand.resources?.gpus ?? 0) === 0) return about
+    const policy = { ...policyOf(this.init.config), exclude: new Set<PeerId>() }
+    const gpu_kind = settledKind(placementTaskOf(about), this.members(), policy)
+    if (gpu_kind === undefined) return about
+    return { ...about, demand: { ...demand, resources: { ...demand.resources, gpu_kind } } }
   }
 
   private renewClaims(): void {

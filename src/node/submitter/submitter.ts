@@ -62,6 +62,7 @@ interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'i
   readonly rights: Pick<Rights, 'role'>
   readonly runsNoCommands?: boolean | undefined
   readonly sharesTasks?: boolean
+  readonly withGpuKind: (record: TaskRecord) => TaskRecord
   /** A task has ended, so what it had reserved is free. */
   readonly onFreed: () => void
   readonly onForgotten?: (records: readonly TaskRecord[]) => void
@@ -179,7 +180,7 @@ export class Submitter {
     checkLimits(task.work, task.demand)
     this.freeSpaceFor(task.work)
     const { taskIds, scope, clock, random } = this.init
-    const record = newTaskRecord({
+    const asked = newTaskRecord({
       ...task,
       taskId: names?.taskId ?? taskIds.newTaskId(),
       idempotencyKey: names?.idempotencyKey ?? taskIds.newIdempotencyKey(),
@@ -189,6 +190,8 @@ export class Submitter {
         : { traceparent: newTraceparent(random) }),
       createdUnixMs: clock.wall(),
     })
+    // A member has the kind of its array or group.
+    const record = isOfArray(task) || isMember(task.work) ? asked : this.init.withGpuKind(asked)
     if (takesTurns(record)) this.makeWayFor(record)
     const submission = this.adopt(record, reader)
     submission.handle({ type: 'submitted' })

@@ -37,6 +37,7 @@ import {
 } from './execution-spec.ts'
 import type { GroupSeat } from './group-seat.ts'
 import type { WorkerContext } from './worker-context.ts'
+import { amongOwnDevices } from './worker-context.ts'
 
 interface AttemptExecutionInit {
   readonly context: WorkerContext
@@ -229,15 +230,22 @@ export class AttemptExecution {
         ...own.map((path) => ({ path, isNamedPath: false })),
         ...named.map((path) => ({ path, isNamedPath: true })),
       ],
-      container: containerSpec(record, around, imageId, devices),
+      container: containerSpec(
+        record,
+        around,
+        imageId,
+        devices,
+        context.devices.deviceFilesOf?.(executionIdOf(owner)),
+      ),
     }
   }
 
-  /** A container numbers its GPUs anew, so there they always go by uuid. */
+  /** A container numbers its GPUs anew, so there NVIDIA's always go by uuid. */
   private devicesOf(record: OfferRecord, env: Command['env']): Readonly<Record<string, string>> {
     const { devices, config } = this.init.context
-    const asked = record.resources?.image === undefined ? { ...config.commandsEnv, ...env } : {}
-    return devices.environmentOf(executionIdOf(record), asked)
+    return record.resources?.image === undefined
+      ? devices.environmentOf(executionIdOf(record), { ...config.commandsEnv, ...env })
+      : amongOwnDevices(devices.environmentOf(executionIdOf(record)))
   }
 
   /** The task inside which the command runs. @throws CodedError `task.ended` */

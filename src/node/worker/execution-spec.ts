@@ -1,4 +1,5 @@
 /** Translates between the record of an attempt and the executor: what to run, and how it ended. */
+
 import {
   CodedError,
   type ErrorShape,
@@ -8,6 +9,7 @@ import {
   memoryText,
   type Resources,
 } from '../../base/index.ts'
+import type { DeviceFile } from '../../exec/index.ts'
 import {
   type ExecutionDeadline,
   type ExecutionEnd,
@@ -77,12 +79,14 @@ export function containerSpec(
   around: OfferRecord | undefined,
   imageId: string | undefined,
   devices: Readonly<Record<string, string>>,
+  deviceFiles?: readonly DeviceFile[],
 ): ExecutionSpec['container'] {
   const image = (around ?? record).resources?.image
   if (image === undefined) return undefined
   return {
     ...{ image, imageId, inside: around && executionIdOf(around) },
     gpus: devices['CUDA_VISIBLE_DEVICES']?.split(',').filter(Boolean),
+    deviceFiles,
     secretNames: [...secretsIn(record.work), ...secretsIn(around?.work)].map(([name]) => name),
   }
 }
@@ -93,7 +97,7 @@ export function overruledNotes(
   given: Readonly<Record<string, string>>,
 ): string {
   const why = (name: string): string =>
-    /_VISIBLE_DEVICES$|^CUDA_DEVICE_ORDER$/.test(name)
+    /_VISIBLE_DEVICES$|^CUDA_DEVICE_ORDER$|^DRI_PRIME$/.test(name)
       ? 'the node assigns its GPUs; ask for them with --gpus'
       : 'the node sets this variable'
   return Object.keys(asked)

@@ -8,7 +8,7 @@ import {
   present,
   type Reason,
 } from '../../base/index.ts'
-import type { Execution, ExecutionSpec, FunctionSpec, OutputReader } from '../../exec/index.ts'
+import type { DeviceFile, Execution, ExecutionSpec, FunctionSpec, OutputReader } from '../../exec/index.ts'
 import type { Standing } from '../../membership/index.ts'
 import type { Command, FilesProgress, OfferRecord, Outcome, OutputLogs, Pull } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
@@ -59,6 +59,14 @@ export interface TaskDevices {
     execution: ExecutionId,
     asked?: Readonly<Record<string, string>>,
   ): Readonly<Record<string, string>>
+  /** The files of its AMD GPUs, which a container or a sandbox must show. */
+  deviceFilesOf?(execution: ExecutionId): readonly DeviceFile[]
+}
+
+/** ROCm counts only the GPUs whose files it finds, so in a container or a sandbox the task's own have the first positions. */
+export function amongOwnDevices(env: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  const positions = env['HIP_VISIBLE_DEVICES']
+  return positions && env['ROCR_VISIBLE_DEVICES'] ? { ...env, ROCR_VISIBLE_DEVICES: positions } : env
 }
 
 /** For a machine without GPUs. */

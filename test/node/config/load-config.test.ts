@@ -80,6 +80,7 @@ describe('layers', () => {
       meshEnabled: true,
       keepsAwake: true,
       hasPrivateTasks: false,
+      gpuSystemRoot: '/',
       gpuLookEveryMs: 5000,
       gpuDesktopMib: 1536,
       commandsNice: 10,

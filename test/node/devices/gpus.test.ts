@@ -31,6 +31,7 @@ class Machine {
   readonly events: NewEvent[] = []
   readonly saved = new Map<string, Uint8Array>()
   withheld: WithheldDevice[] = []
+  hasNvidia = true
   changes = 0
   readonly yielded: string[] = []
   gpus = this.begin()
@@ -48,7 +49,7 @@ class Machine {
       withheld: () => this.withheld,
       desktopMib: 1536,
       ignoredPrograms: [],
-      hasDriver: () => true,
+      hasDriver: () => this.hasNvidia,
       renew: async () => undefined,
       quarantineMs: HOUR_MS,
       yieldAfterMs: 60_000,
@@ -62,7 +63,7 @@ class Machine {
   }
 
   look(...devices: readonly Partial<Device>[]): void {
-    this.gpus.observe(ready(devices.map((more, index) => played(index, more))))
+    this.gpus.observe(ready(devices.map((more, index) => played(index, more))), 'nvidia')
   }
 
   async after(ms: number, ...devices: readonly Partial<Device>[]): Promise<void> {
@@ -134,9 +135,9 @@ describe('a machine with 2 GPUs', () => {
   it('whose driver falls silent offers none, and none either when the driver is gone', () => {
     const machine = new Machine()
     machine.look({}, {})
-    machine.gpus.observe({ state: 'silent', reason: 'no answer within 10000 ms' })
+    machine.gpus.observe({ state: 'silent', reason: 'no answer within 10000 ms' }, 'nvidia')
     expect(machine.offers).toEqual(['withheld gpu_driver_silent', 'withheld gpu_driver_silent'])
-    machine.gpus.observe({ state: 'absent', reason: 'no driver is loaded' })
+    machine.gpus.observe({ state: 'absent', reason: 'no driver is loaded' }, 'nvidia')
     expect(machine.offers).toEqual([])
   })
 
@@ -178,7 +179,7 @@ describe('a machine with 2 GPUs', () => {
 it('without NVIDIA GPUs no variable hides those of AMD, but one does until the driver has answered', () => {
   const machine = new Machine()
   expect(machine.sees(1)).toBe('')
-  machine.gpus.observe({ state: 'absent', reason: 'no driver is loaded' })
+  machine.gpus.observe({ state: 'absent', reason: 'no driver is loaded' }, 'nvidia')
   expect(machine.sees(1)).toBeUndefined()
 })
 
@@ -404,5 +405,65 @@ describe('evidence against a GPU', () => {
     machine.time.wall = wall
     machine.look(errors(2))
     expect(machine.offers).toEqual(['free'])
+  })
+})
+
+describe('AMD beside NVIDIA', () => {
+  const amd = (index: number, isIntegrated = false): Device =>
+    played(index, {
+      uuid: { value: `amd-${index}` },
+      pci: { value: { address: '0000:03:00.0', id: '1002:744c' } },
+      amd: {
+        isIntegrated,
+        files: [{ path: '/dev/kfd', group: 44 }],
+        rocm: { architecture: 'gfx1100', selector: '1' },
+      },
+    })
+
+  it('a silent driver withholds only its own GPUs', () => {
+    const machine = new Machine()
+    machine.look({})
+    machine.gpus.observe(ready([amd(0)]), 'amd')
+    machine.gpus.observe({ state: 'silent', reason: 'hangs' }, 'nvidia')
+    expect(machine.offers).toEqual(['withheld gpu_driver_silent', 'free'])
+    machine.look({})
+    machine.gpus.observe({ state: 'silent', reason: 'hangs' }, 'amd')
+    expect(machine.offers).toEqual(['free', 'withheld gpu_driver_silent'])
+  })
+
+  it('a task sees no GPU of the other kind, and one without a kind never gets an AMD GPU', () => {
+    const machine = new Machine()
+    machine.look({})
+    machine.gpus.observe(ready([amd(0)]), 'amd')
+    const [first, second, third] = [
+      offer(1, { gpus: 1 }),
+      offer(2, { gpus: 1 }),
+      offer(3, { gpus: 1, gpu_kind: 'amd' }),
+    ]
+    expect([first, second, third].map((one) => machine.gpus.take(one))).toEqual([
+      undefined,
+      'gpu_leased',
+      undefined,
+    ])
+    expect([first, third].map((one) => machine.gpus.environmentOf(executionIdOf(one)))).toEqual([
+      { CUDA_VISIBLE_DEVICES: 'GPU-0', NVIDIA_VISIBLE_DEVICES: 'GPU-0', HIP_VISIBLE_DEVICES: '' },
+      {
+        ...{ CUDA_VISIBLE_DEVICES: '', NVIDIA_VISIBLE_DEVICES: 'void', DRI_PRIME: 'pci-0000_03_00_0!' },
+        ...{ ROCR_VISIBLE_DEVICES: '1', HIP_VISIBLE_DEVICES: '0' },
+      },
+    ])
+    expect([first, third].map((one) => machine.gpus.deviceFilesOf(executionIdOf(one)).length)).toEqual([0, 1])
+  })
+
+  it('an APU is offered only without a card', () => {
+    const machine = new Machine()
+    const offered = (...devices: Device[]) => {
+      machine.gpus.observe(ready(devices), 'amd')
+      return machine.gpus.inventory.map(({ uuid }) => uuid)
+    }
+    expect(offered(amd(0, true))).toEqual([])
+    machine.hasNvidia = false
+    expect([offered(amd(0, true)), offered(amd(0, true), amd(1))]).toEqual([['amd-0'], ['amd-1']])
+    expect(machine.gpus.facts.others).toMatchObject([{ layer: 'integrated', id: 'amd-0' }])
   })
 })

@@ -89,7 +89,7 @@ describe('the record of a machine', () => {
   it('with a GPU of another maker counts it, and no task can have it', () => {
     const amd: SystemGpu = {
       ...{ layer: 'drm', id: '0000:03:00.0', name: 'AMD' },
-      ...{ memoryMib: 16_384, usedMib: 100, busyPercent: 0 },
+      memoryMib: 16_384,
     }
     const record = told([], {}, { look: ABSENT, others: [amd] })
     expect(record).toMatchObject({

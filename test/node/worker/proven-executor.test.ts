@@ -47,6 +47,7 @@ async function world(fake = FakeDriver.build()): Promise<World> {
   const guardian = new GuardianClient({ directory: folder, logger: silentLogger, stopGraceMs: 300 })
   const events: NewEvent[] = []
   const watch = new DeviceWatch({
+    kind: 'nvidia',
     driver: new DriverClient({ library: fake.library, logger: silentLogger }),
     clock,
     scheduler: new SystemScheduler(),

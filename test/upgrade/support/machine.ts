@@ -43,10 +43,16 @@ export class Machine extends DemoNode {
   /** The address of the façade. It changes with each start. */
   facadeUrl = ''
 
-  constructor(folder: string, name: string, program: string, peerPort: number) {
+  constructor(
+    folder: string,
+    name: string,
+    program: string,
+    peerPort: number,
+    more: Readonly<Record<string, string>> = {},
+  ) {
     // The released program lies in another folder in each run, so its compiled code must not go into the cache of this repository.
     const env = { POPULI_LEASE_TTL_MS: LEASE_TTL_MS, NODE_COMPILE_CACHE: join(folder, 'compile-cache') }
-    super(folder, name, env, { peer: peerPort, facade: 0 })
+    super(folder, name, { ...env, ...more }, { peer: peerPort, facade: 0 })
     this.program = program
   }
 

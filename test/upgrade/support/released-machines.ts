@@ -28,8 +28,13 @@ export class ReleasedMachines {
   }
 
   /** @param peerPort by default another one at each start. */
-  add(name: string, program = this.program, peerPort = 0): Machine {
-    const machine = new Machine(this.folder, name, program, peerPort)
+  add(
+    name: string,
+    program = this.program,
+    peerPort = 0,
+    env: Readonly<Record<string, string>> = {},
+  ): Machine {
+    const machine = new Machine(this.folder, name, program, peerPort, env)
     this.machines.push(machine)
     return machine
   }

@@ -11,7 +11,7 @@ import {
   type Reason,
 } from '../../../base/index.ts'
 import type { ExecutionSpec } from '../../../exec/index.ts'
-import { executionIdOf, type Host, saveTrusted } from '../../../node/index.ts'
+import { amongOwnDevices, executionIdOf, type Host, saveTrusted } from '../../../node/index.ts'
 import { desktopSocket } from '../../../os/index.ts'
 import { commandOf, type OfferRecord } from '../../../task/index.ts'
 import { Callers } from './callers.ts'
@@ -108,7 +108,10 @@ export class Guests {
   private inSandbox(guest: PeerId, task: OfferRecord, spec: ExecutionSpec): ExecutionSpec {
     const home = join(homesIn(this.host.dataDir), guest)
     mkdirSync(home, { recursive: true, mode: 0o700 })
-    return { ...spec, ...this.sandbox.around(spec, home, this.gpusOf(executionIdOf(task))) }
+    const execution = executionIdOf(task)
+    const files = this.host.gpus.deviceFilesOf(execution).map(({ path }) => path)
+    const command = files.length === 0 ? spec : { ...spec, env: amongOwnDevices(spec.env) }
+    return { ...spec, ...this.sandbox.around(command, home, this.gpusOf(execution), files) }
   }
 
   private gpusOf(execution: ExecutionId): readonly string[] {

@@ -76,10 +76,16 @@ export class Sandbox {
 
   /**
    * @param home the folder of the machine that becomes the guest's home folder.
-   * @param gpus the uuids of the GPUs that the command may use.
+   * @param gpus the uuids of the NVIDIA GPUs that the command may use.
+   * @param deviceFiles the files of its AMD GPUs.
    * @throws CodedError `guest.no_sandbox`, `guest.folder_hidden`
    */
-  around(command: Command, home: string | undefined, gpus: readonly string[]): Confined {
+  around(
+    command: Command,
+    home: string | undefined,
+    gpus: readonly string[],
+    deviceFiles: readonly string[] = [],
+  ): Confined {
     const bwrap = this.find()
     if (bwrap === undefined) throw new CodedError('guest.no_sandbox', { reason: MISSING.cause })
     const pathsOf = (isNamed: boolean): readonly string[] =>
@@ -89,7 +95,7 @@ export class Sandbox {
     const view = {
       ...machineView(this.dataDir, pathsOf(true)),
       writable: [...homes, ...shown(pathsOf(false))],
-      devices: nodes.paths,
+      devices: [...nodes.paths, ...deviceFiles],
     }
     const cwd = resolve(GUEST_HOME, command.cwd ?? '.')
     const isShown = [...view.readOnly, ...view.writable].some(({ path }) => isAtOrBelow(cwd, path))

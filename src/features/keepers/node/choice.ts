@@ -65,7 +65,7 @@ export function chooseKeeper(others: readonly Machine[], wishes: Wishes): Machin
     wishes.related.includes(peer),
     wishes.on.includes(name),
     record?.fleet_role === 'production',
-    (record?.gpus?.length ?? 0) === 0,
+    (record?.gpus?.length ?? 0) === 0 && (record?.amd_gpus ?? []).every(({ system_memory }) => system_memory),
   ]
   const rankOf = (machine: Machine): number =>
     merits(machine).reduce((rank, has) => 2 * rank + Number(has), 0)

@@ -168,10 +168,10 @@ export class OwnModels {
   private fitsGpu({ task }: OwnServer, { sizeBytes = 0 }: ServerModel): boolean {
     const { gpus, others } = this.context.gpus.facts
     if (others.some(({ layer }) => layer === 'metal')) return true
-    const mib = [...(task?.needs.gpus === 0 ? [] : gpus), ...others].reduce(
-      (sum, { memoryMib = 0 }) => sum + memoryMib,
-      0,
-    )
+    const mib = [
+      ...(task?.needs.gpus === 0 ? [] : gpus),
+      ...others.filter(({ layer }) => layer !== 'integrated'),
+    ].reduce((sum, { memoryMib = 0 }) => sum + memoryMib, 0)
     return mib > BUILT_IN_GPU_MIB && mib * MiB >= sizeBytes / 2
   }
 

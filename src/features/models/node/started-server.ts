@@ -62,11 +62,18 @@ export class StartedServer extends OwnServer {
 
   /** A task without GPUs sees none, so the server gets one unless its settings say otherwise. */
   override get task(): { readonly id: TaskId | undefined; readonly needs: Resources } {
-    const { minVramMib, gpus = minVramMib !== undefined || this.context.gpus.inventory.length > 0 ? 1 : 0 } =
-      this.model
+    const usable = this.context.gpus.inventory.filter(({ trouble }) => trouble !== 'gpu_no_access')
+    const { minVramMib, gpus = minVramMib !== undefined || usable.length > 0 ? 1 : 0 } = this.model
+    // The command is made for this machine, so the other kinds of the mesh do not matter.
+    const hasOnlyAmd = usable.length > 0 && usable.every(({ kind }) => kind === 'amd')
+    const { gpuKind = hasOnlyAmd ? 'amd' : undefined } = this.model
     return {
       id: this.run?.taskId,
-      needs: { gpus, ...(minVramMib === undefined ? {} : { min_vram_mib: minVramMib }) },
+      needs: {
+        gpus,
+        ...(gpus > 0 && gpuKind !== undefined && { gpu_kind: gpuKind }),
+        ...(minVramMib === undefined ? {} : { min_vram_mib: minVramMib }),
+      },
     }
   }
 

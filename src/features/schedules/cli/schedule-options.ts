@@ -11,6 +11,7 @@ import {
   type CliIo,
   durationOption,
   envOption,
+  kindOptionOf,
   optionOf,
   refuseOlderNode,
   requestOf,
@@ -40,7 +41,11 @@ export function scheduleOf(io: CliIo, options: ScheduleOptions, words: readonly 
 
 /** @throws CodedError `control.older_node` */
 export function refuseScheduleForOlderNode(cli: Cli, { demand, secrets }: GivenSchedule): Promise<void> {
-  return refuseOlderNode(cli, { '--image': demand?.resources?.image, '--secret': secrets }, '0.3')
+  return refuseOlderNode(
+    cli,
+    { '--image': demand?.resources?.image, '--secret': secrets, ...kindOptionOf(demand) },
+    '0.3',
+  )
 }
 
 export function addScheduleOptions(command: Command): Command {

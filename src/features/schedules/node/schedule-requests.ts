@@ -234,6 +234,7 @@ export class ScheduleRequests {
       ...(request.pauses && { pauses: true }),
       ...(settings.secrets !== undefined && { needs: 'secrets' }),
       ...(settings.demand?.resources?.image !== undefined && { needs: 'images' }),
+      ...((settings.demand?.resources?.gpu_kind ?? 'nvidia') !== 'nvidia' && { needs: 'gpu_kinds' }),
     }
   }
 

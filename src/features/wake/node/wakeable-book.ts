@@ -52,7 +52,7 @@ export class WakeableBook {
 
 /** The fields that placement reads, as they would be without any work. Tasks therefore cause no writes. */
 function withoutWork(record: NodeRecord): NodeRecord {
-  const { id, version, features, wake_cards, capabilities, gpus, functions, path_names } = record
+  const { id, version, features, wake_cards, capabilities, gpus, amd_gpus, functions, path_names } = record
   const { remote_execute, remote_off, lending, fleet_role, provider } = record
   const { nvidia_driver_version, cuda_driver_version, limit_obstacles, container_engine, capacity } = record
   return {
@@ -61,10 +61,17 @@ function withoutWork(record: NodeRecord): NodeRecord {
     ...{ nvidia_driver_version, cuda_driver_version, limit_obstacles, container_engine, capacity },
     last_seen_unix_ms: 0,
     capabilities: { cpu_cores: capabilities.cpu_cores, labels: capabilities.labels },
-    gpus: gpus?.map(({ uuid, name, memory_mib, nvlink_group, compute, system_memory }) => {
-      return { uuid, name, memory_mib, nvlink_group, compute, system_memory, state: 'free' }
+    gpus: asFree(gpus),
+    ...(amd_gpus && {
+      amd_gpus: asFree(amd_gpus),
+      amd_gpu_free_mib: amd_gpus.map(({ memory_mib }) => memory_mib),
     }),
     gpu_free_mib: gpus?.map(({ memory_mib }) => memory_mib),
     models_version: typeof record.models_version === 'number' ? 0 : undefined,
   }
 }
+
+const asFree = (gpus: NodeRecord['gpus']): NodeRecord['gpus'] =>
+  gpus?.map(({ uuid, name, memory_mib, nvlink_group, compute, system_memory }) => {
+    return { uuid, name, memory_mib, nvlink_group, compute, system_memory, state: 'free' }
+  })

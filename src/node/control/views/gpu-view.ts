@@ -17,6 +17,10 @@ export type GpuNowView = z.infer<typeof nowSchema>
 export const gpuSchema = z.object({
   uuid: text,
   name: text,
+  /** `nvidia` or `amd`. Absent in the answers of older versions, which know only `nvidia`. */
+  kind: text.optional(),
+  /** Of an AMD GPU, such as `gfx1030`. Absent: the kernel does not offer it to ROCm. */
+  architecture: text.optional(),
   memoryMib: count,
   /** The memory that a new task may use. */
   freeMib: count,
@@ -47,7 +51,7 @@ export const nodeGpusSchema = z.object({
   /** Why a node that has GPUs, or says so, offers none. */
   trouble: absent(text),
   gpus: list(gpuSchema),
-  /** Devices that no task can have: those of other makers, or without a driver that could be asked. */
+  /** Devices that no task can have: those of other makers, integrated ones beside a card, or those without a driver that could be asked. */
   others: list(
     z.object({
       /** The source: `drm`, `nvidia-proc` or `metal`. Absent where only the number of devices is known. */

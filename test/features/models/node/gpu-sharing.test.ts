@@ -73,7 +73,10 @@ async function show(isLoaded: boolean, ...processes: readonly DeviceProcess[]): 
   // The first scan may have begun before the change.
   await own.scan()
   await own.scan()
-  gpus.observe(ready([played(0, { uuid: { value: 'GPU-a' }, processes: { value: [...processes] } })]))
+  gpus.observe(
+    ready([played(0, { uuid: { value: 'GPU-a' }, processes: { value: [...processes] } })]),
+    'nvidia',
+  )
 }
 
 const ask = (from = LAPTOP): Promise<string> =>

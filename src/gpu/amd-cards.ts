@@ -1,0 +1,198 @@
+/**
+ * The GPUs of the driver `amdgpu`, from the kernel's files: `/sys/class/drm` for the cards, and the topology of KFD, the
+ * part of that driver which ROCm computes with. Only `sensorsOf` reads files that wake a sleeping card.
+ */
+import { accessSync, constants, existsSync, readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { LIMITS } from '../base/index.ts'
+
+export const DRM = 'sys/class/drm'
+export const KFD_NODES = 'sys/class/kfd/kfd/topology/nodes'
+/** libdrm's list of names. AMD's own packages have a newer one than the system. */
+export const NAME_LISTS = ['opt/amdgpu/share/libdrm/amdgpu.ids', 'usr/share/libdrm/amdgpu.ids']
+
+/** Empty when the file cannot be read. */
+export function textIn(...path: readonly string[]): string {
+  try {
+    return readFileSync(join(...path), 'utf8').trim()
+  } catch {
+    return ''
+  }
+}
+
+export function numberIn(...path: readonly string[]): number | undefined {
+  const text = textIn(...path)
+  return /^\d{1,15}$/.test(text) ? Number(text) : undefined
+}
+
+/** `card2` comes before `card10`. */
+export function namesIn(folder: string, pattern: RegExp): readonly string[] {
+  try {
+    const names = readdirSync(folder).filter((name) => pattern.test(name))
+    return names.sort((one, other) => one.length - other.length || (one < other ? -1 : 1))
+  } catch {
+    return []
+  }
+}
+
+/** Lines such as `simd_count 24`, `DRIVER=amdgpu` or `drm-client-id: 7`. */
+export const fieldsOf = (text: string): ReadonlyMap<string, string> =>
+  new Map(Array.from(text.matchAll(/^([\w-]+)[=: \t]+(.*)$/gm), ([, name = '', value = '']) => [name, value]))
+
+/** The folders of the PCI devices that `amdgpu` drives. */
+export const amdFolders = (root: string): readonly string[] =>
+  namesIn(join(root, DRM), /^card\d+$/)
+    .map((card) => join(root, DRM, card, 'device'))
+    .filter((folder) => fieldsOf(textIn(folder, 'uevent')).get('DRIVER') === 'amdgpu')
+
+interface KfdNode {
+  readonly address: string
+  /** KFD's number for the GPU in its list of processes. */
+  readonly gpuId: string
+  /** 16 hex digits. */
+  readonly uniqueId: string | undefined
+  readonly deviceId: string
+  readonly renderNode: string
+  /** Such as `gfx1030`. Kernels before 5.15 do not tell it. */
+  readonly architecture: string
+  /** The memory that ROCm allocates from. */
+  readonly poolBytes: number | undefined
+}
+
+export interface AmdCard {
+  /** Such as `0000:03:00.0`. */
+  readonly address: string
+  readonly uuid: string
+  readonly pciId: string
+  readonly name: string
+  /** `undefined` for a GPU that only KFD lists. */
+  readonly folder: string | undefined
+  /** `undefined`: ROCm cannot use the GPU. */
+  readonly kfd: KfdNode | undefined
+  /** Its name in `ROCR_VISIBLE_DEVICES`. */
+  readonly selector: string | undefined
+  readonly isIntegrated: boolean
+  /** The device files that a program must open. `undefined`: one of them is missing, or this account may not open it. */
+  readonly files: readonly { readonly path: string; readonly group: number }[] | undefined
+}
+
+/** In the order of their addresses. */
+export function amdCards(root: string): readonly AmdCard[] {
+  const nodes = kfdNodes(root)
+  const folders = new Map(
+    amdFolders(root).map((folder) => [fieldsOf(textIn(folder, 'uevent')).get('PCI_SLOT_NAME') ?? '', folder]),
+  )
+  const found = [...new Set([...folders.keys(), ...nodes.map(({ address }) => address)])]
+    .filter((address) => address !== '')
+    .sort()
+    .map((address) => {
+      const [folder, kfd] = [folders.get(address), nodes.find((node) => node.address === address)]
+      const own = folder && /^[0-9a-f]{1,16}$/.exec(textIn(folder, 'unique_id'))?.[0]
+      return { address, folder, kfd, uniqueId: (own && hexId(BigInt(`0x${own}`))) || kfd?.uniqueId }
+    })
+  // ROCm counts only the GPUs whose render node it can open.
+  const counted = nodes.filter(({ renderNode }) => mayOpen(join(root, 'dev/dri', renderNode)))
+  return found.slice(0, LIMITS.gpuDevicesMax).map(({ address, folder, kfd, uniqueId }): AmdCard => {
+    const isUnique = uniqueId !== undefined && found.filter((one) => one.uniqueId === uniqueId).length === 1
+    const uuid = isUnique ? `GPU-${uniqueId}` : address
+    const pciId = (folder && fieldsOf(textIn(folder, 'uevent')).get('PCI_ID')) ?? `1002:${kfd?.deviceId}`
+    return {
+      ...{ address, uuid, folder, kfd, pciId: pciId.toLowerCase() },
+      name: nameOf(root, folder, pciId.toLowerCase(), kfd),
+      selector: kfd && (isUnique && kfd.uniqueId === uniqueId ? uuid : String(counted.indexOf(kfd))),
+      isIntegrated: folder !== undefined && isApu(folder),
+      files: filesOf(root, folder, kfd),
+    }
+  })
+}
+
+const hexId = (id: bigint): string | undefined => (id === 0n ? undefined : id.toString(16).padStart(16, '0'))
+const hex = (number: number, digits: number): string => number.toString(16).padStart(digits, '0')
+
+function kfdNodes(root: string): readonly KfdNode[] {
+  return namesIn(join(root, KFD_NODES), /^\d+$/).flatMap((name) => {
+    const folder = join(root, KFD_NODES, name)
+    const fields = fieldsOf(textIn(folder, 'properties'))
+    const digits = (field: string): string => /^\d+$/.exec(fields.get(field) ?? '')?.[0] ?? '0'
+    const number = (field: string): number => Number(digits(field))
+    // The other nodes are processors.
+    if (number('simd_count') === 0) return []
+    const [place, version] = [number('location_id'), number('gfx_target_version')]
+    const [major, minor, step] = [
+      Math.floor(version / 10_000),
+      Math.floor(version / 100) % 100,
+      version % 100,
+    ]
+    const bank = fieldsOf(textIn(folder, 'mem_banks/0/properties'))
+    return {
+      address: `${hex(number('domain'), 4)}:${hex(place >> 8, 2)}:${hex((place >> 3) & 31, 2)}.${place & 7}`,
+      gpuId: textIn(folder, 'gpu_id'),
+      uniqueId: hexId(BigInt(digits('unique_id'))),
+      deviceId: hex(number('device_id'), 4),
+      renderNode: `renderD${number('drm_render_minor')}`,
+      architecture: version === 0 ? 'unknown' : `gfx${major}${hex(minor, 1)}${hex(step, 1)}`,
+      poolBytes: Number(bank.get('size_in_bytes')) || undefined,
+    }
+  })
+}
+
+/** Only a card has a board and memory chips of its own. Which of these files tells that depends on the card and the kernel. */
+const isApu = (folder: string): boolean =>
+  !['board_info', 'mem_busy_percent'].some((name) => existsSync(join(folder, name))) &&
+  ['', 'unknown'].includes(textIn(folder, 'mem_info_vram_vendor'))
+
+/** Most consumer cards leave `product_name` empty. */
+function nameOf(root: string, folder: string | undefined, pciId: string, kfd: KfdNode | undefined): string {
+  const own = folder === undefined ? '' : textIn(folder, 'product_name')
+  if (own !== '') return own.startsWith('AMD') ? own : `AMD ${own}`
+  const revision = folder === undefined ? '' : textIn(folder, 'revision').replace('0x', '')
+  for (const list of NAME_LISTS) {
+    const rows = nameRows(textIn(root, list), pciId).map((row) => row.split(',\t'))
+    const names = new Set(
+      rows.flatMap((row) => (['', row[1]?.toLowerCase()].includes(revision) ? row[2] : [])),
+    )
+    const [name] = names
+    if (name !== undefined && names.size === 1) return name
+  }
+  return kfd === undefined ? `AMD ${pciId}` : `AMD ${kfd.architecture} (${pciId})`
+}
+
+/** The lines of libdrm's list for a device: its id, a revision and a name. */
+export const nameRows = (list: string, pciId: string): readonly string[] =>
+  list.split('\n').filter((line) => line.toLowerCase().startsWith(`${pciId.slice(-4).toLowerCase()},`))
+
+function filesOf(root: string, folder: string | undefined, kfd: KfdNode | undefined): AmdCard['files'] {
+  const [render = kfd?.renderNode] = folder === undefined ? [] : namesIn(join(folder, 'drm'), /^renderD\d+$/)
+  if (render === undefined) return undefined
+  const paths = [...(kfd === undefined ? [] : [join(root, 'dev/kfd')]), join(root, 'dev/dri', render)]
+  if (!paths.every(mayOpen)) return undefined
+  return paths.map((path) => ({ path, group: statSync(path, { throwIfNoEntry: false })?.gid ?? 0 }))
+}
+
+/** Opening the file would wake the card. */
+export function mayOpen(path: string): boolean {
+  try {
+    accessSync(path, constants.R_OK | constants.W_OK)
+    return true
+  } catch {
+    return false
+  }
+}
+
+export interface Sensors {
+  readonly busyPercent: number | undefined
+  readonly memoryBusyPercent: number | undefined
+  readonly milliCelsius: number | undefined
+  readonly microwatts: number | undefined
+}
+
+export function sensorsOf(folder: string): Sensors {
+  const [monitor = ''] = namesIn(join(folder, 'hwmon'), /^hwmon\d+$/)
+  const sensor = (name: string): number | undefined => numberIn(folder, 'hwmon', monitor, name)
+  return {
+    busyPercent: numberIn(folder, 'gpu_busy_percent'),
+    memoryBusyPercent: numberIn(folder, 'mem_busy_percent'),
+    milliCelsius: sensor('temp1_input'),
+    microwatts: sensor('power1_average') ?? sensor('power1_input'),
+  }
+}

@@ -1,0 +1,149 @@
+/** Turns the kernel's files about AMD GPUs into a probe result. It runs in the probe process, because reading a hung card can block. */
+import { existsSync } from 'node:fs'
+import { join } from 'node:path'
+import { LIMITS } from '../base/index.ts'
+import { type AmdCard, amdCards, fieldsOf, numberIn, type Sensors, sensorsOf, textIn } from './amd-cards.ts'
+import { bytesOf, computingOn, type DrmClient, drmClients, KFD_PROCESSES } from './amd-processes.ts'
+import { type Device, type DriverLook, deviceWithout } from './driver-look.ts'
+import type { Absence, Fact } from './fact.ts'
+
+const NOT_TOLD: Absence = { missing: 'unsupported', reason: 'amdgpu does not report it' }
+/** Reading a sensor keeps a card awake for seconds. So an idle card that may sleep is read only this often. */
+const IDLE_SENSORS_EVERY_MS = 30_000
+
+const factOf = <Value>(value: Value | undefined): Fact<Value> => (value === undefined ? NOT_TOLD : { value })
+const thousandth = (value: number | undefined): number | undefined => value && Math.round(value / 1000)
+
+export class AmdDriver {
+  private readonly root: string
+  private readonly now: () => number
+  private clients: readonly DrmClient[] = []
+  /** Both by PCI address. */
+  private readonly sensors = new Map<string, Sensors & { readonly readAt: number }>()
+  private readonly seen = new Map<string, { readonly device: Device; readonly at: number }>()
+
+  /** @param root the folder that has `sys`, `proc` and `dev`. */
+  constructor(root: string, now: () => number = () => performance.now()) {
+    this.root = root
+    this.now = now
+  }
+
+  /** @param isForProof only KFD's list matters, so open files and sensors are not read again. */
+  look(isForProof = false): DriverLook {
+    const at = this.now()
+    if (!isForProof) this.clients = drmClients(this.root)
+    const cards = amdCards(this.root)
+    for (const card of cards) this.seen.set(card.address, { device: this.deviceOf(card, isForProof), at })
+    for (const [address, last] of this.seen) if (at - last.at > LIMITS.gpuLostMsMax) this.seen.delete(address)
+    const devices = [...this.seen]
+      .map(([address, { device }]) =>
+        cards.some((card) => card.address === address)
+          ? device
+          : lost(device, 'the kernel no longer lists it'),
+      )
+      // A card can come back at another address.
+      .filter((device) => 'value' in device.processes || !isListedAgain(device, cards))
+      .slice(0, LIMITS.gpuDevicesMax)
+      .map((device, index) => ({ ...device, index }))
+    if (devices.length === 0) return { state: 'absent', reason: 'amdgpu drives no GPU' }
+    return { state: 'ready', driverVersion: NOT_TOLD, nvmlVersion: NOT_TOLD, cudaVersion: NOT_TOLD, devices }
+  }
+
+  private deviceOf(card: AmdCard, isForProof: boolean): Device {
+    const { address, uuid, pciId, name, folder, kfd, selector, isIntegrated, files } = card
+    const computing = kfd === undefined ? new Map<number, number>() : computingOn(this.root, kfd.gpuId)
+    const status = folder === undefined ? '' : textIn(folder, 'power/runtime_status')
+    if (status.startsWith('suspend') || status === 'error') this.sensors.delete(address)
+    else if (folder !== undefined && !isForProof) this.readSensors(address, folder, computing.size > 0)
+    const { busyPercent, memoryBusyPercent = 0, milliCelsius, microwatts } = this.sensors.get(address) ?? {}
+    const computedBytes = [...computing.values()].reduce((sum, bytes) => sum + bytes, 0)
+    const device: Device = {
+      ...deviceWithout(0, NOT_TOLD),
+      uuid: { value: uuid },
+      name: { value: name.slice(0, LIMITS.gpuTextCharsMax) },
+      pci: { value: { address, id: pciId } },
+      memory: memoryOf(this.root, card, computedBytes),
+      utilization: factOf(
+        busyPercent === undefined ? undefined : { gpuPercent: busyPercent, memoryPercent: memoryBusyPercent },
+      ),
+      temperatureC: factOf(thousandth(milliCelsius)),
+      powerMw: factOf(thousandth(microwatts)),
+      ...this.usersOf(card, computing),
+      amd: {
+        isIntegrated,
+        ...(files && { files }),
+        ...(kfd && selector !== undefined && { rocm: { architecture: kfd.architecture, selector } }),
+      },
+    }
+    return status === 'error' ? lost(device, 'it did not wake up') : device
+  }
+
+  private readSensors(address: string, folder: string, isComputing: boolean): void {
+    const last = this.sensors.get(address)
+    const maySleep = textIn(folder, 'power/control') === 'auto' && !isComputing && !last?.busyPercent
+    if (maySleep && last !== undefined && this.now() - last.readAt < IDLE_SENSORS_EVERY_MS) return
+    this.sensors.set(address, { ...sensorsOf(folder), readAt: this.now() })
+  }
+
+  private usersOf(
+    { address, kfd, isIntegrated }: AmdCard,
+    computing: ReadonlyMap<number, number>,
+  ): Pick<Device, 'processes' | 'graphics'> {
+    const clients = this.clients.filter((client) => client.address === address)
+    const listOf = (pids: readonly number[]): Device['processes'] => {
+      if (pids.length > LIMITS.gpuProcessesMax) return { missing: 'failed', reason: 'too many programs' }
+      const value = pids.map((pid) => {
+        const opened = clients
+          .filter((client) => client.pid === pid)
+          .reduce((sum, { vramBytes, gttBytes }) => sum + vramBytes + (isIntegrated ? gttBytes : 0), 0)
+        const name = textIn(this.root, 'proc', String(pid), 'comm').slice(0, LIMITS.gpuTextCharsMax)
+        return { pid, usedBytes: Math.max(opened, computing.get(pid) ?? 0), ...(name !== '' && { name }) }
+      })
+      return { value }
+    }
+    // ROCm opens the render node too, which does not make a notebook a part of the desktop.
+    const drawing = clients.filter(({ pid, hasDrawn }) => hasDrawn || !computing.has(pid))
+    const isListed = kfd !== undefined && existsSync(join(this.root, KFD_PROCESSES))
+    return {
+      processes: isListed ? listOf([...computing.keys()]) : NOT_TOLD,
+      graphics: listOf([...new Set(drawing.map(({ pid }) => pid))]),
+    }
+  }
+}
+
+function isListedAgain({ uuid, pci }: Device, cards: readonly AmdCard[]): boolean {
+  if (!('value' in uuid && 'value' in pci)) return false
+  return cards.some((card) => card.uuid === uuid.value && card.address !== pci.value.address)
+}
+
+function lost({ uuid, name, pci, memory, amd }: Device, reason: string): Device {
+  return { ...deviceWithout(0, { missing: 'lost', reason }), uuid, name, pci, memory, ...(amd && { amd }) }
+}
+
+/**
+ * An APU has two pools: "VRAM", which the firmware takes from the machine's memory for good, and GTT, which it shares with
+ * the machine. ROCm allocates from only one of them, so they are never added.
+ */
+function memoryOf(
+  root: string,
+  { folder, kfd, isIntegrated }: AmdCard,
+  computedBytes: number,
+): Device['memory'] {
+  const bytes = (name: string): number | undefined =>
+    folder === undefined ? undefined : numberIn(folder, `mem_info_${name}`)
+  const vram = bytes('vram_total') ?? 0
+  const pool = isIntegrated
+    ? (kfd?.poolBytes ?? Math.max(vram, bytes('gtt_total') ?? 0))
+    : vram || (kfd?.poolBytes ?? 0)
+  if (pool === 0) return NOT_TOLD
+  if (!isIntegrated || Math.abs(pool - vram) < vram / 16)
+    return { value: { totalBytes: pool, usedBytes: bytes('vram_used') ?? computedBytes } }
+  const machine = fieldsOf(textIn(root, 'proc/meminfo'))
+  const totalBytes = Math.min(pool, bytesOf(machine.get('MemTotal')) || pool)
+  // The counter of GTT can miss what ROCm has allocated.
+  const unused = Math.max(0, totalBytes - Math.max(bytes('gtt_used') ?? 0, computedBytes))
+  const freeBytes = machine.has('MemAvailable')
+    ? Math.min(unused, bytesOf(machine.get('MemAvailable')))
+    : unused
+  return { value: { totalBytes, usedBytes: totalBytes - freeBytes, isSystems: true } }
+}

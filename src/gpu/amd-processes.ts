@@ -1,0 +1,84 @@
+/**
+ * The programs on AMD GPUs. KFD lists those of all accounts that compute with ROCm. All others are found by their open
+ * files (`Documentation/gpu/drm-usage-stats.rst` of Linux), which only their own account and root can read.
+ */
+import { readlinkSync } from 'node:fs'
+import { join } from 'node:path'
+import { fieldsOf, namesIn, numberIn, textIn } from './amd-cards.ts'
+
+export const KFD_PROCESSES = 'sys/class/kfd/kfd/proc'
+const NUMBER = /^\d+$/
+
+/**
+ * The memory of each process that has memory or a queue on the GPU. ROCm opens every GPU, so being listed is not enough.
+ * The kernel removes a process only after its queues have stopped (`kfd_process.c`).
+ */
+export function computingOn(root: string, gpuId: string): ReadonlyMap<number, number> {
+  const processes = new Map<number, number>()
+  for (const pid of namesIn(join(root, KFD_PROCESSES), NUMBER)) {
+    const folder = join(root, KFD_PROCESSES, pid)
+    const bytes = numberIn(folder, `vram_${gpuId}`) ?? 0
+    const isHere = (queue: string): boolean => textIn(folder, 'queues', queue, 'gpuid') === gpuId
+    if (bytes > 0 || namesIn(join(folder, 'queues'), NUMBER).some(isHere)) processes.set(Number(pid), bytes)
+  }
+  return processes
+}
+
+interface OpenDevice {
+  readonly pid: string
+  readonly descriptor: string
+  readonly target: string
+}
+
+/** Takes tens of milliseconds on a desktop. */
+export function openDevices(root: string): readonly OpenDevice[] {
+  return namesIn(join(root, 'proc'), NUMBER).flatMap((pid) =>
+    namesIn(join(root, 'proc', pid, 'fd'), NUMBER).flatMap((descriptor) => {
+      const target = targetOf(join(root, 'proc', pid, 'fd', descriptor))
+      return /^\/dev\/dri\/(card|renderD)\d+$/.test(target) ? { pid, descriptor, target } : []
+    }),
+  )
+}
+
+function targetOf(link: string): string {
+  try {
+    return readlinkSync(link)
+  } catch {
+    return ''
+  }
+}
+
+export interface DrmClient {
+  readonly pid: number
+  /** The PCI address of its GPU. */
+  readonly address: string
+  readonly vramBytes: number
+  /** Memory of the machine that the GPU uses for the client. */
+  readonly gttBytes: number
+  readonly hasDrawn: boolean
+}
+
+/** A client that several processes have open counts for the last of them, because logind opens it for the compositor. */
+export function drmClients(root: string): readonly DrmClient[] {
+  const clients = new Map<string, DrmClient>()
+  for (const { pid, descriptor } of openDevices(root)) {
+    const fields = fieldsOf(textIn(root, 'proc', pid, 'fdinfo', descriptor))
+    const address = fields.get('drm-pdev')
+    if (address === undefined) continue
+    const bytesIn = (region: string): number =>
+      bytesOf(fields.get(`drm-resident-${region}`) ?? fields.get(`drm-memory-${region}`))
+    clients.set(`${address} ${fields.get('drm-client-id') ?? pid}`, {
+      ...{ pid: Number(pid), address, vramBytes: bytesIn('vram'), gttBytes: bytesIn('gtt') },
+      hasDrawn: Number.parseInt(fields.get('drm-engine-gfx') ?? '0', 10) > 0,
+    })
+  }
+  return [...clients.values()]
+}
+
+const UNITS: Readonly<Record<string, number>> = { KiB: 1024, kB: 1024, MiB: 1024 ** 2 }
+
+/** Such as `544428 KiB`. */
+export function bytesOf(text: string | undefined): number {
+  const [, number = '0', unit = ''] = /^(\d{1,15})\s*(\w*)/.exec(text ?? '') ?? []
+  return Number(number) * (UNITS[unit] ?? 1)
+}

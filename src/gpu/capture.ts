@@ -1,0 +1,165 @@
+/**
+ * Collects what the probes read on this machine, so that the owner of a GPU can send it and a test can play it back. Only
+ * files and lines that are named here are taken. Ids of devices and names of programs are replaced, each always by the same text.
+ */
+import { release } from 'node:os'
+import { join } from 'node:path'
+import { LIMITS, silentLogger } from '../base/index.ts'
+import { DRM, fieldsOf, KFD_NODES, mayOpen, NAME_LISTS, nameRows, namesIn, textIn } from './amd-cards.ts'
+import { KFD_PROCESSES, openDevices } from './amd-processes.ts'
+import { AmdClient, DriverClient } from './driver-client.ts'
+import type { DriverLook } from './driver-look.ts'
+
+export interface GpuCapture {
+  readonly format: 1
+  /** Such as `linux 6.12.9 x64`. */
+  readonly system: string
+  /** The results of the probes. */
+  readonly nvidia: DriverLook
+  readonly amd: DriverLook
+  /** Both by their path below the root. A device file that the account may open is there as an empty file. */
+  readonly files: Readonly<Record<string, string>>
+  readonly links: Readonly<Record<string, string>>
+  /** Files were left out at `gpuCaptureFilesMax`. */
+  readonly isCut: boolean
+}
+
+/** A path, of which each part is a pattern. */
+type Wanted = readonly string[]
+
+const CARD = [DRM, 'card\\d+']
+const CARD_FILES: readonly Wanted[] = [
+  [...CARD, 'lmem_total_bytes'],
+  [...CARD, 'device', 'uevent|vendor|device|revision|product_name|unique_id|board_info|mem_info_\\w+'],
+  [...CARD, 'device', 'power', 'control|runtime_status'],
+  [...CARD, 'device', 'drm', 'renderD\\d+', 'dev'],
+  [KFD_NODES, '\\d+', 'properties|gpu_id'],
+  [KFD_NODES, '\\d+', 'mem_banks', '\\d+', 'properties'],
+  [KFD_PROCESSES, '\\d+', 'vram_\\d+'],
+  [KFD_PROCESSES, '\\d+', 'queues', '\\d+', 'gpuid'],
+]
+const SENSORS: readonly Wanted[] = [
+  [...CARD, 'device', '(gpu|mem)_busy_percent'],
+  [...CARD, 'device', 'hwmon', 'hwmon\\d+', 'temp\\d_input|power1_(average|input)'],
+]
+const DEVICE_FILES: readonly Wanted[] = [
+  ['dev', 'kfd'],
+  ['dev/dri', 'renderD\\d+'],
+]
+/** `drm-client-name` is left out, because a program chooses it. */
+const CLIENT_LINE = /^drm-(driver|pdev|client-id|(engine|cycles|memory|total|shared|resident)-[\w-]+):/
+/** Their names tell nothing about a person, and much about a desktop. */
+const PUBLIC_PROGRAMS =
+  /^(Xorg|Xwayland|gnome-shell|kwin_wayland|kwin_x11|plasmashell|sway|Hyprland|gamescope|systemd|systemd-logind|ollama|llama-server|python[\d.]*)$/
+
+/** Needs no node, and never rejects. */
+export async function captureGpus(settings: {
+  readonly nvmlLibrary: string | undefined
+  readonly gpuSystemRoot: string
+}): Promise<GpuCapture> {
+  const root = settings.gpuSystemRoot
+  const nvml = new DriverClient({ library: settings.nvmlLibrary, logger: silentLogger })
+  const amdgpu = new AmdClient({ root, logger: silentLogger })
+  const [nvidia, amd] = await Promise.all([nvml.look(), amdgpu.look()])
+  nvml.stop()
+  amdgpu.stop()
+  const aliases = new Aliases()
+  // The files that have blocked the probe would block this process too.
+  const { files, links } = amd.state === 'silent' ? { files: [], links: [] } : readTree(root, aliases)
+  return {
+    format: 1,
+    // The rest of a kernel's name is chosen by whoever has built it.
+    system: `${process.platform} ${/^[\d.]*/.exec(release())?.[0]} ${process.arch}`,
+    nvidia: aliases.inLook(nvidia, root),
+    amd: aliases.inLook(amd, root),
+    files: Object.fromEntries(files.slice(0, LIMITS.gpuCaptureFilesMax)),
+    links: Object.fromEntries(links.slice(0, LIMITS.gpuCaptureFilesMax)),
+    isCut: files.length > LIMITS.gpuCaptureFilesMax,
+  }
+}
+
+type Entries = readonly (readonly [path: string, text: string])[]
+
+function readTree(root: string, aliases: Aliases): { readonly files: Entries; readonly links: Entries } {
+  const find = (wanted: readonly Wanted[]): readonly string[] => wanted.flatMap((one) => pathsOf(root, one))
+  const linesOf = (path: string, pattern: RegExp): Entries[number] => {
+    const lines = textIn(root, path).split('\n')
+    return [path, lines.filter((line) => pattern.test(line)).join('\n')]
+  }
+  const isAsleep = (path: string): boolean =>
+    textIn(root, path.replace(/(?<=\/device\/).*/, 'power/runtime_status')).startsWith('suspend')
+  const cards = find(CARD_FILES).map((path) => [path, aliases.inFile(path, textIn(root, path))] as const)
+  const pciIds = cards.flatMap(([, text]) => fieldsOf(text).get('PCI_ID') ?? [])
+  const opened = openDevices(root)
+  const pids = new Set([...namesIn(join(root, KFD_PROCESSES), /^\d+$/), ...opened.map(({ pid }) => pid)])
+  const files: Entries = [
+    ...find(DEVICE_FILES).flatMap((path) => (mayOpen(join(root, path)) ? [[path, ''] as const] : [])),
+    ...NAME_LISTS.map(
+      (path) => [path, pciIds.flatMap((id) => nameRows(textIn(root, path), id)).join('\n')] as const,
+    ),
+    linesOf('proc/meminfo', /^Mem(Total|Available):/),
+    ...find(SENSORS).map((path) => [path, isAsleep(path) ? '' : textIn(root, path)] as const),
+    // A path that ends in a slash is a folder, which matters here even when it is empty.
+    ...find([['sys/class/kfd/kfd', 'proc']]).map((path) => [`${path}/`, ''] as const),
+    ...cards,
+    ...[...pids].map(
+      (pid) => [`proc/${pid}/comm`, aliases.ofProgram(textIn(root, 'proc', pid, 'comm'))] as const,
+    ),
+    ...opened.map(({ pid, descriptor }) => linesOf(`proc/${pid}/fdinfo/${descriptor}`, CLIENT_LINE)),
+  ]
+  return {
+    files,
+    links: opened.map(({ pid, descriptor, target }) => [`proc/${pid}/fd/${descriptor}`, target]),
+  }
+}
+
+function pathsOf(root: string, [first = '', ...parts]: Wanted): readonly string[] {
+  let paths = [first]
+  for (const part of parts)
+    paths = paths.flatMap((path) =>
+      namesIn(join(root, path), new RegExp(`^(${part})$`)).map((name) => `${path}/${name}`),
+    )
+  return paths
+}
+
+/** Numbers what it replaces. A hash would let anybody who knows the original recognise it. */
+class Aliases {
+  private readonly ids = new Map<string, number>()
+  private readonly programs = new Map<string, number>()
+
+  ofProgram(name: string): string {
+    return name === '' || PUBLIC_PROGRAMS.test(name) ? name : `program-${numberOf(this.programs, name)}`
+  }
+
+  inFile(path: string, text: string): string {
+    if (path.endsWith('/unique_id')) return text.replace(/^[0-9a-f]+$/, (id) => this.ofId(id))
+    return text.replace(/(?<=^(?:unique_id|hive_id) )\d+$/gm, (id) =>
+      BigInt(`0x${this.ofId(BigInt(id).toString(16).padStart(16, '0'))}`).toString(),
+    )
+  }
+
+  inLook(look: DriverLook, root: string): DriverLook {
+    const replace = (key: string, value: unknown): unknown => {
+      if (typeof value !== 'string') return value
+      // The name of a device is a fact, so a `name` that is a text belongs to a process.
+      if (key === 'name') return this.ofProgram(value)
+      if (key === 'path' && value.startsWith(root)) return join('/', value.slice(root.length))
+      if (key === 'reason') return value.replace(/\/[^:]*\//g, '…/')
+      return value.replace(/(?<=^(?:GPU-|MIG-|MIG-GPU-)?)[0-9a-f][0-9a-f-]{15,}/, (id) => this.ofId(id))
+    }
+    return JSON.parse(JSON.stringify(look, replace)) as DriverLook
+  }
+
+  /** Hex digits of the same form. Zero means that a device has no id, and stays. */
+  private ofId(id: string): string {
+    if (/^0+$/.test(id)) return id
+    const number = numberOf(this.ids, id).toString(16).padStart(4, '0')
+    return number + id.slice(number.length).replace(/[0-9a-f]/g, '0')
+  }
+}
+
+function numberOf(numbers: Map<string, number>, text: string): number {
+  const number = numbers.get(text) ?? numbers.size + 1
+  numbers.set(text, number)
+  return number
+}
