@@ -234,7 +234,7 @@ export const REASONS = {
   ),
   gpu_missing: reason('the node has fewer GPUs than the task needs', 'ask for fewer GPUs with `--gpus`'),
   gpu_kind_missing: reason(
-    'the GPUs of the node are of another kind than the task needs',
+    'the GPUs of the node are of another kind than the task needs (`--gpu-kind`)',
     'choose the kind with `--gpu-kind`; `populi gpus` shows what each node has',
   ),
   gpu_too_small: reason(

@@ -8,7 +8,7 @@ import { LIMITS, silentLogger } from '../base/index.ts'
 import { DRM, fieldsOf, KFD_NODES, mayOpen, NAME_LISTS, nameRows, namesIn, textIn } from './amd-cards.ts'
 import { KFD_PROCESSES, openDevices } from './amd-processes.ts'
 import { AmdClient, DriverClient } from './driver-client.ts'
-import type { DriverLook } from './driver-look.ts'
+import type { Device, DriverLook } from './driver-look.ts'
 
 export interface GpuCapture {
   readonly format: 1
@@ -140,21 +140,29 @@ class Aliases {
 
   inLook(look: DriverLook, root: string): DriverLook {
     const replace = (key: string, value: unknown): unknown => {
+      if (key === 'uuid') return this.ofUuid(value as Device['uuid'])
       if (typeof value !== 'string') return value
       // The name of a device is a fact, so a `name` that is a text belongs to a process.
       if (key === 'name') return this.ofProgram(value)
       if (key === 'path' && value.startsWith(root)) return join('/', value.slice(root.length))
       if (key === 'reason') return value.replace(/\/[^:]*\//g, '…/')
-      return value.replace(/(?<=^(?:GPU-|MIG-|MIG-GPU-)?)[0-9a-f][0-9a-f-]{15,}/, (id) => this.ofId(id))
+      return key === 'selector' ? value.replace(/(?<=^GPU-).*/, (id) => this.ofId(id)) : value
     }
     return JSON.parse(JSON.stringify(look, replace)) as DriverLook
+  }
+
+  /** A PCI address, which stands in for a missing id, stays. */
+  private ofUuid(uuid: Device['uuid']): Device['uuid'] {
+    if (!('value' in uuid) || uuid.value.includes(':')) return uuid
+    const [, prefix = '', id = ''] = /^((?:GPU-|MIG-)*)(.*)/.exec(uuid.value) ?? []
+    return { value: prefix + this.ofId(id) }
   }
 
   /** Hex digits of the same form. Zero means that a device has no id, and stays. */
   private ofId(id: string): string {
     if (/^0+$/.test(id)) return id
     const number = numberOf(this.ids, id).toString(16).padStart(4, '0')
-    return number + id.slice(number.length).replace(/[0-9a-f]/g, '0')
+    return number + id.slice(number.length).replace(/\w/g, '0')
   }
 }
 

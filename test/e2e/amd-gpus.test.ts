@@ -3,7 +3,7 @@ import { once } from 'node:events'
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { AmdTree, deviceOf, GiB, MiB } from '../gpu/amd-tree.ts'
 import { PATIENT, TestMesh, typedIn } from './support/mesh.ts'
@@ -72,6 +72,7 @@ describe('2 real nodes, one with two AMD cards, an APU and a desktop', () => {
 
   it('two tasks get different cards and see only their own, a third gets none, and one without GPUs sees none', async () => {
     const tasks = await Promise.all([holding('--gpus 1'), holding('--gpu-kind amd')])
+    onTestFinished(async () => void (await Promise.all(tasks.map(({ end }) => end()))))
     expect(tasks.map(({ sees }) => sees).sort()).toEqual([
       '0 [0] pci-0000_03_00_0!',
       `${UUID} [0] pci-0000_04_00_0!`,
@@ -80,7 +81,7 @@ describe('2 real nodes, one with two AMD cards, an APU and a desktop', () => {
       typed('run --gpus 1 --no-wait -- true'),
       typed('run -q --on attic --env HIP_VISIBLE_DEVICES=0 -- sh -c', SHOW),
     ])
-    expect(third.err).toContain('must be given back')
+    expect(third.err).toContain('leased to other tasks')
     expect(plain.out).toMatch(/^\d+ unset \[\] unset\n$/)
     await Promise.all(tasks.map(({ end }) => end()))
     expect((await typed('run -q --gpus 2 -- sh -c', SHOW)).out).toContain(` 0,${UUID} [0,1] unset`)
@@ -88,7 +89,8 @@ describe('2 real nodes, one with two AMD cards, an APU and a desktop', () => {
 
   it('a task for NVIDIA fails at once, and names the option', async () => {
     const { err } = await typed('run --gpu-kind nvidia -- true')
-    expect(err).toContain('attic has 2 of `--gpu-kind amd`')
+    const [taskId] = /\d{6,}/.exec(err) ?? []
+    expect((await typed(`explain ${taskId}`)).out).toContain('attic has 2 of `--gpu-kind amd`')
   })
 
   it('a card that KFD still lists for an ended task is withheld until it is removed there', async () => {

@@ -16,6 +16,7 @@ import {
 } from '../../bootstrap/containers/engine-lab.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { AmdTree, deviceOf } from '../gpu/amd-tree.ts'
 import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { PATIENT, processesOf, taskShape, typedIn } from './support/mesh.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
@@ -54,11 +55,13 @@ beforeAll(async () => {
   await mkdir(join(work, 'bin'))
   for (const engine of ENGINES)
     await writeFile(join(work, 'bin', engine), slowEngine(engine), { mode: 0o755 })
+  const amd = new AmdTree(join(work, 'amd')).card(0).card(1).withRealDevices()
   await lab.give(work)
   for (const name of ['desk', ...ENGINES]) {
     const env = {
       ...lab.env,
       ...(fake && { POPULI_NVML_LIBRARY: fake.library, FAKE_NVML_SCENARIO: fake.scenario }),
+      POPULI_GPU_SYSTEM_ROOT: amd.root,
       POPULI_CONTAINERS_ENGINE: name === 'desk' ? 'off' : name,
       POPULI_PATHS: `shared=${join(work, 'shared')}`,
       PATH: `${join(work, 'bin')}:${lab.env['PATH']}`,
@@ -297,6 +300,14 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     const { out, err } = await run(['--gpus', '1', '--', 'sh', '-c', 'echo /dev/gpu-* $CUDA_VISIBLE_DEVICES'])
     await theLab().asRoot(['rm', '/run/cdi/nvidia.json'])
     expect(out, err).toMatch(/^\/dev\/gpu-(GPU-\S+) \1\n$/)
+  })
+
+  it('shows only the files of its AMD GPU, which ROCm then counts as the first', async () => {
+    const script = `cd ${work}/amd/dev && : >kfd && echo * dri/* $ROCR_VISIBLE_DEVICES`
+    // The task cannot have the first card, which has too little memory.
+    new AmdTree(join(work, 'amd')).write(deviceOf(0), { mem_info_vram_total: 2 ** 30 })
+    const { out, err } = await run(['--gpu-kind', 'amd', '--min-vram', '2GiB', '--', 'sh', '-c', script])
+    expect(out, err).toBe('dri kfd dri/renderD129 0\n')
   })
 
   it('enforces a limit of memory, or refuses the task', async () => {

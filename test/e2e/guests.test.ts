@@ -10,6 +10,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { AmdTree, deviceOf } from '../gpu/amd-tree.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { accountsCanRun, TestAccount } from './support/accounts.ts'
 import { PATIENT, processesOf, typedIn } from './support/mesh.ts'
@@ -64,7 +65,15 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     fake.keepsCalls = false
     fake.set([])
     const env = { POPULI_NVML_LIBRARY: fake.library, FAKE_NVML_SCENARIO: fake.scenario, HF_TOKEN: SECRET }
-    desk = new DemoNode(owner.home, 'desk', { ...owner.env, ...env }, undefined, owner.prefix)
+    const amd = new AmdTree(join(folder, 'amd')).card(0).card(1).withRealDevices()
+    amd.write(deviceOf(0), { mem_info_vram_total: 2 ** 30 })
+    desk = new DemoNode(
+      owner.home,
+      'desk',
+      { ...owner.env, ...env, POPULI_GPU_SYSTEM_ROOT: amd.root },
+      undefined,
+      owner.prefix,
+    )
     laptop = new DemoNode(friend.home, 'laptop', friend.env, undefined, friend.prefix)
     project = join(friend.home, 'project')
     friend.sh('mkdir project && echo 21 > project/data')
@@ -115,6 +124,12 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     friend.sh('rm project/populi.project.toml')
     expect(ran).toMatchObject({ code: 7, out: expect.stringMatching(/^GPU-[\w-]+\n$/) })
     expect(readFileSync(join(project, 'model'), 'utf8')).toBe('42\n')
+  })
+
+  it('a guest has only the files of its AMD GPU, which ROCm then counts as the first', async () => {
+    const line = `cd ${folder}/amd/dev && : >kfd && echo * dri/* $ROCR_VISIBLE_DEVICES`
+    const { out, err } = await asGuest(line, '--gpu-kind', 'amd', '--min-vram', '2GiB')
+    expect(out, err).toBe('dri kfd dri/renderD129 0\n')
   })
 
   it('a guest can write only into its own folders', async () => {

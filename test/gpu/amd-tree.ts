@@ -1,4 +1,5 @@
 /** The kernel's files of a machine with AMD GPUs. All are made up, after the formats in Linux's `kfd_topology.c`, `kfd_process.c` and `amdgpu_fdinfo.c`. */
+import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -20,7 +21,18 @@ export const deviceOf = (at: number): string => `sys/class/drm/card${at}/device`
 const gpuIdOf = (at: number): number => 41_000 + at
 
 export class AmdTree {
-  readonly root = mkdtempSync(join(tmpdir(), 'populi-amd-'))
+  readonly root: string
+
+  constructor(root = mkdtempSync(join(tmpdir(), 'populi-amd-'))) {
+    this.root = root
+  }
+
+  /** Turns the device files into devices that every account may use, like `/dev/null`. Needs root. */
+  withRealDevices(): this {
+    const script = 'for file in kfd dri/*; do rm $file && mknod -m 666 $file c 1 3; done'
+    execFileSync('sh', ['-c', script], { cwd: join(this.root, 'dev') })
+    return this
+  }
 
   write(folder: string, files: Readonly<Record<string, string | number>>): this {
     for (const [name, text] of Object.entries(files)) {

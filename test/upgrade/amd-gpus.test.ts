@@ -51,11 +51,11 @@ describe.skipIf(compiler === undefined).each(RELEASES)(
         const seen = async () =>
           (await attic.json(gpusShape, ['gpus'])).find(({ nodeId }) => nodeId === 'desk')
         await expect.poll(seen, PATIENT).toMatchObject({ gpus: [], others: [{}] })
-        expect(await errorOf(attic, 'run --on desk --gpus 1 -- true')).toContain('desk has 0')
+        expect(await errorOf(attic, 'run --on desk --gpus 1 -- true')).toContain('fewer GPUs')
         expect((await typed(attic, 'run -q --gpus 1 -- printenv CUDA_VISIBLE_DEVICES')).out).toMatch(/^GPU-/)
         expect((await typed(desk, 'run -q --gpus 1 -- printenv CUDA_VISIBLE_DEVICES')).out).toMatch(/^GPU-/)
         expect((await typed(desk, 'run -q --gpu-kind amd -- printenv ROCR_VISIBLE_DEVICES')).out).toBe('0\n')
-        expect(await errorOf(desk, 'run --on attic --gpu-kind amd -- true')).toContain('--gpu-kind nvidia')
+        expect(await errorOf(desk, 'run --on attic --gpu-kind amd -- true')).toContain('of another kind')
         expect(await errorOf(desk, 'submit --keeper attic --gpu-kind amd -- true')).toContain(
           'needs an update',
         )
