@@ -17,7 +17,6 @@ export type { CliDeps, CliNode } from './deps.ts'
 export { logOf } from './detached-node.ts'
 export { EXIT_FAILED, exitCodeOf, exitCodeOfSignal } from './exit-code.ts'
 export { FilesLine } from './files-line.ts'
-export { gpuCaptureOf } from './gpu-capture.ts'
 export {
   COMMON_OPTIONS,
   type CommandText,

@@ -5,10 +5,10 @@ import { cli } from './support.ts'
 
 test('gpus: of the whole mesh who has them, and of this node what speaks against them', async () => {
   expect((await cli(['gpus'])).out).toBe(
-    `NODE         GPU           NAME                     STATE        FREE              HELD BY
-desk (here)  GPU-1f2e3d4c  NVIDIA GeForce RTX 4090  foreign      12.0 of 24.0 GiB  4242 blender
-desk (here)  GPU-5a6b7c8d  NVIDIA GeForce RTX 4090  quarantined  23.5 of 24.0 GiB  gpu_critical_error
-attic        GPU-9e8d7c6b  NVIDIA GeForce RTX 4090  leased       0.0 of 24.0 GiB   task 81
+    `NODE         GPU           KIND    NAME                     STATE        FREE              HELD BY
+desk (here)  GPU-1f2e3d4c  nvidia  NVIDIA GeForce RTX 4090  foreign      12.0 of 24.0 GiB  4242 blender
+desk (here)  GPU-5a6b7c8d  nvidia  NVIDIA GeForce RTX 4090  quarantined  23.5 of 24.0 GiB  gpu_critical_error
+attic        GPU-9e8d7c6b  nvidia  NVIDIA GeForce RTX 4090  leased       0.0 of 24.0 GiB   task 81
 desk: tasks cannot use AMD 1002:744c (amdgpu) 16.0 GiB (drm)
 GPU-5a6b7c8d 3 min ago: a GPU of the node reported a critical hardware error (Xid 79)
 `,

@@ -19,7 +19,7 @@ export const gpuSchema = z.object({
   name: text,
   /** `nvidia` or `amd`. Absent in the answers of older versions, which know only `nvidia`. */
   kind: text.optional(),
-  /** Of an AMD GPU, such as `gfx1030`. Absent: the kernel does not offer it to ROCm. */
+  /** The architecture of an AMD GPU, such as `gfx1030`. Absent: the kernel does not offer it to ROCm. */
   architecture: text.optional(),
   memoryMib: count,
   /** The memory that a new task may use. */
