@@ -31,7 +31,7 @@ function gpusOf(sample: string, skip: (note: string) => never) {
   return look.state === 'ready' ? inventoryOf(look) : []
 }
 
-// The sizes were worked out by hand from the files. 0: the capture lacks the size.
+// The sizes are the bytes in the files, as whole MiB. 0: the capture lacks the size.
 it.for([
   ['amd-rx6900xt', 'AMD Radeon RX 6900 XT', 'GPU-946d7e1ef9b172dd', 16_368, false],
   ['amd-rx580', 'AMD Radeon RX 580 Series', '0000:09:00.0', 4096, false],
