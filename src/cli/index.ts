@@ -4,6 +4,7 @@
  */
 
 export { addRetriesOption } from './batch-options.ts'
+export { gpuCaptureOf, writeNewJson } from './bug-report.ts'
 export { buildProgram, main } from './cli.ts'
 export { addCommand, addParentCommand, Cli, type CliFeature } from './command.ts'
 export { COMPLETION_SCRIPTS } from './commands/completion.ts'

@@ -58,6 +58,7 @@ describe.skipIf(!canMount)('2 machines, one of them under WSL2', () => {
     expect(JSON.parse(written).facts.examined.members).toMatchObject([
       { machine: { wsl: { networking: 'mirrored', staysOn: true } } },
     ])
+    expect(JSON.parse(written).gpus).toMatchObject({ format: 1, amd: { state: 'absent' } })
     const { scopeId } = await desk.status()
     for (const own of ['desk', 'gamer', 'Ada', folder, scopeId, '12D3', '127.0.0.1', `"${hostname()}"`])
       expect(written).not.toContain(own)

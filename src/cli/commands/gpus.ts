@@ -1,10 +1,8 @@
-import { writeFile } from 'node:fs/promises'
-import { resolve } from 'node:path'
 import type { Command } from 'commander'
-import { CodedError, fileTrouble, REASONS } from '../../base/index.ts'
+import { REASONS } from '../../base/index.ts'
 import { CORE_CALLS, type GpuView, type NodeGpusView, toJson } from '../../node/control/index.ts'
+import { gpuCaptureOf, writeNewJson } from '../bug-report.ts'
 import { addCommand, type Cli } from '../command.ts'
-import { gpuCaptureOf } from '../gpu-capture.ts'
 import type { Colour } from '../render/paint.ts'
 import { type Column, renderTable } from '../render/table.ts'
 import { printable } from '../render/text.ts'
@@ -49,14 +47,8 @@ export function addGpus(cli: Cli, program: Command): void {
 }
 
 async function writeCapture(cli: Cli, file: string): Promise<void> {
-  const path = resolve(cli.io.cwd, file)
   const capture = await gpuCaptureOf(cli)
-  const text = `${JSON.stringify({ version: cli.deps.version, ...capture }, undefined, 2)}\n`
-  await writeFile(path, text, { flag: 'wx' }).catch((cause: NodeJS.ErrnoException) => {
-    const why = cause.code === 'EEXIST' ? 'it exists already' : fileTrouble(cause)
-    const accepts = `the path of a new file in a folder that you may write to (${why})`
-    throw new CodedError('input.invalid', { field: '--capture', got: file, accepts }, { cause })
-  })
+  const path = await writeNewJson(cli, '--capture', file, capture)
   const [nvidia, amd] = [capture.nvidia, capture.amd].map((look) =>
     'devices' in look ? look.devices.length : 0,
   )

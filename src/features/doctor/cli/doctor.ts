@@ -1,9 +1,8 @@
 /** `populi doctor`: finds what is wrong, and names the command that fixes it. */
 
-import { writeFile } from 'node:fs/promises'
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
-import { addCommand, type Cli, EXIT_FAILED, userOf } from '../../../cli/index.ts'
+import { addCommand, type Cli, EXIT_FAILED, gpuCaptureOf, userOf, writeNewJson } from '../../../cli/index.ts'
 import { ago, listed, printable, sentencesOf } from '../../../cli/render/index.ts'
 import type { StatusView } from '../../../node/control/index.ts'
 import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
@@ -35,11 +34,13 @@ export function addDoctor(cli: Cli, program: Command): void {
       const { facts, ...diagnosis } = await diagnose(cli, about)
       if (report !== undefined) await writeReport(cli, report, diagnosis, facts)
       if (diagnosis.findings.length > 0) cli.exitCode = EXIT_FAILED
-      await cli.answer(diagnosis, () => renderDiagnosis(cli, diagnosis))
+      const wrote =
+        report === undefined ? '' : `Wrote ${printable(report)}. You can read it before you send it.\n`
+      await cli.answer(diagnosis, () => renderDiagnosis(cli, diagnosis) + wrote)
     },
   })
     .argument('[node]', 'as `populi nodes` lists it')
-    .option('--report <file>', 'also write a file for a bug report, without secrets, names and addresses')
+    .option('--report <file>', 'also write a new file for a bug report, without secrets, names and addresses')
 }
 
 async function writeReport(
@@ -49,7 +50,11 @@ async function writeReport(
   facts: Facts | undefined,
 ): Promise<void> {
   const { reportOf } = await import('./report.ts')
-  await writeFile(path, JSON.stringify(reportOf(cli.deps.version, findings, facts), undefined, 2))
+  // Settings that cannot be read are a finding, and no reason to withhold the report.
+  const gpus = await gpuCaptureOf(cli).catch((thrown: unknown) => {
+    if (!(thrown instanceof CodedError)) throw thrown
+  })
+  await writeNewJson(cli, '--report', path, { ...reportOf(findings, facts), gpus })
 }
 
 async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis & { facts?: Facts }> {

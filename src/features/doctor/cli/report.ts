@@ -11,16 +11,15 @@ import { isWsl } from '../../../os/index.ts'
 import type { Facts, Finding } from './finding.ts'
 import { LOCAL_NETWORK } from './macos-findings.ts'
 
-export interface Report {
+interface Report {
   readonly format: 1
-  readonly version: string
   readonly system: Readonly<Record<string, string | number | boolean>>
   readonly findings: readonly Pick<Finding, 'code' | 'node'>[]
   /** Absent when no node has answered. */
   readonly facts: Facts | undefined
 }
 
-export function reportOf(version: string, findings: readonly Finding[], facts: Facts | undefined): Report {
+export function reportOf(findings: readonly Finding[], facts: Facts | undefined): Report {
   const system = {
     ...{ platform: platform(), arch: arch(), isWsl: isWsl(), nodeJs: process.version },
     // The owner of a self-built kernel may have put a name after its number.
@@ -28,7 +27,7 @@ export function reportOf(version: string, findings: readonly Finding[], facts: F
     ...{ cores: availableParallelism(), memoryBytes: totalmem() },
   }
   const found = findings.map(({ code, node }) => ({ code, node }))
-  return { format: 1, version, system, ...new Placeholders().put({ findings: found, facts }) }
+  return { format: 1, system, ...new Placeholders().put({ findings: found, facts }) }
 }
 
 const OUR_WORDS: ReadonlySet<string> = new Set([

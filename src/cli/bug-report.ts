@@ -1,0 +1,27 @@
+/** The files that the owner of a machine sends with a bug report. */
+import { writeFile } from 'node:fs/promises'
+import { CodedError, fileTrouble } from '../base/index.ts'
+import type { GpuCapture } from '../gpu/index.ts'
+import type { Cli } from './command.ts'
+import { absolutePath } from './io.ts'
+
+/** @returns the full path. @throws CodedError `input.invalid` */
+export async function writeNewJson(cli: Cli, flag: string, file: string, content: object): Promise<string> {
+  const path = absolutePath(cli.io, file)
+  const text = `${JSON.stringify({ version: cli.deps.version, ...content }, undefined, 2)}\n`
+  await writeFile(path, text, { flag: 'wx' }).catch((cause: NodeJS.ErrnoException) => {
+    const why = cause.code === 'EEXIST' ? 'it exists already' : fileTrouble(cause)
+    const accepts = `the path of a new file in a folder that you may write to (${why})`
+    throw new CodedError('input.invalid', { field: flag, got: file, accepts }, { cause })
+  })
+  return path
+}
+
+/** The GPUs of this machine without personal data, read with the settings of its node. No node has to exist. @throws CodedError `config.…` */
+export async function gpuCaptureOf({ dataDir, io, features }: Cli): Promise<GpuCapture> {
+  const [{ loadConfig }, { captureGpus }] = await Promise.all([
+    import('../node/config/index.ts'),
+    import('../gpu/index.ts'),
+  ])
+  return captureGpus(loadConfig({ dataDir, env: io.env, flags: {}, features }))
+}
