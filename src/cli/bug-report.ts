@@ -7,6 +7,8 @@ import { absolutePath } from './io.ts'
 
 /** @returns the full path. @throws CodedError `input.invalid` */
 export async function writeNewJson(cli: Cli, flag: string, file: string, content: object): Promise<string> {
+  if (file === '-')
+    throw new CodedError('input.invalid', { field: flag, got: file, accepts: 'the path of a new file' })
   const path = absolutePath(cli.io, file)
   const text = `${JSON.stringify({ version: cli.deps.version, ...content }, undefined, 2)}\n`
   await writeFile(path, text, { flag: 'wx' }).catch((cause: NodeJS.ErrnoException) => {

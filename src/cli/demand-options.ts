@@ -91,7 +91,8 @@ function addGpuOptions(command: Command): Command {
     .option(
       '--gpu-kind <kind>',
       'kind of the GPUs: nvidia, amd or any; asks for one GPU if --gpus is missing (default: amd if the mesh has no other kind, otherwise nvidia)',
-      choiceOption('--gpu-kind', GPU_KIND_CHOICES),
+      (text: string) =>
+        choiceOption('--gpu-kind', GPU_KIND_CHOICES)(OTHER_NAMES_OF_KINDS.get(text.toLowerCase()) ?? text),
     )
     .option(
       '--min-vram <size>',
@@ -220,6 +221,8 @@ function given<Fields extends object>(fields: Fields): Partial<Fields> {
     Object.entries(fields).filter(([, value]) => value !== undefined),
   ) as Partial<Fields>
 }
+
+const OTHER_NAMES_OF_KINDS = new Map(Object.entries({ cuda: 'nvidia', rocm: 'amd', radeon: 'amd' }))
 
 function versionOption(flag: string): (text: string) => string {
   const kind = wordKind('a version number such as 550.54', (text) =>

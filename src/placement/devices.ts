@@ -13,6 +13,7 @@ export interface Device {
   readonly name: string
   /** Missing means `nvidia`. */
   readonly kind?: GpuKind | undefined
+  readonly isSystemMemory?: boolean
   readonly memoryMib: number
   /** Memory that a new task may use. */
   readonly freeMib: number
@@ -118,10 +119,16 @@ function linkedSets(gpus: readonly Device[], resources: Resources): readonly (re
   return [...groups.values()]
 }
 
-/** Prefers shared GPUs, then small ones. GPUs on probation come last. */
+/** An APU is several times slower than a card. NVIDIA's devices with the machine's memory are made for this work. */
+export const isApu = (device: Device): boolean => device.isSystemMemory === true && kindOf(device) === 'amd'
+
+/** Prefers shared GPUs, then cards to APUs, then small ones. GPUs on probation come last. */
 function compareDevices(one: Device, other: Device): number {
   return (
-    RANK[one.state] - RANK[other.state] || one.memoryMib - other.memoryMib || (one.uuid < other.uuid ? -1 : 1)
+    RANK[one.state] - RANK[other.state] ||
+    Number(isApu(one)) - Number(isApu(other)) ||
+    one.memoryMib - other.memoryMib ||
+    (one.uuid < other.uuid ? -1 : 1)
   )
 }
 

@@ -21,9 +21,13 @@ export function settledKind(
   return (now ?? choices.find(({ reason }) => reason !== 'too_few_machines'))?.kind ?? 'nvidia'
 }
 
-/** A worker that has not reported its hardware may have the NVIDIA GPU that the task was written for. */
+/** A worker that has never reported its hardware may have the NVIDIA GPU that the task was written for. */
 function hasOnlyAmd(candidates: readonly Candidate[]): boolean {
   const workers = candidates.filter(({ isSubmitter, barredBy }) => !isSubmitter && barredBy !== 'retired')
-  const kinds = new Set(workers.flatMap(({ machine }) => (machine ? (machine.gpuKinds ?? []) : 'nvidia')))
+  const kinds = new Set(
+    workers.flatMap(({ machine, lastGpuKinds = ['nvidia'] }) =>
+      machine ? (machine.gpuKinds ?? []) : lastGpuKinds,
+    ),
+  )
   return kinds.has('amd') && !kinds.has('nvidia')
 }

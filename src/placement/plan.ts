@@ -138,6 +138,8 @@ export interface Candidate {
   readonly reservedFor: TaskId | undefined
   /** `undefined` while the number of its cores is unknown. */
   readonly capacity?: Capacity | undefined
+  /** The kinds of its GPUs before this node was restarted, while `machine` is unknown. */
+  readonly lastGpuKinds?: readonly GpuKind[] | undefined
   /** `undefined` until the node has reported its hardware. */
   readonly machine: Machine | undefined
 }

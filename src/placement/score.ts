@@ -13,7 +13,7 @@
 
 import type { PeerId, Reason, Resources, TaskId } from '../base/index.ts'
 import { idleCores } from './capacity.ts'
-import { type Device, fitDevices } from './devices.ts'
+import { type Device, fitDevices, isApu } from './devices.ts'
 import type { Candidate, PlacementPolicy, PlacementTask, Score } from './plan.ts'
 
 /** An eligible node with its points. */
@@ -42,6 +42,8 @@ const BATTERY_POINTS = 2000
 const SPARE_GPU_POINTS = 4
 /** The step between common sizes of GPU memory: 8, 16, 24, 32, 48 and 80 GiB. */
 const SPARE_MEMORY_STEP_MIB = 8 * 1024
+/** More than a free card gets for its spare memory or for a path through an overlay network. */
+const APU_POINTS = 20
 /** The GPU had errors recently, so any other GPU is preferred. */
 const PROBATION_POINTS = 100
 
@@ -70,6 +72,7 @@ function fitOf(resources: Resources, gpus: readonly Device[]): number {
   return (
     SPARE_GPU_POINTS * fit.left +
     Math.floor(spareMib / count / SPARE_MEMORY_STEP_MIB) +
+    (fit.devices.some(isApu) ? APU_POINTS : 0) +
     (fit.devices.some(({ state }) => state === 'probation') ? PROBATION_POINTS : 0)
   )
 }

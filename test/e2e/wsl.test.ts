@@ -47,6 +47,8 @@ describe.skipIf(!canMount)('2 machines, one of them under WSL2', () => {
 
   it('`doctor` finds the idle timeout until .wslconfig, as PowerShell writes it, switches it off', async () => {
     expect(await typed('doctor gamer')).toContain('idle timeout of WSL2 on gamer')
+    const atRest = await typedIn(folder, gamer, ['doctor', '--data-dir', join(folder, 'no-node')])
+    expect(atRest.out).toContain('instanceIdleTimeout=-1')
     const wslConfig = Buffer.from('\uFEFF[general]\r\ninstanceIdleTimeout=-1\r\n', 'utf16le')
     await writeFile(join(folder, 'mnt/c/Users/Ada Lovelace/.wslconfig'), wslConfig)
     expect(await typed('doctor gamer')).toMatch(/^Nothing is wrong\..*`powercfg /)

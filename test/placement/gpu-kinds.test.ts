@@ -43,6 +43,19 @@ describe('the GPUs of one machine', () => {
     expect(deviceObjections(one, [closed])).toEqual(['gpu_no_access'])
   })
 
+  it('a free card is preferred to an APU, on one machine and on two, unless only the APU is large enough', () => {
+    const apu = amd('apu', { isSystemMemory: true, memoryMib: 98_304, freeMib: 98_304 })
+    const one = { gpus: 1, gpu_kind: 'amd' } as const
+    expect(fitDevices(one, [{ ...apu, memoryMib: 1024 }, amd('card')])?.devices).toEqual([amd('card')])
+    const machines = [
+      candidate('desk', { machine: { ...PLAIN, gpus: [amd('card')] }, runningTasks: 15 }),
+      candidate('mini', { machine: { ...PLAIN, gpus: [apu] } }),
+    ]
+    expect(place(needing(one), [HERE, ...machines], OPEN)).toMatchObject({ nodeId: 'desk' })
+    const large = needing({ ...one, min_vram_mib: 65_536 })
+    expect(place(large, [HERE, ...machines], OPEN)).toMatchObject({ nodeId: 'mini' })
+  })
+
   it('a task waits only for the driver of its own kind', () => {
     const attic = candidate('attic', {
       machine: { ...PLAIN, gpus: [amd('a')], gpuTrouble: 'gpu_driver_updated' },
@@ -64,6 +77,7 @@ describe('the kind of a new task', () => {
     expect(kindIn({ gpus: 1, min_cuda: '12' }, mini)).toBeUndefined()
     expect(kindIn({ gpus: 1 }, mini, { ...machine('attic', 'nvidia'), status: 'dead' })).toBeUndefined()
     expect(kindIn({ gpus: 1 }, mini, candidate('off', { machine: undefined }))).toBeUndefined()
+    expect(kindIn({ gpus: 1 }, mini, candidate('off', { machine: undefined, lastGpuKinds: [] }))).toBe('amd')
     expect(kindIn({ gpus: 1 }, mini, candidate('guest', { machine: undefined, isSubmitter: true }))).toBe(
       'amd',
     )

@@ -37,7 +37,11 @@ function viewOf(member: MemberView): NodeGpusView {
   }
 }
 
-const NOT_TOLD = { layer: undefined, name: 'not offered', memoryMib: undefined }
+const NOT_TOLD = {
+  layer: undefined,
+  name: 'one of its GPUs (`populi gpus` there says why)',
+  memoryMib: undefined,
+}
 
 /** Includes GPUs and facts that this node does not tell to the mesh. */
 function ownView(member: MemberView, { gpus, look, amdLook, others }: MachineFacts): NodeGpusView {

@@ -74,6 +74,7 @@ import { WallClocks } from '../peers/wall-clocks.ts'
 import { WorkerClocks } from '../peers/worker-clocks.ts'
 import { Rights } from '../roles/rights.ts'
 import { Binder } from '../submitter/binder.ts'
+import { machineOf } from '../submitter/candidates.ts'
 import { PlacementQueue } from '../submitter/placement-queue.ts'
 import { RollCall } from '../submitter/roll-call.ts'
 import { Submitter } from '../submitter/submitter.ts'
@@ -547,7 +548,7 @@ export class MeshNode {
       onOrders: (from, message) => this.orders.hear(from, message),
       onRecord: (peer, record) => {
         this.addresses.learn(peer, record)
-        this.init.traits?.learn(peer, record)
+        this.init.traits?.learn(peer, record, machineOf(record).gpuKinds)
         this.disks.heardRecord(peer, record)
         this.queue.changed()
       },

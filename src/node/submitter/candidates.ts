@@ -17,6 +17,7 @@ import type { Candidate, Capacity, Machine, Sleep, Surface } from '../../placeme
 import { gpusOfRecord } from '../devices/recorded-gpu.ts'
 import { EVERY_DEVICE_OF } from '../devices/withheld-devices.ts'
 import type { LinkState } from '../members/link-watch.ts'
+import type { TraitBook } from '../members/trait-book.ts'
 import { shortPeer } from '../worker/reservations.ts'
 
 /** The machines that are away and may be woken. */
@@ -43,6 +44,7 @@ export interface MeshFacts {
   readonly isOutdated: (peer: PeerId) => boolean
   readonly isSubmitter: (peer: PeerId) => boolean
   readonly sleepers?: Sleepers | undefined
+  readonly traits?: Pick<TraitBook, 'gpuKindsOf'> | undefined
 }
 
 export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
@@ -83,6 +85,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       lending: record?.lending === 'first' || record?.lending === 'last' ? record.lending : 'normal',
       ...(isFrozen(standing, record?.fleet_role) && { onlyByName: 'frozen', lending: 'last' }),
       reservedFor: undefined,
+      ...(record === undefined && { lastGpuKinds: mesh.traits?.gpuKindsOf(peer) }),
       capacity: record && capacityOf(record, mesh.self),
       machine: record === undefined ? (self ? NO_MACHINE : undefined) : machineOf(record),
     }
@@ -134,7 +137,7 @@ const NO_MACHINE: Machine = { gpus: [], driver: undefined, cuda: undefined, cpus
 /** A record never changes and is needed for each placement, so its translation is kept. */
 const machines = new WeakMap<NodeRecord, Machine>()
 
-function machineOf(record: NodeRecord): Machine {
+export function machineOf(record: NodeRecord): Machine {
   const known = machines.get(record)
   if (known !== undefined) return known
   const { capabilities } = record

@@ -53,6 +53,7 @@ import type { Rpc } from '../peers/rpc.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
 import type { Worker } from '../worker/worker.ts'
 import { type FunctionExecutor, NO_FUNCTIONS } from '../worker/worker-context.ts'
+import type { MeshFacts } from './candidates.ts'
 import { candidatesOf, type Sleepers } from './candidates.ts'
 import { CLAIM_AFTER_MS, Claims } from './claims.ts'
 import { withPlacedTasks } from './placed-tasks.ts'
@@ -82,7 +83,7 @@ interface Refusal {
   readonly until: number
 }
 
-interface PlacementQueueInit {
+interface PlacementQueueInit extends Pick<MeshFacts, 'traits'> {
   readonly config: NodeConfig
   readonly clock: Clock
   readonly transport: { readonly self: PeerId }
@@ -405,6 +406,7 @@ export class PlacementQueue {
       canReach: (peer) => this.node.canReach(peer),
       linkOf: (peer) => links.linkOf(peer),
       runningHere: worker.running,
+      traits: this.init.traits,
       runsNoCommandsHere: this.init.config.runsNoCommands,
       self: this.init.transport.self,
       functionsHere: (this.init.functions ?? NO_FUNCTIONS).names,

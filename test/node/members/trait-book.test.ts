@@ -15,11 +15,12 @@ it('role and labels of an expelled machine are known after a restart, and `legac
   })
   roster.add(['attic', 'nas'].map(entryOf))
   const record = { capabilities: { labels: ['photos'] }, fleet_role: 'legacy' } as unknown as NodeRecord
-  new TraitBook(meta, roster, silentLogger).learn(peerOf('attic'), record)
+  new TraitBook(meta, roster, silentLogger).learn(peerOf('attic'), record, ['amd'])
   roster.expel(new Set([peerOf('attic')]))
   await expect.poll(() => meta.get('traits')).toBeDefined()
   const book = new TraitBook(meta, roster, silentLogger)
   expect(book.of('Attic')).toEqual({ role: 'worker', traits: { labels: ['photos'] } })
+  expect(['attic', 'nas'].map((name) => book.gpuKindsOf(peerOf(name)))).toEqual([['amd'], undefined])
   expect(() => book.of('nas')).toThrow('has never seen nas running')
   expect(() => book.of('cellar')).toThrow('expected one of attic, nas')
 })

@@ -5,11 +5,12 @@ import { CodedError } from '../../../base/index.ts'
 import { addCommand, type Cli, EXIT_FAILED, gpuCaptureOf, userOf, writeNewJson } from '../../../cli/index.ts'
 import { ago, listed, printable, sentencesOf } from '../../../cli/render/index.ts'
 import type { StatusView } from '../../../node/control/index.ts'
+import { isWsl } from '../../../os/index.ts'
 import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
 import { type Facts, type Finding, findingOf } from './finding.ts'
 import { findingsOf } from './findings.ts'
 import { isRunning } from './path-findings.ts'
-import { wslNotes } from './wsl-findings.ts'
+import { findingsOfWsl, wslNotes } from './wsl-findings.ts'
 
 const LEADER_POLLS = 10
 const LEADER_POLL_MS = 500
@@ -63,7 +64,8 @@ async function diagnose(cli: Cli, about: string | undefined): Promise<Diagnosis 
     status = await cli.client.status()
   } catch (thrown) {
     if (!(thrown instanceof CodedError)) throw thrown
-    return { findings: [await whyUnanswered(cli, thrown)], checked: ['the node of this machine'], notes: [] }
+    const findings = [await whyUnanswered(cli, thrown), ...(await wslFindingsAtRest())]
+    return { findings, checked: ['the node of this machine'], notes: [] }
   }
   const first = await examine(cli, about, status)
   // A node that has just started reaches the others, but has not heard of the leader yet.
@@ -113,6 +115,13 @@ async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
   }
   const { obstacleAtRest } = await import('../node/at-rest.ts')
   return findingOf(here, (await obstacleAtRest(cli.dataDir, cli.features)) ?? error)
+}
+
+/** These are the likeliest reasons why no node runs under WSL2. */
+async function wslFindingsAtRest(): Promise<readonly Finding[]> {
+  if (!isWsl()) return []
+  const { askWsl } = await import('../node/wsl.ts')
+  return findingsOfWsl({ ...(await askWsl()), node: 'this machine', trials: [] })
 }
 
 /** The service of this account may run a node in another folder, which says nothing about this one. */

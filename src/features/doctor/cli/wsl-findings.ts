@@ -20,16 +20,23 @@ function wslMachines({ status, examined }: Facts): readonly WslMachine[] {
   ]
 }
 
+export const wslFindings = (facts: Facts): readonly Finding[] => wslMachines(facts).flatMap(findingsOfWsl)
+
 /** NAT is no fault where a VPN or a forwarded port leads through it. */
-export const wslFindings = (facts: Facts): readonly Finding[] =>
-  wslMachines(facts).flatMap(({ node, networking, trials, staysOn, hasSystemd }) => {
-    const isHidden = trials.length > 0 && !trials.some(({ outcome }) => outcome === 'works')
-    return [
-      ...(networking === 'nat' && isHidden ? [finding(node, 'wsl.nat', { node })] : []),
-      ...(staysOn === false ? [finding(node, 'wsl.idle_shutdown', { node })] : []),
-      ...(hasSystemd ? [] : [finding(node, 'wsl.no_systemd', { node })]),
-    ]
-  })
+export function findingsOfWsl({
+  node,
+  networking,
+  trials,
+  staysOn,
+  hasSystemd,
+}: WslMachine): readonly Finding[] {
+  const isHidden = trials.length > 0 && !trials.some(({ outcome }) => outcome === 'works')
+  return [
+    ...(networking === 'nat' && isHidden ? [finding(node, 'wsl.nat', { node })] : []),
+    ...(staysOn === false ? [finding(node, 'wsl.idle_shutdown', { node })] : []),
+    ...(hasSystemd ? [] : [finding(node, 'wsl.no_systemd', { node })]),
+  ]
+}
 
 export const wslNotes = (facts: Facts): readonly string[] =>
   wslMachines(facts).flatMap(({ node, staysOn }) => [

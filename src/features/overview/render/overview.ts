@@ -81,7 +81,7 @@ export function gpuWork(
   { uuid, state, heldBy = '' }: Gpu,
   { tasks, machines }: OverviewView,
 ): readonly Span[] {
-  if (state === 'quarantined' || state === 'withheld') return [['red', 'quarantined']]
+  if (state === 'quarantined' || state === 'withheld') return [['red', state]]
   if (state === 'foreign') return [['yellow', `used by ${heldBy}`]]
   const isBarred = ({ gpus, orders }: MeshMachineView): boolean =>
     (orders.quarantined || orders.maintenance || orders.retired) && gpus.some((gpu) => gpu.uuid === uuid)

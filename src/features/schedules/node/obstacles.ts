@@ -91,11 +91,16 @@ export function prospectsOf(context: ScheduleContext, wish: Wish): Prospects {
   const possible = verdicts.filter(({ eligible, reasons }) => eligible || reasons.every(canPass))
   const machines = possible.map(({ nodeId }) => nodeId)
   if (surface !== 'none') return { machines, obstacle: undefined }
-  const clauses = (possible.length > 0 ? possible : verdicts).flatMap(({ nodeId, reasons }) => {
-    const main = reasons.find((one) => !canPass(one)) ?? reasons[0] ?? reason
-    const remedy = isLimitObstacle(main) || main === 'path_missing' ? ` (${REASONS[main].hint})` : ''
-    return main === 'not_requested_node' ? [] : [`${nodeId}: ${REASONS[main].sentence}${remedy}`]
-  })
+  // A machine that is idle meanwhile would look forgotten.
+  const passedOver = verdicts.filter(({ reasons }) => reasons.join() === 'clock_unreliable')
+  const clauses = (possible.length > 0 ? [...possible, ...passedOver] : verdicts).flatMap(
+    ({ nodeId, reasons }) => {
+      const main = reasons.find((one) => !canPass(one)) ?? reasons[0] ?? reason
+      const hasRemedy = isLimitObstacle(main) || main === 'path_missing' || main === 'clock_unreliable'
+      const remedy = hasRemedy ? ` (${REASONS[main].hint})` : ''
+      return main === 'not_requested_node' ? [] : [`${nodeId}: ${REASONS[main].sentence}${remedy}`]
+    },
+  )
   return { machines, obstacle: clauses.join('; ') || REASONS[reason].sentence }
 }
 
