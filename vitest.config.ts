@@ -63,6 +63,8 @@ const PACKAGES = 'test/packages/**/*.test.ts'
 /** The page of `populi dashboard`, in Chromium. */
 const PAGE = 'test/page/**/*.test.ts'
 
+const BUNDLE = 'test/e2e/support/bundle.ts'
+
 /** Long files start first, so that both workers finish at about the same time. */
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -106,15 +108,15 @@ export default defineConfig({
       },
       { extends: true, test: { name: 'programs', include: ISOLATED, exclude: LONG, ...NATIVE } },
       { extends: true, test: { name: 'mocking', include: MOCKING, isolate: false } },
-      { extends: true, test: { name: 'long', include: LONG } },
-      { extends: true, test: { name: 'upgrade', include: [UPGRADE] } },
+      { extends: true, test: { name: 'long', include: LONG, globalSetup: BUNDLE } },
+      { extends: true, test: { name: 'upgrade', include: [UPGRADE], globalSetup: BUNDLE } },
       // After the others, because some of them build `dist` anew.
       {
         extends: true,
         test: {
           name: 'page',
           include: [PAGE],
-          globalSetup: 'test/page/support/build.ts',
+          globalSetup: ['test/page/support/build.ts', BUNDLE],
           sequence: { groupOrder: 1 },
         },
       },

@@ -12,7 +12,9 @@ import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
 import { controlClient } from '../control-client.ts'
 
-const CLI = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
+const SOURCES = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
+/** The long tests name a bundle of the sources. */
+export const CLI = process.env['TESTED_PROGRAM'] ?? SOURCES
 
 /** The flags that the first line of the `populi` program passes to Node. */
 export const NODE_FLAGS = ['--max-semi-space-size=16', '--']
@@ -79,7 +81,7 @@ export class DemoNode {
   readonly name: string
   readonly dataDir: string
   protected readonly env: NodeJS.ProcessEnv
-  protected readonly program: string = CLI
+  protected readonly program: string
   protected readonly ports: { readonly peer: number; readonly facade: number }
   private readonly prefix: readonly string[]
   private process: ChildProcess | undefined
@@ -102,6 +104,8 @@ export class DemoNode {
     // memory. The published package is JavaScript, and has neither cost.
     const compileCache = { NODE_COMPILE_CACHE: join(folder, 'compile-cache') }
     this.env = { ...compileCache, ...process.env, ...MEMORY, ...DEMO_ENV, ...env }
+    // A module that is loaded first changes the sources, which a bundle does not read.
+    this.program = env['NODE_OPTIONS']?.includes('--import') === true ? SOURCES : CLI
     this.ports = ports
     this.prefix = prefix
   }

@@ -4,13 +4,11 @@ import { once } from 'node:events'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { CLI, type DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { PATIENT, processesOf, TestMesh, taskShape } from './support/mesh.ts'
 
-const CLI = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 /** Prints a line every 50 ms until the file exists. */
 const countingUntil = (file: string): readonly string[] => [
   'bash',

@@ -1,14 +1,11 @@
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { createInterface } from 'node:readline'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
-import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { CLI, type DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { VERSION } from '../../src/node/version.ts'
 import { TestMesh } from './support/mesh.ts'
-
-const CLI = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 
 const eventShape = z.object({
   sequence: z.number(),

@@ -1,13 +1,14 @@
 /** Standard input of commands on another machine, as shells and pipes use it. */
+
 import { execFile } from 'node:child_process'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, test } from 'vitest'
+import { CLI } from '../../bootstrap/demo/demo-node.ts'
 import { TestMesh } from './support/mesh.ts'
 
-const CLI = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 const run = promisify(execFile)
 
 let mesh: TestMesh

@@ -8,10 +8,9 @@ import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
-import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
-import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { CLI, DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { PATIENT } from './support/mesh.ts'
 import { addressOf, modelsEnv, placesOf } from './support/models.ts'
@@ -22,7 +21,6 @@ const reason = process.env['CI'] === 'true' ? undefined : obstacle()
 if (reason !== undefined)
   process.stderr.write(`the tests of waking in real networks are skipped: ${reason}\n`)
 
-const CLI = fileURLToPath(new URL('../../src/cli/main.ts', import.meta.url))
 const PLAYED_SERVER = new URL('../features/models/http/played-server.ts', import.meta.url)
 
 const CARD = `const socket = require('node:dgram').createSocket('udp4')

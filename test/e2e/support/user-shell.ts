@@ -4,12 +4,11 @@ import { once } from 'node:events'
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
-import { fileURLToPath } from 'node:url'
 import { expect } from 'vitest'
-import type { DemoNode } from '../../../bootstrap/demo/demo-node.ts'
+import { CLI, type DemoNode } from '../../../bootstrap/demo/demo-node.ts'
 import { PATIENT } from './mesh.ts'
 
-const TODAY = fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url))
+const TODAY = CLI
 const GIT_USER = {
   GIT_AUTHOR_NAME: 'a',
   GIT_AUTHOR_EMAIL: 'a@a',

@@ -1,13 +1,11 @@
 /** A window in which a person works: a shell of this machine, whose screen is kept by tmux. */
 import { execFile, spawnSync } from 'node:child_process'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect } from 'vitest'
-import { NODE_FLAGS } from '../../../bootstrap/demo/demo-node.ts'
+import { CLI, NODE_FLAGS } from '../../../bootstrap/demo/demo-node.ts'
 import { PATIENT } from './mesh.ts'
 
-const CLI = fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url))
 const run = promisify(execFile)
 
 export const isInstalled = (program: string): boolean =>

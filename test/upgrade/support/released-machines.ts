@@ -1,13 +1,14 @@
 /** Machines on which a released version is installed. */
+
 import { mkdir, mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
+import { CLI } from '../../../bootstrap/demo/demo-node.ts'
 import { unpackProgram } from '../../../bootstrap/released/released-program.ts'
 import type { Release } from '../../../bootstrap/released/releases.ts'
 import { Machine } from './machine.ts'
 
-export const TODAY = fileURLToPath(new URL('../../../src/cli/main.ts', import.meta.url))
+export const TODAY = CLI
 
 export class ReleasedMachines {
   readonly folder: string
