@@ -116,7 +116,9 @@ async function startOrMake(
   }
   // The log would bury the three words that the person has to read.
   const isQuiet = isAsked && options.detach !== true && cli.io.env['POPULI_LOG_LEVEL'] === undefined
-  const settings = isQuiet ? { logLevel: 'error', ...made.settings } : made.settings
+  // populi.toml has this choice now. As a flag it would overrule `populi lend off`.
+  const { lend: _kept, ...flagged } = made.settings
+  const settings = isQuiet ? { logLevel: 'error', ...flagged } : flagged
   if (options.service === false) return foreground(settings, tellNext)
   try {
     return await introduce(cli, made, await cli.deps.service.install(cli.dataDir), isAsked)

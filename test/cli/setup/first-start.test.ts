@@ -172,7 +172,7 @@ test.each([
   expect(out).toContain('type these three words:\n\n  tiger maple canoe\n')
   expect(err).toContain(`The node runs in the foreground and not as a service, because ${refusal.message}.\n`)
   expect(err).toMatch(/nothing starts it after a reboot.*`populi up --detach/)
-  const flags = { facadeLegacy: false, lend: false, logLevel: 'error' }
+  const flags = { facadeLegacy: false, logLevel: 'error' }
   expect(start).toHaveBeenLastCalledWith({ dataDir: '/d', flags })
 })
 
