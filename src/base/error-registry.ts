@@ -336,6 +336,43 @@ export const ERRORS = {
     4,
     'stop the node, and start it again with `populi up`',
   ),
+  'agent.older_node': entry(
+    '`populi mcp` needs version 0.3 or newer, and the node of this machine still runs {version}',
+    409,
+    4,
+    'stop the node, and start it again with `populi up`',
+  ),
+  'agent.not_allowed': entry('an agent may not {what}', 403, 4, 'ask your user to do it with `populi`'),
+  'agent.outside_folder': entry(
+    'an agent may use only files in {root}, and {path} is outside of it',
+    403,
+    4,
+    'set `files` to false, or ask your user to start the server with `populi mcp --folder FOLDER`',
+  ),
+  'agent.no_folder': entry(
+    'the server was started in {root}, which is not the folder of a project, so it uploads no files',
+    403,
+    4,
+    'set `files` to false, or ask your user to start the server with `populi mcp --folder FOLDER`',
+  ),
+  'agent.machine_not_allowed': entry(
+    'an agent may not run commands on {node}',
+    403,
+    4,
+    'set `on` to one of these: {allowed}',
+  ),
+  'agent.too_many_gpus': entry(
+    'agents may have {max} GPUs together, their unfinished tasks have asked for {used}, and this one asks for {asked}',
+    403,
+    4,
+    'ask for fewer, or wait for one of those tasks or cancel it',
+  ),
+  'agent.timeout': entry(
+    'the node has not answered within {seconds} seconds, and may still do what was asked',
+    504,
+    5,
+    'look at the tool `tasks` before you try again',
+  ),
   'control.interrupted': entry(
     'the connection to the node broke before {what} ended',
     502,

@@ -3,6 +3,7 @@
  * `npm run rewrite` writes `docs/reference/limits.md` from these comments.
  */
 
+import { AGENT_LIMITS } from './limits-of/agent.ts'
 import { ANYWHERE_LIMITS } from './limits-of/anywhere.ts'
 import { ARTIFACT_LIMITS } from './limits-of/artifact.ts'
 import { AWAKE_LIMITS } from './limits-of/awake.ts'
@@ -345,6 +346,9 @@ export const LIMITS = {
   // rollout and dashboard
   ...ROLLOUT_LIMITS,
   ...PAGE_LIMITS,
+
+  // agents
+  ...AGENT_LIMITS,
 
   // legacy clients
   ...LEGACY_LIMITS,

@@ -41,8 +41,8 @@ export interface CliDeps {
   switchAtRest(dataDir: string, request: SwitchRequest): Promise<SwitchesView>
   /** Moves the data of a stopped node away; `undefined` when there are none. @throws CodedError `store.write_failed`, `store.other_account` */
   setAside(dataDir: string): Promise<AsideFolder | undefined>
-  /** A client for the node that uses `dataDir`. It connects at each call, so creating it never fails. */
-  connect<Of extends Calls>(dataDir: string, calls: Of): Client<Of>
+  /** A client for the node that uses `dataDir`. It connects at each call, so creating it never fails. The audit log names `agent` as the caller. */
+  connect<Of extends Calls>(dataDir: string, calls: Of, silenceMsMax?: number, agent?: string): Client<Of>
   /**
    * Starts `populi` with these arguments in the background, and resolves when its node is ready.
    * @param logPath the file to which its log is appended.

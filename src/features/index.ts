@@ -13,6 +13,7 @@ import { forwardFeature } from './forward/index.ts'
 import { guestsFeature } from './guests/index.ts'
 import { keepersFeature } from './keepers/index.ts'
 import { legacyFeature } from './legacy/index.ts'
+import { mcpFeature } from './mcp/index.ts'
 import { metricsFeature } from './metrics/index.ts'
 import { modelsFeature } from './models/index.ts'
 import { otelFeature } from './otel/index.ts'
@@ -45,6 +46,7 @@ export const FEATURES = [
   doctorFeature,
   wakeFeature,
   guestsFeature,
+  mcpFeature,
 ] as const satisfies readonly Feature[]
 
 type Both<Each> = (Each extends unknown ? (one: Each) => void : never) extends (all: infer All) => void

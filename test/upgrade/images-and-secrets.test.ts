@@ -2,6 +2,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { RELEASES } from '../../bootstrap/released/releases.ts'
 import { typedIn } from '../e2e/support/mesh.ts'
+import { BareAgent } from '../features/mcp/clients.ts'
 import type { Machine } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
@@ -41,6 +42,18 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
         'attic',
       )
       expect(await errorOf(attic, 'run --env HOME -- true')).toContain('would ignore --env NAME')
+    },
+    STEP_MS,
+  )
+
+  it(
+    '2 real nodes: it gets no task of an agent, and `populi mcp` says what to do',
+    async () => {
+      const agent = await BareAgent.of(attic.start(['mcp'], released.folder))
+      const sentence = `still runs ${release.version}; stop the node, and start it again with \`populi up\``
+      expect(await agent.refusal('run', { command: 'true' })).toContain(sentence)
+      expect(await agent.refusal('machines')).toContain(sentence)
+      expect(await agent.end()).toBe(0)
     },
     STEP_MS,
   )

@@ -1,7 +1,9 @@
-/** A command that runs inside a task says so, for the audit log. It has the account of the node, so it could also lie. */
+/** A command that runs inside a task, or for an agent, says so for the audit log. It has the account of the node, so it could also lie. */
 import type { IncomingHttpHeaders } from 'node:http'
+import { LIMITS } from '../../base/index.ts'
 
 const HEADER = 'x-populi-task'
+const AGENT_HEADER = 'x-populi-agent'
 
 const idIn = (text: unknown): string | undefined =>
   typeof text === 'string' && /^\d{1,16}$/.test(text) ? text : undefined
@@ -12,3 +14,14 @@ export function callingTask(env: NodeJS.ProcessEnv): Readonly<Record<string, str
 }
 
 export const taskOfCall = (headers: IncomingHttpHeaders): string | undefined => idIn(headers[HEADER])
+
+/** A client chooses its own name, so only plain characters of it get into headers and logs. */
+export const agentName = (claimed: string): string =>
+  (claimed.match(/[\w.]+/g) ?? ['unnamed']).join('-').slice(0, LIMITS.agentNameCharsMax)
+
+export const callingAgent = (name: string | undefined): Readonly<Record<string, string>> =>
+  name === undefined ? {} : { [AGENT_HEADER]: agentName(name) }
+
+export function agentOfCall({ [AGENT_HEADER]: name }: IncomingHttpHeaders): string | undefined {
+  return typeof name === 'string' ? `agent ${agentName(name)}` : undefined
+}

@@ -10,7 +10,7 @@ import { CodedError, countPassingBytes, LIMITS, present, type TaskId } from '../
 import { readUpTo } from '../transport/bytes.ts'
 import { fromJson, toJson } from '../transport/json.ts'
 import { BYTES, type Call, type Calls, type Client, clientOf, type Report } from './call.ts'
-import { callingTask } from './calling-task.ts'
+import { callingAgent, callingTask } from './calling-task.ts'
 import { controlSocketPath, findControlSocket, systemCode } from './control-socket.ts'
 import { decodeFrames, type Frame } from './run-frames.ts'
 import type { RunEvent } from './views/task-view.ts'
@@ -36,16 +36,19 @@ interface Outgoing {
  * A client for the node that uses `dataDir`. It connects at each call, so creating it never fails. Every call can throw CodedError
  * `store.absent`, `node.not_running`, `control.socket_unusable`, `control.interrupted`, `net.disconnected`, `operation.timeout`, or the
  * node's own error.
+ * @param agent the name under which the audit log records the calls.
  */
 export function connect<Of extends Calls>(
   dataDir: string,
   calls: Of,
   silenceMsMax: number = LIMITS.controlSilenceMsMax,
+  agent?: string,
 ): Client<Of> {
   const caller = new Caller({
     open: async () => ({ socketPath: await findControlSocket(dataDir), agent: false }),
     failure: (cause) => socketFailure(dataDir, cause),
     silenceMsMax,
+    agent,
   })
   return clientOf(calls, (call, args) => caller.call(call, args))
 }
@@ -61,6 +64,7 @@ interface Channel {
   open(): Promise<RequestOptions>
   failure(cause: unknown): CodedError
   readonly silenceMsMax?: number
+  readonly agent?: string | undefined
 }
 
 class Caller {
@@ -101,6 +105,7 @@ class Caller {
         headers: {
           ...(body !== undefined && { 'content-type': 'application/json', 'content-length': body.length }),
           ...callingTask(process.env),
+          ...callingAgent(this.channel.agent),
         },
         ...(call.signal === undefined ? {} : { signal: call.signal }),
       })

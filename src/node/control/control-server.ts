@@ -22,7 +22,7 @@ import type { Rights } from '../roles/rights.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { firstIssue, toJson } from '../transport/json.ts'
 import { BYTES, type Call } from './call.ts'
-import { taskOfCall } from './calling-task.ts'
+import { agentOfCall, taskOfCall } from './calling-task.ts'
 import type { Control } from './control.ts'
 import { claimControlSocket, linkControlSocket, systemCode, unlinkControlSocket } from './control-socket.ts'
 import { encodeFrame, type FrameKind, frameParts } from './run-frames.ts'
@@ -125,7 +125,8 @@ export class ControlServer {
     if (call.input === BYTES) asked.push(addAbortSignal(this.stopping.signal, request))
     else if (call.input !== undefined) asked.push(checked(call.input, body))
     const task = taskOfCall(request.headers)
-    const who = peer ?? (task && this.init.callerOfTask?.(task)) ?? 'command line'
+    const local = (task && this.init.callerOfTask?.(task)) ?? agentOfCall(request.headers)
+    const who = peer ?? local ?? 'command line'
     const invoke = (...more: unknown[]): unknown => this.control.invoke(who, call, [...asked, ...more])
     if (call.answer === 'value') {
       const result = await invoke()

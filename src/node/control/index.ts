@@ -17,6 +17,7 @@ export {
   type Report,
   streamCall,
 } from './call.ts'
+export { agentName } from './calling-task.ts'
 export { Control } from './control.ts'
 export { callOver, connect } from './control-client.ts'
 export { controlSocketPath, someoneListens, systemCode } from './control-socket.ts'

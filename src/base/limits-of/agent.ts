@@ -1,0 +1,21 @@
+/** The part of the limits about `populi mcp`. */
+export const AGENT_LIMITS = {
+  /** Time for one call of a tool, because many clients give up after 60 seconds. After it, the call fails with `agent.timeout`. */
+  agentCallMsMax: 55_000,
+  /** Time that a tool waits for the end of a task. After it, the tool returns the task as it is. */
+  agentWaitMsMax: 45_000,
+  /** Calls of tools that are in progress. Further ones fail with `limit.exceeded`. */
+  agentCallsMax: 32,
+  /** One message of the client, which has at most a command and its variables. A longer one ends the connection. */
+  agentMessageBytesMax: 1024 * 1024,
+  /** Output in one result, which is about 4,000 tokens of text. The tool `output` reads the rest in pages. */
+  agentPageBytesMax: 16 * 1024,
+  /** A list of machines or tasks in one result, as JSON. The result says how many entries are left out. */
+  agentListCharsMax: 12_000,
+  /** A command, an error or a note in a result. A longer one is cut. */
+  agentTextCharsMax: 1000,
+  /** The name of an agent in the audit log and in the session of its tasks. A longer one is cut. */
+  agentNameCharsMax: 40,
+  /** Time after the client has gone in which the server cancels tasks whose id it has not told. After it, the server ends. */
+  agentStopMsMax: 1500,
+} as const

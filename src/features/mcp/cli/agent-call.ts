@@ -1,0 +1,68 @@
+/** One call of a tool: who makes it, and how it reaches the node. */
+import { CodedError, toCodedError } from '../../../base/index.ts'
+import { Cli, type CliIo } from '../../../cli/index.ts'
+import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
+import type { AgentRights } from '../core/rights.ts'
+
+export interface AgentCall {
+  /** Its current folder is `rights.root`, and its calls carry the name of the agent. */
+  readonly cli: Cli
+  readonly agent: string
+  readonly rights: AgentRights
+  /** Aborts when the client has cancelled the call, or has gone. */
+  readonly signal: AbortSignal
+  /** From `performance.now()`. */
+  readonly begunMs: number
+  /** Runs `work` after all work that earlier calls of this server have passed here. */
+  inTurn<Result>(work: () => Promise<Result>): Promise<Result>
+}
+
+/** A copy of `cli` that has another current folder, and collects its messages instead of printing them. */
+export function cliIn(cli: Cli, cwd: string, deps = cli.deps, notes: string[] = []): Cli {
+  const write = async (data: string | Uint8Array): Promise<void> => {
+    notes.push(`${data}`.replace(/^populi: /, '').trim())
+  }
+  const sink = { value: { isTerminal: false, columns: undefined, write } }
+  // Spreading would read the getters of the process.
+  const io: CliIo = Object.create(cli.io, { cwd: { value: cwd }, stdout: sink, stderr: sink })
+  return Object.assign(new Cli(io, deps, cli.features), { dataDir: cli.dataDir, profile: cli.profile })
+}
+
+/** Asks with a call that came with version 0.3, because `status` takes seconds while the mesh has no leader. @throws CodedError */
+export async function refuseOldNode(cli: Cli): Promise<void> {
+  try {
+    await cli.clientOf(ANYWHERE_CALLS).searchTasks({ limit: 1 })
+  } catch (thrown) {
+    if (toCodedError(thrown).code !== 'wire.unknown_type') throw thrown
+    throw new CodedError('agent.older_node', { version: (await cli.client.status()).version })
+  }
+}
+
+/** @returns `undefined` when `signal` aborts before `work` has settled. The work goes on. */
+export function unlessAborted<Result>(
+  work: Promise<Result>,
+  signal: AbortSignal,
+): Promise<Result | undefined> {
+  return new Promise((resolve, reject) => {
+    const leave = (): void => resolve(undefined)
+    if (signal.aborted) leave()
+    signal.addEventListener('abort', leave, { once: true })
+    work.then(resolve, reject).finally(() => signal.removeEventListener('abort', leave))
+  })
+}
+
+/** Runs `work` with a signal that aborts with the call, or `afterMs` after its begin. */
+export async function within<Result>(
+  { signal, begunMs }: Pick<AgentCall, 'signal' | 'begunMs'>,
+  afterMs: number,
+  work: (signal: AbortSignal) => Promise<Result>,
+): Promise<Result | undefined> {
+  const late = new AbortController()
+  const timer = setTimeout(() => late.abort(), Math.max(0, begunMs + afterMs - performance.now()))
+  const either = AbortSignal.any([signal, late.signal])
+  try {
+    return await unlessAborted(work(either), either)
+  } finally {
+    clearTimeout(timer)
+  }
+}

@@ -1,0 +1,180 @@
+/** Turns the arguments of `run` and `submit` into a task, with the options and the project file of the command line. */
+import { existsSync, realpathSync, statSync } from 'node:fs'
+import { basename, dirname, join, relative, resolve } from 'node:path'
+import type { z } from 'zod'
+import { CodedError, LIMITS, present, type TaskId } from '../../../base/index.ts'
+import {
+  addRun,
+  buildProgram,
+  type Cli,
+  homeOf,
+  requestOf,
+  type WorkOptions,
+  withProject,
+} from '../../../cli/index.ts'
+import { alongText } from '../../../cli/render/index.ts'
+import type { RunRequest } from '../../../node/control/index.ts'
+import { flag, number, shellLine, text, texts } from '../core/arguments.ts'
+import { cut } from '../core/results.ts'
+import { gpusOf, isInside, isOfAgent, machineFor, sessionOf } from '../core/rights.ts'
+import { type AgentCall, cliIn } from './agent-call.ts'
+
+export const WORK = {
+  command: shellLine.describe(
+    'a command line for /bin/sh; it gets no standard input, and without `files` it starts in the home folder of its machine',
+  ),
+  files: flag
+    .optional()
+    .describe(
+      'upload the folder without what git ignores, run the command in the copy, and download the files that it creates or changes; default: true only with a populi.project.toml',
+    ),
+  folder: text.optional().describe('the folder for `files`, inside the project; default: the project'),
+  with: texts.optional().describe('paths in the folder to upload although git ignores them'),
+  on: text.optional().describe('the name of a machine; default: the best one'),
+  gpus: number.optional().describe('the number of GPUs; without it, the command sees none'),
+  min_vram: text.optional().describe('free memory that each GPU must have, such as 20GiB'),
+  cores: number.optional().describe('CPU cores to reserve'),
+  memory: text.optional().describe('memory to reserve, such as 8GiB'),
+  image: text.optional().describe('run in a container of this image'),
+  env: texts.optional().describe('environment variables, each as NAME=VALUE'),
+  timeout: text.optional().describe('end the command after this time, such as 90s or 2h'),
+  name: text.optional().describe('what lists call the task'),
+}
+type Work = z.output<z.ZodObject<typeof WORK>>
+
+/** @returns the task, and what the agent should know about it. @throws CodedError */
+export async function submit(call: AgentCall, work: Work): Promise<{ id: TaskId; notes: readonly string[] }> {
+  const notes: string[] = []
+  const request = await requestFor(call, work, notes)
+  const { maxGpus: max } = call.rights
+  const asked = gpusOf(request.demand)
+  const send = (): ReturnType<Cli['client']['submit']> => {
+    if (call.signal.aborted) throw new CodedError('operation.cancelled', { what: 'the call' })
+    return call.cli.client.submit(request)
+  }
+  const task = await (max === undefined || asked === 0
+    ? send()
+    : call.inTurn(async () => {
+        const used = await gpusOfAgents(call.cli)
+        if (used + asked > max) throw new CodedError('agent.too_many_gpus', { max, used, asked })
+        return send()
+      }))
+  const { sent } = task.folder ?? {}
+  if (sent !== undefined) notes.push(alongText(sent, request.folder?.inside))
+  return { id: task.taskId, notes: notes.map(cut) }
+}
+
+/** Tasks that wait count too, because the node starts them without asking again. */
+async function gpusOfAgents({ client }: Cli): Promise<number> {
+  let sum = 0
+  for (const { taskId, endedUnixMs, partOf } of await client.tasks()) {
+    if (endedUnixMs !== undefined || partOf !== undefined) continue
+    const { demand } = await client.task(taskId)
+    if (isOfAgent(demand)) sum += gpusOf(demand)
+  }
+  return sum
+}
+
+async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise<RunRequest> {
+  const { rights, agent } = call
+  const cli = cliIn(call.cli, startFolder(call, work.folder), undefined, notes)
+  const options = await optionsOf(cli, work)
+  if (cli.project !== undefined) notes.push(cli.project)
+  const env = variablesOf(options, notes)
+  const request = requestOf(cli.io, { ...options, env }, ['sh', '-c', work.command])
+  if (request.machines !== undefined)
+    throw new CodedError('agent.not_allowed', { what: 'run one task on several machines' })
+  const { folder, fallback, name = programOf(work.command) } = request
+  // A queue mode would cancel other tasks.
+  const { queue: _, ...demand } = request.demand ?? {}
+  return {
+    ...request,
+    name,
+    on: machineFor(rights, request.on),
+    // The fallback would run the command on this machine.
+    fallback: rights.on !== undefined && fallback === 'local' ? undefined : fallback,
+    demand: { ...demand, session: sessionOf(agent) },
+    folder: folder && confined(call, folder, options.projectVariables?.envFile ?? []),
+    keeper: 'here',
+  }
+}
+
+/** The options of `populi run` read the values, so both accept the same. */
+async function optionsOf(cli: Cli, { command: _, files, folder, ...named }: Work): Promise<WorkOptions> {
+  const command = present(buildProgram(cli, () => undefined, false, [addRun]).commands[0], 'the command run')
+  const words = Object.entries(named).flatMap(([name, value]) =>
+    [value ?? []].flat().map((one) => `--${name.replace('_', '-')}=${one}`),
+  )
+  command.parseOptions((files ?? folder !== undefined) ? [...words, '--files'] : words)
+  const options = await withProject(cli, command, command.opts<WorkOptions>())
+  if (files !== false) return options
+  const { with: _with, keep: _keep, checkpoint: _checkpoint, ...rest } = options
+  return { ...rest, files: false, delete: false }
+}
+
+/** The secrets of the project file are left out instead of refused, because most of its commands need none. */
+function variablesOf(
+  { env = {}, projectVariables = {} }: WorkOptions,
+  notes: string[],
+): Record<string, string> {
+  if (Object.values(env).includes(null))
+    throw new CodedError('agent.not_allowed', {
+      what: 'take a variable from the environment of its user, so each entry of `env` needs the form NAME=VALUE',
+    })
+  const { env: inFile, secret = [], envFile = [] } = projectVariables
+  const all = Object.entries({ ...inFile, ...env })
+  const withheld = [...secret, ...all.flatMap(([name, value]) => (value === null ? name : [])), ...envFile]
+  if (withheld.length > 0)
+    notes.push(`an agent gets no secrets, so the task runs without ${withheld.join(', ')}`)
+  return Object.fromEntries(all.flatMap(([name, value]) => (value === null ? [] : [[name, value]])))
+}
+
+/** Every task would be called `sh` otherwise. Other machines see the name, so it is never a variable or an argument. */
+function programOf(command: string): string | undefined {
+  const [, program] = /^([\w./-]+)(\s|$)/.exec(command) ?? []
+  return basename(program ?? '').slice(0, LIMITS.taskNameCharsMax) || undefined
+}
+
+function startFolder(call: AgentCall, folder: string | undefined): string {
+  if (folder === undefined) return call.rights.root
+  const path = allowedPath(call, resolve(call.rights.root, folder))
+  if (existsSync(path) && statSync(path).isDirectory()) return path
+  throw new CodedError('input.invalid', {
+    field: 'folder',
+    got: folder,
+    accepts: `a folder in ${call.rights.root}`,
+  })
+}
+
+/** `--with` follows the links that it names, and none that a pattern matches. Env files stay here, even if `--with` names them. */
+function confined(
+  call: AgentCall,
+  folder: NonNullable<RunRequest['folder']>,
+  envFiles: readonly string[],
+): RunRequest['folder'] {
+  const { path, also, alsoIfThere = [], checkpoint = [], keep = [] } = folder
+  allowedPath(call, path)
+  for (const named of [also, alsoIfThere, checkpoint].flat()) {
+    // These paths become lines of an ignore file, where such characters could name another one.
+    if (/[\\\p{Cc}]/u.test(named))
+      throw new CodedError('input.invalid', { field: 'with', got: named, accepts: 'a path without escapes' })
+    allowedPath(call, join(path, named))
+  }
+  const secret = envFiles.map((file) => relative(path, file))
+  if (secret.length === 0) return folder
+  const isOpen = (one: string): boolean => !secret.includes(one)
+  const asked = { also: also.filter(isOpen), alsoIfThere: alsoIfThere.filter(isOpen) }
+  return { ...folder, ...asked, keep: [...new Set([...keep, ...secret])] }
+}
+
+/** @returns the path without symbolic links. @throws CodedError `agent.no_folder`, `agent.outside_folder` */
+export function allowedPath({ cli, rights: { root } }: AgentCall, path: string): string {
+  // Many clients start their servers in the home folder, where `.ssh` would count as inside.
+  if (isInside(root, homeOf(cli.io))) throw new CodedError('agent.no_folder', { root })
+  const real = realPath(path)
+  if (!isInside(root, real)) throw new CodedError('agent.outside_folder', { root, path: real })
+  return real
+}
+
+const realPath = (path: string): string =>
+  existsSync(path) ? realpathSync(path) : join(realPath(dirname(path)), basename(path))

@@ -1,0 +1,84 @@
+/** A task and its output, as results of tools. */
+import { commandLine, LIMITS, type TaskId } from '../../../base/index.ts'
+import { homeRemarks, homeText, sentenceOf, staysText } from '../../../cli/render/index.ts'
+import type { LogEvent, TaskDetailView, TaskView } from '../../../node/control/index.ts'
+import { cut, fitting, pageOf } from '../core/results.ts'
+import { isOfAgent } from '../core/rights.ts'
+import type { AgentCall } from './agent-call.ts'
+
+export function briefOf(task: TaskView): object {
+  const { taskId, name, state, node, exitCode, signal, error } = task
+  return { task: taskId, name, state, machine: node, exitCode, signal, error: error && cut(error) }
+}
+
+export function commandOf({ argv }: TaskView): string {
+  const [program, option, line = ''] = argv
+  return cut(argv.length === 3 && program === 'sh' && option === '-c' ? line : commandLine(argv))
+}
+
+/** With the explanation of a task that waits or has found no machine. */
+export async function reportOf(call: AgentCall, task: TaskDetailView, explains = false): Promise<object> {
+  const files = [homeText(task) ?? [], staysText(task) ?? [], homeRemarks(task)].flat()
+  const isUnplaced = task.node === undefined && task.state !== 'cancelled'
+  return {
+    ...briefOf(task),
+    ended: task.endedUnixMs !== undefined,
+    files: files.length === 0 ? undefined : cut(files.join('; ')),
+    outputBytes: task.outputBytes,
+    ...((explains || isUnplaced) && task.source === undefined && (await explanationOf(call, task))),
+  }
+}
+
+async function explanationOf({ cli }: AgentCall, { taskId, node }: TaskView): Promise<object> {
+  const { now, ahead, nodes } = await cli.client.explain(taskId)
+  const verdicts = nodes.map(({ node: machine, eligible, reasons, conditions }) => ({
+    machine,
+    fits: eligible,
+    why: cut([...reasons.map(sentenceOf), ...conditions].join('; ')),
+  }))
+  return { explanation: now && cut(now), ahead, machines: node === undefined ? fitting(verdicts) : undefined }
+}
+
+/** The state of a task, and the end of its output. */
+export async function reportWithOutput(call: AgentCall, id: TaskId): Promise<object> {
+  const task = await call.cli.client.task(id)
+  const output = task.outputBytes === 0 ? undefined : await outputOf(call, task, -LIMITS.agentPageBytesMax)
+  // Models expect the command to start in their project.
+  const mayLackFiles = task.folder === undefined && (task.exitCode ?? 0) !== 0 && isOfAgent(task.demand)
+  const hint = mayLackFiles
+    ? 'the command ran without the files of the project; `files` uploads them'
+    : undefined
+  return { ...(await reportOf(call, task)), hint, output }
+}
+
+/** Thrown to end the stream of output. */
+const PAGE_ENDS = Symbol('the page ends')
+
+/** One page. It ends before a gap, so that its text has none. @param asked a position; a negative one counts from the end. */
+export async function outputOf(call: AgentCall, task: TaskDetailView, asked: number): Promise<object> {
+  const { taskId, outputBytes, endedUnixMs } = task
+  const from = asked < 0 ? Math.max(0, outputBytes + asked) : Math.min(asked, outputBytes)
+  const bytes = new Uint8Array(LIMITS.agentPageBytesMax)
+  let [length, missing, more] = [0, 0, false]
+  const take = async (event: LogEvent): Promise<void> => {
+    if (event.type === 'missing') {
+      if (length > 0) throw PAGE_ENDS
+      missing += event.bytes
+      return
+    }
+    const part = event.chunk.subarray(0, bytes.length - length)
+    bytes.set(part, length)
+    length += part.length
+    if (part.length < event.chunk.length) throw PAGE_ENDS
+  }
+  try {
+    await call.cli.client.logs(taskId, { follow: false, tail: { from } }, take, call.signal)
+  } catch (thrown) {
+    if (thrown !== PAGE_ENDS) throw thrown
+    more = true
+  }
+  // Bytes that a gap follows will never be completed.
+  const isLast = more ? length < bytes.length : endedUnixMs !== undefined
+  const page = pageOf(bytes.subarray(0, length), from + missing, isLast)
+  return { ...page, more, missingBytes: missing === 0 ? undefined : missing }
+}

@@ -1,0 +1,209 @@
+/** The tools of an agent. Their descriptions are constants, so nothing that a task or a machine says becomes an instruction. */
+import type { z } from 'zod'
+import { CodedError, LIMITS, MiB, type TaskId, toCodedError } from '../../../base/index.ts'
+import { sentenceOf } from '../../../cli/render/index.ts'
+import type { TaskDetailView } from '../../../node/control/index.ts'
+import { ANYWHERE_CALLS } from '../../anywhere/spec.ts'
+import { FILES_CALLS } from '../../files/spec.ts'
+import { argumentsOf, number, text } from '../core/arguments.ts'
+import { fitting } from '../core/results.ts'
+import { isOfAgent } from '../core/rights.ts'
+import { type AgentCall, within } from './agent-call.ts'
+import { allowedPath, submit, WORK } from './submission.ts'
+import { briefOf, commandOf, outputOf, reportOf, reportWithOutput } from './task-results.ts'
+
+export interface Tool {
+  readonly description: string
+  readonly readOnly: boolean
+  readonly input: z.ZodRawShape
+  run(call: AgentCall, given: Readonly<Record<string, unknown>>): Promise<object>
+}
+
+const tool = <Shape extends z.ZodRawShape>(
+  declared: Pick<Tool, 'description' | 'readOnly'> & {
+    readonly input: Shape
+    run(call: AgentCall, args: z.output<z.ZodObject<Shape>>): Promise<object>
+  },
+): Tool => ({ ...declared, run: (call, given) => declared.run(call, argumentsOf(declared.input, given)) })
+
+/** Some clients give up after 30 seconds. */
+const WAIT_SECONDS = 25
+const TASKS_LISTED = 20
+
+const task = text.describe('the id or the name of a task')
+const wait_seconds = number
+  .optional()
+  .describe(
+    `how long to wait for the end: ${WAIT_SECONDS} by default, ${LIMITS.agentWaitMsMax / 1000} at most`,
+  )
+
+const READING = {
+  machines: tool({
+    description: 'Lists the machines of the mesh with their cores, free memory and GPUs.',
+    readOnly: true,
+    input: {},
+    run: machines,
+  }),
+  tasks: tool({
+    description: 'Lists the newest tasks that were submitted on this machine, by agents and by the user.',
+    readOnly: true,
+    input: { search: text.optional().describe('words that the name or the command must contain') },
+    run: async ({ cli }, { search }) => {
+      const page = await cli.clientOf(ANYWHERE_CALLS).searchTasks({ limit: TASKS_LISTED, text: search })
+      const newest = page.tasks.toSorted((one, other) => other.createdUnixMs - one.createdUnixMs)
+      return { tasks: fitting(newest.map((one) => ({ ...briefOf(one), command: commandOf(one) }))) }
+    },
+  }),
+  task: tool({
+    description: 'Shows the state of a task and what it has used, and explains why it waits or how it ended.',
+    readOnly: true,
+    input: { task },
+    run: async (call, args) => {
+      const found = await detailOf(call, args.task)
+      const { demand, usage, createdUnixMs } = found
+      const facts = { command: commandOf(found), created: new Date(createdUnixMs).toISOString(), usage }
+      return { ...(await reportOf(call, found, true)), ...facts, ofAgent: isOfAgent(demand) }
+    },
+  }),
+  output: tool({
+    description:
+      'Reads one page of what a task has printed, standard output and standard error together. While `more` is true, call it again with `next` as `from`. Only the newest 64 MiB are kept.',
+    readOnly: true,
+    input: {
+      task,
+      from: number
+        .optional()
+        .describe('the position in bytes, 0 by default; -2000 reads the last 2000 bytes'),
+    },
+    run: async (call, { task: typed, from = 0 }) => {
+      const found = await detailOf(call, typed)
+      const output = await outputOf(call, found, Math.trunc(from))
+      return { task: found.taskId, state: found.state, outputBytes: found.outputBytes, output }
+    },
+  }),
+  wait: tool({
+    description:
+      'Waits for the end of a task, and returns its state and the end of its output. If `ended` is false, call it again.',
+    readOnly: true,
+    input: { task, wait_seconds },
+    run: async (call, args) => {
+      const id = await call.cli.task(args.task)
+      await waitFor(call, id, args.wait_seconds)
+      return reportWithOutput(call, id)
+    },
+  }),
+}
+
+const CHANGING = {
+  run: tool({
+    description:
+      'Runs a shell command on a machine of the mesh, and returns its exit code and the end of its output. If `ended` is false, the task goes on: use `wait` or `cancel`, and do not run it again.',
+    readOnly: false,
+    input: { ...WORK, wait_seconds },
+    run: async (call, { wait_seconds: seconds, ...work }) => {
+      const { id, notes } = await submit(call, work)
+      return handOver(call, id, async () => {
+        await waitFor(call, id, seconds)
+        return { ...(await reportWithOutput(call, id)), notes }
+      })
+    },
+  }),
+  submit: tool({
+    description:
+      'Starts a shell command on a machine of the mesh, and returns the id of its task without waiting. The task goes on after this conversation.',
+    readOnly: false,
+    input: WORK,
+    run: async (call, work) => {
+      const { id, notes } = await submit(call, work)
+      return handOver(call, id, async () => ({
+        ...(await reportOf(call, await call.cli.client.task(id))),
+        notes,
+      }))
+    },
+  }),
+  cancel: tool({
+    description: 'Cancels a task that an agent has started. The tasks of the user are refused.',
+    readOnly: false,
+    input: { task },
+    run: async (call, args) => {
+      const { taskId: id } = await ownTask(call, args.task, 'cancel')
+      await within(call, LIMITS.agentWaitMsMax, () => cancel(call, id))
+      return reportOf(call, await call.cli.client.task(id))
+    },
+  }),
+  files: tool({
+    description:
+      'Downloads into the project what a running or cancelled task with `files` has written so far. Other tasks download their files by themselves when they end.',
+    readOnly: false,
+    input: { task },
+    run: async (call, args) => {
+      const { taskId, folder, submitter } = await ownTask(call, args.task, 'download the files of')
+      if (folder === undefined) throw new CodedError('task.files_absent', { taskId })
+      if (submitter !== undefined)
+        throw new CodedError('agent.not_allowed', { what: `download files to ${submitter}` })
+      allowedPath(call, folder.path)
+      const { folder: fetched } = await call.cli.clientOf(FILES_CALLS).results(taskId, { does: 'get' })
+      return reportOf(call, { ...(await call.cli.client.task(taskId)), folder: fetched })
+    },
+  }),
+}
+
+export const TOOLS: Readonly<Record<string, Tool>> = { ...READING, ...CHANGING }
+
+async function machines({ cli, rights }: AgentCall): Promise<object> {
+  const [nodes, devices] = await Promise.all([cli.client.nodes(), cli.client.gpus()])
+  const all = nodes.map(({ nodeId, self, status, remoteExecute, runsNoCommands, ...node }) => ({
+    machine: nodeId,
+    isThisMachine: self || undefined,
+    status: node.isAsleep ? 'asleep' : status,
+    takesTasks: runsNoCommands !== true && (self || remoteExecute),
+    runningTasks: node.runningTasks,
+    cores: node.cores,
+    freeMemoryMib: node.freeMemoryBytes && Math.floor(node.freeMemoryBytes / MiB),
+    gpus: (devices.find((one) => one.nodeId === nodeId)?.gpus ?? []).map(
+      ({ name, memoryMib, freeMib, state, reason }) => ({
+        ...{ name, memoryMib, freeMib, state },
+        why: reason && sentenceOf(reason),
+      }),
+    ),
+  }))
+  return { machines: fitting(all), project: rights.root, onlyOn: rights.on, maxGpus: rights.maxGpus }
+}
+
+const detailOf = async ({ cli }: AgentCall, typed: string, ends = false): Promise<TaskDetailView> =>
+  cli.client.task(await cli.task(typed, ends))
+
+/** @throws CodedError `agent.not_allowed` */
+async function ownTask(call: AgentCall, typed: string, verb: string): Promise<TaskDetailView> {
+  const found = await detailOf(call, typed, verb === 'cancel')
+  if (isOfAgent(found.demand)) return found
+  throw new CodedError('agent.not_allowed', {
+    what: `${verb} task ${found.taskId}, because it is not known as the task of an agent`,
+  })
+}
+
+async function waitFor(call: AgentCall, id: TaskId, seconds = WAIT_SECONDS): Promise<void> {
+  const waitMs = Math.min(seconds * 1000, LIMITS.agentWaitMsMax)
+  await within(call, waitMs, (signal) => call.cli.client.wait(id, signal))
+}
+
+async function cancel({ cli }: AgentCall, id: TaskId): Promise<void> {
+  try {
+    await cli.client.cancel(id)
+  } catch (thrown) {
+    if (toCodedError(thrown).code !== 'task.ended') throw thrown
+  }
+}
+
+/**
+ * The agent learns the id of a new task even if the report fails, because it would otherwise submit the task again. After a cancelled
+ * call it learns nothing, so the task is cancelled.
+ */
+async function handOver(call: AgentCall, id: TaskId, report: () => Promise<object>): Promise<object> {
+  const result = await report().catch((thrown: unknown) => ({
+    task: id,
+    notes: [`the task was submitted, but its state is unknown: ${toCodedError(thrown).message}`],
+  }))
+  if (call.signal.aborted) await cancel(call, id)
+  return result
+}

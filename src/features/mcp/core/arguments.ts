@@ -1,0 +1,81 @@
+/** The arguments of tools. Their schemas are plain, because clients refuse others, and they accept what models send instead. */
+import { z } from 'zod'
+import { CodedError, commandLine } from '../../../base/index.ts'
+
+/** Some clients send lists and objects as JSON in a string. */
+function unpacked(given: unknown): unknown {
+  if (typeof given !== 'string' || !/^\s*[[{]/.test(given)) return given
+  try {
+    return JSON.parse(given)
+  } catch {
+    return given
+  }
+}
+
+const asText = (given: unknown): unknown => (typeof given === 'number' ? String(given) : given)
+
+export const text = z.preprocess(asText, z.string())
+
+export const number = z.preprocess(
+  (given) => (typeof given === 'string' && given.trim() !== '' ? Number(given) : given),
+  z.number(),
+)
+
+export const flag = z.preprocess(
+  (given) =>
+    typeof given === 'string' && /^(true|false)$/i.test(given) ? given.toLowerCase() === 'true' : given,
+  z.boolean(),
+)
+
+/** Also takes one text, and an object as `NAME=VALUE` for each of its entries. */
+export const texts = z.preprocess((given) => {
+  const value = unpacked(given)
+  if (Array.isArray(value)) return value
+  if (typeof value !== 'object' || value === null) return [value]
+  return Object.entries(value).map(([name, one]) => (one === null ? name : `${name}=${one}`))
+}, z.array(text))
+
+/** Also takes a program and its arguments as a list. */
+export const shellLine = z.preprocess((given) => {
+  const words = z.array(text).safeParse(unpacked(given)).data
+  if (words === undefined) return given
+  return words.length === 1 ? words[0] : commandLine(words)
+}, z.string().trim().min(1))
+
+/** Models fill the arguments that they do not need with `null` or an empty text. @throws CodedError `input.invalid` */
+export function argumentsOf<Shape extends z.ZodRawShape>(
+  shape: Shape,
+  given: Readonly<Record<string, unknown>>,
+): z.output<z.ZodObject<Shape>> {
+  const used = Object.entries(given).filter(([, value]) => value !== null && value !== '')
+  const [unknown] = used.find(([name]) => !Object.hasOwn(shape, name)) ?? []
+  if (unknown !== undefined) {
+    const accepts = Object.keys(shape).join(', ') || 'none'
+    throw new CodedError('input.invalid', { field: 'argument', got: unknown, accepts })
+  }
+  const parsed = z.object(shape).safeParse(Object.fromEntries(used))
+  if (parsed.success) return parsed.data
+  const field = String(parsed.error.issues[0]?.path[0])
+  const { type, description } = schemaOf(shape).properties[field] ?? {}
+  const got = given[field] ?? ''
+  throw new CodedError('input.invalid', {
+    field,
+    got: typeof got === 'string' ? got : JSON.stringify(got),
+    accepts: `${type === 'array' ? 'a list of strings' : `a ${type}`} (${description})`,
+  })
+}
+
+const propertySchema = z.object({
+  type: z.string(),
+  description: z.string(),
+  items: z.object({ type: z.string() }).optional(),
+})
+const objectSchema = z.object({
+  type: z.literal('object'),
+  properties: z.record(z.string(), propertySchema),
+  required: z.array(z.string()).optional(),
+})
+
+/** Without unions, bounds, `$schema` and `additionalProperties`: for one of them, Gemini refuses all tools of a request. */
+export const schemaOf = (shape: z.ZodRawShape): z.output<typeof objectSchema> =>
+  objectSchema.parse(z.toJSONSchema(z.object(shape)))

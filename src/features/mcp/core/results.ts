@@ -1,0 +1,66 @@
+/** Cuts output, lists and texts to what a model can read. */
+import { LIMITS } from '../../../base/index.ts'
+
+/** A character of UTF-8 has a first byte and up to this many further ones. */
+const CONTINUATIONS_MAX = 3
+
+const isContinuation = (byte = 0): boolean => (byte & 0xc0) === 0x80
+
+/** The number of bytes at the start that belong to an earlier character. */
+function brokenStart(bytes: Uint8Array): number {
+  let count = 0
+  while (count < CONTINUATIONS_MAX && isContinuation(bytes[count])) count += 1
+  return count
+}
+
+/** The number of bytes at the end that begin a character and do not complete it. */
+function brokenEnd(bytes: Uint8Array): number {
+  for (let count = 1; count <= Math.min(CONTINUATIONS_MAX, bytes.length); count += 1) {
+    const byte = bytes.at(-count) ?? 0
+    const length = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : byte >= 0xc0 ? 2 : 1
+    if (!isContinuation(byte)) return count < length ? count : 0
+  }
+  return 0
+}
+
+// biome-ignore lint/suspicious/noControlCharactersInRegex: colours and cursor movements begin with the escape character.
+const TERMINAL_CODES = /\x1b\[[0-?]*[ -/]*[@-~]/g
+/** JSON would need six characters for each control character. */
+const NOT_TEXT = /(?:[^\P{Cc}\t\n\r]|\ufffd)+/gu
+
+interface Page {
+  readonly text: string
+  /** The positions of its first byte, and of the first byte of the next page. */
+  readonly from: number
+  readonly next: number
+  /** Each run of bytes that are not text has become one U+FFFD. */
+  readonly binary?: true
+}
+
+/**
+ * Pages begin and end between two characters.
+ * @param from the position of the bytes in the output.
+ * @param isLast no output can follow these bytes.
+ */
+export function pageOf(bytes: Uint8Array, from: number, isLast: boolean): Page {
+  const start = from === 0 ? 0 : brokenStart(bytes)
+  const end = bytes.length - (isLast ? 0 : brokenEnd(bytes))
+  const decoded = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes.subarray(start, end))
+  const text = decoded.replaceAll(TERMINAL_CODES, '').replaceAll(NOT_TEXT, '\ufffd')
+  return { text, from: from + start, next: from + end, ...(text.includes('\ufffd') && { binary: true }) }
+}
+
+export const cut = (text: string): string =>
+  text.length <= LIMITS.agentTextCharsMax
+    ? text
+    : `${text.slice(0, LIMITS.agentTextCharsMax).toWellFormed()}…`
+
+/** The first entries, and in place of the others a text that counts them. */
+export function fitting<Entry>(all: readonly Entry[]): readonly (Entry | string)[] {
+  let chars = 0
+  const end = all.findIndex((entry) => {
+    chars += JSON.stringify(entry).length
+    return chars > LIMITS.agentListCharsMax
+  })
+  return end === -1 ? all : [...all.slice(0, end), `${all.length - end} more are left out`]
+}

@@ -1,0 +1,32 @@
+/** What an agent may do. */
+import { CodedError, type Demand, resourcesSchema } from '../../../base/index.ts'
+
+export interface AgentRights {
+  /** The folder from which it may upload, without symbolic links. */
+  readonly root: string
+  readonly readOnly: boolean
+  /** The machines that may run its commands; `undefined`: all. */
+  readonly on: readonly string[] | undefined
+  readonly maxGpus: number | undefined
+}
+
+/** The session marks a task as that of an agent, because the node stores it with the task. */
+const SESSION_PREFIX = 'agent:'
+
+export const sessionOf = (agent: string): string => `${SESSION_PREFIX}${agent}`
+
+export const isOfAgent = ({ session = '' }: Demand): boolean => session.startsWith(SESSION_PREFIX)
+
+export const gpusOf = ({ resources = {} }: Demand = {}): number => resourcesSchema.parse(resources).gpus ?? 0
+
+/** Both paths are absolute and without symbolic links. */
+export const isInside = (folder: string, path: string): boolean =>
+  folder === '/' || `${path}/`.startsWith(`${folder}/`)
+
+/** @throws CodedError `agent.machine_not_allowed` */
+export function machineFor({ on }: AgentRights, asked: string | undefined): string | undefined {
+  if (on === undefined) return asked
+  const found = asked === undefined ? on[0] : on.find((name) => name.toLowerCase() === asked.toLowerCase())
+  if (found !== undefined) return found
+  throw new CodedError('agent.machine_not_allowed', { node: `${asked}`, allowed: on.join(', ') })
+}

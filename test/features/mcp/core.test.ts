@@ -1,0 +1,82 @@
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { LIMITS } from '../../../src/base/index.ts'
+import { WORK } from '../../../src/features/mcp/cli/submission.ts'
+import { TOOLS } from '../../../src/features/mcp/cli/tools.ts'
+import { argumentsOf, schemaOf } from '../../../src/features/mcp/core/arguments.ts'
+import { cut, fitting, pageOf } from '../../../src/features/mcp/core/results.ts'
+import { agentName } from '../../../src/node/control/index.ts'
+
+test('pages of any size give the whole text', () => {
+  const texts = fc.string({ unit: fc.constantFrom('a', '\n', 'é', '€', '😀', '\ufeff') })
+  fc.assert(
+    fc.property(texts, fc.integer({ min: 4, max: 9 }), (text, size) => {
+      const bytes = Buffer.from(text)
+      let read = ''
+      for (let from = 0; from < bytes.length; ) {
+        const page = pageOf(bytes.subarray(from, from + size), from, from + size >= bytes.length)
+        read += page.text
+        from = page.next
+      }
+      expect(read).toBe(text)
+    }),
+  )
+})
+
+test('a page skips half a character at its start, and holds one back only while more can follow', () => {
+  const bytes = Buffer.from('€a€').subarray(1, -1)
+  expect(pageOf(bytes, 1, false)).toStrictEqual({ text: 'a', from: 3, next: 4 })
+  expect(pageOf(bytes, 1, true)).toStrictEqual({ text: 'a\ufffd', from: 3, next: 6, binary: true })
+})
+
+test('colours are left out', () => {
+  expect(pageOf(Buffer.from('\x1b[1;31mred\x1b[0m\r\n'), 0, true).text).toBe('red\r\n')
+})
+
+test('long lists and texts are cut', () => {
+  const entry = 'x'.repeat(LIMITS.agentListCharsMax / 2 - 2)
+  expect(fitting([entry, entry, entry, entry])).toStrictEqual([entry, entry, '2 more are left out'])
+  expect(cut(entry)).toHaveLength(LIMITS.agentTextCharsMax + 1)
+})
+
+test.each([
+  [{ command: ['echo', 'a b'] }, { command: "echo 'a b'" }],
+  [{ command: '["echo", 1]' }, { command: 'echo 1' }],
+  [{ command: ['ls | wc'] }, { command: 'ls | wc' }],
+  [{ command: '[ -f a ] && ls' }, { command: '[ -f a ] && ls' }],
+  [
+    { gpus: '2', files: 'False', timeout: 90 },
+    { gpus: 2, files: false, timeout: '90' },
+  ],
+  [{ on: null, image: '', secret: null }, {}],
+  [
+    { env: { A: 1 }, with: 'data' },
+    { env: ['A=1'], with: ['data'] },
+  ],
+  [{ env: '["A=1"]' }, { env: ['A=1'] }],
+])('arguments as models send them: %j', (given, meant) => {
+  expect(argumentsOf(WORK, { command: 'ls', ...given })).toStrictEqual({ command: 'ls', ...meant })
+})
+
+test('a wrong argument is named with what it accepts', () => {
+  expect(() => argumentsOf(WORK, { cmd: 'ls' })).toThrow('invalid argument "cmd": expected command, files')
+  expect(() => argumentsOf(WORK, { command: 'ls', gpus: 'all' })).toThrow('gpus "all": expected a number')
+  expect(() => argumentsOf(WORK, {})).toThrow('command "": expected a string')
+})
+
+test('the schemas have only what every client accepts', () => {
+  for (const { input } of Object.values(TOOLS))
+    expect(JSON.stringify(schemaOf(input))).not.toMatch(/"(\$schema|anyOf|additionalProperties|minLength)"/)
+  expect(schemaOf(WORK)).toMatchObject({
+    required: ['command'],
+    properties: { gpus: { type: 'number' }, env: { type: 'array', items: { type: 'string' } } },
+  })
+})
+
+test('the name of a client is safe in a header and a log', () => {
+  expect(['Claude Code\n\x1b', '编码', 'x'.repeat(99)].map(agentName)).toStrictEqual([
+    'Claude-Code',
+    'unnamed',
+    'x'.repeat(LIMITS.agentNameCharsMax),
+  ])
+})
