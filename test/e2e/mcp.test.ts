@@ -215,9 +215,10 @@ describe('2 real nodes and a bare client', () => {
     const before = await residentMiB(agent.process.pid ?? 0)
     const command = 'yes 0123456789 | head -c 1000000000; sleep 600'
     const { task } = await agent.call('run', { command, on: 'desk', wait_seconds: 0 })
-    await expect
-      .poll(() => agent.call('wait', { task, wait_seconds: 0.5 }), PATIENT)
-      .toMatchObject({ ended: false, outputBytes: 1e9, output: { next: 1e9, more: false } })
+    let last: Answer
+    do last = await agent.call('wait', { task, wait_seconds: 0.5 })
+    while (!last.ended && last['outputBytes'] !== 1e9)
+    expect(last).toMatchObject({ ended: false, output: { next: 1e9, more: false } })
     const { output } = await agent.call('output', { task })
     expect(output).toMatchObject({ more: true, missingBytes: expect.any(Number) })
     expect(output?.text).toHaveLength(LIMITS.agentPageBytesMax)

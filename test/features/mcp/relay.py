@@ -1,6 +1,6 @@
-"""Connects the official client to a server, and makes the calls that a test writes to standard input.
+"""Makes the calls on standard input with the official client of MCP.
 
-Usage: relay.py MODE PROGRAM [ARGUMENT...]. Each line of input and output is one JSON document.
+Usage: relay.py MODE PROGRAM [ARGUMENT...]. Each line is one JSON document.
 """
 
 import asyncio
@@ -25,7 +25,8 @@ async def answer(client: Client, asked: dict[str, Any]) -> dict[str, Any]:
 
 
 async def main(mode: str, program: str, *arguments: str) -> None:
-    server = StdioServerParameters(command=program, args=list(arguments), env=dict(os.environ))
+    env = dict(os.environ)
+    server = StdioServerParameters(command=program, args=list(arguments), env=env)
     name = Implementation(name="Test Agent", version="1")
     async with Client(server, mode=mode, client_info=name) as client:
         while line := await asyncio.to_thread(sys.stdin.readline):

@@ -131,7 +131,7 @@ function variablesOf(
 
 /** Every task would be called `sh` otherwise. Other machines see the name, so it is never a variable or an argument. */
 function programOf(command: string): string | undefined {
-  const [, program] = /^([\w./-]+)(\s|$)/.exec(command) ?? []
+  const [, program] = /^([\w./-]+)([\s;&|]|$)/.exec(command) ?? []
   return basename(program ?? '').slice(0, LIMITS.taskNameCharsMax) || undefined
 }
 

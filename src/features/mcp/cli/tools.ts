@@ -156,7 +156,7 @@ async function machines({ cli, rights }: AgentCall): Promise<object> {
     machine: nodeId,
     isThisMachine: self || undefined,
     status: node.isAsleep ? 'asleep' : status,
-    takesTasks: runsNoCommands !== true && (self || remoteExecute),
+    takesTasks: runsNoCommands !== true && node.role !== 'submitter' && (self || remoteExecute),
     runningTasks: node.runningTasks,
     cores: node.cores,
     freeMemoryMib: node.freeMemoryBytes && Math.floor(node.freeMemoryBytes / MiB),
