@@ -42,6 +42,7 @@ export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise
     '--each': request.array?.lines,
     '--everywhere': request.array?.machines,
     '--keep': request.folder?.keep,
+    '--ray': request.ray,
     '--keeper': request.keeper === 'here' ? undefined : request.keeper,
   }
   await refuseOlderNode(cli, newest, '0.3')

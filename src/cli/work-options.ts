@@ -15,6 +15,7 @@ export interface WorkOptions extends DemandOptions, FolderOptions, VariableOptio
   readonly name?: string
   readonly on?: string
   readonly machines?: number
+  readonly ray?: boolean
   readonly cwd?: string
   readonly timeout?: number
   /** As typed, because its meaning depends on the current time. */
@@ -37,6 +38,7 @@ export function addWorkOptions(command: Command): Command {
       'run the command on this many machines of one local network at once, as `torchrun` needs it; `--on attic,desk` names them (a pilot: needs `placement.groups`)',
       numberOption('--machines', LIMITS.groupMachinesMax, 1),
     )
+    .option('--ray', 'with `--machines`: start Ray on all of them, and run the command once, on the head')
     .option(
       '--name <text>',
       'what lists call the task, also on your other machines (default: the name of its program)',
@@ -89,6 +91,7 @@ export function requestOf(io: CliIo, options: WorkOptions, argv: readonly string
     ...(options.name === undefined ? {} : { name: options.name }),
     on: options.on,
     ...(machines === 1 ? {} : { machines }),
+    ...(options.ray === true && { ray: true }),
     demand: demandOf(options),
     timeoutMs: options.timeout,
     fallback: options.fallback,

@@ -180,6 +180,8 @@ const groupSchema = z.object({
   size: z.number(),
   /** The machines that the user asked for. */
   on: z.array(branded<NodeId>()).optional(),
+  /** The members start Ray, and only the first one runs the command. */
+  ray: z.literal(true).optional(),
   rounds: z.number(),
   members: groupMembersSchema,
   /** Set when all members have agreed. */

@@ -63,6 +63,18 @@ export const TASK_ERRORS = {
     2,
     'leave one of the two out',
   ),
+  'task.ray_needs_machines': entry(
+    '`--ray` needs at least 2 machines',
+    400,
+    2,
+    'add `--machines 2`, or leave `--ray` out: on one machine, `ray.init()` starts Ray by itself',
+  ),
+  'task.ray_program_unclear': entry(
+    '`--ray` cannot tell where the options of `{runner} run` end',
+    400,
+    2,
+    'put `--` before the program, as in `uv run --frozen -- vllm serve`',
+  ),
   'task.options_clash': entry(
     '`{other}` does not work together with `{option}`',
     400,

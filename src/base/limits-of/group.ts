@@ -10,4 +10,6 @@ export const GROUP_LIMITS = {
   groupCompletedKeptMax: 1024,
   /** An unfinished line in the output of a member. A longer one is broken in the output of the group. */
   groupLineBytesMax: 65_536,
+  /** A machine of a group with `--ray` waits this long for the head, which may first have to install gigabytes of packages. Then it fails. */
+  rayHeadWaitMsMax: 1_800_000,
 } as const

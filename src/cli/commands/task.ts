@@ -58,6 +58,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
         task.pull &&
           [`${task.pull.image} with ${task.pull.engine}`, task.pull.line].filter(Boolean).join(': '),
       ],
+      ['Ray', task.ray ? 'on every machine; the first one is the head, and runs the command' : undefined],
       ['secrets', task.secrets && Object.keys(task.secrets).join(', ')],
       ['limits', limitsText(task.demand)],
       ['used', usageText(task)],

@@ -47,7 +47,7 @@ import type { Switches } from '../policy/switches.ts'
 import { membersNow } from '../submitter/array-members.ts'
 import { cancelAndWait } from '../submitter/cancelling.ts'
 import { explanationView, stateText } from '../submitter/explaining.ts'
-import { acceptedGroup, groupFields } from '../submitter/group-request.ts'
+import { acceptedGroup, groupFields, withRayToken } from '../submitter/group-request.ts'
 import { batchFields } from '../submitter/new-task.ts'
 import { checkRequestedNode, fallbackOf } from '../submitter/placing.ts'
 import { repeatedTask } from '../submitter/repeated-task.ts'
@@ -543,9 +543,10 @@ export class LocalControl implements CoreHandlers {
     if (config.witness) throw new CodedError('node.witness')
     const { on, demand = {} } = request
     const known = book.names()
-    if (asked.machines !== undefined) {
+    const group = withRayToken(asked)
+    if (group.machines !== undefined) {
       if (!config.hasGroups) throw new CodedError('task.groups_off')
-      return acceptedGroup(asked, known, (typed) => this.existing(typed))
+      return acceptedGroup(group, known, (typed) => this.existing(typed))
     }
     const policy = fallbackOf({ ...request, demand }, self.nodeId)
     const isForeign = on !== undefined && !known.some((name) => name === on)

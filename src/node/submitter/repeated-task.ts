@@ -1,7 +1,7 @@
 /** `populi retry`: the request for a new task with the command and options of one that has ended. */
 import { CodedError } from '../../base/index.ts'
 import { numbersOf, rangesOf } from '../../base/values/index.ts'
-import { type Command, commandOf, notCompleted, type TaskRecord } from '../../task/index.ts'
+import { type Command, commandOf, notCompleted, RAY_TOKEN, type TaskRecord } from '../../task/index.ts'
 import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
 
 /**
@@ -17,11 +17,14 @@ export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: R
   const obstacle = obstacleOf(record, command)
   if (obstacle !== undefined) throw refused(obstacle)
   if (onlyFailed && record.state === 'completed') throw refused('it has completed')
-  const { argv, cwd, env, timeout_ms: timeoutMs, files, secrets } = command
+  const { argv, cwd, env, timeout_ms: timeoutMs, files } = command
+  // The new task gets a token of its own.
+  const { [RAY_TOKEN]: _, ...secrets } = command.secrets ?? {}
   const { inside, setup, checkpoint } = files ?? {}
   return {
     ...{ argv, cwd, env, timeoutMs, name, on, demand, fallback },
-    ...(secrets && { secrets, secretValues }),
+    ...(Object.keys(secrets).length > 0 && { secrets, secretValues }),
+    ...(group?.ray && { ray: true }),
     ...(group && { machines: group.size, on: group.on?.join(',') }),
     ...(record.typedOn && { typedOn: record.typedOn }),
     ...(files?.owner && { copyOf: { owner: files.owner, workspace: files.workspace } }),

@@ -39,6 +39,7 @@ export function taskView(record: TaskRecord): TaskView {
     ...(record.group && {
       members: record.group.members.map(({ taskId, nodeId: node }) => ({ taskId, node })),
     }),
+    ...(record.group?.ray && { ray: true }),
     leaseId: attempt?.leaseId,
     ...(attempt?.bound && record.state !== 'queued' && { bound: attempt.bound }),
     ...(attempt?.awaySinceUnixMs &&

@@ -121,6 +121,10 @@ export class GroupSeat {
     this.launch = undefined
     for (const other of this.others.keys()) this.others.set(other, this.context.scheduler.now())
     this.variables = {
+      POPULI_MACHINES: String(membership.members.length),
+      POPULI_RANK: String(membership.rank),
+      POPULI_HEAD: address,
+      POPULI_PORT: String(port),
       PET_NNODES: String(membership.members.length),
       PET_NODE_RANK: String(membership.rank),
       PET_NPROC_PER_NODE: String(Math.max(1, gpus)),

@@ -1,0 +1,78 @@
+/** Turns the command of a group with `--ray` into that of one member, which starts the launcher with the command's own Python. */
+import { CodedError, LIMITS, type Resources } from '../base/index.ts'
+import { RAY_LAUNCHER } from './ray-launcher.ts'
+import { type Command, commandOf, membershipOf, type Work } from './work.ts'
+
+/** The secret that a group with `--ray` gets from its submitter. */
+export const RAY_TOKEN = 'POPULI_RAY_TOKEN'
+
+/** The text is in a variable, so that lists of tasks and processes stay readable. */
+const LAUNCHER = 'POPULI_RAY_LAUNCHER'
+const LOAD_LAUNCHER = `import os; exec(os.environ["${LAUNCHER}"])`
+
+/** `NAME run PROGRAM` starts a program in the environment of a project. */
+const RUNNERS = new Set(['uv', 'poetry', 'pdm', 'pipenv', 'pixi', 'conda', 'mamba', 'micromamba'])
+
+/** Takes the Python of the environment that has the program, else of the one that has `ray`. */
+const FIND_PYTHON = `python=python3
+for near in ray "$0"; do
+  near=$(command -v "$near") && near=$(readlink -f "$near") || continue
+  if [ -e "\${near%/*}/ray" ] && [ -x "\${near%/*}/python" ]; then python=\${near%/*}/python; fi
+done
+command -v "$python" >/dev/null && exec "$python" "$@"
+echo "populi: this machine has neither ray nor python3 in PATH; install Ray, or start the command with uv run" >&2
+exit 127`
+
+/** Ray's own share for its object store, and the smallest store that it accepts. */
+const OBJECT_STORE_SHARE = 0.3
+const OBJECT_STORE_MIB_MIN = 80
+
+const nameOf = (program: string): string => program.slice(program.lastIndexOf('/') + 1)
+const isPython = (word: string): boolean => /^python(3(\.\d+)?)?$/.test(nameOf(word))
+const isForPython = (word: string): boolean => word === '-m' || word.endsWith('.py')
+
+interface Parts {
+  /** The words that start Python. */
+  readonly python: Command['argv']
+  /** What the head runs, inside the environment of that Python. */
+  readonly command: readonly string[]
+}
+
+/** @throws CodedError `task.ray_program_unclear` */
+export function rayParts(argv: readonly string[]): Parts {
+  const [program = '', verb, ...rest] = argv
+  if (isPython(program)) return { python: [program], command: argv }
+  if (!RUNNERS.has(nameOf(program)) || verb !== 'run')
+    return { python: ['sh', '-c', FIND_PYTHON, program], command: argv }
+  // Only the runner knows which of its options take a value, so the program is recognised by its name.
+  const start = rest.findIndex((word, at) => {
+    if (at === 0 && !word.startsWith('-')) return true
+    const isValue = ['-p', '--python', '-n', '--name'].includes(rest[at - 1] ?? '')
+    return word === '--' || (!isValue && (isPython(word) || isForPython(word)))
+  })
+  const [first, ...others] = start === -1 ? [] : rest.slice(rest[start] === '--' ? start + 1 : start)
+  if (first === undefined) throw new CodedError('task.ray_program_unclear', { runner: nameOf(program) })
+  return {
+    python: [program, verb, ...rest.slice(0, start), isPython(first) ? first : 'python'],
+    command: [...(isForPython(first) ? ['python'] : []), first, ...others],
+  }
+}
+
+/** @param node the machine of the member. @param resources those of the task on each machine. */
+export function rayCommand(command: Command, node: string, resources: Resources = {}): Command {
+  const { gpus = 0, cores = resources.max_cores, memory_mib: mib = resources.max_memory_mib } = resources
+  const settings = {
+    ...{ node, gpus, waitSeconds: LIMITS.rayHeadWaitMsMax / 1000 },
+    cores: cores && Math.max(1, Math.floor(cores)),
+    objectStoreBytes: mib && Math.max(OBJECT_STORE_MIB_MIN, Math.floor(mib * OBJECT_STORE_SHARE)) * 2 ** 20,
+  }
+  const parts = rayParts(command.argv)
+  return {
+    ...command,
+    argv: [...parts.python, '-c', LOAD_LAUNCHER, JSON.stringify(settings), ...parts.command],
+    env: { ...command.env, [LAUNCHER]: RAY_LAUNCHER },
+  }
+}
+
+export const isRayHead = (work: Work): boolean =>
+  membershipOf(work)?.rank === 0 && commandOf(work)?.env[LAUNCHER] !== undefined
