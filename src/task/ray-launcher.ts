@@ -97,7 +97,8 @@ def set_variables() -> None:
 def variables_of_ray() -> dict[str, str]:
     env = dict(os.environ, AUTOSCALER_METRIC_PORT="0")
     # Ray passes on the head's paths, but the project has another one on each machine.
-    script = next((word for word in COMMAND[:3] if word.endswith(".py")), "")
+    scripts = [word for word in COMMAND[:3] if word.endswith(".py")]
+    script = next(filter(os.path.isfile, scripts), "")
     project = os.path.abspath(os.path.dirname(script))
     env["PYTHONPATH"] = ":".join(filter(None, [project, env.get("PYTHONPATH")]))
     # The default is meant for one process, and Ray starts one for each core.

@@ -34,3 +34,12 @@ test.each(['run --gpus 1 x', 'submit --session chat x', 'invite --role admin'])(
   '`%s` works with a node of version 0.1',
   async (line) => expect(await cli(line.split(' '), { control: olderNode() })).toMatchObject({ code: 0 }),
 )
+
+test('`--ray` does not reach a node of version 0.2, which would run the command on every machine', async () => {
+  const control = new FakeControl()
+  control.currentStatus = { ...STATUS, version: '0.2.0' }
+  expect(await cli(['run', '--machines', '2', '--ray', 'x'], { control })).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('would ignore --ray'),
+  })
+})

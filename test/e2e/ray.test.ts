@@ -27,7 +27,9 @@ main()`
 
 const canRun = existsSync(join(BIN, 'ray')) && canMakeMachines()
 if (!canRun)
-  process.stderr.write('the tests with a real Ray are skipped: they need root and bootstrap/python/install.sh\n')
+  process.stderr.write(
+    'the tests with a real Ray are skipped: they need root and bootstrap/python/install.sh\n',
+  )
 
 interface Host {
   /** Its end ends every process of the machine. */
@@ -114,6 +116,8 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
     const [first, second] = [makeNode('desk', head), makeNode('attic', other)]
     await formMesh(first, [second], () => undefined, AbortSignal.timeout(240_000))
     desk = new DemoNode(folder, 'desk')
+    // Otherwise Ray would find modules in the head's copy of the project.
+    await runOn(other, 'mount', '-t', 'tmpfs', 'none', desk.dataDir)
   })
 
   afterAll(async () => {
@@ -137,7 +141,7 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
 
     const address = `--node-ip-address=${machines.addressOf('desk')}`
     const options = ['--head', address, '--num-cpus=0', '--include-dashboard=false', '--disable-usage-stats']
-    await runOn(head, PYTHON, '-c', OWNERS_RAY, 'start', ...options)
+    await runOn(head, 'RAY_AUTH_MODE=disabled', PYTHON, '-c', OWNERS_RAY, 'start', ...options)
     const owners = async () => [
       (await rayProcessesOn(head)).filter((name) => !name.startsWith('python')),
       await readFile(join(head.rayFolder, 'ray', 'ray_current_cluster'), 'utf8'),
