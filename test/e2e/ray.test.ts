@@ -53,7 +53,7 @@ async function boot(network: readonly string[]): Promise<Host> {
 }
 
 async function rayProcessesOn({ pid }: Host): Promise<string[]> {
-  const table = `/proc/${pid}/root/proc`
+  const table = join('/proc', pid, 'root', 'proc')
   const found: string[] = []
   for (const one of (await readdir(table)).filter((name) => /^\d+$/.test(name))) {
     const program = basename(await readlink(join(table, one, 'exe')).catch(() => ''))
@@ -94,7 +94,7 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
     const ended = once(child, 'close')
     child.stderr.resume()
     const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]()
-    expect(JSON.parse((await lines.next()).value)).toEqual(REPORT)
+    expect(JSON.parse(String((await lines.next()).value))).toEqual(REPORT)
     for (const host of [head, other]) expect((await rayProcessesOn(host)).join()).toContain('raylet')
     return { child, lines, ended }
   }

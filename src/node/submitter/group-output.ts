@@ -1,6 +1,7 @@
 /** Passes the output of a member on to its group, in whole lines that begin with the name of its machine. */
 import { LIMITS, type TaskId } from '../../base/index.ts'
-import { isRayHead, membershipOf, type TaskRecord } from '../../task/index.ts'
+import { membershipOf, type TaskRecord } from '../../task/index.ts'
+import { isRayHead } from './ray-command.ts'
 import type { Submission } from './submission.ts'
 import type { Report } from './task-reader.ts'
 

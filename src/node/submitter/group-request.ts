@@ -1,11 +1,12 @@
 /** Makes a group of a request for several machines, and the tasks of its members. */
 import { randomBytes } from 'node:crypto'
 import { CodedError, LIMITS, nodeId, present } from '../../base/index.ts'
-import { commandOf, membersOf, RAY_TOKEN, rayCommand, rayParts, type TaskRecord } from '../../task/index.ts'
+import { commandOf, membersOf, type TaskRecord } from '../../task/index.ts'
 import type { RunRequest } from '../control/views/task-view.ts'
 import { nameOfWork } from '../events/task-facts.ts'
 import type { NewTask } from './new-task.ts'
 import { checkRequestedNode } from './placing.ts'
+import { RAY_TOKEN, rayCommand, rayParts } from './ray-command.ts'
 
 /**
  * @param existing returns the name of the node that the user means.

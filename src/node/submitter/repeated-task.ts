@@ -1,8 +1,9 @@
 /** `populi retry`: the request for a new task with the command and options of one that has ended. */
 import { CodedError } from '../../base/index.ts'
 import { numbersOf, rangesOf } from '../../base/values/index.ts'
-import { type Command, commandOf, notCompleted, RAY_TOKEN, type TaskRecord } from '../../task/index.ts'
+import { type Command, commandOf, notCompleted, type TaskRecord } from '../../task/index.ts'
 import type { RetryRequest, RunRequest } from '../control/views/task-view.ts'
+import { RAY_TOKEN } from './ray-command.ts'
 
 /**
  * The deadline and the dependencies are left out, because they would end the new task as they have ended the old one.

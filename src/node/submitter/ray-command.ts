@@ -1,7 +1,7 @@
 /** Turns the command of a group with `--ray` into that of one member, which starts the launcher with the command's own Python. */
-import { CodedError, LIMITS, type Resources } from '../base/index.ts'
-import { RAY_LAUNCHER } from './ray-launcher.ts'
-import { type Command, commandOf, membershipOf, type Work } from './work.ts'
+import { CodedError, LIMITS, type Resources } from '../../base/index.ts'
+import { RAY_LAUNCHER } from '../../os/index.ts'
+import { type Command, commandOf, membershipOf, type Work } from '../../task/index.ts'
 
 /** The secret that a group with `--ray` gets from its submitter. */
 export const RAY_TOKEN = 'POPULI_RAY_TOKEN'
