@@ -83,6 +83,10 @@ export const REASONS = {
     'the node is a workstation, so it runs only schedules that name it with `--on`',
     'add `--on NODE`, or use `populi lend on` on a machine that stays on',
   ),
+  worker_not_trusted: reason(
+    'the node has the role worker, and the results of a Python pool can run code on your machine',
+    'if you trust that machine, use `populi.Executor(trust_workers=True)`',
+  ),
   worker_is_submitter: reason(
     'the node has the role submitter, so it gives commands to other nodes and runs none',
     '`populi nodes` shows the role of each node; start or add one that may run commands',

@@ -88,6 +88,8 @@ export const demandSchema = z.object({
   queue: z.enum(QUEUE_MODES).optional(),
   /** The task fails if no node has room now, instead of waiting. */
   noWait: z.boolean().optional(),
+  /** The caller runs what the task answers, so no machine with the role worker may get it. Only the submitter reads this. */
+  adminsOnly: z.boolean().optional(),
 })
 export type Demand = Readonly<z.output<typeof demandSchema>>
 

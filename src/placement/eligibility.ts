@@ -28,6 +28,7 @@ export function objections(
   const isAtHome = candidate.self && policy.author === undefined && task.typedOn === undefined
   if (candidate.onlyByName !== undefined && !isNamed && !isAtHome) found.push(candidate.onlyByName)
   if (candidate.isSubmitter) found.push('worker_is_submitter')
+  if (task.adminsOnly === true && candidate.hasWorkerRole === true) found.push('worker_not_trusted')
   const isOwn = policy.author === undefined ? isAtHome : candidate.peer === policy.author
   if (!isOwn) objectToWay(found, task, candidate, policy)
   if (!candidate.self) objectToWorker(found, candidate)

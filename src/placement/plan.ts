@@ -28,6 +28,7 @@ export interface PlacementTask {
   /** The task may begin elsewhere when its machine is lost. `unless-bound`: its submitter can promise that it will not. */
   readonly moves?: 'always' | 'unless-bound' | undefined
   readonly hasSecrets?: boolean
+  readonly adminsOnly?: boolean | undefined
   /** A folder goes along with the command. */
   readonly hasFiles: boolean
   /** Size of this folder; 0 when it is not known. */
@@ -102,6 +103,8 @@ export interface Candidate {
   readonly isOutdated: boolean
   /** Its role lets it give commands, and run none. */
   readonly isSubmitter: boolean
+  /** Its role lets it run commands, and give none. */
+  readonly hasWorkerRole?: boolean
   /** Its system runs no commands, not even its own. */
   readonly runsNoCommands?: boolean
   /** The node that places the task is a guest there, and this is why it cannot be confined. */

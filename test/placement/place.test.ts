@@ -208,6 +208,12 @@ describe('what stands against another node', () => {
     expect(reasonsOf(plan, 'attic')).toEqual([reason])
   })
 
+  test('a machine with the role worker gets no task whose caller runs its answers', () => {
+    const nodes = [HERE, candidate('attic', { hasWorkerRole: true })]
+    expect(reasonsOf(place(task(), nodes, OPEN), 'attic')).not.toContain('worker_not_trusted')
+    expect(reasonsOf(place(task({ adminsOnly: true }), nodes, OPEN), 'attic')).toEqual(['worker_not_trusted'])
+  })
+
   test('an admin order stands against this node as well', () => {
     const plan = place(task(), [candidate('here', { self: true, barredBy: 'maintenance' })], OPEN)
     expect(plan).toMatchObject({ surface: 'none', reason: 'maintenance', nearest: { nodeId: 'here' } })

@@ -43,6 +43,7 @@ export interface MeshFacts {
   readonly standing: (peer: PeerId) => Standing
   readonly isOutdated: (peer: PeerId) => boolean
   readonly isSubmitter: (peer: PeerId) => boolean
+  readonly hasWorkerRole: (peer: PeerId) => boolean
   readonly sleepers?: Sleepers | undefined
   readonly traits?: Pick<TraitBook, 'gpuKindsOf'> | undefined
 }
@@ -65,6 +66,7 @@ export function candidatesOf(mesh: MeshFacts): readonly Candidate[] {
       // A machine that was off since this node started has not told its version, so tasks may wait for it.
       isOutdated: member.record !== undefined && mesh.isOutdated(peer),
       isSubmitter: mesh.isSubmitter(peer),
+      ...(mesh.hasWorkerRole(peer) && { hasWorkerRole: true }),
       ...((self ? mesh.runsNoCommandsHere : record?.no_commands) && { runsNoCommands: true }),
       noSandbox: guestObstacle(record, mesh),
       remoteExecute: record?.remote_execute === true,

@@ -413,6 +413,7 @@ export class PlacementQueue {
       standing: orders.standing,
       isOutdated: (peer) => !features.canReadState(peer),
       isSubmitter: (peer) => this.init.book.roleOf(peer) === 'submitter',
+      hasWorkerRole: (peer) => this.init.book.roleOf(peer) === 'worker',
       sleepers: this.init.hooks.one('sleepers'),
     })
   }

@@ -53,6 +53,7 @@ export function placementTaskOf(about: AboutTask): PlacementTask {
     ...(isFiller && { isFiller }),
     function: functionOf(work)?.name,
     workType: workTypeOf(demand),
+    ...(demand.adminsOnly && { adminsOnly: true }),
     resources,
     commandBytes: 'command' in work ? workBytes(work) : 0,
     isForNow: isForNow(work),

@@ -50,6 +50,7 @@ function candidateOf(fields: Partial<MemberView> = {}, mesh: Partial<MeshFacts> 
     standing: () => ({ isQuarantined: false, isRetired: false, maintenance: undefined }),
     isOutdated: () => false,
     isSubmitter: () => false,
+    hasWorkerRole: () => false,
     ...mesh,
   })
   return candidate
