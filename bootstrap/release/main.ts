@@ -12,10 +12,11 @@ import { PLATFORMS, type Platform } from './platforms.ts'
 import { makeTree } from './program-tree.ts'
 import { addShellFiles } from './shell-files.ts'
 import { tool } from './tool.ts'
+import { writeWheel } from './wheel.ts'
 
 const USAGE = `npm run release -- [options]
 
-  Builds the packages for Linux and macOS from this commit. A Mac leaves out those for Debian.
+  Builds the packages for Linux, macOS and Python from this commit. A Mac leaves out those for Debian.
 
   --url URL      the address from which people will get the packages; install.sh loads them from there
   --out FOLDER   where to write the packages, instead of release/. An existing folder is replaced
@@ -42,6 +43,7 @@ async function release(out: string, url: string): Promise<void> {
   } finally {
     await rm(stage, { recursive: true, force: true })
   }
+  await writeWheel(out)
   const hashes = await sha256(out)
   await writeFile(join(out, 'install.sh'), await installer({ version: manifest.version, url, hashes }))
   await writeFile(join(out, 'SHA256SUMS'), await sha256(out))

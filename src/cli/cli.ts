@@ -29,7 +29,7 @@ import { addService } from './commands/service.ts'
 import { addShell } from './commands/shell.ts'
 import { addStatus } from './commands/status.ts'
 import { addStore } from './commands/store.ts'
-import { addRetry, addSubmit } from './commands/submit.ts'
+import { addRequest, addRetry, addSubmit } from './commands/submit.ts'
 import { addSwitch } from './commands/switch.ts'
 import { addTask } from './commands/task.ts'
 import { addUp } from './commands/up.ts'
@@ -177,5 +177,6 @@ const COMMANDS = [
   addService,
   addStore,
   addCompletion,
+  addRequest,
   addVersion,
 ]

@@ -23,7 +23,7 @@ test(
         ),
       )
       expect(second).toBe(first)
-      expect(second?.match(/^[0-9a-f]{64} {2}/gm)).toHaveLength(7)
+      expect(second?.match(/^[0-9a-f]{64} {2}/gm)).toHaveLength(8)
     } finally {
       process.umask(before)
       await rm(folder, { recursive: true, force: true })

@@ -1,6 +1,6 @@
 import type { Command } from 'commander'
-import { reservationOf, type TaskId, toCodedError } from '../../base/index.ts'
-import type { RunRequest, TaskView } from '../../node/control/index.ts'
+import { CodedError, reservationOf, type TaskId, toCodedError } from '../../base/index.ts'
+import { findControlSocket, type RunRequest, type TaskView, toJson } from '../../node/control/index.ts'
 import type { ArrayOptions } from '../array-options.ts'
 import { addArrayOptions, withArray } from '../array-options.ts'
 import { addBatchOptions, type BatchOptions, batchOf } from '../batch-options.ts'
@@ -8,7 +8,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { exitCodeOf } from '../exit-code.ts'
 import { FilesLine } from '../files-line.ts'
 import type { CommandText } from '../help/command-text.ts'
-import { refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
+import { isOlderNode, refuseForOlderNode, refuseOlderNode } from '../older-node.ts'
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
 import { alongText, unsavedText } from '../render/files.ts'
@@ -80,8 +80,44 @@ const watchText = (id: TaskId, { array }: RunRequest): string =>
 
 const idLine = (task: TaskView): string => `${task.taskId}\n`
 
+type SubmitOptions = WorkOptions & BatchOptions & ArrayOptions
+
+async function submission(
+  cli: Cli,
+  command: Command,
+  options: SubmitOptions,
+  argv: readonly string[],
+): Promise<RunRequest> {
+  const all = await withProject(cli, command, options)
+  const single = await withVariables(cli.io, all, requestOf(cli.io, all, argv))
+  return {
+    ...(await withArray(cli, options, single)),
+    ...(await batchOf(options, (typed) => cli.task(typed))),
+  }
+}
+
+export function addRequest(cli: Cli, program: Command): void {
+  const command: Command = addCommand<SubmitOptions>(cli, program, 'request', {
+    group: 'setup',
+    summary: 'print the request of a task, for a program that sends it',
+    usualOptions: USUAL_OPTIONS,
+    description:
+      'Takes the options of `populi submit` and the project file, and prints the socket of the node and the request as JSON. It starts nothing. The Python package uses it. The request contains the values of `--env NAME` and `--env-file`.',
+    examples: ['populi request --gpus 1 -- python3 train.py'],
+    run: async (options, argv) => {
+      if (await isOlderNode(cli, '0.3')) {
+        const { version } = await cli.client.status()
+        throw new CodedError('control.older_node', { version, options: 'parts of this request' })
+      }
+      const request = await submission(cli, command, options, argv)
+      await cli.answer({ socket: await findControlSocket(cli.dataDir), request }, (all) => `${toJson(all)}\n`)
+    },
+  })
+  addBatchOptions(addArrayOptions(addWorkOptions(command)))
+}
+
 export function addSubmit(cli: Cli, program: Command): void {
-  const command: Command = addCommand<WorkOptions & BatchOptions & ArrayOptions>(cli, program, 'submit', {
+  const command: Command = addCommand<SubmitOptions>(cli, program, 'submit', {
     group: 'run',
     summary: 'run a command in the background and print the id of its task',
     usualOptions: [...USUAL_OPTIONS, '--checkpoint', '--retries', '--after', '--array', '--each', '--keeper'],
@@ -92,11 +128,8 @@ export function addSubmit(cli: Cli, program: Command): void {
       'id=$(populi submit --deadline 8h -- make all) && populi logs -f $id && populi wait $id',
     ],
     run: async (options, argv) => {
-      const all = await withProject(cli, command, options)
-      const single = await withVariables(cli.io, all, requestOf(cli.io, all, argv))
       const request = {
-        ...(await withArray(cli, options, single)),
-        ...(await batchOf(options, (typed) => cli.task(typed))),
+        ...(await submission(cli, command, options, argv)),
         ...(!cli.json && { awaitsStart: true }),
       }
       await refuseForOlderNode(cli, request)

@@ -20,7 +20,7 @@ export {
 export { agentName } from './calling-task.ts'
 export { Control } from './control.ts'
 export { callOver, connect } from './control-client.ts'
-export { controlSocketPath, someoneListens, systemCode } from './control-socket.ts'
+export { controlSocketPath, findControlSocket, someoneListens, systemCode } from './control-socket.ts'
 export { CORE_CALLS, type CoreClient } from './core-calls.ts'
 export { type EventNotice, type EventQuery, eventSchema, type NodeEvent } from './views/event-view.ts'
 export type { ExplanationView, NodeVerdictView } from './views/explanation-view.ts'

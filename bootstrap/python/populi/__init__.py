@@ -1,0 +1,12 @@
+"""Runs Python functions and commands on the machines of a Populi Mesh."""
+
+from ._executor import Executor, Future
+from ._node import Error
+from ._process import RemoteError, WorkerLost
+from ._task import Status, Task, submit
+
+__all__ = ["Error", "Executor", "Future", "RemoteError", "Status", "Task", "WorkerLost", "submit"]
+
+# Tracebacks then show the names under which a program can catch them.
+for _kind in (Error, RemoteError, WorkerLost):
+    _kind.__module__ = __name__

@@ -1,0 +1,162 @@
+"""The process that runs the calls, and the messages between it and the caller.
+
+The caller sends this file to the other machine, so it imports only the standard library.
+"""
+
+from __future__ import annotations
+
+import hmac
+import importlib
+import os
+import pickle
+import selectors
+import socket
+import struct
+import sys
+import traceback
+from collections.abc import Sequence
+from importlib.machinery import ModuleSpec
+from types import ModuleType
+from typing import Any
+
+KEY_BYTES = 32
+# Connections that have not shown the key yet. Above the limit, the oldest is closed.
+_STRANGERS_MAX = 64
+# A smaller message is written in one piece, which is faster than a write for each part.
+_JOINED_BYTES_MAX = 64 * 1024
+_NUMBER = struct.Struct(">Q")
+
+Parts = Sequence[bytes | bytearray | memoryview]
+
+
+def dump(value: object) -> Parts:
+    """A pickle, followed by the memory of large arrays, which is not copied."""
+    buffers: list[pickle.PickleBuffer] = []
+    data = importlib.import_module("cloudpickle").dumps(value, 5, buffers.append)
+    return [data, *(buffer.raw() for buffer in buffers)]
+
+
+def load(parts: Parts) -> Any:
+    return pickle.loads(parts[0], buffers=parts[1:])
+
+
+class Channel:
+    """Messages over a socket: the number of parts, the length of each, and the parts."""
+
+    def __init__(self, connection: socket.socket) -> None:
+        self.socket = connection
+        self._reader = connection.makefile("rb")
+
+    def send(self, parts: Parts) -> None:
+        lengths = [len(part) for part in parts]
+        header = struct.pack(f">{len(parts) + 1}Q", len(parts), *lengths)
+        is_small = sum(lengths) <= _JOINED_BYTES_MAX
+        for piece in [b"".join([header, *parts])] if is_small else [header, *parts]:
+            self.socket.sendall(piece)
+
+    def receive(self) -> Parts:
+        (count,) = _NUMBER.unpack(self.read(_NUMBER.size))
+        return [self.read(length) for (length,) in _NUMBER.iter_unpack(self.read(8 * count))]
+
+    def read(self, length: int) -> bytearray:
+        data = bytearray(length)
+        if self._reader.readinto(data) < length:
+            raise ConnectionResetError
+        return data
+
+    def close(self) -> None:
+        self._reader.close()
+        self.socket.close()
+
+
+class _SentModules:
+    """Imports the caller's cloudpickle, because pickles name functions of exactly its version."""
+
+    def __init__(self, sources: dict[str, str]) -> None:
+        self._sources = sources
+
+    def find_spec(self, name: str, *_: object) -> ModuleSpec | None:
+        loader: Any = self
+        is_sent = name in self._sources
+        return ModuleSpec(name, loader, is_package="." not in name) if is_sent else None
+
+    def create_module(self, _: ModuleSpec) -> None:
+        return None
+
+    def exec_module(self, module: ModuleType) -> None:
+        exec(compile(self._sources[module.__name__], module.__name__, "exec"), vars(module))
+
+
+def _accept(listener: socket.socket, key: bytes) -> socket.socket:
+    """Every account of this machine can reach the port, but only the caller knows the key."""
+    shown: dict[socket.socket, bytes] = {}
+    with selectors.DefaultSelector() as selector:
+
+        def drop(stranger: socket.socket) -> None:
+            selector.unregister(stranger)
+            del shown[stranger]
+            stranger.close()
+
+        selector.register(listener, selectors.EVENT_READ)
+        while True:
+            connection = selector.select()[0][0].data
+            if connection is None:
+                if len(shown) == _STRANGERS_MAX:
+                    drop(next(iter(shown)))
+                connection = listener.accept()[0]
+                shown[connection] = b""
+                selector.register(connection, selectors.EVENT_READ, connection)
+                continue
+            try:
+                more = connection.recv(KEY_BYTES - len(shown[connection]))
+            except OSError:
+                more = b""
+            shown[connection] += more
+            if hmac.compare_digest(shown[connection], key):
+                caller: socket.socket = connection
+                for stranger in [one for one in shown if one is not caller]:
+                    drop(stranger)
+                return caller
+            if not more or len(shown[connection]) == KEY_BYTES:
+                drop(connection)
+
+
+def _answer(channel: Channel) -> None:
+    """Runs one call. The answer begins with the text of its traceback, which may be empty."""
+    parts = channel.receive()
+    try:
+        function, args, kwargs = load(parts)
+        del parts
+        answer = [b"", *dump(function(*args, **kwargs))]
+    except BaseException as error:
+        # The first frame is this function.
+        frames = error.__traceback__ and error.__traceback__.tb_next
+        text = "".join(traceback.format_exception(type(error), error, frames))
+        answer = [text.encode(errors="backslashreplace")]
+        try:
+            answer += dump(error)
+        except Exception:
+            answer += dump(None)
+    channel.send(answer)
+
+
+def serve(start: dict[str, Any]) -> None:
+    for name in [name for name in sys.modules if name in start["modules"]]:
+        del sys.modules[name]
+    sys.meta_path.insert(0, _SentModules(start["modules"]))
+    importlib.import_module("cloudpickle")
+    # Absolute paths, so that imports still work after a call has changed the folder.
+    paths = [*start["paths"], *sys.path]
+    sys.path[:] = [os.path.abspath(path) for path in paths]
+    keys = bytes.fromhex(start["keys"])
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        print(f"{start['marker']} port {listener.getsockname()[1]}", flush=True)
+        connection = _accept(listener, keys[:KEY_BYTES])
+    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    channel = Channel(connection)
+    try:
+        connection.sendall(keys[KEY_BYTES:])
+        while True:
+            _answer(channel)
+    except ConnectionError:
+        channel.close()
