@@ -15,6 +15,7 @@ import { reportModels } from './models.ts'
 import { type BenchName, type BenchOptions, readOptions } from './options.ts'
 import { reportPage } from './page.ts'
 import { reportPlacement } from './placement.ts'
+import { reportPython } from './python.ts'
 import { reportSchedules } from './schedules.ts'
 import { reportScrape } from './scrape.ts'
 import { reportShell } from './shell.ts'
@@ -46,6 +47,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   backup: reportBackup,
   scrape: reportScrape,
   models: reportModels,
+  python: reportPython,
   tracing: reportTracing,
 }
 

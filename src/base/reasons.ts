@@ -84,8 +84,8 @@ export const REASONS = {
     'add `--on NODE`, or use `populi lend on` on a machine that stays on',
   ),
   worker_not_trusted: reason(
-    'the node has the role worker, and the results of a Python pool can run code on your machine',
-    'if you trust that machine, use `populi.Executor(trust_workers=True)`',
+    'the node has the role worker, which a Python pool uses only with `trust_workers=True`',
+    'set that only if you trust the machine, because its results can run code on yours',
   ),
   worker_is_submitter: reason(
     'the node has the role submitter, so it gives commands to other nodes and runs none',

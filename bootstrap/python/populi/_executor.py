@@ -184,7 +184,6 @@ class Executor(futures.Executor):
     def _work(self, process: Process) -> None:
         """The life of one process."""
         failure: Exception | None = None
-        is_idle = False
         try:
             process.submit()
             if self._await_start(process):
@@ -195,12 +194,11 @@ class Executor(futures.Executor):
                     raise process.loss("has ended before its first call")
                 while self._run_next(process):
                     pass
-                is_idle = process.is_connected()
         except Exception as error:
             failure = None if process.is_cancelled else error
         try:
             self._retire(process, failure)
-            process.close(is_idle)
+            process.close()
         finally:
             with self._lock:
                 self._threads.remove(threading.current_thread())
@@ -252,7 +250,7 @@ class Executor(futures.Executor):
             self._running -= 1
         if process.is_cancelled:
             # The caller may start the call again as soon as it hears of the end.
-            process.close(is_idle=False)
+            process.close()
             future.set_exception(futures.CancelledError())
         elif failure is None:
             future.set_result(result)
@@ -261,10 +259,12 @@ class Executor(futures.Executor):
         return not process.is_cancelled and process.is_connected()
 
     def _retire(self, process: Process, failure: Exception | None) -> None:
-        """If the last process could not start, the waiting calls fail with its error."""
+        """If a process could not start and no other may, the waiting calls fail with its error."""
         with self._lock:
             del self._processes[process]
-            failed = self._take_pending() if failure and not self._processes else []
+            # One that has waited for the GPU of this one would only fail in the same way.
+            has_hope = any(works or not one.has_waited for one, works in self._processes.items())
+            failed = self._take_pending() if failure and not has_hope else []
             if failure and self._failed == 0 and any(self._processes.values()):
                 say(f"the pool goes on with fewer processes: {failure}")
             self._failed = self._failed + (failure is not None) if self._processes else 0

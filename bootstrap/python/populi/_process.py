@@ -26,9 +26,7 @@ from ._task import status_of
 _CAUSE_SECONDS_MAX = 5
 # How long the node and the process have to connect, once the process listens.
 _CONNECT_SECONDS_MAX = 60
-# How long a process has to exit by itself. A thread that a call has left behind can prevent that.
-_EXIT_SECONDS_MAX = 10
-# How long a cancel is waited for. The node goes on with it afterwards.
+# How long a cancel is waited for: a call has 30 s after SIGINT. The node goes on afterwards.
 _CANCEL_SECONDS_MAX = 40
 
 _VERSION = "{}.{}".format(*sys.version_info)
@@ -123,7 +121,10 @@ class Process:
         self.port: int | None = None
         self.waits: str | None = None
         """Why the task has no machine yet."""
+        self.has_waited = False
         self.is_cancelled = False
+        self._is_idle = False
+        self._is_closed = False
 
     def submit(self) -> None:
         self._run = self._node.open("POST /v1/run", self._request)
@@ -158,6 +159,7 @@ class Process:
         self._machine = event.get("node") or self._machine
         is_waiting = event["state"] in ("queued", "placing") and event.get("detail")
         self.waits = f"task {self._task} waits: {event['detail']}" if is_waiting else None
+        self.has_waited |= bool(is_waiting)
         if event["state"] == "fallback":
             self._disconnect()
         self._changed()
@@ -210,12 +212,13 @@ class Process:
                 if not hmac.compare_digest(key, self._keys[_worker.KEY_BYTES :]):
                     raise ConnectionRefusedError
                 channel.socket.settimeout(None)
+                self._is_idle = True
             except OSError:
                 raise self.loss(f"cannot be reached on its port {self.port}") from None
 
     def is_connected(self) -> bool:
         """An idle process sends nothing, so a socket that can be read has been closed."""
-        if self._channel is None or self.has_ended:
+        if self._channel is None or not self._is_idle or self.has_ended:
             return False
         try:
             self._channel.socket.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
@@ -226,12 +229,14 @@ class Process:
     def call(self, call: object) -> Any:
         assert self._channel is not None
         parts = _worker.dump(call)
+        self._is_idle = False
         try:
             self._channel.send(parts)
             del parts
             trace, *answer = self._channel.receive()
         except OSError:
             raise self.loss("was lost during the call, which is not repeated") from None
+        self._is_idle = True
         if not trace:
             return _worker.load(answer)
         cause = RemoteError(f"in task {self._task} on {self._machine}\n{str(trace, 'utf-8')}")
@@ -260,7 +265,7 @@ class Process:
             if end.state == "cancelled":
                 cause = "its task was cancelled"
             elif end.node is None:
-                return Error(f"{cause}; `populi explain {self._task}` shows each machine")
+                return Error(f"{cause}\n`populi explain {self._task}` says what has to change")
         return WorkerLost(
             f"the Python process on {self._machine} {what} ({cause}); "
             f"`populi task {self._task}` shows more"
@@ -275,15 +280,20 @@ class Process:
         self.is_cancelled = True
         self._disconnect()
 
-    def close(self, is_idle: bool) -> None:
+    def close(self) -> None:
         """Returns when the task has ended and its files are here, or when it is out of reach."""
+        if self._is_closed:
+            return
+        self._is_closed = True
         self._disconnect()
-        if self._task is not None and is_idle:
+        if self._is_idle:
             self._let_exit()
         if self._task is not None and not self.has_ended:
+            # With SIGINT, a running call can save its work.
+            options = {"interrupt": self._channel is not None}
             with contextlib.suppress(Error, TimeoutError):
-                self._node.call(f"POST /v1/tasks/{self._task}/cancel", None, _CANCEL_SECONDS_MAX)
-                self._ended.wait(_CAUSE_SECONDS_MAX)
+                self._node.call(f"POST /v1/tasks/{self._task}/cancel", options, _CANCEL_SECONDS_MAX)
+            self._ended.wait(_CAUSE_SECONDS_MAX)
         if self._run is not None:
             self._run.hang_up()
         for part in (self._channel, self._forward):
@@ -298,7 +308,6 @@ class Process:
     def _let_exit(self) -> None:
         """The download of the files that the calls have made takes as long as it needs."""
         with contextlib.suppress(Error):
-            while not self._ended.wait(_EXIT_SECONDS_MAX) and not self.is_cancelled:
-                task = self._node.call(f"GET /v1/tasks/{self._task}")
-                if task["state"] == "running" and "moved" not in task.get("folder", {}):
+            while not self._ended.wait(_worker.EXIT_SECONDS_MAX + _CAUSE_SECONDS_MAX):
+                if "moved" not in self._node.call(f"GET /v1/tasks/{self._task}").get("folder", {}):
                     return

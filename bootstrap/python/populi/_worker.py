@@ -10,6 +10,7 @@ import importlib
 import os
 import pickle
 import selectors
+import signal
 import socket
 import struct
 import sys
@@ -24,6 +25,8 @@ KEY_BYTES = 32
 _STRANGERS_MAX = 64
 # A smaller message is written in one piece, which is faster than a write for each part.
 _JOINED_BYTES_MAX = 64 * 1024
+# How long the process has to exit. A thread that a call has left behind would hold the GPU.
+EXIT_SECONDS_MAX = 30
 _NUMBER = struct.Struct(">Q")
 
 Parts = Sequence[bytes | bytearray | memoryview]
@@ -158,5 +161,7 @@ def serve(start: dict[str, Any]) -> None:
         connection.sendall(keys[KEY_BYTES:])
         while True:
             _answer(channel)
-    except ConnectionError:
+    except (ConnectionError, KeyboardInterrupt):
         channel.close()
+    signal.signal(signal.SIGALRM, signal.SIG_DFL)
+    signal.alarm(EXIT_SECONDS_MAX)

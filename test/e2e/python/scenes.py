@@ -1,0 +1,206 @@
+"""Uses the installed package as a user's script does. The argument names the scene."""
+
+import asyncio
+import concurrent.futures as futures
+import contextlib
+import os
+import signal
+import socket
+import struct
+import sys
+import threading
+import time
+from pathlib import Path
+
+import populi
+
+
+class Diverged(Exception):
+    pass
+
+
+class NeedsTwo(Exception):
+    def __init__(self, one, other):
+        super().__init__(f"{one} and {other}")
+
+
+def fail(kind, *args):
+    raise kind(*args)
+
+
+def task_id():
+    return os.environ["POPULI_TASK_ID"]
+
+
+def hold(path):
+    try:
+        Path(path + ".new").write_text(str(os.getpid()))
+        os.rename(path + ".new", path)
+        threading.Event().wait()
+    finally:
+        Path(path + ".saved").touch()
+
+
+def until(condition):
+    while not condition():
+        time.sleep(0.02)
+
+
+def held(pool, name):
+    """A call that runs for ever, and its process. Both nodes are on this machine."""
+    path = Path(name).absolute()
+    future = pool.submit(hold, str(path))
+    until(lambda: path.exists() or future.done())
+    return future, int(path.read_text())
+
+
+def raises(kind, action, text=""):
+    try:
+        action()
+    except kind as error:
+        assert text in str(error), error
+        return error
+    raise AssertionError(f"no {kind}")
+
+
+def values():
+    import dask
+    import numpy
+
+    with populi.Executor(2, on="attic", python=sys.executable) as pool:
+        offset = 7
+        for size in (1, 7):
+            assert list(pool.map(lambda x: x + offset, range(50), chunksize=size)) == [
+                *range(7, 57)
+            ]
+        sent = numpy.arange(62_500_000, dtype="int64")
+        back = pool.submit(lambda array: numpy.negative(array, out=array), sent).result()
+        back += sent
+        assert back.nbytes == 500_000_000 and not back.any()
+        total = dask.delayed(sum)([dask.delayed(pow)(x, 2) for x in range(20)])
+        assert dask.compute(total, scheduler=pool) == dask.compute(total, scheduler="sync")
+
+        async def in_loop():
+            return await asyncio.get_running_loop().run_in_executor(pool, pow, 2, 5)
+
+        assert asyncio.run(in_loop()) == 32
+
+
+def errors():
+    with populi.Executor(1, on="attic") as pool:
+        first = pool.submit(task_id).result()
+        error = raises(Diverged, pool.submit(fail, Diverged, "nan").result, "nan")
+        assert "on attic" in str(error.__cause__) and "in fail" in str(error.__cause__)
+        raises(SystemExit, pool.submit(sys.exit, 3).result)
+        raises(populi.RemoteError, pool.submit(fail, NeedsTwo, 1, 2).result, "1 and 2")
+        raises(TypeError, pool.submit(threading.Lock).result, "pickle")
+        raises(TypeError, pool.submit(print, threading.Lock()).result, "pickle")
+        raises(ModuleNotFoundError, pool.submit(__import__, "absent").result, "files=True")
+        assert pool.submit(task_id).result() == first
+    raises(RuntimeError, lambda: pool.submit(print), "after shutdown")
+
+
+def endings():
+    with populi.Executor(1, on="attic") as pool:
+        running, pid = held(pool, "terminated")
+        waiting, next_one = pool.submit(print, "never"), pool.submit(abs, -1)
+        raises(futures.TimeoutError, lambda: running.result(0.01))
+        assert waiting.cancel() and not running.cancel()
+        running.terminate()
+        raises(futures.CancelledError, running.result)
+        raises(ProcessLookupError, lambda: os.kill(pid, 0))
+        assert Path("terminated.saved").exists()
+        assert len(list(futures.as_completed([running, waiting, next_one]))) == 3
+
+        running, pid = held(pool, "killed")
+        next_one = pool.submit(abs, -2)
+        os.kill(pid, signal.SIGKILL)
+        raises(populi.WorkerLost, running.result, "on attic was lost during the call")
+        assert next_one.result() == 2
+
+        running, _ = held(pool, "last")
+        waiting = pool.submit(print, "never")
+        pool.shutdown(wait=False, cancel_futures=True)
+        assert futures.wait([waiting]).done and waiting.cancelled() and running.running()
+        pool.terminate_workers()
+
+
+def project():
+    import model
+
+    pool = populi.Executor(1, on="attic", env={"RATE": "3", "TOKEN": None})
+    assert pool.submit(model.train).result() == "prepared 3 secret-value"
+    print(pool.submit(task_id).result())
+    # The end of the program waits for this call and for its file.
+    pool.submit(lambda: Path("result.txt").write_text("done"))
+
+
+def interrupted():
+    pool = populi.Executor(1, on="attic")
+    future, pid = held(pool, f"held-{os.getpid()}")
+    print(pid, flush=True)
+    future.result()
+
+
+def idle():
+    with populi.Executor(1, on="attic", idle_timeout=0.1) as pool:
+        pid = pool.submit(os.getpid).result()
+        until(lambda: not os.path.exists(f"/proc/{pid}"))
+        assert pool.submit(os.getpid).result() != pid
+
+
+def refusals():
+    def failure(text, **options):
+        with populi.Executor(2, **options) as pool:
+            for future in [pool.submit(abs, -1) for _ in range(3)]:
+                raises(populi.Error, future.result, text)
+
+    other = "import sys; sys.version_info = (3, 6); exec(sys.argv[-1])"
+    both = "attic runs Python 3.6, and this program runs {}.{}".format(*sys.version_info)
+    failure(both, on="attic", python=["python3", "-c", other])
+    failure("trust_workers=True", on="rented")
+    with populi.Executor(1, on="rented", trust_workers=True) as pool:
+        assert pool.submit(abs, -1).result() == 1
+    raises(populi.Error, lambda: populi.Executor(min_vram="much"), "--min-vram")
+    raises(populi.Error, lambda: populi.Executor(gpu=1), "unknown option")
+
+
+def strangers():
+    from populi._process import Process
+
+    connect = Process.connect
+
+    def after_strangers(process):
+        call = b"cos\nabort\n(tR."
+        with contextlib.ExitStack() as stack:
+            address = ("127.0.0.1", process.port)
+            _silent, wrong = (stack.enter_context(socket.create_connection(address)) for _ in "ab")
+            wrong.sendall(bytes(32) + struct.pack(">QQ", 1, len(call)) + call)
+            with contextlib.suppress(ConnectionResetError):
+                assert wrong.recv(1) == b""
+            connect(process)
+        raises(ConnectionRefusedError, lambda: socket.create_connection(address))
+
+    Process.connect = after_strangers
+    with populi.Executor(1, on="attic") as pool:
+        assert pool.submit(abs, -1).result() == 1
+
+
+def commands():
+    task = populi.submit(["sh", "-c", "echo $A >&2; exec sleep 600"], on="attic", env={"A": "é"})
+    until(lambda: task.logs() == "é\n")
+    raises(TimeoutError, lambda: task.wait(0))
+    assert task.cancel().state == "cancelled"
+    assert task.cancel() == task.wait() == task.status()
+
+
+def lost_machine():
+    with populi.Executor(1, on="attic") as pool:
+        future, pid = held(pool, "lost")
+        print(pid, flush=True)
+        raises(populi.WorkerLost, future.result, "attic")
+        # The node goes on with the cancel, which this scene does not wait for.
+        os._exit(0)
+
+
+globals()[sys.argv[1]]()
