@@ -31,7 +31,10 @@ export async function reportPython(bench: Bench): Promise<Report> {
     `${Math.round(timeMs)} ms for ${calls} calls, ${warmCallMs} ms for one warm call`
   say(`populi  ${line(ours)}`)
   if (peer === undefined) return { ours, peer: null, ratio: null }
-  const ratio = { time: rounded(ours.timeMs / peer.timeMs), warmCall: rounded(ours.warmCallMs / peer.warmCallMs) }
+  const ratio = {
+    time: rounded(ours.timeMs / peer.timeMs),
+    warmCall: rounded(ours.warmCallMs / peer.warmCallMs),
+  }
   say(`Dask    ${line(peer)}`)
   say(`ratio   ${ratio.time} for all calls (goal: at most 1), ${ratio.warmCall} for one (goal: at most 2)`)
   return { ours, peer, ratio }

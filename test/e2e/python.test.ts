@@ -29,9 +29,15 @@ describe.runIf(hasPython)('the Python package', () => {
   const start = (args: readonly string[], cwd = mesh.folder, more = {}) =>
     spawn(python, args, { cwd, env: { ...env, ...more } })
 
-  async function ran(...what: Parameters<typeof start>): Promise<{ out: string; err: string; code: unknown }> {
+  async function ran(
+    ...what: Parameters<typeof start>
+  ): Promise<{ out: string; err: string; code: unknown }> {
     const child = start(...what)
-    const [out, err, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
+    const [out, err, [code]] = await Promise.all([
+      text(child.stdout),
+      text(child.stderr),
+      once(child, 'close'),
+    ])
     return { out, err, code }
   }
 
@@ -75,7 +81,7 @@ print(m.version("populi"), m.requires("populi"), (r.files("populi") / "py.typed"
     ['values', 'a closure, 500 MB of numpy, Dask and asyncio give the same results as at home'],
     ['errors', 'exceptions come back with their traceback, and the process stays warm'],
     ['endings', 'a terminated call and a killed worker cost one call each, and the pool goes on'],
-    ['idle', 'an idle process ends, and the next call starts another'],
+    ['idle', 'an idle process on this machine ends, and the next call starts another'],
     ['strangers', 'a connection without the key feeds no pickle and blocks nobody'],
     ['commands', 'a submitted task has logs, a wait with a timeout, and a cancel'],
   ])('2 real nodes, %s: %s', async (scene) => {
@@ -92,8 +98,13 @@ def train():
 `
     await writeFile(join(project, 'scripts/model.py'), model)
     await writeFile(join(project, 'scripts/main.py'), await readFile(SCENES))
-    await writeFile(join(project, 'populi.project.toml'), 'setup = "mkdir .cache; echo prepared > .cache/setup; cat"')
-    const { out, err, code } = await ran(['-B', 'scripts/main.py', 'project'], project, { TOKEN: 'secret-value' })
+    await writeFile(
+      join(project, 'populi.project.toml'),
+      'setup = "mkdir .cache; echo prepared > .cache/setup; cat"',
+    )
+    const { out, err, code } = await ran(['-B', 'scripts/main.py', 'project'], project, {
+      TOKEN: 'secret-value',
+    })
     expect(code, err).toBe(0)
     expect((await readdir(project, { recursive: true })).sort()).toEqual([
       'populi.project.toml',
@@ -105,17 +116,23 @@ def train():
     expect(await mesh.get('desk').cli(['logs', out.trim()])).toMatch(/^populi-python: port \d+\n$/)
   })
 
-  it.each(['SIGINT', 'SIGKILL'] as const)('2 real nodes: %s to the caller ends its running call', async (signal) => {
-    const caller = start([SCENES, 'interrupted'])
-    const [pid] = await once(caller.stdout, 'data')
-    caller.kill(signal)
-    await once(caller, 'exit')
-    await expect.poll(() => existsSync(`/proc/${Number(pid)}`), PATIENT).toBe(false)
-  })
+  it.each(['SIGINT', 'SIGKILL'] as const)(
+    '2 real nodes: %s to the caller ends its running call',
+    async (signal) => {
+      const caller = start([SCENES, 'interrupted'])
+      const [pid] = await once(caller.stdout, 'data')
+      caller.kill(signal)
+      await once(caller, 'exit')
+      await expect.poll(() => existsSync(`/proc/${Number(pid)}`), PATIENT).toBe(false)
+    },
+  )
 
   it('3 real nodes: another Python, a machine with the role worker and wrong options are refused', async () => {
     const invited = z.object({ invite: z.string() })
-    const { invite } = await vi.waitFor(() => mesh.get('desk').json(invited, ['invite', '--role', 'worker']), PATIENT)
+    const { invite } = await vi.waitFor(
+      () => mesh.get('desk').json(invited, ['invite', '--role', 'worker']),
+      PATIENT,
+    )
     rented = mesh.fresh('rented')
     await rented.cli(['join', '-', '--node-id', 'rented'], invite)
     await rented.up()
@@ -137,6 +154,8 @@ def train():
     const { err } = await ran(['-c', 'import populi; populi.Executor()'], mesh.folder, {
       POPULI_DATA_DIR: mesh.get('attic').dataDir,
     })
-    expect(err).toMatch(/populi.Error: no node is running with the data directory .*; start it with `populi up`\n$/)
+    expect(err).toMatch(
+      /populi.Error: no node is running with the data directory .*; start it with `populi up`\n$/,
+    )
   })
 })

@@ -28,7 +28,11 @@ it.runIf(hasPython).each(RELEASES.filter(({ version }) => version.startsWith('0.
       const cwd = join(import.meta.dirname, '../../bootstrap/python')
       return (await promisify(execFile)(PYTHON, ['-B', '-c', PROGRAM], { env, cwd })).stdout
     }
-    expect(await saidWith(released.program)).toMatch(/^control.older_node .* is older than version 0.3; update it/)
-    expect(await saidWith(TODAY)).toMatch(/^control.older_node .* still runs version 0\.2\..* with `populi up`\n$/)
+    expect(await saidWith(released.program)).toMatch(
+      /^control.older_node .* is older than version 0.3; update it/,
+    )
+    expect(await saidWith(TODAY)).toMatch(
+      /^control.older_node .* still runs version 0\.2\..* with `populi up`\n$/,
+    )
   },
 )

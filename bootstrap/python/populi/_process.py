@@ -193,28 +193,39 @@ class Process:
         return self._ended.is_set()
 
     def connect(self) -> None:
-        """Only this account can open the socket here, and each side shows the other its key."""
+        """Each side shows the other its key, before either reads a pickle."""
         if self.port is None:
             raise self.loss("has ended before its first call")
+        try:
+            self._channel = channel = _worker.Channel(self._open_port(self.port))
+            channel.socket.sendall(self._keys[: _worker.KEY_BYTES])
+            key = channel.read(_worker.KEY_BYTES)
+            if not hmac.compare_digest(key, self._keys[_worker.KEY_BYTES :]):
+                raise ConnectionRefusedError
+        except OSError:
+            raise self.loss(f"cannot be reached on its port {self.port}") from None
+        channel.socket.settimeout(None)
+        self._is_idle = True
+
+    def _open_port(self, port: int) -> socket.socket:
         # The path of a socket has at most 104 bytes, which a folder in TMPDIR may exceed.
         parent = tempfile.gettempdir() if len(tempfile.gettempdir()) < 70 else "/tmp"
         with tempfile.TemporaryDirectory(prefix="populi-", dir=parent) as folder:
             path = os.path.join(folder, "calls")
-            request = {"to": self._task, "port": self.port, "socket": path}
+            request = {"to": self._task, "port": port, "socket": path}
             try:
                 self._forward = self._node.open("POST /v1/forward", request, _CONNECT_SECONDS_MAX)
                 self._forward.event()
-                self._channel = channel = _worker.Channel(socket.socket(socket.AF_UNIX))
-                channel.socket.settimeout(_CONNECT_SECONDS_MAX)
-                channel.socket.connect(path)
-                channel.socket.sendall(self._keys[: _worker.KEY_BYTES])
-                key = channel.read(_worker.KEY_BYTES)
-                if not hmac.compare_digest(key, self._keys[_worker.KEY_BYTES :]):
-                    raise ConnectionRefusedError
-                channel.socket.settimeout(None)
-                self._is_idle = True
-            except OSError:
-                raise self.loss(f"cannot be reached on its port {self.port}") from None
+            except Error as error:
+                if error.code != "forward.runs_here":
+                    raise
+                connection = socket.create_connection(("127.0.0.1", port), _CONNECT_SECONDS_MAX)
+                connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                return connection
+            connection = socket.socket(socket.AF_UNIX)
+            connection.settimeout(_CONNECT_SECONDS_MAX)
+            connection.connect(path)
+            return connection
 
     def is_connected(self) -> bool:
         """An idle process sends nothing, so a socket that can be read has been closed."""

@@ -5,8 +5,10 @@ The caller sends this file to the other machine, so it imports only the standard
 
 from __future__ import annotations
 
+import contextlib
 import hmac
 import importlib
+import io
 import os
 import pickle
 import selectors
@@ -140,6 +142,9 @@ def _answer(channel: Channel) -> None:
             answer += dump(error)
         except Exception:
             answer += dump(None)
+    with contextlib.suppress(OSError, ValueError, AttributeError):
+        sys.stdout.flush()
+        sys.stderr.flush()
     channel.send(answer)
 
 
@@ -151,6 +156,11 @@ def serve(start: dict[str, Any]) -> None:
     # Absolute paths, so that imports still work after a call has changed the folder.
     paths = [*start["paths"], *sys.path]
     sys.path[:] = [os.path.abspath(path) for path in paths]
+    # Whole lines, so that those of several processes do not mix at the caller.
+    for stream in (sys.stdout, sys.stderr):
+        if isinstance(stream, io.TextIOWrapper):
+            stream.reconfigure(encoding="utf-8", errors="replace")
+            stream.reconfigure(line_buffering=True, write_through=False)
     keys = bytes.fromhex(start["keys"])
     with socket.create_server(("127.0.0.1", 0)) as listener:
         print(f"{start['marker']} port {listener.getsockname()[1]}", flush=True)

@@ -143,7 +143,7 @@ def interrupted():
 
 
 def idle():
-    with populi.Executor(1, on="attic", idle_timeout=0.1) as pool:
+    with populi.Executor(1, on="desk", idle_timeout=0.1) as pool:
         pid = pool.submit(os.getpid).result()
         until(lambda: not os.path.exists(f"/proc/{pid}"))
         assert pool.submit(os.getpid).result() != pid
