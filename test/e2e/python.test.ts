@@ -18,7 +18,8 @@ const SCENES = join(import.meta.dirname, 'python/scenes.py')
 const run = promisify(execFile)
 
 const hasPython = existsSync(PYTHON)
-if (!hasPython) console.warn('The tests of the Python package are left out: type bootstrap/python/install.sh')
+if (!hasPython)
+  process.stderr.write('The tests of the Python package are left out: type bootstrap/python/install.sh\n')
 
 describe.runIf(hasPython)('the Python package', () => {
   let mesh: TestMesh

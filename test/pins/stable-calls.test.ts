@@ -17,17 +17,17 @@ const TASK = ['taskId', 'state', 'node', 'exitCode', 'signal', 'error', 'folder'
 const STABLE: readonly (readonly [
   route: string,
   answer: string,
-  body?: object,
+  body?: object | undefined,
   fields?: readonly string[],
 ])[] = [
   ['POST /v1/tasks', 'value', REQUEST, TASK],
-  ['POST /v1/run', 'stream', { ...REQUEST, input: true, demand: { adminsOnly: true } }],
+  ['POST /v1/run', 'events', { ...REQUEST, input: true, demand: { adminsOnly: true } }],
   ['POST /v1/tasks/:id/input', 'value'],
   ['GET /v1/tasks/:id', 'value', undefined, TASK],
   ['POST /v1/tasks/:id/cancel', 'value', { interrupt: true }, TASK],
   ['POST /v1/tasks/:id/wait', 'late', undefined, TASK],
-  ['POST /v1/tasks/:id/logs', 'stream', { follow: false, tail: null }],
-  ['POST /v1/forward', 'stream', { to: '81', port: 4000, socket: '/tmp/calls' }],
+  ['POST /v1/tasks/:id/logs', 'events', { follow: false, tail: null }],
+  ['POST /v1/forward', 'events', { to: '81', port: 4000, socket: '/tmp/calls' }],
 ]
 
 test.each(STABLE)('%s keeps its kind of answer and its fields', (route, answer, body, fields) => {

@@ -211,7 +211,9 @@ describe('what stands against another node', () => {
   test('a machine with the role worker gets no task whose caller runs its answers', () => {
     const nodes = [HERE, candidate('attic', { hasWorkerRole: true })]
     expect(reasonsOf(place(task(), nodes, OPEN), 'attic')).not.toContain('worker_not_trusted')
-    expect(reasonsOf(place(task({ adminsOnly: true }), nodes, OPEN), 'attic')).toEqual(['worker_not_trusted'])
+    expect(reasonsOf(place({ ...task(), adminsOnly: true }, nodes, OPEN), 'attic')).toEqual([
+      'worker_not_trusted',
+    ])
   })
 
   test('an admin order stands against this node as well', () => {

@@ -8,7 +8,8 @@ import { RELEASES } from '../../bootstrap/released/releases.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
 const hasPython = existsSync(PYTHON)
-if (!hasPython) console.warn('The tests of the Python package are left out: type bootstrap/python/install.sh')
+if (!hasPython)
+  process.stderr.write('The tests of the Python package are left out: type bootstrap/python/install.sh\n')
 
 const PROGRAM = `import populi
 try: populi.Executor()
