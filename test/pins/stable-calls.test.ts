@@ -30,7 +30,7 @@ const STABLE: readonly (readonly [
   ['POST /v1/forward', 'events', { to: '81', port: 4000, socket: '/tmp/calls' }],
 ]
 
-test.each(STABLE)('%s keeps its kind of answer and its fields', (route, answer, body, fields) => {
+test.for(STABLE)('%s keeps its kind of answer and its fields', ([route, answer, body, fields]) => {
   const call = Object.values(ALL_CALLS).find((one) => one.route === route)
   const { input, output } = call as unknown as { input: z.ZodType; output: z.ZodObject }
   expect(call?.answer).toBe(answer)
