@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import { folderForTest, meshFile } from '../features/schedules/mesh-file/support.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { PATIENT, TestMesh, typedIn } from './support/mesh.ts'
 
 const CLI = join(import.meta.dirname, '../../src/cli/main.ts')
 
@@ -35,6 +35,8 @@ it('2 machines: commands and schedules get the path of the machine that has its 
   // Without the path, attic would prefer the other machine.
   expect(await attic.cli(['run', '--path', 'photos', '--cwd', '@photos', 'pwd'])).toBe(`${photos}\n`)
   expect(await desk.cli(['run', '--path', 'photos', 'echo', '@photos/a', '@b'])).toBe(`${photos}/a @b\n`)
+  const inVariable = ['run', '-q', '--path', 'photos', '--env', 'DATA=@photos', 'printenv', 'DATA']
+  expect(await typedIn(mesh.folder, desk, inVariable)).toEqual({ out: `${photos}\n`, err: '', code: 0 })
   await expect(desk.cli(['run', '--on', 'attic', 'ls', '@photos'])).rejects.toThrow(
     '`--path photos` is missing',
   )

@@ -36,8 +36,7 @@ export type AboutTask = Pick<
 /** Whether the task may begin on another machine when its own is lost. */
 function movesOf(about: AboutTask): PlacementTask['moves'] {
   const { on, group, fallback, mayBind, work } = about
-  if (group !== undefined) return group.on === undefined ? 'always' : undefined
-  if (fallback === 'none' || isForNow(work)) return undefined
+  if (group !== undefined || fallback === 'none' || isForNow(work)) return undefined
   if (on === undefined) return mayBind === true ? 'unless-bound' : 'always'
   return fallback === 'local' && !asksForResources(about) ? 'always' : undefined
 }

@@ -201,7 +201,8 @@ export class AttemptExecution {
       )
     const asked = present(commandOf(work), 'a command')
     const spec = this.specOf(record, around, asked)
-    this.notes = overruledNotes(asked.env, spec.env)
+    const meant = withPaths(asked, (around ?? record).resources?.paths, context.config.paths)
+    this.notes = overruledNotes(meant.env, spec.env)
     return context.executor.run(context.confine?.(record, spec) ?? spec, reader)
   }
 
