@@ -84,6 +84,8 @@ print(m.version("populi"), m.requires("populi"), (r.files("populi") / "py.typed"
     ['endings', 'a terminated call and a killed worker cost one call each, and the pool goes on'],
     ['idle', 'an idle process on this machine ends, and the next call starts another'],
     ['strangers', 'a connection without the key feeds no pickle and blocks nobody'],
+    ['habits', 'an initializer, multiprocessing in a call and a reused argument work as people expect'],
+    ['broken_link', 'a call runs once, and its result arrives over a new connection'],
     ['commands', 'a submitted task has logs, a wait with a timeout, and a cancel'],
   ])('2 real nodes, %s: %s', async (scene) => {
     const { err, ...rest } = await ran([SCENES, scene])
@@ -142,13 +144,14 @@ def train():
     expect(code, err).toBe(0)
   })
 
-  it('2 real nodes: the call on a machine that is lost fails', async () => {
+  it('2 real nodes: the call on a machine that is lost fails, and the files of earlier calls are named', async () => {
     const caller = start([SCENES, 'lost_machine'])
     const ended = Promise.all([text(caller.stderr), once(caller, 'exit')])
     await once(caller.stdout, 'data')
     await mesh.get('attic').end('SIGKILL')
     const [err, [code]] = await ended
     expect(code, err).toBe(0)
+    expect(err).toMatch(/may still be on attic; when it is back, `populi files \d+`/)
   })
 
   it('says what to do without a running node', async () => {

@@ -3,9 +3,19 @@
 from ._executor import Executor, Future
 from ._node import Error
 from ._process import RemoteError, WorkerLost
-from ._task import Status, Task, submit
+from ._task import Status, Task, submit, task
 
-__all__ = ["Error", "Executor", "Future", "RemoteError", "Status", "Task", "WorkerLost", "submit"]
+__all__ = [
+    "Error",
+    "Executor",
+    "Future",
+    "RemoteError",
+    "Status",
+    "Task",
+    "WorkerLost",
+    "submit",
+    "task",
+]
 
 # Tracebacks then show the names under which a program can catch them.
 for _kind in (Error, RemoteError, WorkerLost):

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import concurrent.futures as futures
+import importlib
+import io
 import itertools
 import os
 import sys
@@ -14,7 +16,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from types import TracebackType
 from typing import Any, Literal, ParamSpec, TypeVar
 
-from ._node import Env, Option, prepare
+from ._node import Env, Error, Option, prepare
 from ._process import Process, command, say, start_of
 
 _T = TypeVar("_T")
@@ -25,6 +27,26 @@ _WORKERS_MAX = 64
 # A task that gets its machine sooner is not worth a message.
 _QUIET_WAIT_SECONDS = 2
 _ONLY_FOR_SUBMIT = ("array", "machines", "retries", "after", "keeper")
+# A call up to this size is pickled at once. A copy of each larger one could fill the memory.
+_SNAPSHOT_BYTES_MAX = 64 * 1024
+
+
+class _Snapshot(io.BytesIO):
+    def write(self, data: Any) -> int:
+        if self.tell() + memoryview(data).nbytes > _SNAPSHOT_BYTES_MAX:
+            raise OverflowError
+        return super().write(data)
+
+
+def _snapshot(call: object) -> object:
+    """The pickle of a small call, so that a loop can change its arguments. Else the call itself."""
+    file = _Snapshot()
+    try:
+        importlib.import_module("cloudpickle").dump(call, file, 5)
+    except Exception:
+        # If the call cannot be pickled at all, its future gets the error.
+        return call
+    return file.getvalue()
 
 
 class Future(futures.Future[_T]):
@@ -50,13 +72,14 @@ class Executor(futures.Executor):
 
     :param max_workers: processes at a time. Those for which no GPU is free wait for one.
     :param python: the interpreter there, or a command such as `["uv", "run", "python"]`.
+    :param initializer: is called with `initargs` in each process, before its first call.
     :param idle_timeout: seconds after which a process without calls ends and frees its GPUs.
     :param trust_workers: also use machines with the role worker, whose results can run code here.
     """
 
     def __init__(
         self,
-        max_workers: int = 8,
+        max_workers: int | None = None,
         *,
         gpus: int | None = None,
         min_vram: str | None = None,
@@ -64,10 +87,15 @@ class Executor(futures.Executor):
         files: bool | None = None,
         env: Env | None = None,
         python: str | Sequence[str] | None = None,
-        idle_timeout: float = 60,
+        initializer: Callable[..., object] | None = None,
+        initargs: Sequence[object] = (),
+        idle_timeout: float | None = 60,
         trust_workers: bool = False,
         **options: Option,
     ) -> None:
+        max_workers = 8 if max_workers is None else max_workers
+        if not isinstance(idle_timeout, int | float | None):
+            raise TypeError(f"idle_timeout is a number of seconds or None, not {idle_timeout!r}")
         if not 1 <= max_workers <= _WORKERS_MAX:
             raise ValueError(f"max_workers must be from 1 to {_WORKERS_MAX}, not {max_workers}")
         options.update(gpus=gpus, min_vram=min_vram, on=on, files=files)
@@ -83,9 +111,11 @@ class Executor(futures.Executor):
         self._start = start_of(request.get("folder"))
         # Dask reads this name.
         self._max_workers = max_workers
-        self._idle_timeout = idle_timeout
+        self._idle_timeout = threading.TIMEOUT_MAX if idle_timeout is None else idle_timeout
+        self._initializer = initializer
+        self._initargs = initargs
         self._lock = threading.Condition()
-        # As in the standard library, only the caller limits these. They hold no copies.
+        # As in the standard library, only the caller limits these.
         self._pending: deque[tuple[Future[Any], object]] = deque()
         self._running = 0
         self._threads: set[threading.Thread] = set()
@@ -99,10 +129,11 @@ class Executor(futures.Executor):
 
     def submit(self, fn: Callable[_P, _T], /, *args: _P.args, **kwargs: _P.kwargs) -> Future[_T]:
         future: Future[_T] = Future(self._lock)
+        call = _snapshot((fn, args, kwargs))
         with self._lock:
             if self._is_shut_down:
                 raise RuntimeError("cannot schedule new futures after shutdown")
-            self._pending.append((future, (fn, args, kwargs)))
+            self._pending.append((future, call))
             self._grow()
             self._lock.notify_all()
         return future
@@ -188,6 +219,7 @@ class Executor(futures.Executor):
             process.submit()
             if self._await_start(process):
                 process.connect()
+                self._initialize(process)
                 with self._lock:
                     self._processes[process] = True
                 if not process.is_connected() and not process.is_cancelled:
@@ -203,6 +235,19 @@ class Executor(futures.Executor):
             with self._lock:
                 self._threads.remove(threading.current_thread())
                 self._lock.notify_all()
+
+    def _initialize(self, process: Process) -> None:
+        initializer, initargs = self._initializer, self._initargs
+        if initializer is None:
+            return
+
+        def initialize() -> None:
+            initializer(*initargs)
+
+        try:
+            process.call((initialize, (), {}))
+        except BaseException as error:
+            raise Error(f"the initializer of the pool has failed: {error!r}") from error
 
     def _await_start(self, process: Process) -> bool:
         """Returns false if the process is not needed any more."""

@@ -16,7 +16,7 @@ from typing import Any
 Json = dict[str, Any]
 Value = str | int | float | os.PathLike[str]
 Option = bool | Value | Sequence[Value] | None
-Env = Mapping[str, str | None]
+Env = Mapping[str, Value | None]
 
 EVENT, STDOUT, STDERR, _ERROR = 1, 2, 3, 4
 _FRAME_HEADER = struct.Struct(">BI")
@@ -47,7 +47,11 @@ def _error_of(shape: Json) -> Error:
 def _flags(options: Mapping[str, Option]) -> Iterator[str]:
     for name, value in options.items():
         flag = name.rstrip("_").replace("_", "-")
-        if isinstance(value, bool):
+        if flag == "timeout" and isinstance(value, int | float):
+            yield f"--timeout={round(value * 1000)}ms"
+        elif flag == "gpus" and isinstance(value, bool):
+            yield f"--gpus={int(value)}"
+        elif isinstance(value, bool):
             negated = flag in ("wait", "project")
             if value != negated:
                 yield f"--no-{flag}" if negated else f"--{flag}"
@@ -89,7 +93,7 @@ def prepare(argv: Sequence[str], env: Env, options: Mapping[str, Option]) -> tup
     # These values stay out of the arguments, which every account of this machine can read.
     for name, value in env.items():
         if value is not None:
-            request["env"][name] = value
+            request["env"][name] = str(value)
             for field in ("secrets", "secretValues"):
                 (request.get(field) or {}).pop(name, None)
     return Node(answer["socket"]), request

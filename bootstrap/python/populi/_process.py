@@ -5,7 +5,6 @@ from __future__ import annotations
 import codecs
 import contextlib
 import hmac
-import importlib.util
 import json
 import os
 import re
@@ -14,7 +13,9 @@ import socket
 import sys
 import tempfile
 import threading
+import time
 from collections.abc import Callable, Sequence
+from importlib.machinery import PathFinder
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +29,9 @@ _CAUSE_SECONDS_MAX = 5
 _CONNECT_SECONDS_MAX = 60
 # How long a cancel is waited for: a call has 30 s after SIGINT. The node goes on afterwards.
 _CANCEL_SECONDS_MAX = 40
+_RECONNECT_PAUSE_SECONDS = 0.5
+# How long a call waits for a machine to which its task is bound. The node would wait for ever.
+_AWAY_SECONDS_MAX = 120
 
 _VERSION = "{}.{}".format(*sys.version_info)
 _MARKER = "populi-python:"
@@ -68,7 +72,8 @@ def command(python: str | Sequence[str] | None, folder: Json | None) -> list[str
 
 def start_of(folder: Json | None) -> Json:
     """What each process needs before its first call."""
-    spec = importlib.util.find_spec("cloudpickle")
+    # In a call, the loaded cloudpickle was sent along, and has no files.
+    spec = PathFinder.find_spec("cloudpickle")
     if spec is None or spec.origin is None:
         raise Error("cloudpickle is missing; type `pip install cloudpickle`")
     modules = {
@@ -125,6 +130,9 @@ class Process:
         self.is_cancelled = False
         self._is_idle = False
         self._is_closed = False
+        self._is_awaiting = False
+        self._has_answered = False
+        self._away_since: float | None = None
 
     def submit(self) -> None:
         self._run = self._node.open("POST /v1/run", self._request)
@@ -160,7 +168,9 @@ class Process:
         is_waiting = event["state"] in ("queued", "placing") and event.get("detail")
         self.waits = f"task {self._task} waits: {event['detail']}" if is_waiting else None
         self.has_waited |= bool(is_waiting)
-        if event["state"] == "fallback":
+        is_away = event.get("reason") == "worker_away"
+        self._away_since = (self._away_since or time.monotonic()) if is_away else None
+        if is_away or event["state"] == "fallback":
             self._disconnect()
         self._changed()
 
@@ -193,19 +203,31 @@ class Process:
         return self._ended.is_set()
 
     def connect(self) -> None:
-        """Each side shows the other its key, before either reads a pickle."""
         if self.port is None:
             raise self.loss("has ended before its first call")
         try:
-            self._channel = channel = _worker.Channel(self._open_port(self.port))
-            channel.socket.sendall(self._keys[: _worker.KEY_BYTES])
-            key = channel.read(_worker.KEY_BYTES)
-            if not hmac.compare_digest(key, self._keys[_worker.KEY_BYTES :]):
-                raise ConnectionRefusedError
+            self._open_channel(self.port, _CONNECT_SECONDS_MAX)
         except OSError:
             raise self.loss(f"cannot be reached on its port {self.port}") from None
-        channel.socket.settimeout(None)
         self._is_idle = True
+
+    def _open_channel(self, port: int, timeout: float | None) -> None:
+        """Each side shows the other its key, before either reads a pickle."""
+        self._close_channel()
+        self._channel = channel = _worker.Channel(self._open_port(port))
+        if self.has_ended or self.is_cancelled:
+            raise ConnectionAbortedError
+        channel.socket.settimeout(timeout)
+        channel.socket.sendall(self._keys[: _worker.KEY_BYTES])
+        key = channel.read(_worker.KEY_BYTES)
+        if not hmac.compare_digest(key, self._keys[_worker.KEY_BYTES :]):
+            raise ConnectionRefusedError
+        channel.socket.settimeout(None)
+
+    def _close_channel(self) -> None:
+        for part in (self._channel, self._forward):
+            if part is not None:
+                part.close()
 
     def _open_port(self, port: int) -> socket.socket:
         # The path of a socket has at most 104 bytes, which a folder in TMPDIR may exceed.
@@ -237,17 +259,42 @@ class Process:
             return isinstance(error, BlockingIOError)
         return False
 
+    def _await_answer(self) -> _worker.Parts:
+        """Connects again while the task lives. The process accepts when its call has ended."""
+        assert self.port is not None
+        is_broken = False
+        while True:
+            with contextlib.suppress(OSError, Error, StopIteration):
+                if is_broken:
+                    self._open_channel(self.port, None)
+                assert self._channel is not None
+                return self._channel.receive()
+            is_broken = True
+            away = time.monotonic() - (self._away_since or time.monotonic())
+            is_over = self.is_cancelled or away > _AWAY_SECONDS_MAX
+            if is_over or self._ended.wait(_RECONNECT_PAUSE_SECONDS):
+                raise ConnectionResetError
+
+    def _say_done(self) -> None:
+        if self._is_awaiting and self._channel is not None:
+            self._is_awaiting = False
+            with contextlib.suppress(OSError):
+                self._channel.socket.sendall(_worker.DONE)
+
     def call(self, call: object) -> Any:
+        """`call` is a function with its arguments, or their pickle."""
         assert self._channel is not None
-        parts = _worker.dump(call)
+        parts = [call] if isinstance(call, bytes) else _worker.dump(call)
         self._is_idle = False
         try:
             self._channel.send(parts)
             del parts
-            trace, *answer = self._channel.receive()
+            self._is_awaiting = True
+            trace, *answer = self._await_answer()
         except OSError:
             raise self.loss("was lost during the call, which is not repeated") from None
-        self._is_idle = True
+        self._say_done()
+        self._is_idle = self._has_answered = True
         if not trace:
             return _worker.load(answer)
         cause = RemoteError(f"in task {self._task} on {self._machine}\n{str(trace, 'utf-8')}")
@@ -272,11 +319,14 @@ class Process:
         cause = str(self._failure or "the connection to it broke")
         if self._result is not None:
             end = status_of(self._result)
-            cause = end.error or end.signal or f"exit code {end.exit_code}"
+            # The rest says why the node does not repeat the task, which holds for every process.
+            error = (end.error or "").partition("; it had read input")[0]
+            cause = error or end.signal or f"exit code {end.exit_code}"
             if end.state == "cancelled":
                 cause = "its task was cancelled"
             elif end.node is None:
-                return Error(f"{cause}\n`populi explain {self._task}` says what has to change")
+                hint = f"`populi explain {self._task}` says what has to change"
+                return Error(f"{cause}\n{hint}", "task.failed")
         return WorkerLost(
             f"the Python process on {self._machine} {what} ({cause}); "
             f"`populi task {self._task}` shows more"
@@ -289,6 +339,7 @@ class Process:
     def cancel(self) -> None:
         """Returns at once, and makes a running `call` fail."""
         self.is_cancelled = True
+        self._say_done()
         self._disconnect()
 
     def close(self) -> None:
@@ -307,14 +358,18 @@ class Process:
             self._ended.wait(_CAUSE_SECONDS_MAX)
         if self._run is not None:
             self._run.hang_up()
-        for part in (self._channel, self._forward):
-            if part is not None:
-                part.close()
+        self._close_channel()
         home = (self._result or {}).get("folder", {}).get("home", {})
+        is_ordinary_end = self._result is not None and "exitCode" in self._result
         if home.get("files") and home["state"] != "home":
             say(f"files are still on {self._machine}; type `populi files {self._task} --get`")
+        elif "folder" in self._request and self._has_answered and not (home or is_ordinary_end):
+            say(
+                f"files of calls that have finished may still be on {self._machine}; "
+                f"when it is back, `populi files {self._task}` says how to fetch them"
+            )
         for file in home.get("beside", []):
-            say(f"{file['path']} has another version here, so the result is in {file['as']}")
+            say(f"{file['path']} was also changed here or by another process; see {file['as']}")
 
     def _let_exit(self) -> None:
         """The download of the files that the calls have made takes as long as it needs."""

@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Sequence
 from contextlib import closing
 from dataclasses import dataclass
 
-from ._node import EVENT, Env, Error, Json, Node, Option, parse, prepare
+from ._node import EVENT, Env, Error, Json, Node, Option, Value, parse, prepare
 
 # With a timeout of 0, a socket would not even wait for the answer about a task that has ended.
 _WAIT_SECONDS_MIN = 0.1
@@ -76,8 +75,18 @@ class Task:
         return self.status()
 
 
+def task(task_id: str | int, *, profile: str | None = None, data_dir: Value | None = None) -> Task:
+    """The task with this id, such as one that an earlier program has submitted."""
+    if not str(task_id).isdecimal():
+        raise ValueError(f"{task_id!r} is not the id of a task; `populi tasks` lists them")
+    node, _ = prepare(["true"], {}, {"profile": profile, "data_dir": data_dir, "project": False})
+    found = Task(node, str(task_id))
+    found.status()
+    return found
+
+
 def submit(
-    argv: Sequence[str | os.PathLike[str]],
+    argv: Sequence[Value],
     *,
     gpus: int | None = None,
     min_vram: str | None = None,
@@ -90,5 +99,5 @@ def submit(
     if isinstance(argv, str) or not argv:
         raise TypeError('submit takes a program and its arguments, such as ["python3", "train.py"]')
     options.update(gpus=gpus, min_vram=min_vram, on=on, files=files)
-    node, request = prepare([os.fspath(word) for word in argv], env or {}, options)
+    node, request = prepare([str(word) for word in argv], env or {}, options)
     return Task(node, node.call("POST /v1/tasks", request)["taskId"])

@@ -30,6 +30,8 @@ _JOINED_BYTES_MAX = 64 * 1024
 # How long the process has to exit. A thread that a call has left behind would hold the GPU.
 EXIT_SECONDS_MAX = 30
 _NUMBER = struct.Struct(">Q")
+# The caller sends this byte when it has the answer, or does not want it any more.
+DONE = b"."
 
 Parts = Sequence[bytes | bytearray | memoryview]
 
@@ -43,6 +45,33 @@ def dump(value: object) -> Parts:
 
 def load(parts: Parts) -> Any:
     return pickle.loads(parts[0], buffers=parts[1:])
+
+
+class _Unpickler(pickle.Unpickler):
+    """Names the caller's functions and classes in `__main__`, where `multiprocessing` looks."""
+
+    def __init__(self, parts: Parts) -> None:
+        super().__init__(io.BytesIO(parts[0]), buffers=parts[1:])
+        self._made: list[Any] = []
+
+    def find_class(self, module: str, name: str) -> Any:
+        found = super().find_class(module, name)
+        if name not in ("_make_function", "_make_skeleton_class"):
+            return found
+        made = self._made
+
+        def make(*args: Any) -> Any:
+            made.append(found(*args))
+            return made[-1]
+
+        return make
+
+    def load(self) -> Any:
+        value = super().load()
+        for one in self._made:
+            if one.__module__ == "__main__" and one.__qualname__.isidentifier():
+                setattr(sys.modules["__main__"], one.__qualname__, one)
+        return value
 
 
 class Channel:
@@ -126,11 +155,29 @@ def _accept(listener: socket.socket, key: bytes) -> socket.socket:
                 drop(connection)
 
 
-def _answer(channel: Channel) -> None:
+def _connect(listener: socket.socket, keys: bytes) -> Channel:
+    connection = _accept(listener, keys[:KEY_BYTES])
+    # A connection that has broken meanwhile fails at its next use.
+    with contextlib.suppress(OSError):
+        connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        connection.sendall(keys[KEY_BYTES:])
+    return Channel(connection)
+
+
+def _deliver(channel: Channel, answer: Parts) -> bool:
+    """Returns false if the caller may still wait for the answer."""
+    with contextlib.suppress(OSError):
+        channel.send(answer)
+    with contextlib.suppress(OSError):
+        return channel.read(1) == DONE
+    return False
+
+
+def _answer(channel: Channel) -> Parts:
     """Runs one call. The answer begins with the text of its traceback, which may be empty."""
     parts = channel.receive()
     try:
-        function, args, kwargs = load(parts)
+        function, args, kwargs = _Unpickler(parts).load()
         del parts
         answer = [b"", *dump(function(*args, **kwargs))]
     except BaseException as error:
@@ -145,7 +192,7 @@ def _answer(channel: Channel) -> None:
     with contextlib.suppress(OSError, ValueError, AttributeError):
         sys.stdout.flush()
         sys.stderr.flush()
-    channel.send(answer)
+    return answer
 
 
 def serve(start: dict[str, Any]) -> None:
@@ -164,14 +211,15 @@ def serve(start: dict[str, Any]) -> None:
     keys = bytes.fromhex(start["keys"])
     with socket.create_server(("127.0.0.1", 0)) as listener:
         print(f"{start['marker']} port {listener.getsockname()[1]}", flush=True)
-        connection = _accept(listener, keys[:KEY_BYTES])
-    connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-    channel = Channel(connection)
-    try:
-        connection.sendall(keys[KEY_BYTES:])
-        while True:
-            _answer(channel)
-    except (ConnectionError, KeyboardInterrupt):
+        channel = _connect(listener, keys)
+        with contextlib.suppress(ConnectionError, KeyboardInterrupt):
+            while True:
+                answer = _answer(channel)
+                # A machine may have slept. The lease of the task limits this wait.
+                while not _deliver(channel, answer):
+                    channel.close()
+                    channel = _connect(listener, keys)
+                del answer
         channel.close()
     signal.signal(signal.SIGALRM, signal.SIG_DFL)
     signal.alarm(EXIT_SECONDS_MAX)

@@ -3,6 +3,7 @@
 import asyncio
 import concurrent.futures as futures
 import contextlib
+import multiprocessing
 import os
 import signal
 import socket
@@ -179,7 +180,6 @@ def strangers():
             with contextlib.suppress(ConnectionResetError):
                 assert wrong.recv(1) == b""
             connect(process)
-        raises(ConnectionRefusedError, lambda: socket.create_connection(address))
 
     Process.connect = after_strangers
     with populi.Executor(1, on="attic") as pool:
@@ -191,16 +191,60 @@ def commands():
     until(lambda: task.logs() == "é\n")
     raises(TimeoutError, lambda: task.wait(0))
     assert task.cancel().state == "cancelled"
-    assert task.cancel() == task.wait() == task.status()
+    assert task.cancel() == task.wait() == task.status() == populi.task(task.id).status()
+    typed = populi.submit(["sh", "-c", "echo $0 $B", 0.5], env={"B": Path("/b")}, timeout=60)
+    assert typed.wait().exit_code == 0 and typed.logs() == "0.5 /b\n"
+
+
+def square(x):
+    return x * x
+
+
+def squares():
+    with multiprocessing.get_context("fork").Pool(2) as processes:
+        return processes.map(square, [2, 3])
+
+
+def habits():
+    with populi.Executor(None, on="attic", initializer=os.chdir, initargs=["/"]) as pool:
+        assert pool.submit(os.getcwd).result() == "/"
+        assert pool.submit(squares).result() == [4, 9]
+    with populi.Executor(1, on="attic", idle_timeout=None) as pool:
+        settings, calls = {}, []
+        for settings["rate"] in (1, 2, 3):
+            calls.append(pool.submit(dict, settings))
+        assert [call.result()["rate"] for call in calls] == [1, 2, 3]
+    with populi.Executor(1, on="attic", initializer=sys.exit) as pool:
+        raises(populi.Error, pool.submit(abs, -1).result, "initializer")
+
+
+def broken_link():
+    begun, go = Path("begun").absolute(), Path("go").absolute()
+
+    def once():
+        begun.touch(exist_ok=False)
+        until(go.exists)
+        return task_id()
+
+    with populi.Executor(1, on="attic") as pool:
+        future = pool.submit(once)
+        until(begun.exists)
+        future._process._disconnect()
+        go.touch()
+        assert future.result() == pool.submit(task_id).result()
 
 
 def lost_machine():
-    with populi.Executor(1, on="attic") as pool:
-        future, pid = held(pool, "lost")
+    populi._process._AWAY_SECONDS_MAX = 0.5
+    populi._process._CANCEL_SECONDS_MAX = populi._process._CAUSE_SECONDS_MAX = 0.5
+    path = Path("lost").absolute()
+    path.with_name("small").mkdir()
+    os.chdir("small")
+    with populi.Executor(1, on="attic", files=True) as pool:
+        pool.submit(Path("made").touch).result()
+        future, pid = held(pool, str(path))
         print(pid, flush=True)
         raises(populi.WorkerLost, future.result, "attic")
-        # The node goes on with the cancel, which this scene does not wait for.
-        os._exit(0)
 
 
 globals()[sys.argv[1]]()

@@ -80,3 +80,8 @@ test('the name of a client is safe in a header and a log', () => {
     'x'.repeat(LIMITS.agentNameCharsMax),
   ])
 })
+
+test('a page has only the last state of a progress bar, and keeps the line ends of Windows', () => {
+  const output = new TextEncoder().encode('a\r\n 1%\r 2%\r99%\r\ndone')
+  expect(pageOf(output, 0, true)).toMatchObject({ text: 'a\r\n99%\r\ndone', next: output.length })
+})

@@ -78,7 +78,8 @@ async function gpusOfAgents({ client }: Cli): Promise<number> {
 async function requestFor(call: AgentCall, work: Work, notes: string[]): Promise<RunRequest> {
   const { rights, agent } = call
   const cli = cliIn(call.cli, startFolder(call, work.folder), undefined, notes)
-  const options = await optionsOf(cli, work)
+  const isInSeconds = /^\d+$/.test(work.timeout ?? '')
+  const options = await optionsOf(cli, isInSeconds ? { ...work, timeout: `${work.timeout}s` } : work)
   if (cli.project !== undefined) notes.push(cli.project)
   const env = variablesOf(options, notes)
   const request = requestOf(cli.io, { ...options, env }, ['sh', '-c', work.command])

@@ -28,6 +28,9 @@ const TERMINAL_CODES = /\x1b\[[0-?]*[ -/]*[@-~]/g
 /** JSON would need six characters for each control character. */
 const NOT_TEXT = /(?:[^\P{Cc}\t\n\r]|\ufffd)+/gu
 
+/** A progress bar draws its line anew after each carriage return. */
+const lastStateOf = (line: string): string => line.slice(line.trimEnd().lastIndexOf('\r') + 1)
+
 interface Page {
   readonly text: string
   /** The positions of its first byte, and of the first byte of the next page. */
@@ -46,7 +49,8 @@ export function pageOf(bytes: Uint8Array, from: number, isLast: boolean): Page {
   const start = from === 0 ? 0 : brokenStart(bytes)
   const end = bytes.length - (isLast ? 0 : brokenEnd(bytes))
   const decoded = new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes.subarray(start, end))
-  const text = decoded.replaceAll(TERMINAL_CODES, '').replaceAll(NOT_TEXT, '\ufffd')
+  const lines = decoded.replaceAll(TERMINAL_CODES, '').replaceAll(NOT_TEXT, '\ufffd').split('\n')
+  const text = lines.map(lastStateOf).join('\n')
   return { text, from: from + start, next: from + end, ...(text.includes('\ufffd') && { binary: true }) }
 }
 
