@@ -1,4 +1,4 @@
-/** What a Python program of the tests and benchmarks needs. */
+/** The interpreter and PATH for the Python programs of the tests and benchmarks. */
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 

@@ -1,5 +1,5 @@
 /**
- * What is left of P1 with one wrong clock ("Where P1 ends"): two executions of a task overlap for a limited time, and not at
+ * Checks the weaker form of P1 with one wrong clock ("Where P1 ends"): two executions of a task overlap for a limited time, and not at
  * all if the earlier one began after the mesh had time to notice the clock.
  */
 import type { PeerId, ScopeKey } from '../../src/base/index.ts'

@@ -51,7 +51,7 @@ export interface SuiteOptions {
   readonly driftRatio: number
   /** Whether clock rates keep that bound. If not, only fencing protects, and timing is not checked. */
   readonly driftBounded: boolean
-  /** What is left of P1 if they do not. */
+  /** The limits on overlapping executions if they do not. */
   readonly overlaps?: OverlapLimits | undefined
   /** Whether every lease operation of every client is observed. If not, histories are not judged. */
   readonly historiesComplete: boolean

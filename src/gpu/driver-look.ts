@@ -29,7 +29,7 @@ const instanceSchema = z.strictObject({
   processes,
 })
 
-/** What only an AMD GPU has. */
+/** The fields that only an AMD GPU has. */
 const amdSchema = z.strictObject({
   isIntegrated: z.boolean(),
   /** The device files that a program must open, with the groups that own them. Missing when this account cannot open them. */

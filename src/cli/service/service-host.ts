@@ -1,4 +1,4 @@
-/** What the service managers need of their machine, and the checks that they share. */
+/** The interface between a service manager and its machine, and the checks that they share. */
 import { CodedError, commandLine } from '../../base/index.ts'
 import type { CoreClient } from '../../node/control/index.ts'
 import type { ProgramCommand } from './program.ts'

@@ -34,7 +34,7 @@ const isForPython = (word: string): boolean => word === '-m' || word.endsWith('.
 interface Parts {
   /** The words that start Python. */
   readonly python: Command['argv']
-  /** What the head runs, inside the environment of that Python. */
+  /** The command of the head, inside the environment of that Python. */
   readonly command: readonly string[]
 }
 

@@ -1,4 +1,4 @@
-/** What an agent may do. */
+/** The permissions of an agent. */
 import { CodedError, type Demand, resourcesSchema } from '../../../base/index.ts'
 
 export interface AgentRights {
