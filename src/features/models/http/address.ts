@@ -9,6 +9,7 @@ import { type CallPath, Cancel, callPathOf, PROPS, RequestBudget } from './call.
 import { type CallerRules, checkCaller } from './callers.ts'
 import { Listeners } from './listeners.ts'
 import { type ListedModel, listAt, oneModelAt, openAiEntry, unknownModel } from './lists.ts'
+import { type Pull, refusePull } from './pull.ts'
 import { type Question, readQuestion } from './question.ts'
 import { Reply } from './reply.ts'
 
@@ -29,6 +30,7 @@ const COMMENT_EVERY_MS = 10_000
 
 export class ModelProxy {
   readonly listeners: Listeners
+  pull: Pull = refusePull
   private readonly service: ModelService
   private readonly mayBeGuest: ((socket: Socket) => Promise<boolean>) | undefined
   private rules: CallerRules = { origins: [], token: undefined }
@@ -69,12 +71,10 @@ export class ModelProxy {
     if (callPath !== undefined)
       return this.read(exchange, callPath, (question, cancel) => this.service.answer(question, reply, cancel))
     if (method === 'OPTIONS') return void response.writeHead(204).end()
-    // `ollama run` tries to download a model that it did not find, and shows only the error of that.
     if (method === 'POST' && path === '/api/pull')
-      await this.read(exchange, '/api/show', async ({ model = '' }) => {
-        if ((await this.one(model)).ollamaVersion === undefined)
-          throw new CodedError('models.needs_ollama', { model, path: 'the command `ollama`' })
-      })
+      return this.read(exchange, '/api/show', (question, cancel) =>
+        this.pull({ question, reply, response, cancel, find: (model) => this.one(model) }),
+      )
     const answer = method === 'GET' || method === 'HEAD' ? await this.pageAt(path) : undefined
     if (answer === undefined)
       throw new CodedError('models.no_route', { route: shownText(`${method} ${path}`) })

@@ -1,0 +1,24 @@
+/** Answers `POST /api/pull`, with which ollama's clients ask for a download. */
+import type { ServerResponse } from 'node:http'
+import { CodedError } from '../../../base/index.ts'
+import type { Cancel } from './call.ts'
+import type { ListedModel } from './lists.ts'
+import type { Question } from './question.ts'
+import type { Reply } from './reply.ts'
+
+export interface PullRequest {
+  readonly question: Question
+  readonly reply: Reply
+  readonly response: ServerResponse
+  readonly cancel: Cancel
+  /** @throws CodedError `models.unknown` */
+  readonly find: (model: string) => Promise<ListedModel>
+}
+
+export type Pull = (request: PullRequest) => Promise<void>
+
+/** `ollama run` tries to download a model that it did not find, and shows only the error of that. */
+export const refusePull: Pull = async ({ question: { model = '' }, find }) => {
+  await find(model)
+  throw new CodedError('models.no_route', { route: 'POST /api/pull' })
+}
