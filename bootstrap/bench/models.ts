@@ -14,9 +14,11 @@ import { promisify } from 'node:util'
 import { controlClient } from '../control-client.ts'
 import { formMesh } from '../demo/scenario.ts'
 import { isInstalled, llamaServer, modelIn, ServerProcess, toolPath } from '../models/real-servers.ts'
+import { canSplit } from '../models/split.ts'
 import type { Bench, Report } from './bench.ts'
 import { BenchFailure } from './bench-failure.ts'
 import { buildProgram, PackagedNode } from './packaged-cluster.ts'
+import { measureSplit, SPLIT_TABLE } from './split-model.ts'
 import { median, rounded } from './stats.ts'
 
 const INSTALLER = fileURLToPath(new URL('../models/install.sh', import.meta.url))
@@ -76,7 +78,10 @@ export async function reportModels(bench: Bench): Promise<Report> {
     )
     return { firstTokenOverheadMs, tokensPerSecondShare, cpuTokensPerSecondShare }
   }
-  const ours = { ...figuresOf('one node', here), twoNodes: figuresOf('two nodes', other), server }
+  const ours = {
+    ...{ ...figuresOf('one node', here), twoNodes: figuresOf('two nodes', other), server },
+    ...(canSplit && { split: await measureSplit(bench, deskUrl) }),
+  }
   if (peer === undefined) return { ours, peer: null, ratio: null }
   const theirs = figuresOf('LiteLLM', peer)
   return {
@@ -147,6 +152,7 @@ async function startNodes(
   const desk = new PackagedNode(folder, 'desk', {
     ...env,
     POPULI_MODELS_SERVERS: servers.map(({ url }) => url).join(),
+    POPULI_MODELS_START: SPLIT_TABLE,
   })
   // A comma is an empty list.
   const laptop = new PackagedNode(folder, 'laptop', { ...env, POPULI_MODELS_SERVERS: ',' })
@@ -156,7 +162,7 @@ async function startNodes(
   })
   for (let tries = 0; tries < 100; tries++) {
     const views = await Promise.all([desk, laptop].map(({ dataDir }) => controlClient(dataDir).models({})))
-    if (views.every(({ models }) => models.length === servers.length))
+    if (views.every(({ models }) => models.length === servers.length + 1))
       return views.flatMap(({ urls }) => urls)
     await setTimeout(100)
   }

@@ -40,6 +40,7 @@ export const PROTOCOL_FEATURES = {
   guests: 'The node confines the tasks of submitters that its owner does not trust.',
   images: 'The node knows that a task or schedule with an image must run in a container.',
   gpu_kinds: 'The node knows that a task or schedule can ask for GPUs of another kind than NVIDIA.',
+  model_helpers: 'The node lends a GPU to a model server of another machine, and says when it needs it back.',
   secrets: 'The node keeps the secret variables of a task in memory only, and masks them in its output.',
 } as const satisfies Record<string, string>
 

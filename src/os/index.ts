@@ -48,6 +48,7 @@ export {
   holderOf,
   isHeldInOwnNamespace,
   listeningPorts,
+  listenScopeOf,
   otherEndOf,
   pidWith,
 } from './linux/sockets.ts'

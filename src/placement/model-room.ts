@@ -1,4 +1,4 @@
-/** Decides which GPUs their models must leave. A model stays unless a waiting task can start when it has left. */
+/** Decides which models must leave their GPU or the memory. A model stays unless other work can start when it has left. */
 import type { PeerId } from '../base/index.ts'
 import { type Device, fitDevices } from './devices.ts'
 import { choose } from './place.ts'
@@ -38,4 +38,32 @@ function withoutModels(node: Candidate): Candidate {
   const cleared = (gpu: Device): Device =>
     isServing(gpu) ? { ...gpu, state: 'probation', reason: undefined, freeMib: gpu.memoryMib } : gpu
   return { ...node, machine: node.machine && { ...node.machine, gpus: node.machine.gpus.map(cleared) } }
+}
+
+/** A model server without a GPU of the mesh. `mib` is infinite if its size is unknown. */
+interface ServerInMemory {
+  readonly mib: number
+  readonly isLeaving: boolean
+  readonly isBusy: boolean
+  readonly usedAt: number
+}
+
+/**
+ * The next server that has to stop before one of `mib` can start. Busy and recently used servers stay as far as they fit.
+ * Free memory alone would not do, because the kernel counts mapped weights as cache.
+ */
+export function serverToStop<Server extends ServerInMemory>(
+  mib: number,
+  running: readonly Server[],
+  memory: { readonly budgetMib: number; readonly freeMib: number },
+): Server | undefined {
+  const worth = ({ isLeaving, isBusy }: Server): number => (isLeaving ? 0 : isBusy ? 2 : 1)
+  const bestFirst = running.toSorted((one, other) => worth(other) - worth(one) || other.usedAt - one.usedAt)
+  let leftMib = memory.budgetMib - mib
+  let last: Server | undefined
+  for (const server of bestFirst) {
+    if (server.mib <= leftMib) leftMib -= server.mib
+    else last = server
+  }
+  return last ?? (mib > memory.freeMib ? bestFirst.at(-1) : undefined)
 }

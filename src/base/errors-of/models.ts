@@ -51,6 +51,36 @@ export const MODELS_ERRORS = {
     1,
     '`populi logs {taskId}` on {node} shows its output, and `[models.start]` in populi.toml there has its command',
   ),
+  'models.not_fetched': entry(
+    'the server for {model} has not started on {node}, because {source} was not fetched: {why}',
+    502,
+    1,
+    '{next}',
+  ),
+  'models.no_helpers': entry(
+    'the server for {model} on {node} needs {needed}, and too few can help ({why})',
+    503,
+    4,
+    'change that, or `helpers` of this model in populi.toml on {node}',
+  ),
+  'models.helper_beside_guest': entry(
+    'tasks of the guest {guest} could leave their sandbox through the port of a helper',
+    403,
+    4,
+    'if you trust it, type `populi guests trust {guest}` on {node}',
+  ),
+  'models.helper_lost': entry(
+    'the server for {model} was stopped on {node}, because its helper on {helper} {why}',
+    502,
+    5,
+    'send the request again, which starts the server again',
+  ),
+  'models.helper_exposed': entry(
+    'the helper for {model} was stopped on {helper}, because it listens beyond loopback, where anybody could run programs through it',
+    502,
+    4,
+    'take `--host` out of `helpers.command` in populi.toml on {node}, and run `populi models on` there',
+  ),
   'models.machine_lost': entry(
     '{node} was lost before its answer was complete',
     502,

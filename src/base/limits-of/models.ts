@@ -30,6 +30,8 @@ export const MODELS_LIMITS = {
   modelSilenceMsMax: 10_000,
   /** Time for a server of `models.start` to become ready: 100 GiB from a hard disk take a quarter of an hour. After it, the server is stopped with `models.not_started`. */
   modelStartMsMax: 30 * 60_000,
+  /** Helper machines of one server of `models.start`. llama.cpp works with 16 devices at most. More are refused with `config.invalid`. */
+  modelHelpersMax: 15,
   /** Streams to one machine that stay open for further requests. Above the limit, a stream is closed after its answer. */
   modelIdleStreamsMax: 16,
 } as const

@@ -1,11 +1,9 @@
 /** The settings `models.*`. */
 
 import { isIP } from 'node:net'
-import type { GpuKind } from '../../base/index.ts'
-import { GPU_KINDS, LIMITS, MiB } from '../../base/index.ts'
+import { LIMITS, MiB } from '../../base/index.ts'
 import {
   acceptedBy,
-  durationKind,
   hostAndPort,
   isLoopback,
   listKind,
@@ -19,10 +17,9 @@ import {
   textKind,
   type ValueKind,
   type ValuesOf,
-  valueFrom,
-  wholeKind,
   wordKind,
 } from '../../base/values/index.ts'
+import { type StartedModel, type StartTable, startedModel, startTableKind } from './start-table.ts'
 
 /** `8000`, `localhost:8000` and `http://127.0.0.1:8000/v1` all become `127.0.0.1:8000`. */
 const addressKind = wordKind('an address with a port', (text) => {
@@ -78,84 +75,6 @@ function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Read
     },
   }
 }
-
-/** A table `[models.start.NAME]` as written: a model server that the node starts on demand. */
-type StartTable = {
-  readonly command: readonly string[]
-  readonly gpus?: number
-  readonly gpu_kind?: string
-  readonly min_vram?: string
-  readonly idle?: string
-}
-
-export interface StartedModel {
-  readonly name: string
-  readonly command: readonly string[]
-  readonly gpus: number | undefined
-  readonly gpuKind?: GpuKind
-  readonly minVramMib: number | undefined
-  readonly idleMs: number
-}
-
-export const PORT_WORD = /\$PORT\b|\$\{PORT\}/g
-
-const commandKind: ValueKind<readonly string[]> = {
-  accepts:
-    'a list of texts in which $PORT stands for the port, such as ["llama-server", "-m", "a.gguf", "--port", "$PORT"]',
-  read: (given) => {
-    const isWord = (word: unknown): boolean =>
-      typeof word === 'number' || (typeof word === 'string' && !word.includes('\0'))
-    const words = Array.isArray(given) && given.every(isWord) ? given.map(String) : []
-    return words[0] !== '' && words.some((word) => word.search(PORT_WORD) >= 0) ? words : new Refused()
-  },
-}
-
-const KINDS = {
-  command: commandKind,
-  gpus: wholeKind(0, LIMITS.gpuDevicesMax),
-  gpu_kind: wordKind(
-    GPU_KINDS.join(' or '),
-    (text) => GPU_KINDS.find((kind) => kind === text) ?? new Refused(),
-  ),
-  min_vram: sizeKind({ unitBytes: MiB }),
-  idle: durationKind({ minMs: 1000, maxMs: 7 * 24 * 3_600_000 }),
-} as const
-
-const startTableKind: ValueKind<StartTable> = {
-  accepts: 'a table with command, and optionally gpus, gpu_kind, min_vram and idle',
-  read: (given) => {
-    const table = typeof given === 'string' ? fromJson(given) : given
-    if (typeof table !== 'object' || table === null || Array.isArray(table)) return new Refused()
-    const unknown = Object.keys(table).find((key) => !Object.hasOwn(KINDS, key))
-    if (unknown !== undefined) return new Refused(`${unknown} is none of them`)
-    for (const [key, written] of Object.entries({ command: undefined, ...table })) {
-      const kind = KINDS[key as keyof typeof KINDS]
-      const value = kind.read(written)
-      if (value instanceof Refused) return new Refused(`${key} must be ${acceptedBy(kind, value)}`)
-    }
-    return table as StartTable
-  },
-}
-
-function fromJson(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
-}
-
-const startedModel = (
-  name: string,
-  { command, gpus, gpu_kind, min_vram, idle = '10min' }: StartTable,
-): StartedModel => ({
-  name,
-  command: valueFrom(KINDS.command, 'command', command),
-  gpus: gpus === undefined ? undefined : valueFrom(KINDS.gpus, 'gpus', gpus),
-  ...(gpu_kind !== undefined && { gpuKind: valueFrom(KINDS.gpu_kind, 'gpu_kind', gpu_kind) }),
-  minVramMib: min_vram === undefined ? undefined : valueFrom(KINDS.min_vram, 'min_vram', min_vram),
-  idleMs: valueFrom(KINDS.idle, 'idle', idle),
-})
 
 export const MODELS_SETTINGS = {
   modelsEnabled: setting({
@@ -230,6 +149,15 @@ export const MODELS_SETTINGS = {
     defaultText: 'none',
     doc: 'Model servers that this node [starts when their model is asked for](../guides/models.md#servers-that-the-node-starts), and stops when they are idle.',
   }),
+  modelsMemoryMib: setting<number | undefined>({
+    key: 'models.memory',
+    env: ['POPULI_MODELS_MEMORY'],
+    flag: 'models-memory',
+    kind: sizeKind({ unitBytes: MiB }),
+    default: undefined,
+    defaultText: 'three quarters of the memory of the machine',
+    doc: 'Memory that servers of `[models.start]` may take together if they have no NVIDIA or AMD GPU. Above it, they [replace each other](../guides/models.md#servers-that-replace-each-other).',
+  }),
   modelsKeyFiles: setting<Readonly<Record<string, string>>>({
     key: 'models.keyFiles',
     env: ['POPULI_MODELS_KEY_FILES'],
@@ -264,6 +192,7 @@ export interface ModelsConfig {
   readonly origins: readonly string[]
   readonly aliases: Values['modelsAliases']
   readonly start: readonly StartedModel[]
+  readonly memoryMib: number | undefined
   /** By the address of a found server, or the name of a started one. */
   readonly keyFiles: Readonly<Record<string, string>>
   readonly waitMs: number
@@ -282,6 +211,7 @@ export const modelsConfig = (values: Values): ModelsConfig => ({
   origins: values.modelsOrigins,
   aliases: values.modelsAliases,
   start: Object.entries(values.modelsStart).map(([name, table]) => startedModel(name, table)),
+  memoryMib: values.modelsMemoryMib,
   keyFiles: Object.fromEntries(
     Object.entries(values.modelsKeyFiles).map(([name, path]) => [serverIdOf(name), path]),
   ),

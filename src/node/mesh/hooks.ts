@@ -85,6 +85,8 @@ export interface GuestRules {
   refusal(submitter: PeerId): Reason | undefined
   /** The command as it may run here. @throws CodedError `guest.*` */
   confine(record: OfferRecord, spec: ExecutionSpec): ExecutionSpec
+  /** The machines whose tasks are confined here. */
+  list(): readonly PeerId[]
   /** Whether a connection on loopback may come from the task of a guest. Never rejects. */
   mayBeGuest(socket: Socket): Promise<boolean>
 }

@@ -57,6 +57,16 @@ export async function listeningPorts(): Promise<ReadonlyMap<number, string> | un
   return listening && new Map(listening.map(({ local, inode }) => [local.port, inode]))
 }
 
+/** From where a port can be reached. */
+export async function listenScopeOf(port: number): Promise<'not' | 'on_loopback' | 'beyond_loopback'> {
+  const addresses = ((await tcpSockets()) ?? [])
+    .filter(({ state, local }) => state === LISTENS && local.port === port)
+    .map(({ local }) => local.address)
+  if (addresses.length === 0) return 'not'
+  const isLoopback = (address: string): boolean => address === IPV6_LOOPBACK || /^\w{6}7F$/.test(address)
+  return addresses.every(isLoopback) ? 'on_loopback' : 'beyond_loopback'
+}
+
 /** The ports from which clients are connected to the server at `port`. */
 export async function clientPortsOf(port: number): Promise<readonly number[]> {
   return ((await tcpSockets()) ?? []).flatMap(({ state, local, remote }) => {

@@ -27,6 +27,14 @@ it.each([
     'start.a = { command = ["x", 99, "--port=$PORT"], min_vram = "2GiB" }',
     { start: [{ name: 'a', command: ['x', '99', '--port=$PORT'], minVramMib: 2048, idleMs: 600_000 }] },
   ],
+  [
+    'start.a = { command = ["x", "$PORT", "$RPC"], helpers = { command = ["y", "$PORT"], on = "Attic, nas" }, fetch = "nas:My models/a/" }',
+    {
+      start: [
+        { helpers: { machines: 2, on: ['attic', 'nas'] }, fetch: [{ node: 'nas', path: 'My models/a' }] },
+      ],
+    },
+  ],
   ['listen = 4', { listen: ['127.0.0.1:4'] }],
   ['origins = "HTTP://localhost:3000/"', { origins: ['http://localhost:3000'] }],
   ['aliases = { "gpt-4.1" = "a", chat = ["b", "c"] }', { aliases: { 'gpt-4.1': ['a'], chat: ['b', 'c'] } }],
@@ -39,6 +47,14 @@ it.each([
   ['start.a.command = ["x"]', 'in which $PORT stands for the port'],
   ['start.a = { command = ["x", "$PORT"], vram = "1GiB" }', 'vram is none of them'],
   ['start.a = { command = ["x", "$PORT"], idle = "soon" }', 'idle must be'],
+  ['start.a = { command = ["x", "$PORT"], helpers.command = ["y", "$PORT"] }', 'must have $RPC'],
+  ['start.a = { command = ["x", "$PORT", "$RPC"], helpers.machines = 1 }', 'helpers must be'],
+  [
+    'start.a = { command = ["x", "$PORT", "$RPC"], helpers = { command = ["$PORT"], machines = 2, on = "a" } }',
+    'fewer than 2',
+  ],
+  ['start.a = { command = ["x", "$PORT"], fetch = "models/a.gguf" }', 'such as ["nas:models/a.gguf"]'],
+  ['start.a = { command = ["x", "$PORT"], fetch = "nas:~" }', 'fetch must be'],
   ['listen = 70000', 'invalid models.listen "70000"'],
   ['origins = "*"', 'without a path, such as'],
   ['aliases.gpt-4.1 = "a"', 'write a name with a dot in quotes'],

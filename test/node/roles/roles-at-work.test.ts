@@ -132,7 +132,12 @@ it('a guest avoids a worker without a sandbox unless it is trusted there, and th
   mesh.facts.set('box', { no_guests: { reason: 'sandbox_missing', trusted: [shortPeer(peerOf('laptop'))] } })
   expect(await end()).toMatchObject({ state: 'completed' })
   mesh.get('box').node.hooks.add({
-    guests: { refusal: () => 'sandbox_missing', confine: (_, spec) => spec, mayBeGuest: async () => false },
+    guests: {
+      refusal: () => 'sandbox_missing',
+      confine: (_, spec) => spec,
+      list: () => [],
+      mayBeGuest: async () => false,
+    },
   })
   const { task } = submit(['sleep', '10'], 'box')
   await mesh.time.run(10_000)

@@ -31,6 +31,7 @@ export async function create(host: Host): Promise<Parts<typeof GUESTS_CALLS>> {
     guests: {
       refusal: (submitter) => guests.refusal(submitter),
       confine: (record, spec) => guests.confine(record, spec),
+      list: () => guests.submitters().flatMap(({ peer, isTrusted }) => (isTrusted ? [] : peer)),
       mayBeGuest: (socket) => guests.callers.mayBeGuest(socket),
     },
     start: () => start(host, guests),

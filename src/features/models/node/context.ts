@@ -1,11 +1,11 @@
 import type { Logger, NodeId, PeerId } from '../../../base/index.ts'
 import type { ProcessOwner } from '../../../exec/index.ts'
 import type { NodeConfig } from '../../../node/config/index.ts'
-import type { CoreClient } from '../../../node/control/index.ts'
 import type { Gpus, PeerContext } from '../../../node/index.ts'
 import type { Rights } from '../../../node/roles/index.ts'
 import type { Candidate } from '../../../placement/index.ts'
 import type { MetaStore } from '../../../store/index.ts'
+import type { StartContext } from './started/context.ts'
 
 /** The parts of the node that the model proxy and the model servers use. */
 export interface ModelsContext extends Omit<PeerContext, 'remote'> {
@@ -26,7 +26,7 @@ export interface ModelsContext extends Omit<PeerContext, 'remote'> {
   readonly isWakeable: (peer: PeerId) => boolean
   readonly wake: (peer: PeerId) => void
   readonly meta: MetaStore
-  readonly runTask: CoreClient['run']
+  readonly starts: StartContext
   readonly refreshRecord: () => void
   /** Keeps the machine awake until the request has settled, and settles like it. */
   readonly awakeDuring: (request: Promise<void>) => Promise<void>

@@ -48,6 +48,11 @@ export class GpuSharing implements ModelUse {
     this.owner = new OwnerUse(context, (process) => servers.some((server) => server.owns(process)))
   }
 
+  /** Whether other work waits for a GPU that a model has, or has just left. */
+  get isClearing(): boolean {
+    return this.wanted.size > 0
+  }
+
   isServer(process: DeviceProcess): boolean {
     return this.servers.some((server) => server.canUnload && server.owns(process))
   }

@@ -10,6 +10,7 @@ import type { MODELS_CALLS } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
 import { CLEAR_GPUS } from './messages.ts'
 import { Models } from './models.ts'
+import { startContextOf } from './started/context.ts'
 
 const DRIVER_TIMEOUT_MS = 1000
 const CLEAR_TIMEOUT_MS = 1000
@@ -42,7 +43,7 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     isWakeable: (peer) => Array.isArray(recordOf(peer)?.wake_cards),
     wake: (peer) => host.hooks.one('sleepers')?.want(peer),
     meta: host.stores.meta,
-    runTask: (...task) => host.core.run(...task),
+    starts: startContextOf(host),
     refreshRecord: () => membership.refreshRecord(),
     awakeDuring: (request) => host.awake.during(host.use(wakeFeature)?.during(request) ?? request),
   }

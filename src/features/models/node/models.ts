@@ -1,12 +1,14 @@
-import { CodedError } from '../../../base/index.ts'
+import { CodedError, taskId } from '../../../base/index.ts'
 import { filled, fromFile, writeSettings } from '../../../node/config/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { barred, type StopTimer } from '../../../node/index.ts'
+import { listenScopeOf } from '../../../os/index.ts'
 import { MODELS_SETTINGS, type ModelsConfig } from '../settings.ts'
 import type { ModelsRequest, ModelsView } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
 import { CLEAR_GPUS, LIST_MODELS, MODELS_STREAM } from './messages.ts'
 import type { RunningModels } from './running-models.ts'
+import { HELPER_PORT, POLL_HELPER } from './started/messages.ts'
 
 const OFF: ModelsView = { enabled: false, share: false, urls: [], models: [], waiting: 0, warnings: [] }
 
@@ -43,6 +45,25 @@ export class Models {
       const own = this.shared?.own
       if (looks) await own?.scan()
       return own === undefined ? { offers: [] } : { offers: own.offers(from), loading: own.loading }
+    })
+    context.rpc.handle(HELPER_PORT, async (_, from) => {
+      const guest = context.starts.guestBeside(from)
+      if (guest !== undefined)
+        throw new CodedError('models.helper_beside_guest', {
+          guest: context.nameOf(guest),
+          node: context.self,
+        })
+      if (this.shared !== undefined) return { port: await this.shared.own.helperPort() }
+      throw new CodedError('models.refused', { node: context.self, why: 'it does not share models' })
+    })
+    context.rpc.handle(POLL_HELPER, async ({ taskId: id, port }, from) => {
+      const helper = this.running?.own.helperFor(from, taskId(id))
+      helper?.polled()
+      if (context.starts.guestBeside(from) !== undefined) helper?.close()
+      return {
+        mustLeave: this.shared === undefined || helper?.mustLeave === true,
+        listens: helper === undefined ? ('not' as const) : await listenScopeOf(port),
+      }
     })
     context.streams.handle(MODELS_STREAM, (from, stream) => {
       if (this.shared === undefined) stream.destroy()

@@ -1,16 +1,26 @@
 /** The model servers of this machine: their offers, and the admission of each request to them. */
 
 import { isDeepStrictEqual } from 'node:util'
-import { CodedError, LIMITS, MiB, type PeerId } from '../../../base/index.ts'
+import { CodedError, LIMITS, MiB, type PeerId, type TaskId } from '../../../base/index.ts'
 import { type StopTimer, sleep } from '../../../node/index.ts'
-import { type AnswerSink, type Cancel, type ModelCall, runsModel, type ServerModel } from '../http/index.ts'
+import {
+  type AnswerSink,
+  type Cancel,
+  freePort,
+  type ModelCall,
+  runsModel,
+  type ServerModel,
+} from '../http/index.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsContext } from './context.ts'
 import { FoundServer } from './found-server.ts'
 import { GpuSharing } from './gpu-sharing.ts'
 import type { Offer } from './messages.ts'
 import type { OwnServer } from './own-server.ts'
-import { StartedServer } from './started-server.ts'
+import type { StartContext } from './started/context.ts'
+import { HostedHelper } from './started/hosted-helper.ts'
+import { MemoryTurns } from './started/memory-turns.ts'
+import { StartedServer } from './started/started-server.ts'
 
 export type AddressedCall = ModelCall & Pick<Offer, 'server' | 'name'>
 
@@ -28,6 +38,7 @@ export class OwnModels {
   readonly sharing: GpuSharing
   private readonly context: ModelsContext
   private readonly servers: OwnServer[] = []
+  private readonly turns = new MemoryTurns(() => this.context.starts.memory())
   private readonly stopScans: StopTimer
   private told = ''
 
@@ -45,25 +56,48 @@ export class OwnModels {
 
   /** Servers whose settings are the same stay, with their requests. */
   follow(config: ModelsConfig): void {
-    const { context } = this
-    // The GPUs tell `sharing`, which tells this object.
-    const changed = (): void => {
-      if (context.gpus.models === this.sharing) context.gpus.refresh()
-    }
+    const { context, turns, refresh: changed } = this
+    turns.budgetMib = config.memoryMib
     const started = config.start.map(
       (model) =>
         this.servers.find((one) => one instanceof StartedServer && isDeepStrictEqual(one.model, model)) ??
-        new StartedServer(context, model, changed),
+        new StartedServer(context, model, turns, changed),
     )
     const found = (config.servers ?? USUAL_SERVERS).map(
       (address) => this.found.find(({ id }) => id === address) ?? new FoundServer(context, address, changed),
     )
     for (const server of found) server.isNamed = config.servers !== undefined
-    const before = this.servers.splice(0, this.servers.length, ...started, ...found)
+    const before = this.servers.splice(0, this.servers.length, ...started, ...found, ...this.helpers)
     for (const server of before) if (!this.servers.includes(server)) server.close()
     const keyFiles = new Map(Object.entries(config.keyFiles))
     for (const server of this.servers) server.keyFile = keyFiles.get(server.id)
     if (before.length > 0) changed()
+  }
+
+  /** @throws CodedError `models.refused` */
+  helperPort(): Promise<number> {
+    if (this.sharing.isClearing) throw this.refusal('its GPU is being cleared for other work')
+    return freePort()
+  }
+
+  /** Keeps a task of `from` as a helper until it ends. `undefined` if it does not run here. */
+  helperFor(from: PeerId, taskId: TaskId): HostedHelper | undefined {
+    const running = (): ReturnType<StartContext['taskOf']> => this.context.starts.taskOf(from, taskId)
+    if (running() === undefined) return undefined
+    const known = this.helpers.find(({ task }) => task.id === taskId)
+    if (known !== undefined) return known
+    const onEnd = (): void => {
+      this.servers.splice(this.servers.indexOf(helper), 1)
+      this.refresh()
+    }
+    const helper = new HostedHelper(this.context, { taskId, running, onEnd })
+    this.servers.push(helper)
+    this.refresh()
+    return helper
+  }
+
+  private get helpers(): readonly HostedHelper[] {
+    return this.servers.filter((server) => server instanceof HostedHelper)
   }
 
   /** The servers that are loading a model whose name they do not tell yet. */
@@ -173,6 +207,11 @@ export class OwnModels {
       ...others.filter(({ layer }) => layer !== 'integrated'),
     ].reduce((sum, { memoryMib = 0 }) => sum + memoryMib, 0)
     return mib > BUILT_IN_GPU_MIB && mib * MiB >= sizeBytes / 2
+  }
+
+  /** The GPUs tell `sharing`, which tells this object. */
+  private readonly refresh = (): void => {
+    if (this.context.gpus.models === this.sharing) this.context.gpus.refresh()
   }
 
   private changed(): void {

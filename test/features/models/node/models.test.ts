@@ -14,6 +14,7 @@ const CONFIG: ModelsConfig = {
   origins: [],
   aliases: {},
   start: [],
+  memoryMib: undefined,
   keyFiles: {},
   waitMs: 0,
 }

@@ -1,0 +1,55 @@
+/** The parts of the node that only the servers of `[models.start]` and their helpers use. */
+
+import { freemem, totalmem } from 'node:os'
+import { MiB, type PeerId } from '../../../../base/index.ts'
+import { knowsFeature } from '../../../../membership/index.ts'
+import { type Client, CORE_CALLS, type CoreClient } from '../../../../node/control/index.ts'
+import type { Host } from '../../../../node/index.ts'
+import { FILES_CALLS } from '../../../files/spec.ts'
+import { FORWARD_CALLS } from '../../../forward/spec.ts'
+
+export interface StartContext {
+  readonly runTask: CoreClient['run']
+  readonly plan: CoreClient['plan']
+  readonly forward: Client<typeof FORWARD_CALLS>['forward']
+  readonly copy: Client<typeof FILES_CALLS>['copy']
+  readonly memory: () => { readonly totalMib: number; readonly freeMib: number }
+  /** Whether a node has the feature `model_helpers`. */
+  readonly canHelp: (peer: PeerId) => boolean
+  /** How often the connection to a node has ended, and with it every forwarded connection. */
+  readonly disconnectsOf: (peer: PeerId) => number
+  /** A guest of this machine other than `asker`. Its tasks could leave their sandbox through the port of a helper. */
+  readonly guestBeside: (asker: PeerId) => PeerId | undefined
+  /** A task of another node that runs on this machine. */
+  readonly taskOf: (submitter: PeerId, taskId: string) => { end(): Promise<void> } | undefined
+}
+
+export function startContextOf({ control, core, node, network, hooks }: Host): StartContext {
+  const disconnects = new Map<PeerId, number>()
+  const disconnectsOf = (peer: PeerId): number => disconnects.get(peer) ?? 0
+  network.onPeer(({ type, peer }) => {
+    if (type === 'disconnected') disconnects.set(peer, disconnectsOf(peer) + 1)
+  })
+  const client = control.as('node', { plan: CORE_CALLS.plan, ...FORWARD_CALLS, copy: FILES_CALLS.copy })
+  return {
+    ...client,
+    disconnectsOf,
+    runTask: (...task) => core.run(...task),
+    memory: () => ({
+      totalMib: Math.min(totalmem(), process.constrainedMemory() || totalmem()) / MiB,
+      freeMib: freemem() / MiB,
+    }),
+    canHelp: (peer) => knowsFeature(node.membership.member(peer)?.record, 'model_helpers'),
+    guestBeside: (asker) =>
+      hooks
+        .one('guests')
+        ?.list()
+        .find((guest) => guest !== asker),
+    taskOf: (submitter, taskId) => {
+      const attempt = [...node.worker.book.live].find(
+        ({ task }) => task.submitter === submitter && String(task.record.taskId) === taskId,
+      )
+      return attempt && { end: () => attempt.shutDown('submitter-lost') }
+    },
+  }
+}

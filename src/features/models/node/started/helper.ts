@@ -1,0 +1,51 @@
+/** A helper as the node of its server sees it: a task on another machine, and a forward to its port. */
+
+import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../../base/index.ts'
+import { sleep } from '../../../../node/index.ts'
+import type { HelperPlace } from './helper-choice.ts'
+import { POLL_HELPER } from './messages.ts'
+import { type Run, RunTask } from './run.ts'
+
+const POLL_EVERY_MS = 500
+
+/**
+ * The helper ends with the run. Nobody waits for that, because its machine may be gone.
+ * @returns the address on this machine that leads to the helper. @throws CodedError the cause of the end of the run
+ */
+export async function startHelper(run: Run, { node, port, request }: HelperPlace): Promise<string> {
+  const { rpc, scheduler, starts, self } = run.context
+  const about = { model: run.model, node: self, helper: node.nodeId }
+  const lose = (why: string): void => run.end(new CodedError('models.helper_lost', { ...about, why }))
+  const disconnects = starts.disconnectsOf(node.peer)
+  const listens = async (taskId: TaskId): Promise<boolean> => {
+    const answer = await rpc
+      .request(node.peer, POLL_HELPER, { taskId, port }, LIMITS.modelSilenceMsMax)
+      .catch(() => undefined)
+    // llama.cpp cannot connect again, so even a short break is the end.
+    if (answer === undefined || starts.disconnectsOf(node.peer) !== disconnects) lose('is out of reach')
+    else if (answer.listens === 'beyond_loopback') run.end(new CodedError('models.helper_exposed', about))
+    else if (answer.mustLeave && run.stage === 'ready') void run.leave()
+    else if (answer.mustLeave) run.end(run.refusal(`${node.nodeId} needs its GPU for other work`))
+    return answer?.listens === 'on_loopback'
+  }
+  const task = new RunTask(run, request, node.nodeId)
+  await task.untilReady(listens, port)
+  const watch = async (): Promise<void> => {
+    while (!run.signal.aborted && task.id !== undefined) {
+      await listens(task.id)
+      await sleep(scheduler, POLL_EVERY_MS)
+    }
+  }
+  void watch()
+  return new Promise((resolve, reject) => {
+    const forward = { to: node.nodeId, port, localPort: 0 }
+    starts
+      .forward(
+        forward,
+        async (notice) => void (notice.type === 'open' && resolve(`127.0.0.1:${notice.localPort}`)),
+        run.signal,
+      )
+      .catch((thrown: unknown) => lose(`may not be used (${toCodedError(thrown).message})`))
+      .finally(() => reject(run.cause))
+  })
+}

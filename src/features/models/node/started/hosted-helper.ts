@@ -1,0 +1,76 @@
+/** A helper that runs here for the model server of another machine. It gives way like a server of this machine. */
+
+import { LIMITS, type Resources, type TaskId } from '../../../../base/index.ts'
+import type { StopTimer } from '../../../../node/index.ts'
+import type { ModelsContext } from '../context.ts'
+import { OwnServer } from '../own-server.ts'
+
+const END_CHECK_MS = 200
+
+interface HostedHelperInit {
+  readonly taskId: TaskId
+  /** `undefined` when the task has ended. */
+  readonly running: () => { end(): Promise<void> } | undefined
+  readonly onEnd: () => void
+}
+
+export class HostedHelper extends OwnServer {
+  readonly kind = 'helper'
+  readonly models = []
+  readonly canUnload = true
+  mustLeave = false
+  private readonly init: HostedHelperInit
+  private readonly ended = Promise.withResolvers<void>()
+  private readonly stopChecks: StopTimer
+  private polledAt: number
+
+  constructor(context: ModelsContext, init: HostedHelperInit) {
+    super(context, `helper ${init.taskId}`, init.onEnd)
+    this.init = init
+    this.polledAt = context.scheduler.now()
+    this.stopChecks = context.scheduler.every(END_CHECK_MS, () => this.check())
+  }
+
+  override get task(): { readonly id: TaskId; readonly needs: Resources } {
+    return { id: this.init.taskId, needs: {} }
+  }
+
+  override get hasModel(): boolean {
+    return this.init.running() !== undefined
+  }
+
+  polled(): void {
+    this.polledAt = this.context.scheduler.now()
+  }
+
+  owns(): boolean {
+    return false
+  }
+
+  async renew(): Promise<void> {
+    // It has no list of models.
+  }
+
+  /** The other node stops the server and all of its helpers after its open requests. */
+  unload(): Promise<void> {
+    this.mustLeave = true
+    return this.ended.promise
+  }
+
+  close(): void {
+    void this.init.running()?.end()
+  }
+
+  protected reach(): never {
+    throw this.refusal('a helper answers no requests')
+  }
+
+  /** The lease of the task would keep the GPU for minutes after the other machine is lost. */
+  private check(): void {
+    if (!this.hasModel) {
+      this.stopChecks()
+      this.ended.resolve()
+      this.init.onEnd()
+    } else if (this.context.scheduler.now() - this.polledAt > LIMITS.modelSilenceMsMax) this.close()
+  }
+}

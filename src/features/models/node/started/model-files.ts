@@ -1,0 +1,66 @@
+/** The files of a server of `[models.start]`: those that come from other machines, and the size of its weights. */
+
+import { mkdir, rename, rmdir, stat } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { basename, dirname, join, resolve } from 'node:path'
+import { CodedError, fileTrouble, MiB, toCodedError } from '../../../../base/index.ts'
+import type { RemoteFile } from '../../start-table.ts'
+import type { Run } from './run.ts'
+
+const pathHere = (typed: string): string => resolve(homedir(), typed.replace(/^~(?=\/)/, '.'))
+
+const statOf = (path: string) => stat(path).catch(() => undefined)
+
+/** The fetches that are under way, by path, because several servers can name one file. */
+const fetching = new Map<string, Promise<unknown>>()
+
+/** Copies a file or folder to the same path on this machine, unless something is there. @throws CodedError `models.not_fetched` */
+export async function fetchOnce(run: Run, file: RemoteFile): Promise<void> {
+  const path = pathHere(file.path)
+  const own = (fetching.get(path) ?? Promise.resolve()).then(async () => {
+    if ((await statOf(path)) === undefined) await fetchTo(run, file, path)
+  })
+  const settled = own.catch(() => undefined)
+  fetching.set(path, settled)
+  await own.finally(() => fetching.get(path) === settled && fetching.delete(path))
+}
+
+/** A folder gets its name only when it is complete. The next attempt continues in the same place. */
+async function fetchTo(run: Run, file: RemoteFile, path: string): Promise<void> {
+  const { starts, self, awakeDuring } = run.context
+  const staging = join(dirname(path), `.${basename(path)}.fetching`)
+  run.enter('fetching')
+  try {
+    await mkdir(staging, { recursive: true })
+    const request = { from: file, to: { node: undefined, path: `${staging}/` } }
+    await awakeDuring(starts.copy(request, async () => undefined, run.signal))
+    run.signal.throwIfAborted()
+    await rename(join(staging, basename(path)), path)
+  } catch (thrown) {
+    const { message: why, hint: next } =
+      thrown instanceof CodedError
+        ? toCodedError(thrown)
+        : { message: fileTrouble(thrown), hint: `check that the node may write to ${dirname(path)}` }
+    const source = `${file.node}:${file.path}`
+    throw new CodedError('models.not_fetched', { model: run.model, node: self, source, why, next })
+  } finally {
+    await rmdir(staging).catch(() => undefined)
+  }
+}
+
+const WEIGHTS = /\.(gguf|bin|safetensors|onnx|llamafile)$/i
+/** llama.cpp is given the first part of a split model. */
+const PARTS = /-00001-of-(\d{5})\.gguf$/
+
+/** The size of the files with weights that a command names. Infinite if it names none. */
+export async function weightsMib(command: readonly string[]): Promise<number> {
+  const paths = command.filter((word) => WEIGHTS.test(word)).map((word) => word.replace(/^--?[\w-]+=/, ''))
+  const sizes = await Promise.all(
+    paths.map(
+      async (path) =>
+        ((await statOf(pathHere(path)))?.size ?? Number.POSITIVE_INFINITY) *
+        Number(PARTS.exec(path)?.[1] ?? 1),
+    ),
+  )
+  return sizes.reduce((sum, size) => sum + size, 0) / MiB || Number.POSITIVE_INFINITY
+}

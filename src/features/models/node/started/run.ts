@@ -1,0 +1,129 @@
+/** One start of a server of `[models.start]`, with the tasks that belong to it. */
+
+import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../../base/index.ts'
+import type { RunEvent, RunRequest } from '../../../../node/control/index.ts'
+import { sleep } from '../../../../node/index.ts'
+import type { Cancel, ModelServer } from '../../http/index.ts'
+import type { ModelsContext } from '../context.ts'
+
+const READY_CHECK_MS = 100
+/** Enough for an idle model to leave. After it, the request may go elsewhere, or asks again. */
+const QUEUED_MS = 10_000
+
+export class Run {
+  /** In `preparing` nothing has happened that other nodes need to know. */
+  stage: 'preparing' | 'fetching' | 'starting' | 'ready' = 'preparing'
+  task: RunTask | undefined
+  /** It takes no more requests, and ends after the open ones. */
+  isLeaving = false
+  /** Why it has ended. */
+  cause: CodedError | undefined
+  /** The open requests, which may still wait for `ready`. */
+  readonly requests = new Set<Cancel>()
+  readonly ready = Promise.withResolvers<ModelServer>()
+  readonly ended = Promise.withResolvers<void>()
+  readonly context: ModelsContext
+  readonly model: string
+  readonly onChange: () => void
+  private readonly ending = new AbortController()
+
+  constructor(context: ModelsContext, model: string, onChange: () => void) {
+    this.context = context
+    this.model = model
+    this.onChange = onChange
+    this.ready.promise.catch(() => undefined)
+  }
+
+  get signal(): AbortSignal {
+    return this.ending.signal
+  }
+
+  enter(stage: Run['stage']): void {
+    this.signal.throwIfAborted()
+    this.stage = stage
+    this.onChange()
+  }
+
+  /** Cancels the tasks. Requests that wait for the server get `cause`. */
+  end(cause: CodedError): void {
+    this.isLeaving = true
+    this.cause ??= cause
+    this.ready.reject(cause)
+    this.ending.abort(cause)
+  }
+
+  leave(): Promise<void> {
+    const wasLeaving = this.isLeaving
+    this.isLeaving = true
+    if (this.requests.size === 0) this.end(this.refusal('its server was stopped'))
+    if (!wasLeaving) this.onChange()
+    return this.ended.promise
+  }
+
+  refusal(why: string): CodedError {
+    return new CodedError('models.refused', { node: this.context.self, why })
+  }
+}
+
+/** The task of the server or of a helper. Its end is the end of the run. */
+export class RunTask {
+  id: TaskId | undefined
+  /** Resolves when nothing of the task is left. Never rejects. */
+  readonly done: Promise<void>
+  private state: 'placing' | 'queued' | 'running' = 'placing'
+  private readonly run: Run
+  private readonly helperOn: string | undefined
+
+  constructor(run: Run, request: RunRequest, helperOn?: string) {
+    this.run = run
+    this.helperOn = helperOn
+    this.done = run.context.starts
+      .runTask(request, async (event) => this.follow(event), run.signal)
+      .then(
+        () => run.end(this.failure('has ended')),
+        (thrown: unknown) => run.end(toCodedError(thrown)),
+      )
+  }
+
+  /** Polls `isReady` from the start of the command. @throws CodedError the cause of the end of the run */
+  async untilReady(isReady: (id: TaskId) => Promise<boolean>, port: number): Promise<void> {
+    const { run, helperOn } = this
+    const { scheduler } = run.context
+    const begin = scheduler.now()
+    while (!(this.state === 'running' && this.id !== undefined && (await isReady(this.id)))) {
+      const waitedMs = scheduler.now() - begin
+      if (this.state === 'queued' && waitedMs > QUEUED_MS)
+        run.end(run.refusal(`its server waits for a GPU${helperOn === undefined ? '' : ` of ${helperOn}`}`))
+      if (waitedMs > LIMITS.modelStartMsMax) run.end(this.failure(`has not become ready at port ${port}`))
+      run.signal.throwIfAborted()
+      await sleep(scheduler, READY_CHECK_MS)
+    }
+    run.signal.throwIfAborted()
+  }
+
+  private follow(event: RunEvent): void {
+    const { run } = this
+    if (event.type === 'result') {
+      const { error, exitCode, signal, state } = event.task
+      const ending = exitCode === undefined ? (signal ?? state) : `exit code ${exitCode}`
+      run.end(this.failure(error === undefined ? `ended with ${ending}` : `has ended (${error})`))
+    }
+    if (event.type !== 'state') return
+    this.id = event.taskId
+    if (this.state !== 'running')
+      this.state = event.state === 'running' || event.state === 'queued' ? event.state : 'placing'
+    // The next request starts the server again, instead of the fallback of its task.
+    else if (event.state === 'fallback') run.end(run.refusal('the task of its server has lost its lease'))
+    run.onChange()
+  }
+
+  private failure(what: string): CodedError {
+    const { run, helperOn: helper, id: taskId = 'ID' } = this
+    const about = { model: run.model, node: run.context.self }
+    const why = what.slice(0, LIMITS.modelNameCharsMax)
+    if (helper !== undefined && run.stage === 'ready')
+      return new CodedError('models.helper_lost', { ...about, helper, why })
+    const subject = helper === undefined ? 'its command' : `its helper on ${helper}`
+    return new CodedError('models.not_started', { ...about, taskId, why: `${subject} ${why}` })
+  }
+}

@@ -1,0 +1,173 @@
+/** The tables `[models.start.NAME]`: model servers that the node starts on demand. */
+
+import { GPU_KINDS, type GpuKind, LIMITS, MiB } from '../../base/index.ts'
+import {
+  acceptedBy,
+  durationKind,
+  listKind,
+  Refused,
+  sizeKind,
+  textKind,
+  type ValueKind,
+  valueFrom,
+  wholeKind,
+  wordKind,
+} from '../../base/values/index.ts'
+
+interface Program {
+  readonly command: readonly string[]
+  readonly gpus: number | undefined
+  readonly gpuKind?: GpuKind
+  readonly minVramMib: number | undefined
+}
+
+/** A program that runs on each of some other machines while the server does. */
+export interface HelperProgram extends Program {
+  readonly machines: number
+  /** The machines to choose from. `undefined`: those of the local network. */
+  readonly on: readonly string[] | undefined
+}
+
+export interface RemoteFile {
+  readonly node: string
+  readonly path: string
+}
+
+export interface StartedModel extends Program {
+  readonly name: string
+  readonly idleMs: number
+  readonly memoryMib?: number | undefined
+  readonly fetch?: readonly RemoteFile[] | undefined
+  readonly helpers?: HelperProgram | undefined
+}
+
+/** A table as written. */
+export type StartTable = Readonly<Record<string, unknown>>
+
+const PORT_WORD = /\$PORT\b|\$\{PORT\}/g
+const RPC_WORD = /\$RPC\b|\$\{RPC\}/g
+
+/** @param rpc the addresses of the helpers. Without them `$RPC` stays, because it may be meant for a shell. */
+export const commandWith = (command: readonly string[], port: number, rpc?: string): readonly string[] =>
+  command.map((word) => word.replace(PORT_WORD, String(port)).replace(RPC_WORD, (found) => rpc ?? found))
+
+const commandKind = (example: string): ValueKind<readonly string[]> => ({
+  accepts: `a list of texts in which $PORT stands for the port, such as ${example}`,
+  read: (given) => {
+    const isWord = (word: unknown): boolean =>
+      typeof word === 'number' || (typeof word === 'string' && !word.includes('\0'))
+    const words = Array.isArray(given) && given.every(isWord) ? given.map(String) : []
+    return words[0] !== '' && words.some((word) => word.search(PORT_WORD) >= 0) ? words : new Refused()
+  },
+})
+
+type Kinds = Readonly<Record<string, ValueKind<unknown>>>
+type Read<Of extends Kinds> = {
+  readonly [Key in keyof Of]?: Of[Key] extends ValueKind<infer Value> ? Value : never
+} & {
+  readonly command: readonly string[]
+}
+
+/** A table that must have `command`. */
+function tableKind<Of extends Kinds, Value>(
+  kinds: Of,
+  build: (table: Read<Of>) => Value | Refused,
+): ValueKind<Value> {
+  const optional = Object.keys(kinds).filter((key) => key !== 'command')
+  return {
+    accepts: `a table with command, and optionally ${optional.slice(0, -1).join(', ')} and ${optional.at(-1)}`,
+    read: (table) => {
+      if (typeof table !== 'object' || table === null || Array.isArray(table)) return new Refused()
+      const values = new Map<string, unknown>()
+      for (const [key, written] of Object.entries({ command: undefined, ...table })) {
+        const kind = Object.hasOwn(kinds, key) ? kinds[key] : undefined
+        if (kind === undefined) return new Refused(`${key} is none of them`)
+        const value = kind.read(written)
+        if (value instanceof Refused) return new Refused(`${key} must be ${acceptedBy(kind, value)}`)
+        values.set(key, value)
+      }
+      return build(Object.fromEntries(values) as Read<Of>)
+    },
+  }
+}
+
+const GPU_KEYS = {
+  gpus: wholeKind(0, LIMITS.gpuDevicesMax),
+  gpu_kind: wordKind(
+    GPU_KINDS.join(' or '),
+    (text) => GPU_KINDS.find((kind) => kind === text) ?? new Refused(),
+  ),
+  min_vram: sizeKind({ unitBytes: MiB }),
+}
+
+const programOf = ({ command, gpus, gpu_kind, min_vram }: Read<typeof GPU_KEYS>): Program => ({
+  ...{ command, gpus, minVramMib: min_vram },
+  ...(gpu_kind !== undefined && { gpuKind: gpu_kind }),
+})
+
+const helpersKind = tableKind(
+  {
+    command: commandKind('["rpc-server", "--port", "$PORT"]'),
+    machines: wholeKind(1, LIMITS.modelHelpersMax),
+    on: listKind(textKind('a name', LIMITS.idBytesMax), {
+      accepts: 'a list of machines',
+      max: LIMITS.modelHelpersMax,
+    }),
+    ...GPU_KEYS,
+  },
+  (table): HelperProgram | Refused => {
+    const on = table.on?.length ? [...new Set(table.on.map((name) => name.toLowerCase()))] : undefined
+    const { machines = on?.length ?? 1 } = table
+    if (on !== undefined && on.length < machines)
+      return new Refused(`on names fewer than ${machines} machines`)
+    return { ...programOf(table), machines, on }
+  },
+)
+
+const remoteFileKind = wordKind('MACHINE:PATH', (text): RemoteFile | Refused => {
+  const [, node, path] = /^([^:/\s]+):([^\0]*[^\0/.~])\/*$/.exec(text) ?? []
+  return node === undefined || path === undefined ? new Refused() : { node, path }
+})
+
+const serverKind = tableKind(
+  {
+    command: commandKind('["llama-server", "-m", "a.gguf", "--port", "$PORT"]'),
+    ...GPU_KEYS,
+    idle: durationKind({ minMs: 1000, maxMs: 7 * 24 * 3_600_000 }),
+    memory: sizeKind({ unitBytes: MiB }),
+    fetch: listKind(remoteFileKind, {
+      accepts: 'files or folders of other machines, such as ["nas:models/a.gguf"]',
+      max: LIMITS.modelsMax,
+    }),
+    helpers: helpersKind,
+  },
+  (table): Omit<StartedModel, 'name'> | Refused => {
+    const { idle: idleMs = 600_000, memory: memoryMib, fetch, helpers } = table
+    if (helpers !== undefined && table.command.every((word) => word.search(RPC_WORD) < 0))
+      return new Refused('with helpers, command must have $RPC for their addresses, as in "--rpc", "$RPC"')
+    return { ...programOf(table), idleMs, memoryMib, fetch, helpers }
+  },
+)
+
+/** The value of the setting stays as it was written, so that it can be shown and compared. */
+export const startTableKind: ValueKind<StartTable> = {
+  accepts: serverKind.accepts,
+  read: (given) => {
+    const table = typeof given === 'string' ? fromJson(given) : given
+    const server = serverKind.read(table)
+    return server instanceof Refused ? server : (table as StartTable)
+  },
+}
+
+function fromJson(text: string): unknown {
+  try {
+    return JSON.parse(text)
+  } catch {
+    return undefined
+  }
+}
+
+export const startedModel = (name: string, table: StartTable): StartedModel => ({
+  name,
+  ...valueFrom(serverKind, 'models.start', table),
+})

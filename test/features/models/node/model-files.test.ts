@@ -1,0 +1,22 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, expect, it, vi } from 'vitest'
+import { MiB } from '../../../../src/base/index.ts'
+import { weightsMib } from '../../../../src/features/models/node/started/model-files.ts'
+
+const home = mkdtempSync(join(tmpdir(), 'populi-weights-'))
+afterAll(() => rmSync(home, { recursive: true }))
+for (const name of ['a.gguf', 'mm proj.GGUF', 'b-00001-of-00003.gguf', 'server.py'])
+  writeFileSync(join(home, name), Buffer.alloc(MiB))
+
+it.each([
+  [['llama-server', '-m', 'a.gguf', '--mmproj', join(home, 'mm proj.GGUF')], 2],
+  [['llama-server', '--model=a.gguf'], 1],
+  [['llama-server', '-m', 'b-00001-of-00003.gguf'], 3],
+  [['llama-server', '-hf', 'some/model', '-hff', 'c.gguf', '--mmproj', 'a.gguf'], Number.POSITIVE_INFINITY],
+  [['python', 'server.py', 'some/model'], Number.POSITIVE_INFINITY],
+])('the weights of %j have %d MiB', async (command, mib) => {
+  vi.stubEnv('HOME', home)
+  expect(await weightsMib(command).finally(() => vi.unstubAllEnvs())).toBe(mib)
+})
