@@ -29,6 +29,7 @@ const START = {
   open: { command: split, helpers: { command: [...helper, '--host', '0.0.0.0'] } },
   huge: { command: split, helpers: { command: helper, min_vram: '80GiB' } },
   mistyped: { command: split, helpers: { command: ['rpc-sevrer', '$PORT'] } },
+  foreign: { command: split, helpers: { command: [...PLAYED, 'stranger', '$PORT'] } },
   first: { command: played, gpus: 0, memory: '60MiB' },
   second: { command: played, gpus: 0, memory: '60MiB' },
   small: { command: played, gpus: 0, memory: '30MiB' },
@@ -132,6 +133,11 @@ describe.skipIf(!hasMachines || compiler === undefined)(
     it('a helper that listens beyond loopback is stopped', async () => {
       expect(await ask('open').all).toContain('models.helper_exposed')
       await expectGpu(attic, 'free')
+    })
+
+    it('a server that goes on without its helper is stopped', async () => {
+      expect(await ask('foreign').all).toContain('does not use its helper on attic')
+      for (const node of [desk, attic]) await expectGpu(node, 'free')
     })
 
     it('a split model writes the same text as a whole one, and its ports are closed to the network', async () => {

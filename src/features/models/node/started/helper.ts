@@ -2,17 +2,41 @@
 
 import { CodedError, LIMITS, type TaskId, toCodedError } from '../../../../base/index.ts'
 import { sleep } from '../../../../node/index.ts'
+import { clientPortsOf } from '../../../../os/index.ts'
+import type { ForwardNotice } from '../../../forward/spec.ts'
 import type { HelperPlace } from './helper-choice.ts'
 import { POLL_HELPER } from './messages.ts'
 import { type Run, RunTask } from './run.ts'
 
 const POLL_EVERY_MS = 500
 
+export interface Helper {
+  readonly node: string
+  /** The port on this machine that leads to it. */
+  readonly localPort: number
+}
+
+/** For `$RPC`. */
+export const addressesOf = (helpers: readonly Helper[]): string | undefined =>
+  helpers.map(({ localPort }) => `127.0.0.1:${localPort}`).join() || undefined
+
+/** Without this, `--split-mode tensor` makes a helper listen on all interfaces for the others, which cannot find it. */
+export const SERVER_ENV = { GGML_RPC_NO_COMM: '1' }
+
+/** llama-server goes on without a helper that has another version of the protocol, and then runs on the CPU. */
+export async function firstUnused(helpers: readonly Helper[]): Promise<Helper | undefined> {
+  const isUsed = async ({ localPort }: Helper): Promise<boolean> =>
+    (await clientPortsOf(localPort)).length > 0
+  // The kernel's table can skip a row while other sockets come and go.
+  for (const helper of helpers) if (!(await isUsed(helper)) && !(await isUsed(helper))) return helper
+  return undefined
+}
+
 /**
  * The helper ends with the run. Nobody waits for that, because its machine may be gone.
- * @returns the address on this machine that leads to the helper. @throws CodedError the cause of the end of the run
+ * @throws CodedError the cause of the end of the run
  */
-export async function startHelper(run: Run, { node, port, request }: HelperPlace): Promise<string> {
+export async function startHelper(run: Run, { node, port, request }: HelperPlace): Promise<Helper> {
   const { rpc, scheduler, starts, self } = run.context
   const about = { model: run.model, node: self, helper: node.nodeId }
   const lose = (why: string): void => run.end(new CodedError('models.helper_lost', { ...about, why }))
@@ -38,13 +62,11 @@ export async function startHelper(run: Run, { node, port, request }: HelperPlace
   }
   void watch()
   return new Promise((resolve, reject) => {
-    const forward = { to: node.nodeId, port, localPort: 0 }
+    const report = async (notice: ForwardNotice): Promise<void> => {
+      if (notice.type === 'open') resolve({ node: node.nodeId, localPort: notice.localPort ?? 0 })
+    }
     starts
-      .forward(
-        forward,
-        async (notice) => void (notice.type === 'open' && resolve(`127.0.0.1:${notice.localPort}`)),
-        run.signal,
-      )
+      .forward({ to: node.nodeId, port, localPort: 0 }, report, run.signal)
       .catch((thrown: unknown) => lose(`may not be used (${toCodedError(thrown).message})`))
       .finally(() => reject(run.cause))
   })

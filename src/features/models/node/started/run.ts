@@ -117,7 +117,8 @@ export class RunTask {
     run.onChange()
   }
 
-  private failure(what: string): CodedError {
+  /** @param what continues a sentence about the command. */
+  failure(what: string): CodedError {
     const { run, helperOn: helper, id: taskId = 'ID' } = this
     const about = { model: run.model, node: run.context.self }
     const why = what.slice(0, LIMITS.modelNameCharsMax)

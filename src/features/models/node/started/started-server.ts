@@ -9,7 +9,7 @@ import { type Cancel, freePort, ModelServer, type ServerModel } from '../../http
 import { commandWith, type StartedModel } from '../../start-table.ts'
 import type { ModelsContext } from '../context.ts'
 import { OwnServer } from '../own-server.ts'
-import { startHelper } from './helper.ts'
+import { addressesOf, firstUnused, type Helper, SERVER_ENV, startHelper } from './helper.ts'
 import { placeHelpers } from './helper-choice.ts'
 import type { MemoryTurns } from './memory-turns.ts'
 import { fetchOnce, weightsMib } from './model-files.ts'
@@ -140,7 +140,7 @@ export class StartedServer extends OwnServer {
   private async execute(run: Run): Promise<void> {
     let client: ModelServer | undefined
     try {
-      const rpc = await this.prepare(run)
+      const helpers = await this.prepare(run)
       const port = await freePort()
       const server = new ModelServer(`127.0.0.1:${port}`)
       client = server
@@ -148,11 +148,16 @@ export class StartedServer extends OwnServer {
       run.signal.throwIfAborted()
       run.task = new RunTask(run, {
         name: `model ${this.id}`.slice(0, LIMITS.taskNameCharsMax),
-        argv: commandWith(this.model.command, port, rpc),
+        argv: commandWith(this.model.command, port, addressesOf(helpers)),
         ...{ on: this.context.self, demand: { resources: this.task.needs } },
-        ...{ cwd: undefined, env: {}, timeoutMs: undefined },
+        ...{ cwd: undefined, env: helpers.length > 0 ? SERVER_ENV : {}, timeoutMs: undefined },
       })
       await run.task.untilReady(() => server.isReady(), port)
+      const unused = await firstUnused(helpers)
+      if (unused !== undefined)
+        throw run.task.failure(
+          `does not use its helper on ${unused.node}, which may have another version of llama.cpp`,
+        )
       run.enter('ready')
       run.ready.resolve(server)
       this.used()
@@ -167,16 +172,16 @@ export class StartedServer extends OwnServer {
     this.onChange()
   }
 
-  /** Gets the files, the memory and the helpers. @returns the addresses of the helpers. */
-  private async prepare(run: Run): Promise<string | undefined> {
+  /** Gets the files, the memory and the helpers. */
+  private async prepare(run: Run): Promise<readonly Helper[]> {
     const { command, fetch = [], helpers, memoryMib } = this.model
     for (const file of fetch) await fetchOnce(run, file)
     // No other server is stopped for one that finds no helpers.
-    const places = helpers && (await placeHelpers(this.context, this.id, helpers))
+    const places = helpers === undefined ? [] : await placeHelpers(this.context, this.id, helpers)
     run.enter('starting')
     if (this.task.needs.gpus === 0)
       await this.turns.take({ run, mib: memoryMib ?? (await weightsMib(command)), usedAt: () => this.usedAt })
     run.signal.throwIfAborted()
-    return places && (await Promise.all(places.map((place) => startHelper(run, place)))).join()
+    return Promise.all(places.map((place) => startHelper(run, place)))
   }
 }
