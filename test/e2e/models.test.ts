@@ -1,9 +1,10 @@
 /** Two real nodes, with model servers whose faults the test decides. */
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { MiB } from '../../src/base/index.ts'
+import { LIMITS, MiB } from '../../src/base/index.ts'
 import { type Asked, EVENTS, PlayedServer } from '../features/models/http/played-server.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
 import { addressOf, answerer, chat, modelsEnv, modelsOf, placesOf } from './support/models.ts'
@@ -66,6 +67,28 @@ it("a large body and a large answer cross unchanged, and the client's key does n
   })
   expect((await answer.text()) === body).toBe(true)
   expect(far.asked.at(-1)?.headers.authorization).toBeUndefined()
+})
+
+it('a recording above the limit for JSON crosses in a form, with the name that the server knows', async () => {
+  const recording = randomBytes(LIMITS.modelBodyBytesMax + MiB)
+  const body = new FormData()
+  body.append('file', new Blob([recording]), 'talk.wav')
+  body.append('model', 'chat@desk')
+  const arrived = far.next()
+  const answer = answerer(fetch(`${url}/v1/audio/transcriptions`, { method: 'POST', body }))
+  const { bytes, headers, response } = await arrived
+  response.end('{}')
+  const type = { 'content-type': String(headers['content-type']) }
+  const form = await new Response(new Uint8Array(bytes), { headers: type }).formData()
+  expect([await answer, form.get('model')]).toEqual(['desk', 'big'])
+  expect(recording.equals(await (form.get('file') as Blob).bytes())).toBe(true)
+})
+
+it("a server's voices can be listed, and not changed", async () => {
+  await fetch(`${url}/v1/audio/voices?model=big`)
+  expect(far.fetched).toContain('/v1/audio/voices?model=big')
+  const posted = fetch(`${url}/v1/audio/voices`, { method: 'POST', body: '{"model":"big"}' })
+  expect(await answerer(posted)).toContain('does not answer POST /v1/audio/voices')
 })
 
 it('a model that was downloaded a moment ago answers, also with an @ in its name', async () => {

@@ -93,6 +93,12 @@ export const MODELS_ERRORS = {
     5,
     'send fewer requests at the same time',
   ),
+  'models.form_too_large': entry(
+    'the uploaded form has {got}, but the limit is {max}',
+    413,
+    4,
+    'send a smaller file; `ffmpeg -i FILE -ac 1 -ar 16000 speech.mp3` shrinks a recording to about 11 MB for each hour',
+  ),
   'models.no_route': entry(
     'the model proxy does not answer {route}',
     404,

@@ -8,10 +8,14 @@ export const MODELS_LIMITS = {
   modelConnectionsMax: 1024,
   /** The body of a request for a model: a million tokens, or some photos. A larger one gets `limit.exceeded`. */
   modelBodyBytesMax: 32 * MiB,
-  /** Levels of lists and objects in such a body. Schemas of tools have a few dozen. A deeper one gets `limit.exceeded`. */
+  /** A multipart body: four hours of speech as WAV with 16 kHz, or nine as MP3. A larger one gets `models.form_too_large`. */
+  modelFormBytesMax: 512 * MiB,
+  /** Fields and files in a multipart body. Clients send a few dozen. A body with more gets `limit.exceeded`. */
+  modelFormPartsMax: 1024,
+  /** Levels of lists and objects in a JSON body. Schemas of tools have a few dozen. A deeper one gets `limit.exceeded`. */
   modelBodyDepthMax: 256,
   /** The bodies of all open requests at the model proxy, and as much from other machines. Above the limit, a request gets `models.busy`. */
-  modelBodiesBytesMax: 256 * MiB,
+  modelBodiesBytesMax: 1024 * MiB,
   /** An answer, or an event of a stream, is held back until it is complete, so that another server can still take over. Above the limit, it is passed on as it comes. */
   modelHeldBytesMax: MiB,
   /** A server's list of models. A server with a longer one is not used, and `populi models` says so. */

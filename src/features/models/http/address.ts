@@ -5,8 +5,9 @@ import type { Transform } from 'node:stream'
 import zlib from 'node:zlib'
 import { CodedError, LIMITS, sizeText, toCodedError } from '../../../base/index.ts'
 import { shownText } from '../../../base/values/index.ts'
-import { type CallPath, Cancel, callPathOf, PROPS, RequestBudget } from './call.ts'
+import { BodyParts, type CallPath, Cancel, callPathOf, isForMedia, isGet, RequestBudget } from './call.ts'
 import { type CallerRules, checkCaller } from './callers.ts'
+import { boundaryOf } from './form.ts'
 import { Listeners } from './listeners.ts'
 import { type ListedModel, listAt, oneModelAt, openAiEntry, unknownModel } from './lists.ts'
 import { type Pull, refusePull } from './pull.ts'
@@ -112,13 +113,15 @@ export class ModelProxy {
       if (!response.writableEnded) cancel.fire(new CodedError('operation.cancelled', { what: 'the request' }))
     })
     try {
+      const boundary =
+        isForMedia(path) && !isGet(path) ? boundaryOf(request.headers['content-type']) : undefined
+      const announced = Number(request.headers['content-length'] ?? 0)
       const body = await readBody(request, (more) => {
-        if (bytes + more > LIMITS.modelBodyBytesMax)
-          throw tooLarge(Math.max(Number(request.headers['content-length'] ?? 0), bytes + more))
+        checkSize(Math.max(announced, bytes + more), boundary !== undefined)
         this.budget.take(0, more)
         bytes += more
       })
-      const question = await readQuestion(path, path === PROPS ? queryAsBody(request) : body)
+      const question = await readQuestion(path, isGet(path) ? queryAsBody(request) : body, boundary)
       if (question.wantsEvents) comments = setInterval(() => reply.keepWaiting(), COMMENT_EVERY_MS)
       await answer(question, cancel)
     } finally {
@@ -138,12 +141,14 @@ function allowOrigin({ request, response }: Exchange, origin: string): void {
   response.setHeader('vary', 'origin')
 }
 
-const tooLarge = (bytes: number): CodedError =>
-  new CodedError('limit.exceeded', {
-    what: 'the body of the request',
-    got: sizeText(bytes),
-    max: sizeText(LIMITS.modelBodyBytesMax),
-  })
+function checkSize(bytes: number, isForm: boolean): void {
+  const bytesMax = isForm ? LIMITS.modelFormBytesMax : LIMITS.modelBodyBytesMax
+  if (bytes <= bytesMax) return
+  const sizes = { got: sizeText(bytes), max: sizeText(bytesMax) }
+  throw isForm
+    ? new CodedError('models.form_too_large', sizes)
+    : new CodedError('limit.exceeded', { what: 'the body of the request', ...sizes })
+}
 
 const DECODERS: ReadonlyMap<string, () => Transform> = new Map<string, () => Transform>([
   ['gzip', zlib.createGunzip],
@@ -167,9 +172,9 @@ function readBody(request: IncomingMessage, admit: (bytes: number) => void): Pro
   return new Promise((resolve, reject) => {
     const decoder = DECODERS.get(encoding)?.()
     const source = decoder === undefined ? request : request.pipe(decoder)
-    const chunks: Buffer[] = []
+    const parts = new BodyParts(decoder === undefined ? Number(request.headers['content-length'] ?? 0) : 0)
     const refuse = (refusal: unknown): void => {
-      chunks.length = 0
+      parts.clear()
       source.off('data', take)
       decoder?.destroy()
       request.unpipe().resume()
@@ -178,7 +183,7 @@ function readBody(request: IncomingMessage, admit: (bytes: number) => void): Pro
     const take = (chunk: Buffer): void => {
       try {
         admit(chunk.length)
-        chunks.push(chunk)
+        parts.add(chunk)
       } catch (refusal) {
         refuse(refusal)
       }
@@ -186,6 +191,6 @@ function readBody(request: IncomingMessage, admit: (bytes: number) => void): Pro
     request.on('error', refuse)
     if (decoder === undefined && encoding !== 'identity') return refuse(invalid(shownText(encoding)))
     decoder?.on('error', () => refuse(invalid(`a body that is not valid ${encoding}`)))
-    source.on('data', take).on('end', () => resolve(Buffer.concat(chunks.splice(0))))
+    source.on('data', take).on('end', () => resolve(parts.take()))
   })
 }

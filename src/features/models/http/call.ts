@@ -34,9 +34,8 @@ const LLAMA_PATHS = [
   '/props',
 ] as const
 
-/** No other path reaches a server, so that no machine can download, change or delete the models of another. */
-export const CALL_PATHS = [
-  ...FIRST_PATHS,
+/** The routes that the feature `model_routes` adds. */
+const LATER_PATHS = [
   ...LLAMA_PATHS,
   '/v1/messages/count_tokens',
   '/v1/responses/input_tokens',
@@ -51,20 +50,52 @@ export const CALL_PATHS = [
   '/extras/tokenize/count',
   '/extras/detokenize',
 ] as const
+
+/** Routes for audio and images whose clients often name no model: of whisper.cpp, stable-diffusion.cpp and speech servers. */
+const OWN_MEDIA_PATHS = [
+  '/inference',
+  '/sdapi/v1/txt2img',
+  '/sdapi/v1/img2img',
+  '/sdapi/v1/loras',
+  '/v1/audio/voices',
+] as const
+
+/** The body can be a multipart form, and the answer can be binary. */
+const MEDIA_PATHS = [
+  ...OWN_MEDIA_PATHS,
+  '/v1/audio/transcriptions',
+  '/v1/audio/translations',
+  '/v1/audio/speech',
+  '/v1/images/generations',
+  '/v1/images/edits',
+  '/v1/images/variations',
+] as const
+
+/** No other path reaches a server, so that no machine can download, change or delete the models of another. */
+export const CALL_PATHS = [...FIRST_PATHS, ...LATER_PATHS, ...MEDIA_PATHS, '/v1/moderations'] as const
 export type CallPath = (typeof CALL_PATHS)[number]
 
-/** A POST to this path changes the settings of llama-server, so it always reaches a server as a GET. */
-export const PROPS: CallPath = '/props'
+const isIn = (paths: readonly CallPath[], path: string): boolean => paths.some((one) => one === path)
+
+/** A POST to such a path changes the settings or the voices of a server, so it always reaches a server as a GET. */
+export const isGet = (path: string): boolean => isIn(['/props', '/v1/audio/voices', '/sdapi/v1/loras'], path)
 
 /** The route for a request. Clients whose base URL lacks `/v1` work with llama-server, and so they do here. */
 export function callPathOf(method: string, path: string): CallPath | undefined {
-  const full = path === '/chat/completions' || path === '/responses' ? `/v1${path}` : path
-  return method === (full === PROPS ? 'GET' : 'POST') ? CALL_PATHS.find((one) => one === full) : undefined
+  const full = /^\/(chat\/completions$|responses$|audio\/|images\/)/.test(path) ? `/v1${path}` : path
+  return method === (isGet(full) ? 'GET' : 'POST') ? CALL_PATHS.find((one) => one === full) : undefined
 }
 
-export const isFirstPath = (path: CallPath): boolean => FIRST_PATHS.some((one) => one === path)
+/** The protocol feature that another node needs for this route. */
+export function featureFor(path: CallPath): 'models' | 'model_routes' | 'model_forms' {
+  if (isIn(FIRST_PATHS, path)) return 'models'
+  return isIn(LATER_PATHS, path) ? 'model_routes' : 'model_forms'
+}
 
-export const mayOmitModel = (path: CallPath): boolean => LLAMA_PATHS.some((one) => one === path)
+export const isForMedia = (path: CallPath): boolean => isIn(MEDIA_PATHS, path)
+
+export const mayOmitModel = (path: CallPath): boolean =>
+  isIn(LLAMA_PATHS, path) || isIn(OWN_MEDIA_PATHS, path)
 
 export const needsOllama = (path: string): boolean => path.startsWith('/api/')
 
@@ -87,6 +118,8 @@ export const modelKey = (name: string): string =>
 export interface ModelCall {
   readonly path: CallPath
   readonly body: Buffer
+  /** Set if the body is a multipart form instead of JSON. */
+  readonly boundary?: string | undefined
 }
 
 export interface AnswerSink {
@@ -152,5 +185,38 @@ export class RequestBudget {
   giveBack(requests: number, bytes: number): void {
     this.requests -= requests
     this.bytes -= bytes
+  }
+}
+
+/** Collects a body. One of known length is written into place as it comes, so that a long recording is in memory only once. */
+export class BodyParts {
+  private readonly expectedBytes: number
+  private chunks: Buffer[] = []
+  private whole: Buffer | undefined
+  private bytes = 0
+
+  /** @param expectedBytes 0 if the length is unknown. */
+  constructor(expectedBytes: number) {
+    this.expectedBytes = expectedBytes
+  }
+
+  add(chunk: Buffer): void {
+    if (this.expectedBytes === 0) this.chunks.push(chunk)
+    else {
+      this.whole ??= Buffer.allocUnsafe(this.expectedBytes)
+      this.bytes += chunk.copy(this.whole, this.bytes)
+    }
+  }
+
+  /** Returns the body, and forgets it. */
+  take(): Buffer {
+    const body = this.whole?.subarray(0, this.bytes) ?? Buffer.concat(this.chunks)
+    this.clear()
+    return body
+  }
+
+  clear(): void {
+    this.chunks = []
+    this.whole = undefined
   }
 }

@@ -5,10 +5,12 @@
 export { ModelProxy, type ModelService } from './address.ts'
 export {
   type AnswerSink,
+  BodyParts,
   CALL_PATHS,
+  type CallPath,
   Cancel,
   drained,
-  isFirstPath,
+  featureFor,
   type ModelCall,
   makesVectors,
   modelKey,
@@ -16,6 +18,7 @@ export {
   RequestBudget,
   runsModel,
 } from './call.ts'
+export { BOUNDARY } from './form.ts'
 export { type ListedModel, unknownModel } from './lists.ts'
 export { freePort, ModelServer } from './model-server.ts'
 export { bodyFor, type Question, readQuestion } from './question.ts'

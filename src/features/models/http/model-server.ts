@@ -5,7 +5,8 @@ import { type AddressInfo, createServer } from 'node:net'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { hostAndPort } from '../../../base/values/index.ts'
 import { JsonOutline, valueAt } from './body-fields.ts'
-import { type AnswerSink, Cancel, type ModelCall, PROPS } from './call.ts'
+import { type AnswerSink, Cancel, isGet, type ModelCall } from './call.ts'
+import { formType } from './form.ts'
 
 const http = process.getBuiltinModule('node:http')
 
@@ -19,6 +20,13 @@ interface JsonAnswer {
   readonly status: number
   /** `undefined` when the answer is not JSON. */
   readonly json: unknown
+}
+
+/** A GET, or with `body` a POST. */
+interface HttpRequest {
+  readonly path: string
+  readonly body?: Buffer | undefined
+  readonly boundary?: string | undefined
 }
 
 export class ModelServer {
@@ -49,9 +57,10 @@ export class ModelServer {
    * Resolves when the whole answer is in `sink`. Silence alone is no failure, because a model can take minutes to load.
    * @throws CodedError `models.server_failed`, or the reason of `cancel`.
    */
-  async ask({ path, body }: ModelCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
-    if (path === PROPS) return this.exchange(`${path}?model=${modelIn(body)}`, undefined, sink, cancel)
-    if (!this.checksHealth) return this.exchange(path, body, sink, cancel)
+  async ask(call: ModelCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
+    if (isGet(call.path))
+      return this.exchange({ path: `${call.path}?model=${modelIn(call.body)}` }, sink, cancel)
+    if (!this.checksHealth) return this.exchange(call, sink, cancel)
     const attempt = new Cancel()
     cancel.during((reason) => attempt.fire(reason))
     let [chunks, checkedAt] = [0, 0]
@@ -67,7 +76,7 @@ export class ModelServer {
     }
     const checks = setInterval(() => void check(), CHECK_EVERY_MS)
     try {
-      await this.exchange(path, body, { head: sink.head, data }, attempt)
+      await this.exchange(call, { head: sink.head, data }, attempt)
     } finally {
       clearInterval(checks)
     }
@@ -90,7 +99,7 @@ export class ModelServer {
         return undefined
       },
     }
-    await this.exchange(path, body && Buffer.from(JSON.stringify(body)), sink, cancel).finally(() =>
+    await this.exchange({ path, body: body && Buffer.from(JSON.stringify(body)) }, sink, cancel).finally(() =>
       clearTimeout(timer),
     )
     try {
@@ -133,7 +142,9 @@ export class ModelServer {
     return this.checking
   }
 
-  private exchange(path: string, body: Buffer | undefined, sink: AnswerSink, cancel: Cancel): Promise<void> {
+  private exchange(asked: HttpRequest, sink: AnswerSink, cancel: Cancel): Promise<void> {
+    const { path, body, boundary } = asked
+    const type = boundary === undefined ? 'application/json' : formType(boundary)
     return new Promise((resolve, reject) => {
       let request: ClientRequest | undefined
       // Servers stop their work when the connection closes.
@@ -146,7 +157,7 @@ export class ModelServer {
       if (this.key !== undefined) headers.push('authorization', `Bearer ${this.key}`)
       // An idle connection would look like a request to another node of this machine (`found-server.ts`).
       if (body === undefined) headers.push('connection', 'close')
-      else headers.push('content-type', 'application/json', 'content-length', String(body.length))
+      else headers.push('content-type', type, 'content-length', String(body.length))
       let isAnswered = false
       request = http.request(
         { ...this.target, method: body === undefined ? 'GET' : 'POST', path, headers },
@@ -164,7 +175,7 @@ export class ModelServer {
       request.on('error', ({ code }: NodeJS.ErrnoException) => {
         // The server may have closed an unused connection at the moment when it was used again.
         if (request?.reusedSocket && !isAnswered && cancel.reason === undefined)
-          resolve(this.exchange(path, body, sink, cancel))
+          resolve(this.exchange(asked, sink, cancel))
         else if (code === 'ECONNREFUSED') reject(this.failure('nothing listens there', true))
         else reject(this.failure(`the connection broke (${code})`))
       })

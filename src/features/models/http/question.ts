@@ -3,7 +3,8 @@ import { crc32 } from 'node:zlib'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { shownText } from '../../../base/values/index.ts'
 import { type Field, fieldsOf, type Span, valueAt } from './body-fields.ts'
-import { type CallPath, type ModelCall, mayOmitModel, needsOllama } from './call.ts'
+import { type CallPath, isForMedia, type ModelCall, mayOmitModel, needsOllama } from './call.ts'
+import { formWithModel, modelSpanIn } from './form.ts'
 
 export interface Question extends ModelCall {
   /** As the client wrote it. `undefined` at routes whose clients know only one model. */
@@ -35,7 +36,8 @@ const BYTE_ORDER_MARK = Buffer.from('\ufeff')
 const OPENING_CHARS = 512
 
 /** @throws CodedError `input.invalid`, which never contains the prompt, or `limit.exceeded`. */
-export async function readQuestion(path: CallPath, sent: Buffer): Promise<Question> {
+export async function readQuestion(path: CallPath, sent: Buffer, boundary?: string): Promise<Question> {
+  if (boundary !== undefined) return readForm(path, sent, boundary)
   const body = BYTE_ORDER_MARK.equals(sent.subarray(0, 3)) ? sent.subarray(3) : sent
   const fields = await fieldsOf(body, FIELDS)
   const read = (name: string): unknown => {
@@ -49,19 +51,14 @@ export async function readQuestion(path: CallPath, sent: Buffer): Promise<Questi
     )
   }
   // ollama's own command line sends `name` and an empty `model` to `/api/show`.
-  const model = read('model') || (needsOllama(path) ? read('name') : undefined) || undefined
-  const isName = typeof model === 'string' && model.length <= LIMITS.modelNameCharsMax
-  if (!isName && !(model === undefined && mayOmitModel(path) && body.includes('{')))
-    throw new CodedError('input.invalid', {
-      field: 'model',
-      got: shownText(model ?? ''),
-      accepts: 'a name that `populi models` lists',
-    })
+  const named = read('model') || (needsOllama(path) ? read('name') : undefined)
+  const model = checkedName(named, mayOmitModel(path) && body.includes('{'))
   const continues = read('previous_response_id')
   const generates = path === '/api/generate' || path === '/api/chat'
   return {
-    ...{ path, body, model: isName ? model : undefined, modelSpan: fields.get('model')?.span },
-    wantsEvents: read('stream') === true && !needsOllama(path),
+    ...{ path, body, model, modelSpan: fields.get('model')?.span },
+    // With `stream`, a speech server sends audio, which a comment for a waiting client would damage.
+    wantsEvents: read('stream') === true && !needsOllama(path) && !isForMedia(path),
     conversation: conversationOf(body, fields.get(path === '/v1/responses' ? 'input' : 'messages')),
     continues: typeof continues === 'string' ? continues : undefined,
     unloads:
@@ -70,6 +67,27 @@ export async function readQuestion(path: CallPath, sent: Buffer): Promise<Questi
       isEmpty('prompt') &&
       isEmpty('messages'),
   }
+}
+
+async function readForm(path: CallPath, body: Buffer, boundary: string): Promise<Question> {
+  const modelSpan = await modelSpanIn(body, boundary)
+  const [start, end] = modelSpan ?? [0, 0]
+  // A character has at most four bytes, so a name that is cut here is still too long.
+  const named = body.toString('utf8', start, Math.min(end, start + 4 * LIMITS.modelNameCharsMax + 1))
+  return {
+    ...{ path, body, boundary, model: checkedName(named, mayOmitModel(path)), modelSpan },
+    ...{ wantsEvents: false, conversation: undefined, continues: undefined, unloads: false },
+  }
+}
+
+function checkedName(model: unknown, isOptional: boolean): string | undefined {
+  if (!model && isOptional) return undefined
+  if (model && typeof model === 'string' && model.length <= LIMITS.modelNameCharsMax) return model
+  throw new CodedError('input.invalid', {
+    field: 'model',
+    got: shownText(model || ''),
+    accepts: 'a name that `populi models` lists',
+  })
 }
 
 /** `input` of `/v1/responses` can be a text in the first turn, and a list that begins with this text in the next. */
@@ -90,8 +108,9 @@ const hashOf = (text: unknown): number | undefined =>
   typeof text === 'string' ? crc32(text.slice(0, OPENING_CHARS), text.length) : undefined
 
 /** The body for a server that calls the model `name`. All other bytes stay, because a seed can have 64 bits. */
-export function bodyFor({ body, model, modelSpan }: Question, name: string): Buffer {
+export function bodyFor({ body, boundary, model, modelSpan }: Question, name: string): Buffer {
   if (model === name) return body
+  if (boundary !== undefined) return formWithModel(body, boundary, modelSpan, name)
   const inside = body.indexOf('{') + 1
   const [start, end] = modelSpan ?? [inside, inside]
   const hasFields = body.includes('"', inside)

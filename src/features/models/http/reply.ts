@@ -1,6 +1,6 @@
 /**
- * The answer to one client. It passes on only complete parts: an event, a line, or a whole JSON document. Until the
- * first part has left, another server can take over. After that, an error can follow in a form that the client reads.
+ * The answer to one client. It passes on only complete parts: an event, a line, a whole JSON document, or any piece of
+ * audio. Until the first part has left, another server can take over. After that, an error can follow in a form that the client reads.
  */
 import type { ServerResponse } from 'node:http'
 import { type CodedError, LIMITS } from '../../../base/index.ts'
@@ -152,6 +152,8 @@ const [LF, CR] = [10, 13]
 /** How many bytes of `chunk` reach to the end of the last complete line or event. */
 function completeBytes({ contentType, held }: Answer, chunk: Buffer): number {
   if (contentType.startsWith(LINES)) return chunk.lastIndexOf(LF) + 1
+  // A client plays speech while the rest is generated.
+  if (/^(audio\/|application\/octet-stream)/.test(contentType)) return chunk.length
   if (!contentType.startsWith(EVENTS)) return 0
   // The empty line that ends an event may have begun in an earlier chunk.
   const byteAt = (at: number): number | undefined =>

@@ -6,7 +6,7 @@
  */
 
 import type { Duplex } from 'node:stream'
-import { CodedError, KiB } from '../../../base/index.ts'
+import { CodedError, KiB, MiB } from '../../../base/index.ts'
 import { frameHeader, frameSplitter } from '../../../node/index.ts'
 import { ignoreFailures } from '../../../node/peers/index.ts'
 import { drained } from '../http/index.ts'
@@ -16,6 +16,7 @@ type FrameKind = (typeof KINDS)[number]
 
 export const ALIVE_EVERY_MS = 500
 const CONTENT_BYTES_MAX = 64 * KiB
+const UPLOAD_SLICE_BYTES = MiB
 const NOTHING: Buffer = Buffer.alloc(0)
 
 export const unexpected = (kind: string): CodedError =>
@@ -43,6 +44,12 @@ export class CallStream {
         stream.destroy()
       }
     })
+  }
+
+  /** Sends a body as fast as the other node reads it, so that a long recording is not copied as a whole. */
+  async upload(body: Buffer): Promise<void> {
+    for (let at = 0; at < body.length && !this.stream.destroyed; at += UPLOAD_SLICE_BYTES)
+      await this.send('data', body.subarray(at, at + UPLOAD_SLICE_BYTES))
   }
 
   /** Frames of the same moment travel in one packet. @returns as `AnswerSink.data` */

@@ -13,7 +13,8 @@ import {
   type VariantFacts,
 } from '../../../placement/index.ts'
 import {
-  isFirstPath,
+  type CallPath,
+  featureFor,
   type ListedModel,
   makesVectors,
   modelKey,
@@ -144,6 +145,11 @@ export class Catalogue {
     return [...named, ...listed(all)].sort((one, other) => one.name.localeCompare(other.name, 'en'))
   }
 
+  /** Whether the version of a node has this route. */
+  knowsRoute({ self, peer }: Candidate, path: CallPath): boolean {
+    return self || this.context.knows(peer, featureFor(path))
+  }
+
   began({ key }: Place, { conversation }: Question): void {
     this.open.set(key, (this.open.get(key) ?? 0) + 1)
     if (conversation !== undefined) remember(this.conversations, conversation, key)
@@ -167,8 +173,7 @@ export class Catalogue {
     const { fitsGpu, isLastResort, loadMs, othersRequests } = offer
     const objection =
       path === undefined || runsModel(path) || isServerObjection(offer) ? offer.objection : undefined
-    const isTooOld =
-      path !== undefined && !isFirstPath(path) && !node.self && !this.context.knowsRoutes(node.peer)
+    const isTooOld = path !== undefined && !this.knowsRoute(node, path)
     return {
       key,
       node,

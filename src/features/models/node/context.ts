@@ -1,4 +1,4 @@
-import type { Logger, NodeId, PeerId } from '../../../base/index.ts'
+import type { Logger, NodeId, PeerId, ProtocolFeature } from '../../../base/index.ts'
 import type { ProcessOwner } from '../../../exec/index.ts'
 import type { NodeConfig } from '../../../node/config/index.ts'
 import type { Gpus, PeerContext } from '../../../node/index.ts'
@@ -20,8 +20,8 @@ export interface ModelsContext extends Omit<PeerContext, 'remote'> {
   readonly nodes: () => readonly Candidate[]
   /** The field `models_version` of a node's record; `undefined` when it shares no models. */
   readonly versionAt: (peer: PeerId) => number | undefined
-  /** Whether a node has the feature `model_routes`. */
-  readonly knowsRoutes: (peer: PeerId) => boolean
+  /** Whether a node has a protocol feature. */
+  readonly knows: (peer: PeerId, feature: ProtocolFeature) => boolean
   /** Whether a machine that is awake may be woken when it sleeps. */
   readonly isWakeable: (peer: PeerId) => boolean
   readonly wake: (peer: PeerId) => void

@@ -39,7 +39,7 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
       const record = recordOf(peer)
       return knowsFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
     },
-    knowsRoutes: (peer) => knowsFeature(recordOf(peer), 'model_routes'),
+    knows: (peer, feature) => knowsFeature(recordOf(peer), feature),
     isWakeable: (peer) => Array.isArray(recordOf(peer)?.wake_cards),
     wake: (peer) => host.hooks.one('sleepers')?.want(peer),
     meta: host.stores.meta,

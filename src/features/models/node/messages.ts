@@ -4,7 +4,7 @@ import { z } from 'zod'
 import { LIMITS } from '../../../base/index.ts'
 import { NO_FIELDS, peerRequest, type StreamKind } from '../../../node/peers/index.ts'
 import { GIVES } from '../../../node/roles/index.ts'
-import { CALL_PATHS } from '../http/index.ts'
+import { BOUNDARY, CALL_PATHS } from '../http/index.ts'
 
 const name = z.string().max(LIMITS.modelNameCharsMax)
 const text = z.string().max(LIMITS.errorTextBytesMax)
@@ -63,10 +63,13 @@ export const callFrame = z.object({
   server: name,
   name,
   path: z.enum(CALL_PATHS),
+  /** Sent only for routes of the feature `model_forms`. */
+  boundary: z.string().regex(BOUNDARY).optional(),
+  /** Another name for the model can make a body longer than it came. */
   bytes: z
     .int()
     .positive()
-    .max(2 * LIMITS.modelBodyBytesMax),
+    .max(LIMITS.modelFormBytesMax + LIMITS.modelBodyBytesMax),
 })
 export const headFrame = z.object({
   status: z.int().min(200).max(599),

@@ -96,7 +96,7 @@ export class PeerCalls {
       else if (kind !== 'alive') throw unexpected(kind)
     }
     void calls.send('call', encode({ ...call, bytes: body.length }))
-    void calls.send('data', body)
+    void calls.upload(body)
     // Ticks are counted instead of time, so that a sleep of this machine is not held against the other one.
     const stopWatch = scheduler.every(ALIVE_EVERY_MS, () => {
       transport.want(peer, WANTED_MS)

@@ -56,8 +56,9 @@ export class Router implements ModelService {
 
   async answer(question: Question, reply: Reply, cancel: Cancel): Promise<void> {
     const model = question.model ?? (await this.soleModel())
+    const { path, boundary } = question
     const full =
-      question.model === undefined ? await readQuestion(question.path, bodyFor(question, model)) : question
+      question.model === undefined ? await readQuestion(path, bodyFor(question, model), boundary) : question
     const asked = { ...full, model }
     if (!asked.unloads || !(await this.unloadEverywhere(asked, reply, cancel)))
       await this.route(asked, reply, cancel)
@@ -136,7 +137,7 @@ export class Router implements ModelService {
     const [model, ...others] = catalogue.soleModels()
     if (model !== undefined && others.length === 0) return model
     const accepts =
-      'a name that `populi models` lists; it can be left out only if llama-server offers exactly one model'
+      'a name that `populi models` lists; it can be left out only if servers other than ollama and LM Studio offer exactly one model'
     throw new CodedError('input.invalid', { field: 'model', got: '', accepts })
   }
 
@@ -178,6 +179,7 @@ export class Router implements ModelService {
       server,
       name,
       path: question.path,
+      ...(question.boundary !== undefined && { boundary: question.boundary }),
       body: isSameName ? question.body : bodyFor(question, name),
     }
     let [error, status]: [CodedError | undefined, number] = [undefined, 0]

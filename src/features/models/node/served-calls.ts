@@ -4,7 +4,7 @@ import type { Duplex } from 'node:stream'
 import type { z } from 'zod'
 import { CodedError, decode, encode, type PeerId, toCodedError } from '../../../base/index.ts'
 import { barred, WANTED_MS } from '../../../node/index.ts'
-import { type AnswerSink, Cancel, RequestBudget } from '../http/index.ts'
+import { type AnswerSink, BodyParts, Cancel, RequestBudget } from '../http/index.ts'
 import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
 import type { ModelsContext } from './context.ts'
 import { callFrame } from './messages.ts'
@@ -98,13 +98,13 @@ export class ServedCalls {
 
 function readBody(calls: CallStream, bytes: number): Promise<Buffer> {
   return new Promise((resolve) => {
-    const parts: Buffer[] = []
+    const parts = new BodyParts(bytes)
     let missing = bytes
     calls.onFrame = (kind, content) => {
       if (kind !== 'data' || content.length === 0 || content.length > missing) throw unexpected(kind)
-      parts.push(content)
+      parts.add(content)
       missing -= content.length
-      if (missing === 0) resolve(Buffer.concat(parts.splice(0)))
+      if (missing === 0) resolve(parts.take())
     }
   })
 }

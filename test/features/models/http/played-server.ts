@@ -2,11 +2,12 @@
 import { once } from 'node:events'
 import { createServer, type IncomingHttpHeaders, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
-import { text } from 'node:stream/consumers'
+import { buffer } from 'node:stream/consumers'
 
 export interface Asked {
   readonly path: string
   readonly body: string
+  readonly bytes: Buffer
   readonly headers: IncomingHttpHeaders
   readonly response: ServerResponse
 }
@@ -31,8 +32,8 @@ export class PlayedServer {
     if (this.status !== undefined)
       response.writeHead(this.status).end('{"error":{"message":"Loading model"}}')
     else if (request.method === 'POST')
-      void text(request).then(
-        (body) => this.take({ path, body, headers, response }),
+      void buffer(request).then(
+        (bytes) => this.take({ path, body: String(bytes), bytes, headers, response }),
         () => undefined,
       )
     else if (this.pages !== undefined)

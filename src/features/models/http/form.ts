@@ -1,0 +1,78 @@
+/** Finds and replaces the field `model` in a `multipart/form-data` body (RFC 7578). All other bytes stay as they are. */
+
+import { setImmediate } from 'node:timers/promises'
+import { CodedError, KiB, LIMITS, MiB } from '../../../base/index.ts'
+import { shownText } from '../../../base/values/index.ts'
+import type { Span } from './body-fields.ts'
+
+/** Printable ASCII without quotes and backslashes, so that it is safe in a header. RFC 2046 allows 70 characters. */
+export const BOUNDARY: RegExp = /^[ !#-[\]-~]{1,200}$/
+
+/** A few milliseconds of searching. */
+const SLICE_BYTES = 4 * MiB
+const HEADERS_BYTES_MAX = 8 * KiB
+/** .NET writes the name without quotes. */
+const NAMES_MODEL = /\r\ncontent-disposition: *form-data *; *name=("model"|model) *(;|\r\n)/i
+
+/** `undefined` for a body that is no form. @throws CodedError `input.invalid` */
+export function boundaryOf(contentType = ''): string | undefined {
+  if (!/^multipart\/form-data\b/i.test(contentType)) return undefined
+  const [, quoted, plain] = /; *boundary=(?:"([^"]*)"|([^; ]*))/i.exec(contentType) ?? []
+  const boundary = quoted ?? plain ?? ''
+  if (BOUNDARY.test(boundary)) return boundary
+  throw new CodedError('input.invalid', {
+    field: 'content-type',
+    got: shownText(contentType),
+    accepts: 'multipart/form-data with a boundary; an HTTP client writes this header itself for a form',
+  })
+}
+
+/** Some servers take quotes for a part of the boundary, so they are written only where the header needs them. */
+export const formType = (boundary: string): string =>
+  `multipart/form-data; boundary=${/^[\w'+.-]+$/.test(boundary) ? boundary : `"${boundary}"`}`
+
+/** Where the form has the value of `model`. @throws CodedError `input.invalid`, `limit.exceeded` */
+export async function modelSpanIn(body: Buffer, boundary: string): Promise<Span | undefined> {
+  const delimiter = Buffer.from(`\r\n--${boundary}`)
+  // The first delimiter needs no line break before it.
+  let start = await endOf(delimiter.subarray(2), body, 0)
+  let span: Span | undefined
+  for (let parts = 0; body.toString('latin1', start, start + 2) !== '--'; parts++) {
+    if (parts === LIMITS.modelFormPartsMax)
+      throw new CodedError('limit.exceeded', {
+        what: 'the number of fields in the form',
+        got: `more than ${parts}`,
+        max: parts,
+      })
+    const next = await endOf(delimiter, body, start)
+    const part = body.subarray(start, next - delimiter.length)
+    const valueAt = part.subarray(0, HEADERS_BYTES_MAX).indexOf('\r\n\r\n') + 4
+    if (NAMES_MODEL.test(part.toString('latin1', 0, valueAt))) span = [start + valueAt, start + part.length]
+    start = next
+  }
+  return span
+}
+
+/** The position after the next `mark`. The node's heartbeats go on between slices. */
+async function endOf(mark: Buffer, body: Buffer, from: number): Promise<number> {
+  for (let at = from; at < body.length; at += SLICE_BYTES) {
+    const found = body.subarray(at, at + SLICE_BYTES + mark.length).indexOf(mark)
+    if (found >= 0) return at + found + mark.length
+    await setImmediate()
+  }
+  throw new CodedError('input.invalid', {
+    field: 'body',
+    got: `${body.length} bytes that are not a complete form`,
+    accepts:
+      'a multipart form with the boundary of its content-type, as `curl -F model=NAME -F file=@FILE` sends it',
+  })
+}
+
+export function formWithModel(body: Buffer, boundary: string, span: Span | undefined, name: string): Buffer {
+  const first = body.indexOf(`--${boundary}`)
+  const [start, end] = span ?? [first, first]
+  const text = span
+    ? name
+    : `--${boundary}\r\nContent-Disposition: form-data; name="model"\r\n\r\n${name}\r\n`
+  return Buffer.concat([body.subarray(0, start), Buffer.from(text), body.subarray(end)])
+}
