@@ -36,10 +36,7 @@ export async function fieldsOf(body: Buffer, names: readonly string[]): Promise<
     if (name !== undefined) items = []
     start = at + 1
   })
-  for (let at = 0; at < body.length && !outline.isTooDeep; at += SLICE_BYTES) {
-    if (at > 0) await setImmediate()
-    outline.read(body.subarray(at, at + SLICE_BYTES))
-  }
+  await readInSlices(body, outline)
   if (outline.isTooDeep)
     throw new CodedError('limit.exceeded', {
       what: 'the nesting of the body',
@@ -48,13 +45,42 @@ export async function fieldsOf(body: Buffer, names: readonly string[]): Promise<
     })
   // Other mistakes in a large body are left to the server.
   if (body.length <= PARSED_BYTES_MAX ? valueAt(body, [0, body.length]) === undefined : !outline.isComplete)
-    throw new CodedError('input.invalid', {
-      field: 'body',
-      got: `${body.length} bytes that are not JSON`,
-      accepts: 'JSON in UTF-8, such as {"model": "qwen3", "messages": []}',
-    })
+    throw notJson(body)
   return fields
 }
+
+/** Parses a body whose values are few enough for that to be quick. @throws CodedError `input.invalid`, `limit.exceeded` */
+export async function parsedBody(body: Buffer): Promise<unknown> {
+  const max = LIMITS.modelTranslatedValuesMax
+  let values = 0
+  await readInSlices(
+    body,
+    new JsonOutline((mark) => {
+      if (mark === 'open' || mark === 'comma') values += 1
+    }, LIMITS.modelBodyDepthMax),
+  )
+  if (values > max)
+    throw new CodedError('limit.exceeded', { what: 'the number of values in the body', got: values, max })
+  try {
+    return JSON.parse(body.toString())
+  } catch {
+    throw notJson(body)
+  }
+}
+
+async function readInSlices(body: Buffer, outline: JsonOutline): Promise<void> {
+  for (let at = 0; at < body.length && !outline.isTooDeep; at += SLICE_BYTES) {
+    if (at > 0) await setImmediate()
+    outline.read(body.subarray(at, at + SLICE_BYTES))
+  }
+}
+
+const notJson = (body: Buffer): CodedError =>
+  new CodedError('input.invalid', {
+    field: 'body',
+    got: `${body.length} bytes that are not JSON`,
+    accepts: 'JSON in UTF-8, such as {"model": "qwen3", "messages": []}',
+  })
 
 /** `undefined` for a value that is large or no JSON. */
 export function valueAt(body: Buffer, [start, end]: Span): unknown {
@@ -68,7 +94,7 @@ export function valueAt(body: Buffer, [start, end]: Span): unknown {
 const [QUOTE, BACKSLASH, COMMA, COLON] = [0x22, 0x5c, 0x2c, 0x3a]
 const [OPEN_LIST, CLOSE_LIST, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d]
 
-/** Called for each bracket, comma and colon of the two outer levels. A bracket is on the level that it opens or closes. */
+/** Called for each bracket, comma and colon of the outer levels. A bracket is on the level that it opens or closes. */
 type OnMark = (mark: 'open' | 'close' | 'comma' | 'colon', offset: number, depth: number) => void
 
 /**
@@ -83,9 +109,11 @@ export class JsonOutline {
   private isEscaped = false
   private offset = 0
   private readonly onMark: OnMark | undefined
+  private readonly markedLevels: number
 
-  constructor(onMark?: OnMark) {
+  constructor(onMark?: OnMark, markedLevels = 2) {
     this.onMark = onMark
+    this.markedLevels = markedLevels
   }
 
   /** Whether the bytes so far are one object or list that is closed. */
@@ -117,6 +145,6 @@ export class JsonOutline {
   }
 
   private mark(mark: Parameters<OnMark>[0], at: number): void {
-    if (this.depth <= 2) this.onMark?.(mark, this.offset + at, this.depth)
+    if (this.depth <= this.markedLevels) this.onMark?.(mark, this.offset + at, this.depth)
   }
 }

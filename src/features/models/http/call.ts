@@ -72,7 +72,12 @@ const MEDIA_PATHS = [
 ] as const
 
 /** No other path reaches a server, so that no machine can download, change or delete the models of another. */
-export const CALL_PATHS = [...FIRST_PATHS, ...LATER_PATHS, ...MEDIA_PATHS, '/v1/moderations'] as const
+const ROUTES = [...FIRST_PATHS, ...LATER_PATHS, ...MEDIA_PATHS, '/v1/moderations'] as const
+
+/** Asks a node to stop a server that it has started. This is no route of the proxy, and reaches no server. */
+export const STOP = '/stop'
+
+export const CALL_PATHS = [...ROUTES, STOP] as const
 export type CallPath = (typeof CALL_PATHS)[number]
 
 const isIn = (paths: readonly CallPath[], path: string): boolean => paths.some((one) => one === path)
@@ -83,7 +88,7 @@ export const isGet = (path: string): boolean => isIn(['/props', '/v1/audio/voice
 /** The route for a request. Clients whose base URL lacks `/v1` work with llama-server, and so they do here. */
 export function callPathOf(method: string, path: string): CallPath | undefined {
   const full = /^\/(chat\/completions$|responses$|audio\/|images\/)/.test(path) ? `/v1${path}` : path
-  return method === (isGet(full) ? 'GET' : 'POST') ? CALL_PATHS.find((one) => one === full) : undefined
+  return method === (isGet(full) ? 'GET' : 'POST') ? ROUTES.find((one) => one === full) : undefined
 }
 
 /** The protocol feature that another node needs for this route. */
@@ -97,13 +102,13 @@ export const isForMedia = (path: CallPath): boolean => isIn(MEDIA_PATHS, path)
 export const mayOmitModel = (path: CallPath): boolean =>
   isIn(LLAMA_PATHS, path) || isIn(OWN_MEDIA_PATHS, path)
 
-export const needsOllama = (path: string): boolean => path.startsWith('/api/')
+export const isOllamaPath = (path: string): boolean => path.startsWith('/api/')
 
 /** Vectors of different models cannot be compared, and nothing in an answer shows that. */
 export const makesVectors = (path: CallPath): boolean => /\/(embed|embeddings?|pooling)$/.test(path)
 
 /** `/api/show` only reads a file. */
-export const runsModel = (path: CallPath): boolean => path !== '/api/show'
+export const runsModel = (path: CallPath): boolean => path !== '/api/show' && path !== STOP
 
 /**
  * Equal for names that mean the same model. As in ollama, case does not count, and `:latest` and the default registry are
@@ -115,9 +120,18 @@ export const modelKey = (name: string): string =>
     .replace(/^((https?:\/\/)?registry\.ollama\.ai\/(?=.*\/))?(library\/)?/, '')
     .replace(/:latest$/, '')
 
+/** A form with another name for its model is a list of pieces, because a copy of a long recording would block the node. */
+export type Body = Buffer | readonly Buffer[]
+
+export const piecesOf = (body: Body): readonly Buffer[] => (Buffer.isBuffer(body) ? [body] : body)
+
+export const lengthOf = (body: Body): number => piecesOf(body).reduce((sum, { length }) => sum + length, 0)
+
+export const joined = (body: Body): Buffer => (Buffer.isBuffer(body) ? body : Buffer.concat(body))
+
 export interface ModelCall {
   readonly path: CallPath
-  readonly body: Buffer
+  readonly body: Body
   /** Set if the body is a multipart form instead of JSON. */
   readonly boundary?: string | undefined
 }
@@ -127,6 +141,8 @@ export interface AnswerSink {
   /** When it returns a promise, the source pauses until that has resolved. */
   data(chunk: Buffer): Promise<void> | undefined
 }
+
+export const DISCARD: AnswerSink = { head: () => undefined, data: () => undefined }
 
 /** Ends a request early. Unlike an `AbortSignal` it has one listener: the step that the request is in. */
 export class Cancel {

@@ -4,6 +4,7 @@ import { setImmediate } from 'node:timers/promises'
 import { CodedError, KiB, LIMITS, MiB } from '../../../base/index.ts'
 import { shownText } from '../../../base/values/index.ts'
 import type { Span } from './body-fields.ts'
+import type { Body } from './call.ts'
 
 /** Printable ASCII without quotes and backslashes, so that it is safe in a header. RFC 2046 allows 70 characters. */
 export const BOUNDARY: RegExp = /^[ !#-[\]-~]{1,200}$/
@@ -68,11 +69,11 @@ async function endOf(mark: Buffer, body: Buffer, from: number): Promise<number> 
   })
 }
 
-export function formWithModel(body: Buffer, boundary: string, span: Span | undefined, name: string): Buffer {
+export function formWithModel(body: Buffer, boundary: string, span: Span | undefined, name: string): Body {
   const first = body.indexOf(`--${boundary}`)
   const [start, end] = span ?? [first, first]
   const text = span
     ? name
     : `--${boundary}\r\nContent-Disposition: form-data; name="model"\r\n\r\n${name}\r\n`
-  return Buffer.concat([body.subarray(0, start), Buffer.from(text), body.subarray(end)])
+  return [body.subarray(0, start), Buffer.from(text), body.subarray(end)]
 }

@@ -3,20 +3,27 @@
  * decide which server answers. A node loads this folder only when models are switched on.
  */
 export { ModelProxy, type ModelService } from './address.ts'
+export { parsedBody, valueAt } from './body-fields.ts'
 export {
   type AnswerSink,
+  type Body,
   BodyParts,
   CALL_PATHS,
   type CallPath,
   Cancel,
+  DISCARD,
   drained,
   featureFor,
+  isOllamaPath,
+  joined,
+  lengthOf,
   type ModelCall,
   makesVectors,
   modelKey,
-  needsOllama,
+  piecesOf,
   RequestBudget,
   runsModel,
+  STOP,
 } from './call.ts'
 export { BOUNDARY } from './form.ts'
 export { type ListedModel, unknownModel } from './lists.ts'
@@ -24,4 +31,5 @@ export { freePort, ModelServer } from './model-server.ts'
 export { bodyFor, type Question, readQuestion } from './question.ts'
 export type { Reply } from './reply.ts'
 export { type Inventory, inventoryOf, type NoInventory, type ServerModel } from './server-kinds.ts'
+export { TranslatedAnswer } from './translated-answer.ts'
 export { fileWeights, ollamaWeights } from './weights.ts'

@@ -1,34 +1,35 @@
 /** The routes that the model proxy answers itself, from the models of all machines. */
+import { hash } from 'node:crypto'
 import { CodedError } from '../../../base/index.ts'
+import { factsOf, UNKNOWN_DETAILS } from '../core/ollama/index.ts'
 import { modelKey } from './call.ts'
 import type { ServerModel } from './server-kinds.ts'
 
-export interface ListedModel extends Pick<ServerModel, 'name' | 'entry' | 'running' | 'ollamaVersion'> {
+export interface ListedModel
+  extends Pick<ServerModel, 'name' | 'entry' | 'running' | 'ollamaVersion' | 'sizeBytes'> {
   readonly node: string
+  readonly state?: string
+  readonly fitsGpu?: boolean
+  readonly isAlias?: boolean
 }
 
 type List = (models: readonly ListedModel[]) => unknown
 
 const ONE_MODEL = '/v1/models/'
 
+/** The version whose dialect is translated. Some clients refuse to work with an old one. */
+const TRANSLATED_VERSION = '0.24.0'
+
 const LISTS: Readonly<Record<string, List>> = {
   '/v1/models': (models) => ({ object: 'list', data: distinct(models).map(openAiEntry) }),
-  '/api/tags': (models) => ({
-    models: distinct(models.filter(isFromOllama)).map(({ name, entry }) => ({ ...entry, name, model: name })),
-  }),
-  '/api/ps': (models) => ({
-    models: distinct(models.filter(({ running }) => running !== undefined)).map(({ name, running }) => ({
-      ...running,
-      name,
-      model: name,
-    })),
-  }),
+  '/api/tags': (models) => ({ models: distinct(ollamaFirst(models)).map(tagsEntry) }),
+  '/api/ps': (models) => ({ models: distinct(ollamaFirst(models).filter(isRunning)).map(runningEntry) }),
   // Clients decide by the version what they may ask, so the oldest server counts.
   '/api/version': (models) => ({
     version:
       models
         .flatMap(({ ollamaVersion }) => ollamaVersion ?? [])
-        .sort((one, other) => one.localeCompare(other, 'en', { numeric: true }))[0] ?? '0.0.0',
+        .sort((one, other) => one.localeCompare(other, 'en', { numeric: true }))[0] ?? TRANSLATED_VERSION,
   }),
 }
 
@@ -57,6 +58,41 @@ export function unknownModel(model: string, models: readonly ListedModel[]): Cod
 }
 
 const isFromOllama = ({ ollamaVersion }: ListedModel): boolean => ollamaVersion !== undefined
+
+const isRunning = (model: ListedModel): boolean =>
+  isFromOllama(model) ? model.running !== undefined : model.state === 'loaded'
+
+/** The entry of an ollama tells more. */
+function ollamaFirst(models: readonly ListedModel[]): readonly ListedModel[] {
+  const ofOllama = new Set(models.filter(isFromOllama).map(({ name }) => modelKey(name)))
+  return models.filter((model) => isFromOllama(model) || !ofOllama.has(modelKey(model.name)))
+}
+
+function tagsEntry(model: ListedModel): object {
+  const { name, entry, sizeBytes = 0, isAlias } = model
+  if (isFromOllama(model)) return { ...entry, name, model: name }
+  // Clients add `:latest` to a name without a tag before they look it up in this list.
+  const tagged = name.includes(':') || isAlias === true ? name : `${name}:latest`
+  return {
+    ...{ name: tagged, model: tagged, size: Math.round(sizeBytes), details: UNKNOWN_DETAILS },
+    // `ollama list` crashes without a digest, and shows this date as "Never".
+    ...{ digest: hash('sha256', modelKey(name)), modified_at: '0001-01-01T00:00:00.000Z' },
+  }
+}
+
+function runningEntry(model: ListedModel): object {
+  const { name, running, entry, sizeBytes = 0, fitsGpu } = model
+  if (isFromOllama(model)) return { ...running, name, model: name }
+  return {
+    ...tagsEntry(model),
+    context_length: factsOf(entry, undefined).contextTokens,
+    // The server tells neither. `ollama ps` shows these values as "Unknown" and "Forever".
+    ...{
+      size_vram: fitsGpu === true ? Math.round(sizeBytes) + 1 : 0,
+      expires_at: '2200-01-01T00:00:00.000Z',
+    },
+  }
+}
 
 const distinct = (models: readonly ListedModel[]): readonly ListedModel[] =>
   [...Map.groupBy(models, ({ name }) => modelKey(name)).values()].flatMap(([first]) => first ?? [])

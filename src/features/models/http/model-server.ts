@@ -5,7 +5,16 @@ import { type AddressInfo, createServer } from 'node:net'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { hostAndPort } from '../../../base/values/index.ts'
 import { JsonOutline, valueAt } from './body-fields.ts'
-import { type AnswerSink, Cancel, isGet, type ModelCall } from './call.ts'
+import {
+  type AnswerSink,
+  type Body,
+  Cancel,
+  isGet,
+  joined,
+  lengthOf,
+  type ModelCall,
+  piecesOf,
+} from './call.ts'
 import { formType } from './form.ts'
 
 const http = process.getBuiltinModule('node:http')
@@ -25,7 +34,7 @@ interface JsonAnswer {
 /** A GET, or with `body` a POST. */
 interface HttpRequest {
   readonly path: string
-  readonly body?: Buffer | undefined
+  readonly body?: Body | undefined
   readonly boundary?: string | undefined
 }
 
@@ -59,7 +68,7 @@ export class ModelServer {
    */
   async ask(call: ModelCall, sink: AnswerSink, cancel: Cancel): Promise<void> {
     if (isGet(call.path))
-      return this.exchange({ path: `${call.path}?model=${modelIn(call.body)}` }, sink, cancel)
+      return this.exchange({ path: `${call.path}?model=${modelIn(joined(call.body))}` }, sink, cancel)
     if (!this.checksHealth) return this.exchange(call, sink, cancel)
     const attempt = new Cancel()
     cancel.during((reason) => attempt.fire(reason))
@@ -157,7 +166,7 @@ export class ModelServer {
       if (this.key !== undefined) headers.push('authorization', `Bearer ${this.key}`)
       // An idle connection would look like a request to another node of this machine (`found-server.ts`).
       if (body === undefined) headers.push('connection', 'close')
-      else headers.push('content-type', type, 'content-length', String(body.length))
+      else headers.push('content-type', type, 'content-length', String(lengthOf(body)))
       let isAnswered = false
       request = http.request(
         { ...this.target, method: body === undefined ? 'GET' : 'POST', path, headers },
@@ -179,7 +188,9 @@ export class ModelServer {
         else if (code === 'ECONNREFUSED') reject(this.failure('nothing listens there', true))
         else reject(this.failure(`the connection broke (${code})`))
       })
-      request.end(body)
+      const pieces = piecesOf(body ?? [])
+      for (const piece of pieces.slice(0, -1)) request.write(piece)
+      request.end(pieces.at(-1))
     })
   }
 }

@@ -3,10 +3,11 @@ import { crc32 } from 'node:zlib'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { shownText } from '../../../base/values/index.ts'
 import { type Field, fieldsOf, type Span, valueAt } from './body-fields.ts'
-import { type CallPath, isForMedia, type ModelCall, mayOmitModel, needsOllama } from './call.ts'
+import { type Body, type CallPath, isForMedia, isOllamaPath, type ModelCall, mayOmitModel } from './call.ts'
 import { formWithModel, modelSpanIn } from './form.ts'
 
 export interface Question extends ModelCall {
+  readonly body: Buffer
   /** As the client wrote it. `undefined` at routes whose clients know only one model. */
   readonly model: string | undefined
   /** Where the body has the value of `model`. */
@@ -51,14 +52,14 @@ export async function readQuestion(path: CallPath, sent: Buffer, boundary?: stri
     )
   }
   // ollama's own command line sends `name` and an empty `model` to `/api/show`.
-  const named = read('model') || (needsOllama(path) ? read('name') : undefined)
+  const named = read('model') || (isOllamaPath(path) ? read('name') : undefined)
   const model = checkedName(named, mayOmitModel(path) && body.includes('{'))
   const continues = read('previous_response_id')
   const generates = path === '/api/generate' || path === '/api/chat'
   return {
     ...{ path, body, model, modelSpan: fields.get('model')?.span },
     // With `stream`, a speech server sends audio, which a comment for a waiting client would damage.
-    wantsEvents: read('stream') === true && !needsOllama(path) && !isForMedia(path),
+    wantsEvents: read('stream') === true && !isOllamaPath(path) && !isForMedia(path),
     conversation: conversationOf(body, fields.get(path === '/v1/responses' ? 'input' : 'messages')),
     continues: typeof continues === 'string' ? continues : undefined,
     unloads:
@@ -108,7 +109,7 @@ const hashOf = (text: unknown): number | undefined =>
   typeof text === 'string' ? crc32(text.slice(0, OPENING_CHARS), text.length) : undefined
 
 /** The body for a server that calls the model `name`. All other bytes stay, because a seed can have 64 bits. */
-export function bodyFor({ body, boundary, model, modelSpan }: Question, name: string): Buffer {
+export function bodyFor({ body, boundary, model, modelSpan }: Question, name: string): Body {
   if (model === name) return body
   if (boundary !== undefined) return formWithModel(body, boundary, modelSpan, name)
   const inside = body.indexOf('{') + 1

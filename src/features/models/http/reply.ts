@@ -5,7 +5,7 @@
 import type { ServerResponse } from 'node:http'
 import { type CodedError, LIMITS } from '../../../base/index.ts'
 import { valueAt } from './body-fields.ts'
-import { type AnswerSink, drained, needsOllama } from './call.ts'
+import { type AnswerSink, drained, isOllamaPath } from './call.ts'
 
 const EVENTS = 'text/event-stream'
 const LINES = 'application/x-ndjson'
@@ -130,7 +130,7 @@ export class Reply {
   private endWithError(status: number, message: string, code: string): void {
     const { path, sentType } = this
     const type = status < 500 ? 'invalid_request_error' : 'server_error'
-    const body = needsOllama(path)
+    const body = isOllamaPath(path)
       ? { error: message, code }
       : { type: 'error', error: { message, type, param: null, code } }
     if (sentType === undefined) this.json(status, body)

@@ -9,7 +9,7 @@ import type { Duplex } from 'node:stream'
 import { CodedError, KiB, MiB } from '../../../base/index.ts'
 import { frameHeader, frameSplitter } from '../../../node/index.ts'
 import { ignoreFailures } from '../../../node/peers/index.ts'
-import { drained } from '../http/index.ts'
+import { type Body, drained, piecesOf } from '../http/index.ts'
 
 const KINDS = ['call', 'head', 'data', 'end', 'error', 'alive'] as const
 type FrameKind = (typeof KINDS)[number]
@@ -47,9 +47,10 @@ export class CallStream {
   }
 
   /** Sends a body as fast as the other node reads it, so that a long recording is not copied as a whole. */
-  async upload(body: Buffer): Promise<void> {
-    for (let at = 0; at < body.length && !this.stream.destroyed; at += UPLOAD_SLICE_BYTES)
-      await this.send('data', body.subarray(at, at + UPLOAD_SLICE_BYTES))
+  async upload(body: Body): Promise<void> {
+    for (const piece of piecesOf(body))
+      for (let at = 0; at < piece.length && !this.stream.destroyed; at += UPLOAD_SLICE_BYTES)
+        await this.send('data', piece.subarray(at, at + UPLOAD_SLICE_BYTES))
   }
 
   /** Frames of the same moment travel in one packet. @returns as `AnswerSink.data` */

@@ -15,6 +15,7 @@ import {
 import {
   type CallPath,
   featureFor,
+  isOllamaPath,
   type ListedModel,
   makesVectors,
   modelKey,
@@ -85,7 +86,8 @@ export class Catalogue {
         })
       return isForVectors ? forVectors(all) : withVariants(all)
     })
-    const places = isForVectors && wishes.length > 1 ? likeTheFirst(wished) : wished
+    const alike = isForVectors && wishes.length > 1 ? likeTheFirst(wished) : wished
+    const places = isForVectors && isOllamaPath(asked.path ?? '') ? ollamasIfAny(alike) : alike
     const author = places.filter(({ key }) => key === this.responses.get(asked.continues))
     return rankModels(author.length > 0 ? author : places, policyOf(this.context.config))
   }
@@ -133,9 +135,12 @@ export class Catalogue {
       node.surface === 'cloud' ? [`${offer.name}@${node.nodeId}`] : [],
     )
     const listed = (verdicts: readonly Verdict[], name?: string): readonly ListedModel[] =>
-      verdicts
-        .filter(mayAnswer)
-        .map(({ candidate: { node, offer } }) => ({ ...offer, name: name ?? offer.name, node: node.nodeId }))
+      verdicts.filter(mayAnswer).map(({ candidate: { node, offer } }) => ({
+        ...offer,
+        name: name ?? offer.name,
+        node: node.nodeId,
+        isAlias: name !== undefined,
+      }))
     if (model !== undefined) {
       const found = this.rank({ model })
       const isPlain = found.every(({ candidate }) => modelKey(candidate.offer.name) === modelKey(model))
@@ -239,6 +244,12 @@ function likeTheFirst(places: readonly Place[]): readonly Place[] {
       ? { ...place, objection: 'model_differs' }
       : place,
   )
+}
+
+/** The vectors that a program has stored through ollama's dialect must still match when another server gets the name. */
+function ollamasIfAny(places: readonly Place[]): readonly Place[] {
+  const ollamas = places.filter(({ offer }) => offer.ollamaVersion !== undefined)
+  return ollamas.length > 0 ? ollamas : places
 }
 
 /** Splits `model@machine`. Any other text after an `@` is a part of the name, as in LM Studio's `qwen3@q4_k_m`. */

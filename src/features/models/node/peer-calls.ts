@@ -2,7 +2,7 @@
 
 import { CodedError, decode, encode, LIMITS, type PeerId } from '../../../base/index.ts'
 import { sleep, WANTED_MS } from '../../../node/index.ts'
-import type { AnswerSink, Cancel } from '../http/index.ts'
+import { type AnswerSink, type Cancel, lengthOf } from '../http/index.ts'
 import { ALIVE_EVERY_MS, CallStream, unexpected } from './call-stream.ts'
 import type { ModelsContext } from './context.ts'
 import { errorFrame, headFrame, MODELS_STREAM } from './messages.ts'
@@ -95,7 +95,7 @@ export class PeerCalls {
       else if (kind === 'error') reject(CodedError.fromShape(decode(errorFrame, content, 'error of a model')))
       else if (kind !== 'alive') throw unexpected(kind)
     }
-    void calls.send('call', encode({ ...call, bytes: body.length }))
+    void calls.send('call', encode({ ...call, bytes: lengthOf(body) }))
     void calls.upload(body)
     // Ticks are counted instead of time, so that a sleep of this machine is not held against the other one.
     const stopWatch = scheduler.every(ALIVE_EVERY_MS, () => {

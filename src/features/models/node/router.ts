@@ -7,10 +7,13 @@ import {
   type AnswerSink,
   bodyFor,
   type Cancel,
+  DISCARD,
+  isOllamaPath,
+  joined,
   type ListedModel,
+  type ModelCall,
   type ModelService,
   modelKey,
-  needsOllama,
   type Question,
   type Reply,
   readQuestion,
@@ -20,6 +23,7 @@ import { type Catalogue, type Place, type Verdict, whyNot } from './catalogue.ts
 import type { ModelsContext } from './context.ts'
 import type { OwnModels } from './own-models.ts'
 import { PeerCalls } from './peer-calls.ts'
+import { askTranslated, isStarted, type PlaceLink } from './translated-calls.ts'
 
 /** How often a waiting request looks for a server. This sends nothing while no offer changes. */
 const RETRY_MS = 100
@@ -27,6 +31,7 @@ const RETRY_MS = 100
 /** Servers put the id of an answer before its text. */
 const ID_WITHIN_BYTES = 4096
 const OVERLOADED = [429, 503]
+const REFUSALS: readonly string[] = ['models.refused', 'models.cannot_stop']
 
 type Named = Question & { readonly model: string }
 
@@ -58,7 +63,9 @@ export class Router implements ModelService {
     const model = question.model ?? (await this.soleModel())
     const { path, boundary } = question
     const full =
-      question.model === undefined ? await readQuestion(path, bodyFor(question, model), boundary) : question
+      question.model === undefined
+        ? await readQuestion(path, joined(bodyFor(question, model)), boundary)
+        : question
     const asked = { ...full, model }
     if (!asked.unloads || !(await this.unloadEverywhere(asked, reply, cancel)))
       await this.route(asked, reply, cancel)
@@ -75,9 +82,7 @@ export class Router implements ModelService {
       const nodes = this.context.nodes()
       await catalogue.peers.update(nodes)
       const all = catalogue.rank(question, nodes)
-      const left = all.filter(
-        ({ candidate }) => understands(candidate, question) && !tries.hasFailed(candidate),
-      )
+      const left = all.filter(({ candidate }) => !tries.hasFailed(candidate))
       const next = left.find(
         ({ candidate, objections }) => objections.length === 0 && !tries.hasRefused(candidate),
       )?.candidate
@@ -147,7 +152,7 @@ export class Router implements ModelService {
     const loaded = this.init.catalogue
       .rank(question)
       .map(({ candidate }) => candidate)
-      .filter(({ offer, node }) => offer.running !== undefined && (node.self || node.connected))
+      .filter((place) => canUnload(place) && (place.node.self || place.node.connected))
     const errors: CodedError[] = []
     for (const place of loaded) {
       const isForClient = place === loaded.at(-1) && errors.length === 0
@@ -173,35 +178,34 @@ export class Router implements ModelService {
     const { catalogue, own } = this.init
     const { node } = place
     const { server, name, ollamaVersion } = place.offer
-    // ollama reads names as the mesh does, so a long body need not be written again for it.
-    const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(question.model)
-    const call = {
-      server,
-      name,
-      path: question.path,
-      ...(question.boundary !== undefined && { boundary: question.boundary }),
-      body: isSameName ? question.body : bodyFor(question, name),
-    }
-    let [error, status]: [CodedError | undefined, number] = [undefined, 0]
-    const toClient = isForClient ? this.notingId(place, question, reply.from(node.nodeId)) : undefined
-    const sink: AnswerSink = {
-      head: (told, contentType) => {
+    // Only the failures of a server count against it, and not those of a translation.
+    let [error, hasFailed]: [CodedError | undefined, boolean] = [undefined, false]
+    let status = 200
+    const ask: PlaceLink['ask'] = async (call, sink) => {
+      const head: AnswerSink['head'] = (told, contentType) => {
         status = told
-        toClient?.head(told, contentType)
-      },
-      data: (chunk) => toClient?.data(chunk),
+        // Servers answer 500 or 404 to a bad request too, so no other status counts against them.
+        hasFailed = OVERLOADED.includes(told)
+        sink.head(told, contentType)
+      }
+      const noting: AnswerSink = { head, data: (chunk) => sink.data(chunk) }
+      try {
+        await (node.self ? own : this.peers).ask(node.peer, { server, name, ...call }, noting, cancel)
+      } catch (thrown) {
+        hasFailed = !REFUSALS.includes(toCodedError(thrown).code) && cancel.reason === undefined
+        throw thrown
+      }
     }
+    const toClient = isForClient ? this.notingId(place, question, reply.from(node.nodeId)) : DISCARD
     catalogue.began(place, question)
     try {
-      await (node.self ? own : this.peers).ask(node.peer, call, sink, cancel)
+      if (ollamaVersion === undefined && isOllamaPath(question.path)) {
+        const knows: PlaceLink['knows'] = (path) => catalogue.knowsRoute(node, path)
+        await askTranslated(question, { place, ask, knows }, toClient, cancel)
+      } else await ask(callFor(question, place), toClient)
     } catch (thrown) {
       error = toCodedError(thrown)
     }
-    // Servers answer 500 or 404 to a bad request too, so no other status counts against them.
-    const hasFailed =
-      error === undefined
-        ? OVERLOADED.includes(status)
-        : error.code !== 'models.refused' && cancel.reason === undefined
     if (error === undefined && !(isForClient ? reply.finish() : status === 200))
       error = new CodedError('models.server_failed', { server, why: `it answered ${status}` })
     catalogue.ended(place, hasFailed)
@@ -231,14 +235,12 @@ export class Router implements ModelService {
   }
 
   private noServer(question: Named, all: readonly Verdict[]): CodedError {
-    const { model, path } = question
+    const { model } = question
     const loading = this.init.catalogue.loading(this.context.nodes())
     if (all.length === 0 && loading.length > 0)
       return new CodedError('models.unavailable', { model, why: loading.join('; ') })
     if (all.length === 0) return unknownModel(model, this.init.catalogue.listed())
-    const fitting = all.filter(({ candidate }) => understands(candidate, question))
-    if (fitting.length === 0) return new CodedError('models.needs_ollama', { model, path })
-    const why = fitting.map((verdict) => `${verdict.candidate.node.nodeId}: ${whyNot(verdict)}`).join('; ')
+    const why = all.map((verdict) => `${verdict.candidate.node.nodeId}: ${whyNot(verdict)}`).join('; ')
     return new CodedError('models.unavailable', { model, why })
   }
 }
@@ -277,5 +279,14 @@ class Tries {
 const isAwakeAndMayAnswer = (verdict: Verdict): boolean =>
   verdict.candidate.node.sleep === undefined && mayAnswer(verdict)
 
-const understands = ({ offer }: Place, { path }: Question): boolean =>
-  !needsOllama(path) || offer.ollamaVersion !== undefined
+const canUnload = (place: Place): boolean =>
+  place.offer.running !== undefined ||
+  (isStarted(place) && ['loaded', 'starting'].includes(place.offer.state))
+
+function callFor(question: Named, { offer: { name, ollamaVersion } }: Place): ModelCall {
+  const { path, boundary } = question
+  // ollama reads names as the mesh does, so a long body need not be written again for it.
+  const isSameName = ollamaVersion !== undefined && modelKey(name) === modelKey(question.model)
+  const body = isSameName ? question.body : bodyFor(question, name)
+  return boundary === undefined ? { path, body } : { path, body, boundary }
+}

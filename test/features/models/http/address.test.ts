@@ -133,7 +133,7 @@ it('a deep body is refused, and a wide one is never parsed as a whole', async ()
     CHAT,
     Buffer.from(`{"messages":[${'{},'.repeat(1_000_000)}{}],"model":"a"}`),
   )
-  expect(String(bodyFor(wide, 'b').subarray(-12))).toBe('"model":"b"}')
+  expect(String(bodyFor(wide, 'b')).slice(-12)).toBe('"model":"b"}')
   expect(Math.max(...parse.mock.calls.map(([text]) => text.length))).toBeLessThan(100)
 })
 
@@ -164,11 +164,19 @@ it('both turns of a conversation at /v1/responses are recognised', async () => {
   expect(await turn('hello')).not.toBe(await turn('hi'))
 })
 
-it('lists have each model once, and those of ollama only its own', async () => {
+it("lists have each model once, and ollama's has the fields that its clients demand", async () => {
   const json = async (path: string): Promise<unknown> => JSON.parse((await ask(path)).text)
   expect(await json('//v1/models/?x=1')).toMatchObject({ data: [{ id: 'a:latest' }, { id: 'org/b' }] })
   expect(await json('/v1/models/org%2Fb')).toMatchObject({ id: 'org/b' })
-  expect(await json('/api/tags')).toEqual({ models: [{ name: 'a:latest', model: 'a:latest', size: 5 }] })
+  expect(await json('/api/tags')).toEqual({
+    models: [
+      { name: 'a:latest', model: 'a:latest', size: 5 },
+      {
+        ...{ name: 'org/b:latest', model: 'org/b:latest', size: 0, modified_at: expect.any(String) },
+        ...{ digest: expect.stringMatching(/^\w{64}$/), details: expect.objectContaining({ family: '' }) },
+      },
+    ],
+  })
   expect(await json('/api/version')).toEqual({ version: '0.9.1' })
 })
 
@@ -177,6 +185,7 @@ it.each([
   [CHAT, 'null', 400, 'invalid model'],
   [CHAT, '{"model":[1]}', 400, 'invalid model'],
   ['/api/pull', '{"model":"tyop"}', 404, 'offers the model \\"tyop\\"; the models are: a:latest'],
+  ['/stop', BODY, 404, 'does not answer POST /stop'],
   ['/props', BODY, 404, 'does not answer POST /props'],
   ['/api/pull', '{"model":"library/a"}', 404, '{"error":"the model proxy does not answer POST /api/pull'],
 ])('%s with %s is refused', async (path, body, status, says) => {

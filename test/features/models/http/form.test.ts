@@ -7,6 +7,7 @@ import { CodedError, LIMITS, MiB } from '../../../../src/base/index.ts'
 import { boundaryOf, formType } from '../../../../src/features/models/http/form.ts'
 import {
   bodyFor,
+  joined,
   ModelProxy,
   type ModelService,
   readQuestion,
@@ -40,7 +41,9 @@ it('wherever a form has its model, or if it has none, the server gets its own na
       const question = await readQuestion('/inference', Buffer.from(await sent.arrayBuffer()), boundary)
       expect(question.model).toBe(modelAt > files.length ? undefined : 'écoute@desk')
       const headers = { 'content-type': formType(boundary) }
-      const got = await new Response(new Uint8Array(bodyFor(question, 'whisper')), { headers }).formData()
+      const got = await new Response(new Uint8Array(joined(bodyFor(question, 'whisper'))), {
+        headers,
+      }).formData()
       expect(got.getAll('model')).toEqual(['whisper'])
       const gotFiles = await Promise.all(got.getAll('file').map((file) => (file as Blob).arrayBuffer()))
       expect(gotFiles.map((file) => Buffer.from(file).toString('hex'))).toEqual(

@@ -1,0 +1,67 @@
+/** Facts about a model, and the answer to `/api/show` that is made of them. */
+import { z } from 'zod'
+
+/** `undefined` where the server does not tell. */
+export interface ModelFacts {
+  readonly contextTokens: number | undefined
+  readonly parameters: number | undefined
+  readonly hasTools: boolean | undefined
+  readonly hasVision: boolean | undefined
+  readonly hasThinking: boolean
+}
+
+const lenient = <Value>(schema: z.ZodType<Value>): z.ZodType<Value | undefined> =>
+  schema.optional().catch(undefined)
+const count = lenient(z.int().positive())
+const flag = lenient(z.boolean())
+
+const listEntry = lenient(
+  z.object({ max_model_len: count, meta: lenient(z.object({ n_ctx: count, n_params: count })) }),
+)
+const llamaProps = lenient(
+  z.object({
+    default_generation_settings: lenient(z.object({ n_ctx: count })),
+    modalities: lenient(z.object({ vision: flag })),
+    chat_template: lenient(z.string()),
+    chat_template_caps: lenient(z.object({ supports_tools: flag, supports_tool_calls: flag })),
+  }),
+)
+
+/** @param entry from the server's `/v1/models`. @param props the answer of llama-server to `/props`. */
+export function factsOf(entry: unknown, props: unknown): ModelFacts {
+  const [listed, told] = [listEntry.parse(entry), llamaProps.parse(props)]
+  return {
+    contextTokens: told?.default_generation_settings?.n_ctx ?? listed?.meta?.n_ctx ?? listed?.max_model_len,
+    parameters: listed?.meta?.n_params,
+    hasTools: told?.chat_template_caps?.supports_tools || told?.chat_template_caps?.supports_tool_calls,
+    hasVision: told?.modalities?.vision,
+    hasThinking: /enable_thinking|reasoning_effort/.test(told?.chat_template ?? ''),
+  }
+}
+
+/** Typed clients refuse a model that lacks one of these fields. */
+export const UNKNOWN_DETAILS = {
+  ...{ parent_model: '', format: '', family: '', families: [] },
+  ...{ parameter_size: '', quantization_level: '' },
+} as const
+
+/**
+ * Clients leave out tools and images for a model without the capability, and say nothing. So both are claimed unless the
+ * server denies them, and a server that lacks them answers with an error.
+ */
+export const showAnswer = (name: string, facts: ModelFacts): object => ({
+  ...{ modelfile: '', parameters: '', template: '', details: UNKNOWN_DETAILS },
+  model_info: {
+    // Clients find the length of the context under the name of the architecture.
+    'general.architecture': 'unknown',
+    'general.basename': name,
+    'general.parameter_count': facts.parameters,
+    'unknown.context_length': facts.contextTokens,
+  },
+  capabilities: [
+    'completion',
+    ...(facts.hasTools === false ? [] : ['tools']),
+    ...(facts.hasVision === false ? [] : ['vision']),
+    ...(facts.hasThinking ? ['thinking'] : []),
+  ],
+})

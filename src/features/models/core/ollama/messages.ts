@@ -1,0 +1,96 @@
+/** The messages of a chat, with their images and tool calls, from ollama's form to OpenAI's. */
+import { z } from 'zod'
+import { CodedError } from '../../../../base/index.ts'
+
+const text = z.string().nullish()
+/** It is passed on unread, so that the keys keep their order and none is lost. */
+export const anyObject = z.custom<Readonly<Record<string, unknown>>>(
+  (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
+  'expected object',
+)
+
+export const messageSchema = z.object({
+  role: z.string().toLowerCase(),
+  content: text,
+  thinking: text,
+  images: z.array(z.string()).nullish(),
+  tool_calls: z
+    .array(z.object({ id: text, function: z.object({ name: z.string(), arguments: anyObject.nullish() }) }))
+    .nullish(),
+  tool_name: text,
+  tool_call_id: text,
+})
+export type Message = z.output<typeof messageSchema>
+
+interface OpenCall {
+  readonly id: string
+  readonly name: string
+}
+
+/** OpenAI's dialect links a result to its call by an id. Most clients of ollama give only the tool's name, or the order. */
+export function openAiMessages(messages: readonly Message[]): readonly object[] {
+  let ids = 0
+  // The templates of Mistral demand nine letters or digits.
+  const newId = (): string => `call${String(++ids).padStart(5, '0')}`
+  let open: OpenCall[] = []
+  return messages.map((message) => {
+    const { role, thinking, tool_calls, tool_name, tool_call_id } = message
+    const content = contentOf(message)
+    if (role === 'tool') {
+      const at = open.findIndex(({ id }) => id === tool_call_id)
+      const [call] = open.splice(
+        at >= 0
+          ? at
+          : Math.max(
+              0,
+              open.findIndex(({ name }) => name === tool_name),
+            ),
+        1,
+      )
+      return {
+        role,
+        content,
+        tool_call_id: call?.id ?? (tool_call_id || newId()),
+        name: tool_name || call?.name,
+      }
+    }
+    const calls = (tool_calls ?? []).map(({ id, function: { name, arguments: given } }) => ({
+      id: id || newId(),
+      type: 'function',
+      function: { name, arguments: JSON.stringify(given ?? {}) },
+    }))
+    if (role === 'assistant') open = calls.map(({ id, function: { name } }) => ({ id, name }))
+    return { role, content, reasoning_content: thinking || undefined, tool_calls: calls[0] && calls }
+  })
+}
+
+function contentOf({ content, images }: Message): string | readonly object[] {
+  // ollama also puts images before the text.
+  return images?.length ? [...images.map(mediaPart), { type: 'text', text: content ?? '' }] : (content ?? '')
+}
+
+/** By the first bytes of a file, written in hex. */
+const MEDIA_TYPES: readonly (readonly [RegExp, string])[] = [
+  [/^89504e47/, 'image/png'],
+  [/^ffd8ff/, 'image/jpeg'],
+  [/^47494638/, 'image/gif'],
+  [/^424d/, 'image/bmp'],
+  [/^52494646.{8}57454250/, 'image/webp'],
+  [/^52494646.{8}57415645/, 'audio/wav'],
+]
+
+/** ollama takes recordings in `images` too. */
+function mediaPart(base64: string): object {
+  const data = base64.replace(/[\r\n]/g, '')
+  const beginning = Buffer.from(data.slice(0, 16), 'base64').toString('hex')
+  const [, type] = MEDIA_TYPES.find(([signature]) => signature.test(beginning)) ?? []
+  if (type === undefined)
+    throw new CodedError('input.invalid', {
+      field: 'images',
+      got: `${data.length} characters`,
+      accepts: 'PNG, JPEG, GIF, BMP, WebP or WAV in base64, without `data:` before it',
+    })
+  return type === 'audio/wav'
+    ? { type: 'input_audio', input_audio: { data, format: 'wav' } }
+    : { type: 'image_url', image_url: { url: `data:${type};base64,${data}` } }
+}

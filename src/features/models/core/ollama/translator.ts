@@ -1,0 +1,38 @@
+/** The interface for translating one answer, and the errors of servers. */
+import type { z } from 'zod'
+import { LIMITS } from '../../../../base/index.ts'
+
+export interface Moment {
+  /** As in RFC 3339. */
+  readonly createdAt: string
+  /** Since the request was sent to the server. */
+  readonly elapsedMs: number
+}
+
+/** The methods return text for the client, which may be empty. They throw `BadAnswer`. */
+export interface AnswerTranslator {
+  /** Takes an event of a stream, or the whole document. */
+  part(json: unknown, now: Moment): string
+  /** If present, it takes each item of the document's list before `part` gets the rest. */
+  item?(json: unknown): string
+  end(now: Moment): string
+}
+
+/** The message says what is wrong with the answer. It may quote the prompt, so it is never logged. */
+export class BadAnswer extends Error {}
+
+/** The places where llama-server and OpenAI, whisper.cpp, vLLM and FastAPI put the text of an error. */
+export function errorTextOf(json: unknown): string | undefined {
+  const { error, message, detail } = Object(json)
+  const text: unknown = [error?.message, error, message, detail].find((one) => typeof one === 'string')
+  return typeof text === 'string' ? text.slice(0, LIMITS.errorTextBytesMax) : undefined
+}
+
+export function partOf<Part>(schema: z.ZodType<Part>, json: unknown): Part {
+  if (Object(json).error) throw new BadAnswer(errorTextOf(json) ?? 'it has reported an error')
+  const part = schema.safeParse(json).data
+  if (part === undefined) throw new BadAnswer("its answer is not in OpenAI's dialect")
+  return part
+}
+
+export const nanoseconds = (ms: number): number => Math.max(0, Math.round(ms * 1e6))

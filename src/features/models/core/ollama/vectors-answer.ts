@@ -1,0 +1,68 @@
+/** Turns embeddings into an answer to `/api/embed` or `/api/embeddings`, vector by vector, because a batch can be huge. */
+import { z } from 'zod'
+import { type AnswerTranslator, BadAnswer, type Moment, nanoseconds, partOf } from './translator.ts'
+
+const itemSchema = z.object({
+  index: z.int().optional(),
+  embedding: z.custom<readonly number[]>((value) => Array.isArray(value) && value.every(Number.isFinite)),
+})
+const restSchema = z.object({
+  usage: z.object({ prompt_tokens: z.int().nonnegative() }).optional().catch(undefined),
+})
+
+interface VectorsInit {
+  readonly model: string
+  readonly count: number
+  /** `/api/embeddings` has one vector, which is not normalized. */
+  readonly isLegacy: boolean
+  readonly dimensions: number | null | undefined
+}
+
+/** A float32 has no more digits than these. */
+const DIGITS = 9
+
+export class VectorsAnswer implements AnswerTranslator {
+  private readonly init: VectorsInit
+  private sent = 0
+  private tokens: number | undefined
+
+  constructor(init: VectorsInit) {
+    this.init = init
+  }
+
+  item(json: unknown): string {
+    // The details of `usage` are as deep in the document as the vectors.
+    if (!('embedding' in Object(json))) return ''
+    const { index = this.sent, embedding } = partOf(itemSchema, json)
+    if (index !== this.sent || index >= this.init.count) throw new BadAnswer('its vectors are out of order')
+    // ollama cuts a vector to `dimensions` in the same way, and llama-server ignores that field.
+    const vector = this.init.isLegacy
+      ? embedding
+      : normalized(embedding.slice(0, this.init.dimensions || undefined))
+    return (this.sent++ === 0 ? this.opening() : ',') + JSON.stringify(vector)
+  }
+
+  part(json: unknown): string {
+    this.tokens = partOf(restSchema, json).usage?.prompt_tokens
+    return ''
+  }
+
+  end({ elapsedMs }: Moment): string {
+    const { count, isLegacy } = this.init
+    if (this.sent !== count) throw new BadAnswer(`it has answered ${count} texts with ${this.sent} vectors`)
+    const opening = count === 0 ? this.opening() : ''
+    if (isLegacy) return `${opening}${count === 0 ? '[]' : ''}}\n`
+    const metrics = { total_duration: nanoseconds(elapsedMs), prompt_eval_count: this.tokens }
+    return `${opening}],${JSON.stringify(metrics).slice(1)}\n`
+  }
+
+  private opening(): string {
+    return this.init.isLegacy ? '{"embedding":' : `{"model":${JSON.stringify(this.init.model)},"embeddings":[`
+  }
+}
+
+function normalized(vector: readonly number[]): readonly number[] {
+  const scale = 10 ** DIGITS
+  const length = Math.sqrt(vector.reduce((sum, value) => sum + value * value, 0)) || 1
+  return vector.map((value) => Math.round((value / length) * scale) / scale)
+}

@@ -1,0 +1,220 @@
+/** Cuts a server's answer into the parts that a translator takes, and passes the translation on to the client. */
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import {
+  type AnswerTranslator,
+  BadAnswer,
+  errorTextOf,
+  type Moment,
+  type Translation,
+} from '../core/ollama/index.ts'
+import { JsonOutline, valueAt } from './body-fields.ts'
+import type { AnswerSink } from './call.ts'
+
+/** Passes the JSON of each part to the translator, and returns the text for the client. */
+interface Splitter {
+  read(chunk: Buffer): string
+  end(): string
+  /** Bytes that belong to no complete part yet. */
+  readonly heldBytes: number
+}
+
+interface TranslatedInit {
+  readonly translation: Translation
+  readonly toClient: AnswerSink
+  /** Such as `the server for qwen3 on desk`. */
+  readonly server: string
+  /** Ends the request to the server. */
+  readonly abort: (reason: CodedError) => void
+}
+
+export class TranslatedAnswer implements AnswerSink {
+  private readonly init: TranslatedInit
+  private readonly begin = performance.now()
+  private splitter: Splitter | undefined
+  private status = 200
+  /** Bytes from the server since the client got something. They may all be in memory. */
+  private untranslatedBytes = 0
+  private failure: CodedError | undefined
+
+  constructor(init: TranslatedInit) {
+    this.init = init
+  }
+
+  head(status: number, contentType: string): void {
+    const { answer } = this.init.translation
+    const now = (): Moment => this.now()
+    this.status = status
+    if (status !== 200) this.splitter = new Whole((body) => this.errorOf(body))
+    else if (contentType.startsWith('text/event-stream'))
+      this.splitter = new Events((json) => answer.part(json, now()))
+    else if (answer.item === undefined) this.splitter = new Whole((body) => answer.part(parsed(body), now()))
+    else this.splitter = new Items(answer, now)
+  }
+
+  data(chunk: Buffer): Promise<void> | undefined {
+    const { translation, abort } = this.init
+    this.untranslatedBytes += chunk.length
+    const text = this.guarded(() => this.splitter?.read(chunk) ?? '')
+    if (text !== '') this.untranslatedBytes = 0
+    // The pieces of a streamed tool call are mostly framing, and the translator limits what it keeps of them.
+    const isFraming = translation.isStream === true && this.failure === undefined
+    if (
+      (isFraming ? (this.splitter?.heldBytes ?? 0) : this.untranslatedBytes) > LIMITS.modelTranslatedBytesMax
+    )
+      abort(this.failure ?? this.failed('a part of its answer is too long to be translated'))
+    return this.send(text)
+  }
+
+  /** The server's answer is complete, or none was needed. @returns why the client's answer is not. */
+  finish(): CodedError | undefined {
+    const { answer } = this.init.translation
+    void this.send(this.guarded(() => this.splitter?.end() ?? ''))
+    if (this.status === 200) void this.send(this.guarded(() => answer.end(this.now())))
+    return this.failure
+  }
+
+  private send(text: string): Promise<void> | undefined {
+    if (text === '') return undefined
+    const { toClient, translation } = this.init
+    const isLines = translation.isStream === true && this.status === 200
+    toClient.head(this.status, isLines ? 'application/x-ndjson' : 'application/json; charset=utf-8')
+    return toClient.data(Buffer.from(text))
+  }
+
+  /** The first fault counts. A server's answer is input, so no exception may leave the handler of its socket. */
+  private guarded(work: () => string): string {
+    try {
+      return this.failure === undefined ? work() : ''
+    } catch (thrown) {
+      this.failure = this.failed(
+        thrown instanceof BadAnswer ? thrown.message : 'its answer is not valid JSON',
+      )
+      return ''
+    }
+  }
+
+  private errorOf(body: Buffer): string {
+    const { server, translation } = this.init
+    const text =
+      errorTextOf(valueAt(body, [0, body.length])) ?? body.toString('utf8', 0, LIMITS.errorTextBytesMax)
+    const error = `${server} answered ${this.status} to ${translation.call?.path}: ${text}`
+    return `${JSON.stringify({ error })}\n`
+  }
+
+  private failed(why: string): CodedError {
+    return new CodedError('models.bad_answer', { server: this.init.server, why })
+  }
+
+  private now(): Moment {
+    return { createdAt: new Date().toISOString(), elapsedMs: performance.now() - this.begin }
+  }
+}
+
+const parsed = (bytes: Buffer): unknown => JSON.parse(bytes.toString())
+
+class Whole implements Splitter {
+  heldBytes = 0
+  private readonly chunks: Buffer[] = []
+  private readonly take: (body: Buffer) => string
+
+  constructor(take: (body: Buffer) => string) {
+    this.take = take
+  }
+
+  read(chunk: Buffer): string {
+    this.chunks.push(chunk)
+    this.heldBytes += chunk.length
+    return ''
+  }
+
+  end(): string {
+    this.heldBytes = 0
+    return this.take(Buffer.concat(this.chunks.splice(0)))
+  }
+}
+
+const LF = 10
+
+/** Model servers write the JSON of an event on one line. */
+class Events implements Splitter {
+  private readonly line: Whole
+
+  constructor(take: (json: unknown) => string) {
+    this.line = new Whole((bytes) => {
+      // Older versions of llama-server report a failure in a field `error`.
+      const [, field, value = ''] = /^(data|error):(.*)/s.exec(bytes.toString()) ?? []
+      if (['', '[DONE]'].includes(value.trim())) return ''
+      return take(field === 'error' ? { error: JSON.parse(value) } : JSON.parse(value))
+    })
+  }
+
+  get heldBytes(): number {
+    return this.line.heldBytes
+  }
+
+  read(chunk: Buffer): string {
+    let [text, start] = ['', 0]
+    for (let end = chunk.indexOf(LF); end >= 0; start = end + 1, end = chunk.indexOf(LF, start)) {
+      this.line.read(chunk.subarray(start, end))
+      text += this.line.end()
+    }
+    this.line.read(chunk.subarray(start))
+    return text
+  }
+
+  end(): string {
+    return this.line.end()
+  }
+}
+
+/** The objects in `{"data": [{…}]}`. */
+const ITEM_DEPTH = 3
+const PLACEHOLDER = Buffer.from('0')
+
+/** A document whose list may be too large to parse at once. */
+class Items implements Splitter {
+  private readonly item: Whole
+  private readonly rest: Whole
+  private readonly outline: JsonOutline
+  /** Where items begin and end in the chunk that is being read. */
+  private readonly cuts: number[] = []
+  private offset = 0
+  private isInItem = false
+
+  constructor(answer: AnswerTranslator, now: () => Moment) {
+    this.item = new Whole((bytes) => answer.item?.(parsed(bytes)) ?? '')
+    this.rest = new Whole((bytes) => answer.part(parsed(bytes), now()))
+    this.outline = new JsonOutline((mark, at, depth) => {
+      if (depth === ITEM_DEPTH && (mark === 'open' || mark === 'close'))
+        this.cuts.push(at - this.offset + (mark === 'close' ? 1 : 0))
+    }, ITEM_DEPTH)
+  }
+
+  get heldBytes(): number {
+    return this.item.heldBytes + this.rest.heldBytes
+  }
+
+  read(chunk: Buffer): string {
+    let [text, start] = ['', 0]
+    this.outline.read(chunk)
+    for (const cut of this.cuts.splice(0)) {
+      this.hold(chunk.subarray(start, cut))
+      text += this.isInItem ? this.item.end() : this.rest.read(PLACEHOLDER)
+      this.isInItem = !this.isInItem
+      start = cut
+    }
+    this.hold(chunk.subarray(start))
+    this.offset += chunk.length
+    return text
+  }
+
+  end(): string {
+    return this.rest.end()
+  }
+
+  private hold(bytes: Buffer): void {
+    // The copy lets go of the chunk, of which the rest has only a comma.
+    if (this.isInItem) this.item.read(bytes)
+    else this.rest.read(Buffer.from(bytes))
+  }
+}

@@ -1,0 +1,119 @@
+/** Answers a request in ollama's dialect with a server of another kind. The machine of that server sees only its own dialect. */
+
+import { CodedError, LIMITS } from '../../../base/index.ts'
+import {
+  emptyAnswer,
+  factsOf,
+  type Moment,
+  showAnswer,
+  type Translation,
+  translate,
+} from '../core/ollama/index.ts'
+import {
+  type AnswerSink,
+  type CallPath,
+  type Cancel,
+  DISCARD,
+  type ModelCall,
+  parsedBody,
+  type Question,
+  STOP,
+  TranslatedAnswer,
+  valueAt,
+} from '../http/index.ts'
+import type { Place } from './catalogue.ts'
+
+export interface PlaceLink {
+  readonly place: Place
+  /** Whether the version of the server's node has this route. */
+  knows(path: CallPath): boolean
+  ask(call: ModelCall, sink: AnswerSink): Promise<void>
+}
+
+/** A server of `[models.start]` has the name of its model in place of an address. */
+export const isStarted = ({ offer }: Place): boolean => offer.server === offer.name
+
+type Named = Question & { readonly model: string }
+
+/** @throws CodedError why this server cannot take the request, `models.bad_answer`, or the errors of `link.ask`. */
+export async function askTranslated(
+  question: Named,
+  link: PlaceLink,
+  toClient: AnswerSink,
+  cancel: Cancel,
+): Promise<void> {
+  const translation = await translationFor(question, link)
+  const { call } = translation
+  const server = `the server for ${link.place.offer.name} on ${link.place.node.nodeId}`
+  const answer = new TranslatedAnswer({
+    translation,
+    toClient,
+    server,
+    abort: (reason) => cancel.fire(reason),
+  })
+  if (call !== undefined)
+    await link.ask({ path: call.path, body: Buffer.from(JSON.stringify(call.body)) }, answer)
+  const failure = answer.finish()
+  if (failure !== undefined) throw failure
+}
+
+async function translationFor({ path, body, model, unloads }: Named, link: PlaceLink): Promise<Translation> {
+  const { offer, node } = link.place
+  const isLoaded = offer.state === 'loaded'
+  if (unloads) {
+    await stop(model, link)
+    return answered((now) => emptyAnswer(model, path === '/api/chat' ? 'message' : 'response', 'unload', now))
+  }
+  if (path === '/api/show') {
+    // Editors ask this for every model of the list, so it must not start a server.
+    const props =
+      isLoaded && offer.objection === undefined ? await propsOf(link).catch(() => undefined) : undefined
+    return answered(() => `${JSON.stringify(showAnswer(model, factsOf(offer.entry, props)))}\n`)
+  }
+  const translation = translate(path, await parsedBody(body), {
+    model,
+    name: offer.name,
+    kind: offer.kind,
+    isLoaded,
+  })
+  if (translation.call !== undefined && !link.knows(translation.call.path))
+    throw new CodedError('models.unavailable', { model, why: `${node.nodeId}: ${NEEDS_UPGRADE}` })
+  // llama-server answers as if there were no tools when its template has no place for them.
+  if (translation.hasTools === true && factsOf(undefined, await propsOf(link)).hasTools === false)
+    throw new CodedError('models.no_tools', { model, node: node.nodeId })
+  return translation
+}
+
+const NEEDS_UPGRADE = 'the node needs a newer populi for this request'
+
+const answered = (end: (now: Moment) => string): Translation => ({
+  call: undefined,
+  answer: { part: () => '', end },
+})
+
+async function stop(model: string, link: PlaceLink): Promise<void> {
+  const { offer, node } = link.place
+  if (offer.state !== 'loaded' && offer.state !== 'starting') return
+  if (isStarted(link.place) && link.knows(STOP))
+    return link.ask({ path: STOP, body: Buffer.from('{}') }, DISCARD)
+  const why = isStarted(link.place)
+    ? NEEDS_UPGRADE
+    : 'its server is no ollama, and the node has not started it'
+  throw new CodedError('models.cannot_stop', { model, node: node.nodeId, why })
+}
+
+/** `undefined` if the server does not tell them. */
+async function propsOf(link: PlaceLink): Promise<unknown> {
+  const { kind, name } = link.place.offer
+  // The command of a started server may be a script or a container with llama-server in it.
+  if ((kind !== 'llama-server' && !isStarted(link.place)) || !link.knows('/props')) return undefined
+  const chunks: Buffer[] = []
+  let bytes = 0
+  const data: AnswerSink['data'] = (chunk) => {
+    bytes += chunk.length
+    if (bytes <= LIMITS.modelHeldBytesMax) chunks.push(chunk)
+    return undefined
+  }
+  await link.ask({ path: '/props', body: Buffer.from(JSON.stringify({ model: name })) }, { ...DISCARD, data })
+  return valueAt(Buffer.concat(chunks), [0, bytes])
+}
