@@ -115,6 +115,7 @@ it('/api/show claims tools and images unless the server denies them, and tells t
   })
   expect(showAnswer('a', factsOf({ max_model_len: 4096 }, props))).toMatchObject({
     capabilities: ['completion'],
+    parameters: 'num_ctx 4096',
     model_info: { 'general.architecture': 'unknown', 'unknown.context_length': 4096 },
   })
 })

@@ -1,4 +1,4 @@
-/** Plays answers that real servers have given (test/testdata/models), and faults that are written by hand. */
+/** Plays answers that real servers have given (test/testdata/models), and scripted faults. */
 import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
@@ -56,14 +56,10 @@ it('a stream of llama-server becomes lines with the fields of a real ollama', ()
 })
 
 it('streams of llama-cpp-python, which tells no usage, and of the own routes of llama-server are read too', () => {
-  const last = { done: true, done_reason: 'length' }
+  const last = { done: true, done_reason: 'length', eval_count: 2, prompt_eval_count: expect.any(Number) }
   expect(linesOf(play(CHAT, recorded('llama-cpp-python-stream')).text)).toMatchObject([{}, {}, last])
   const infill = play({ suffix: 'z' }, recorded('llama-server-completion-stream'), { path: '/api/generate' })
-  expect(linesOf(infill.text)).toMatchObject([
-    { response: 't' },
-    { response: 'j' },
-    { ...last, eval_count: 2 },
-  ])
+  expect(linesOf(infill.text)).toMatchObject([{ response: 't' }, { response: 'j' }, last])
 })
 
 const WEATHER = { message: { tool_calls: [{ function: { name: 'weather', arguments: { city: 'Rome' } } }] } }

@@ -50,7 +50,9 @@ export const UNKNOWN_DETAILS = {
  * server denies them, and a server that lacks them answers with an error.
  */
 export const showAnswer = (name: string, facts: ModelFacts): object => ({
-  ...{ modelfile: '', parameters: '', template: '', details: UNKNOWN_DETAILS },
+  ...{ modelfile: '', template: '', details: UNKNOWN_DETAILS },
+  // Continue shortens its prompts to this length.
+  parameters: facts.contextTokens === undefined ? '' : `num_ctx ${facts.contextTokens}`,
   model_info: {
     // Clients find the length of the context under the name of the architecture.
     'general.architecture': 'unknown',

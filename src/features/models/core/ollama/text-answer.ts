@@ -58,6 +58,7 @@ export class TextAnswer implements AnswerTranslator {
   private readonly calls = new ToolCalls()
   private unsent = nothing()
   private firstTokenMs: number | undefined
+  private tokenEvents = 0
   private finishReason: string | undefined
   private usage: Part['usage']
   private timings: Part['timings']
@@ -78,8 +79,10 @@ export class TextAnswer implements AnswerTranslator {
     this.noteMetrics(part)
     this.finishReason = first?.finish_reason || part.stop_type || this.finishReason
     for (const piece of said?.tool_calls ?? []) this.calls.add(piece)
-    if (first?.message == null && (content || thinking || said?.tool_calls))
+    if (first?.message == null && (content || thinking || said?.tool_calls)) {
       this.firstTokenMs ??= now.elapsedMs
+      this.tokenEvents += 1
+    }
     this.unsent.content += content
     this.unsent.thinking += thinking
     for (const logprob of first?.logprobs?.content ?? []) this.unsent.logprobs.push(logprob)
@@ -106,16 +109,19 @@ export class TextAnswer implements AnswerTranslator {
     this.timings = timings ?? this.timings
   }
 
-  /** Only llama-server tells its times. For other servers, the first token of a stream divides the total. */
+  /**
+   * Clients crash when a metric is missing. Only llama-server tells its times; for other servers, the first token of a
+   * stream divides the total. llama-cpp-python counts no tokens in a stream, and sends about one in each event.
+   */
   private metrics({ elapsedMs }: Moment): object {
     const promptMs = this.timings?.prompt_ms ?? this.firstTokenMs ?? 0
     const evalMs = this.timings?.predicted_ms ?? elapsedMs - promptMs
     return {
       total_duration: nanoseconds(elapsedMs),
       load_duration: nanoseconds(elapsedMs - promptMs - evalMs),
-      prompt_eval_count: this.usage?.prompt_tokens ?? undefined,
+      prompt_eval_count: this.usage?.prompt_tokens ?? 0,
       prompt_eval_duration: nanoseconds(promptMs),
-      eval_count: this.usage?.completion_tokens ?? undefined,
+      eval_count: this.usage?.completion_tokens ?? this.tokenEvents,
       eval_duration: nanoseconds(evalMs),
     }
   }
