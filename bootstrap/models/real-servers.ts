@@ -12,7 +12,7 @@ import { tinyModel } from './tiny-model.ts'
 
 export const TOOLS = fileURLToPath(new URL('../../node_modules/.cache/models', import.meta.url))
 
-type Tool = 'llama-server' | 'ollama' | 'python' | 'litellm'
+type Tool = 'llama-server' | 'ollama' | 'python' | 'litellm' | 'whisper-server'
 export const toolPath = (tool: Tool): string => join(TOOLS, tool, 'bin', tool)
 export const isInstalled = (tool: Tool): boolean => existsSync(toolPath(tool))
 
@@ -93,11 +93,11 @@ export const llamaServer = (folder: string, ...args: readonly string[]): ServerP
 const PYTHON_OF_LLAMA = join(TOOLS, 'llama-cpp-python/bin/python')
 export const hasLlamaCppPython = existsSync(PYTHON_OF_LLAMA)
 
-/** `python -m llama_cpp.server`, with the model `tiny`. */
-export const llamaCppPython = (folder: string): ServerProcess =>
+/** `python -m llama_cpp.server`, with the tiny model under this name. */
+export const llamaCppPython = (folder: string, name: string): ServerProcess =>
   new ServerProcess((port) => ({
     argv: [
-      ...[PYTHON_OF_LLAMA, '-m', 'llama_cpp.server', '--model', modelIn(folder), '--model_alias', 'tiny'],
+      ...[PYTHON_OF_LLAMA, '-m', 'llama_cpp.server', '--model', modelIn(folder), '--model_alias', name],
       ...['--n_ctx', '32768', '--n_threads', '1', '--host', '127.0.0.1', '--port', `${port}`],
     ],
   }))

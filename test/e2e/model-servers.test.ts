@@ -13,6 +13,7 @@ import {
   startOllama,
 } from '../../bootstrap/models/real-servers.ts'
 import { PATIENT, TestMesh } from './support/mesh.ts'
+import { pythonSays } from './support/model-clients.ts'
 import { addressOf, answerer, chat, modelsEnv, modelsOf, placesOf } from './support/models.ts'
 
 if (!hasLlamaCppPython)
@@ -47,7 +48,7 @@ describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () =
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'populi-servers-'))
-    python = llamaCppPython(folder)
+    python = llamaCppPython(folder, 'python')
     await Promise.all([startOn('desk', 2), startOn('laptop', 3), python.start()])
     await writeFile(join(folder, 'desk.key'), 'sesame\r\n')
     mesh = await TestMesh.form(['laptop', 'desk'], (name) => ({
@@ -56,7 +57,7 @@ describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () =
         ...(name === 'desk' ? [python.url] : []),
       ),
       POPULI_MODELS_SHARE: 'on',
-      POPULI_MODELS_ALIASES: 'vectors=mine@desk,tiny@laptop',
+      POPULI_MODELS_ALIASES: 'vectors=mine@desk,tiny@laptop\nboth=python,tiny@laptop',
       POPULI_MODELS_KEY_FILES: `${servers[name]?.[1]?.port}=${join(folder, `${name}.key`)}`,
     }))
     url = await addressOf(laptop())
@@ -123,12 +124,37 @@ describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () =
       .poll(() => placesOf(laptop(), 'mine'), PATIENT)
       .toEqual({ desk: 'on_disk', laptop: 'on_disk' })
     await expect(ollamaSays(folder, url, 'run', 'mien', 'hello')).rejects.toThrow('offers the model "mien')
-    await expect(ollamaSays(folder, url, 'run', 'plain', 'hello')).rejects.toThrow('another kind of server')
+    await expect(ollamaSays(folder, url, 'stop', 'plain@desk')).rejects.toThrow('cannot be stopped on desk')
     await expect(laptop().cli(['explain', 'mien'])).rejects.toThrow('the models are: ')
   })
 
+  it("ollama's Python client uses llama-server and llama-cpp-python, and no tool is dropped silently", async () => {
+    const script = `
+import ollama
+chat = dict(messages=[{"role": "user", "content": "hi"}], options={"num_predict": 3})
+print("plain:latest" in [one.model for one in ollama.list().models], ollama.show("plain").capabilities)
+print(ollama.chat("plain", **chat).eval_count, [part.done for part in ollama.chat("plain", stream=True, **chat)])
+print(ollama.chat("python", **chat).eval_count)
+try: ollama.chat("plain@desk", tools=[{"function": {"name": "weather"}}], **chat)
+except ollama.ResponseError as refusal: print(refusal.error)
+`
+    expect((await pythonSays(url, script)).split('\n')).toEqual([
+      "True ['completion']",
+      '3 [False, False, False, True]',
+      '3',
+      expect.stringContaining('plain@desk does not support tools'),
+    ])
+  })
+
+  it('an ollama gets its dialect untranslated, and alone makes the vectors of a name that other servers have too', async () => {
+    const request = { model: 'both', prompt: 'a', stream: false, options: { num_predict: 1 } }
+    expect(await answerer(post('/api/generate', request))).toBe('desk')
+    expect(await answerer(post('/api/generate', { ...request, template: '{{ .Prompt }}' }))).toBe('laptop')
+    expect(await answerer(post('/api/embed', { model: 'both', input: 'a' }))).toBe('laptop')
+  })
+
   it('a list of models during a stream of llama_cpp.server does not end the stream', async () => {
-    const answer = await chat(python.url, 'tiny', { stream: true, max_tokens: 1500 })
+    const answer = await chat(python.url, 'python', { stream: true, max_tokens: 1500 })
     const text = answer.text()
     await modelsOf(laptop())
     expect(await text).toContain('"finish_reason": "length"')

@@ -91,6 +91,23 @@ it("a server's voices can be listed, and not changed", async () => {
   expect(await answerer(posted)).toContain('does not answer POST /v1/audio/voices')
 })
 
+it("a chat in ollama's dialect moves on when a server fails before the first token, and ends with an error after it", async () => {
+  await deskAnswers()
+  const failure = 'data: {"error":{"message":"cannot parse my private question"}}\n\n'
+  void far.next().then(({ response }) => response.writeHead(200, EVENTS).end(failure))
+  const arrived = near.next()
+  const body = JSON.stringify({ model: 'chat', messages: [{ role: 'user', content: 'a' }] })
+  const asked = fetch(`${url}/api/chat`, { method: 'POST', body })
+  const { path, response } = await arrived
+  response.writeHead(200, EVENTS).write('data: {"choices":[{"delta":{"content":"Hi"}}]}\n\n')
+  const answer = await asked
+  response.end(failure)
+  expect([path, answer.headers.get('x-populi-node')]).toEqual(['/v1/chat/completions', 'laptop'])
+  expect(await answer.text()).toMatch(
+    /^\{"model":"chat".*"Hi".*\n\{"error":"the server for small on laptop .*cannot parse.*\n$/,
+  )
+})
+
 it('a model that was downloaded a moment ago answers, also with an @ in its name', async () => {
   far.offer('big', 'new@q4')
   expect(await answerer(chat(url, 'NEW@q4@Desk'))).toBe('desk')

@@ -51,6 +51,7 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
     const start = {
       large: { command, min_vram: '20GiB' },
       brief: { command, gpus: 0, idle: '1s' },
+      talk: { command: [...command, '--n-predict', '8'], gpus: 0 },
       broken: { command: ['sh', '-c', 'exit 3', '$PORT'], gpus: 0 },
     }
     const ofDesk = {
@@ -161,6 +162,20 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
     expect(await answerer(chat(url, 'brief'))).toBe('desk')
     await expect.poll(() => startsOf('brief'), PATIENT).toMatchObject([{ state: 'cancelled' }])
     expect(await answerer(chat(url, 'broken'))).toMatch(/^502 .*exit code 3; `populi logs \d+` on desk/)
+  })
+
+  it("ollama's command line runs, lists and stops a server of desk's settings, but not under an open request", async () => {
+    const says = (...args: readonly string[]) => ollamaSays(folder, url, ...args)
+    expect(await says('show', 'talk')).toContain('completion')
+    expect(await startsOf('talk')).toEqual([])
+    expect(await says('run', 'talk', 'hello')).toMatch(/^[a-z]{8}\s*$/)
+    await expect.poll(() => says('ps'), PATIENT).toContain('talk:latest')
+    // No buffer holds this answer, so the request stays open while it is not read.
+    const open = await chat(url, 'talk', { stream: true, max_tokens: 30_000, logprobs: true })
+    await expect(says('stop', 'talk')).rejects.toThrow('it is answering a request')
+    await open.body?.cancel()
+    await expect.poll(() => says('stop', 'talk').then(() => 'stopped', String), PATIENT).toBe('stopped')
+    expect(await startsOf('talk')).toMatchObject([{ state: 'cancelled' }])
   })
 
   it('while desk sleeps the laptop answers, and afterwards desk does again', async () => {

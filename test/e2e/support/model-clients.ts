@@ -48,6 +48,12 @@ export async function askWithEveryClient(url: string): Promise<readonly string[]
   return (await Promise.all(outputs)).join('').trim().split('\n')
 }
 
+/** Runs a script in which the clients `openai` and `ollama` use the proxy at `url`. */
+export async function pythonSays(url: string, script: string): Promise<string> {
+  const env = { OPENAI_BASE_URL: `${url}/v1`, OPENAI_API_KEY: 'none', OLLAMA_HOST: url }
+  return (await promisify(execFile)(toolPath('python'), ['-c', script], { env })).stdout.trim()
+}
+
 /** A stream that has waited for ten seconds has begun before its machine was known. */
 export const answeredBy = (node: string): RegExp =>
   new RegExp(`^(${node} [a-z]{4},(${node}|None|null|undefined) [a-z]{4},?){3}$`)

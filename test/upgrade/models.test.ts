@@ -1,0 +1,49 @@
+/** The model proxy between a node of a release that has it and one of today's version. */
+
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
+import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { SINCE_0_2 } from '../../bootstrap/released/releases.ts'
+import { addressOf, answerer, chat, modelsEnv } from '../e2e/support/models.ts'
+import { PlayedServer } from '../features/models/http/played-server.ts'
+import { PATIENT } from './support/machine.ts'
+import { ReleasedMachines, TODAY } from './support/released-machines.ts'
+
+const STEP_MS = 600_000
+
+describe.each(SINCE_0_2)('2 real nodes: a model server on version $version', (release) => {
+  let released: ReleasedMachines
+  let server: PlayedServer
+  let url: string
+  const post = (path: string, body: object) =>
+    fetch(`${url}${path}`, { method: 'POST', body: JSON.stringify({ model: 'big', ...body }) })
+
+  beforeAll(async () => {
+    released = await ReleasedMachines.of(release)
+    server = await PlayedServer.start('big')
+    const attic = released.add('attic', released.program, 0, {
+      ...modelsEnv(server.address),
+      POPULI_MODELS_SHARE: 'on',
+    })
+    const desk = released.add('desk', TODAY, 0, modelsEnv())
+    await formMesh(attic, [desk], () => undefined)
+    url = await addressOf(desk)
+    await vi.waitFor(async () => expect(await answerer(chat(url, 'big'))).toBe('attic'), PATIENT)
+  }, STEP_MS)
+
+  afterAll(async () => {
+    server?.close()
+    await released?.end()
+  }, STEP_MS)
+
+  it("answers a client of ollama's dialect", async () => {
+    const choices = [{ message: { content: 'Hi' }, finish_reason: 'stop' }]
+    void server.next().then(({ response }) => response.end(JSON.stringify({ choices })))
+    const answer = await post('/api/generate', { prompt: 'a', stream: false })
+    expect(await answer.json()).toMatchObject({ response: 'Hi', done: true })
+  })
+
+  it('is not sent a route that its node does not know', async () => {
+    for (const asked of [post('/v1/audio/speech', {}), post('/api/generate', { suffix: 'z' })])
+      expect(await answerer(asked)).toMatch(/^503 .*attic: the node needs a newer populi/)
+  })
+})
