@@ -10,6 +10,9 @@ import type { ModelsContext } from './context.ts'
 import { callFrame } from './messages.ts'
 import type { OwnModels } from './own-models.ts'
 
+/** A function that is made inside `answer` would keep the body in memory for as long as the stream is kept. */
+const IGNORE = (): void => undefined
+
 export class ServedCalls {
   private readonly context: ModelsContext
   private readonly own: OwnModels
@@ -90,7 +93,7 @@ export class ServedCalls {
     } finally {
       this.answering.delete(calls.stream)
       stopTicks()
-      calls.onClose = () => undefined
+      calls.onClose = IGNORE
       this.budget.giveBack(1, bytes)
     }
   }
