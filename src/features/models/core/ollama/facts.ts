@@ -2,7 +2,7 @@
 import { z } from 'zod'
 
 /** `undefined` where the server does not tell. */
-export interface ModelFacts {
+interface ModelFacts {
   readonly contextTokens: number | undefined
   readonly parameters: number | undefined
   readonly hasTools: boolean | undefined

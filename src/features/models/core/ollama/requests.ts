@@ -6,7 +6,7 @@ import { emptyAnswer, TextAnswer } from './text-answer.ts'
 import type { AnswerTranslator, Moment } from './translator.ts'
 import { VectorsAnswer } from './vectors-answer.ts'
 
-export interface Target {
+interface Target {
   /** The model as the client has named it. */
   readonly model: string
   /** The model as the server names it. */
