@@ -10,6 +10,7 @@ import {
   type ModelCall,
   runsModel,
   type ServerModel,
+  STOP,
 } from '../http/index.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsContext } from './context.ts'
@@ -143,6 +144,7 @@ export class OwnModels {
     const model = server?.models.find(({ name }) => name === call.name)
     if (server === undefined || model === undefined)
       throw this.refusal('its server does not have the model any more')
+    if (call.path === STOP) return this.stopStarted(server, sink)
     const objection = runsModel(call.path) ? this.offerOf(server, model, from).objection : undefined
     if (objection !== undefined) throw this.refusal(objection.text)
     if (runsModel(call.path) && !model.isLoaded && this.sharing.clearFor(server))
@@ -172,6 +174,17 @@ export class OwnModels {
     this.context.gpus.models = undefined
     this.sharing.stop()
     for (const server of this.servers) server.close()
+  }
+
+  /** For `ollama stop`. Other servers would unload all their models, and an open request may be a night's work. */
+  private async stopStarted(server: OwnServer, sink: AnswerSink): Promise<void> {
+    if (server.task === undefined || !server.isIdle) {
+      const why =
+        server.task === undefined ? 'the node has not started its server' : 'it is answering a request'
+      throw new CodedError('models.cannot_stop', { model: server.id, node: this.context.self, why })
+    }
+    await server.unload()
+    sink.head(200, 'application/json')
   }
 
   private offerOf(server: OwnServer, model: ServerModel, to: PeerId): Offer {

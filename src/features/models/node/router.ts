@@ -23,7 +23,7 @@ import { type Catalogue, type Place, type Verdict, whyNot } from './catalogue.ts
 import type { ModelsContext } from './context.ts'
 import type { OwnModels } from './own-models.ts'
 import { PeerCalls } from './peer-calls.ts'
-import { askTranslated, isStarted, type PlaceLink } from './translated-calls.ts'
+import { askTranslated, isStarted, isUp, type PlaceLink } from './translated-calls.ts'
 
 /** How often a waiting request looks for a server. This sends nothing while no offer changes. */
 const RETRY_MS = 100
@@ -280,8 +280,7 @@ const isAwakeAndMayAnswer = (verdict: Verdict): boolean =>
   verdict.candidate.node.sleep === undefined && mayAnswer(verdict)
 
 const canUnload = (place: Place): boolean =>
-  place.offer.running !== undefined ||
-  (isStarted(place) && ['loaded', 'starting'].includes(place.offer.state))
+  place.offer.running !== undefined || (isStarted(place) && isUp(place))
 
 function callFor(question: Named, { offer: { name, ollamaVersion } }: Place): ModelCall {
   const { path, boundary } = question

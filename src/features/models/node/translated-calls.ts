@@ -33,6 +33,9 @@ export interface PlaceLink {
 /** A server of `[models.start]` has the name of its model in place of an address. */
 export const isStarted = ({ offer }: Place): boolean => offer.server === offer.name
 
+/** Whether the server has its model, or is on the way to it. */
+export const isUp = ({ offer }: Place): boolean => ['loaded', 'starting', 'fetching'].includes(offer.state)
+
 type Named = Question & { readonly model: string }
 
 /** @throws CodedError why this server cannot take the request, `models.bad_answer`, or the errors of `link.ask`. */
@@ -92,8 +95,8 @@ const answered = (end: (now: Moment) => string): Translation => ({
 })
 
 async function stop(model: string, link: PlaceLink): Promise<void> {
-  const { offer, node } = link.place
-  if (offer.state !== 'loaded' && offer.state !== 'starting') return
+  const { node } = link.place
+  if (!isUp(link.place)) return
   if (isStarted(link.place) && link.knows(STOP))
     return link.ask({ path: STOP, body: Buffer.from('{}') }, DISCARD)
   const why = isStarted(link.place)

@@ -2,7 +2,6 @@
 
 import { freemem, totalmem } from 'node:os'
 import { MiB, type PeerId } from '../../../../base/index.ts'
-import { knowsFeature } from '../../../../membership/index.ts'
 import { type Client, CORE_CALLS, type CoreClient } from '../../../../node/control/index.ts'
 import type { Host } from '../../../../node/index.ts'
 import { FILES_CALLS } from '../../../files/spec.ts'
@@ -14,8 +13,6 @@ export interface StartContext {
   readonly forward: Client<typeof FORWARD_CALLS>['forward']
   readonly copy: Client<typeof FILES_CALLS>['copy']
   readonly memory: () => { readonly totalMib: number; readonly freeMib: number }
-  /** Whether a node has the feature `model_helpers`. */
-  readonly canHelp: (peer: PeerId) => boolean
   /** How often the connection to a node has ended, and with it every forwarded connection. */
   readonly disconnectsOf: (peer: PeerId) => number
   /** A guest of this machine other than `asker`. Its tasks could leave their sandbox through the port of a helper. */
@@ -39,7 +36,6 @@ export function startContextOf({ control, core, node, network, hooks }: Host): S
       totalMib: Math.min(totalmem(), process.constrainedMemory() || totalmem()) / MiB,
       freeMib: freemem() / MiB,
     }),
-    canHelp: (peer) => knowsFeature(node.membership.member(peer)?.record, 'model_helpers'),
     guestBeside: (asker) =>
       hooks
         .one('guests')

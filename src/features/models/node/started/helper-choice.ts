@@ -102,11 +102,11 @@ async function judge(
 }
 
 function lackOf(
-  { starts, versionAt }: ModelsContext,
+  { knows, versionAt }: ModelsContext,
   { on }: HelperProgram,
   node: Candidate,
 ): string | undefined {
-  if (!starts.canHelp(node.peer)) return 'its populi has to be updated'
+  if (!knows(node.peer, 'model_helpers')) return 'its populi has to be updated'
   if (versionAt(node.peer) === undefined) return 'it needs `populi models share on`'
   if (on !== undefined) return undefined
   if (node.onlyByName !== undefined) return 'it takes only work that names it, so `helpers.on` has to'
