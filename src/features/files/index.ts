@@ -12,4 +12,5 @@ export const filesFeature = defineFeature({
   commands: [addCp, addFiles],
 })
 
+export type { FileTransfers } from './node/index.ts'
 export type { KeeperFiles } from './node/keeper-files.ts'

@@ -3,7 +3,7 @@
 import { CodedError, type PeerId } from '../../../base/index.ts'
 import type { Transport } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
-import type { Source } from '../process/index.ts'
+import type { Served, Source } from '../process/index.ts'
 import type { FileTunnels } from './file-tunnels.ts'
 import { RELEASE, SERVE, type TreeRequest } from './messages.ts'
 
@@ -25,15 +25,24 @@ export async function askForFiles(links: FileLinks, peer: PeerId, tree: TreeRequ
 
 /** The same with what the node says of a path. */
 export async function askForPath(
-  { rpc, transport, tunnels }: FileLinks,
+  links: FileLinks,
   peer: PeerId,
   tree: TreeRequest,
 ): Promise<{ from: Source; name: string | undefined; isFolder: boolean | undefined }> {
-  const { name, isFolder, ...served } = await rpc.request(peer, SERVE, tree, SERVE_TIMEOUT_MS)
+  const { name, isFolder, ...served } = await links.rpc.request(peer, SERVE, tree, SERVE_TIMEOUT_MS)
+  return { from: await sourceAt(links, peer, served), name, isFolder }
+}
+
+/** Adds the addresses at which a tree that `peer` serves is reached. @throws CodedError `net.peer_unreachable` */
+export async function sourceAt(
+  { rpc, transport, tunnels }: FileLinks,
+  peer: PeerId,
+  served: Served,
+): Promise<Source> {
   const host = peer === transport.self ? LOOPBACK : transport.linkOf(peer)?.remoteAddress
   if (host === undefined) throw new CodedError('net.peer_unreachable', { peer: rpc.nameOf(peer) })
   const tunnelPort = peer === transport.self ? undefined : await tunnels?.portTo(peer)
-  return { from: { ...served, hosts: [host], tunnelPort }, name, isFolder }
+  return { ...served, hosts: [host], tunnelPort }
 }
 
 /** Says that the tree has arrived, and is needed no more. Without this message, it is deleted later. */

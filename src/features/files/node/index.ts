@@ -19,11 +19,13 @@ import type { TaskRecord } from '../../../task/index.ts'
 import { isFinal } from '../../../task/index.ts'
 import { taskNamed } from '../../anywhere/spec.ts'
 import { FilesClient } from '../process/files-client.ts'
+import type { Served, Source } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
 import { CheckpointKeeper, serveCheckpoints } from './checkpoint-keeper.ts'
 import { Copies } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATHS } from './copy-paths.ts'
+import { isLostLink, sourceAt } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { type FreeSpaces, HomeFiles } from './home-files.ts'
 import { KeeperFiles } from './keeper-files.ts'
@@ -34,7 +36,19 @@ import { ServedPaths } from './served-paths.ts'
 import { type InTask, type TaskPlace, taskPaths } from './task-paths.ts'
 import { WorkerFiles } from './worker-files.ts'
 
-export function create(host: Host): Parts<typeof FILES_CALLS, KeeperFiles> {
+/** Moves single files for another feature, which decides who may read them. */
+export interface FileTransfers {
+  readonly client: Pick<FilesClient, 'serve' | 'stopServing' | 'relay' | 'endRelay'>
+  readonly sourceAt: (peer: PeerId, served: Served) => Promise<Source>
+  readonly isLostLink: typeof isLostLink
+}
+
+interface FilesService {
+  readonly keeperFiles: KeeperFiles
+  readonly transfers: FileTransfers
+}
+
+export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
   const { dataDir, book, node } = host
   const { submitter, membership, features, rights, streams } = node
   const logger = host.logger.child({ room: 'files' })
@@ -102,7 +116,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, KeeperFiles> {
       results: (id, request) => results(submitter.find(taskId(id)), request),
     },
     ...{ taskFiles, homecomings: home, folders: home },
-    service: keeperFiles,
+    service: { keeperFiles, transfers: { client, sourceAt: (...at) => sourceAt(parts, ...at), isLostLink } },
     recordFields: () => ({ files_room_bytes: kept.roomBytes }),
     onWorkStop: () => {
       for (const part of [tunnels, keeper, jobs, paths]) part.stop()

@@ -59,6 +59,7 @@ export class FilesClient {
   private readonly init: FilesClientInit
   private readonly calls = new Map<number, Call>()
   private readonly served = new Set<string>()
+  private readonly relays = new Set<string>()
   private process: FilesProcess | undefined
   private servedPort: number | undefined
   private idle: NodeJS.Timeout | undefined
@@ -160,6 +161,20 @@ export class FilesClient {
     return this.call('copy', request, { report, signal })
   }
 
+  /** Posts a served file to a server of this machine. Calls with one id must not overlap, and `endRelay` must follow them. */
+  relay(
+    request: Request<'relay'>,
+    report: (progress: Progress) => void,
+    signal: AbortSignal,
+  ): Promise<Result<'relay'>> {
+    this.relays.add(request.id)
+    return this.call('relay', request, { report, signal })
+  }
+
+  async endRelay(id: string): Promise<void> {
+    if (this.relays.delete(id)) await this.call('endRelay', { id })
+  }
+
   async noteCopied(request: Request<'noteCopied'>): Promise<void> {
     await this.call('noteCopied', request)
   }
@@ -253,6 +268,7 @@ export class FilesClient {
   private forgetProcess(): void {
     this.process = undefined
     this.served.clear()
+    this.relays.clear()
   }
 
   private take(answer: Answer): void {
@@ -264,7 +280,7 @@ export class FilesClient {
 
   /** Ends the process after a while, if nobody needs it until then. */
   private rest(): void {
-    if (this.calls.size > 0 || this.served.size > 0) return
+    if (this.calls.size + this.served.size + this.relays.size > 0) return
     clearTimeout(this.idle)
     this.idle = setTimeout(() => this.stop(), this.init.idleMs ?? LIMITS.filesIdleMs)
     this.idle.unref()

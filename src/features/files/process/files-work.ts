@@ -24,6 +24,7 @@ import {
 import { pathTree, treeWithin } from './path-tree.ts'
 import { PlacedTree } from './placed.ts'
 import { PlacedResults } from './placed-results.ts'
+import { Relays } from './relays.ts'
 import { SentFolders } from './sent-folders.ts'
 import type { ServedTree, TreeSource } from './served-tree.ts'
 import type { Running } from './transfer.ts'
@@ -47,6 +48,7 @@ export class FilesWork {
   private readonly kept: KeptFiles
   private readonly checkpoints: Checkpoints
   private readonly server = new TreeServer()
+  private readonly relays = new Relays()
   /** By the name of the tree. */
   private readonly served = new Map<string, Promise<Served>>()
 
@@ -70,6 +72,8 @@ export class FilesWork {
         request,
         PlacedTree.read(join(this.recordsOf(request.to), 'placed'))?.entries ?? [],
       ),
+    relay: (request, running) => this.relays.relay(request, running),
+    endRelay: ({ id }) => this.relays.end(id),
     syncCheckpoints: (request, running) => this.checkpoints.sync(request, running),
     settled: ({ folder }) => [...settledIn(folder, Date.now())],
     keepCheckpoint: (request, running) => this.checkpoints.keep(request, running),

@@ -20,8 +20,13 @@ const treeSchema = z.discriminatedUnion('kind', [
   z.strictObject({ kind: z.literal('checkpoints'), task: z.string() }),
   /** The results in a keeper's copy that the owner of the folder does not have yet. */
   z.strictObject({ kind: z.literal('gathered'), copy: z.string() }),
-  /** A file or folder, for `populi cp`. With `within`, no link is followed out of that folder. */
-  z.strictObject({ kind: z.literal('path'), path: z.string(), within: z.string().optional() }),
+  /** A file or folder, for `populi cp`. With `within`, no link is followed out of that folder. Each `reader` gets its own key. */
+  z.strictObject({
+    kind: z.literal('path'),
+    path: z.string(),
+    within: z.string().optional(),
+    reader: z.string().optional(),
+  }),
 ])
 export type Tree = z.infer<typeof treeSchema>
 
@@ -242,6 +247,18 @@ export const OPERATIONS = {
     /** The files that have changed, and their bytes without those that the target had. */
     result: z.strictObject({ ...size, unchanged: count.optional(), skipped: paths.optional() }),
   },
+  /** Posts a served file to a server of this machine. A call with the same `id` continues, until `endRelay`. */
+  relay: {
+    request: z.strictObject({
+      id: z.string(),
+      from: sourceSchema,
+      url: z.string(),
+      size: z.int().positive(),
+    }),
+    /** The server's answer. Without one, the status is 0 and the text names the error of the connection. */
+    result: z.strictObject({ status: count, text: z.string() }),
+  },
+  endRelay: { request: z.strictObject({ id: z.string() }), result: z.null() },
   /** Fetches the checkpoints that differ from those that are kept for the task. @returns the newest one, if any has arrived. */
   syncCheckpoints: {
     request: z.strictObject({ task: z.string(), from: sourceSchema }),

@@ -30,6 +30,7 @@ const TELL_MS = 200
 interface Wanted {
   readonly whole: readonly FileEntry[]
   readonly partly: readonly (readonly [entry: FileEntry, blocks: number])[]
+  readonly offset: number
 }
 
 /** Serves one pull. Resolves when the receiver has everything, and rejects when the connection breaks. */
@@ -66,7 +67,7 @@ async function lengthOf(reader: ByteReader, kind: number): Promise<number> {
 }
 
 function readWanted({ entries }: ServedTree, bytes: Uint8Array): Wanted {
-  const { whole, partly } = decode(wantedSchema, bytes, 'list of wanted files')
+  const { whole, partly, offset = 0 } = decode(wantedSchema, bytes, 'list of wanted files')
   const file = (index: number): FileEntry => {
     const entry = entries[index]
     if (entry?.kind !== 'file') throw malformed(`entry ${index} is no file`)
@@ -78,6 +79,7 @@ function readWanted({ entries }: ServedTree, bytes: Uint8Array): Wanted {
       return Array.from({ length: count }, (_, at) => file(first + at))
     }),
     partly: pairs(partly).map(([index, blocks]) => [file(index), blocks]),
+    offset,
   }
 }
 
@@ -119,7 +121,7 @@ class Content implements AsyncIterable<Buffer> {
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
     for (const entry of this.wanted.whole) {
-      if (entry.size > PIECE_BYTES) yield* this.large(entry)
+      if (entry.size > PIECE_BYTES || this.wanted.offset > 0) yield* this.large(entry)
       else {
         if (entry.size > this.outgoing.freeBytes) yield this.take()
         this.small(entry)
@@ -144,8 +146,9 @@ class Content implements AsyncIterable<Buffer> {
 
   private async *large(entry: FileEntry): AsyncGenerator<Buffer> {
     using file = this.tree.open(entry)
-    const digest = entry.isFresh ? createHash('sha256') : undefined
-    for (let position = 0; position < entry.size; position += PIECE_BYTES) {
+    const { offset } = this.wanted
+    const digest = entry.isFresh && offset === 0 ? createHash('sha256') : undefined
+    for (let position = offset; position < entry.size; position += PIECE_BYTES) {
       const bytes = Math.min(PIECE_BYTES, entry.size - position)
       if (this.outgoing.freeBytes < bytes || this.isSilent) yield this.take()
       const piece = this.outgoing.space(bytes)

@@ -1,6 +1,6 @@
 /** The receiver's end of the connection to a tree that another machine serves. */
 import { lstatSync } from 'node:fs'
-import { CodedError, decode, encode, LIMITS } from '../../../base/index.ts'
+import { CodedError, decode, encode, LIMITS, MiB } from '../../../base/index.ts'
 import { usableBytes, type WantedFile } from '../core/index.ts'
 import { comparableBlocks, sendTags, type Tagger, taggerOf } from './blocks.ts'
 import { failureOf, IncomingContent } from './content.ts'
@@ -13,6 +13,7 @@ import { type About, KIND, malformed, message, treeSchema, VERSION } from './wir
 
 const REPORT_MS = 100
 const MEGABYTE = 1_000_000
+const STREAM_PART_BYTES = MiB
 
 /** The context of a running operation. */
 export interface Running {
@@ -131,6 +132,27 @@ export class Transfer {
     await content.end()
     this.report(this.progress)
     return { bytes: content.transferred, basisBytes: placer.basisBytes, asBasis }
+  }
+
+  /**
+   * Passes the only file of the tree on from `offset`, instead of writing it to a disk.
+   * @param write may use the bytes until it has resolved.
+   */
+  async stream(size: number, offset: number, write: (bytes: Buffer) => Promise<void>): Promise<void> {
+    const [entry] = this.told.placed.entries
+    if (!this.told.isFile || entry?.kind !== 'file' || entry.size !== size)
+      throw malformed(`the source has no file of ${size} bytes`)
+    Object.assign(this.progress, { filesTotal: 1, bytes: offset, bytesTotal: size })
+    const { reader, socket } = this.channel
+    socket.write(message(KIND.wanted, encode({ whole: bytesOf([0, 1]), partly: bytesOf([]), offset })))
+    const content = new IncomingContent(reader)
+    while (this.progress.bytes < size) {
+      const part = await content.next(Math.min(size - this.progress.bytes, STREAM_PART_BYTES))
+      if (part.kind === KIND.same) throw malformed('a reference to an older version that does not exist')
+      const bytes = part.kind === KIND.data ? part.bytes : Buffer.alloc(part.length)
+      await write(bytes)
+      this.count(0, bytes.length)
+    }
   }
 
   private count(files: number, bytes: number): void {

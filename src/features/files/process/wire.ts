@@ -120,6 +120,11 @@ export const treeSchema = z.strictObject({
 })
 
 /** Pairs of 32-bit numbers: `whole` has ranges of the manifest (first, count), and `partly` a file and how many of its blocks have tags. */
-export const wantedSchema = z.strictObject({ whole: bytesSchema, partly: bytesSchema })
+export const wantedSchema = z.strictObject({
+  whole: bytesSchema,
+  partly: bytesSchema,
+  /** The bytes to leave out at the start of each whole file. Only nodes with the feature `model_copies` know it. */
+  offset: z.int().min(0).optional(),
+})
 
 export const failedSchema = z.strictObject({ code: z.string(), message: z.string(), hint: z.string() })

@@ -59,7 +59,7 @@ function connect(host: Host): {
 } {
   const { node, core, identity, events, audit } = host
   const anywhere = present(host.use(anywhereFeature), 'the feature anywhere')
-  const files = present(host.use(filesFeature), 'the feature files')
+  const files = present(host.use(filesFeature), 'the feature files').keeperFiles
   const shared = {
     ...host,
     rpc: node.rpc,
