@@ -137,8 +137,10 @@ function writeSmallFiles(folder: string, count: number): void {
   }
 }
 
-function writeLargeFile(folder: string, bytes: number): void {
-  const file = openSync(join(folder, 'large.bin'), 'w')
+const writeLargeFile = (folder: string, bytes: number): void => appendRandom(join(folder, 'large.bin'), bytes)
+
+export function appendRandom(path: string, bytes: number): void {
+  const file = openSync(path, 'a')
   const content = Buffer.allocUnsafe(WRITE_BYTES)
   for (let left = Math.round(bytes); left > 0; left -= WRITE_BYTES)
     writeSync(file, randomFillSync(content), 0, Math.min(left, WRITE_BYTES))
@@ -154,7 +156,7 @@ function changeByte(folder: string): void {
   closeSync(file)
 }
 
-function rsyncVersion(): string {
+export function rsyncVersion(): string {
   try {
     const told = execFileSync('rsync', ['--version'], { encoding: 'utf8' })
     return /version (\S+)/.exec(told)?.[1] ?? 'unknown'

@@ -11,6 +11,7 @@ import { reportInterrupt } from './interrupt.ts'
 import { reportFailover, reportHistory, reportLeases } from './lock-benches.ts'
 import { benchFolder, describeMachine } from './machine.ts'
 import { reportDetect, reportIdle } from './mesh-benches.ts'
+import { reportModelCopy } from './model-copy.ts'
 import { reportModels } from './models.ts'
 import { type BenchName, type BenchOptions, readOptions } from './options.ts'
 import { reportPage } from './page.ts'
@@ -47,6 +48,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   backup: reportBackup,
   scrape: reportScrape,
   models: reportModels,
+  'model-copy': reportModelCopy,
   python: reportPython,
   tracing: reportTracing,
 }

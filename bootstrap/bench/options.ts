@@ -27,24 +27,25 @@ export const USAGE = `npm run bench -- NAME [options]
   scrape    time in which a node gives Prometheus its figures, and those of another node
   tracing   grants and tasks per second of a mesh that sends traces, compared with one that does not
   models    delay of the first token and tokens per second at the model proxy, compared with the server itself
+  model-copy  time of \`populi models copy\` for 4 GiB between two ollamas
   python    time of 1,000 calls that do nothing in the Executor of the Python package, and of one warm call
 
   --voters N    1, 3 or 5 (3); not for idle and detect
   --nodes N     idle 20, detect 5, placement 1000
   --clients N   concurrent clients (leases, facade, history 64, tasks, tracing 48, failover, models 16)
-  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup, python 5, task-history 15, failover 25, start, detect, shell, page, companion 10, files 3, placement 50, interrupt 1000, scrape 500, models 300)
+  --rounds N    rounds per contestant (facade 3, leases, tasks, tracing, cancel, schedules, backup, python 5, task-history 15, failover 25, start, detect, shell, page, companion 10, files, model-copy 3, placement 50, interrupt 1000, scrape 500, models 300)
   --seconds N   length of a round of leases, facade, tasks and tracing (3); rest before the memory is measured in start (60) and task-history (300)
   --grants N    grants in history (1000000)
   --minutes N   length of idle (10)
   --stream-gib N  tasks: measures instead one command that prints this much
-  --percent N   size of the arrays, the folders of files, the streams of shell and the history of task-history, compared with the usual one (100)
+  --percent N   size of the arrays, the folders of files, the model of model-copy, the streams of shell and the history of task-history, compared with the usual one (100)
   --peer cron   compares with Debian's cron (schedules); needs root, and a minute for each round
   --peer dask   compares with dask.distributed (python)
   --peer etcd   compares with etcd (leases, facade, failover, backup)
   --peer hyperqueue  compares with HyperQueue, which is installed from PyPI (array)
   --peer serf   compares with serf (detect)
   --peer ssh    compares with OpenSSH (shell)
-  --peer rsync  compares with rsync over ssh (files)
+  --peer rsync  compares with rsync over ssh (files, model-copy)
   --peer litellm  compares with LiteLLM's proxy (models)
   --peer http   the comparison that tasks makes by default
   --peer release  compares with the last release (leases, tasks); start always does
@@ -77,6 +78,7 @@ const BENCHES = [
   'scrape',
   'tracing',
   'models',
+  'model-copy',
   'python',
 ] as const
 export type BenchName = (typeof BENCHES)[number]
@@ -142,6 +144,7 @@ const SHAPES: Record<BenchName, Shape> = {
   backup: { size: 'voters', nodes: 1, nodesMin: 1, peer: 'etcd', clients: 0, rounds: 5 },
   scrape: { size: 'nodes', nodes: 2, nodesMin: 2, peer: undefined, clients: 0, rounds: 500 },
   models: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'litellm', clients: 16, rounds: 300 },
+  'model-copy': { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   python: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'dask', clients: 0, rounds: 5 },
   shell: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'ssh', clients: 0, rounds: 10 },
 }

@@ -10,6 +10,7 @@ import { FORWARD_ERRORS } from './errors-of/forward.ts'
 import { GUEST_ERRORS } from './errors-of/guests.ts'
 import { LEGACY_ERRORS } from './errors-of/legacy.ts'
 import { MESH_FILE_ERRORS } from './errors-of/mesh-file.ts'
+import { MODEL_COPIES_ERRORS } from './errors-of/model-copies.ts'
 import { MODELS_ERRORS } from './errors-of/models.ts'
 import { PAGE_ERRORS } from './errors-of/page.ts'
 import { PROBLEM_ERRORS } from './errors-of/problems.ts'
@@ -246,6 +247,7 @@ export const ERRORS = {
   ...ROLLOUT_ERRORS,
   ...PAGE_ERRORS,
   ...MODELS_ERRORS,
+  ...MODEL_COPIES_ERRORS,
   // node and cli
   'config.invalid': entry(
     'invalid {key} "{got}" ({source}): expected {accepts}',

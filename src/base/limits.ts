@@ -19,6 +19,7 @@ import { GROUP_LIMITS } from './limits-of/group.ts'
 import { GUESTS_LIMITS } from './limits-of/guests.ts'
 import { LEGACY_LIMITS } from './limits-of/legacy.ts'
 import { METRICS_LIMITS } from './limits-of/metrics.ts'
+import { MODEL_COPIES_LIMITS } from './limits-of/model-copies.ts'
 import { MODELS_LIMITS } from './limits-of/models.ts'
 import { NET_LIMITS } from './limits-of/net.ts'
 import { PAGE_LIMITS } from './limits-of/page.ts'
@@ -120,6 +121,7 @@ export const LIMITS = {
   ...REACTION_LIMITS,
   ...METRICS_LIMITS,
   ...MODELS_LIMITS,
+  ...MODEL_COPIES_LIMITS,
 
   // node control
   /** Path of a unix socket: the kernel accepts 107 bytes on Linux and 103 on macOS. If the path in the data directory is longer, the socket is created in another folder. */

@@ -81,6 +81,7 @@ const askAll = (client: ControlClient): readonly (() => Promise<unknown>)[] => [
   () => client.results(ID, { does: 'get' }),
   () => client.models({}),
   () => client.models({ enabled: true, share: false }),
+  () => client.copyModel({ model: 'qwen3:14b@desk', to: 'attic', replaces: false }, ...READER),
   () => client.reactions({ does: 'show' }),
   () => client.reactions({ does: 'reload' }),
   () => client.reactions({ does: 'mute', forMs: 60_000 }),

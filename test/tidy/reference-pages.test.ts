@@ -25,7 +25,7 @@ const baseFile = (name: string) => readFileSync(join(ROOT, 'src/base', name), 'u
 
 /** With each part of the limits where `limits.ts` spreads it. */
 const limitsSource = baseFile('limits.ts').replace(/^ {2}\.\.\.(\w+)_LIMITS,$/gm, (_, part: string) => {
-  const source = baseFile(`limits-of/${part.toLowerCase()}.ts`)
+  const source = baseFile(`limits-of/${part.toLowerCase().replaceAll('_', '-')}.ts`)
   return source.slice(source.indexOf('= {') + 4, source.lastIndexOf('} as const'))
 })
 

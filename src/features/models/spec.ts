@@ -1,9 +1,20 @@
-/** The request and the response of `populi models`. */
+/** The control calls of `populi models`. */
 
 import { z } from 'zod'
 import { LIMITS } from '../../base/index.ts'
-import { absent, call, count, list, nodeIdField, number, optional, text } from '../../node/control/index.ts'
-import { ALL } from '../../node/roles/index.ts'
+import {
+  aboutThis,
+  absent,
+  call,
+  count,
+  list,
+  nodeIdField,
+  number,
+  optional,
+  streamCall,
+  text,
+} from '../../node/control/index.ts'
+import { ADMIN, ALL } from '../../node/roles/index.ts'
 
 const modelsRequestSchema = z.object({
   /** Only the servers for this name, the one that would get a request first. */
@@ -46,7 +57,55 @@ const modelsSchema = z.object({
 })
 export type ModelsView = z.infer<typeof modelsSchema>
 
+const copyModelRequestSchema = z.object({
+  /** `MODEL@NODE` names the source. */
+  model: text.min(1).max(LIMITS.modelNameCharsMax),
+  to: text.max(LIMITS.idBytesMax),
+  /** Whether a different model of this name on the target is replaced. */
+  replaces: z.boolean(),
+})
+export type CopyModelRequest = z.infer<typeof copyModelRequestSchema>
+
+export const blobProgressSchema = z.object({ digest: text, bytes: count, bytesTotal: count })
+
+export const copiedSchema = z.object({
+  /** The size of the files that the target lacked. */
+  bytes: count,
+  /** The target had the same model already. */
+  isUnchanged: z.boolean(),
+  /** Parts that the target's ollama has not imported as they were, such as `template`. */
+  differs: list(text),
+})
+
+const copyModelNoticeSchema = z.discriminatedUnion('type', [
+  z.object({ type: z.literal('progress'), blobs: list(blobProgressSchema) }),
+  /** The node cannot be reached. The copy goes on when it is back. */
+  z.object({ type: z.literal('waiting'), node: nodeIdField }),
+  z.object({
+    type: z.literal('copied'),
+    model: text,
+    from: nodeIdField,
+    to: nodeIdField,
+    ...copiedSchema.shape,
+  }),
+])
+export type CopyModelNotice = z.infer<typeof copyModelNoticeSchema>
+
 export const MODELS_CALLS = {
+  /** Copies a model from the ollama of one machine to that of another. */
+  copyModel: streamCall({
+    route: 'POST /v1/models/copy',
+    roles: ADMIN,
+    input: copyModelRequestSchema,
+    output: copyModelNoticeSchema,
+    lastEvent: 'copied',
+    about: aboutThis('the copy'),
+    audit: ({ model, to, replaces }) => {
+      const subject = `${model} to ${to}`
+      const action = replaces ? 'models.replace' : 'models.copy'
+      return { action, subject, doneWith: ({ type }) => (type === 'copied' ? subject : undefined) }
+    },
+  }),
   /** The models of the mesh, after a poll of every server. */
   models: call({
     route: 'POST /v1/models',

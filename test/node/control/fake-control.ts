@@ -99,6 +99,7 @@ export class FakeControl implements NodeControl {
   doctor: NodeControl['doctor'] = async () => this.examination
   orders: NodeControl['orders'] = () => ORDERS
   models: NodeControl['models'] = () => Promise.reject(new CodedError('models.off'))
+  copyModel: NodeControl['copyModel'] = () => Promise.reject(new CodedError('models.off'))
   wake: NodeControl['wake'] = ({ node }) => Promise.reject(new CodedError('wake.not_allowed', { node }))
   wakeSettings: NodeControl['wakeSettings'] = () => ({ wakeable: false, sleepWhenIdleMs: 0, cards: [] })
   guests: NodeControl['guests'] = () => ({ lends: false, obstacle: undefined, submitters: [] })

@@ -43,10 +43,7 @@ export interface FileTransfers {
   readonly isLostLink: typeof isLostLink
 }
 
-interface FilesService {
-  readonly keeperFiles: KeeperFiles
-  readonly transfers: FileTransfers
-}
+type FilesService = { readonly keeperFiles: KeeperFiles; readonly transfers: FileTransfers }
 
 export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
   const { dataDir, book, node } = host

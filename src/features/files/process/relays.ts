@@ -53,7 +53,7 @@ class Upload {
       this.ending.abort()
       this.endWrite?.()
     }
-    // Go's server discards an unread body for a moment before it closes, but only on a connection that was meant to stay open.
+    // Without keep-alive, ollama resets the connection right after an early error such as a full disk, and the error is often lost.
     const headers = { 'content-length': size, connection: 'keep-alive' }
     this.request = process
       .getBuiltinModule('node:http')

@@ -3,6 +3,7 @@ import { CodedError, toCodedError } from '../../../base/index.ts'
 import { switchKind, valueFrom } from '../../../base/values/index.ts'
 import { addCommand, type Cli } from '../../../cli/index.ts'
 import { MODELS_CALLS } from '../spec.ts'
+import { addCopy } from './copy.ts'
 import { renderModelChoice, renderModels } from './render.ts'
 
 /** The exit code when a switch has no effect. */
@@ -38,6 +39,7 @@ export function addModels(cli: Cli, program: Command): void {
     examples: ['populi models share on'],
     run: (_, [word]) => change(cli, 'share', valueFrom(switchKind, 'argument', word)),
   }).argument('<on|off>', 'whether the other machines may send requests')
+  addCopy(cli, command)
 }
 
 async function change(cli: Cli, name: 'enabled' | 'share', on: boolean): Promise<void> {

@@ -6,7 +6,7 @@ import type { ListedModel } from './lists.ts'
 import type { Question } from './question.ts'
 import type { Reply } from './reply.ts'
 
-export interface PullRequest {
+interface PullRequest {
   readonly question: Question
   readonly reply: Reply
   readonly response: ServerResponse
@@ -20,5 +20,5 @@ export type Pull = (request: PullRequest) => Promise<void>
 /** `ollama run` tries to download a model that it did not find, and shows only the error of that. */
 export const refusePull: Pull = async ({ question: { model = '' }, find }) => {
   await find(model)
-  throw new CodedError('models.no_route', { route: 'POST /api/pull' })
+  throw new CodedError('models.pull_where', { model })
 }

@@ -8,6 +8,7 @@ import { wakeFeature } from '../../wake/index.ts'
 import { MODELS_SETTINGS, type ModelsConfig, modelsConfig } from '../settings.ts'
 import type { MODELS_CALLS } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
+import { createCopies } from './copy/index.ts'
 import { CLEAR_GPUS } from './messages.ts'
 import { Models } from './models.ts'
 import { startContextOf } from './started/context.ts'
@@ -48,9 +49,16 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     awakeDuring: (request) => host.awake.during(host.use(wakeFeature)?.during(request) ?? request),
   }
   const atStart = possibleConfig(config)
-  const models = new Models(context, { dataDir, readConfig: () => possibleConfig(host.readConfig()) })
+  const readConfig = (): ModelsConfig => possibleConfig(host.readConfig())
+  const copies = createCopies(host, context, {
+    readConfig,
+    isSharing: () => models.isSharing,
+    onReceived: () => models.scan(),
+  })
+  const models: Models = new Models(context, { dataDir, readConfig, pull: copies.pull })
   return {
-    handlers: { models: (request) => models.control(request) },
+    handlers: { models: (request) => models.control(request), copyModel: copies.copyModel },
+    onWorkStop: copies.stop,
     service: models,
     ready: () => {
       host.onStop(() => models.stop())

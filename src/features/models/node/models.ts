@@ -3,6 +3,7 @@ import { filled, fromFile, writeSettings } from '../../../node/config/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { barred, type StopTimer } from '../../../node/index.ts'
 import { listenScopeOf } from '../../../os/index.ts'
+import type { Pull } from '../http/pull.ts'
 import { MODELS_SETTINGS, type ModelsConfig } from '../settings.ts'
 import type { ModelsRequest, ModelsView } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
@@ -18,6 +19,7 @@ interface ModelsInit {
   readonly dataDir: string
   /** Loads the settings as at the start. */
   readonly readConfig: () => ModelsConfig
+  readonly pull?: Pull
 }
 
 export class Models {
@@ -74,6 +76,15 @@ export class Models {
   /** For the node's record. */
   get version(): number | undefined {
     return this.shared?.own.version ?? this.versionAtStop
+  }
+
+  get isSharing(): boolean {
+    return this.shared !== undefined
+  }
+
+  /** Polls the servers of this machine. */
+  scan(): void {
+    void this.running?.own.scan()
   }
 
   get urls(): readonly string[] {
@@ -145,7 +156,7 @@ export class Models {
       const token =
         filled(process.env['POPULI_MODELS_TOKEN']) ?? fromFile('POPULI_MODELS_TOKEN_FILE', process.env)
       const { RunningModels } = await import('./running-models.ts')
-      this.running ??= new RunningModels(this.context, config)
+      this.running ??= new RunningModels(this.context, config, this.init.pull)
       await this.running.follow(config, token)
     } else if (this.running !== undefined) {
       this.running.served.refuse()

@@ -25,7 +25,7 @@ import { StartedServer } from './started/started-server.ts'
 
 export type AddressedCall = ModelCall & Pick<Offer, 'server' | 'name'>
 
-const USUAL_SERVERS = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
+export const USUAL_SERVERS = [11_434, 8080, 9931, 8000, 1234].map((port) => `127.0.0.1:${port}`)
 /** Scans are rare, because servers log every request. A list or an unknown model triggers one at once. */
 const SCAN_EVERY_MS = 30_000
 /** A server that hangs delays a list by no more than this. */

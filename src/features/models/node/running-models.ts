@@ -1,6 +1,7 @@
 import type { StopTimer } from '../../../node/index.ts'
 import { mayAnswer } from '../../../placement/index.ts'
 import { ModelProxy, unknownModel } from '../http/index.ts'
+import type { Pull } from '../http/pull.ts'
 import type { ModelsConfig } from '../settings.ts'
 import type { ModelsView, ModelView } from '../spec.ts'
 import { Catalogue, type Verdict, whyNot } from './catalogue.ts'
@@ -22,7 +23,7 @@ export class RunningModels {
   private readonly router: Router
   private readonly stopPolling: StopTimer
 
-  constructor(context: ModelsContext, config: ModelsConfig) {
+  constructor(context: ModelsContext, config: ModelsConfig, pull: Pull | undefined) {
     this.config = config
     this.own = new OwnModels(context)
     this.served = new ServedCalls(context, this.own)
@@ -33,6 +34,7 @@ export class RunningModels {
       waitMs: () => this.config.waitMs,
     })
     this.proxy = new ModelProxy(this.router, context.mayBeGuest)
+    if (pull !== undefined) this.proxy.pull = pull
     this.stopPolling = context.scheduler.every(WAKEABLE_POLL_MS, () => {
       if (this.config.enabled) this.catalogue.peers.updateWakeable()
     })

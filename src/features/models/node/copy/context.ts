@@ -1,0 +1,17 @@
+import type { NodeId, PeerId } from '../../../../base/index.ts'
+import type { RuleContext } from '../../../../node/index.ts'
+import type { FileTransfers } from '../../../files/index.ts'
+import type { ModelsConfig } from '../../settings.ts'
+import type { ModelsContext } from '../context.ts'
+
+/** The parts of the node that copies of models use. They work without the proxy, and on a target that shares nothing. */
+export interface CopyContext extends ModelsContext, Pick<RuleContext, 'remote'> {
+  readonly files: () => FileTransfers
+  readonly readConfig: () => ModelsConfig
+  readonly isSharing: () => boolean
+  /** Lets the other machines see a new model at once. */
+  readonly onReceived: () => void
+  readonly isTooOld: (peer: PeerId) => boolean
+  readonly names: () => readonly NodeId[]
+  readonly peerOf: (name: string) => PeerId | undefined
+}

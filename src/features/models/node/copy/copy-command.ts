@@ -1,0 +1,217 @@
+/** `populi models copy` at the node where it was typed, which may be the source, the target or neither. */
+
+import { randomUUID } from 'node:crypto'
+import { CodedError, LIMITS, type NodeId, type PeerId, toCodedError } from '../../../../base/index.ts'
+import { nameAmong } from '../../../../base/values/index.ts'
+import { noSuchNode, refusalToUse, sleep, WANTED_MS } from '../../../../node/index.ts'
+import { modelKey, unknownModel } from '../../http/index.ts'
+import type { CopyModelNotice, CopyModelRequest } from '../../spec.ts'
+import { LIST_MODELS } from '../messages.ts'
+import type { CopyContext } from './context.ts'
+import { refusalOfOthers } from './file-models.ts'
+import {
+  END_RECEIVE,
+  OFFER_MODEL,
+  RECEIVE_MODEL,
+  type ReceiveAnswer,
+  type ReceiveRequest,
+} from './messages.ts'
+import { Ollama } from './ollama.ts'
+
+const TIMEOUT_MS = 10_000
+/** The source asks its ollama, whose disk may be busy. */
+const OFFER_TIMEOUT_MS = 90_000
+const RETRY_MS = 1000
+
+type Report = (notice: CopyModelNotice) => Promise<void>
+
+interface Ends {
+  readonly source: PeerId
+  readonly target: PeerId
+}
+
+interface Holder {
+  readonly peer: PeerId
+  readonly name: string
+  readonly isOllama: boolean
+  readonly weights: string | undefined
+}
+
+/** Splits `MODEL@NODE`. Any other text after an `@` is a part of the name. */
+export function splitAtNode(
+  { names }: Pick<CopyContext, 'names'>,
+  typed: string,
+): { readonly model: string; readonly node: NodeId | undefined } {
+  const at = typed.lastIndexOf('@')
+  const node = at < 1 ? undefined : nameAmong(typed.slice(at + 1), names())
+  return { model: node === undefined ? typed : typed.slice(0, at), node }
+}
+
+export class CopyCommand {
+  private readonly context: CopyContext
+
+  constructor(context: CopyContext) {
+    this.context = context
+  }
+
+  /** Answers the control call `copyModel`. */
+  async run(
+    { model: typed, to, replaces }: CopyModelRequest,
+    report: Report,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { rpc, nameOf } = this.context
+    const target = this.reach(to)
+    const { model: wanted, node } = splitAtNode(this.context, typed)
+    const source = node === undefined ? await this.chooseSource(wanted, target) : this.reach(node)
+    const [fromName, toName] = [source, target].map(nameOf) as [NodeId, NodeId]
+    const names = { from: fromName, to: toName }
+    if (source === target) {
+      if (node !== undefined)
+        throw new CodedError('input.invalid', {
+          field: 'node',
+          got: to,
+          accepts: 'another machine than the source',
+        })
+      return report({ type: 'copied', model: wanted, ...names, bytes: 0, isUnchanged: true, differs: [] })
+    }
+    const { model } = await rpc.request(source, OFFER_MODEL, { model: wanted, to: target }, OFFER_TIMEOUT_MS)
+    const request = { id: randomUUID(), model, from: source, replaces, hasBegun: false }
+    try {
+      const copied = await this.follow({ source, target }, request, report, signal)
+      if (copied !== undefined) await report({ type: 'copied', model, ...names, ...copied })
+    } finally {
+      rpc.request(target, END_RECEIVE, { id: request.id }, TIMEOUT_MS).catch(() => undefined)
+    }
+  }
+
+  /** @throws CodedError `task.no_such_node`, or the refusal. */
+  private reach(typed: string): PeerId {
+    const { names, peerOf } = this.context
+    const peer = peerOf(nameAmong(typed, names()) ?? typed)
+    if (peer === undefined) throw noSuchNode(typed, names())
+    const refusal = this.refusal(peer)
+    if (refusal !== undefined) throw refusal
+    return peer
+  }
+
+  /** Why a machine can be neither source nor target. */
+  private refusal(peer: PeerId): CodedError | undefined {
+    const { transport, nameOf, isTooOld } = this.context
+    if (peer === transport.self) return undefined
+    const refusal = refusalToUse(this.context, 'files', peer, false)
+    if (refusal !== undefined) return refusal
+    if (!transport.canReach(peer)) return new CodedError('net.peer_unreachable', { peer: nameOf(peer) })
+    return isTooOld(peer) ? new CodedError('models.copy_too_old', { node: nameOf(peer) }) : undefined
+  }
+
+  /** @returns the target if no other machine has the model. @throws CodedError `models.unknown`, `models.ambiguous` */
+  private async chooseSource(model: string, target: PeerId): Promise<PeerId> {
+    const { nameOf, transport, readConfig, self } = this.context
+    const all = await this.holders(model)
+    const named = all.filter(({ name }) => modelKey(name) === modelKey(model))
+    const others = named.filter(({ peer }) => peer !== target)
+    const usable = others.filter(({ peer, isOllama }) => isOllama && this.refusal(peer) === undefined)
+    const [first = others[0], ...rest] = usable
+    if (first === undefined) {
+      if (named.length > 0) return target
+      const file = await refusalOfOthers(readConfig(), model, { source: self, target: nameOf(target) })
+      if (file !== undefined) return transport.self
+      throw unknownModel(
+        model,
+        all.map(({ name, peer }) => ({ name, node: nameOf(peer) })),
+      )
+    }
+    const other = rest.find(({ weights }) => weights !== undefined && weights !== (first.weights ?? weights))
+    if (other === undefined) return this.reach(nameOf(first.peer))
+    const [one, two] = [nameOf(first.peer), nameOf(other.peer)]
+    throw new CodedError('models.ambiguous', { model: first.name, one, other: two, target: nameOf(target) })
+  }
+
+  /** The models of this machine's ollama, and then those that the others share. A rented machine is a source only by name. */
+  private async holders(model: string): Promise<readonly Holder[]> {
+    const { context } = this
+    const { rpc, transport, versionAt } = context
+    const own = async (): Promise<readonly Holder[]> => {
+      const found = await Ollama.find(context.readConfig())
+      const holder = found.find((ollama) => ollama.nameOf(model) !== undefined)
+      const weights = await holder?.weightsOf(model)
+      return found.flatMap(({ names }) =>
+        names.map((name) => ({ peer: transport.self, name, isOllama: true, weights })),
+      )
+    }
+    const shared = async (peer: PeerId): Promise<readonly Holder[]> => {
+      const listed = await rpc.request(peer, LIST_MODELS, { looks: true }, TIMEOUT_MS).catch(() => undefined)
+      return (listed?.offers ?? []).map(({ name, kind, weights }) => ({
+        peer,
+        name,
+        isOllama: kind === 'ollama',
+        weights,
+      }))
+    }
+    const sharing = context
+      .nodes()
+      .filter(({ self, status, surface }) => !self && status === 'alive' && surface !== 'cloud')
+      // The record of a machine that has just begun to share may not have arrived.
+      .filter(({ peer, connected }) => connected || versionAt(peer) !== undefined)
+      .sort((one, other) => one.nodeId.localeCompare(other.nodeId, 'en'))
+    return (await Promise.all([own(), ...sharing.map(({ peer }) => shared(peer))])).flat()
+  }
+
+  /** Polls the target. If the target was restarted, the poll starts the copy again. @returns `undefined` after Ctrl-C. */
+  private async follow(
+    { source, target }: Ends,
+    request: ReceiveRequest,
+    report: Report,
+    signal: AbortSignal,
+  ): Promise<ReceiveAnswer['copied']> {
+    const { rpc, scheduler, nameOf } = this.context
+    let heardAt: number | undefined
+    let awaited: PeerId | undefined
+    let isOffering = false
+    while (!signal.aborted) {
+      const answer = await this.poll(target, { ...request, hasBegun: heardAt !== undefined }, heardAt)
+      if (answer?.error !== undefined) throw CodedError.fromShape(answer.error)
+      const missing = answer === undefined ? target : answer.isWaiting ? source : undefined
+      if (missing !== undefined && awaited === undefined)
+        await report({ type: 'waiting', node: nameOf(missing) as NodeId })
+      awaited = missing
+      if (answer === undefined) continue
+      heardAt = scheduler.now()
+      if (!answer.isWaiting && answer.blobs.length > 0)
+        await report({ type: 'progress', blobs: answer.blobs })
+      if (answer.copied !== undefined) return answer.copied
+      if (!answer.isWaiting || isOffering) continue
+      // A source that was restarted has forgotten its offer.
+      isOffering = true
+      void rpc
+        .request(source, OFFER_MODEL, { model: request.model, to: target }, OFFER_TIMEOUT_MS)
+        .catch(() => undefined)
+        .then(async () => {
+          await sleep(scheduler, RETRY_MS)
+          isOffering = false
+        })
+    }
+    return undefined
+  }
+
+  /** @returns `undefined` when the target cannot be reached, and may be back soon. @param heardAt its last answer. */
+  private async poll(
+    target: PeerId,
+    request: ReceiveRequest,
+    heardAt: number | undefined,
+  ): Promise<ReceiveAnswer | undefined> {
+    const { rpc, scheduler, transport, files } = this.context
+    if (target !== transport.self) transport.want(target, WANTED_MS)
+    try {
+      const answer = await rpc.request(target, RECEIVE_MODEL, request, TIMEOUT_MS)
+      if (answer.error?.code !== 'node.stopping' || target === transport.self) return answer
+    } catch (thrown) {
+      const error = toCodedError(thrown)
+      const isOver = heardAt === undefined || scheduler.now() - heardAt > LIMITS.copySilenceMsMax
+      if (isOver || !files().isLostLink(error)) throw error
+    }
+    await sleep(scheduler, RETRY_MS)
+    return undefined
+  }
+}

@@ -1,0 +1,68 @@
+/** Models that are plain files. Their servers take no uploads, so the user gets the `populi cp` command for them. */
+
+import { realpath } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { basename, dirname, join, resolve } from 'node:path'
+import { CodedError, commandLine } from '../../../../base/index.ts'
+import { inventoryOf, ModelServer, modelKey } from '../../http/index.ts'
+import type { ModelsConfig } from '../../settings.ts'
+import { addressesOf } from './ollama.ts'
+import { pathHere } from './ollama-store.ts'
+
+interface Ends {
+  readonly source: string
+  readonly target: string
+}
+
+/** Why a model that no ollama of this machine has cannot be copied. `undefined` when no other server has it either. */
+export async function refusalOfOthers(
+  config: ModelsConfig,
+  model: string,
+  { source, target }: Ends,
+): Promise<CodedError | undefined> {
+  const found = await fileOf(config, model)
+  if (found === undefined) return undefined
+  if (found.path === undefined) {
+    const why = 'its server is not ollama, and does not tell its files'
+    return new CodedError('models.not_copyable', { model, node: source, why })
+  }
+  const command = commandLine([
+    'populi',
+    'cp',
+    ...partsOf(found.path).map((one) => `${source}:${one}`),
+    `${target}:`,
+  ])
+  return new CodedError('models.is_file', { model, node: source, command })
+}
+
+async function fileOf(
+  config: ModelsConfig,
+  model: string,
+): Promise<{ path: string | undefined } | undefined> {
+  const isWanted = ({ name }: { readonly name: string }): boolean => modelKey(name) === modelKey(model)
+  const command = config.start.find(isWanted)?.command
+  if (command !== undefined) {
+    const path = command.find((_, at) => ['-m', '--model'].includes(command[at - 1] ?? ''))
+    return { path: path?.endsWith('.gguf') === true ? resolve(homedir(), path) : undefined }
+  }
+  for (const address of addressesOf(config)) {
+    const server = new ModelServer(address)
+    const inventory = await inventoryOf(server, undefined, true).catch(() => undefined)
+    server.close()
+    const found = typeof inventory === 'object' ? inventory.models.find(isWanted) : undefined
+    if (found === undefined) continue
+    if (found.path === undefined) return { path: undefined }
+    // The file itself may be a link to one without a telling name, as in the cache of Hugging Face.
+    const folder = await realpath(await pathHere(address, dirname(found.path))).catch(() => undefined)
+    return { path: folder && join(folder, basename(found.path)) }
+  }
+  return undefined
+}
+
+/** llama-server is given the first file of a split model, and finds the others by their names. */
+function partsOf(path: string): readonly string[] {
+  const [, stem, count] = /^(.*)-00001-of-(000\d\d)\.gguf$/.exec(path) ?? []
+  if (stem === undefined) return [path]
+  const nameOf = (at: number): string => `${stem}-${String(at + 1).padStart(5, '0')}-of-${count}.gguf`
+  return Array.from({ length: Number(count) }, (_, at) => nameOf(at))
+}

@@ -1,0 +1,261 @@
+/** One model on its way into the ollama of this machine. The name appears there only when all files have arrived. */
+
+import { randomUUID } from 'node:crypto'
+import { statfs } from 'node:fs/promises'
+import {
+  CodedError,
+  commandLine,
+  LIMITS,
+  type PeerId,
+  peerId,
+  sizeText,
+  toCodedError,
+} from '../../../../base/index.ts'
+import { CHECK_MS, sleep, WANTED_MS } from '../../../../node/index.ts'
+import { usableBytes } from '../../../files/core/index.ts'
+import type { CopyContext } from './context.ts'
+import {
+  HOLD_OFFER,
+  type ModelBlob,
+  READ_RECIPE,
+  type ReceiveAnswer,
+  type ReceiveRequest,
+  type Recipe,
+  SERVE_BLOB,
+} from './messages.ts'
+import { type Answer, differences, errorOf, Ollama } from './ollama.ts'
+import { pathHere } from './ollama-store.ts'
+
+const TIMEOUT_MS = 30_000
+const RETRY_MS = 1000
+const HOLD_EVERY_MS = 5000
+const MINUTE_MS = 60_000
+
+type Copied = NonNullable<ReceiveAnswer['copied']>
+
+export class IncomingModel {
+  /** Resolves when the copy has ended in any way. */
+  readonly ended: Promise<void>
+  readonly request: ReceiveRequest
+  state: ReceiveAnswer = { blobs: [], isWaiting: false }
+  private readonly context: CopyContext
+  private readonly source: PeerId
+  private readonly ending = new AbortController()
+  /** Ends the running transfer, which would wait a minute to notice a dead link by itself. */
+  private attempt = new AbortController()
+  private hasBegun: boolean
+  /** Failed attempts since the last progress. */
+  private failures = 0
+  /** The time of the last progress. `undefined` while ollama builds the model, which has no time limit. */
+  private movedAt: number | undefined
+
+  constructor(context: CopyContext, request: ReceiveRequest) {
+    this.context = context
+    this.request = request
+    this.source = peerId(request.from)
+    this.hasBegun = request.hasBegun
+    this.movedAt = context.scheduler.now()
+    this.ended = context.awakeDuring(this.run())
+  }
+
+  get isOver(): boolean {
+    return this.state.copied !== undefined || this.state.error !== undefined
+  }
+
+  get isActive(): boolean {
+    return !this.isOver && !this.ending.signal.aborted
+  }
+
+  /** ollama drops the file that is incomplete, and keeps the others for the next copy. */
+  stop(reason: CodedError): void {
+    this.ending.abort(reason)
+  }
+
+  disconnected(peer: PeerId): void {
+    if (peer === this.source) this.attempt.abort()
+  }
+
+  /** The fields of most errors. */
+  private get names(): { model: string; node: string; source: string } {
+    return { model: this.request.model, node: this.context.self, source: this.context.nameOf(this.source) }
+  }
+
+  private async run(): Promise<void> {
+    const { scheduler, transport, rpc } = this.context
+    const hold = (isOver: boolean): Promise<unknown> =>
+      rpc
+        .request(this.source, HOLD_OFFER, { model: this.request.model, isOver }, TIMEOUT_MS)
+        .catch(() => undefined)
+    const stopHolding = scheduler.every(HOLD_EVERY_MS, () => void hold(false))
+    const stopChecks = scheduler.every(CHECK_MS, () => {
+      transport.want(this.source, WANTED_MS)
+      if (this.movedAt === undefined || scheduler.now() - this.movedAt <= LIMITS.copySilenceMsMax) return
+      this.stop(
+        new CodedError('models.copy_stalled', {
+          ...this.names,
+          minutes: LIMITS.copySilenceMsMax / MINUTE_MS,
+        }),
+      )
+    })
+    try {
+      const copied = await this.copy()
+      this.state = { ...this.state, isWaiting: false, copied }
+    } catch (thrown) {
+      const { code, message, hint } = toCodedError(this.ending.signal.reason ?? thrown).toShape()
+      this.state = { ...this.state, isWaiting: false, error: { code, message, hint } }
+    } finally {
+      stopChecks()
+      stopHolding()
+      void hold(true)
+    }
+  }
+
+  private async copy(): Promise<Copied> {
+    const { rpc, readConfig } = this.context
+    const { model } = this.request
+    const recipe = await this.retrying(() => rpc.request(this.source, READ_RECIPE, { model }, TIMEOUT_MS))
+    this.hasBegun = true
+    const all = await Ollama.find(readConfig(), this.ending.signal)
+    const ollama = all.find((one) => one.nameOf(model) !== undefined) ?? all[0]
+    if (ollama === undefined) throw this.noOllama(recipe)
+    if (await this.isThere(ollama, recipe)) return { bytes: 0, isUnchanged: true, differs: [] }
+    const missing: ModelBlob[] = []
+    for (const blob of recipe.blobs) if (!(await ollama.has(blob))) missing.push(blob)
+    const bytes = missing.reduce((sum, { size }) => sum + size, 0)
+    await this.requireSpace(ollama, bytes)
+    this.state = {
+      ...this.state,
+      blobs: missing.map(({ digest, size }) => ({ digest, bytes: 0, bytesTotal: size })),
+    }
+    const arrived: ModelBlob[] = []
+    try {
+      for (const blob of missing) {
+        await this.receive(ollama, blob, bytes)
+        arrived.push(blob)
+      }
+      return { bytes, isUnchanged: false, differs: await this.create(ollama, recipe, bytes) }
+    } catch (thrown) {
+      if (toCodedError(thrown).code === 'models.no_space' && arrived.length > 0) await ollama.discard(arrived)
+      throw thrown
+    }
+  }
+
+  /** @throws CodedError `models.name_taken` */
+  private async isThere(ollama: Ollama, { traits }: Recipe): Promise<boolean> {
+    const { model, replaces } = this.request
+    // A model that ollama cannot read any more can still be replaced.
+    const shown = await ollama
+      .show(model)
+      .catch((thrown: unknown) => (replaces ? undefined : Promise.reject(thrown)))
+    if (shown === undefined) return false
+    const parts = differences(traits, shown.traits)
+    if (parts.length > 0 && !replaces)
+      throw new CodedError('models.name_taken', { ...this.names, parts: parts.join(', ') })
+    return parts.length === 0
+  }
+
+  /** If this node may not enter the store, only ollama notices a full disk. */
+  private async requireSpace(ollama: Ollama, bytes: number): Promise<void> {
+    const folder = bytes === 0 ? undefined : await ollama.blobsFolder()
+    const disk = folder && (await statfs(await pathHere(ollama.address, folder)).catch(() => undefined))
+    if (!disk) return
+    const free = usableBytes({ totalBytes: disk.blocks * disk.bsize, freeBytes: disk.bavail * disk.bsize })
+    if (bytes > free) throw this.noSpace(bytes, `can take only ${sizeText(free)}`)
+  }
+
+  private async receive(ollama: Ollama, blob: ModelBlob, bytesTotal: number): Promise<void> {
+    const { rpc, files } = this.context
+    const { client, sourceAt } = files()
+    const [id, { digest, size, path }] = [randomUUID(), blob]
+    // This frees a transfer that waits for an ollama that hangs.
+    const end = (): Promise<void> => client.endRelay(id).catch(() => undefined)
+    this.ending.signal.addEventListener('abort', end)
+    try {
+      const answer = await this.retrying(async (signal) => {
+        const served = await rpc.request(
+          this.source,
+          SERVE_BLOB,
+          { model: this.request.model, digest },
+          TIMEOUT_MS,
+        )
+        const relay = { id, from: await sourceAt(this.source, served), url: ollama.urlOf(blob), size }
+        return client.relay(relay, ({ bytes }) => this.moved(digest, bytes), signal)
+      })
+      const [, got] = /^digest mismatch.* got "(sha256:\w+)"/.exec(errorOf(answer)) ?? []
+      if (got !== undefined) {
+        // ollama has kept the file under the checksum that it really has.
+        await ollama.discard([{ ...blob, digest: got }])
+        throw new CodedError('models.damaged', { ...this.names, node: this.names.source, path })
+      }
+      this.requireAccepted(answer, bytesTotal)
+      this.moved(digest, size)
+    } finally {
+      this.ending.signal.removeEventListener('abort', end)
+      await end()
+    }
+  }
+
+  /** @returns the parts in which the new model differs from its source. */
+  private async create(ollama: Ollama, recipe: Recipe, bytes: number): Promise<Copied['differs']> {
+    const { model } = this.request
+    this.movedAt = undefined
+    // Somebody may have used the name during the hours of the transfer.
+    if (await this.isThere(ollama, recipe)) return []
+    const create = async (isPlain: boolean): Promise<Copied['differs']> => {
+      this.requireAccepted(await ollama.create(model, recipe, isPlain), bytes)
+      return differences(recipe.traits, (await ollama.show(model))?.traits ?? recipe.traits)
+    }
+    const differs = await create(false)
+    return differs.includes('template') || differs.includes('parameters') ? create(true) : differs
+  }
+
+  /** Repeats a step that needs the source, until the copy is stopped. */
+  private async retrying<Result>(step: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    const { scheduler, files } = this.context
+    for (;;) {
+      this.ending.signal.throwIfAborted()
+      this.attempt = new AbortController()
+      try {
+        return await step(AbortSignal.any([this.ending.signal, this.attempt.signal]))
+      } catch (thrown) {
+        const error = toCodedError(thrown)
+        const isLost = this.attempt.signal.aborted || files().isLostLink(error)
+        // ollama touches a blob when it makes another model of it. Its checksum will tell whether the content is the same.
+        const isPassing = error.code === 'models.not_offered' || error.code === 'files.changed'
+        // A copy that cannot even begin needs its user.
+        if (!isPassing && !(isLost && this.hasBegun)) throw error
+      }
+      this.ending.signal.throwIfAborted()
+      // The source may have ended the transfer on purpose, and the next request tells why.
+      this.failures += 1
+      if (this.failures === 1) continue
+      this.state = { ...this.state, isWaiting: true }
+      await sleep(scheduler, RETRY_MS)
+    }
+  }
+
+  private moved(digest: string, bytes: number): void {
+    this.movedAt = this.context.scheduler.now()
+    this.failures = 0
+    const blobs = this.state.blobs.map((blob) => (blob.digest === digest ? { ...blob, bytes } : blob))
+    this.state = { blobs, isWaiting: false }
+  }
+
+  private requireAccepted(answer: Answer, bytes: number): void {
+    if (answer.status === 200 || answer.status === 201) return
+    const why = errorOf(answer)
+    if (/no space left|quota exceeded/i.test(why)) throw this.noSpace(bytes, 'has filled up')
+    throw new CodedError('models.not_imported', { ...this.names, why })
+  }
+
+  private noSpace(bytes: number, free: string): CodedError {
+    return new CodedError('models.no_space', { ...this.names, needed: sizeText(bytes), free })
+  }
+
+  private noOllama({ blobs: [weights] }: Recipe): CodedError {
+    const { model, node, source } = this.names
+    const file = `${model.replace(/^.*\/|:latest$/g, '').replace(':', '-')}.gguf`
+    const command = commandLine(['populi', 'cp', `${source}:${weights?.path}`, `${node}:${file}`])
+    return new CodedError('models.no_ollama', { model, node, command })
+  }
+}

@@ -1,0 +1,45 @@
+/** Copies a model from the ollama of one machine to that of another (ADR 0095). */
+
+import { present } from '../../../../base/index.ts'
+import { EndingScheduler, type Host } from '../../../../node/index.ts'
+import { filesFeature } from '../../../files/index.ts'
+import type { Pull } from '../../http/pull.ts'
+import { MODELS_CALLS } from '../../spec.ts'
+import type { ModelsContext } from '../context.ts'
+import type { CopyContext } from './context.ts'
+import { CopyCommand } from './copy-command.ts'
+import { pullToNode } from './pull-to-node.ts'
+import { ReceivedModels } from './received-models.ts'
+import { SentModels } from './sent-models.ts'
+
+interface ModelCopies {
+  readonly copyModel: CopyCommand['run']
+  readonly pull: Pull
+  readonly stop: () => void
+}
+
+export function createCopies(
+  host: Host,
+  shared: ModelsContext,
+  own: Pick<CopyContext, 'readConfig' | 'isSharing' | 'onReceived'>,
+): ModelCopies {
+  const { book, node, config, control } = host
+  const scheduler = new EndingScheduler(host.scheduler)
+  const context: CopyContext = {
+    ...{ ...shared, ...own, scheduler, remote: config.remote },
+    files: () => present(host.use(filesFeature), 'the feature files').transfers,
+    isTooOld: (peer) => node.features.lacks(peer, 'model_copies'),
+    names: () => book.names(),
+    peerOf: (name) => book.peerOf(name),
+  }
+  const ends = [new SentModels(context), new ReceivedModels(context)]
+  const command = new CopyCommand(context)
+  return {
+    copyModel: (...asked) => command.run(...asked),
+    pull: pullToNode(context, control.as('model proxy', MODELS_CALLS).copyModel),
+    stop: () => {
+      for (const end of ends) end.stop()
+      scheduler.end()
+    },
+  }
+}

@@ -1,0 +1,125 @@
+/**
+ * The requests of a copy. The node at which it was typed tells the source to offer the model to the target, and polls the
+ * target. The target reads the model from the source, and its bytes pass between their files processes.
+ */
+
+import { z } from 'zod'
+import { LIMITS } from '../../../../base/index.ts'
+import { json, NO_FIELDS, peerErrorSchema, peerRequest } from '../../../../node/peers/index.ts'
+import { ADMIN, ALL } from '../../../../node/roles/index.ts'
+import { servedSchema } from '../../../files/process/index.ts'
+import { blobProgressSchema, copiedSchema } from '../../spec.ts'
+
+const id = z.string().min(1).max(LIMITS.idBytesMax)
+const typedName = z.string().max(LIMITS.modelNameCharsMax)
+/** A name that ollama accepts. It needs no quotes in a command, and none of its parts leads out of a folder. */
+export const ollamaName = typedName.regex(/^\w[\w.:-]*(\/\w[\w.:-]*){0,2}$/)
+const digest = z.string().regex(/^sha256:[0-9a-f]{64}$/)
+const text = z.string().max(LIMITS.modelTextsBytesMax)
+
+/** Hashes of the parts of a model as ollama shows them. Manifests cannot be compared, because each ollama writes its own. */
+const traitsSchema = z.record(
+  z.enum([
+    'weights',
+    'adapters',
+    'template',
+    'system prompt',
+    'parameters',
+    'messages',
+    'licence',
+    'renderer',
+  ]),
+  id,
+)
+export type Traits = z.output<typeof traitsSchema>
+
+export const recipeSchema = z.object({
+  /** The weights come first. */
+  blobs: z
+    .array(
+      z.object({
+        digest,
+        size: z.int().positive(),
+        isAdapter: z.boolean(),
+        /** On the source. The target only names it in errors. */
+        path: z.string().max(LIMITS.copyPathCharsMax),
+      }),
+    )
+    .min(1)
+    .max(LIMITS.modelBlobsMax),
+  /** Fields of `/api/create`. Those that would make ollama download or forward something are not among them. */
+  fields: z.object({
+    template: text.optional(),
+    system: text.optional(),
+    license: z.array(text).optional(),
+    parameters: z.record(z.string(), z.unknown()).optional(),
+    messages: z.array(z.record(z.string(), z.unknown())).optional(),
+    renderer: text.optional(),
+    parser: text.optional(),
+    requires: text.optional(),
+  }),
+  traits: traitsSchema,
+})
+export type Recipe = z.output<typeof recipeSchema>
+export type ModelBlob = Recipe['blobs'][number]
+
+/** Lets the node `to` read a model. The answer has the name as ollama writes it. */
+export const OFFER_MODEL = peerRequest('models.offer', {
+  roles: ADMIN,
+  input: z.object({ model: typedName, to: id }),
+  output: z.object({ model: ollamaName }),
+})
+
+const offered = z.object({ model: ollamaName })
+
+/** The target may have any role, because these three need an offer. */
+export const READ_RECIPE = peerRequest('models.recipe', {
+  roles: ALL,
+  input: offered,
+  output: json(recipeSchema),
+})
+export const SERVE_BLOB = peerRequest('models.blob', {
+  roles: ALL,
+  input: offered.extend({ digest }),
+  output: servedSchema,
+})
+/** Renews the offer, or with `isOver` ends it. */
+export const HOLD_OFFER = peerRequest('models.hold', {
+  roles: ALL,
+  input: offered.extend({ isOver: z.boolean() }),
+  output: NO_FIELDS,
+})
+
+const receiveRequest = offered.extend({
+  /** Names the command. Several can follow one copy. */
+  id,
+  from: id,
+  replaces: z.boolean(),
+  /** The command has seen progress, so the target waits for a source that it cannot reach. */
+  hasBegun: z.boolean(),
+})
+export type ReceiveRequest = z.output<typeof receiveRequest>
+
+const receiveAnswer = z.object({
+  /** The files that the target lacked. */
+  blobs: z.array(blobProgressSchema.extend({ digest })).max(LIMITS.modelBlobsMax),
+  /** The source cannot be reached, or has forgotten its offer. */
+  isWaiting: z.boolean(),
+  copied: copiedSchema
+    .extend({ differs: z.array(traitsSchema.keyType).max(traitsSchema.keyType.options.length) })
+    .optional(),
+  error: peerErrorSchema.optional(),
+})
+export type ReceiveAnswer = z.output<typeof receiveAnswer>
+
+/** A repeated request asks for the progress. */
+export const RECEIVE_MODEL = peerRequest('models.receive', {
+  roles: ADMIN,
+  input: receiveRequest,
+  output: receiveAnswer,
+})
+export const END_RECEIVE = peerRequest('models.end_receive', {
+  roles: ADMIN,
+  input: z.object({ id }),
+  output: NO_FIELDS,
+})

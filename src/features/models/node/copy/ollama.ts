@@ -1,0 +1,197 @@
+/** The routes of a local ollama that describe and import models. Its store usually belongs to another account. */
+
+import { hash, randomBytes } from 'node:crypto'
+import { z } from 'zod'
+import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { ModelServer, modelKey, ollamaWeights } from '../../http/index.ts'
+import { VIA } from '../../http/model-server.ts'
+import type { ModelsConfig } from '../../settings.ts'
+import { USUAL_SERVERS } from '../own-models.ts'
+import type { ModelBlob, Recipe, Traits } from './messages.ts'
+
+const http = process.getBuiltinModule('node:http')
+
+/** A program at a usual port that takes longer is no ollama. */
+const PROBE_TIMEOUT_MS = 3000
+const NO_BLOB = '0'.repeat(64)
+/** The template that ollama uses for a model without one. */
+const PLAIN_TEMPLATE = '{{ .Prompt }}'
+
+const tagsSchema = z.object({ models: z.array(z.object({ name: z.string() })) })
+const shownSchema = z.object({
+  modelfile: z.string(),
+  template: z.string().default(''),
+  system: z.string().default(''),
+  license: z.string().default(''),
+  parameters: z.string().default(''),
+  messages: z.array(z.unknown()).default([]),
+})
+
+export interface Answer {
+  /** 0 when the connection has failed. */
+  readonly status: number
+  readonly text: string
+}
+
+interface Shown {
+  /** The file of the weights, as ollama names it. A cloud model has none. */
+  readonly path: string | undefined
+  readonly traits: Traits
+}
+
+export const addressesOf = ({ servers }: ModelsConfig): readonly string[] => servers ?? USUAL_SERVERS
+
+export class Ollama {
+  readonly address: string
+  /** The models at the time when it was found. */
+  names: readonly string[] = []
+  private readonly signal: AbortSignal | undefined
+
+  constructor(address: string, signal?: AbortSignal) {
+    this.address = address
+    this.signal = signal
+  }
+
+  /** All that run, in the order of the settings. The probe disturbs no other kind of server. */
+  static async find(config: ModelsConfig, signal?: AbortSignal): Promise<readonly Ollama[]> {
+    const probe = async (address: string): Promise<readonly Ollama[]> => {
+      const ollama = new Ollama(address, signal)
+      // llama-server imitates `/api/tags`, but has no `/api/ps`.
+      const { status } = await ollama.send('GET', '/api/ps', undefined, PROBE_TIMEOUT_MS)
+      const tags = status === 200 ? jsonOf(tagsSchema, await ollama.send('GET', '/api/tags')) : undefined
+      ollama.names = tags?.models.map(({ name }) => name) ?? []
+      return tags === undefined ? [] : [ollama]
+    }
+    return (await Promise.all(addressesOf(config).map(probe))).flat()
+  }
+
+  /** The name as this ollama writes it. */
+  nameOf(model: string): string | undefined {
+    return this.names.find((name) => modelKey(name) === modelKey(model))
+  }
+
+  /** @returns `undefined` when it has no such model. @throws CodedError `models.server_failed` */
+  async show(model: string): Promise<Shown | undefined> {
+    const answer = await this.send('POST', '/api/show', { model })
+    if (answer.status === 404) return undefined
+    const shown = jsonOf(shownSchema, answer)
+    if (shown === undefined)
+      throw new CodedError('models.server_failed', { server: this.address, why: errorOf(answer) })
+    const lines = (pattern: RegExp): readonly string[] => shown.modelfile.match(pattern) ?? []
+    const hashOf = (value: unknown): string => hash('sha256', JSON.stringify(value), 'base64url')
+    return {
+      path: /^FROM (.*\/blobs\/sha256-\w+)$/m.exec(shown.modelfile)?.[1],
+      traits: {
+        weights: hashOf(lines(/(?<=^FROM .*sha256-)\w+/gm)),
+        adapters: hashOf(lines(/(?<=^ADAPTER .*sha256-)\w+/gm)),
+        template: hashOf(shown.template),
+        'system prompt': hashOf(shown.system),
+        parameters: hashOf(shown.parameters.split('\n').sort()),
+        messages: hashOf(shown.messages),
+        licence: hashOf(shown.license),
+        renderer: hashOf(lines(/^(RENDERER|PARSER) .*/gm)),
+      },
+    }
+  }
+
+  /** As in the offers of other nodes. */
+  weightsOf(model: string): Promise<string | undefined> {
+    const server = new ModelServer(this.address)
+    return ollamaWeights(server, model).finally(() => server.close())
+  }
+
+  urlOf({ digest }: ModelBlob): string {
+    return `http://${this.address}/api/blobs/${digest}`
+  }
+
+  async has({ digest }: ModelBlob): Promise<boolean> {
+    return (await this.send('HEAD', `/api/blobs/${digest}`)).status === 200
+  }
+
+  /** No route tells where the blobs are, but the error about a missing one does, also while there is no model. */
+  async blobsFolder(): Promise<string | undefined> {
+    const files = { 'none.gguf': `sha256:${NO_BLOB}` }
+    const answer = await this.send('POST', '/api/create', { model: 'populi-probe', files, stream: false })
+    return new RegExp(` (/.*)/sha256-${NO_BLOB}`).exec(errorOf(answer))?.[1]
+  }
+
+  /**
+   * Makes a model of blobs that ollama has. It replaces one of the same name.
+   * @param isPlain keeps ollama from adding the template and stop words that it derives from the weights.
+   */
+  create(
+    model: string,
+    { blobs, fields }: Pick<Recipe, 'blobs' | 'fields'>,
+    isPlain = false,
+  ): Promise<Answer> {
+    const named = (isAdapter: boolean): Record<string, string> | undefined => {
+      const some = blobs.filter((blob) => blob.isAdapter === isAdapter)
+      return some.length === 0
+        ? undefined
+        : Object.fromEntries(some.map(({ digest }, at) => [`${at}.gguf`, digest]))
+    }
+    const plain = isPlain && {
+      template: fields.template ?? PLAIN_TEMPLATE,
+      parameters: { stop: [], ...fields.parameters },
+    }
+    const body = { ...fields, ...plain, model, files: named(false), adapters: named(true), stream: false }
+    return this.send('POST', '/api/create', body, Number.POSITIVE_INFINITY)
+  }
+
+  /** No route deletes a blob, but the deletion of a model takes along those that no other model uses. */
+  async discard(blobs: readonly ModelBlob[]): Promise<void> {
+    const model = `populi-discarded-${randomBytes(4).toString('hex')}`
+    await this.create(model, { blobs: blobs.map((blob) => ({ ...blob, isAdapter: false })), fields: {} })
+    await this.send('DELETE', '/api/delete', { model })
+  }
+
+  /** Never rejects. The usual timeout is long, because ollama reads the head of a model from a disk that may be busy. */
+  private send(
+    method: string,
+    path: string,
+    body?: object,
+    timeoutMs: number = LIMITS.filesSilentMsMax,
+  ): Promise<Answer> {
+    return new Promise((resolve) => {
+      const failed = ({ code }: NodeJS.ErrnoException): void => resolve({ status: 0, text: String(code) })
+      const options = {
+        method,
+        agent: false,
+        headers: { via: VIA },
+        ...(this.signal && { signal: this.signal }),
+      }
+      const request = http.request(`http://${this.address}${path}`, options, (response) => {
+        let text = ''
+        response.setEncoding('utf8').on('data', (more: string) => {
+          text += more
+          if (text.length > LIMITS.modelListBytesMax) request.destroy()
+        })
+        response.on('error', failed).on('end', () => resolve({ status: response.statusCode ?? 0, text }))
+      })
+      if (Number.isFinite(timeoutMs)) request.setTimeout(timeoutMs, () => request.destroy())
+      // Without a length, Node.js sends no body with DELETE.
+      const bytes = Buffer.from(body === undefined ? '' : JSON.stringify(body))
+      if (body !== undefined) request.setHeader('content-length', bytes.length)
+      request.on('error', failed).end(bytes)
+    })
+  }
+}
+
+function jsonOf<Value>(schema: z.ZodType<Value>, { text }: Answer): Value | undefined {
+  try {
+    return schema.parse(JSON.parse(text))
+  } catch {
+    return undefined
+  }
+}
+
+/** The reason of a failure, for people. */
+export function errorOf(answer: Answer): string {
+  if (answer.status === 0) return `the connection to it broke (${answer.text})`
+  const error = jsonOf(z.object({ error: z.string() }), answer)?.error
+  return error?.slice(0, LIMITS.errorTextBytesMax / 8) ?? `it answered ${answer.status}`
+}
+
+/** The parts in which two models differ. */
+export const differences = (one: Traits, other: Traits): (keyof Traits)[] =>
+  (Object.keys(one) as (keyof Traits)[]).filter((part) => one[part] !== other[part])

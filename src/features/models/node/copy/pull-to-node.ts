@@ -1,0 +1,70 @@
+/** `ollama pull MODEL@NODE` at the model proxy: a copy to that node, reported in the lines from which ollama draws its bars. */
+
+import type { IncomingMessage } from 'node:http'
+import { CodedError, isForwarded, isLocalHost } from '../../../../base/index.ts'
+import type { Client } from '../../../../node/control/index.ts'
+import { type Pull, refusePull } from '../../http/pull.ts'
+import { type CopyModelNotice, MODELS_CALLS } from '../../spec.ts'
+import type { CopyContext } from './context.ts'
+import { splitAtNode } from './copy-command.ts'
+
+export function pullToNode(context: CopyContext, copy: Client<typeof MODELS_CALLS>['copyModel']): Pull {
+  return async (pull) => {
+    const { question, reply, response, cancel } = pull
+    const { model, node } = splitAtNode(context, question.model ?? '')
+    if (node === undefined) return refusePull(pull)
+    if (!(await isLocalProgram(context, response.req)))
+      throw new CodedError('models.pull_forbidden', { model, node })
+    const refusal = context.rights.refusalHere(MODELS_CALLS.copyModel.roles)
+    if (refusal !== undefined) throw refusal
+    const left = new AbortController()
+    cancel.during(() => left.abort())
+    const isStream = !/"stream"\s*:\s*false/.test(question.body.toString())
+    const sink = reply.from(node)
+    if (isStream) sink.head(200, 'application/x-ndjson')
+    const report = async (notice: CopyModelNotice): Promise<void> => {
+      if (!isStream) return
+      const drained = sink.data(
+        Buffer.from(
+          linesOf(notice)
+            .map((line) => `${JSON.stringify(line)}\n`)
+            .join(''),
+        ),
+      )
+      if (drained !== undefined)
+        await Promise.race([drained, new Promise((resolve) => response.once('close', resolve))])
+    }
+    await copy({ model, to: node, replaces: false }, report, left.signal)
+    if (left.signal.aborted) return
+    if (isStream) reply.finish()
+    else reply.json(200, { status: 'success' })
+  }
+}
+
+/** The token and `models.origins` give the right to ask models, and not to fill the disks of other machines. */
+async function isLocalProgram(
+  { mayBeGuest }: CopyContext,
+  { headers, socket }: IncomingMessage,
+): Promise<boolean> {
+  const isOnLoopback = /^((::ffff:)?127\.|::1$)/.test(socket.localAddress ?? '')
+  const isDirect = isOnLoopback && isLocalHost(headers.host ?? '') && !isForwarded(headers)
+  return isDirect && headers.origin === undefined && (await mayBeGuest?.(socket)) !== true
+}
+
+function linesOf(notice: CopyModelNotice): readonly object[] {
+  switch (notice.type) {
+    case 'progress':
+      return notice.blobs.map(({ digest, bytes, bytesTotal }) => ({
+        ...{ status: `pulling ${digest.slice('sha256:'.length).slice(0, 12)}`, digest },
+        ...{ total: bytesTotal, completed: bytes },
+      }))
+    case 'waiting':
+      return [{ status: `waiting for ${notice.node}` }]
+    case 'copied': {
+      const { from, to, isUnchanged, differs } = notice
+      const warning = differs.length === 0 ? '' : `, where ollama has changed: ${differs.join(', ')}`
+      const status = isUnchanged ? `${to} already has the model` : `copied from ${from} to ${to}${warning}`
+      return [{ status }, { status: 'success' }]
+    }
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * The target's side of copies. A model is received once, however many commands follow it. The copy ends with the last of
+ * them, but goes on when they only fall silent, because the link to their machine may be the one that is cut.
+ */
+
+import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
+import { barred, CHECK_MS, refusalToServe, type StopTimer, sleep } from '../../../../node/index.ts'
+import { modelKey } from '../../http/index.ts'
+import type { CopyContext } from './context.ts'
+import { IncomingModel } from './incoming-model.ts'
+import { END_RECEIVE, RECEIVE_MODEL, type ReceiveRequest } from './messages.ts'
+
+/** An answer waits this long for the end of the copy. */
+const LONG_POLL_MS = 250
+/** A command that has not polled for this long keeps no other one from ending or replacing the copy. */
+const FOLLOWING_MS = 3000
+
+interface Follower {
+  readonly copy: IncomingModel
+  readonly peer: PeerId
+  askedAt: number
+}
+
+export class ReceivedModels {
+  private readonly context: CopyContext
+  private readonly followers = new Map<string, Follower>()
+  private stopChecks: StopTimer | undefined
+
+  constructor(context: CopyContext) {
+    this.context = context
+    const { rpc, scheduler, transport } = context
+    rpc.handle(RECEIVE_MODEL, async (request, peer) => {
+      const follower = this.followers.get(keyOf(peer, request.id)) ?? this.follow(request, peer)
+      follower.askedAt = scheduler.now()
+      await Promise.race([follower.copy.ended, sleep(scheduler, LONG_POLL_MS)])
+      return follower.copy.state
+    })
+    rpc.handle(END_RECEIVE, ({ id }, peer) => {
+      const copy = this.followers.get(keyOf(peer, id))?.copy
+      this.followers.delete(keyOf(peer, id))
+      if (copy !== undefined && !this.isFollowed(copy)) copy.stop(cancelled())
+      return {}
+    })
+    transport.onPeer(({ type, peer }) => {
+      if (type === 'disconnected') for (const copy of this.running) copy.disconnected(peer)
+    })
+  }
+
+  stop(): void {
+    this.stopChecks?.()
+    for (const copy of this.running) copy.stop(new CodedError('node.stopping'))
+  }
+
+  private get running(): readonly IncomingModel[] {
+    return [...new Set([...this.followers.values()].map(({ copy }) => copy))].filter(
+      ({ isActive }) => isActive,
+    )
+  }
+
+  private isFollowed(copy: IncomingModel): boolean {
+    const now = this.context.scheduler.now()
+    return [...this.followers.values()].some((one) => one.copy === copy && now - one.askedAt < FOLLOWING_MS)
+  }
+
+  private follow(request: ReceiveRequest, peer: PeerId): Follower {
+    const { scheduler } = this.context
+    const refusal = this.refusal(peer, request, false)
+    if (refusal !== undefined) throw refusal
+    requireBelow(this.followers.size, LIMITS.copiesMax, 'commands that copy models to one machine')
+    const follower = {
+      copy: this.joined(request) ?? this.begin(request, peer),
+      peer,
+      askedAt: scheduler.now(),
+    }
+    this.followers.set(keyOf(peer, request.id), follower)
+    this.stopChecks ??= scheduler.every(CHECK_MS, () => this.check())
+    return follower
+  }
+
+  /** @throws CodedError `models.copy_running` */
+  private joined({ model, from, replaces }: ReceiveRequest): IncomingModel | undefined {
+    const { self, nameOf } = this.context
+    const copy = this.running.find(({ request }) => modelKey(request.model) === modelKey(model))
+    if (copy === undefined) return undefined
+    if (copy.request.from === from && copy.request.replaces === replaces) return copy
+    if (this.isFollowed(copy))
+      throw new CodedError('models.copy_running', {
+        node: self,
+        model,
+        source: nameOf(peerId(copy.request.from)),
+      })
+    copy.stop(cancelled())
+    return undefined
+  }
+
+  private begin(request: ReceiveRequest, peer: PeerId): IncomingModel {
+    const { events, nameOf, transport } = this.context
+    requireBelow(this.running.length, LIMITS.modelCopiesMax, 'models that one machine receives at a time')
+    const copy = new IncomingModel(this.context, request)
+    void copy.ended.then(() => {
+      if (copy.state.copied?.isUnchanged !== false) return
+      this.context.onReceived()
+      if (peer === transport.self) return
+      const node = nameOf(peer) as NodeId
+      events.record({ kind: 'link', type: 'link:files_written', node, detail: { path: request.model } })
+    })
+    return copy
+  }
+
+  private check(): void {
+    const now = this.context.scheduler.now()
+    for (const [key, { copy, peer, askedAt }] of this.followers) {
+      const refusal = this.refusal(peer, copy.request, true)
+      // The follower stays, so that it hears why the copy has ended.
+      if (refusal !== undefined) copy.stop(refusal)
+      if (copy.isOver && now - askedAt > LIMITS.copySilenceMsMax) this.followers.delete(key)
+    }
+    if (this.followers.size > 0) return
+    this.stopChecks?.()
+    this.stopChecks = undefined
+  }
+
+  private refusal(peer: PeerId, { from }: ReceiveRequest, isOpen: boolean): CodedError | undefined {
+    const { context } = this
+    const user = context.transport.self
+    return (
+      (peer === user ? undefined : refusalToServe(context, 'files', peer, isOpen)) ??
+      barred(context, 'files', { user, owner: peerId(from) }, isOpen)
+    )
+  }
+}
+
+function requireBelow(count: number, max: number, what: string): void {
+  if (count >= max)
+    throw new CodedError('limit.exceeded', { what: `the number of ${what}`, got: count + 1, max })
+}
+
+const cancelled = (): CodedError => new CodedError('operation.cancelled', { what: 'the copy' })
+const keyOf = (peer: PeerId, id: string): string => `${peer} ${id}`

@@ -1,0 +1,153 @@
+/** The source's side of copies. An admin makes an offer, which lets one node read the files of one model and nothing else. */
+
+import { CodedError, LIMITS, type NodeId, type PeerId, peerId } from '../../../../base/index.ts'
+import { barred, CHECK_MS, refusalToUse, type StopTimer, WANTED_MS } from '../../../../node/index.ts'
+import type { Served } from '../../../files/process/index.ts'
+import type { CopyContext } from './context.ts'
+import { refusalOfOthers } from './file-models.ts'
+import { HOLD_OFFER, OFFER_MODEL, READ_RECIPE, type Recipe, SERVE_BLOB } from './messages.ts'
+import { Ollama } from './ollama.ts'
+import { readRecipe } from './ollama-store.ts'
+
+interface Offer {
+  by: PeerId
+  recipe: Recipe
+  expiresAt: number
+  readonly to: PeerId
+  /** The ids under which the files process serves its blobs. */
+  readonly served: Set<string>
+  readonly stopChecks: StopTimer
+  readonly letSleep: () => void
+}
+
+export class SentModels {
+  private readonly context: CopyContext
+  private readonly offers = new Map<string, Offer>()
+
+  constructor(context: CopyContext) {
+    this.context = context
+    const { rpc } = context
+    rpc.handle(OFFER_MODEL, async ({ model, to }, by) => ({ model: await this.offer(model, peerId(to), by) }))
+    rpc.handle(READ_RECIPE, ({ model }, to) => this.renew(to, model).recipe)
+    rpc.handle(SERVE_BLOB, ({ model, digest }, to) => this.serve(to, model, digest))
+    rpc.handle(HOLD_OFFER, ({ model, isOver }, to) => {
+      if (isOver) this.withdraw(keyOf(to, model))
+      else this.renew(to, model)
+      return {}
+    })
+  }
+
+  stop(): void {
+    for (const key of [...this.offers.keys()]) this.withdraw(key)
+  }
+
+  private async offer(typed: string, to: PeerId, by: PeerId): Promise<string> {
+    const { context } = this
+    const refusal = this.refusal({ by, to }, false)
+    if (refusal !== undefined) throw refusal
+    const config = context.readConfig()
+    for (const ollama of await Ollama.find(config)) {
+      const model = ollama.nameOf(typed)
+      if (model === undefined) continue
+      this.keep(keyOf(to, model), { by, to, recipe: await readRecipe(ollama, model, context.self) })
+      return model
+    }
+    const other = await refusalOfOthers(config, typed, { source: context.self, target: context.nameOf(to) })
+    throw other ?? new CodedError('models.not_there', { node: context.self, model: typed })
+  }
+
+  private keep(key: string, made: Pick<Offer, 'by' | 'to' | 'recipe'>): void {
+    const { scheduler, awakeDuring } = this.context
+    const expiresAt = scheduler.now() + LIMITS.copyUnaskedMsMax
+    const known = this.offers.get(key)
+    if (known !== undefined)
+      return void Object.assign(known, made, { expiresAt: Math.max(expiresAt, known.expiresAt) })
+    if (this.offers.size >= LIMITS.modelCopiesMax)
+      throw new CodedError('limit.exceeded', {
+        what: 'the number of models that one machine sends at a time',
+        got: this.offers.size + 1,
+        max: LIMITS.modelCopiesMax,
+      })
+    const ended = Promise.withResolvers<void>()
+    void awakeDuring(ended.promise)
+    const stopChecks = scheduler.every(CHECK_MS, () => this.check(key))
+    this.offers.set(key, { ...made, expiresAt, served: new Set(), stopChecks, letSleep: ended.resolve })
+  }
+
+  /** @throws CodedError `models.not_offered`, or why the copy may not go on. */
+  private renew(to: PeerId, model: string): Offer {
+    const offer = this.offers.get(keyOf(to, model))
+    if (offer === undefined) throw new CodedError('models.not_offered', { node: this.context.self, model })
+    const refusal = this.refusal(offer, true)
+    if (refusal !== undefined) throw refusal
+    offer.expiresAt = this.context.scheduler.now() + LIMITS.copySilenceMsMax
+    return offer
+  }
+
+  private async serve(to: PeerId, model: string, digest: string): Promise<Served> {
+    const { files, events, nameOf, self } = this.context
+    const offer = this.renew(to, model)
+    const blob = offer.recipe.blobs.find((one) => one.digest === digest)
+    if (blob === undefined)
+      throw new CodedError('models.not_copyable', {
+        node: self,
+        model,
+        why: 'it has changed during the copy',
+      })
+    const key = keyOf(to, model)
+    const served = await files().client.serve({ kind: 'path', path: blob.path, reader: key })
+    if (offer.served.size === 0)
+      events.record({
+        kind: 'link',
+        type: 'link:files_read',
+        node: nameOf(to) as NodeId,
+        detail: { name: model },
+      })
+    offer.served.add(served.id)
+    if (this.offers.get(key) !== offer) this.stopServing(offer)
+    return served
+  }
+
+  private check(key: string): void {
+    const { scheduler, transport } = this.context
+    const offer = this.offers.get(key)
+    if (offer === undefined || scheduler.now() > offer.expiresAt) this.withdraw(key)
+    // The offer stays, so that the target hears why its transfer has ended.
+    else if (this.refusal(offer, true) !== undefined) this.stopServing(offer)
+    else transport.want(offer.to, WANTED_MS)
+  }
+
+  /** The user of this machine can send a model without sharing any. */
+  private refusal({ by, to }: Pick<Offer, 'by' | 'to'>, isOpen: boolean): CodedError | undefined {
+    const { context } = this
+    const { self: owner } = context.transport
+    if (by === owner) return refusalToUse(context, 'files', to, isOpen)
+    if (!context.isSharing()) return new CodedError('models.not_shared', { node: context.self })
+    if (!context.remote.remoteExecute) return new CodedError('switch.remote_off', { node: context.self })
+    return (
+      barred(context, 'files', { user: by, owner }, isOpen) ??
+      barred(context, 'files', { user: to, owner }, isOpen)
+    )
+  }
+
+  private withdraw(key: string): void {
+    const offer = this.offers.get(key)
+    if (offer === undefined) return
+    this.offers.delete(key)
+    offer.stopChecks()
+    offer.letSleep()
+    this.stopServing(offer)
+  }
+
+  private stopServing({ served }: Offer): void {
+    // When the files process has ended, nothing is served any more.
+    for (const id of served)
+      this.context
+        .files()
+        .client.stopServing(id)
+        .catch(() => undefined)
+    served.clear()
+  }
+}
+
+const keyOf = (to: PeerId, model: string): string => `${to} ${model}`

@@ -1,0 +1,345 @@
+/** Copies between the real ollamas of desk and attic. The laptop has none. attic is a worker that shares nothing. */
+
+import { execFileSync, spawnSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import {
+  appendFileSync,
+  chmodSync,
+  globSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  writeFileSync,
+} from 'node:fs'
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { z } from 'zod'
+import { CLI, DemoNode } from '../../bootstrap/demo/demo-node.ts'
+import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import {
+  isInstalled,
+  llamaServer,
+  modelIn,
+  ollamaSays,
+  type ServerProcess,
+  startOllama,
+} from '../../bootstrap/models/real-servers.ts'
+import { tinyModel } from '../../bootstrap/models/tiny-model.ts'
+import { KiB, MiB } from '../../src/base/index.ts'
+import { accountsCanRun, TestAccount } from './support/accounts.ts'
+import { PATIENT } from './support/mesh.ts'
+import { addressOf, modelsEnv } from './support/models.ts'
+import { UploadGate } from './support/upload-gate.ts'
+
+/** More than all buffers between the source's disk and the gate. */
+const PADDING_BYTES = 64 * MiB
+/** These variables would overrule `populi lend`. */
+const UNSWITCHED = {
+  VOX_ORCHESTRATOR_MESH_REMOTE_EXECUTE_EXPERIMENTAL: '',
+  VOX_ORCHESTRATOR_MESH_REMOTE_LEASE_GATING_ENABLED: '',
+}
+const CHATML =
+  "{% for message in messages %}{{'<|im_start|>' + message['role'] + '\\n' + message['content'] + '<|im_end|>' + '\\n'}}{% endfor %}{% if add_generation_prompt %}{{ '<|im_start|>assistant\\n' }}{% endif %}"
+
+/** With root, the nodes of desk and attic run as another account than their ollamas, as after the usual installation. */
+const hasRoot =
+  accountsCanRun([process.execPath, CLI, '--version']) &&
+  spawnSync('unshare', ['--mount', 'mount', '-t', 'tmpfs', 'tmpfs', tmpdir()]).status === 0
+
+/** A GGUF file with only these texts. */
+function gguf(metadata: Readonly<Record<string, string>>, paddingBytes = 0): Buffer {
+  const u32 = (value: number): Buffer => Buffer.from(Uint32Array.of(value).buffer)
+  const u64 = (value: number): Buffer => Buffer.concat([u32(value), u32(0)])
+  const text = (value: string): Buffer => Buffer.concat([u64(value.length), Buffer.from(value)])
+  const entries = Object.entries(metadata).map(([key, value]) =>
+    Buffer.concat([text(key), u32(8), text(value)]),
+  )
+  const head = [Buffer.from('GGUF'), u32(3), u64(0), u64(entries.length)]
+  return Buffer.concat([...head, ...entries, Buffer.alloc(32), randomBytes(paddingBytes)])
+}
+
+const post = async (url: string, body: object, headers = {}): Promise<Record<string, unknown>> =>
+  (await (await fetch(url, { method: 'POST', body: JSON.stringify(body), headers })).json()) as never
+
+describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () => {
+  let folder: string
+  let account: TestAccount | undefined
+  let desk: DemoNode
+  let attic: DemoNode
+  let laptop: DemoNode
+  let source: ServerProcess
+  let target: ServerProcess
+  let llama: ServerProcess
+  let gate: UploadGate
+
+  const store = (side: 'from' | 'to', ...path: string[]): string =>
+    join(folder, side, '.ollama/models', ...path)
+  const blobs = (): readonly string[] => readdirSync(store('to', 'blobs'))
+  const manifestOf = (side: 'from' | 'to', model: string): string =>
+    globSync(store(side, 'manifests/*/library', model, 'latest'))[0] ?? ''
+  const layersOf = (side: 'from' | 'to', model: string): readonly string[] =>
+    z
+      .object({ layers: z.array(z.object({ mediaType: z.string(), digest: z.string() })) })
+      .parse(JSON.parse(readFileSync(manifestOf(side, model), 'utf8')))
+      .layers.map(({ mediaType, digest }) => `${mediaType.split('.').at(-1)} ${digest}`)
+      .sort()
+  const fileOf = (name: string, content: Buffer | string): string => {
+    writeFileSync(join(folder, name), content)
+    return join(folder, name)
+  }
+  const create = ({ url }: ServerProcess, model: string, modelfile: string): Promise<string> =>
+    ollamaSays(folder, url, 'create', model, '-f', fileOf('Modelfile', modelfile))
+  /** The last line of the JSON output, or the error. */
+  const copy = (node: DemoNode, ...args: string[]): Promise<string> =>
+    node.cli(['models', 'copy', ...args, '--json']).then(
+      (out) => out.trim().split('\n').at(-1) ?? '',
+      () => 'failed',
+    )
+  const failure = (node: DemoNode, ...args: string[]): Promise<string> =>
+    node.cli(['models', 'copy', ...args]).catch(String)
+  const answerOf = async ({ url }: ServerProcess): Promise<unknown> =>
+    (
+      await post(`${url}/api/generate`, {
+        model: 'tiny',
+        prompt: 'hello',
+        stream: false,
+        keep_alive: 0,
+        options: { temperature: 0 },
+      })
+    )['response']
+  const holding = (): Promise<void> => expect.poll(() => gate.isHolding, PATIENT).toBe(true)
+
+  beforeAll(async () => {
+    folder = await mkdtemp(join(tmpdir(), 'populi-model-copy-'))
+    chmodSync(folder, 0o755)
+    appendFileSync(
+      modelIn(join(folder, 'from')),
+      Buffer.concat([randomBytes(PADDING_BYTES), Buffer.alloc(MiB)]),
+    )
+    mkdirSync(store('to'), { recursive: true })
+    if (hasRoot) execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=200m', 'tmpfs', store('to')])
+    source = await startOllama(join(folder, 'from'))
+    target = await startOllama(join(folder, 'to'))
+    llama = llamaServer(folder, '--model', modelIn(folder), '--alias', 'plain')
+    gate = new UploadGate(target.url)
+    await Promise.all([llama.start(), gate.start(), ollamaSays(folder, target.url, 'rm', 'tiny')])
+    account = hasRoot ? new TestAccount(folder) : undefined
+    const node = (name: string, env: Readonly<Record<string, string>>): DemoNode =>
+      new DemoNode(account?.home ?? folder, name, { ...env, ...account?.env }, undefined, account?.prefix)
+    laptop = node('laptop', { ...modelsEnv(), POPULI_MODELS_ORIGINS: 'app://notes' })
+    desk = node('desk', modelsEnv(source.url, llama.url))
+    attic = node('attic', { POPULI_TIMING_PRESET: 'wan', POPULI_MODELS_SERVERS: gate.url, ...UNSWITCHED })
+    await formMesh(laptop, [desk], () => undefined)
+    await attic.cli(['join', '-', '--node-id', 'attic'], await laptop.cli(['invite', '--role', 'worker']))
+    await attic.up()
+    await attic.cli(['lend', 'on'])
+    await desk.cli(['models', 'share', 'on'])
+    for (const one of [laptop, desk])
+      await vi.waitFor(async () => expect((await one.status()).members.alive).toBe(3), PATIENT)
+  })
+
+  afterEach(async () => {
+    gate.release()
+    const { models } = (await (await fetch(`${target.url}/api/tags`)).json()) as {
+      models: { name: string }[]
+    }
+    for (const { name } of models) await ollamaSays(folder, target.url, 'rm', name)
+  })
+
+  afterAll(async () => {
+    await Promise.all([desk, attic, laptop].map((one) => one?.end('SIGKILL')))
+    gate?.close()
+    await Promise.all([source, target, llama].map((server) => server?.end()))
+    account?.remove()
+    if (hasRoot) execFileSync('umount', ['--lazy', store('to')])
+    await rm(folder, { recursive: true, force: true, maxRetries: 10 })
+  })
+
+  it('the source is killed in the middle: two commands share one upload, which continues, and the copy gives the same answer', async () => {
+    gate.hold()
+    const first = copy(laptop, 'TINY', 'attic')
+    await holding()
+    const second = laptop.start(['models', 'copy', 'tiny@desk', 'attic', '--json'])
+    await once(second.stdout, 'data')
+    second.kill('SIGINT')
+    await once(second, 'exit')
+    await desk.end('SIGKILL')
+    gate.release()
+    await desk.up()
+    const bytes = readFileSync(modelIn(join(folder, 'from'))).length
+    expect(JSON.parse(await first)).toMatchObject({ type: 'copied', from: 'desk', bytes, differs: [] })
+    expect(gate.uploads).toEqual([{ bytes, isOpen: false }])
+    const answer = await answerOf(source)
+    expect([answer, await answerOf(target)]).toEqual([expect.stringMatching(/^[a-z]{8}$/), answer])
+    expect(await copy(desk, 'tiny', 'attic')).toContain('"isUnchanged":true')
+  })
+
+  it('the copy survives that the source makes another model of the same weights', async () => {
+    gate.hold()
+    const copied = copy(desk, 'tiny', 'attic')
+    await holding()
+    await create(source, 'derived', 'FROM tiny\nSYSTEM new')
+    gate.release()
+    expect(await copied).toContain('"type":"copied"')
+    expect(gate.uploads).toHaveLength(1)
+  })
+
+  it.each([
+    { on: 'attic', words: ['lend'], says: 'run `populi lend on` on attic' },
+    { on: 'desk', words: ['models', 'share'], says: 'desk does not share its models' },
+  ])('$words off on $on ends a running copy, and refuses the next one', async ({ on, words, says }) => {
+    const node = on === 'desk' ? desk : attic
+    gate.hold()
+    const running = failure(laptop, 'tiny', 'attic')
+    await holding()
+    await node.cli([...words, 'off'])
+    // The target notices the end of the source's connection only when it reads on.
+    if (on === 'desk') gate.release()
+    expect(await running).toContain(says)
+    expect(await running).not.toContain('cannot be reached')
+    expect(await failure(laptop, 'tiny@desk', 'attic')).toContain(says)
+    await node.cli([...words, 'on'])
+  })
+
+  it('Ctrl-C leaves nothing in the store', async () => {
+    gate.hold()
+    const command = desk.start(['models', 'copy', 'tiny', 'attic'])
+    await holding()
+    await expect.poll(blobs, PATIENT).toHaveLength(1)
+    command.kill('SIGINT')
+    await once(command, 'exit')
+    gate.release()
+    await expect.poll(blobs, PATIENT).toEqual([])
+  })
+
+  it('all layers arrive, only missing files are sent, and a different model is replaced only on request', async () => {
+    const weights = `FROM ${fileOf('weights.gguf', tinyModel(2))}`
+    const adapter = gguf({ 'general.architecture': 'llama', 'general.type': 'adapter' })
+    const projector = gguf({ 'general.architecture': 'clip', 'general.type': 'projector' })
+    const lines = [
+      ...[
+        weights,
+        `FROM ${fileOf('projector.gguf', projector)}`,
+        `ADAPTER ${fileOf('adapter.gguf', adapter)}`,
+      ],
+      ...[
+        'TEMPLATE "<{{ .Prompt }}>"',
+        'SYSTEM """a "größer"\nFROM b"""',
+        'MESSAGE user hi',
+        'MESSAGE assistant ho',
+      ],
+      ...['PARAMETER stop a', 'PARAMETER stop b', 'PARAMETER top_p 0.91', 'LICENSE one', 'LICENSE two'],
+      ...['RENDERER qwen3-coder', 'PARSER qwen3-coder'],
+    ]
+    await create(source, 'full', lines.join('\n'))
+    await create(target, 'full', `${weights}\nSYSTEM mine`)
+    const before = layersOf('to', 'full')
+    expect(await failure(laptop, 'full', 'attic')).toMatch(
+      /different model named full:latest .*system prompt.*\n.*--replace/,
+    )
+    expect(layersOf('to', 'full')).toEqual(before)
+    const bytes = adapter.length + projector.length
+    expect(JSON.parse(await copy(laptop, 'full', 'attic', '--replace'))).toMatchObject({ bytes, differs: [] })
+    expect(layersOf('to', 'full')).toEqual(layersOf('from', 'full'))
+    expect(layersOf('to', 'full')).toHaveLength(9)
+    expect((await post(`${target.url}/api/show`, { model: 'full' }))['modelfile']).toContain(
+      'PARSER qwen3-coder',
+    )
+  })
+
+  it('a model without a template does not get the one that ollama derives from its weights', async () => {
+    await create(
+      source,
+      'bare',
+      `FROM ${fileOf('bare.gguf', gguf({ 'general.architecture': 'llama', 'tokenizer.chat_template': CHATML }))}`,
+    )
+    const manifest = JSON.parse(readFileSync(manifestOf('from', 'bare'), 'utf8'))
+    expect(manifest.layers).toHaveLength(3)
+    writeFileSync(
+      manifestOf('from', 'bare'),
+      JSON.stringify({ ...manifest, layers: manifest.layers.slice(0, 1) }),
+    )
+    expect(await copy(desk, 'bare', 'attic')).toContain('"differs":[]')
+    const shown = await post(`${target.url}/api/show`, { model: 'bare' })
+    expect([shown['template'], shown['parameters']]).toEqual(['{{ .Prompt }}', undefined])
+  })
+
+  it.each(['me/a:b', 'hf.co/Org/C-GGUF:Q4_K_M'])('the name %s is kept', async (model) => {
+    await create(source, model, `FROM ${fileOf('named.gguf', tinyModel(6))}`)
+    expect(JSON.parse(await copy(desk, model.toLowerCase(), 'attic'))).toMatchObject({ model, differs: [] })
+    expect(await ollamaSays(folder, target.url, 'list')).toContain(model)
+  })
+
+  it('a damaged file is named, and no model is made of it', async () => {
+    await create(source, 'rotten', `FROM ${fileOf('rotten.gguf', tinyModel(3))}`)
+    const path = store(
+      'from',
+      'blobs',
+      layersOf('from', 'rotten')[0]?.replace('model sha256:', 'sha256-') ?? '',
+    )
+    writeFileSync(path, tinyModel(4))
+    expect(await failure(desk, 'rotten', 'attic')).toContain(
+      `${path} of rotten:latest on desk does not match its checksum`,
+    )
+    expect(blobs()).toEqual([])
+  })
+
+  it('`ollama pull MODEL@NODE` copies for a local program, not for a web page, and an unknown model gives the usual error', async () => {
+    const url = await addressOf(laptop)
+    expect(await post(`${url}/api/pull`, { model: 'tiny@attic', stream: false })).toEqual({
+      status: 'success',
+    })
+    await ollamaSays(folder, target.url, 'rm', 'tiny')
+    await ollamaSays(folder, url, 'pull', 'tiny@attic')
+    expect(layersOf('to', 'tiny')).toEqual(layersOf('from', 'tiny'))
+    for (const model of ['tyop', 'tyop@attic'])
+      await expect(ollamaSays(folder, url, 'run', model)).rejects.toThrow('offers the model "tyop"')
+    const ofPage = await post(`${url}/api/pull`, { model: 'tiny@attic' }, { origin: 'app://notes' })
+    expect(ofPage['code']).toBe('models.pull_forbidden')
+  })
+
+  it('a file of llama-server, and a target without ollama, get a `populi cp` that works', async () => {
+    expect(await failure(laptop, 'plain', 'attic')).toContain(`\`populi cp desk:${modelIn(folder)} attic:\``)
+    const [, from = ''] =
+      /`populi cp (\S+) laptop:tiny.gguf`/.exec(await failure(laptop, 'tiny', 'laptop')) ?? []
+    const to = join(laptop.dataDir, '..', 'tiny.gguf')
+    await laptop.cli(['cp', from, to])
+    expect(readFileSync(to).equals(readFileSync(modelIn(join(folder, 'from'))))).toBe(true)
+  })
+
+  it.skipIf(!hasRoot)(
+    'a full disk leaves nothing behind, whether the node can see it coming or not',
+    async () => {
+      const projector = gguf({ 'general.architecture': 'clip', 'general.type': 'projector' }, 200 * KiB)
+      await create(
+        source,
+        'seeing',
+        `FROM ${fileOf('eyes.gguf', tinyModel(5))}\nFROM ${fileOf('large.gguf', projector)}`,
+      )
+      // The weights fit, and the projector does not.
+      execFileSync('mount', ['-o', `remount,size=${tinyModel().length + 100 * KiB}`, store('to')])
+      gate.uploads = []
+      expect(await failure(desk, 'seeing', 'attic')).toMatch(/needs \d+ kB on attic, but .* can take only/)
+      expect(gate.uploads).toEqual([])
+      chmodSync(join(folder, 'to'), 0o700)
+      expect(await failure(desk, 'seeing', 'attic')).toContain("the disk of ollama's store has filled up")
+      expect([gate.uploads.length, blobs()]).toEqual([2, []])
+      execFileSync('mount', ['-o', 'remount,size=200m', store('to')])
+    },
+  )
+
+  it.skipIf(!hasRoot)('a closed store names the folder, and the command that opens it', async () => {
+    for (const path of ['from', 'from/.ollama']) chmodSync(join(folder, path), 0o700)
+    const said = await failure(laptop, 'tiny', 'attic')
+    expect(said).toContain(
+      `populi on desk runs as ${account?.name}, who may not enter ${join(folder, 'from')} `,
+    )
+    expect(blobs()).toEqual([])
+    if (spawnSync('setfacl', ['--version']).status !== 0) return
+    execFileSync('sh', ['-c', /`(sudo .*)`/.exec(said)?.[1]?.replaceAll('sudo ', '') ?? 'false'])
+    expect(await copy(laptop, 'tiny', 'attic')).toContain('"type":"copied"')
+  })
+})
