@@ -14,6 +14,7 @@ describe.each(SINCE_0_2)('2 real nodes: a model server on version $version', (re
   let released: ReleasedMachines
   let server: PlayedServer
   let url: string
+  let copy: () => Promise<string>
   const post = (path: string, body: object) =>
     fetch(`${url}${path}`, { method: 'POST', body: JSON.stringify({ model: 'big', ...body }) })
 
@@ -24,7 +25,12 @@ describe.each(SINCE_0_2)('2 real nodes: a model server on version $version', (re
       ...modelsEnv(server.address),
       POPULI_MODELS_SHARE: 'on',
     })
-    const desk = released.add('desk', TODAY, 0, modelsEnv())
+    const split = { command: ['true', '$PORT', '$RPC'], helpers: { command: ['true', '$PORT'], gpus: 0 } }
+    const desk = released.add('desk', TODAY, 0, {
+      ...modelsEnv(),
+      POPULI_MODELS_START: `split=${JSON.stringify(split)}`,
+    })
+    copy = () => desk.cli(['models', 'copy', 'big', 'attic'])
     await formMesh(attic, [desk], () => undefined)
     url = await addressOf(desk)
     await vi.waitFor(async () => expect(await answerer(chat(url, 'big'))).toBe('attic'), PATIENT)
@@ -40,6 +46,11 @@ describe.each(SINCE_0_2)('2 real nodes: a model server on version $version', (re
     void server.next().then(({ response }) => response.end(JSON.stringify({ choices })))
     const answer = await post('/api/generate', { prompt: 'a', stream: false })
     expect(await answer.json()).toMatchObject({ response: 'Hi', done: true })
+  })
+
+  it('gets no helper and no copy of a model, and the errors say that it needs an update', async () => {
+    expect(await answerer(chat(url, 'split'))).toContain('attic: its populi has to be updated')
+    await expect(copy()).rejects.toThrow('update populi on attic')
   })
 
   it('is not sent a route that its node does not know', async () => {

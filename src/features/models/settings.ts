@@ -147,7 +147,7 @@ export const MODELS_SETTINGS = {
     ),
     default: {},
     defaultText: 'none',
-    doc: 'Model servers that this node [starts when their model is asked for](../guides/models.md#servers-that-the-node-starts), and stops when they are idle.',
+    doc: 'Model servers that this node [starts when their model is asked for](../guides/started-models.md), and stops when they are idle.',
   }),
   modelsMemoryMib: setting<number | undefined>({
     key: 'models.memory',
@@ -156,7 +156,7 @@ export const MODELS_SETTINGS = {
     kind: sizeKind({ unitBytes: MiB }),
     default: undefined,
     defaultText: 'three quarters of the memory of the machine',
-    doc: 'Memory that servers of `[models.start]` may take together if they have no NVIDIA or AMD GPU. Above it, they [replace each other](../guides/models.md#servers-that-replace-each-other).',
+    doc: 'Memory that servers of `[models.start]` may take together if they have no NVIDIA or AMD GPU. Above it, they [replace each other](../guides/started-models.md#servers-that-replace-each-other).',
   }),
   modelsKeyFiles: setting<Readonly<Record<string, string>>>({
     key: 'models.keyFiles',
