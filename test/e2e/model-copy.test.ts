@@ -215,6 +215,20 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     await expect.poll(blobs, PATIENT).toEqual([])
   })
 
+  it('a client that leaves its pull ends the copy', async () => {
+    gate.hold()
+    const url = await addressOf(desk)
+    const leaving = new AbortController()
+    const body = JSON.stringify({ model: 'tiny@attic' })
+    await fetch(`${url}/api/pull`, { method: 'POST', body, signal: leaving.signal })
+    await holding()
+    leaving.abort()
+    await expect.poll(() => desk.cli(['audit']), PATIENT).toMatch(/model proxy.*cancelled/)
+    gate.release()
+    await expect.poll(blobs, PATIENT).toEqual([])
+    expect((await post(`${url}/api/pull`, { model: 'tiny@atic' }))['error']).toContain('attic')
+  })
+
   it('all layers arrive, only missing files are sent, and a different model is replaced only on request', async () => {
     const weights = `FROM ${fileOf('weights.gguf', tinyModel(2))}`
     const adapter = gguf({ 'general.architecture': 'llama', 'general.type': 'adapter' })

@@ -8,6 +8,7 @@ import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promis
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { parse, stringify } from 'smol-toml'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
@@ -102,16 +103,20 @@ describe.skipIf(!hasMachines || compiler === undefined)(
     const expectGpu = (node: DemoNode, state: string) => expect.poll(() => gpuOf(node), PATIENT).toBe(state)
     const stateOf = async (model: string) => (await placesOf(desk, model))['desk']
 
+    async function configure(start: object): Promise<void> {
+      const path = join(desk.dataDir, 'populi.toml')
+      const before = parse(await readFile(path, 'utf8').catch(() => ''))
+      await writeFile(path, stringify({ ...before, models: { start } }))
+      await desk.cli(['models', 'on'])
+    }
+
     beforeAll(async () => {
       folder = await mkdtemp(join(tmpdir(), 'populi-started-'))
       machines = new Machines(['switch', 'desk', 'attic'])
-      const tables = Object.entries(START).map(([name, table]) => `${name}=${JSON.stringify(table)}`)
-      desk = await makeNode('desk', {
-        ...{ POPULI_MODELS_SHARE: 'on', POPULI_MODELS_MEMORY: '100MiB' },
-        POPULI_MODELS_START: tables.join('\n'),
-      })
+      desk = await makeNode('desk', { POPULI_MODELS_SHARE: 'on', POPULI_MODELS_MEMORY: '100MiB' })
       attic = await makeNode('attic', {})
       await formMesh(desk, [attic], () => undefined, AbortSignal.timeout(240_000))
+      await configure(START)
     })
 
     afterAll(async () => {
@@ -121,9 +126,10 @@ describe.skipIf(!hasMachines || compiler === undefined)(
     })
 
     it('a server that can get no helper says what each machine lacks', async () => {
-      expect(await ask('split').all).toContain('attic: it needs `populi models share on`')
+      expect(await ask('split').all).toContain('attic needs `populi models share on`')
+      expect(await desk.cli(['models', 'split'])).toMatch(/the last start has failed: .*attic needs/)
       await attic.cli(['models', 'share', 'on'])
-      await expect.poll(() => ask('huge').all, PATIENT).toMatch(/too few can help \(attic: .*80 GiB/)
+      await expect.poll(() => ask('huge').all, PATIENT).toMatch(/too few can help \(.*80 GiB/)
       expect(await ask('mistyped').all).toMatch(
         /its helper on attic has ended \(.*rpc-sevrer.*`populi logs \d+` on desk/,
       )
@@ -175,6 +181,26 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       expect(await next).not.toBe('')
     })
 
+    it('a drain and changed settings let the open answer end, and the server stops before its helper', async () => {
+      const changes = [
+        () => configure({ ...START, split: { ...START.split, min_vram: '1GiB' } }),
+        () => desk.cli(['drain', 'attic']),
+      ]
+      for (const change of changes) {
+        const open = endless('split')
+        await open.begun
+        const [server] = await running('model split')
+        await change()
+        await expect.poll(() => stateOf('split'), PATIENT).toBe('stopping')
+        open.leave()
+        expect(await open.all).not.toContain('error')
+        await expectGpu(attic, 'free')
+        const ended = (await tasksNamed('model split')).find(({ taskId }) => taskId === server?.taskId)
+        expect(ended).toMatchObject({ exitCode: 0 })
+      }
+      await desk.cli(['admin', 'maintenance', 'attic', '--off'])
+    })
+
     it('a cut link ends the answers on both machines with an error, and frees both GPUs', async () => {
       const link = (state: string) => execFileSync(...on('switch', 'ip', 'link', 'set', 'to2', state))
       const here = endless('split')
@@ -205,6 +231,9 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       await open.begun
       const waiting = textOf('second')
       await expect.poll(() => stateOf('first'), PATIENT).toBe('stopping')
+      expect(await desk.cli(['models', 'second'])).toContain(
+        'waiting for the memory of first, which is answering',
+      )
       const behind = textOf('first')
       expect(await tasksNamed('model second')).toEqual([])
       open.leave()

@@ -49,7 +49,7 @@ describe.each(SINCE_0_2)('2 real nodes: a model server on version $version', (re
   })
 
   it('gets no helper and no copy of a model, and the errors say that it needs an update', async () => {
-    expect(await answerer(chat(url, 'split'))).toContain('attic: its populi has to be updated')
+    expect(await answerer(chat(url, 'split'))).toContain('populi must be updated on attic')
     await expect(copy()).rejects.toThrow('update populi on attic')
   })
 

@@ -67,8 +67,9 @@ function byModel<Value>(kind: ValueKind<Value>, accepts: string): ValueKind<Read
         if (name === '' || name.length > LIMITS.modelNameCharsMax)
           return new Refused('a name is empty or too long')
         const value = kind.read(written)
-        if (value instanceof Refused)
-          return new Refused(`${name} needs ${acceptedBy(kind, value)}; write a name with a dot in quotes`)
+        const advice =
+          value instanceof Refused && value.why === undefined ? '; write a name with a dot in quotes' : ''
+        if (value instanceof Refused) return new Refused(`${name} needs ${acceptedBy(kind, value)}${advice}`)
         values.set(name, value)
       }
       return Object.fromEntries(values)

@@ -30,8 +30,10 @@ const modelSchema = z.object({
   node: nodeIdField,
   /** The program, such as `ollama`. */
   server: text,
-  /** `loaded` or `on_disk`, and for a server that its node starts also `stopped` or `starting`. `asleep` on a machine that can be woken. */
+  /** `loaded` or `on_disk`, and for a server that its node starts also `stopped`, `fetching`, `waiting`, `starting` or `stopping`. `asleep` on a machine that can be woken. */
   state: text,
+  /** More about the state, for people. */
+  detail: optional(text),
   sizeBytes: absent(number),
   fitsGpu: z.boolean(),
   openRequests: count,

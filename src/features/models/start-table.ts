@@ -47,9 +47,17 @@ export type StartTable = Readonly<Record<string, unknown>>
 const PORT_WORD = /\$PORT\b|\$\{PORT\}/g
 const RPC_WORD = /\$RPC\b|\$\{RPC\}/g
 
-/** @param rpc the addresses of the helpers. Without them `$RPC` stays, because it may be meant for a shell. */
+/**
+ * A command starts in the home folder of its machine, so `~/` means `./`.
+ * @param rpc the addresses of the helpers. Without them `$RPC` stays, because it may be meant for a shell.
+ */
 export const commandWith = (command: readonly string[], port: number, rpc?: string): readonly string[] =>
-  command.map((word) => word.replace(PORT_WORD, String(port)).replace(RPC_WORD, (found) => rpc ?? found))
+  command.map((word) =>
+    word
+      .replace(/^(--?[\w-]+=)?~\//, '$1./')
+      .replace(PORT_WORD, String(port))
+      .replace(RPC_WORD, (found) => rpc ?? found),
+  )
 
 const commandKind = (example: string): ValueKind<readonly string[]> => ({
   accepts: `a list of texts in which $PORT stands for the port, such as ${example}`,
@@ -68,6 +76,14 @@ type Read<Of extends Kinds> = {
   readonly command: readonly string[]
 }
 
+/** TOML reads a dot in a name as a further table, and puts every later line into the last table. */
+function adviceOn(key: string, written: unknown): string {
+  if (typeof written !== 'object' || Array.isArray(written)) return ''
+  return Object.hasOwn(Object(written), 'command')
+    ? '; write a name with a dot in quotes'
+    : `; move \`${key}.…\` above the first table`
+}
+
 /** A table that must have `command`. */
 function tableKind<Of extends Kinds, Value>(
   kinds: Of,
@@ -81,7 +97,7 @@ function tableKind<Of extends Kinds, Value>(
       const values = new Map<string, unknown>()
       for (const [key, written] of Object.entries({ command: undefined, ...table })) {
         const kind = Object.hasOwn(kinds, key) ? kinds[key] : undefined
-        if (kind === undefined) return new Refused(`${key} is none of them`)
+        if (kind === undefined) return new Refused(`${key} is none of them${adviceOn(key, written)}`)
         const value = kind.read(written)
         if (value instanceof Refused) return new Refused(`${key} must be ${acceptedBy(kind, value)}`)
         values.set(key, value)
@@ -145,6 +161,8 @@ const serverKind = tableKind(
     const { idle: idleMs = 600_000, memory: memoryMib, fetch, helpers } = table
     if (helpers !== undefined && table.command.every((word) => word.search(RPC_WORD) < 0))
       return new Refused('with helpers, command must have $RPC for their addresses, as in "--rpc", "$RPC"')
+    if (helpers === undefined && table.command.includes('$RPC'))
+      return new Refused('command has $RPC, so helpers is needed')
     return { ...programOf(table), idleMs, memoryMib, fetch, helpers }
   },
 )

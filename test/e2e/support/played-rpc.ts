@@ -1,5 +1,5 @@
 /**
- * Plays llama.cpp with RPC, as it was seen: the server connects to its helpers at its start, needs them for every token,
+ * Plays llama.cpp with RPC, as it was seen: the server connects to its helpers at its start, needs them for every token and to stop,
  * and aborts when a connection ends. It goes on without a helper that fails the handshake.
  * `helper PORT [--host HOST]`, `stranger PORT`, or `server PORT [ADDRESSES]`.
  */
@@ -18,6 +18,12 @@ if (role === 'helper')
 else if (role === 'stranger') createServer((socket) => socket.destroy()).listen(Number(port), host)
 else {
   const helpers: Socket[] = []
+  const useHelpers = async (): Promise<void> => {
+    for (const helper of helpers) {
+      helper.write('x')
+      await once(helper, 'data')
+    }
+  }
   for (const address of addresses?.split(',') ?? []) {
     const helper = connect(Number(address.split(':')[1]), '127.0.0.1').on('error', () => undefined)
     helper.write('hello')
@@ -26,15 +32,13 @@ else {
     )
     if (answers) helpers.push(helper.on('close', () => process.exit(134)))
   }
+  process.on('SIGTERM', () => void useHelpers().then(() => process.exit(0)))
   createHttpServer(async (request, response) => {
     if (request.method === 'GET') return void response.end('{}')
     const { max_tokens: tokens } = (await json(request)) as { max_tokens: number }
     response.setHeader('content-type', 'text/event-stream')
     for (let at = 0; at < Math.min(tokens, TOKENS_MAX); at++) {
-      for (const helper of helpers) {
-        helper.write('x')
-        await once(helper, 'data')
-      }
+      await useHelpers()
       response.write(`data: {"choices":[{"delta":{"content":"word ${at} "}}]}\n\n`)
     }
     if (tokens <= TOKENS_MAX) response.end('data: [DONE]\n\n')

@@ -55,6 +55,12 @@ it.each([
   ],
   ['start.a = { command = ["x", "$PORT"], fetch = "models/a.gguf" }', 'such as ["nas:models/a.gguf"]'],
   ['start.a = { command = ["x", "$PORT"], fetch = "nas:~" }', 'fetch must be'],
+  ['start.a.command = ["x", "$PORT", "--rpc", "$RPC"]', 'helpers is needed'],
+  ['[models.start.llama-3.3]\ncommand = ["x", "$PORT"]', 'write a name with a dot in quotes'],
+  [
+    '[models.start.a]\ncommand = ["x", "$PORT"]\nmodels.memory = "1MiB"',
+    'move `models.…` above the first table',
+  ],
   ['listen = 70000', 'invalid models.listen "70000"'],
   ['origins = "*"', 'without a path, such as'],
   ['aliases.gpt-4.1 = "a"', 'write a name with a dot in quotes'],

@@ -25,9 +25,10 @@ const COLUMNS: readonly Column<ModelView>[] = [
 
 const requests = (count: number): string => `${count} ${count === 1 ? 'request' : 'requests'}`
 
-function stateOf({ why, state, openRequests, fitsGpu, hasFailed }: ModelView): string {
+function stateOf({ why, state, detail, openRequests, fitsGpu, hasFailed }: ModelView): string {
+  if (why === undefined && state === 'stopped' && detail !== undefined) return detail
   const parts = [
-    STATES[state] ?? state,
+    [STATES[state] ?? state, detail ?? []].flat().join(' '),
     openRequests > 0 && requests(openRequests),
     !fitsGpu && 'no GPU for it',
     hasFailed && 'failed a moment ago',

@@ -21,6 +21,7 @@ export const offerSchema = z.object({
   kind: name,
   /** As in `ModelView`. */
   state: name,
+  detail: name.optional(),
   sizeBytes: amount.optional(),
   fitsGpu: z.boolean(),
   isLastResort: z.boolean(),

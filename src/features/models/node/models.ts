@@ -62,8 +62,9 @@ export class Models {
       const helper = this.running?.own.helperFor(from, taskId(id))
       helper?.polled()
       if (context.starts.guestBeside(from) !== undefined) helper?.close()
+      const order = barred(context, 'models', { user: from, owner: context.transport.self }, false)
       return {
-        mustLeave: this.shared === undefined || helper?.mustLeave === true,
+        mustLeave: this.shared === undefined || order !== undefined || helper?.mustLeave === true,
         listens: helper === undefined ? ('not' as const) : await listenScopeOf(port),
       }
     })
@@ -104,8 +105,10 @@ export class Models {
     await this.changing
     this.versionAtStop = this.version
     this.stopRetry?.()
-    this.running?.stop()
+    const { running } = this
+    running?.stop()
     this.running = undefined
+    await running?.own.leftHelpers()
   }
 
   /** Answers the control call `models`. */

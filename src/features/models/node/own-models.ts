@@ -1,6 +1,5 @@
 /** The model servers of this machine: their offers, and the admission of each request to them. */
 
-import { isDeepStrictEqual } from 'node:util'
 import { CodedError, LIMITS, MiB, type PeerId, type TaskId } from '../../../base/index.ts'
 import { type StopTimer, sleep } from '../../../node/index.ts'
 import {
@@ -55,15 +54,15 @@ export class OwnModels {
     })
   }
 
-  /** Servers whose settings are the same stay, with their requests. */
+  /** Servers that are still in the settings stay, with their requests. */
   follow(config: ModelsConfig): void {
     const { context, turns, refresh: changed } = this
     turns.budgetMib = config.memoryMib
-    const started = config.start.map(
-      (model) =>
-        this.servers.find((one) => one instanceof StartedServer && isDeepStrictEqual(one.model, model)) ??
-        new StartedServer(context, model, turns, changed),
-    )
+    const started = config.start.map((model) => {
+      const known = this.started.find(({ id }) => id === model.name)
+      known?.follow(model)
+      return known ?? new StartedServer(context, model, turns, changed)
+    })
     const found = (config.servers ?? USUAL_SERVERS).map(
       (address) => this.found.find(({ id }) => id === address) ?? new FoundServer(context, address, changed),
     )
@@ -95,6 +94,15 @@ export class OwnModels {
     this.servers.push(helper)
     this.refresh()
     return helper
+  }
+
+  private get started(): readonly StartedServer[] {
+    return this.servers.filter((server) => server instanceof StartedServer)
+  }
+
+  /** Resolves when no server of this machine uses a helper any more. */
+  async leftHelpers(): Promise<void> {
+    await Promise.all(this.started.map((server) => server.leftHelpers()))
   }
 
   private get helpers(): readonly HostedHelper[] {
@@ -205,6 +213,7 @@ export class OwnModels {
       server: server.id,
       kind: server.kind,
       state: server.stateOf(model),
+      detail: server.detail?.slice(0, LIMITS.modelNameCharsMax),
       fitsGpu: this.fitsGpu(server, model),
       loadMs: server.loadMsOf(model),
       othersRequests: server.requestsFor(name, to),

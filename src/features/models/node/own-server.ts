@@ -66,6 +66,11 @@ export abstract class OwnServer {
     return undefined
   }
 
+  /** More about its state, for people. */
+  get detail(): string | undefined {
+    return undefined
+  }
+
   /** It has answered no poll, so it is asked last. */
   get isDoubtful(): boolean {
     return false

@@ -101,9 +101,10 @@ export class RunningModels {
 
 function viewOf(verdict: Verdict): ModelView {
   const { node, offer, fitsGpu, openRequests, hasFailed } = verdict.candidate
-  const { name, kind, state, sizeBytes } = offer
+  const { name, kind, state, detail, sizeBytes } = offer
   return {
     ...{ name, node: node.nodeId, server: kind, state, sizeBytes, fitsGpu, openRequests, hasFailed },
+    ...(detail !== undefined && { detail }),
     reasons: verdict.objections,
     why: whyNot(verdict),
     mayWait: verdict.objections.length > 0 && mayAnswer(verdict),

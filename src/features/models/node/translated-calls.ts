@@ -34,7 +34,8 @@ export interface PlaceLink {
 export const isStarted = ({ offer }: Place): boolean => offer.server === offer.name
 
 /** Whether the server has its model, or is on the way to it. */
-export const isUp = ({ offer }: Place): boolean => ['loaded', 'starting', 'fetching'].includes(offer.state)
+export const isUp = ({ offer }: Place): boolean =>
+  ['loaded', 'starting', 'waiting', 'fetching'].includes(offer.state)
 
 type Named = Question & { readonly model: string }
 

@@ -1,8 +1,10 @@
 /** `ollama pull MODEL@NODE` at the model proxy: a copy to that node, reported in the lines from which ollama draws its bars. */
 
+import { once } from 'node:events'
 import type { IncomingMessage } from 'node:http'
 import { CodedError, isForwarded, isLocalHost } from '../../../../base/index.ts'
 import type { Client } from '../../../../node/control/index.ts'
+import { noSuchNode } from '../../../../node/index.ts'
 import { type Pull, refusePull } from '../../http/pull.ts'
 import { type CopyModelNotice, MODELS_CALLS } from '../../spec.ts'
 import type { CopyContext } from './context.ts'
@@ -12,12 +14,15 @@ export function pullToNode(context: CopyContext, copy: Client<typeof MODELS_CALL
   return async (pull) => {
     const { question, reply, response, cancel } = pull
     const { model, node } = splitAtNode(context, question.model ?? '')
+    const mistyped = /@([\w.-]+)$/.exec(model)?.[1]
+    if (node === undefined && mistyped !== undefined) throw noSuchNode(mistyped, context.names())
     if (node === undefined) return refusePull(pull)
     if (!(await isLocalProgram(context, response.req)))
       throw new CodedError('models.pull_forbidden', { model, node })
     const refusal = context.rights.refusalHere(MODELS_CALLS.copyModel.roles)
     if (refusal !== undefined) throw refusal
     const left = new AbortController()
+    const hasLeft = once(left.signal, 'abort')
     cancel.during(() => left.abort())
     const isStream = !/"stream"\s*:\s*false/.test(question.body.toString())
     const sink = reply.from(node)
@@ -31,8 +36,7 @@ export function pullToNode(context: CopyContext, copy: Client<typeof MODELS_CALL
             .join(''),
         ),
       )
-      if (drained !== undefined)
-        await Promise.race([drained, new Promise((resolve) => response.once('close', resolve))])
+      if (drained !== undefined) await Promise.race([drained, hasLeft])
     }
     await copy({ model, to: node, replaces: false }, report, left.signal)
     if (left.signal.aborted) return

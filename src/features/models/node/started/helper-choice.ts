@@ -18,6 +18,8 @@ export interface HelperPlace {
   readonly node: Pick<Candidate, 'peer' | 'nodeId'>
   readonly port: number
   readonly request: RunRequest
+  /** Notes that the helper has not worked on this machine. @returns whether another one is still untried. */
+  avoid(): boolean
 }
 
 interface Verdict {
@@ -29,31 +31,45 @@ interface Verdict {
 
 const SERVING_RANK = 1_000_000
 
-/** @throws CodedError `models.refused` if waiting can help, and otherwise `models.no_helpers`. */
+/**
+ * @param failed the machines on which the helper has not worked. They come last.
+ * @throws CodedError `models.refused` if waiting can help, and otherwise `models.no_helpers`.
+ */
 export async function placeHelpers(
   context: ModelsContext,
   model: string,
   helpers: HelperProgram,
+  failed: Set<string>,
 ): Promise<readonly HelperPlace[]> {
   const { machines, on } = helpers
   const others = context.nodes().filter(({ self, nodeId }) => !self && (on?.includes(nodeId) ?? true))
   const verdicts = await Promise.all(others.map((node) => judge(context, model, helpers, node)))
   const places: HelperPlace[] = []
   const refused = verdicts.filter(({ against }) => against !== undefined)
-  for (const verdict of verdicts
-    .filter(({ against }) => !against)
-    .sort((one, other) => one.rank - other.rank)) {
+  const hasFailed = ({ node }: Verdict): number => Number(failed.has(node.nodeId))
+  const able = verdicts
+    .filter(({ against }) => against === undefined)
+    .sort((one, other) => hasFailed(one) - hasFailed(other) || one.rank - other.rank)
+  for (const verdict of able) {
     const { node } = verdict
+    const avoid = (): boolean => {
+      const isNew = !failed.has(node.nodeId)
+      failed.add(node.nodeId)
+      return isNew && able.filter((one) => !hasFailed(one)).length >= machines
+    }
     try {
       const { port } = await context.rpc.request(node.peer, HELPER_PORT, {}, LIMITS.modelSilenceMsMax)
-      places.push({ node, port, request: requestFor(model, helpers, node, port) })
+      places.push({ node, port, avoid, request: requestFor(model, helpers, node, port) })
       if (places.length === machines) return places
     } catch (thrown) {
       const { code, message, hint } = toCodedError(thrown)
       const isLasting = code === 'models.helper_beside_guest'
       refused.push({
         ...verdict,
-        against: { text: isLasting ? `${message}; ${hint}` : message, canPass: !isLasting },
+        against: {
+          text: isLasting ? `on ${node.nodeId}, ${message}; ${hint}` : message,
+          canPass: !isLasting,
+        },
       })
     }
   }
@@ -67,7 +83,7 @@ export async function placeHelpers(
     throw new CodedError('models.refused', { node: context.self, why })
   }
   const unknown = (on ?? []).filter((name) => others.every(({ nodeId }) => nodeId !== name))
-  const why = [...unknown.map((name) => `${name}: no other machine has this name`), ...textsOf(refused)]
+  const why = [...unknown.map((name) => `no other machine is called ${name}`), ...textsOf(refused)]
   const fields = { model, node: context.self, needed }
   throw new CodedError('models.no_helpers', {
     ...fields,
@@ -76,7 +92,7 @@ export async function placeHelpers(
 }
 
 const textsOf = (verdicts: readonly Verdict[]): readonly string[] =>
-  verdicts.flatMap(({ node, against }) => (against ? `${node.nodeId}: ${against.text}` : []))
+  verdicts.flatMap(({ against }) => against?.text ?? [])
 
 async function judge(
   context: ModelsContext,
@@ -84,33 +100,31 @@ async function judge(
   helpers: HelperProgram,
   node: Candidate,
 ): Promise<Verdict> {
-  const lacks = node.machine === undefined ? undefined : lackOf(context, helpers, node)
-  if (lacks !== undefined) return { node, rank: 0, against: { text: lacks, canPass: false } }
+  if (node.machine !== undefined && !context.knows(node.peer, 'model_helpers'))
+    return { node, rank: 0, against: { text: `populi must be updated on ${node.nodeId}`, canPass: false } }
+  const lacks = node.machine === undefined ? [] : lacksOf(context, helpers, node)
   const { nodes } = await context.starts.plan(requestFor(model, helpers, node, 0))
-  const {
-    eligible,
-    reasons = [],
-    conditions = [],
-    score,
-  } = nodes.find((one) => one.node === node.nodeId) ?? {}
-  if (eligible)
-    return { node, rank: Object.values(score ?? {}).reduce<number>((sum, part) => sum + Number(part), 0) }
-  if (reasons.length > 0 && reasons.every((reason) => reason === 'gpu_serving'))
-    return { node, rank: SERVING_RANK }
-  const text = `it ${conditions.join(', and ')}`
-  return { node, rank: 0, against: { text, canPass: reasons.every((reason) => canPass(reason as Reason)) } }
+  const { reasons = [], conditions = [], score } = nodes.find((one) => one.node === node.nodeId) ?? {}
+  if (lacks.length === 0 && score !== undefined)
+    return { node, rank: score.load + score.link + score.fit + score.owner }
+  // The model leaves for the waiting task, whatever keeps the other GPUs of that machine.
+  const isServing = reasons.includes('gpu_serving') && reasons.every((reason) => reason.startsWith('gpu_'))
+  if (lacks.length === 0 && isServing) return { node, rank: SERVING_RANK }
+  const onCpu = reasons.includes('gpu_missing') ? ['`helpers.gpus = 0` would use its CPU'] : []
+  const text = [...lacks, ...conditions, ...onCpu].join(', and ')
+  const mayPass = lacks.length === 0 && reasons.every((reason) => canPass(reason as Reason))
+  return { node, rank: 0, against: { text, canPass: mayPass } }
 }
 
-function lackOf(
-  { knows, versionAt }: ModelsContext,
-  { on }: HelperProgram,
-  node: Candidate,
-): string | undefined {
-  if (!knows(node.peer, 'model_helpers')) return 'its populi has to be updated'
-  if (versionAt(node.peer) === undefined) return 'it needs `populi models share on`'
-  if (on !== undefined) return undefined
-  if (node.onlyByName !== undefined) return 'it takes only work that names it, so `helpers.on` has to'
-  return node.surface === 'lan' ? undefined : 'it is not in the local network, so `helpers.on` has to name it'
+/** The conditions for helpers beyond those for any task. */
+function lacksOf({ versionAt }: ModelsContext, { on }: HelperProgram, node: Candidate): readonly string[] {
+  const { nodeId, onlyByName, surface } = node
+  const why =
+    surface === 'lan' ? onlyByName && 'takes only work that names it' : 'is not in the local network'
+  return [
+    ...(versionAt(node.peer) === undefined ? [`${nodeId} needs \`populi models share on\``] : []),
+    ...(on === undefined && why !== undefined ? [`\`helpers.on\` must name ${nodeId}, which ${why}`] : []),
+  ]
 }
 
 function requestFor(model: string, helpers: HelperProgram, { nodeId }: Candidate, port: number): RunRequest {

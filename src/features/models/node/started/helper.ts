@@ -11,7 +11,7 @@ import { type Run, RunTask } from './run.ts'
 const POLL_EVERY_MS = 500
 
 export interface Helper {
-  readonly node: string
+  readonly place: HelperPlace
   /** The port on this machine that leads to it. */
   readonly localPort: number
 }
@@ -36,7 +36,8 @@ export async function firstUnused(helpers: readonly Helper[]): Promise<Helper | 
  * The helper ends with the run. Nobody waits for that, because its machine may be gone.
  * @throws CodedError the cause of the end of the run
  */
-export async function startHelper(run: Run, { node, port, request }: HelperPlace): Promise<Helper> {
+export async function startHelper(run: Run, place: HelperPlace): Promise<Helper> {
+  const { node, port, request } = place
   const { rpc, scheduler, starts, self } = run.context
   const about = { model: run.model, node: self, helper: node.nodeId }
   const lose = (why: string): void => run.end(new CodedError('models.helper_lost', { ...about, why }))
@@ -52,10 +53,10 @@ export async function startHelper(run: Run, { node, port, request }: HelperPlace
     else if (answer.mustLeave) run.end(run.refusal(`${node.nodeId} needs its GPU for other work`))
     return answer?.listens === 'on_loopback'
   }
-  const task = new RunTask(run, request, node.nodeId)
+  const task = new RunTask(run, request, place)
   await task.untilReady(listens, port)
   const watch = async (): Promise<void> => {
-    while (!run.signal.aborted && task.id !== undefined) {
+    while (!run.helpersSignal.aborted && task.id !== undefined) {
       await listens(task.id)
       await sleep(scheduler, POLL_EVERY_MS)
     }
@@ -63,10 +64,10 @@ export async function startHelper(run: Run, { node, port, request }: HelperPlace
   void watch()
   return new Promise((resolve, reject) => {
     const report = async (notice: ForwardNotice): Promise<void> => {
-      if (notice.type === 'open') resolve({ node: node.nodeId, localPort: notice.localPort ?? 0 })
+      if (notice.type === 'open') resolve({ place, localPort: notice.localPort ?? 0 })
     }
     starts
-      .forward({ to: node.nodeId, port, localPort: 0 }, report, run.signal)
+      .forward({ to: node.nodeId, port, localPort: 0 }, report, run.helpersSignal)
       .catch((thrown: unknown) => lose(`may not be used (${toCodedError(thrown).message})`))
       .finally(() => reject(run.cause))
   })

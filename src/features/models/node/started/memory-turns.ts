@@ -1,6 +1,7 @@
 /** Servers without a GPU of the mesh take turns in the memory of the machine, in the order of their starts. */
 
 import { once } from 'node:events'
+import { sleep } from '../../../../node/index.ts'
 import { serverToStop } from '../../../../placement/index.ts'
 import type { StartContext } from './context.ts'
 import type { Run } from './run.ts'
@@ -8,10 +9,13 @@ import type { Run } from './run.ts'
 /** The rest is for the contexts of the models, and for other programs. */
 const SHARE_OF_MACHINE = 0.75
 
+const TURN_CHECK_MS = 50
+/** A program that sends its next request within this time counts as still at work. */
+const PAUSE_MS = 250
+
 interface Holder {
   readonly run: Run
   readonly mib: number
-  readonly usedAt: () => number
 }
 
 export class MemoryTurns {
@@ -29,11 +33,17 @@ export class MemoryTurns {
   async take(holder: Holder): Promise<void> {
     const { run } = holder
     const ending = run.signal.aborted ? Promise.resolve() : once(run.signal, 'abort')
+    const { scheduler } = run.context
+    run.enter('waiting', 'for its turn in the memory')
     this.line = this.line.then(async () => {
       while (!run.signal.aborted) {
         const other = this.nextToStop(holder.mib)
         if (other === undefined) break
-        await Promise.race([other.leave(), ending])
+        run.detail = `for the memory of ${other.model}, which is ${other.stage === 'ready' ? 'answering' : 'starting'}`
+        const now = scheduler.now()
+        const isAtWork = other.requests.size > 0 || now - other.usedAt < PAUSE_MS
+        if (isAtWork && now < other.turnEndsAt && !other.isLeaving) await sleep(scheduler, TURN_CHECK_MS)
+        else await Promise.race([other.leave(), ending])
       }
       if (run.signal.aborted) return
       this.holders.add(holder)
@@ -44,8 +54,8 @@ export class MemoryTurns {
 
   private nextToStop(mib: number): Run | undefined {
     const { totalMib, freeMib } = this.memory()
-    const running = [...this.holders].map(({ run, mib, usedAt }) => ({
-      ...{ run, mib, usedAt: usedAt() },
+    const running = [...this.holders].map(({ run, mib }) => ({
+      ...{ run, mib, usedAt: run.usedAt },
       ...{ isLeaving: run.isLeaving, isBusy: run.requests.size > 0 },
     }))
     return serverToStop(mib, running, { budgetMib: this.budgetMib ?? totalMib * SHARE_OF_MACHINE, freeMib })

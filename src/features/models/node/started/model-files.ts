@@ -3,7 +3,8 @@
 import { mkdir, rename, rmdir, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
-import { CodedError, fileTrouble, MiB, toCodedError } from '../../../../base/index.ts'
+import { CodedError, fileTrouble, MiB, sizeText } from '../../../../base/index.ts'
+import type { CopyNotice } from '../../../files/spec.ts'
 import type { RemoteFile } from '../../start-table.ts'
 import type { Run } from './run.ts'
 
@@ -29,19 +30,25 @@ export async function fetchOnce(run: Run, file: RemoteFile): Promise<void> {
 async function fetchTo(run: Run, file: RemoteFile, path: string): Promise<void> {
   const { starts, self, awakeDuring } = run.context
   const staging = join(dirname(path), `.${basename(path)}.fetching`)
-  run.enter('fetching')
+  const source = `${file.node}:${file.path}`
+  const report = async (notice: CopyNotice): Promise<void> => {
+    if (notice.type === 'waiting') run.detail = `${source}, which cannot be reached now`
+    if (notice.type === 'progress')
+      run.detail = `${source}, ${sizeText(notice.bytes)} of ${sizeText(notice.bytesTotal)}`
+  }
+  run.enter('fetching', source)
   try {
+    if (file.node.toLowerCase() === self) throw new CodedError('files.absent', { node: self, path })
     await mkdir(staging, { recursive: true })
     const request = { from: file, to: { node: undefined, path: `${staging}/` } }
-    await awakeDuring(starts.copy(request, async () => undefined, run.signal))
+    await awakeDuring(starts.copy(request, report, run.signal))
     run.signal.throwIfAborted()
     await rename(join(staging, basename(path)), path)
   } catch (thrown) {
     const { message: why, hint: next } =
       thrown instanceof CodedError
-        ? toCodedError(thrown)
+        ? thrown
         : { message: fileTrouble(thrown), hint: `check that the node may write to ${dirname(path)}` }
-    const source = `${file.node}:${file.path}`
     throw new CodedError('models.not_fetched', { model: run.model, node: self, source, why, next })
   } finally {
     await rmdir(staging).catch(() => undefined)

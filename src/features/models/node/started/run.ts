@@ -5,14 +5,21 @@ import type { RunEvent, RunRequest } from '../../../../node/control/index.ts'
 import { sleep } from '../../../../node/index.ts'
 import type { Cancel, ModelServer } from '../../http/index.ts'
 import type { ModelsContext } from '../context.ts'
+import type { HelperPlace } from './helper-choice.ts'
 
 const READY_CHECK_MS = 100
 /** Enough for an idle model to leave. After it, the request may go elsewhere, or asks again. */
 const QUEUED_MS = 10_000
 
 export class Run {
-  /** In `preparing` nothing has happened that other nodes need to know. */
-  stage: 'preparing' | 'fetching' | 'starting' | 'ready' = 'preparing'
+  /** In `preparing` nothing has happened that other nodes need to know. In `waiting`, other servers have the memory. */
+  stage: 'preparing' | 'fetching' | 'waiting' | 'starting' | 'ready' = 'preparing'
+  /** More about the stage, for people. */
+  detail: string | undefined
+  /** The end of its last request. */
+  usedAt = 0
+  /** A loaded server may go on for as long as its start has taken, so that at most half of the time goes into loading. */
+  turnEndsAt = Number.POSITIVE_INFINITY
   task: RunTask | undefined
   /** It takes no more requests, and ends after the open ones. */
   isLeaving = false
@@ -26,6 +33,8 @@ export class Run {
   readonly model: string
   readonly onChange: () => void
   private readonly ending = new AbortController()
+  private readonly endingHelpers = new AbortController()
+  private enteredAt = 0
 
   constructor(context: ModelsContext, model: string, onChange: () => void) {
     this.context = context
@@ -38,9 +47,17 @@ export class Run {
     return this.ending.signal
   }
 
-  enter(stage: Run['stage']): void {
+  get helpersSignal(): AbortSignal {
+    return this.endingHelpers.signal
+  }
+
+  enter(stage: Run['stage'], detail?: string): void {
+    const now = this.context.scheduler.now()
     this.signal.throwIfAborted()
+    if (stage === 'ready') this.turnEndsAt = now + (now - this.enteredAt)
     this.stage = stage
+    this.detail = detail
+    this.enteredAt = now
     this.onChange()
   }
 
@@ -50,6 +67,10 @@ export class Run {
     this.cause ??= cause
     this.ready.reject(cause)
     this.ending.abort(cause)
+    // llama-server frees its memory on the helpers when it stops, and crashes if they are gone.
+    const isOrderly = cause.code === 'models.refused' && this.task !== undefined
+    if (isOrderly) void this.task?.done.then(() => this.endingHelpers.abort())
+    else this.endingHelpers.abort()
   }
 
   leave(): Promise<void> {
@@ -72,29 +93,29 @@ export class RunTask {
   readonly done: Promise<void>
   private state: 'placing' | 'queued' | 'running' = 'placing'
   private readonly run: Run
-  private readonly helperOn: string | undefined
+  private readonly helper: HelperPlace | undefined
 
-  constructor(run: Run, request: RunRequest, helperOn?: string) {
+  constructor(run: Run, request: RunRequest, helper?: HelperPlace) {
     this.run = run
-    this.helperOn = helperOn
+    this.helper = helper
     this.done = run.context.starts
-      .runTask(request, async (event) => this.follow(event), run.signal)
+      .runTask(request, async (event) => this.follow(event), helper ? run.helpersSignal : run.signal)
       .then(
-        () => run.end(this.failure('has ended')),
+        () => this.fail('has ended'),
         (thrown: unknown) => run.end(toCodedError(thrown)),
       )
   }
 
   /** Polls `isReady` from the start of the command. @throws CodedError the cause of the end of the run */
   async untilReady(isReady: (id: TaskId) => Promise<boolean>, port: number): Promise<void> {
-    const { run, helperOn } = this
+    const { run, helper } = this
     const { scheduler } = run.context
     const begin = scheduler.now()
     while (!(this.state === 'running' && this.id !== undefined && (await isReady(this.id)))) {
       const waitedMs = scheduler.now() - begin
       if (this.state === 'queued' && waitedMs > QUEUED_MS)
-        run.end(run.refusal(`its server waits for a GPU${helperOn === undefined ? '' : ` of ${helperOn}`}`))
-      if (waitedMs > LIMITS.modelStartMsMax) run.end(this.failure(`has not become ready at port ${port}`))
+        run.end(run.refusal(`its server waits for a GPU${helper ? ` of ${helper.node.nodeId}` : ''}`))
+      if (waitedMs > LIMITS.modelStartMsMax) this.fail(`has not become ready at port ${port}`)
       run.signal.throwIfAborted()
       await sleep(scheduler, READY_CHECK_MS)
     }
@@ -106,7 +127,7 @@ export class RunTask {
     if (event.type === 'result') {
       const { error, exitCode, signal, state } = event.task
       const ending = exitCode === undefined ? (signal ?? state) : `exit code ${exitCode}`
-      run.end(this.failure(error === undefined ? `ended with ${ending}` : `has ended (${error})`))
+      this.fail(error === undefined ? `ended with ${ending}` : `has ended (${error})`)
     }
     if (event.type !== 'state') return
     this.id = event.taskId
@@ -117,14 +138,18 @@ export class RunTask {
     run.onChange()
   }
 
-  /** @param what continues a sentence about the command. */
-  failure(what: string): CodedError {
-    const { run, helperOn: helper, id: taskId = 'ID' } = this
+  /** @param what continues a sentence about the command. @param blamed the helper whose machine is the cause. */
+  fail(what: string, blamed = this.helper): void {
+    const { run, helper, id: taskId = 'ID' } = this
     const about = { model: run.model, node: run.context.self }
     const why = what.slice(0, LIMITS.modelNameCharsMax)
     if (helper !== undefined && run.stage === 'ready')
-      return new CodedError('models.helper_lost', { ...about, helper, why })
-    const subject = helper === undefined ? 'its command' : `its helper on ${helper}`
-    return new CodedError('models.not_started', { ...about, taskId, why: `${subject} ${why}` })
+      return run.end(new CodedError('models.helper_lost', { ...about, helper: helper.node.nodeId, why }))
+    if (run.signal.aborted) return
+    const text = `${helper ? `its helper on ${helper.node.nodeId}` : 'its command'} ${why}`
+    const hasSpare = blamed?.avoid() === true
+    run.end(
+      hasSpare ? run.refusal(text) : new CodedError('models.not_started', { ...about, taskId, why: text }),
+    )
   }
 }

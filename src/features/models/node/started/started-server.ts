@@ -3,7 +3,9 @@
  * a proven end. It is stopped when it was idle for long, or has to leave its GPU or the memory.
  */
 
+import { isDeepStrictEqual } from 'node:util'
 import { LIMITS, MiB, type Resources, type TaskId, toCodedError } from '../../../../base/index.ts'
+import { obstacleOf } from '../../../../membership/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'
 import { type Cancel, freePort, ModelServer, type ServerModel } from '../../http/index.ts'
 import { commandWith, type StartedModel } from '../../start-table.ts'
@@ -15,15 +17,18 @@ import type { MemoryTurns } from './memory-turns.ts'
 import { fetchOnce, weightsMib } from './model-files.ts'
 import { Run, RunTask } from './run.ts'
 
+const ORDERS_CHECK_MS = 1000
+
 export class StartedServer extends OwnServer {
-  readonly kind: string
   readonly canUnload = true
-  readonly model: StartedModel
+  private model: StartedModel
   private readonly turns: MemoryTurns
   private run: Run | undefined
   /** The run that has each open request. */
   private readonly runs = new Map<Cancel, Run>()
-  private usedAt = 0
+  private readonly failedHelpers = new Set<string>()
+  /** Why the last run has failed, or could not begin. */
+  private failure: string | undefined
   private stopIdleTimer: StopTimer | undefined
   private isClosed = false
 
@@ -31,7 +36,22 @@ export class StartedServer extends OwnServer {
     super(context, model.name, onChange)
     this.model = model
     this.turns = turns
-    this.kind = (model.command[0] ?? '').replace(/.*\//, '').slice(0, LIMITS.taskNameCharsMax)
+  }
+
+  get kind(): string {
+    return (this.model.command[0] ?? '').replace(/.*\//, '').slice(0, LIMITS.taskNameCharsMax)
+  }
+
+  /** A server that is ready finishes its requests with the earlier settings. Those that wait for one get the new ones. */
+  follow(model: StartedModel): void {
+    const before = this.model
+    this.model = model
+    if (model.idleMs !== before.idleMs) this.watchIdle()
+    if (isDeepStrictEqual({ ...before, idleMs: model.idleMs }, model)) return
+    this.failure = undefined
+    this.failedHelpers.clear()
+    if (this.run?.stage === 'ready') void this.run.leave()
+    else void this.unload()
   }
 
   get models(): readonly ServerModel[] {
@@ -77,21 +97,32 @@ export class StartedServer extends OwnServer {
     return isLoaded ? 'loaded' : isLeaving ? 'stopping' : stage
   }
 
+  override get detail(): string | undefined {
+    const { run, failure } = this
+    if (run === undefined || run.stage === 'preparing')
+      return failure && `the last start has failed: ${failure}`
+    return run.isLeaving ? undefined : run.detail
+  }
+
   override async ask(...request: Parameters<OwnServer['ask']>): Promise<void> {
     const cancel = request[4]
     this.stopIdleTimer?.()
     try {
       await super.ask(...request)
     } catch (thrown) {
-      // The server only breaks its connection when it loses a helper.
+      // The server only breaks its connection when it is stopped or loses a helper.
       const { cause } = this.runs.get(cancel) ?? {}
-      throw cancel.reason === undefined && cause?.code === 'models.helper_lost' ? cause : thrown
+      throw cancel.reason === undefined && cause !== undefined && cause.code !== 'models.not_started'
+        ? cause
+        : thrown
     } finally {
       const run = this.runs.get(cancel)
       this.runs.delete(cancel)
       run?.requests.delete(cancel)
-      if (run?.isLeaving) void run.leave()
-      this.used()
+      if (run !== undefined) run.usedAt = this.context.scheduler.now()
+      const isUnwanted = run?.stage === 'waiting' && run.requests.size === 0
+      if (run?.isLeaving || isUnwanted) void run.leave()
+      this.watchIdle()
     }
   }
 
@@ -115,6 +146,11 @@ export class StartedServer extends OwnServer {
     void this.unload()
   }
 
+  /** Resolves when the server needs its forwards no more. */
+  async leftHelpers(): Promise<void> {
+    if (this.model.helpers !== undefined) await this.run?.ended.promise
+  }
+
   protected async reach(cancel: Cancel): Promise<ModelServer> {
     while (this.run?.isLeaving) await cancel.race(this.run.ended.promise)
     if (this.isClosed) throw this.refusal('its server was stopped')
@@ -128,9 +164,8 @@ export class StartedServer extends OwnServer {
   }
 
   /** The idle time counts only for a server that is ready, because a client may give up during a long download. */
-  private used(): void {
+  private watchIdle(): void {
     const { scheduler } = this.context
-    this.usedAt = scheduler.now()
     this.stopIdleTimer?.()
     if (this.isIdle && this.run?.stage === 'ready' && !this.run.isLeaving)
       this.stopIdleTimer = scheduler.after(this.model.idleMs, () => void this.unload())
@@ -138,6 +173,11 @@ export class StartedServer extends OwnServer {
 
   /** Resolves when nothing of the server is left on this machine. Never rejects. */
   private async execute(run: Run): Promise<void> {
+    const { scheduler, standing, transport } = this.context
+    // A drain waits for every task of the machine.
+    const stopChecks = scheduler.every(ORDERS_CHECK_MS, () => {
+      if (obstacleOf(standing(transport.self)) !== undefined) void run.leave()
+    })
     let client: ModelServer | undefined
     try {
       const helpers = await this.prepare(run)
@@ -154,17 +194,25 @@ export class StartedServer extends OwnServer {
       })
       await run.task.untilReady(() => server.isReady(), port)
       const unused = await firstUnused(helpers)
+      const places = (unused ? [unused] : helpers).map(({ place }) => place.node.nodeId).join(', ')
       if (unused !== undefined)
-        throw run.task.failure(
-          `does not use its helper on ${unused.node}, which may have another version of llama.cpp`,
+        run.task.fail(
+          `does not use its helper on ${places}, which may have another version of llama.cpp`,
+          unused.place,
         )
-      run.enter('ready')
+      run.enter('ready', places === '' ? undefined : `with ${places}`)
+      for (const { place } of helpers) this.failedHelpers.delete(place.node.nodeId)
+      this.failure = undefined
       run.ready.resolve(server)
-      this.used()
+      this.watchIdle()
     } catch (thrown) {
       run.end(toCodedError(thrown))
     }
+    const { cause, stage } = run
+    if (stage === 'preparing' || (stage !== 'ready' && cause?.code !== 'models.refused'))
+      this.failure = cause && `${cause.message}; ${cause.hint}`
     await run.task?.done
+    stopChecks()
     client?.close()
     this.stopIdleTimer?.()
     this.run = undefined
@@ -177,11 +225,11 @@ export class StartedServer extends OwnServer {
     const { command, fetch = [], helpers, memoryMib } = this.model
     for (const file of fetch) await fetchOnce(run, file)
     // No other server is stopped for one that finds no helpers.
-    const places = helpers === undefined ? [] : await placeHelpers(this.context, this.id, helpers)
-    run.enter('starting')
+    const places =
+      helpers === undefined ? [] : await placeHelpers(this.context, this.id, helpers, this.failedHelpers)
     if (this.task.needs.gpus === 0)
-      await this.turns.take({ run, mib: memoryMib ?? (await weightsMib(command)), usedAt: () => this.usedAt })
-    run.signal.throwIfAborted()
+      await this.turns.take({ run, mib: memoryMib ?? (await weightsMib(command)) })
+    run.enter('starting')
     return Promise.all(places.map((place) => startHelper(run, place)))
   }
 }
