@@ -2,10 +2,10 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
-import { ran, TestMesh } from './support/mesh.ts'
+import { PATIENT, ran, TestMesh } from './support/mesh.ts'
 
 const withheldShape = z.looseObject({
   gpusWithheld: z.array(
@@ -47,6 +47,11 @@ describe.skipIf(compiler === undefined)('2 real nodes with GPUs', () => {
       FAKE_NVML_SCENARIO: fake.scenario,
       POPULI_GPU_LOOK_EVERY_MS: '500',
     })
+    // Until the driver's first answer has reached desk, it sees every device of attic as withheld.
+    await vi.waitFor(async () => {
+      expect(await gpusOfAttic()).toMatchObject([{ state: 'free' }, { state: 'free' }])
+      expect(await attic()).toMatchObject({ gpusWithheld: [] })
+    }, PATIENT)
   })
 
   afterAll(async () => {
