@@ -14,6 +14,7 @@ describe.each(SINCE_0_2)('2 real nodes: a model server on version $version', (re
   let released: ReleasedMachines
   let server: PlayedServer
   let url: string
+  let modelsAtAttic: () => Promise<string>
   let copy: () => Promise<string>
   const post = (path: string, body: object) =>
     fetch(`${url}${path}`, { method: 'POST', body: JSON.stringify({ model: 'big', ...body }) })
@@ -28,8 +29,10 @@ describe.each(SINCE_0_2)('2 real nodes: a model server on version $version', (re
     const split = { command: ['true', '$PORT', '$RPC'], helpers: { command: ['true', '$PORT'], gpus: 0 } }
     const desk = released.add('desk', TODAY, 0, {
       ...modelsEnv(),
+      POPULI_MODELS_SHARE: 'on',
       POPULI_MODELS_START: `split=${JSON.stringify(split)}`,
     })
+    modelsAtAttic = () => attic.cli(['models'])
     copy = () => desk.cli(['models', 'copy', 'big', 'attic'])
     await formMesh(attic, [desk], () => undefined)
     url = await addressOf(desk)
@@ -51,6 +54,11 @@ describe.each(SINCE_0_2)('2 real nodes: a model server on version $version', (re
   it('gets no helper and no copy of a model, and the errors say that it needs an update', async () => {
     expect(await answerer(chat(url, 'split'))).toContain('populi must be updated on attic')
     await expect(copy()).rejects.toThrow('update populi on attic')
+  })
+
+  it("reads today's offer of a server whose start has failed", async () => {
+    expect(await answerer(chat(url, 'split'))).toMatch(/^503 /)
+    await expect.poll(modelsAtAttic, PATIENT).toMatch(/^split +desk .*starts when asked for/m)
   })
 
   it('is not sent a route that its node does not know', async () => {

@@ -1,4 +1,4 @@
-/** A helper that runs here for the model server of another machine. It gives way like a server of this machine. */
+/** A helper that runs here for the model server of another machine. It yields its GPU like a server of this machine. */
 
 import { LIMITS, type Resources, type TaskId } from '../../../../base/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'

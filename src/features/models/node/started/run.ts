@@ -138,7 +138,11 @@ export class RunTask {
     run.onChange()
   }
 
-  /** @param what continues a sentence about the command. @param blamed the helper whose machine is the cause. */
+  /**
+   * Ends the run with an error, or with a retry if a helper has failed to start and another machine is untried.
+   * @param what continues a sentence about the command.
+   * @param blamed the helper whose machine is the cause.
+   */
   fail(what: string, blamed = this.helper): void {
     const { run, helper, id: taskId = 'ID' } = this
     const about = { model: run.model, node: run.context.self }

@@ -42,7 +42,7 @@ export class StartedServer extends OwnServer {
     return (this.model.command[0] ?? '').replace(/.*\//, '').slice(0, LIMITS.taskNameCharsMax)
   }
 
-  /** A server that is ready finishes its requests with the earlier settings. Those that wait for one get the new ones. */
+  /** A server that is ready finishes its requests with the earlier settings. One that is still starting is restarted. */
   follow(model: StartedModel): void {
     const before = this.model
     this.model = model
