@@ -114,8 +114,13 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       folder = await mkdtemp(join(tmpdir(), 'populi-started-'))
       machines = new Machines(['switch', 'desk', 'attic'])
       desk = await makeNode('desk', { POPULI_MODELS_SHARE: 'on', POPULI_MODELS_MEMORY: '100MiB' })
-      attic = await makeNode('attic', {})
+      // These variables would overrule `populi lend`.
+      attic = await makeNode('attic', {
+        VOX_ORCHESTRATOR_MESH_REMOTE_EXECUTE_EXPERIMENTAL: '',
+        VOX_ORCHESTRATOR_MESH_REMOTE_LEASE_GATING_ENABLED: '',
+      })
       await formMesh(desk, [attic], () => undefined, AbortSignal.timeout(240_000))
+      await attic.cli(['lend', 'on'])
       await configure(START)
     })
 
@@ -134,6 +139,16 @@ describe.skipIf(!hasMachines || compiler === undefined)(
         /its helper on attic has ended \(.*rpc-sevrer.*`populi logs \d+` on desk/,
       )
       expect(await tasksNamed('model mistyped')).toEqual([])
+    })
+
+    it('P7: a machine that shares its models and does not lend itself runs no helper', async () => {
+      await attic.cli(['lend', 'off'])
+      await expect.poll(() => ask('mistyped').all, PATIENT).toContain('attic must lend itself')
+      const before = await tasksNamed('helper split')
+      expect(await ask('split').all).toContain('attic must lend itself')
+      expect(await tasksNamed('helper split')).toEqual(before)
+      await attic.cli(['lend', 'on'])
+      await expect.poll(() => ask('mistyped').all, PATIENT).toContain('rpc-sevrer')
     })
 
     it('a helper that listens beyond loopback is stopped', async () => {
