@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { TestProject } from 'vitest/node'
+import { installLabTools } from './lab.ts'
 
 declare module 'vitest' {
   export interface ProvidedContext {
@@ -21,7 +22,7 @@ export async function buildRelease(root: string, out: string): Promise<void> {
 
 export default async function setup(project: TestProject): Promise<() => Promise<void>> {
   const folder = await mkdtemp(join(tmpdir(), 'populi-packages-'))
-  await buildRelease(ROOT, join(folder, 'release'))
+  await Promise.all([buildRelease(ROOT, join(folder, 'release')), installLabTools()])
   project.provide('release', join(folder, 'release'))
   return () => rm(folder, { recursive: true, force: true })
 }

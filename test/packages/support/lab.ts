@@ -129,11 +129,14 @@ export async function unpackSystem(
   return folder
 }
 
+/** Call it once before the tests: of two apt-get that run at the same time, one fails. */
+export async function installLabTools(): Promise<void> {
+  if (obstacle() !== undefined || existsSync('/usr/sbin/debootstrap')) return
+  await run('apt-get', ['-qq', 'update'])
+  await run('apt-get', ['-qq', 'install', '-y', 'debootstrap'])
+}
+
 async function makeSystem(packages: readonly string[]): Promise<void> {
-  if (!existsSync('/usr/sbin/debootstrap')) {
-    await run('apt-get', ['-qq', 'update'])
-    await run('apt-get', ['-qq', 'install', '-y', 'debootstrap'])
-  }
   const folder = await mkdtemp(join(tmpdir(), 'populi-debian-'))
   try {
     const options = ['--variant=minbase', `--include=${packages.join()}`]
