@@ -156,7 +156,7 @@ export const MODELS_SETTINGS = {
     flag: 'models-memory',
     kind: sizeKind({ unitBytes: MiB }),
     default: undefined,
-    defaultText: 'three quarters of the memory of the machine',
+    defaultText: 'three quarters of `commands.memory`',
     doc: 'Memory that servers of `[models.start]` may take together if they have no NVIDIA or AMD GPU. Above it, they [replace each other](../guides/started-models.md#servers-that-replace-each-other).',
   }),
   modelsKeyFiles: setting<Readonly<Record<string, string>>>({

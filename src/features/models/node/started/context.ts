@@ -1,7 +1,6 @@
 /** The parts of the node that only the servers of `[models.start]` and their helpers use. */
 
-import { freemem, totalmem } from 'node:os'
-import { MiB, type PeerId } from '../../../../base/index.ts'
+import type { PeerId } from '../../../../base/index.ts'
 import { type Client, CORE_CALLS, type CoreClient } from '../../../../node/control/index.ts'
 import type { Host } from '../../../../node/index.ts'
 import { FILES_CALLS } from '../../../files/spec.ts'
@@ -21,7 +20,7 @@ export interface StartContext {
   readonly taskOf: (submitter: PeerId, taskId: string) => { end(): Promise<void> } | undefined
 }
 
-export function startContextOf({ control, core, node, network, hooks }: Host): StartContext {
+export function startContextOf({ control, core, node, network, hooks, meter }: Host): StartContext {
   const disconnects = new Map<PeerId, number>()
   const disconnectsOf = (peer: PeerId): number => disconnects.get(peer) ?? 0
   network.onPeer(({ type, peer }) => {
@@ -32,10 +31,7 @@ export function startContextOf({ control, core, node, network, hooks }: Host): S
     ...client,
     disconnectsOf,
     runTask: (...task) => core.run(...task),
-    memory: () => ({
-      totalMib: Math.min(totalmem(), process.constrainedMemory() || totalmem()) / MiB,
-      freeMib: freemem() / MiB,
-    }),
+    memory: () => ({ totalMib: meter.total.memoryMib, freeMib: meter.availableMib() }),
     guestBeside: (asker) =>
       hooks
         .one('guests')
