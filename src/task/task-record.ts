@@ -213,6 +213,8 @@ const recordSchema = z.object({
       due: z.object({ version: z.number(), atUnixMs: unixMs, isOwn: z.boolean() }).optional(),
     })
     .optional(),
+  /** The node has started the task as the server or a helper of this model, and cancels it when it is not needed. */
+  model: z.string().optional(),
   /** Set for a task of the program that embeds the node. */
   channel: z.enum(['cli', 'program']).optional(),
   /** `failedOn`: the node of each failure so far. `atUnixMs`: the end of the pause, during one. */
@@ -355,6 +357,7 @@ export function newTaskRecord(init: {
   createdUnixMs: UnixMs
   folder?: TaskRecord['folder']
   schedule?: TaskRecord['schedule']
+  model?: string | undefined
   retries?: TaskRecord['retries']
   after?: TaskRecord['after']
   array?: TaskRecord['array']

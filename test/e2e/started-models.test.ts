@@ -216,6 +216,20 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       await desk.cli(['admin', 'maintenance', 'attic', '--off'])
     })
 
+    it("P5: a quarantine of the helper's machine ends the helper, and it gets no new one", async () => {
+      await textOf('split')
+      const [ofHelper = expect.fail()] = await running('helper split')
+      await desk.cli(['admin', 'quarantine', 'attic'])
+      await expectGpu(desk, 'free')
+      await expect.poll(() => processesOf(ofHelper.taskId), PATIENT).toEqual([])
+      const before = (await tasksNamed('helper split')).map(({ taskId }) => taskId)
+      const next = ask('split')
+      await expect.poll(() => desk.cli(['models', 'split']), PATIENT).toMatch(/attic.*quarantine/)
+      expect((await tasksNamed('helper split')).map(({ taskId }) => taskId)).toEqual(before)
+      next.leave()
+      await desk.cli(['admin', 'quarantine', 'attic', '--off'])
+    })
+
     it('a cut link ends the answers on both machines with an error, and frees both GPUs', async () => {
       const link = (state: string) => execFileSync(...on('switch', 'ip', 'link', 'set', 'to2', state))
       const here = endless('split')
@@ -261,6 +275,19 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       for (const at of [0, 1])
         expect(starts[at]?.endedUnixMs).toBeLessThanOrEqual(starts[at + 1]?.createdUnixMs ?? 0)
       expect(await stateOf('small')).toBe('loaded')
+    })
+
+    it('`last` is no model server, and `populi tasks` lists stopped ones only in a search', async () => {
+      const typed = (await desk.cli(['submit', '--on', 'desk', '--', 'true'])).trim()
+      await textOf('second')
+      expect(JSON.parse(await desk.cli(['task', 'last', '--json']))).toMatchObject({ taskId: typed })
+      const listed = await desk.cli(['tasks'])
+      expect(listed).toContain('model second')
+      expect(listed).not.toContain('model first')
+      expect(await desk.cli(['tasks', 'model'])).toContain('model first')
+      expect(await desk.cli(['explain', 'model first'])).toContain(
+        'the next request for first starts it again',
+      )
     })
 
     it('files of another machine are fetched once, and a missing one is named', async () => {

@@ -26,12 +26,17 @@ export const searchTextOf = ({ name = '', argv }: TaskView): string =>
 
 export const wordsOf = ({ text = '' }: TaskQuery): readonly string[] => text.toLowerCase().match(/\S+/g) ?? []
 
+/** Such a list leaves out model servers that were stopped, of which a night can have thousands. */
+const isOverview = (query: TaskQuery): boolean =>
+  query.members !== 'all' && (query.name ?? query.idPrefix ?? wordsOf(query)[0]) === undefined
+
 export function fits(task: TaskView, query: TaskQuery): boolean {
   const { states, sinceUnixMs = 0, name, idPrefix = '', node, members, partOf, before } = query
   const { taskId, endedUnixMs = Number.POSITIVE_INFINITY } = task
   // A worker knows no array, so it lists the member.
   const isOwnLine = task.partOf === undefined || members === 'all' || task.source === 'worker'
   if (partOf === undefined ? !isOwnLine : task.partOf !== partOf) return false
+  if (task.model !== undefined && task.state === 'cancelled' && isOverview(query)) return false
   // An array is `queued` while its members run, and stands for them.
   const state = task.reason === 'array_at_work' && members !== 'all' ? [task.state, 'running'] : [task.state]
   if (states?.some((one) => state.includes(one)) === false || endedUnixMs < sinceUnixMs) return false

@@ -7,6 +7,10 @@ import type { Submission } from './submission.ts'
 /** Number of old tasks that are removed in one write, which costs one sync. */
 const DROPPED_AT_ONCE = 50
 
+/** The node starts these tasks again and again by itself, and they must not displace those that a person has typed. */
+const seriesOf = ({ schedule, model }: TaskRecord): string | undefined =>
+  schedule ? `schedule ${schedule.name}` : model && `model ${model}`
+
 export class EndedTasks {
   /** In the order of their ends. */
   private readonly all = new Set<Submission>()
@@ -21,10 +25,9 @@ export class EndedTasks {
   }
 
   /** Takes out the tasks that are above a limit, now that this one has ended. */
-  takeSurplus({ schedule }: TaskRecord): readonly Submission[] {
-    const runs = schedule
-      ? [...this.all].filter(({ task }) => task.record.schedule?.name === schedule.name)
-      : []
+  takeSurplus(ended: TaskRecord): readonly Submission[] {
+    const series = seriesOf(ended)
+    const runs = series ? [...this.all].filter(({ task }) => seriesOf(task.record) === series) : []
     const oldRuns = this.take(runs.slice(0, -LIMITS.scheduleRunsKeptMax))
     return this.all.size < LIMITS.endedTasksKeptMax + DROPPED_AT_ONCE
       ? oldRuns

@@ -47,6 +47,8 @@ export function stateText(record: TaskRecord): string {
     case 'cancelled':
       if (record.reason === 'dependency_failed' || record.reason === 'ended_with_group')
         return `was cancelled${why}`
+      if (record.model !== undefined)
+        return `was stopped, and the next request for ${record.model} starts it again`
       return record.replacedBy === undefined
         ? 'was cancelled by its owner'
         : 'was replaced by a newer task of its session'

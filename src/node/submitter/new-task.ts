@@ -27,6 +27,7 @@ export interface NewTask extends Batch {
   readonly traceparent: string | undefined
   readonly group?: TaskRecord['group']
   readonly schedule?: TaskRecord['schedule']
+  readonly model?: TaskRecord['model']
   readonly deadlineUnixMs: UnixMs | undefined
   /** Given when the task must have the same names at whichever node it is submitted. Otherwise the names are random. */
   readonly folder?: TaskRecord['folder']

@@ -147,7 +147,7 @@ export class Submitter {
    */
   submit(request: RunRequest, reader?: Report): Submission {
     const { on, demand = {}, attached = true, fallback = 'local', traceparent, deadlineUnixMs } = request
-    const { name, names, folder, mayBind, typedOn } = request
+    const { name, names, folder, mayBind, typedOn, model } = request
     const work = workOf(request)
     const batch = batchFields(request)
     const followsChanges = Object.keys(batch).length > 0
@@ -156,6 +156,7 @@ export class Submitter {
       {
         ...task,
         ...(typedOn && { typedOn }),
+        ...(model && { model }),
         ...batch,
         ...groupFields(request),
         folder: folder && {

@@ -30,6 +30,7 @@ export function taskView(record: TaskRecord): TaskView {
     ...(typedOn && { typedOn }),
     ...(array && { array: countsOf(array) }),
     ...(record.schedule && { schedule: record.schedule.name }),
+    ...(record.model && { model: record.model }),
     ...(secrets && { secrets }),
     attached: record.attached,
     ...(hasTerminal(record.work) ? { terminal: true } : {}),

@@ -149,6 +149,16 @@ describe('a submitter', () => {
     expect(submitter.get(partOf)).toBe(older)
   })
 
+  it('the starts of model servers displace only earlier starts of the same model', async () => {
+    const { submitter } = await start(new MemoryDisk())
+    const training = submitter.submit(request)
+    await training.ended
+    for (let at = 0; at < LIMITS.endedTasksKeptMax + 50; at++)
+      await submitter.submit({ ...request, model: at % 2 === 0 ? 'chat' : 'embed' }).ended
+    expect(submitter.records()).toHaveLength(1 + 2 * LIMITS.scheduleRunsKeptMax)
+    expect(submitter.get(training.task.taskId)).toBe(training)
+  })
+
   it('keeps the newest ended tasks, over a restart as well, and their output no longer than that', async () => {
     const disk = new MemoryDisk()
     const { submitter, stores } = await start(disk)

@@ -53,6 +53,7 @@ export class History {
 
   /** A task that is there already is replaced. */
   add(tasks: readonly TaskView[]): void {
+    if (tasks.length === 0) return
     this.use(true, (database) => {
       database.exec('BEGIN')
       insert(database, tasks)

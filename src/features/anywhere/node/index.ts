@@ -26,8 +26,8 @@ export function create(host: Host): Parts<typeof ANYWHERE_CALLS, Anywhere> {
   const mesh = new MeshTasks(host, known)
   const forwarding = new Forwarding(host, known, mesh)
   const isTyped = ({ taskId, typedOn = host.identity.nodeId }: TaskView): boolean => {
-    const { schedule, work } = host.node.submitter.get(taskId)?.task.record ?? {}
-    const isDerived = (schedule ?? causeOf(work) ?? (work && commandOf(work)?.inside)) !== undefined
+    const { schedule, model, work } = host.node.submitter.get(taskId)?.task.record ?? {}
+    const isDerived = (schedule ?? model ?? causeOf(work) ?? (work && commandOf(work)?.inside)) !== undefined
     return typedOn === host.identity.nodeId && !isDerived
   }
   const search: MeshTasks['search'] = async (query) => {
@@ -48,6 +48,7 @@ export function create(host: Host): Parts<typeof ANYWHERE_CALLS, Anywhere> {
       forwarding.start()
     },
     answerForTask: (_, call, args) => forwarding.forward(call, args),
-    onTasksForgotten: (records) => history.add(records.map(taskView)),
+    onTasksForgotten: (records) =>
+      history.add(records.filter(({ model }) => model === undefined).map(taskView)),
   }
 }

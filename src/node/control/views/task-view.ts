@@ -136,6 +136,8 @@ export const taskSchema = z.object({
   awaySinceUnixMs: optional(unixMsField),
   /** The name of the schedule whose run it is. */
   schedule: optional(text),
+  /** The name of the model whose server or helper it is. */
+  model: optional(text),
   /** The names of its secrets, each with its source: `shell`, `store`, the path of an env file, or an empty text if it cannot be read again. */
   secrets: optional(z.record(text, text).readonly()),
   /** Whether the command has a terminal. */
@@ -405,6 +407,8 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   /** Set by `run` and `submit` themselves. */
   readonly attached?: boolean | undefined
   readonly mayBind?: boolean | undefined
+  /** Set by the node for the server or a helper of this model. */
+  readonly model?: string | undefined
   /** Set by a keeper. */
   readonly typedOn?: NodeId | undefined
   /** Set by a keeper whose `folder` is a copy of this one. */

@@ -99,7 +99,11 @@ export class RunTask {
     this.run = run
     this.helper = helper
     this.done = run.context.starts
-      .runTask(request, async (event) => this.follow(event), helper ? run.helpersSignal : run.signal)
+      .runTask(
+        { ...request, model: run.model },
+        async (event) => this.follow(event),
+        helper ? run.helpersSignal : run.signal,
+      )
       .then(
         () => this.fail('has ended'),
         (thrown: unknown) => run.end(toCodedError(thrown)),
