@@ -31,14 +31,15 @@ const COMMENT_EVERY_MS = 10_000
 
 export class ModelProxy {
   readonly listeners: Listeners
-  pull: Pull = refusePull
+  private readonly pull: Pull
   private readonly service: ModelService
   private readonly mayBeGuest: ((socket: Socket) => Promise<boolean>) | undefined
   private rules: CallerRules = { origins: [], token: undefined }
   private readonly budget = new RequestBudget()
 
   /** @param mayBeGuest a caller for which it is true needs the token, also on loopback. */
-  constructor(service: ModelService, mayBeGuest?: (socket: Socket) => Promise<boolean>) {
+  constructor(service: ModelService, mayBeGuest?: (socket: Socket) => Promise<boolean>, pull = refusePull) {
+    this.pull = pull
     this.service = service
     this.mayBeGuest = mayBeGuest
     this.listeners = new Listeners((request, response, isOnLoopback) => {

@@ -33,8 +33,7 @@ export class RunningModels {
       catalogue: this.catalogue,
       waitMs: () => this.config.waitMs,
     })
-    this.proxy = new ModelProxy(this.router, context.mayBeGuest)
-    if (pull !== undefined) this.proxy.pull = pull
+    this.proxy = new ModelProxy(this.router, context.mayBeGuest, pull)
     this.stopPolling = context.scheduler.every(WAKEABLE_POLL_MS, () => {
       if (this.config.enabled) this.catalogue.peers.updateWakeable()
     })
