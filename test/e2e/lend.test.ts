@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { appendFile, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
@@ -46,4 +46,23 @@ it('2 machines without any switch: one lends, the other uses it, and a running t
 
   await expect.poll(isLending, PATIENT).toBe(false)
   expect((await ran(desk, 'attic', ['echo', 'hi'])).task?.reason).toBe('worker_refuses_remote')
+})
+
+it.each([
+  { what: 'a typo', mistake: 'peer.prot = 1\n', says: 'is off in spite of this', kept: 'false' },
+  { what: 'bad syntax', mistake: '[peer\n', says: 'but not in the file', kept: 'true' },
+])('with $what in populi.toml, the owner still gets his machine back', async ({ mistake, says, kept }) => {
+  const path = join(attic.dataDir, 'populi.toml')
+  await writeFile(path, '')
+  await attic.cli(['lend', 'on'])
+  await attic.cli(['models', 'share', 'on'])
+  await expect.poll(isLending, PATIENT).toBe(true)
+  await appendFile(path, mistake)
+  for (const command of [['lend'], ['models', 'share']]) {
+    await expect(attic.cli([...command, 'off'])).rejects.toThrow(new RegExp(`populi.toml[^]*${says}`))
+    await expect(attic.cli([...command, 'on'])).rejects.toThrow('populi.toml')
+  }
+  expect((await ran(desk, 'attic', ['echo', 'hi'])).task?.reason).toBe('worker_refuses_remote')
+  expect(await attic.cli(['models'])).toContain('does not share')
+  expect(await readFile(path, 'utf8')).toBe(`remote.lend = ${kept}\nmodels.share = ${kept}\n${mistake}`)
 })

@@ -1,5 +1,5 @@
 /** node/config: the settings of a node, read from flags, environment, `populi.toml` and defaults, checked as a whole. */
-export { changeLend, settingsToKeep } from './keep-settings.ts'
+export { changeLend, offDespite, settingsToKeep } from './keep-settings.ts'
 export {
   type ConfigFlags,
   configAtRest,

@@ -1,3 +1,4 @@
+import { CodedError, toCodedError } from '../../base/index.ts'
 import type { SettingsOwner } from '../../base/values/index.ts'
 import { type ConfigFlags, loadConfig, type WholeConfig } from './load-config.ts'
 import type { RemoteUse } from './remote-use.ts'
@@ -48,4 +49,20 @@ export function changeLend(
   if (on === undefined || witness) return remote
   writeSettings(dataDir, { [SETTINGS.lend.key]: on })
   return read().remote
+}
+
+/**
+ * For a running node that has switched something off although `populi.toml` has a mistake or cannot be written, because its
+ * owner must be able to take the machine back. Writes the setting if that is possible.
+ * @returns `thrown`, with a hint that says what has become of the command.
+ */
+export function offDespite(thrown: unknown, dataDir: string, key: string): CodedError {
+  const { code, message, hint, details } = toCodedError(thrown)
+  let outcome = `${key} is off in spite of this`
+  try {
+    writeSettings(dataDir, { [key]: false })
+  } catch {
+    outcome = `${key} is off in the running node, but not in the file, so repeat the command afterwards`
+  }
+  return CodedError.fromShape({ code, message, hint: `${hint}. ${outcome}` }, details)
 }

@@ -17,7 +17,7 @@ import { CONFIG_FILE } from './load-config.ts'
 import { type TomlValue, withSetting } from './toml-edit.ts'
 
 /**
- * The file is valid when this is called, because the settings were loaded from it.
+ * A file that is not TOML stays as it is.
  * @param settings by their keys, such as `remote.lend`.
  * @throws CodedError `config.not_written`, with the lines to write.
  */

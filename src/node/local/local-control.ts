@@ -11,7 +11,7 @@ import {
   taskId,
 } from '../../base/index.ts'
 import { nameAmong } from '../../base/values/index.ts'
-import { changeLend, type NodeConfig, type WholeConfig } from '../config/index.ts'
+import { changeLend, type NodeConfig, offDespite, SETTINGS, type WholeConfig } from '../config/index.ts'
 import type { Handlers } from '../control/call.ts'
 import type { CORE_CALLS } from '../control/core-calls.ts'
 import type { EventNotice, EventQuery } from '../control/views/event-view.ts'
@@ -363,12 +363,19 @@ export class LocalControl implements CoreHandlers {
   }
 
   lend({ on }: LendRequest): LendView {
-    const { node, config, dataDir, readConfig } = this.init
+    const { node, config, dataDir, readConfig, switches } = this.init
     const { remote } = config
-    this.init.switches.useRemote(changeLend(dataDir, on, readConfig))
-    node.membership.refreshRecord()
-    node.queue.changed()
-    if (!remote.lends) node.worker.lendingEnded()
+    try {
+      switches.useRemote(changeLend(dataDir, on, readConfig))
+    } catch (thrown) {
+      if (on !== false || remote.because.length > 0) throw thrown
+      switches.useRemote({ lends: false })
+      throw offDespite(thrown, dataDir, SETTINGS.lend.key)
+    } finally {
+      node.membership.refreshRecord()
+      node.queue.changed()
+      if (!remote.lends) node.worker.lendingEnded()
+    }
     return { lends: remote.lends, because: remote.because }
   }
 

@@ -1,15 +1,14 @@
-import { CodedError, taskId } from '../../../base/index.ts'
-import { filled, fromFile, writeSettings } from '../../../node/config/index.ts'
+import { CodedError } from '../../../base/index.ts'
+import { filled, fromFile, offDespite, writeSettings } from '../../../node/config/index.ts'
 import { CORE_CALLS } from '../../../node/control/index.ts'
 import { barred, type StopTimer } from '../../../node/index.ts'
-import { listenScopeOf } from '../../../os/index.ts'
 import type { Pull } from '../http/pull.ts'
 import { MODELS_SETTINGS, type ModelsConfig } from '../settings.ts'
 import type { ModelsRequest, ModelsView } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
 import { CLEAR_GPUS, LIST_MODELS, MODELS_STREAM } from './messages.ts'
 import type { RunningModels } from './running-models.ts'
-import { HELPER_PORT, POLL_HELPER } from './started/messages.ts'
+import { serveHelpers } from './started/helper-requests.ts'
 
 const OFF: ModelsView = { enabled: false, share: false, urls: [], models: [], waiting: 0, warnings: [] }
 
@@ -48,26 +47,7 @@ export class Models {
       if (looks) await own?.scan()
       return own === undefined ? { offers: [] } : { offers: own.offers(from), loading: own.loading }
     })
-    context.rpc.handle(HELPER_PORT, async (_, from) => {
-      const guest = context.starts.guestBeside(from)
-      if (guest !== undefined)
-        throw new CodedError('models.helper_beside_guest', {
-          guest: context.nameOf(guest),
-          node: context.self,
-        })
-      if (this.shared !== undefined) return { port: await this.shared.own.helperPort() }
-      throw new CodedError('models.refused', { node: context.self, why: 'it does not share models' })
-    })
-    context.rpc.handle(POLL_HELPER, async ({ taskId: id, port }, from) => {
-      const helper = this.running?.own.helperFor(from, taskId(id))
-      helper?.polled()
-      if (context.starts.guestBeside(from) !== undefined) helper?.close()
-      const order = barred(context, 'models', { user: from, owner: context.transport.self }, false)
-      return {
-        mustLeave: this.shared === undefined || order !== undefined || helper?.mustLeave === true,
-        listens: helper === undefined ? ('not' as const) : await listenScopeOf(port),
-      }
-    })
+    serveHelpers(context, { own: () => this.running?.own, isSharing: () => this.isSharing })
     context.streams.handle(MODELS_STREAM, (from, stream) => {
       if (this.shared === undefined) stream.destroy()
       else this.shared.served.serve(from, stream)
@@ -115,8 +95,8 @@ export class Models {
   async control({ model, enabled, share }: ModelsRequest): Promise<ModelsView> {
     const refusal = share === true ? this.refusalToShare() : undefined
     if (refusal !== undefined) throw refusal
-    if (enabled !== undefined) await this.write(MODELS_SETTINGS.modelsEnabled.key, enabled)
-    if (share !== undefined) await this.write(MODELS_SETTINGS.modelsShare.key, share)
+    if (enabled !== undefined) await this.write('enabled', enabled)
+    if (share !== undefined) await this.write('share', share)
     if (this.running === undefined && model !== undefined) throw new CodedError('models.off')
     return this.running?.view(model) ?? OFF
   }
@@ -144,12 +124,18 @@ export class Models {
     return this.context.rights.refusalHere(CORE_CALLS.lend.roles)
   }
 
-  private write(key: string, on: boolean): Promise<void> {
+  private async write(field: 'enabled' | 'share', on: boolean): Promise<void> {
     const { dataDir, readConfig } = this.init
-    // A file with a mistake is reported and not changed.
-    readConfig()
-    writeSettings(dataDir, { [key]: on })
-    return this.follow(readConfig())
+    const { key } = field === 'enabled' ? MODELS_SETTINGS.modelsEnabled : MODELS_SETTINGS.modelsShare
+    try {
+      readConfig()
+      writeSettings(dataDir, { [key]: on })
+    } catch (thrown) {
+      if (on) throw thrown
+      await this.inTurn(async () => this.running && this.change({ ...this.running.config, [field]: false }))
+      throw offDespite(thrown, dataDir, key)
+    }
+    await this.follow(readConfig())
   }
 
   private async change(given: ModelsConfig): Promise<void> {

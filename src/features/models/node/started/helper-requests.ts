@@ -1,0 +1,35 @@
+/** Answers the nodes whose servers want a helper on this machine, or have one. */
+
+import { CodedError, taskId } from '../../../../base/index.ts'
+import { barred } from '../../../../node/index.ts'
+import { listenScopeOf } from '../../../../os/index.ts'
+import type { ModelsContext } from '../context.ts'
+import type { OwnModels } from '../own-models.ts'
+import { HELPER_PORT, POLL_HELPER } from './messages.ts'
+
+interface Host {
+  readonly own: () => Pick<OwnModels, 'helperPort' | 'helperFor'> | undefined
+  readonly isSharing: () => boolean
+}
+
+export function serveHelpers(context: ModelsContext, { own, isSharing }: Host): void {
+  const { rpc, starts, self: node } = context
+  rpc.handle(HELPER_PORT, async (_, from) => {
+    const guest = starts.guestBeside(from)
+    if (guest !== undefined)
+      throw new CodedError('models.helper_beside_guest', { guest: context.nameOf(guest), node })
+    const port = isSharing() ? await own()?.helperPort() : undefined
+    if (port === undefined) throw new CodedError('models.refused', { node, why: 'it does not share models' })
+    return { port }
+  })
+  rpc.handle(POLL_HELPER, async ({ taskId: id, port }, from) => {
+    const helper = own()?.helperFor(from, taskId(id))
+    helper?.polled()
+    if (starts.guestBeside(from) !== undefined) helper?.close()
+    const order = barred(context, 'models', { user: from, owner: context.transport.self }, false)
+    return {
+      mustLeave: !isSharing() || order !== undefined || helper?.mustLeave === true,
+      listens: helper === undefined ? ('not' as const) : await listenScopeOf(port),
+    }
+  })
+}
