@@ -34,6 +34,7 @@ const START = {
   first: { command: played, gpus: 0, memory: '60MiB' },
   second: { command: played, gpus: 0, memory: '60MiB' },
   small: { command: played, gpus: 0, memory: '30MiB' },
+  fileless: { command: ['llama-server', '-m', '~/tyop.gguf', '--port', '$PORT'], gpus: 0 },
   fetched: { command: played, gpus: 0, fetch: ['attic:models/a.gguf', 'attic:~/models/folder/'] },
   missing: { command: played, gpus: 0, fetch: 'attic:models/b.gguf' },
 }
@@ -165,7 +166,10 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       const whole = await textOf('whole')
       expect(whole.length).toBeGreaterThan(48)
       expect(await textOf('split')).toBe(whole)
-      if (canSplit) process.stderr.write(`both wrote: ${whole}\n`)
+      if (canSplit) {
+        process.stderr.write(`both wrote: ${whole}\n`)
+        expect(await ask('split', { tokens: 1 }).all).toContain('"model":"split"')
+      }
       for (const node of [desk, attic]) await expectGpu(node, 'gpu_serving')
       const [[ofHelper], [ofServer]] = [await running('helper split'), await running('model split')]
       const helperPort = ofHelper?.argv.at(-1)
@@ -274,6 +278,7 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       expect(starts.map(({ name }) => name)).toEqual(['model first', 'model second', 'model first'])
       for (const at of [0, 1])
         expect(starts[at]?.endedUnixMs).toBeLessThanOrEqual(starts[at + 1]?.createdUnixMs ?? 0)
+      expect(await ask('fileless').all).toContain(`${join(homeOf('desk'), 'tyop.gguf')} does not exist`)
       expect(await stateOf('small')).toBe('loaded')
     })
 

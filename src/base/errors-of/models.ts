@@ -69,6 +69,12 @@ export const MODELS_ERRORS = {
     1,
     '`populi logs {taskId}` on {node} shows its output, and `[models.start]` in populi.toml there has its command',
   ),
+  'models.no_file': entry(
+    'the server for {model} has not started on {node}, because {path} does not exist',
+    502,
+    1,
+    'put the file there, or correct `[models.start]` in populi.toml on {node} and run `populi models on`',
+  ),
   'models.not_fetched': entry(
     'the server for {model} has not started on {node}, because {source} was not fetched: {why}',
     502,

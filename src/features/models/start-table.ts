@@ -47,17 +47,13 @@ export type StartTable = Readonly<Record<string, unknown>>
 const PORT_WORD = /\$PORT\b|\$\{PORT\}/g
 const RPC_WORD = /\$RPC\b|\$\{RPC\}/g
 
-/**
- * A command starts in the home folder of its machine, so `~/` means `./`.
- * @param rpc the addresses of the helpers. Without them `$RPC` stays, because it may be meant for a shell.
- */
+/** Replaces `~/` at the beginning of a word, as a shell does. */
+export const withHome = (command: readonly string[], home: string): readonly string[] =>
+  command.map((word) => word.replace(/^(--?[\w-]+=)?~\//, (_, option = '') => `${option}${home}/`))
+
+/** @param rpc the addresses of the helpers. Without them `$RPC` stays, because it may be meant for a shell. */
 export const commandWith = (command: readonly string[], port: number, rpc?: string): readonly string[] =>
-  command.map((word) =>
-    word
-      .replace(/^(--?[\w-]+=)?~\//, '$1./')
-      .replace(PORT_WORD, String(port))
-      .replace(RPC_WORD, (found) => rpc ?? found),
-  )
+  command.map((word) => word.replace(PORT_WORD, String(port)).replace(RPC_WORD, (found) => rpc ?? found))
 
 const commandKind = (example: string): ValueKind<readonly string[]> => ({
   accepts: `a list of texts in which $PORT stands for the port, such as ${example}`,

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, it, vi } from 'vitest'
+import { afterAll, expect, it } from 'vitest'
 import { MiB } from '../../../../src/base/index.ts'
-import { weightsMib } from '../../../../src/features/models/node/started/model-files.ts'
+import { missingWeights, weightsMib } from '../../../../src/features/models/node/started/model-files.ts'
 
 const home = mkdtempSync(join(tmpdir(), 'populi-weights-'))
 afterAll(() => rmSync(home, { recursive: true }))
@@ -17,6 +17,15 @@ it.each([
   [['llama-server', '-hf', 'some/model', '-hff', 'c.gguf', '--mmproj', 'a.gguf'], Number.POSITIVE_INFINITY],
   [['python', 'server.py', 'some/model'], Number.POSITIVE_INFINITY],
 ])('the weights of %j have %d MiB', async (command, mib) => {
-  vi.stubEnv('HOME', home)
-  expect(await weightsMib(command).finally(() => vi.unstubAllEnvs())).toBe(mib)
+  expect(await weightsMib(command, home)).toBe(mib)
+})
+
+it.each([
+  [['/opt/llama-server', '-m', 'tyop.gguf'], true],
+  [['whisper-server', '--model', join(home, 'tyop.gguf')], true],
+  [['llama-server', '-m', 'a.gguf'], false],
+  [['llama-server', '-m', 'tyop.gguf', '-mu', 'https://example.org/b.gguf'], false],
+  [['docker', 'run', 'llama-server', '-m', 'tyop.gguf'], false],
+])('%j lacks its file: %s', async (command, lacks) => {
+  expect(await missingWeights(command, home)).toBe(lacks ? join(home, 'tyop.gguf') : undefined)
 })

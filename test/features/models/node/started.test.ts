@@ -5,7 +5,7 @@ import type { ModelsContext } from '../../../../src/features/models/node/context
 import { placeHelpers } from '../../../../src/features/models/node/started/helper-choice.ts'
 import { MemoryTurns } from '../../../../src/features/models/node/started/memory-turns.ts'
 import { Run } from '../../../../src/features/models/node/started/run.ts'
-import { commandWith } from '../../../../src/features/models/start-table.ts'
+import { withHome } from '../../../../src/features/models/start-table.ts'
 import { VirtualTime } from '../../../node/support/virtual-time.ts'
 
 const HELPERS = { command: ['rpc', '$PORT'], gpus: 1, minVramMib: undefined, machines: 1, on: undefined }
@@ -76,10 +76,9 @@ it('a server that is in use keeps the memory for as long as its start has taken'
 })
 
 it('a command may name the home folder as a shell does', () => {
-  expect(commandWith(['~/bin/x', '--model=~/a', 'b~/c', '$PORT'], 5)).toEqual([
-    './bin/x',
-    '--model=./a',
+  expect(withHome(['~/bin/x', '--model=~/a', 'b~/c'], '/h/$1')).toEqual([
+    '/h/$1/bin/x',
+    '--model=/h/$1/a',
     'b~/c',
-    '5',
   ])
 })

@@ -1,6 +1,7 @@
 /** The parts of the node that only the servers of `[models.start]` and their helpers use. */
 
 import type { PeerId } from '../../../../base/index.ts'
+import { commandDefaults } from '../../../../exec/index.ts'
 import { type Client, CORE_CALLS, type CoreClient } from '../../../../node/control/index.ts'
 import type { Host } from '../../../../node/index.ts'
 import { FILES_CALLS } from '../../../files/spec.ts'
@@ -11,6 +12,8 @@ export interface StartContext {
   readonly plan: CoreClient['plan']
   readonly forward: Client<typeof FORWARD_CALLS>['forward']
   readonly copy: Client<typeof FILES_CALLS>['copy']
+  /** The folder in which the servers of this machine start. */
+  readonly folder: () => string
   readonly memory: () => { readonly totalMib: number; readonly freeMib: number }
   /** How often the connection to a node has ended, and with it every forwarded connection. */
   readonly disconnectsOf: (peer: PeerId) => number
@@ -20,7 +23,7 @@ export interface StartContext {
   readonly taskOf: (submitter: PeerId, taskId: string) => { end(): Promise<void> } | undefined
 }
 
-export function startContextOf({ control, core, node, network, hooks, meter }: Host): StartContext {
+export function startContextOf({ control, core, node, network, hooks, meter, config }: Host): StartContext {
   const disconnects = new Map<PeerId, number>()
   const disconnectsOf = (peer: PeerId): number => disconnects.get(peer) ?? 0
   network.onPeer(({ type, peer }) => {
@@ -31,6 +34,10 @@ export function startContextOf({ control, core, node, network, hooks, meter }: H
     ...client,
     disconnectsOf,
     runTask: (...task) => core.run(...task),
+    folder: () => {
+      const { cwd, home } = commandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd })
+      return cwd ?? home ?? '.'
+    },
     memory: () => ({ totalMib: meter.total.memoryMib, freeMib: meter.availableMib() }),
     guestBeside: (asker) =>
       hooks

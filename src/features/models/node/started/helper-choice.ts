@@ -10,7 +10,7 @@ import {
 } from '../../../../base/index.ts'
 import type { RunRequest } from '../../../../node/control/index.ts'
 import { type Candidate, canPass } from '../../../../placement/index.ts'
-import { commandWith, type HelperProgram } from '../../start-table.ts'
+import { commandWith, type HelperProgram, withHome } from '../../start-table.ts'
 import type { ModelsContext } from '../context.ts'
 import { HELPER_PORT } from './messages.ts'
 
@@ -136,7 +136,8 @@ function requestFor(model: string, helpers: HelperProgram, { nodeId }: Candidate
   const demand: Demand = { resources: { gpus, ...(gpus > 0 && ofGpus) } }
   return {
     name: `helper ${model}`.slice(0, LIMITS.taskNameCharsMax),
-    ...{ argv: commandWith(command, port), on: nodeId, demand },
+    // The path of that machine's home folder is not known here, but its commands start in it.
+    ...{ argv: commandWith(withHome(command, '.'), port), on: nodeId, demand },
     ...{ cwd: undefined, env: {}, timeoutMs: undefined },
   }
 }

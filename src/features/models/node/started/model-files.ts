@@ -59,13 +59,32 @@ const WEIGHTS = /\.(gguf|bin|safetensors|onnx|llamafile)$/i
 /** llama.cpp is given the first part of a split model. */
 const PARTS = /-00001-of-(\d{5})\.gguf$/
 
+/** Other programs may mean a path in a container, and with these options llama-server downloads the file. */
+const READS_LOCAL_FILE = /(^|\/)(llama|whisper)-server$/
+const DOWNLOADS = /^(-mu|-dr|-hfr?|--model-url|--docker-repo|--hf-repo)$/
+
+/** The file of the model if it is certain that the server would fail without it. */
+export async function missingWeights(
+  command: readonly string[],
+  folder: string,
+): Promise<string | undefined> {
+  const named = command.findLast((_, at) => ['-m', '--model'].includes(command[at - 1] ?? ''))
+  const isLocal = READS_LOCAL_FILE.test(command[0] ?? '') && !command.some((word) => DOWNLOADS.test(word))
+  if (named === undefined || !isLocal) return undefined
+  const path = resolve(folder, named)
+  return stat(path).then(
+    () => undefined,
+    ({ code }: NodeJS.ErrnoException) => (code === 'ENOENT' ? path : undefined),
+  )
+}
+
 /** The size of the files with weights that a command names. Infinite if it names none. */
-export async function weightsMib(command: readonly string[]): Promise<number> {
+export async function weightsMib(command: readonly string[], folder: string): Promise<number> {
   const paths = command.filter((word) => WEIGHTS.test(word)).map((word) => word.replace(/^--?[\w-]+=/, ''))
   const sizes = await Promise.all(
     paths.map(
       async (path) =>
-        ((await statOf(pathHere(path)))?.size ?? Number.POSITIVE_INFINITY) *
+        ((await statOf(resolve(folder, path)))?.size ?? Number.POSITIVE_INFINITY) *
         Number(PARTS.exec(path)?.[1] ?? 1),
     ),
   )

@@ -3,18 +3,19 @@
  * a proven end. It is stopped when it was idle for long, or has to leave its GPU or the memory.
  */
 
+import { homedir } from 'node:os'
 import { isDeepStrictEqual } from 'node:util'
-import { LIMITS, MiB, type Resources, type TaskId, toCodedError } from '../../../../base/index.ts'
+import { CodedError, LIMITS, MiB, type Resources, type TaskId, toCodedError } from '../../../../base/index.ts'
 import { obstacleOf } from '../../../../membership/index.ts'
 import type { StopTimer } from '../../../../node/index.ts'
 import { type Cancel, freePort, ModelServer, type ServerModel } from '../../http/index.ts'
-import { commandWith, type StartedModel } from '../../start-table.ts'
+import { commandWith, type StartedModel, withHome } from '../../start-table.ts'
 import type { ModelsContext } from '../context.ts'
 import { OwnServer } from '../own-server.ts'
 import { addressesOf, firstUnused, type Helper, SERVER_ENV, startHelper } from './helper.ts'
 import { placeHelpers } from './helper-choice.ts'
 import type { MemoryTurns } from './memory-turns.ts'
-import { fetchOnce, weightsMib } from './model-files.ts'
+import { fetchOnce, missingWeights, weightsMib } from './model-files.ts'
 import { Run, RunTask } from './run.ts'
 
 const ORDERS_CHECK_MS = 1000
@@ -40,6 +41,10 @@ export class StartedServer extends OwnServer {
 
   get kind(): string {
     return (this.model.command[0] ?? '').replace(/.*\//, '').slice(0, LIMITS.taskNameCharsMax)
+  }
+
+  private get command(): readonly string[] {
+    return withHome(this.model.command, homedir())
   }
 
   /** A server that is ready finishes its requests with the earlier settings. One that is still starting is restarted. */
@@ -188,9 +193,11 @@ export class StartedServer extends OwnServer {
       run.signal.throwIfAborted()
       run.task = new RunTask(run, {
         name: `model ${this.id}`.slice(0, LIMITS.taskNameCharsMax),
-        argv: commandWith(this.model.command, port, addressesOf(helpers)),
+        argv: commandWith(this.command, port, addressesOf(helpers)),
         ...{ on: this.context.self, demand: { resources: this.task.needs } },
-        ...{ cwd: undefined, env: helpers.length > 0 ? SERVER_ENV : {}, timeoutMs: undefined },
+        // llama-server would put the path of its file into the answers, which is no name that a client can ask for.
+        env: { LLAMA_ARG_ALIAS: this.id, ...(helpers.length > 0 && SERVER_ENV) },
+        ...{ cwd: undefined, timeoutMs: undefined },
       })
       await run.task.untilReady(() => server.isReady(), port)
       const unused = await firstUnused(helpers)
@@ -222,13 +229,17 @@ export class StartedServer extends OwnServer {
 
   /** Gets the files, the memory and the helpers. */
   private async prepare(run: Run): Promise<readonly Helper[]> {
-    const { command, fetch = [], helpers, memoryMib } = this.model
+    const { fetch = [], helpers, memoryMib } = this.model
+    const [command, folder] = [this.command, this.context.starts.folder()]
     for (const file of fetch) await fetchOnce(run, file)
-    // No other server is stopped for one that finds no helpers.
+    // No other server is stopped for one that finds no file or no helpers.
+    const path = await missingWeights(command, folder)
+    if (path !== undefined)
+      throw new CodedError('models.no_file', { model: this.id, node: this.context.self, path })
     const places =
       helpers === undefined ? [] : await placeHelpers(this.context, this.id, helpers, this.failedHelpers)
     if (this.task.needs.gpus === 0)
-      await this.turns.take({ run, mib: memoryMib ?? (await weightsMib(command)) })
+      await this.turns.take({ run, mib: memoryMib ?? (await weightsMib(command, folder)) })
     run.enter('starting')
     return Promise.all(places.map((place) => startHelper(run, place)))
   }
