@@ -89,7 +89,7 @@ export { checkRequestedNode, fallbackOf, placementTaskOf, policyOf } from './sub
 export { repeatedTask } from './submitter/repeated-task.ts'
 export { Submission } from './submitter/submission.ts'
 export { COPIED_LOG, Submitter } from './submitter/submitter.ts'
-export type { Homecomings } from './submitter/submitter-context.ts'
+export { type Homecomings, SETTLING_MS } from './submitter/submitter-context.ts'
 export { type TaskIds, unpredictableTaskIds } from './submitter/task-ids.ts'
 export { beginning, readOn, readTaskLog } from './submitter/task-log-reader.ts'
 export { gapText } from './submitter/task-output.ts'

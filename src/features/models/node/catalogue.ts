@@ -64,7 +64,7 @@ export class Catalogue {
 
   /** Asks every server that can be reached. */
   async scan(): Promise<void> {
-    await Promise.all([this.own.scan(), this.peers.scan()])
+    await Promise.all([this.own.scan(), this.context.contacted().then(() => this.peers.scan())])
   }
 
   /** The servers for a request, the best one first. Without a model: all models of all servers. */

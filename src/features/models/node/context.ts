@@ -18,6 +18,8 @@ export interface ModelsContext extends Omit<PeerContext, 'remote'> {
   readonly ownerOf: (pid: number) => ProcessOwner
   /** All nodes of the mesh, this one included. */
   readonly nodes: () => readonly Candidate[]
+  /** Resolves when the other machines have had the time to connect after the start of this node. */
+  readonly contacted: () => Promise<void>
   /** The field `models_version` of a node's record; `undefined` when it shares no models. */
   readonly versionAt: (peer: PeerId) => number | undefined
   /** Whether a node has a protocol feature. */

@@ -9,6 +9,7 @@ import { MODELS_SETTINGS, type ModelsConfig, modelsConfig } from '../settings.ts
 import type { MODELS_CALLS } from '../spec.ts'
 import type { ModelsContext } from './context.ts'
 import { createCopies } from './copy/index.ts'
+import { firstContacts } from './first-contacts.ts'
 import { CLEAR_GPUS } from './messages.ts'
 import { Models } from './models.ts'
 import { startContextOf } from './started/context.ts'
@@ -30,12 +31,14 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
   const { rpc, rights, membership, queue } = node
   const recordOf = (peer: PeerId): NodeRecord | undefined =>
     (host.hooks.one('sleepers')?.of(peer) ?? membership.member(peer))?.record
+  let readyAt = host.scheduler.now()
   const context: ModelsContext = {
     ...{ ...peerContextOf(host), config, rights, gpus, self: host.identity.nodeId },
     logger: host.logger.child({ room: 'models' }),
     ownerOf: (pid) => guardian.ownerOfProcess(pid),
     pollGpus: () => devices.renew(DRIVER_TIMEOUT_MS),
     nodes: () => queue.members(),
+    contacted: () => firstContacts(context, readyAt),
     versionAt: (peer) => {
       const record = recordOf(peer)
       return knowsFeature(record, 'models') ? (record?.models_version ?? undefined) : undefined
@@ -62,6 +65,7 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     service: models,
     ready: () => {
       host.onStop(() => models.stop())
+      readyAt = host.scheduler.now()
       return models.follow(atStart)
     },
     recordFields: () => ({ models_version: models.version }),

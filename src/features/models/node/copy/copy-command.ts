@@ -60,7 +60,8 @@ export class CopyCommand {
     report: Report,
     signal: AbortSignal,
   ): Promise<void> {
-    const { rpc, nameOf } = this.context
+    const { rpc, nameOf, contacted } = this.context
+    await contacted()
     const target = this.reach(to)
     const { model: wanted, node } = splitAtNode(this.context, typed)
     const source = node === undefined ? await this.chooseSource(wanted, target) : this.reach(node)

@@ -34,6 +34,7 @@ async function sourceFor(model: string, machines: Readonly<Record<string, Machin
     remote: { remoteExecute: true, leaseGating: true },
     standing: (peer: string) => ({ isQuarantined: all[peer]?.isQuarantined }),
     readConfig: () => ({ servers: [], start: [] }),
+    contacted: async () => undefined,
     isTooOld: (peer: string) => all[peer]?.isOld === true,
     nodes: () =>
       Object.entries(all).map(([peer, { surface }]) => ({ peer, nodeId: peer, status: 'alive', surface })),
