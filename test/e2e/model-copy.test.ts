@@ -204,6 +204,23 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     await node.cli([...words, 'on'])
   })
 
+  it('a model that is deleted during the copy is named, and so is an empty name', async () => {
+    await create(
+      source,
+      'brief',
+      `FROM tiny\nFROM ${fileOf('brief.gguf', gguf({ 'general.architecture': 'clip', 'general.type': 'projector' }, KiB))}`,
+    )
+    gate.hold()
+    const running = failure(laptop, 'brief', 'attic')
+    await holding()
+    await ollamaSays(folder, source.url, 'rm', 'brief')
+    gate.release()
+    expect(await running).toContain('brief:latest was deleted or changed on desk during the copy')
+    // ollama deletes the weights that have arrived only together with a model.
+    await copy(desk, 'tiny', 'attic')
+    expect(await failure(laptop, '', 'attic')).toContain('a name that `populi models` lists')
+  })
+
   it('Ctrl-C leaves nothing in the store', async () => {
     gate.hold()
     const command = desk.start(['models', 'copy', 'tiny', 'attic'])

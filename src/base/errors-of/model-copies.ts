@@ -44,6 +44,12 @@ export const MODEL_COPIES_ERRORS = {
     5,
     'run the command again',
   ),
+  'models.changed': entry(
+    '{model} was deleted or changed on {source} during the copy',
+    409,
+    4,
+    'run the command again if `ollama list` on {source} still shows it',
+  ),
   'models.copy_stalled': entry(
     'the copy of {model} from {source} to {node} has made no progress for {minutes} minutes',
     504,

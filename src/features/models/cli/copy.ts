@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { sizeText, unreachable } from '../../../base/index.ts'
+import { CodedError, LIMITS, sizeText, unreachable } from '../../../base/index.ts'
 import { addCommand, type Cli, FilesLine } from '../../../cli/index.ts'
 import { paintFor, printable } from '../../../cli/render/index.ts'
 import { toJson } from '../../../node/control/index.ts'
@@ -19,6 +19,13 @@ export function addCopy(cli: Cli, models: Command): void {
 }
 
 async function copy(cli: Cli, request: CopyModelRequest): Promise<void> {
+  const { length } = request.model
+  if (length === 0 || length > LIMITS.modelNameCharsMax)
+    throw new CodedError('input.invalid', {
+      field: 'model',
+      got: request.model,
+      accepts: 'a name that `populi models` lists',
+    })
   const line = new FilesLine(cli.io)
   const say = async (text: string, colour: 'green' | 'yellow'): Promise<void> => {
     await line.clear()

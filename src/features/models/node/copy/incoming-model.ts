@@ -135,8 +135,10 @@ export class IncomingModel {
       }
       return { bytes, isUnchanged: false, differs: await this.create(ollama, recipe, bytes) }
     } catch (thrown) {
-      if (toCodedError(thrown).code === 'models.no_space' && arrived.length > 0) await ollama.discard(arrived)
-      throw thrown
+      const { code } = toCodedError(thrown)
+      if (code === 'models.no_space' && arrived.length > 0) await ollama.discard(arrived)
+      // The source could read all files when it made its offer.
+      throw code === 'files.unreadable' ? new CodedError('models.changed', this.names) : thrown
     }
   }
 

@@ -88,12 +88,7 @@ export class SentModels {
     const { files, events, nameOf, self } = this.context
     const offer = this.renew(to, model)
     const blob = offer.recipe.blobs.find((one) => one.digest === digest)
-    if (blob === undefined)
-      throw new CodedError('models.not_copyable', {
-        node: self,
-        model,
-        why: 'it has changed during the copy',
-      })
+    if (blob === undefined) throw new CodedError('models.changed', { source: self, model })
     const key = keyOf(to, model)
     const served = await files().client.serve({ kind: 'path', path: blob.path, reader: key })
     if (offer.served.size === 0)

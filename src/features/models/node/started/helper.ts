@@ -68,7 +68,14 @@ export async function startHelper(run: Run, place: HelperPlace): Promise<Helper>
     }
     starts
       .forward({ to: node.nodeId, port, localPort: 0 }, report, run.helpersSignal)
-      .catch((thrown: unknown) => lose(`may not be used (${toCodedError(thrown).message})`))
+      .catch((thrown: unknown) => {
+        const { code, message } = toCodedError(thrown)
+        lose(
+          code === 'forward.not_lent'
+            ? 'was taken back with `populi lend off`'
+            : `may not be used (${message})`,
+        )
+      })
       .finally(() => reject(run.cause))
   })
 }

@@ -66,7 +66,7 @@ it('an offer lets one node read one model, and keeps the source awake until the 
   expect([await read(NAS, A, WEIGHTS), await read(ATTIC, B, WEIGHTS), await read(ATTIC, A, CONFIG)]).toEqual([
     'models.not_offered',
     'models.not_offered',
-    'models.not_copyable',
+    'models.changed',
   ])
   expect(client.serve).not.toHaveBeenCalled()
   expect(await read(ATTIC, A, WEIGHTS)).toEqual({ id: 'tree' })
