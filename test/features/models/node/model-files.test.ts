@@ -1,9 +1,14 @@
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, expect, it } from 'vitest'
+import { afterAll, expect, it, vi } from 'vitest'
 import { MiB } from '../../../../src/base/index.ts'
-import { missingWeights, weightsMib } from '../../../../src/features/models/node/started/model-files.ts'
+import {
+  fetchOnce,
+  missingWeights,
+  weightsMib,
+} from '../../../../src/features/models/node/started/model-files.ts'
+import { Run } from '../../../../src/features/models/node/started/run.ts'
 
 const home = mkdtempSync(join(tmpdir(), 'populi-weights-'))
 afterAll(() => rmSync(home, { recursive: true }))
@@ -28,4 +33,33 @@ it.each([
   [['docker', 'run', 'llama-server', '-m', 'tyop.gguf'], false],
 ])('%j lacks its file: %s', async (command, lacks) => {
   expect(await missingWeights(command, home)).toBe(lacks ? join(home, 'tyop.gguf') : undefined)
+})
+
+it('servers that name one folder share its fetch, and one that is stopped does not wait for it', async () => {
+  const path = join(home, 'folder')
+  mkdirSync(path)
+  const arrived = Promise.withResolvers<void>()
+  const copy = vi.fn(async ({ to }) => {
+    await arrived.promise
+    mkdirSync(join(to.path, 'folder', 'part'), { recursive: true })
+  })
+  const context = {
+    self: 'desk',
+    starts: { copy },
+    scheduler: { now: () => 0 },
+    awakeDuring: (work: unknown) => work,
+  }
+  const start = (name: string) => {
+    const run = new Run(context as never, name, () => undefined)
+    return { run, fetched: fetchOnce(run, { node: 'nas', path }) }
+  }
+  const first = start('first')
+  await expect.poll(() => copy.mock.calls.length).toBe(1)
+  const [second, stopped] = [start('second'), start('stopped')]
+  await expect.poll(() => [second.run.stage, stopped.run.stage]).toEqual(['fetching', 'fetching'])
+  void stopped.run.leave()
+  await expect(stopped.fetched).rejects.toThrow('stopped')
+  arrived.resolve()
+  await Promise.all([first.fetched, second.fetched])
+  expect([copy.mock.calls.length, readdirSync(path)]).toEqual([1, ['part']])
 })

@@ -1,6 +1,7 @@
 /** The files of a server of `[models.start]`: those that come from other machines, and the size of its weights. */
 
-import { mkdir, rename, rmdir, stat } from 'node:fs/promises'
+import { once } from 'node:events'
+import { mkdir, readdir, rename, rmdir, stat } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { basename, dirname, join, resolve } from 'node:path'
 import { CodedError, fileTrouble, MiB, sizeText } from '../../../../base/index.ts'
@@ -12,18 +13,30 @@ const pathHere = (typed: string): string => resolve(homedir(), typed.replace(/^~
 
 const statOf = (path: string) => stat(path).catch(() => undefined)
 
+/** An empty folder counts as none, and a rename replaces it. */
+const isMissing = (path: string): Promise<boolean> =>
+  readdir(path).then(
+    (names) => names.length === 0,
+    async () => (await statOf(path)) === undefined,
+  )
+
 /** The fetches that are under way, by path, because several servers can name one file. */
 const fetching = new Map<string, Promise<unknown>>()
 
 /** Copies a file or folder to the same path on this machine, unless something is there. @throws CodedError `models.not_fetched` */
 export async function fetchOnce(run: Run, file: RemoteFile): Promise<void> {
   const path = pathHere(file.path)
-  const own = (fetching.get(path) ?? Promise.resolve()).then(async () => {
-    if ((await statOf(path)) === undefined) await fetchTo(run, file, path)
-  })
-  const settled = own.catch(() => undefined)
-  fetching.set(path, settled)
-  await own.finally(() => fetching.get(path) === settled && fetching.delete(path))
+  if (!(await isMissing(path))) return
+  run.enter('fetching', `${file.node}:${file.path}`)
+  const ended = once(run.signal, 'abort')
+  while (fetching.has(path) && !run.signal.aborted) await Promise.race([fetching.get(path), ended])
+  run.signal.throwIfAborted()
+  const own = isMissing(path).then((stillIs) => (stillIs ? fetchTo(run, file, path) : undefined))
+  fetching.set(
+    path,
+    own.catch(() => undefined).then(() => fetching.delete(path)),
+  )
+  await own
 }
 
 /** A folder gets its name only when it is complete. The next attempt continues in the same place. */
@@ -36,7 +49,6 @@ async function fetchTo(run: Run, file: RemoteFile, path: string): Promise<void> 
     if (notice.type === 'progress')
       run.detail = `${source}, ${sizeText(notice.bytes)} of ${sizeText(notice.bytesTotal)}`
   }
-  run.enter('fetching', source)
   try {
     if (file.node.toLowerCase() === self) throw new CodedError('files.absent', { node: self, path })
     await mkdir(staging, { recursive: true })
