@@ -177,6 +177,20 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     expect(await copy(desk, 'tiny', 'attic')).toContain('"isUnchanged":true')
   })
 
+  it('the target reboots in the middle, and its ollama starts after its node', async () => {
+    gate.hold()
+    const command = desk.start(['models', 'copy', 'tiny', 'attic', '--json'])
+    const exited = once(command, 'exit')
+    await Promise.all([holding(), once(command.stdout, 'data')])
+    await attic.end('SIGKILL')
+    gate.release()
+    gate.absences = 2
+    await attic.up()
+    expect([(await exited)[0], gate.absences]).toEqual([0, 0])
+    expect(layersOf('to', 'tiny')).toEqual(layersOf('from', 'tiny'))
+    await vi.waitFor(async () => expect((await laptop.status()).members.alive).toBe(3), PATIENT)
+  })
+
   it('the copy survives that the source makes another model of the same weights', async () => {
     gate.hold()
     const copied = copy(desk, 'tiny', 'attic')
@@ -205,11 +219,8 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
   })
 
   it('a model that is deleted during the copy is named, and so is an empty name', async () => {
-    await create(
-      source,
-      'brief',
-      `FROM tiny\nFROM ${fileOf('brief.gguf', gguf({ 'general.architecture': 'clip', 'general.type': 'projector' }, KiB))}`,
-    )
+    const adapter = gguf({ 'general.architecture': 'llama', 'general.type': 'adapter' }, KiB)
+    await create(source, 'brief', `FROM tiny\nADAPTER ${fileOf('brief.gguf', adapter)}`)
     gate.hold()
     const running = failure(laptop, 'brief', 'attic')
     await holding()

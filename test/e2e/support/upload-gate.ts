@@ -8,6 +8,8 @@ export class UploadGate {
   /** The uploads of blobs since `hold`, with the bytes that have passed. */
   uploads: { bytes: number; isOpen: boolean }[] = []
   url = ''
+  /** This many further requests find no ollama. */
+  absences = 0
   private held: IncomingMessage[] | undefined
   private readonly server = createServer({ requestTimeout: 0 }, (asked, answer) => this.pass(asked, answer))
   private readonly behind: string
@@ -41,6 +43,10 @@ export class UploadGate {
   }
 
   private pass(asked: IncomingMessage, answer: ServerResponse): void {
+    if (this.absences > 0) {
+      this.absences -= 1
+      return void answer.destroy()
+    }
     const { method, url = '', headers } = asked
     const onward = request(`${this.behind}${url}`, { method, headers, agent: false }, (response) =>
       response.pipe(answer.writeHead(response.statusCode ?? 0, response.headers)),

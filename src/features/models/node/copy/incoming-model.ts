@@ -30,6 +30,8 @@ const TIMEOUT_MS = 30_000
 const RETRY_MS = 1000
 const HOLD_EVERY_MS = 5000
 const MINUTE_MS = 60_000
+/** After a reboot in the middle of a copy, ollama may start this much later than the node. */
+const OLLAMA_START_MS = 2 * MINUTE_MS
 
 type Copied = NonNullable<ReceiveAnswer['copied']>
 
@@ -111,12 +113,11 @@ export class IncomingModel {
   }
 
   private async copy(): Promise<Copied> {
-    const { rpc, readConfig } = this.context
+    const { rpc } = this.context
     const { model } = this.request
     const recipe = await this.retrying(() => rpc.request(this.source, READ_RECIPE, { model }, TIMEOUT_MS))
     this.hasBegun = true
-    const all = await Ollama.find(readConfig(), this.ending.signal)
-    const ollama = all.find((one) => one.nameOf(model) !== undefined) ?? all[0]
+    const ollama = await this.findOllama()
     if (ollama === undefined) throw this.noOllama(recipe)
     if (await this.isThere(ollama, recipe)) return { bytes: 0, isUnchanged: true, differs: [] }
     const missing: ModelBlob[] = []
@@ -139,6 +140,18 @@ export class IncomingModel {
       if (code === 'models.no_space' && arrived.length > 0) await ollama.discard(arrived)
       // The source could read all files when it made its offer.
       throw code === 'files.unreadable' ? new CodedError('models.changed', this.names) : thrown
+    }
+  }
+
+  private async findOllama(): Promise<Ollama | undefined> {
+    const { scheduler, readConfig } = this.context
+    const { model, hasBegun } = this.request
+    const endsAt = scheduler.now() + (hasBegun ? OLLAMA_START_MS : 0)
+    for (;;) {
+      const all = await Ollama.find(readConfig(), this.ending.signal)
+      if (all.length > 0 || scheduler.now() >= endsAt || this.ending.signal.aborted)
+        return all.find((one) => one.nameOf(model) !== undefined) ?? all[0]
+      await sleep(scheduler, RETRY_MS)
     }
   }
 
