@@ -200,6 +200,19 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       expect(await next).not.toBe('')
     })
 
+    it('an answer goes on when its table is renamed, and its server stops afterwards', async () => {
+      const open = endless('small')
+      await open.begun
+      const { small: renamed, ...others } = START
+      await configure({ ...others, renamed })
+      await textOf('renamed')
+      expect(await running('model small')).toHaveLength(1)
+      open.leave()
+      expect(await open.all).not.toContain('error')
+      await expect.poll(() => running('model small'), PATIENT).toEqual([])
+      await configure(START)
+    })
+
     it('a drain and changed settings let the open answer end, and the server stops before its helper', async () => {
       const changes = [
         () => configure({ ...START, split: { ...START.split, min_vram: '1GiB' } }),

@@ -68,7 +68,7 @@ export class OwnModels {
     )
     for (const server of found) server.isNamed = config.servers !== undefined
     const before = this.servers.splice(0, this.servers.length, ...started, ...found, ...this.helpers)
-    for (const server of before) if (!this.servers.includes(server)) server.close()
+    for (const server of before) if (!this.servers.includes(server)) server.retire()
     const keyFiles = new Map(Object.entries(config.keyFiles))
     for (const server of this.servers) server.keyFile = keyFiles.get(server.id)
     if (before.length > 0) changed()

@@ -150,6 +150,11 @@ export abstract class OwnServer {
 
   abstract close(): void
 
+  /** The settings do not name it any more. */
+  retire(): void {
+    this.close()
+  }
+
   /** The client for a request. */
   protected abstract reach(cancel: Cancel): ModelServer | Promise<ModelServer>
 

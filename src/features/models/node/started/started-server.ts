@@ -55,6 +55,10 @@ export class StartedServer extends OwnServer {
     if (isDeepStrictEqual({ ...before, idleMs: model.idleMs }, model)) return
     this.failure = undefined
     this.failedHelpers.clear()
+    this.finish()
+  }
+
+  private finish(): void {
     if (this.run?.stage === 'ready') void this.run.leave()
     else void this.unload()
   }
@@ -149,6 +153,12 @@ export class StartedServer extends OwnServer {
   close(): void {
     this.isClosed = true
     void this.unload()
+  }
+
+  /** Its table may only have been renamed, so the open requests are finished. */
+  override retire(): void {
+    this.isClosed = true
+    this.finish()
   }
 
   /** Resolves when the server needs its forwards no more. */
