@@ -235,6 +235,22 @@ it('when the owner stops sharing, answers end and no request arrives any more', 
   await desk.cli(['models', 'share', 'on'])
 })
 
+it('while desk restarts, its model is never unknown, because clients do not repeat a request after 404', async () => {
+  await deskAnswers()
+  const answers = new Set<string>()
+  let isBack = false
+  const restarted = desk
+    .end('SIGTERM')
+    .then(() => desk.up())
+    .then(deskAnswers)
+    .finally(() => {
+      isBack = true
+    })
+  while (!isBack) answers.add(String(await answerer(chat(url, 'big'))))
+  await restarted
+  expect([...answers].filter((answer) => !/^(desk$|50[23] .*desk)/.test(answer))).toEqual([])
+})
+
 it('when desk is killed, a stream ends with an error, and a request without a first byte moves', async () => {
   const { answer } = await begun('chat')
   const [arrived, waiting] = [far.next(), chat(url, 'chat')]

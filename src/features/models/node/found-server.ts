@@ -44,6 +44,8 @@ export class FoundServer extends OwnServer {
   trouble: Trouble | undefined
   /** Whether `models.servers` names it. */
   isNamed = false
+  /** Until the end of its first poll, it may have any model. */
+  isUnknown = true
   private readonly client = new ModelServer(this.id)
   private readonly port = Number(hostAndPort(this.id).port)
   private readonly processes = new ServerProcesses(this.port)
@@ -145,6 +147,7 @@ export class FoundServer extends OwnServer {
   private poll(): Promise<void> {
     this.polling ??= this.read().finally(() => {
       this.polling = undefined
+      this.isUnknown = false
       this.stopPoll?.()
       if (this.isClosed) return
       if (this.trouble?.is === 'loading')

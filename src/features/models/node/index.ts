@@ -58,7 +58,12 @@ export function create(host: Host): Parts<typeof MODELS_CALLS, Models> {
     isSharing: () => models.isSharing,
     onReceived: () => models.scan(),
   })
-  const models: Models = new Models(context, { dataDir, readConfig, pull: copies.pull })
+  const models: Models = new Models(context, {
+    dataDir,
+    readConfig,
+    sharesAtStart: atStart.share,
+    pull: copies.pull,
+  })
   return {
     handlers: { models: (request) => models.control(request), copyModel: copies.copyModel },
     onWorkStop: copies.stop,

@@ -18,6 +18,7 @@ interface ModelsInit {
   readonly dataDir: string
   /** Loads the settings as at the start. */
   readonly readConfig: () => ModelsConfig
+  readonly sharesAtStart: boolean
   readonly pull?: Pull
 }
 
@@ -26,14 +27,18 @@ export class Models {
   private readonly init: ModelsInit
   private running: RunningModels | undefined
   private stopRetry: StopTimer | undefined
-  /** The last record of a machine that shuts down must still say that it shares models, or no request would wake it. */
-  private versionAtStop: number | undefined
+  /**
+   * The first and the last record of a node must also say that it shares models. Otherwise the others would call them unknown
+   * during a restart, and no request would wake the machine.
+   */
+  private versionAtRest: number | undefined
   /** Changes of the settings happen one after the other. */
   private changing: Promise<unknown> = Promise.resolve()
 
   constructor(context: ModelsContext, init: ModelsInit) {
     this.context = context
     this.init = init
+    this.versionAtRest = init.sharesAtStart ? 0 : undefined
     context.rpc.handle(CLEAR_GPUS, ({ uuids }, user) => {
       const owner = context.transport.self
       const mayRunHere =
@@ -43,6 +48,12 @@ export class Models {
       return {}
     })
     context.rpc.handle(LIST_MODELS, async ({ looks }, from) => {
+      // The other node keeps its last list.
+      if (this.versionAtRest !== undefined)
+        throw new CodedError('models.refused', {
+          node: context.self,
+          why: 'its node is starting or stopping',
+        })
       const own = this.shared?.own
       if (looks) await own?.scan()
       return own === undefined ? { offers: [] } : { offers: own.offers(from), loading: own.loading }
@@ -56,7 +67,7 @@ export class Models {
 
   /** For the node's record. */
   get version(): number | undefined {
-    return this.shared?.own.version ?? this.versionAtStop
+    return this.shared?.own.version ?? this.versionAtRest
   }
 
   get isSharing(): boolean {
@@ -83,7 +94,7 @@ export class Models {
 
   async stop(): Promise<void> {
     await this.changing
-    this.versionAtStop = this.version
+    this.versionAtRest = this.version
     this.stopRetry?.()
     const { running } = this
     running?.stop()
@@ -146,11 +157,13 @@ export class Models {
         filled(process.env['POPULI_MODELS_TOKEN']) ?? fromFile('POPULI_MODELS_TOKEN_FILE', process.env)
       const { RunningModels } = await import('./running-models.ts')
       this.running ??= new RunningModels(this.context, config, this.init.pull)
+      this.versionAtRest = undefined
       await this.running.follow(config, token)
-    } else if (this.running !== undefined) {
-      this.running.served.refuse()
-      this.running.stop()
+    } else if (this.running !== undefined || this.versionAtRest !== undefined) {
+      this.running?.served.refuse()
+      this.running?.stop()
       this.running = undefined
+      this.versionAtRest = undefined
     } else return
     this.context.refreshRecord()
   }

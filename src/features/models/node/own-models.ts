@@ -109,9 +109,11 @@ export class OwnModels {
     return this.servers.filter((server) => server instanceof HostedHelper)
   }
 
-  /** The servers that are loading a model whose name they do not tell yet. */
+  /** The servers that have not told the names of their models yet, mostly because they are loading one. */
   get loading(): readonly string[] {
-    return this.found.filter(({ trouble }) => trouble?.is === 'loading').map(({ id }) => id)
+    return this.found
+      .filter(({ trouble, isUnknown }) => isUnknown || trouble?.is === 'loading')
+      .map(({ id }) => id)
   }
 
   /** Faults of configured servers that need the owner's action. */

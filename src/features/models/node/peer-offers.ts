@@ -109,8 +109,10 @@ export class PeerOffers {
     }
   }
 
-  private shares({ self, peer, isSubmitter }: Candidate): boolean {
-    return !self && !isSubmitter && this.context.versionAt(peer) !== undefined
+  /** The record of a node that was restarted arrives a moment after its connection. */
+  private shares({ self, peer, isSubmitter, machine }: Candidate): boolean {
+    if (self || isSubmitter) return false
+    return this.context.versionAt(peer) !== undefined || (machine === undefined && this.known.has(peer))
   }
 
   private reachable(nodes: readonly Candidate[]): readonly Candidate[] {

@@ -40,7 +40,11 @@ it.each([
       },
       rights: { refusalHere: () => (mayLend ? undefined : new CodedError('role.not_allowed')) },
     }
-    const models = new Models(context as unknown as ModelsContext, { dataDir: '', readConfig: () => CONFIG })
+    const models = new Models(context as unknown as ModelsContext, {
+      dataDir: '',
+      readConfig: () => CONFIG,
+      sharesAtStart: share,
+    })
     await models.follow({ ...CONFIG, share })
     const stream = new PassThrough()
     streams.handle.mock.lastCall?.[1]('laptop', stream)
