@@ -62,7 +62,7 @@ export function offDespite(thrown: unknown, dataDir: string, key: string): Coded
   try {
     writeSettings(dataDir, { [key]: false })
   } catch {
-    outcome = `${key} is off in the running node, but not in the file, so repeat the command afterwards`
+    outcome = `${key} is off in the running node, but not in the file, so repeat the command when this is repaired`
   }
-  return CodedError.fromShape({ code, message, hint: `${hint}. ${outcome}` }, details)
+  return CodedError.fromShape({ code, message, hint: `${outcome}; ${hint}` }, details)
 }
