@@ -38,7 +38,11 @@ export class ModelProxy {
   private readonly budget = new RequestBudget()
 
   /** @param mayBeGuest a caller for which it is true needs the token, also on loopback. */
-  constructor(service: ModelService, mayBeGuest?: (socket: Socket) => Promise<boolean>, pull = refusePull) {
+  constructor(
+    service: ModelService,
+    mayBeGuest?: (socket: Socket) => Promise<boolean>,
+    pull: Pull = refusePull,
+  ) {
     this.pull = pull
     this.service = service
     this.mayBeGuest = mayBeGuest
