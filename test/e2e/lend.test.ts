@@ -62,6 +62,7 @@ it.each([
     await expect(attic.cli([...command, 'off'])).rejects.toThrow(new RegExp(`populi.toml[^]*${says}`))
     await expect(attic.cli([...command, 'on'])).rejects.toThrow('populi.toml')
   }
+  await expect.poll(isLending, PATIENT).toBe(false)
   expect((await ran(desk, 'attic', ['echo', 'hi'])).task?.reason).toBe('worker_refuses_remote')
   expect(await attic.cli(['models'])).toContain('does not share')
   expect(await readFile(path, 'utf8')).toBe(`remote.lend = ${kept}\nmodels.share = ${kept}\n${mistake}`)
