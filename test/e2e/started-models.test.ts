@@ -135,7 +135,8 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       expect(await ask('split').all).toContain('attic needs `populi models share on`')
       expect(await desk.cli(['models', 'split'])).toMatch(/the last start has failed: .*attic needs/)
       await attic.cli(['models', 'share', 'on'])
-      await expect.poll(() => ask('huge').all, PATIENT).toMatch(/too few can help \(.*80 GiB/)
+      await expect.poll(() => ask('huge').all, PATIENT).not.toContain('share on')
+      expect(await ask('huge').all).toMatch(/too few can help \(.*80 GiB/)
       expect(await ask('mistyped').all).toMatch(
         /its helper on attic has ended \(.*rpc-sevrer.*`populi logs \d+` on desk/,
       )
