@@ -5,6 +5,7 @@ import { expect, it } from 'vitest'
 import type { ExecutionId } from '../../../src/base/index.ts'
 import type { ExecutionEnd, ExecutionSpec } from '../../../src/exec/index.ts'
 import { MeteredExecutor } from '../../../src/node/worker/metered-executor.ts'
+import { sendSignal } from '../../../src/os/index.ts'
 import { Life, VirtualTime } from '../support/virtual-time.ts'
 
 it('the peak is the sum over all processes of a command, and has their GPU memory', async () => {
@@ -38,7 +39,7 @@ it('the peak is the sum over all processes of a command, and has their GPU memor
   await execution.started
   await time.run(1000)
   await expect.poll(() => metered.usedMibOf(executionId), { timeout: 60_000 }).toBeGreaterThan(0)
-  for (const one of found) process.kill(one, 'SIGKILL')
+  for (const one of found) sendSignal(one, 'SIGKILL')
   ended.resolve({
     exitCode: 0,
     signal: undefined,
