@@ -44,7 +44,7 @@ describe.each(RELEASES)('a data folder of version $version', (release) => {
         await node.expectPast(past)
         await legacy.expectKnown()
         await released.add(`${node.name}-old`).join(node)
-        expect(await node.task(queued)).toMatchObject({ state: 'queued', starts: 0 })
+        await node.expectWaits(queued)
         await node.cli(['admin', 'maintenance', node.name, '--off'])
         await node.cli(['wait', queued])
         expect(await node.cli(['logs', queued])).toBe('at last\n')

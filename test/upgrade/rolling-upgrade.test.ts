@@ -68,7 +68,7 @@ describe.each(RELEASES)('3 real nodes of version $version, upgraded one after th
   async function expectAllAsBefore(): Promise<void> {
     for (const [machine, past] of pasts) pasts.set(machine, await machine.expectPast(past))
     await legacy.expectKnown()
-    expect(await c.task(waiting)).toMatchObject({ state: 'queued', starts: 0 })
+    await c.expectWaits(waiting)
     await Promise.all([a.expectRuns(b), b.expectRuns(c)])
     await Promise.all([a.expectRuns(c), c.expectRuns(b)])
     await Promise.all([b.expectMaintenance(a), c.expectMaintenance(a)])

@@ -141,6 +141,11 @@ export class Machine extends DemoNode {
     }, PATIENT)
   }
 
+  /** Checks that a task is in the queue and never ran. After a restart it is `placing` until the connections have settled. */
+  async expectWaits(id: string): Promise<void> {
+    await expect.poll(() => this.task(id), PATIENT).toMatchObject({ state: 'queued', starts: 0 })
+  }
+
   /** Checks that `populi forward` brings a port of `from` to this machine. */
   async expectForwards(from: Machine): Promise<void> {
     const server = createServer((socket) => socket.end('forwarded')).listen(0, '127.0.0.1')
