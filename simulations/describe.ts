@@ -37,6 +37,8 @@ export function describe(observation: Observation): string {
       return observation.isRestored
         ? 'its folder is replaced by an older copy'
         : 'its log and state are wiped'
+    case 'link-state':
+      return `its link to ${observation.peer} is ${observation.state}`
     case 'log-writing':
       return `writes ${write(observation)}`
     case 'log-written':
@@ -62,6 +64,7 @@ type MachineType =
   | 'life-began'
   | 'life-ended'
   | 'wiped'
+  | 'link-state'
   | 'log-writing'
   | 'log-written'
   | 'log-compacted'

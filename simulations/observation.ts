@@ -131,6 +131,17 @@ interface Wiped {
   readonly isRestored?: true
 }
 
+/** `apart`: the node has no connection, and could open one. `half-open`: it has one that the peer has lost. */
+export type LinkState = 'connected' | 'half-open' | 'apart' | 'impossible'
+
+/** The state between a node that cannot be dialled and a peer has changed. */
+interface LinkChanged {
+  readonly type: 'link-state'
+  readonly node: PeerId
+  readonly peer: PeerId
+  readonly state: LinkState
+}
+
 // ── the disk ─────────────────────────────────────────────────────────────────────────────────────────────────────────
 
 /** A write was handed to the disk. A node has at most one outstanding write. */
@@ -326,6 +337,7 @@ export type ObservedFact =
   | LifeBegan
   | LifeEnded
   | Wiped
+  | LinkChanged
   | LogWriting
   | LogWritten
   | LogCompacted

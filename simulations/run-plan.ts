@@ -46,6 +46,7 @@ export async function runPlan({ plan, random, observers, isOver }: RunInit): Pro
     clockRateSpread: plan.clockRateSpread,
     observers,
   })
+  for (const at of plan.undialable ?? []) world.makeUndialable(world.machine(at))
   const household = new Household(world, plan, random.fork())
   const theft = new Theft(world, plan)
   const injector = new FaultInjector(world, plan.config.driftRatio / 2, {

@@ -35,6 +35,7 @@ import { OneFinalResult } from './one-final-result.ts'
 import { OneMesh } from './one-mesh.ts'
 import { OutputKept } from './output-kept.ts'
 import { QuietAtEnd } from './quiet-at-end.ts'
+import { Reconnects } from './reconnects.ts'
 import { SingleOwner } from './single-owner.ts'
 import { StateMachineSafety } from './state-machine-safety.ts'
 import { TakeoverWait } from './takeover-wait.ts'
@@ -96,6 +97,7 @@ export class CheckerSuite implements Observer {
           ]
         : []),
       new BoundStays(sink, bound),
+      new Reconnects(sink),
       new KeptMail(sink),
       new DueTimes(sink),
       new HandedOnce(sink),

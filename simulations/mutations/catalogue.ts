@@ -9,6 +9,7 @@ import { EXPULSION_MUTATIONS } from './expulsion-mutations.ts'
 import { HAND_OVER_MUTATIONS } from './hand-over-mutations.ts'
 import { LEASE_MUTATIONS } from './lease-mutations.ts'
 import { LEGACY_MUTATIONS } from './legacy-mutations.ts'
+import { MEMBERSHIP_MUTATIONS } from './membership-mutations.ts'
 import type { Mutation } from './mutation.ts'
 import { SCHEDULE_MUTATIONS } from './schedule-mutations.ts'
 import { STORAGE_MUTATIONS } from './storage-mutations.ts'
@@ -21,6 +22,7 @@ export const MUTATIONS: readonly Mutation[] = [
   ...HAND_OVER_MUTATIONS,
   ...LEASE_MUTATIONS,
   ...LEGACY_MUTATIONS,
+  ...MEMBERSHIP_MUTATIONS,
   ...SCHEDULE_MUTATIONS,
   ...STORAGE_MUTATIONS,
   ...TASK_MUTATIONS,

@@ -11,6 +11,7 @@ import { laptop } from './laptop.ts'
 import { legacy } from './legacy.ts'
 import { membershipChanges } from './membership-changes.ts'
 import { olderDisks } from './older-disks.ts'
+import { oneWay } from './one-way.ts'
 import { partitions } from './partitions.ts'
 import type { Scenario } from './scenario.ts'
 import { schedules } from './schedules.ts'
@@ -35,6 +36,7 @@ export const SCENARIOS: readonly Scenario[] = [
   schedules,
   keepers,
   wrongClock,
+  oneWay,
 ]
 
 export const isScenario = (name: string): boolean => SCENARIOS.some((scenario) => scenario.name === name)

@@ -20,6 +20,8 @@ export interface Plan {
   readonly neverVote: readonly number[]
   /** Indexes of the machines with a battery. */
   readonly laptops?: readonly number[]
+  /** Indexes of the machines that cannot be dialled, and so have to open all their connections themselves. */
+  readonly undialable?: readonly number[]
   /** Submitters forget what they have done, so of the rules about tasks only those of P1 are checked. */
   readonly journalsGoBack?: boolean
   /** Options that differ from the defaults. */

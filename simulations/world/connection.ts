@@ -26,6 +26,8 @@ export interface Endpoint {
   /** Whether the machine is awake, so that its network card answers. */
   readonly isAwake: boolean
   isAdmitted(peer: PeerId): boolean
+  /** Whether its process dials the peer while they have no connection. */
+  dials(peer: PeerId): boolean
   /** Runs `work` in the process, at once or when it continues. */
   take(work: () => void): void
   tellPeer(event: PeerEvent): void

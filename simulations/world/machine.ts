@@ -186,6 +186,10 @@ export class Machine implements Endpoint {
     return this.roster.isAdmitted(peer)
   }
 
+  dials(peer: PeerId): boolean {
+    return this.current?.transport.want(peer) === true
+  }
+
   /** The roster of the current process. */
   get book(): RosterBook | undefined {
     return this.current?.book

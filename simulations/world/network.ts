@@ -10,6 +10,7 @@
  * Rejected: simulating packets. Nothing above a stream can distinguish a lost packet from a slow one.
  */
 import { type PeerId, present, type Random } from '../../src/base/index.ts'
+import type { LinkState } from '../observation.ts'
 import { Connection, type End, type Endpoint, type Paths } from './connection.ts'
 import type { EventQueue } from './event-queue.ts'
 import { Path, type PathQuality } from './path.ts'
@@ -18,11 +19,15 @@ import { Path, type PathQuality } from './path.ts'
 const DIAL_AFTER_MS = { min: 20, max: 400 } as const
 /** Time after which TCP gives up a silent peer (user timeout, keep-alive). It is drawn for each silence. */
 const GIVE_UP_AFTER_MS = { min: 6000, max: 20_000 } as const
+/** The same when only one side can dial. Its back-off has then grown to `redialMsUsual`, and it may wait `dialGraceMs` more. */
+const ONE_WAY_DIAL_AFTER_MS = { min: 100, max: 5000 } as const
 const GOSSIP_HOPS_MAX = 3
 
 export class Network implements Paths {
   readonly queue: EventQueue
   readonly random: Random
+  /** Machines that accept no connections. */
+  readonly undialable = new Set<PeerId>()
   private readonly quality: PathQuality
   private readonly endpoints: Endpoint[] = []
   private readonly paths = new Map<string, Path>()
@@ -239,7 +244,8 @@ export class Network implements Paths {
     const name = pairName(a, b)
     if (this.dialling.has(name)) return
     this.dialling.add(name)
-    const { min, max } = DIAL_AFTER_MS
+    const { min, max } =
+      this.undialable.has(a) || this.undialable.has(b) ? ONE_WAY_DIAL_AFTER_MS : DIAL_AFTER_MS
     this.queue.after(this.random.integer(min, max), () => {
       this.dialling.delete(name)
       this.dial(a, b)
@@ -252,14 +258,26 @@ export class Network implements Paths {
     if (connection !== undefined && !connection.endAt(a).isClosed && !connection.endAt(b).isClosed) return
     // A process that has not started yet dials when it starts.
     if (!one.isUp || !other.isUp) return
-    const isPossible =
-      this.passes(a, b) &&
-      this.passes(b, a) &&
-      one.isAdmitted(b) &&
-      other.isAdmitted(a) &&
-      !this.path(a, b).isCut
-    if (!isPossible) return this.dialSoon(a, b)
+    const isDialled = [[one, b] as const, [other, a] as const].every(
+      ([self, peer]) =>
+        !this.undialable.has(self.peer) ||
+        (!this.undialable.has(peer) && self.dials(peer) && this.endAt(self.peer, peer) === undefined),
+    )
+    if (!isDialled || !this.couldConnect(a, b)) return this.dialSoon(a, b)
     this.connect(one, other)
+  }
+
+  private couldConnect(a: PeerId, b: PeerId): boolean {
+    const [one, other] = [this.endpoint(a), this.endpoint(b)]
+    const arePassable = this.passes(a, b) && this.passes(b, a) && !this.path(a, b).isCut
+    return one.isUp && other.isUp && arePassable && one.isAdmitted(b) && other.isAdmitted(a)
+  }
+
+  /** The state of a pair, seen from a machine that cannot be dialled. */
+  stateOf(self: PeerId, peer: PeerId): LinkState {
+    if (this.undialable.has(peer) || !this.couldConnect(self, peer)) return 'impossible'
+    if (this.endAt(self, peer) === undefined) return 'apart'
+    return this.endAt(peer, self) === undefined ? 'half-open' : 'connected'
   }
 
   private connect(one: Endpoint, other: Endpoint): void {

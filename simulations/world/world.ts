@@ -3,10 +3,17 @@
  * everything. The network, each disk and each machine have their own stream of random numbers, so that the draws of one
  * do not change those of another.
  */
-import { type LeaseId, present, type Random, type ScopeKey, type TaskId } from '../../src/base/index.ts'
+import {
+  type LeaseId,
+  type PeerId,
+  present,
+  type Random,
+  type ScopeKey,
+  type TaskId,
+} from '../../src/base/index.ts'
 import type { NodeConfig } from '../../src/node/config/index.ts'
 import type { Configuration, RaftOptions, RaftStatus } from '../../src/raft/index.ts'
-import type { Observation, ObservedFact, Observer } from '../observation.ts'
+import type { LinkState, Observation, ObservedFact, Observer } from '../observation.ts'
 import { EventQueue } from './event-queue.ts'
 import { founderLog } from './foundation.ts'
 import { HardwareClock } from './hardware-clock.ts'
@@ -17,6 +24,7 @@ import { type DiskQuality, VirtualDisk } from './virtual-disk.ts'
 
 /** Boot clocks start at different values, because each machine has been on for a different time. */
 const UPTIME_MS_MAX = 100_000_000
+const LINK_POLL_MS = 100
 
 export interface WorldInit {
   readonly random: Random
@@ -72,6 +80,22 @@ export class World {
   /** The machines of the owner. */
   get owned(): readonly Machine[] {
     return this.machines.filter((machine) => !this.stolen.has(machine))
+  }
+
+  /** From now on only the machine itself opens its connections. Their states are observed. */
+  makeUndialable({ peer: node }: Machine): void {
+    this.network.undialable.add(node)
+    const known = new Map<PeerId, LinkState>()
+    const poll = (): void => {
+      for (const { peer } of this.machines) {
+        if (peer === node) continue
+        const state = this.network.stateOf(node, peer)
+        if (state !== known.get(peer)) this.observe({ type: 'link-state', node, peer, state })
+        known.set(peer, state)
+      }
+      this.queue.after(LINK_POLL_MS, poll)
+    }
+    poll()
   }
 
   steal(machine: Machine): void {

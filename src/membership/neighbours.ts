@@ -4,7 +4,7 @@
  * member are the two next to it on each ring. The union of r ≥ 2 random rings is an expander with overwhelming
  * probability: any two members are few hops apart, and no small set of failed machines cuts off others.
  *
- * Each ring is read twice. Read *without the members that have left*, it keeps both sides of a partition dialling each
+ * Each ring is read twice. Read *with all members*, it keeps both sides of a partition dialling each
  * other, so the first connection that succeeds heals it. Read *with only the members that are there*, it keeps the rest
  * of a mesh connected when most machines are off, as they are in a household at night. While all members are there,
  * both readings give the same neighbours.

@@ -51,7 +51,6 @@ export class Table {
     if (!overrules(fact, member)) return false
     const from = member.isForgotten ? 'unseen' : member.status
     const wasThere = member.isThere
-    const hadLeft = member.status === 'left'
     if (lifeOf(fact.incarnation) > lifeOf(member.incarnation)) startLife(member)
     if (fact.incarnation > member.incarnation)
       member.busyUntil = bootMs(this.context.now + this.context.options.busyMs)
@@ -61,7 +60,7 @@ export class Table {
     member.isForgotten = false
     if (fact.status === 'alive') member.newsAt = this.context.now
     this.thereCount += Number(member.isThere) - Number(wasThere)
-    if (member.isThere !== wasThere || (member.status === 'left') !== hadLeft) this.areNeighboursStale = true
+    if (member.isThere !== wasThere) this.areNeighboursStale = true
     this.updateTombstone(member)
     this.hash.update(member)
     if (member !== this.self) this.announce(member, from, member.status, cause, by)
@@ -115,16 +114,19 @@ export class Table {
     return near.length < 2 ? there.length : near.length
   }
 
-  /** Updates the neighbours. @returns whether they changed. */
+  /**
+   * Updates the neighbours. A member that has left stays one, because it may be unable to dial this node when it is back.
+   * @returns whether they changed.
+   */
   refreshNeighbours(): boolean {
     if (!this.areNeighboursStale) return false
     this.areNeighboursStale = false
     const found =
       this.rings === undefined
-        ? new Set(this.members.filter((member) => member !== this.self && member.status !== 'left'))
+        ? new Set(this.members.filter((member) => member !== this.self))
         : this.around(
             this.self,
-            (other) => other.status !== 'left',
+            () => true,
             this.around(this.self, (other) => other.isThere),
           )
     if (found.size === this.neighbours.length && this.neighbours.every((member) => found.has(member)))

@@ -16,6 +16,7 @@ class Host implements Endpoint {
   isUp = true
   isAwake = true
   life = 1
+  readonly dials = () => true
   /** If set, the handlers return this promise, and give no credit until it settles. */
   credit: Promise<void> | undefined
 
