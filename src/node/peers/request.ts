@@ -38,6 +38,8 @@ export interface PeerRequest<Asked, Received, Given, Answer> {
   readonly roles: Roles
   readonly input: Body<Asked, Received>
   readonly output: Body<Given, Answer>
+  /** Asking twice does no harm, so the request is sent again when its connection is replaced. */
+  readonly isIdempotent?: true
   /** The entry that the asked node adds to its audit log when it has answered. */
   audit?(input: Received): { readonly action: string; readonly subject: string }
 }
@@ -60,7 +62,7 @@ type ReadAs<Of> = Of extends z.ZodType ? z.output<Of> : Of extends Body<never, i
 
 export function peerRequest<Input extends AnyBody, Output extends AnyBody>(
   name: string,
-  declared: Pick<PeerRequest<never, ReadAs<Input>, never, unknown>, 'roles' | 'audit'> & {
+  declared: Pick<PeerRequest<never, ReadAs<Input>, never, unknown>, 'roles' | 'audit' | 'isIdempotent'> & {
     readonly input: Input
     readonly output: Output
   },

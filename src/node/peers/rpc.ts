@@ -102,7 +102,17 @@ export class Rpc {
     input: NoInfer<Asked>,
     timeoutMs: number,
   ): Promise<Answer> {
-    const answer = await this.send(peer, request, request.input.encode(input), timeoutMs)
+    const body = request.input.encode(input)
+    let answer: Uint8Array
+    try {
+      answer = await this.send(peer, request, body, timeoutMs)
+    } catch (thrown) {
+      if (request.isIdempotent !== true || toCodedError(thrown).code !== 'net.disconnected') throw thrown
+      // This fails at once unless the two nodes have changed to another path.
+      answer = await this.send(peer, request, body, timeoutMs).catch((again: unknown) => {
+        throw toCodedError(again).code === 'net.peer_unreachable' ? thrown : again
+      })
+    }
     return request.output.decode(answer, `answer to ${request.name}`)
   }
 

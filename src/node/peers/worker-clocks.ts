@@ -14,6 +14,7 @@ import type { Rpc } from './rpc.ts'
 
 export const READ_CLOCK = peerRequest('worker.clock', {
   roles: ALL,
+  isIdempotent: true,
   input: EMPTY,
   // Version 0.1 sends no `wallMs`, which `wall-clocks.ts` uses.
   output: clockReadingSchema.extend({ wallMs: z.number().int().optional() }),

@@ -39,6 +39,19 @@ describe('requests between two nodes', () => {
     expect(await asking.request(B, raw('echo'), BODY, 1000)).toEqual(BODY)
   })
 
+  it('that are idempotent go on over the next connection, and fail at once without one', async () => {
+    const { left, asking, serving } = pair()
+    const read = { ...raw('read'), isIdempotent: true } as const
+    serving.handle(read, vi.fn(never).mockImplementationOnce(never).mockResolvedValueOnce(BODY))
+    const moved = asking.request(B, read, BODY, 1000)
+    left.disconnect(B)
+    expect(await moved).toEqual(BODY)
+    const lost = asking.request(B, read, BODY, 1000)
+    left.answer = 'disconnected'
+    left.disconnect(B)
+    await expect(lost).rejects.toMatchObject({ code: 'net.disconnected' })
+  })
+
   it('fail at once when the connection closes, and at their deadline when nothing comes', async () => {
     const { left, asking, serving, scheduler } = pair()
     serving.handle(raw('hang'), never)

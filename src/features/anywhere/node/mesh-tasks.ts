@@ -30,11 +30,13 @@ import type { KnownTasks } from './known-tasks.ts'
 
 const LIST = peerRequest('tasks.list', {
   roles: ADMIN,
+  isIdempotent: true,
   input: json(taskQuerySchema),
   output: json(taskPageSchema.omit({ unasked: true }).extend({ isPrivate: z.boolean() })),
 })
 const LOCATE = peerRequest('tasks.locate', {
   roles: ADMIN,
+  isIdempotent: true,
   input: z.object({ taskId: taskIdField }),
   output: json(z.object({ task: absent(taskSchema) })),
 })

@@ -105,7 +105,12 @@ export const TREE_ROLES = {
 } as const satisfies Record<string, Roles>
 
 /** Goes to the node that has the files. */
-export const SERVE = peerRequest('files.serve', { roles: ALL, input: treeRequest, output: serveAnswer })
+export const SERVE = peerRequest('files.serve', {
+  roles: ALL,
+  isIdempotent: true,
+  input: treeRequest,
+  output: serveAnswer,
+})
 /** Says that the asking node has the files now. */
 export const RELEASE = peerRequest('files.release', { roles: ALL, input: treeRequest, output: NO_FIELDS })
 /** Asks a worker where a path of an execution lies. */
@@ -121,7 +126,12 @@ export const CHECKPOINTS = peerRequest('files.checkpoints', {
   output: checkpointsAnswer,
 })
 /** Goes to the node that receives files by `populi cp`. A repeated request asks for the progress. */
-export const COPY = peerRequest('files.copy', { roles: ADMIN, input: copyRequest, output: copyAnswer })
+export const COPY = peerRequest('files.copy', {
+  roles: ADMIN,
+  isIdempotent: true,
+  input: copyRequest,
+  output: copyAnswer,
+})
 export const END_COPY = peerRequest('files.end_copy', {
   roles: ADMIN,
   input: z.object({ id }),

@@ -96,7 +96,7 @@ it('2 nodes: a copy goes on at the same place when the other node is back after 
   expect(second.to).toBe(first.to)
   second.resolve(ALL)
   expect(await scene.end(copy)).toBe('ended')
-  expect(copy.notices.map(({ type }) => type)).toEqual(['progress', 'waiting', 'copied'])
+  expect(copy.notices.map(({ type }) => type)).toEqual(['progress', 'copied'])
 })
 
 it('2 nodes: a lost connection to the source is told, and the copy goes on', async () => {
