@@ -92,6 +92,8 @@ export default defineConfig({
       POPULI_KEEP_AWAKE: 'false',
       // Nor do they find the GPU in the processor of a developer's laptop.
       POPULI_GPU_SYSTEM_ROOT: '/nonexistent',
+      // Nor do they dial the machines of a developer's tailnet.
+      POPULI_TAILSCALE_SOCKET: '/nonexistent',
       // Times for people are local.
       TZ: 'UTC',
     },

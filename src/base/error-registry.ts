@@ -99,6 +99,12 @@ export const ERRORS = {
     5,
     '`populi nodes` shows which nodes are alive; check the network between the two machines',
   ),
+  'net.proxy_failed': entry(
+    'the SOCKS5 proxy {proxy} made no connection ({reason})',
+    503,
+    5,
+    'check that the proxy runs, and that `peer.proxy` or ALL_PROXY names it',
+  ),
   'net.disconnected': entry('the connection to {peer} closed before an answer came', 503, 5, 'try again'),
   'net.queue_full': entry(
     'too many messages are waiting to be sent to {peer}',

@@ -29,7 +29,7 @@ const deps: CliDeps = {
   ).version,
   init: async (options) => (await loadNode()).initNode(options, FEATURES),
   join: async (options) => (await loadNode()).joinNode(options, FEATURES),
-  inviteForWords: async (options) => (await loadNode()).inviteForWords(options),
+  inviteForWords: async (options) => (await loadNode()).inviteForWords(options, FEATURES),
   start: async (options) => {
     const { startNode } = await loadNode()
     boundLog(options.dataDir)

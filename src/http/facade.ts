@@ -138,7 +138,7 @@ class HttpFacade implements Facade {
     const own = this.parts.ownAddresses?.() ?? []
     return [...this.running]
       .flatMap(([host, { port }]) => urlsOf(scheme, host, port, own))
-      .sort((one, other) => Number(LOOPBACK_URL.test(one)) - Number(LOOPBACK_URL.test(other)))
+      .sort((one, other) => rankOf(one) - rankOf(other))
   }
 
   async close(): Promise<void> {
@@ -149,6 +149,9 @@ class HttpFacade implements Facade {
 }
 
 const LOOPBACK_URL = /^https?:\/\/(127\.|\[::1\])/
+
+/** An invite has room for few URLs, and one interface can have more IPv6 addresses than that. */
+const rankOf = (url: string): number => (LOOPBACK_URL.test(url) ? 2 : Number(url.includes('[')))
 
 async function stop({ server, listener }: Running): Promise<void> {
   listener.close()

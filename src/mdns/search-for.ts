@@ -13,7 +13,7 @@ const ASK_AGAIN_MS = 500
 export async function searchFor(
   type: string,
   addresses: readonly string[],
-  onFound: (found: Place) => void,
+  onFound: (found: Place, name: string) => void,
   logger: Logger,
 ): Promise<() => void> {
   const list = listOf(type)
@@ -25,7 +25,7 @@ export async function searchFor(
       socket.on('response', ({ answers, additionals }, { address }) => {
         for (const record of [...answers, ...additionals])
           if (record.type === 'SRV' && record.name.endsWith(`.${list}`))
-            onFound({ address, port: record.data.port })
+            onFound({ address, port: record.data.port }, record.name.slice(0, -list.length - 1))
       })
       socket.query(list, 'PTR')
     },

@@ -1,5 +1,9 @@
 import type { MulticastDns } from 'multicast-dns'
 import type { Logger } from '../base/index.ts'
+import { isMacos } from '../os/index.ts'
+
+/** A socket that is bound to the group gets only its multicast, which no router passes on. macOS cannot send from such a socket. */
+const BOUND = isMacos() ? '0.0.0.0' : '224.0.0.251'
 
 /**
  * Opens one socket for each address of this machine, because `multicast-dns` sends on one interface only. `onOpen` is called for a socket when it can be used.
@@ -15,8 +19,7 @@ export async function openSockets(
   // Few starts of the program need the package.
   const { default: create } = await import('multicast-dns')
   const sockets = addresses.map((address) => {
-    // A socket that is bound to the address itself would receive no multicast on Linux.
-    const socket = create({ interface: address, bind: '0.0.0.0' })
+    const socket = create({ interface: address, bind: BOUND })
     const report = (error: Error): void => logger.warn({ address, err: error }, 'multicast DNS does not work')
     return socket
       .on('error', report)

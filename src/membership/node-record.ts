@@ -163,6 +163,8 @@ export const nodeRecordSchema = z
     peer_id: text,
     /** Multiaddrs at which the owner can be dialled, best first. */
     addresses,
+    /** The addresses that the owner would have on overlay networks that it has not allowed. */
+    unused_addresses: addresses,
     /** Base URLs of the owner's façade. */
     facade_urls: addresses,
     /** Whether the owner accepts work of other nodes. Missing means no. */

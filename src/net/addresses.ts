@@ -7,6 +7,7 @@ import { CODE_P2P, type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { CodedError, LIMITS, type PeerId } from '../base/index.ts'
 import { kindOfInterface } from '../os/index.ts'
 import type { InterfaceTable } from './interfaces/index.ts'
+import { pathOf } from './link-path.ts'
 
 /** @throws CodedError `input.invalid` unless `text` is a TCP multiaddr. */
 export function listenAddress(text: string, field: string): Multiaddr {
@@ -52,7 +53,7 @@ export function announcedWith(
   interfaces?: InterfaceTable,
 ): Multiaddr[] {
   if (further.length === 0) return announced(stillThere(all, interfaces))
-  const wanted = new Set(further.map((text) => withoutPeer(multiaddr(text))))
+  const wanted = new Set(further.map((text) => withoutPeer(text)))
   const given = new Map(all.map((address) => [withoutPeer(address), address]))
   const others = all.filter((address) => !wanted.has(withoutPeer(address)))
   return [
@@ -61,7 +62,28 @@ export function announcedWith(
   ]
 }
 
-const withoutPeer = (address: Multiaddr): string => address.decapsulateCode(CODE_P2P).toString()
+export const withoutPeer = (address: Multiaddr | string): string =>
+  multiaddr(address).decapsulateCode(CODE_P2P).toString()
+
+/** Host and port of a TCP multiaddr; `undefined` for any other text. */
+export function endpointOf(text: string): { readonly host: string; readonly port: number } | undefined {
+  const address = parsed(text)
+  if (address === undefined || !isTcp(address)) return undefined
+  const { host, port = 0 } = getNetConfig(address)
+  return { host, port }
+}
+
+/** @param host an IP address or a name. */
+export const tcpAddress = (host: string, port: number): string =>
+  `/${{ 4: 'ip4', 6: 'ip6' }[isIP(host)] ?? 'dns'}/${host}/tcp/${port}`
+
+/** Whether a peer with these addresses is known to run on another machine. */
+export function isElsewhere(addresses: readonly string[]): boolean {
+  const hosts = addresses.flatMap((text) => endpointOf(text)?.host ?? []).filter((host) => isIP(host) !== 0)
+  const isHere = (remote: string): boolean =>
+    pathOf({ remote, local: undefined, isRelayed: false }) === 'loopback'
+  return hosts.length > 0 && !hosts.some(isHere)
+}
 
 /**
  * Removes addresses that no interface has any more, and those of container bridges, which lead every other machine to

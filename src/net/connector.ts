@@ -23,6 +23,7 @@ import type { NetSettings } from './settings.ts'
 
 /** Limits the back-off of a peer that becomes wanted (100 ms, doubling), so that it is dialled about once a second. */
 const DEMAND_FAILURES_MAX = 4
+const PAUSE_MS_PER_MISSING_PEER = 1000
 
 interface ConnectorInit {
   readonly self: PeerId
@@ -145,16 +146,24 @@ export class Connector {
     for (const target of this.targets.values()) this.hurry(target)
   }
 
+  /** The peers that are being dialled in vain. */
+  missing(): PeerId[] {
+    return [...this.targets.values()].flatMap(({ peer, failures }) =>
+      failures > 0 && this.keeps(peer) && !this.init.hasConnection(peer) ? peer : [],
+    )
+  }
+
   /** All known addresses of the peer, each with its id at the end. */
   addressesOf(peer: PeerId): readonly string[] {
     const { learned = [], given = [] } = this.targets.get(peer) ?? {}
-    return [...new Set([...learned, ...given])].slice(0, LIMITS.addressesMax)
+    return [...new Set([...learned, ...given])].slice(0, LIMITS.dialAddressesMax)
   }
 
   /** Stores the addresses that the peer itself reported. */
   learn(peer: PeerId, addresses: readonly string[]): void {
     const target = this.targets.get(peer)
-    if (target !== undefined && addresses.length > 0) target.learned = this.usable(peer, addresses)
+    if (target !== undefined && addresses.length > 0)
+      target.learned = this.usable(peer, addresses.slice(0, LIMITS.addressesMax))
   }
 
   /** The last connection to the peer has ended. */
@@ -214,7 +223,9 @@ export class Connector {
     const goesFirst = isChooser(self, target.peer) || !this.isNeighbour(target.peer)
     const graceMs = goesFirst ? 0 : settings.dialGraceMs
     if (target.failures === 0) return graceMs * (1 + random.float() / 2)
-    return graceMs + backoffMs(random, target.failures, settings.redialMsMin, settings.redialMsMax)
+    const spreadMs = Math.max(settings.redialMsUsual, this.missing().length * PAUSE_MS_PER_MISSING_PEER)
+    const maxMs = Math.min(spreadMs, settings.redialMsMax)
+    return graceMs + backoffMs(random, target.failures, settings.redialMsMin, maxMs)
   }
 
   /**
@@ -255,7 +266,7 @@ export class Connector {
     const found = await this.init.findAddresses(target.peer, AbortSignal.any([controller.signal, timeout]))
     target.lookingUp = undefined
     if (controller.signal.aborted) return
-    const usable = this.usable(target.peer, found)
+    const usable = this.usable(target.peer, found.slice(0, LIMITS.addressesMax))
     const hasNews = usable.some(
       (address) => !target.learned.includes(address) && !target.given.includes(address),
     )
@@ -291,7 +302,7 @@ export class Connector {
       this.init.counters.count('addressesIgnored', ignored)
       this.init.logger.debug({ peer, ignored }, 'addresses of a peer are malformed or name another peer')
     }
-    return usable.slice(0, LIMITS.addressesMax)
+    return usable.slice(0, LIMITS.dialAddressesMax)
   }
 
   private cancel(target: Target): void {

@@ -3,23 +3,33 @@
  * packets, such as the LAN address of a machine that is elsewhere, would delay the good one. So libp2p is given only
  * the first address, and the transport below it tries the others as well.
  */
+import type { Socket } from 'node:net'
 import type { Libp2p } from '@libp2p/interface'
 import { type TCPOptions, tcp } from '@libp2p/tcp'
+import { getNetConfig } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import { trySideBySide } from '../base/index.ts'
 import { nearestFirst } from './nearness.ts'
+import { connectThrough, type Route, routesTo } from './proxy/index.ts'
 import type { NetSettings } from './settings.ts'
 
 type TransportFactory = ReturnType<typeof tcp>
 type Timeouts = Pick<NetSettings, 'addressDialTimeoutMs' | 'handshakeTimeoutMs'>
 
+/** The method with which the TCP transport opens its socket. It has no option for that. */
+interface Connecting {
+  _connect(address: Multiaddr, options: { signal: AbortSignal; route?: Route }): Promise<Socket>
+}
+
 export class Dialler {
   private readonly timeouts: Timeouts
+  private readonly proxy: Route
   /** All addresses of the peers that are being dialled, by the one address that libp2p knows. */
   private readonly addresses = new Map<string, readonly Multiaddr[]>()
 
-  constructor(timeouts: Timeouts) {
+  constructor(timeouts: Timeouts, proxy?: Route) {
     this.timeouts = timeouts
+    this.proxy = proxy
   }
 
   /**
@@ -47,11 +57,14 @@ export class Dialler {
   transport(options: TCPOptions): TransportFactory {
     return (components) => {
       const transport = tcp(options)(components)
+      addProxying(transport as unknown as Connecting)
       const dial = transport.dial.bind(transport)
       transport.dial = (given, init) =>
         trySideBySide(
-          this.addresses.get(given.toString()) ?? [given],
-          async (address, signal, answers) => {
+          (this.addresses.get(given.toString()) ?? [given]).flatMap((address) =>
+            routesTo(getNetConfig(address).host, this.proxy).map((route) => ({ address, route })),
+          ),
+          async ({ address, ...proxied }, signal, answers) => {
             // A socket is destroyed whenever the signal that it was opened with aborts, even later. So the timer is
             // cleared after the dial.
             const timeout = new AbortController()
@@ -60,6 +73,7 @@ export class Dialler {
             try {
               return await dial(address, {
                 ...init,
+                ...proxied,
                 signal: AbortSignal.any([signal, timeout.signal]),
                 // The first event from above TCP shows that this address was reached. No further address is tried then,
                 // because the addresses are in order of preference.
@@ -79,5 +93,14 @@ export class Dialler {
         )
       return transport
     }
+  }
+}
+
+function addProxying(transport: Connecting): void {
+  const direct = transport._connect.bind(transport)
+  transport._connect = (address, { route, ...options }) => {
+    if (route === undefined) return direct(address, options)
+    const { host, port = 0 } = getNetConfig(address)
+    return connectThrough(route, { host, port }, options.signal)
   }
 }

@@ -12,10 +12,11 @@
  *
  * Start reading at `mesh-network.ts`. Why libp2p is used this way: `docs/decisions/0001-libp2p-3-and-its-packages.md`.
  */
+export { endpointOf, tcpAddress } from './addresses.ts'
 export type { Traffic } from './counters.ts'
 export { freePort } from './free-port.ts'
 export { peerIdOfSeed } from './identity.ts'
-export { isWorsePath, type LinkPath } from './link-path.ts'
+export { isOverlayAddress, isWorsePath, type LinkPath, sharesNetwork } from './link-path.ts'
 export { MeshNetwork } from './mesh-network.ts'
 export type { LinkFacts, PeerEvent, SendResult } from './peer-facts.ts'
 export { longMessagesArrive, type PeerTrial, tryPeer } from './peer-trial.ts'

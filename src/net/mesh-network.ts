@@ -7,7 +7,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import type { Clock, Random, ScopeId } from '../base/index.ts'
 import { assert, CodedError, LIMITS, type Logger, type PeerId, present } from '../base/index.ts'
 import { AddressWatch } from './address-watch.ts'
-import { listenAddress } from './addresses.ts'
+import { isElsewhere, listenAddress, withoutPeer } from './addresses.ts'
 import { ByteStreams } from './byte-streams.ts'
 import { Connector } from './connector.ts'
 import { Counters, type Traffic } from './counters.ts'
@@ -68,7 +68,7 @@ export class MeshNetwork {
     this.handlers = new Handlers({ logger: this.logger, throttle: this.throttle, counters: this.stats })
     this.links = this.createLinks()
     this.streams = new ByteStreams(this.links, init.scopeId, this.stats.byteStreams)
-    this.dialler = new Dialler(this.settings)
+    this.dialler = new Dialler(this.settings, init.proxy)
     this.connector = this.createConnector()
     const { links, settings } = this
     this.keeper = new LinkKeeper({ links, settings, keeps: (peer) => this.connector.keeps(peer) })
@@ -227,6 +227,11 @@ export class MeshNetwork {
     if (this.connector.isNeighbour(peer)) this.nearerPaths.doubt(this.links.connectedTo(peer))
   }
 
+  /** The peers that this node dials in vain. */
+  missingPeers(): PeerId[] {
+    return this.connector.missing()
+  }
+
   connectedPeers(): PeerId[] {
     return this.links.connected().map(({ peer }) => peer)
   }
@@ -237,8 +242,8 @@ export class MeshNetwork {
 
   /**
    * Queues `message`, which must not be empty or change afterwards. `queued` does not confirm delivery: when a stream or connection ends,
-   * its queue is dropped and counted, so every protocol retries by its own rules. `dialling` means that the peer is not a neighbour and is
-   * being connected to now; try again when it is connected.
+   * its queue is dropped and counted, so every protocol retries by its own rules. `dialling` means that the peer is being connected to
+   * now, on demand or over another path; try again when it is connected.
    * @throws CodedError `net.frame_too_large`.
    */
   send(peer: PeerId, protocol: Protocol, message: Uint8Array): SendResult {
@@ -248,7 +253,7 @@ export class MeshNetwork {
       throw new CodedError('net.frame_too_large', { got: message.byteLength, max: messageBytesMax })
     const link = this.links.connectedTo(peer)
     if (link !== undefined) return link.send(protocol, message)
-    if (this.connector.isNeighbour(peer)) return 'disconnected'
+    if (this.connector.isNeighbour(peer)) return this.links.has(peer) ? 'dialling' : 'disconnected'
     return this.connector.want(peer, this.settings.demandMs) ? 'dialling' : 'disconnected'
   }
 
@@ -309,7 +314,10 @@ export class MeshNetwork {
       logger: this.logger,
       hasConnection: (peer) => this.links.has(peer),
       dial: async (addresses, signal) => {
-        if (this.running !== undefined) await this.dialler.dial(this.running.host, addresses, signal)
+        // A peer that listens on loopback announces what may be an address of this node.
+        const own = this.addresses().map(withoutPeer)
+        const others = addresses.filter((address) => !own.includes(withoutPeer(address)))
+        if (this.running !== undefined) await this.dialler.dial(this.running.host, others, signal)
       },
       findAddresses: (peer, signal) => this.findAddresses(peer, { signal }),
     })
@@ -323,6 +331,7 @@ export class MeshNetwork {
       links: () => this.links.connected().filter(({ peer }) => this.connector.keeps(peer)),
       addressesOf: (peer) => this.connector.addressesOf(peer),
       isBusy: ({ connection }) => this.streams.areOpenOn(connection),
+      hostOf: ({ connection }) => endsOf(connection)?.remote,
       rankOfLink: ({ connection }) => rankOfConnection(connection),
       rankOfAddress: (address) => rankOfAddress(multiaddr(address)),
       dial: async (addresses) => {
@@ -376,8 +385,13 @@ export class MeshNetwork {
 
   private onConnected(link: Link): void {
     const ends = endsOf(link.connection)
-    if (ends !== undefined)
-      this.facts.set(link, { path: pathOf(ends), remoteAddress: ends.remote, local: localEndOf(ends) })
+    if (ends !== undefined) {
+      const path = pathOf(ends)
+      // Tailscale without a network interface forwards the connections of other machines to loopback.
+      const isForwarded = path === 'loopback' && isElsewhere(this.connector.addressesOf(link.peer))
+      const facts = { remoteAddress: ends.remote, local: localEndOf(ends) }
+      this.facts.set(link, { ...facts, path: isForwarded ? 'overlay' : path })
+    }
     void this.identify(link)
     this.keeper.makeRoom()
     this.handlers.tellPeer({ type: 'connected', peer: link.peer })
@@ -405,6 +419,8 @@ export interface MeshNetworkInit {
   readonly listen: readonly string[]
   /** Addresses to announce besides those listened on. */
   readonly announce?: readonly string[]
+  /** The URL of a SOCKS5 proxy, through which peers are dialled as well. */
+  readonly proxy?: string | undefined
   /** Called for each connection in both directions, right after Noise. Must not throw. */
   readonly isAdmitted: (peer: PeerId) => boolean
   readonly logger: Logger

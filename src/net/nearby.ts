@@ -20,7 +20,7 @@ const NO_HARDWARE = '00:00:00:00:00:00'
 export function isNearby(
   host: string,
   interfaces: Interfaces,
-  neighbours: () => ReadonlySet<string> = hardwareNeighbours,
+  neighbours: () => Pick<ReadonlySet<string>, 'has'> = hardwareNeighbours,
 ): boolean {
   const own = Object.values(interfaces).flatMap((infos = []) => infos.filter(({ internal }) => !internal))
   if (own.some(({ address }) => address === host)) return false

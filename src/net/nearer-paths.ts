@@ -4,11 +4,12 @@
  * over (`link-table.ts`). Both sides do this, so it is enough when one can reach the other.
  *
  * Every address is better than a connection that has become silent, which a firewall or a router may have cut. That
- * connection is not closed first, because it works again by itself after a short outage.
+ * connection is not closed first, because it works again by itself after a short outage. Its own address is dialled last.
  *
  * An address that does not answer is tried less and less often. A change of the addresses at either end starts over.
  */
-import type { BootMs, Clock, Logger, PeerId, Random } from '../base/index.ts'
+import { type BootMs, bootMs, type Clock, type Logger, type PeerId, type Random } from '../base/index.ts'
+import { endpointOf } from './addresses.ts'
 import { reasonOf } from './failure.ts'
 import type { Link } from './link.ts'
 import { isLost } from './nearness.ts'
@@ -17,6 +18,8 @@ import { isLost } from './nearness.ts'
 const FIRST_LOOK_MS = 5000
 /** Within this time after a suspicion, a busy peer has answered, and a router has reconnected. */
 const SILENT_MS = 7000
+/** Another path need not wait for that. A machine that has left its Wi-Fi keeps the address for a while. */
+const OTHER_PATHS_MS = 1500
 const PAUSE_MS_MIN = 15_000
 const PAUSE_MS_MAX = 3_600_000
 
@@ -28,6 +31,8 @@ interface NearerPathsInit {
   readonly addressesOf: (peer: PeerId) => readonly string[]
   /** Byte streams end with their connection, so it is not replaced for a better one. */
   readonly isBusy: (link: Link) => boolean
+  /** The address of the peer on this connection. */
+  readonly hostOf: (link: Link) => string | undefined
   readonly rankOfLink: (link: Link) => number
   readonly rankOfAddress: (address: string) => number
   /** Resolves when there is a further connection to the peer. */
@@ -37,6 +42,8 @@ interface NearerPathsInit {
 interface Tries {
   count: number
   nextAt: BootMs
+  /** Until then the address in use is not dialled again. */
+  waitsUntil?: BootMs
 }
 
 export class NearerPaths {
@@ -58,7 +65,12 @@ export class NearerPaths {
   doubt(link: Link | undefined): void {
     if (link === undefined || link.isSilent) return
     link.isSilent = true
-    this.tries.set(link, { count: 0, nextAt: (this.init.clock.now() + SILENT_MS) as BootMs })
+    const now = this.init.clock.now()
+    this.tries.set(link, {
+      count: 0,
+      nextAt: bootMs(now + OTHER_PATHS_MS),
+      waitsUntil: bootMs(now + SILENT_MS),
+    })
   }
 
   /** Called every few seconds. */
@@ -74,14 +86,25 @@ export class NearerPaths {
   private async improve(link: Link, tries: Tries): Promise<void> {
     const { init } = this
     const rank = init.rankOfLink(link)
-    if (!isLost(rank) && init.isBusy(link)) return
-    const pauseMs = Math.min(PAUSE_MS_MIN * 2 ** tries.count, PAUSE_MS_MAX)
-    tries.count += 1
-    tries.nextAt = (init.clock.now() + pauseMs * (1 + init.random.float() / 4)) as BootMs
+    const isKept = !isLost(rank) && init.isBusy(link)
+    if (isKept && !link.isSilent) return
+    const now = init.clock.now()
+    const { waitsUntil = now } = tries
+    if (now < waitsUntil) tries.nextAt = waitsUntil
+    else {
+      const pauseMs = Math.min(PAUSE_MS_MIN * 2 ** tries.count, PAUSE_MS_MAX)
+      tries.count += 1
+      tries.nextAt = bootMs(now + pauseMs * (1 + init.random.float() / 4))
+    }
     const { peer } = link
+    const spared = isKept || now < waitsUntil ? init.hostOf(link) : undefined
     const nearer = init
       .addressesOf(peer)
-      .filter((address) => link.isSilent || init.rankOfAddress(address) < rank)
+      .filter((address) =>
+        link.isSilent
+          ? spared === undefined || endpointOf(address)?.host !== spared
+          : init.rankOfAddress(address) < rank,
+      )
     if (nearer.length === 0) return
     this.dialling.add(peer)
     try {

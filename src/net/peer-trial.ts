@@ -2,16 +2,20 @@
 import { networkInterfaces } from 'node:os'
 import { getNetConfig, isLoopback } from '@libp2p/utils'
 import type { PeerId } from '../base/index.ts'
+import { hardwareNeighbours } from '../os/index.ts'
 import { addressOfPeer } from './addresses.ts'
 import { type Detour, detourTo } from './detour.ts'
 import { isNearby } from './nearby.ts'
 import type { LinkFacts } from './peer-facts.ts'
+import type { Route } from './proxy/index.ts'
 import { type AddressTrial, tryAddress } from './try-address.ts'
 
 export interface PeerTrial extends AddressTrial {
   /** Both machines are in the network of the address. */
   readonly isNear: boolean
   readonly detour?: Detour | undefined
+  /** The hardware address of the machine that has this address here, if the trial has failed. */
+  readonly mac?: string | undefined
 }
 
 /**
@@ -42,18 +46,20 @@ export async function tryPeer(
   peer: PeerId,
   addresses: readonly string[],
   link: LinkFacts | undefined,
+  proxy?: Route,
 ): Promise<readonly PeerTrial[]> {
   const isHere = link?.path === 'loopback'
   const chosen = addresses.filter((text) => {
     const address = addressOfPeer(peer, text)
     return address !== undefined && (isHere || !isLoopback(address))
   })
-  const trials = await Promise.all(chosen.map((address) => tryAddress(address)))
+  const trials = await Promise.all(chosen.map((address) => tryAddress(address, undefined, proxy)))
   const interfaces = networkInterfaces()
   return Promise.all(
     trials.map(async (trial) => ({
       ...trial,
       isNear: isHere || isNearby(trial.host, interfaces),
+      mac: trial.outcome === 'works' ? undefined : hardwareNeighbours().get(trial.host),
       detour: isHere ? undefined : await detourTo(trial.host, interfaces),
     })),
   )

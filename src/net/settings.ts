@@ -31,7 +31,12 @@ export interface NetSettings {
   readonly dialGraceMs: number
   /** First pause between two attempts to reach a peer. It doubles, with jitter. */
   readonly redialMsMin: number
-  /** Longest pause between two attempts, and so the time within which a returning machine is found. */
+  /**
+   * Longest pause between two attempts while few peers are missing. A returning machine that cannot dial this one is found
+   * within this time.
+   */
+  readonly redialMsUsual: number
+  /** The same while many are missing. Between the two, the pause keeps the node at about one dial per second. */
   readonly redialMsMax: number
   /**
    * Longest pause before the first new dial after the other side or the network has ended a connection. It is short,
@@ -94,6 +99,7 @@ export const DEFAULT_SETTINGS: NetSettings = {
   simultaneousMs: 5000,
   dialGraceMs: 1000,
   redialMsMin: 100,
+  redialMsUsual: 4000,
   redialMsMax: 15_000,
   quickRedialMsMax: 100,
   demandMs: 10_000,
@@ -104,7 +110,7 @@ export const DEFAULT_SETTINGS: NetSettings = {
   addressCheckMs: 2000,
   stableMs: 5000,
   lookupAfterFailures: 3,
-  neighbourLookupAfterFailures: 16,
+  neighbourLookupAfterFailures: 32,
   lookupTimeoutMs: 5000,
   reopenMsMin: 50,
   reopenMsMax: 2000,

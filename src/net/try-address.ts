@@ -9,9 +9,10 @@
 import { connect, type Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { getNetConfig } from '@libp2p/utils'
-import { LIMITS } from '../base/index.ts'
+import { LIMITS, present } from '../base/index.ts'
 import { mtuOf } from '../os/index.ts'
 import { listenAddress } from './addresses.ts'
+import { connectThrough, type Route, routesTo } from './proxy/index.ts'
 
 /**
  * - `works`: short and long messages arrive. `long_lost`: only short ones do.
@@ -50,19 +51,41 @@ const FAILURES: Readonly<Record<string, Outcome>> = {
 export async function tryAddress(
   address: string,
   stepMs: number = LIMITS.addressTrialMsMax,
+  proxy?: Route,
 ): Promise<AddressTrial> {
-  const trial = await converse(address, PROPOSALS, stepMs)
+  const { host, port = 0 } = getNetConfig(listenAddress(address, 'address'))
+  const trials = await Promise.all(
+    routesTo(host, proxy).map((route) => tryRoute({ host, port, route }, stepMs)),
+  )
+  return trials.find(({ outcome }) => outcome === 'works') ?? present(trials[0], 'a route to each host')
+}
+
+interface Target {
+  readonly host: string
+  readonly port: number
+  readonly route: Route
+}
+
+async function tryRoute(target: Target, stepMs: number): Promise<AddressTrial> {
+  const trial = await converse(target, PROPOSALS, stepMs)
   if (trial.outcome !== 'long_lost') return trial
   // A busy node is silent for a while, too. Only if it still answers short messages, the long ones were lost.
-  const { outcome } = await converse(address, 0, stepMs)
+  const { outcome } = await converse(target, 0, stepMs)
   return outcome === 'works' ? trial : { ...trial, outcome }
 }
 
 /** @param proposals the number of long messages. */
-function converse(address: string, proposals: number, stepMs: number): Promise<AddressTrial> {
-  const { host, port = 0 } = getNetConfig(listenAddress(address, 'address'))
+async function converse(
+  { host, port, route }: Target,
+  proposals: number,
+  stepMs: number,
+): Promise<AddressTrial> {
+  const socket =
+    route === undefined
+      ? connect({ host, port, noDelay: true })
+      : await connectThrough(route, { host, port }, AbortSignal.timeout(stepMs)).catch(() => undefined)
+  if (socket === undefined) return { host, port, outcome: 'silent' }
   return new Promise((resolve) => {
-    const socket = connect({ host, port, noDelay: true })
     const answers = new Answers()
     let via: AddressTrial['via']
     const end = (outcome: Outcome): void => {
@@ -74,8 +97,8 @@ function converse(address: string, proposals: number, stepMs: number): Promise<A
     let timer = wait('silent')
     socket.on('connect', () => {
       via = interfaceOf(socket)
-      socket.write(line(HELLO))
     })
+    socket.write(line(HELLO))
     socket.on('data', (bytes: Buffer) => {
       const before = answers.count
       if (!answers.take(bytes)) return end('other_program')

@@ -31,6 +31,7 @@ import { Expelling } from './mesh/expelling.ts'
 import { MeshNode } from './mesh/mesh-node.ts'
 import { createNetwork, followMeshSwitch, keepConnected } from './networking.ts'
 import type { OpenedNode } from './open-node.ts'
+import { Networks, unusedAddresses } from './policy/networks.ts'
 import { createSwitchControl } from './policy/switching.ts'
 import { ROLE_TABLE } from './roles/role-table.ts'
 import { unpredictableTaskIds } from './submitter/task-ids.ts'
@@ -68,12 +69,12 @@ export async function compose(
   const enrolment = createEnrolment(opened, node, { ownAddresses: peerAddresses, urls: facadeUrls })
   const words = createShownInvite(opened, node, facadeUrls)
   lifecycle.onStop(() => words.stop())
-  keepConnected(network, node, opened)
   const awake = createKeepAwake(opened, node, takeLock)
   const listening = new Listening(opened)
+  const { search, networks } = connect(opened, { node, network, listening, readConfig })
   const switchControl = createSwitchControl(opened, node, network, () => followMeshSwitch(network, listening))
   const core = new LocalControl({
-    ...{ ...opened, ...execution, node, listening, enrolment, words, switchControl, readConfig },
+    ...{ ...opened, ...execution, node, listening, networks, enrolment, words, switchControl, readConfig },
     ...{ self: identity, version: VERSION, facadeUrls, peerAddresses, seenBefore: seenBefore(events) },
     expelling: new Expelling({ ...opened, node }),
     stop: () => void lifecycle.stop(),
@@ -89,7 +90,7 @@ export async function compose(
   control.add(CORE_CALLS, core)
   const services = new Map<NodeFeature, unknown>()
   const host = {
-    ...{ ...opened, ...execution, node, network, listening, awake, switchControl },
+    ...{ ...opened, ...execution, node, network, listening, search, networks, awake, switchControl },
     ...{ control, core, features, facadeUrls, readConfig },
     onStop: (step) => lifecycle.onStop(step),
     use: (feature) => services.get(feature) as never,
@@ -118,6 +119,20 @@ export async function compose(
       hooks.all('facade').flatMap(({ refusal }) => refusal?.(route) ?? [])[0],
   })
   return { ...host, facade }
+}
+
+function connect(
+  opened: OpenedNode,
+  parts: Pick<Host, 'node' | 'network' | 'listening' | 'readConfig'>,
+): Pick<Host, 'search' | 'networks'> {
+  const { node, network, listening } = parts
+  const { search, tell } = keepConnected(network, node, opened)
+  const apply = async (): Promise<void> => {
+    tell()
+    await listening.lookNow()
+    node.membership.refreshRecord()
+  }
+  return { search, networks: new Networks({ ...opened, ...parts, search, apply }) }
 }
 
 interface Adapters {
@@ -153,6 +168,7 @@ function ownRecord(
   runningTasks: number,
 ): NodeRecord {
   const isAdmin = book.isAdmin(identity.peerId)
+  const unused = unusedAddresses(config)
   return {
     id: identity.nodeId,
     ...execution.machineFields(),
@@ -161,6 +177,7 @@ function ownRecord(
     scope_id: identity.scopeId,
     peer_id: identity.peerId,
     addresses: network.addresses().slice(0, LIMITS.addressesMax),
+    ...(unused.length > 0 && { unused_addresses: unused }),
     facade_urls: facadeUrls().slice(0, LIMITS.addressesMax),
     // Released versions know only this field, and send no task where it is false.
     remote_execute: config.remote.lends && !config.runsNoCommands,

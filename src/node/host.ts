@@ -9,16 +9,20 @@ import type { Control } from './control/control.ts'
 import type { ExecutionParts } from './execution-parts.ts'
 import type { Listening } from './listening.ts'
 import type { LocalControl } from './local/local-control.ts'
+import type { MemberSearch } from './members/member-search.ts'
 import type { Hooks } from './mesh/hooks.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
 import type { PeerContext } from './policy/access-rules.ts'
+import type { Networks } from './policy/networks.ts'
 import type { SwitchControl } from './policy/switch-control.ts'
 
 export interface Host extends OpenedNode, ExecutionParts {
   readonly node: MeshNode
   readonly network: MeshNetwork
   readonly listening: Listening
+  readonly search: MemberSearch
+  readonly networks: Networks
   readonly awake: Pick<KeepAwake, 'during'>
   readonly switchControl: SwitchControl
   /** Makes control calls under a name that the audit log records. */

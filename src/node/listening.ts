@@ -20,6 +20,8 @@ export interface Door {
   close(host: string): void | Promise<void>
   /** It stays open on loopback while the switch `mesh` is off. */
   readonly isForThisMachineToo?: boolean
+  /** It is the port for other nodes. */
+  readonly isForPeers?: boolean
 }
 
 /** Whether the owner keeps this machine out of the mesh, with the switch `mesh` or an absence. */
@@ -46,12 +48,14 @@ export class Listening {
   private readonly doors: {
     readonly door: Door
     readonly open: Set<string>
-    readonly ownHosts: readonly string[]
+    readonly host: string
+    readonly always: readonly string[]
   }[] = []
   /** The addresses of the agreed interfaces, with the number of polls for which each has been missing. */
   private readonly missedPolls = new Map<string, number>()
   /** Why the node does not listen on an address that is there. */
   private readonly failures = new Map<string, CodedError>()
+  private readonly watchers: ((hosts: readonly string[]) => void)[] = []
   private stopPolling: StopTimer = () => undefined
   private polling: Promise<void> = Promise.resolve()
 
@@ -66,13 +70,17 @@ export class Listening {
    * @throws CodedError when it cannot be opened for another reason than a missing address.
    */
   async add(door: Door, { host, always = [] }: { host: string; always?: readonly string[] }): Promise<void> {
-    const isByInterface = this.init.config.peerOn.length > 0
-    const added = { door, open: new Set<string>(), ownHosts: isByInterface ? always : [host] }
+    const added = { door, open: new Set<string>(), host, always }
     this.observe()
     await this.follow(added)
     const [failure] = this.failures.values()
     if (failure !== undefined) throw failure
     this.doors.push(added)
+  }
+
+  /** Calls `watcher` with the addresses on which other nodes may connect, whenever these change. */
+  onPeerHosts(watcher: (hosts: readonly string[]) => void): void {
+    this.watchers.push(watcher)
   }
 
   start(): void {
@@ -94,7 +102,7 @@ export class Listening {
     const { peerOn, peerHost, facadeHost } = this.init.config
     const own = this.interfaces()
     const absent = peerOn
-      .filter((name) => !own.some((one) => one.name === name))
+      .filter((name) => !own.some((one) => one.name === name || one.addresses.includes(name)))
       .map((name) => new CodedError('net.interface_absent', { interface: name }))
     const present = new Set(own.flatMap(({ addresses }) => addresses))
     const gone = [...new Set(peerOn.length > 0 ? [] : [peerHost, facadeHost])]
@@ -115,18 +123,23 @@ export class Listening {
 
   private observe(): void {
     const { peerOn } = this.init.config
-    if (peerOn.length === 0) return
+    if (peerOn.length === 0) return this.missedPolls.clear()
     for (const [address, polls] of this.missedPolls) {
       if (polls * POLL_MS >= KEPT_MS) this.missedPolls.delete(address)
       else this.missedPolls.set(address, polls + 1)
     }
-    for (const { name, addresses } of this.interfaces())
-      if (peerOn.includes(name)) for (const address of addresses) this.missedPolls.set(address, 0)
+    const all = this.interfaces()
+    // An address that is there has no time of grace when its owner takes the agreement back.
+    for (const address of all.flatMap(({ addresses }) => addresses)) this.missedPolls.delete(address)
+    for (const { name, addresses } of all)
+      for (const address of addresses)
+        if (peerOn.includes(name) || peerOn.includes(address)) this.missedPolls.set(address, 0)
   }
 
-  private async follow({ door, open, ownHosts }: (typeof this.doors)[number]): Promise<void> {
-    const agreed = [...ownHosts, ...this.missedPolls.keys()]
+  private async follow({ door, open, host: own, always }: (typeof this.doors)[number]): Promise<void> {
+    const agreed = this.init.config.peerOn.length > 0 ? [...always, ...this.missedPolls.keys()] : [own]
     const wanted = new Set(this.init.isolation?.isCut() ? withoutMesh(door, agreed) : agreed)
+    const before = [...open].join()
     for (const host of open) {
       if (wanted.has(host)) continue
       open.delete(host)
@@ -145,6 +158,8 @@ export class Listening {
         if (failure.code !== 'net.address_absent') this.failures.set(host, failure)
       }
     }
+    if (door.isForPeers === true && [...open].join() !== before)
+      for (const tell of this.watchers) tell([...open])
   }
 }
 

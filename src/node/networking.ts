@@ -1,9 +1,10 @@
 /** Connects the network with the node: where it listens, and which peers it knows. */
 
 import type { Facade } from '../http/index.ts'
-import { MeshNetwork } from '../net/index.ts'
+import { MeshNetwork, tcpAddress } from '../net/index.ts'
 import type { NodeConfig } from './config/index.ts'
 import type { Door, Listening } from './listening.ts'
+import { MemberSearch } from './members/member-search.ts'
 import { GOODBYE_MS } from './mesh/expulsion-effects.ts'
 import type { MeshNode } from './mesh/mesh-node.ts'
 import type { OpenedNode } from './open-node.ts'
@@ -23,6 +24,7 @@ export function createNetwork({
     scopeId: identity.scopeId,
     listen: [],
     announce: config.announce,
+    proxy: config.proxy,
     isAdmitted: (peer) => !isolation.isCut() && book.isAdmitted(peer),
     logger,
     random: random.fork(),
@@ -31,22 +33,25 @@ export function createNetwork({
 }
 
 /**
- * Tells the network every peer of the roster with its best known addresses, and the neighbours to which it should stay
- * connected.
+ * Tells the network every peer of the roster with the addresses at which it may listen.
+ * @returns the search for those addresses, and a function that tells them again.
  */
 export function keepConnected(
   network: MeshNetwork,
-  node: MeshNode,
-  { book, identity, scheduler }: OpenedNode,
-): void {
+  { addresses }: MeshNode,
+  opened: OpenedNode,
+): { readonly search: MemberSearch; readonly tell: () => void } {
+  const { book, identity, scheduler } = opened
   network.setNeighbours([])
   const tell = (): void => {
     const others = book.list().filter(({ peer }) => peer !== identity.peerId)
-    network.setPeers(others.map(({ peer }) => ({ peer, addresses: node.addresses.addressesOf(peer) })))
+    network.setPeers(others.map(({ peer }) => ({ peer, addresses: search.addressesOf(peer) })))
   }
-  node.addresses.onChanged(tell)
+  const search = new MemberSearch({ ...opened, network, addresses, onChanged: tell })
+  addresses.onChanged(tell)
   book.onGone(() => scheduler.after(GOODBYE_MS, () => network.enforceGate()))
   tell()
+  return { search, tell }
 }
 
 /** Ends or resumes all connections after the switch `mesh` was turned, or an absence has begun or ended. */
@@ -57,16 +62,18 @@ export async function followMeshSwitch(network: MeshNetwork, listening: Listenin
 }
 
 export function peerDoor(network: MeshNetwork, { peerPort }: NodeConfig): Door {
-  const addressOf = (host: string): string => `/${host.includes(':') ? 'ip6' : 'ip4'}/${host}/tcp/${peerPort}`
+  const addressOf = (host: string): string => tcpAddress(host, peerPort)
   return {
     open: (host) => network.listen(addressOf(host)),
     close: (host) => network.leave(addressOf(host)),
+    isForPeers: true,
   }
 }
 
-export function facadeDoor(facade: Facade, { facadePort, peerOn }: NodeConfig): Door {
+export function facadeDoor(facade: Facade, config: NodeConfig): Door {
   return {
-    open: (host) => facade.listen({ host, port: facadePort, isLegacyOptional: peerOn.length > 0 }),
+    open: (host) =>
+      facade.listen({ host, port: config.facadePort, isLegacyOptional: config.peerOn.length > 0 }),
     close: (host) => facade.leave(host),
     isForThisMachineToo: true,
   }

@@ -112,6 +112,8 @@ async function bringUp(
   await listening.add(facadeDoor(facade, config), { host: config.facadeHost, always: ['127.0.0.1'] })
   listening.start()
   lifecycle.onStop(() => listening.stop())
+  composed.search.start()
+  lifecycle.onStop(() => composed.search.stop())
   for (const ready of hooks.all('ready')) await ready()
   const onFatal = (error: Error): void => fatal(toCodedError(error))
   const callerOfTask = (id: string): string | undefined => {

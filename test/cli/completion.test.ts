@@ -30,7 +30,7 @@ test.each([
   ['populi _', ''],
   ['A=b populi --profile run help admin q', 'quarantine'],
   ['populi run --min-c', '--min-cuda'],
-  ['populi up --peer-p', '--peer-port'],
+  ['populi up --peer-po', '--peer-port'],
   ['populi up --lend ', 'true false'],
   ['populi up --lend --deta', '--detach'],
   ['populi run --fallback ', 'wait local none'],

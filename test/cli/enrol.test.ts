@@ -83,7 +83,7 @@ test('an invite of a node that only its own machine reaches says what to do', as
   const control = new FakeControl()
   control.invite = async () => ({ ...INVITE, urls: ['http://127.0.0.1:9847', 'http://[::1]:9847'] })
   expect((await cli(['invite'], { control })).err).toContain(
-    '\nOther machines cannot reach http://127.0.0.1:9847 or http://[::1]:9847: start the node with `populi up --on INTERFACE` first, then make a new invite.\n',
+    '\nOther machines cannot reach http://127.0.0.1:9847 or http://[::1]:9847: run `populi up --on INTERFACE` first, then make a new invite.\n',
   )
 })
 

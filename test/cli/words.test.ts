@@ -97,6 +97,7 @@ test.each([
   const { code } = await cli([...argv, '--at', '10.0.0.2', '--data-dir', '/d'], { deps, stdin })
   expect(code).toBe(0)
   expect(inviteForWords).toHaveBeenCalledExactlyOnceWith({
+    ...(argv[0] === 'up' && { settings: {} }),
     dataDir: '/d',
     words: expect.stringMatching(/^tiger maple,? canoe\s?$/i),
     at: '10.0.0.2',

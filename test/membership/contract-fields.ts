@@ -120,6 +120,7 @@ export const CAPABILITY_FIELDS = fields([
 export const ADDITIVE_FIELDS: readonly string[] = [
   'peer_id',
   'addresses',
+  'unused_addresses',
   'facade_urls',
   'remote_execute',
   'remote_off',

@@ -35,12 +35,12 @@ function missing() {
   return { connector, peer, findAddresses }
 }
 
-test('a neighbour is not looked up while it may be starting, and five times in its first hour away', async () => {
+test('a neighbour is not looked up while it may be starting, and six times in its first hour away', async () => {
   const { findAddresses } = missing()
   await vi.advanceTimersByTimeAsync(60_000)
   expect(findAddresses).not.toHaveBeenCalled()
   await vi.advanceTimersByTimeAsync(3_540_000)
-  expect(findAddresses).toHaveBeenCalledTimes(5)
+  expect(findAddresses).toHaveBeenCalledTimes(6)
 })
 
 test('a peer that only this node wants is looked up at once when it has no address', async () => {

@@ -47,6 +47,7 @@ test('a nearer address is dialled at growing intervals, not while byte streams a
     links: () => [link],
     addressesOf: () => ['near', 'far'],
     isBusy: () => state.isBusy,
+    hostOf: () => undefined,
     rankOfLink: () => state.rank,
     rankOfAddress: (address) => (address === 'near' ? 1 : 4),
     dial: async (addresses) => {
@@ -77,6 +78,33 @@ test('a nearer address is dialled at growing intervals, not while byte streams a
   state.rank = 1
   paths.startOver()
   expect(await run(60_000)).toBe(0)
+})
+
+test.each([
+  [false, ['100.64.0.1', '192.168.1.10 100.64.0.1']],
+  [true, ['100.64.0.1', '100.64.0.1']],
+])('a silent connection with byte streams %s: other paths are dialled first', async (isBusy, expected) => {
+  const clock = new TestClock()
+  const link = { peer: 'one' } as Link
+  const dials: string[] = []
+  const paths = new NearerPaths({
+    ...{ clock, random: new Random(1), logger: silentLogger },
+    links: () => [link],
+    addressesOf: () => ['/ip4/192.168.1.10/tcp/1', '/ip4/100.64.0.1/tcp/1'],
+    isBusy: () => isBusy,
+    hostOf: () => '192.168.1.10',
+    rankOfLink: () => 1,
+    rankOfAddress: () => 1,
+    dial: async (addresses) => void dials.push(addresses.map((one) => one.split('/')[2]).join(' ')),
+  })
+  paths.doubt(link)
+  for (let second = 1; second <= 10; second++) {
+    clock.bootMs += 1000
+    paths.look()
+    await Promise.resolve()
+    expect(dials).toHaveLength(Number(second >= 2) + Number(second >= 7))
+  }
+  expect(dials).toEqual(expected)
 })
 
 test.each(['lower', 'higher'])(

@@ -22,8 +22,9 @@ function machine(
 ) {
   const time = new VirtualTime()
   const state = { interfaces }
+  const config = { peerOn, peerHost: host, facadeHost: host }
   const listening = new Listening({
-    config: { peerOn, peerHost: host, facadeHost: host },
+    config,
     scheduler: time,
     logger: new LogCapture(),
     interfaces: () => state.interfaces,
@@ -39,7 +40,7 @@ function machine(
     },
     close: (address: string) => void open.delete(address),
   }
-  return { time, state, listening, open, door }
+  return { time, state, config, listening, open, door }
 }
 
 test('the node starts before its overlay, listens there when it comes up, and follows a new address', async () => {
@@ -100,4 +101,15 @@ test('another program has the port: the start fails, and later the owner is told
   expect([...open]).toEqual([])
   expect(listening.warnings()).toMatchObject([{ message: 'another program is already using 10.8.0.3' }])
   await listening.stop()
+})
+
+test('a running node follows when its owner allows a network, or takes that back', async () => {
+  const { config, listening, open, door } = machine([], '192.168.1.5', [LAN, on('wg0', '10.8.0.3')])
+  await listening.add(door, { host: '192.168.1.5' })
+  config.peerOn = ['192.168.1.5', 'wg0']
+  await listening.lookNow()
+  expect([...open]).toEqual(['192.168.1.5', '10.8.0.3'])
+  config.peerOn = ['wg0']
+  await listening.lookNow()
+  expect([...open]).toEqual(['10.8.0.3'])
 })

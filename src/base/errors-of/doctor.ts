@@ -8,6 +8,12 @@ export const DOCTOR_ERRORS = {
     1,
     'connect this network, and the node listens there at once',
   ),
+  'net.overlay_unused': entry(
+    '{node} shares the network {interface} with {others}, but neither side listens there, so they cannot connect away from home',
+    503,
+    1,
+    'on {node}, run `populi up --on {interface}`; one side is enough',
+  ),
   'path.long_lost': entry(
     'short messages between {node} and {others} arrive and long ones do not: the path carries less than the packets of {interface}, which have {mtu} bytes',
     503,
@@ -15,16 +21,16 @@ export const DOCTOR_ERRORS = {
     'on {machines}, run `sudo ip link set {interface} mtu {smaller}`{keep}',
   ),
   'path.blocked': entry(
-    '{from} cannot connect to {to} at {address}, probably because of the firewall of {to}, {consequence}',
+    '{from} cannot connect to {to} at {address}, {cause}, {consequence}',
     503,
     1,
-    'on {to}, run {command}',
+    '{remedy}',
   ),
   'path.apart': entry(
-    '{node} and {other} cannot open connections to each other, {consequence}: a firewall on each of them, or the network between them, blocks them',
+    '{node} and {other} cannot open connections to each other, {cause}, {consequence}',
     503,
     1,
-    'on {node}, run {command}; then run `populi doctor` on {other}',
+    '{remedy}; then run `populi doctor` on {other}',
   ),
   'path.local_network_denied': entry(
     '{node} has no route to {others} in the local network (EHOSTUNREACH); unless they are off, macOS denies the node that network',
@@ -42,7 +48,19 @@ export const DOCTOR_ERRORS = {
     '{node} does not answer at any of its addresses: it is off, or its network is down',
     503,
     1,
-    'switch it on; if it is on, run `populi doctor` there',
+    'switch it on; if it is on, run `populi doctor` there, or name its address here with `populi up --peer-address {node}=ADDRESS`',
+  ),
+  'node.refuses': entry(
+    '{address} refuses connections: either no node is running on {node}, or this is another network in which another machine has that address',
+    503,
+    1,
+    'if this machine is in the network of {node}, run `populi doctor` on {node}; else both need an overlay network such as Tailscale',
+  ),
+  'tailscale.not_listening': entry(
+    '{node} is online in the tailnet, but no node listens at {address}',
+    503,
+    1,
+    'on {node}, run `populi status`; if its node is running, run `populi up --on tailscale0` there',
   ),
   'node.stopped': entry(
     'the machine {node} is on, but no node is running there',
@@ -66,7 +84,7 @@ export const DOCTOR_ERRORS = {
     'the connection between {node} and {other} goes through the relay {relay} of Tailscale, which found no direct way, so it is slow',
     503,
     1,
-    'let UDP port 41641 through the firewall of both machines, here with {command}; `tailscale netcheck` shows what else is in the way',
+    'let UDP port 41641 through the firewall of both machines{command}; `tailscale netcheck` shows what else is in the way',
   ),
   'tailscale.key_expires': entry(
     'the Tailscale key of {node} expires in {days} days, and the other machines cannot reach it over Tailscale from then on',

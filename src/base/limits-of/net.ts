@@ -36,6 +36,12 @@ export const NET_LIMITS = {
   nearRoundTripMsMax: 10,
   /** Network interfaces to which an owner can agree: a machine has two or three, and each has two or three addresses. */
   interfacesMax: 16,
+  /** Addresses at which one peer is dialled: those that it announces, and as many that it had before or that were found for it. The rest is left out. */
+  dialAddressesMax: 32,
+  /** Addresses that a peer has stopped announcing, and at which it is still dialled. The oldest one is forgotten. */
+  formerAddressesMax: 4,
+  /** Machines of a tailnet that are dialled for one member because they have its name. The rest is left out. */
+  namesakesMax: 4,
   /** Connections of a node. libp2p closes the least valuable ones above the limit. The node itself keeps fewer than this, so that libp2p never has to. */
   connectionsMax: 300,
   /** Peers besides its neighbours to which a node keeps a connection: the 71 members of the Raft group, and the peers to which it sends something. Above the limit it does not connect, and `send` returns `disconnected`. */

@@ -1,5 +1,5 @@
 import type { Command } from 'commander'
-import { CodedError, LIMITS, ROLES, type Role } from '../../base/index.ts'
+import { CodedError, commandLine, LIMITS, ROLES, type Role } from '../../base/index.ts'
 import type { InviteRequest, InviteView } from '../../node/control/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { refuseOlderNode } from '../older-node.ts'
@@ -33,7 +33,7 @@ export function addInvite(cli: Cli, program: Command): void {
       const left = duration(Math.round((made.expiresUnixMs - cli.io.now()) / 1000) * 1000)
       await cli.say(
         `This invite admits one machine within ${left}${membership(made.like?.role ?? role, forMs)}. Run \`populi up\` on that machine and paste the invite.\n` +
-          `${handedOn(made)}${(made.like?.role ?? role) === 'submitter' ? SUBMITTER_RISK : ''}${reach(made.urls)}\n`,
+          `${handedOn(made)}${(made.like?.role ?? role) === 'submitter' ? SUBMITTER_RISK : ''}${reach(made.urls)}\n${unusedOverlays(cli, made.urls)}`,
       )
       const { isStdinTerminal, stdout, stderr } = cli.io
       if (isStdinTerminal && stdout.isTerminal && stderr.isTerminal) await showWords(cli, made.invite)
@@ -93,5 +93,18 @@ const LOOPBACK = /^https?:\/\/(127\.|\[::1\])/
 function reach(urls: readonly string[]): string {
   const shown = printable(urls.join(' or '))
   if (urls.some((url) => !LOOPBACK.test(url))) return `That machine must be able to reach ${shown}.`
-  return `Other machines cannot reach ${shown}: start the node with \`populi up --on INTERFACE\` first, then make a new invite.`
+  return `Other machines cannot reach ${shown}: run \`populi up --on INTERFACE\` first, then make a new invite.`
+}
+
+/** A machine that joins from outside needs an overlay on which this node listens. */
+function unusedOverlays(cli: Cli, urls: readonly string[]): string {
+  const hosts = urls.map((url) => new URL(url).hostname.replace(/^\[|\]$/g, ''))
+  return cli.io
+    .interfaces()
+    .filter(({ kind, addresses }) => kind === 'overlay' && !addresses.some((one) => hosts.includes(one)))
+    .map(({ name }) => {
+      const command = commandLine(['populi', 'up', '--on', name, ...cli.meshWords])
+      return `To let it join over ${printable(name)}, run \`${printable(command)}\` first, then make a new invite.\n`
+    })
+    .join('')
 }

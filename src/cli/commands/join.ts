@@ -63,7 +63,7 @@ async function join(cli: Cli, options: JoinOptions, given: string): Promise<void
   // This is checked before the invite is used up.
   const obstacle = service && deps.service.obstacle()
   if (obstacle) throw obstacle
-  const invite = await inviteFor(cli, given === '-' ? await readInvite(cli.io) : given, at)
+  const invite = await inviteFor(cli, given === '-' ? await readInvite(cli.io) : given, { at })
   // As with `populi up`: beyond loopback, the legacy HTTP routes would need a secret.
   const settings = { ...(on && { peerOn: on.join(), facadeLegacy: false }), ...(lend && { lend }) }
   const joined = await deps.join({

@@ -7,6 +7,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { logOf } from '../detached-node.ts'
 import { remoteText } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
+import { allowOnRunningNode } from '../setup/allow.ts'
 import { type SetupOptions, startOrSetUp } from '../setup/first-start.ts'
 import { AT } from './join.ts'
 
@@ -30,12 +31,13 @@ export function addUp(cli: Cli, program: Command): void {
       for (const { option } of flags) command.addOption(option)
     },
     description:
-      'On a new machine, the command asks three questions and installs the service; scripts use --join or --new instead, and the settings that they give are kept in populi.toml. Otherwise, a setting is taken from the flags, then from the environment, then from populi.toml in the data directory. The log is written to standard error as JSON lines. SIGINT, SIGTERM and SIGHUP stop the node in good order. With --json, the node prints one line when it is ready: {"event":"ready", …} with the fields of `populi status --json`.',
+      'On a new machine, the command asks three questions and installs the service; scripts use --join or --new instead, and the settings that they give are kept in populi.toml. Otherwise, a setting is taken from the flags, then from the environment, then from populi.toml in the data directory. While the node runs, --on allows a further network and --peer-address names an address of another machine; both count at once and are kept. The log is written to standard error as JSON lines. SIGINT, SIGTERM and SIGHUP stop the node in good order. With --json, the node prints one line when it is ready: {"event":"ready", …} with the fields of `populi status --json`.',
     examples: [
       'populi up',
       'populi up --join "tiger maple canoe" --lend',
       'ssh desk populi invite | populi up --join - --lend',
       'populi up --on enp3s0 --on wg0',
+      'populi up --peer-address desk=100.64.0.1',
     ],
     run: (options) => start(cli, options, flags),
   })
@@ -93,8 +95,10 @@ function flagsOf(options: UpOptions, known: readonly Flag[]): ConfigFlags {
   return { peerHost: listen, facadeHost: listen, ...flags }
 }
 
-function start(cli: Cli, options: UpOptions, known: readonly Flag[]): Promise<void> {
+async function start(cli: Cli, options: UpOptions, known: readonly Flag[]): Promise<void> {
   const settings = flagsOf(options, known)
+  const isSetUp = (options.join ?? options.new ?? options.newKey) !== undefined
+  if (!isSetUp && (await allowOnRunningNode(cli, settings))) return
   if (options['detach'] !== true) return startOrSetUp(cli, options, settings, (...all) => up(cli, ...all))
   return startOrSetUp(cli, { ...options, service: false }, settings, (all, onReady) =>
     upDetached(cli, wordsOf(all, known), onReady),

@@ -12,7 +12,7 @@ import { absolutePath } from '../io.ts'
 import { introduce, nextMachine } from './introduction.ts'
 import { proposedInterfaces } from './proposed-interfaces.ts'
 import type { InviteForWords, Person } from './questions.ts'
-import { exchangeFor, inviteFor } from './typed-words.ts'
+import { exchangeFor, inviteFor, type Where } from './typed-words.ts'
 
 export interface SetupOptions {
   /** Three words, a file with an invite, or `-` for standard input. */
@@ -108,7 +108,11 @@ async function startOrMake(
   // The mesh would belong to root, too, so nothing is made.
   if (obstacle?.code === 'service.under_sudo')
     throw new CodedError(obstacle.code, { ...obstacle.details, command: 'populi up' })
-  const plan = { invite: join && (await inviteFrom(cli, join, options.at)), nodeId, settings: flags }
+  const plan = {
+    invite: join && (await inviteFrom(cli, join, { at: options.at, settings: flags })),
+    nodeId,
+    settings: flags,
+  }
   const made = isAsked ? await askAndMake(cli, plan, options.at) : await make(cli, plan)
   const isFirst = isAsked && made.isFounder
   const tellNext = async (): Promise<void> => {
@@ -159,7 +163,7 @@ async function askAndMake(cli: Cli, { nodeId, settings }: Plan, at: string | und
   // Loaded only for a person who sets a machine up, because they would slow every command down.
   const [{ askAll }, { Terminal }] = await Promise.all([import('./questions.ts'), import('./terminal.ts')])
   const person = new Terminal(cli)
-  const forWords: InviteForWords = (words) => exchangeFor(cli, person, words, at)
+  const forWords: InviteForWords = (words) => exchangeFor(cli, person, words, { at, settings })
   try {
     const { invite, on, lend } = await askAll(person, {
       forWords,
@@ -214,14 +218,14 @@ const AGAIN = 'Three words or an invite, or Ctrl-C to stop: '
 const NAME_ERRORS: ReadonlySet<string> = new Set(['enrol.node_id_taken', 'enrol.node_id_not_free_yet'])
 
 /** @throws CodedError `input.invalid` */
-async function inviteFrom(cli: Cli, source: string, at: string | undefined): Promise<string> {
-  if (source === '-') return inviteFor(cli, await readInvite(cli.io), at)
+async function inviteFrom(cli: Cli, source: string, where: Where): Promise<string> {
+  if (source === '-') return inviteFor(cli, await readInvite(cli.io), where)
   const path = absolutePath(cli.io, source)
   try {
     return (await import('../../node/text-files/index.ts')).readTextFile(path, LIMITS.writtenFileBytesMax)
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
-    const invite = await inviteFor(cli, source, at)
+    const invite = await inviteFor(cli, source, where)
     if (invite !== source) return invite
     const accepts = `three words, a file with an invite, or - for standard input (${fileTrouble(cause)})`
     throw new CodedError('input.invalid', { field: '--join', got: path, accepts }, { cause })

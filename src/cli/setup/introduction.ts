@@ -53,7 +53,7 @@ function lendingText(cli: Cli, { enabled, reason }: StatusView['remoteExecute'])
 export async function nextMachine(cli: Cli, isAsked: boolean): Promise<string> {
   const { facadeUrls } = await cli.client.status()
   if (!facadeUrls.some((url) => !LOOPBACK.test(url)))
-    return `Other machines cannot reach this one. To change that, write \`peer.on = ["NAME"]\` with the name of a network interface into ${cli.dataDir}/populi.toml, and run \`populi service restart\`.\n`
+    return `Other machines cannot reach this one. To change that, run ${populi(cli, 'up', '--on', 'NAME')} with the name of a network interface.\n`
   // Without an invite, for example because the mesh has no leader yet, the machine is up all the same.
   const made = isAsked ? await cli.client.invite({ ttlMs: INVITE_TTL_MS }).catch(() => undefined) : undefined
   if (made === undefined)
@@ -62,7 +62,7 @@ export async function nextMachine(cli: Cli, isAsked: boolean): Promise<string> {
   const words = await wordsFor(cli, { invite, isNew: true })
   const isTyped = words?.words !== undefined
   return isTyped
-    ? `On the next machine, run \`populi up\` within 15 minutes and type these three words:\n${wordsText(words)}Instead of the words, you can paste this invite:\n\n${invite}\n\n`
+    ? `On the next machine, run \`populi up\` within 15 minutes and type these three words:\n${wordsText(cli, words)}Instead of the words, you can paste this invite:\n\n${invite}\n\n`
     : `On the next machine, run \`populi up\` within 15 minutes and paste this invite:\n\n${invite}\n\n`
 }
 

@@ -22,9 +22,18 @@ export async function wordsFor(
 }
 
 /** The words by themselves, so that a person finds them at once, and what to do when the other machine finds nobody. */
-export function wordsText({ words = '', addresses }: WordsView): string {
-  const [address] = addresses
-  const help = address === undefined ? '' : `If it asks for an address, type ${printable(address)}.\n`
+export function wordsText(cli: Cli, { words = '', addresses }: WordsView): string {
+  const overlays = cli.io.interfaces().filter(({ kind }) => kind === 'overlay')
+  const hostOf = (address: string): string =>
+    new URL(address.includes('://') ? address : `http://${address}`).hostname
+  const networkOf = (address: string): string | undefined =>
+    overlays.find((one) => one.addresses.includes(hostOf(address).replace(/^\[|\]$/g, '')))?.name
+  const firsts = [...Map.groupBy(addresses, networkOf)]
+    .toSorted(([one], [other]) => Number(one !== undefined) - Number(other !== undefined))
+    .map(([network, [address = '']]) =>
+      printable(network === undefined ? address : `${address} over ${network}`),
+    )
+  const help = firsts.length === 0 ? '' : `If it asks for an address, type ${firsts.join(', or ')}.\n`
   return `\n  ${words}\n\n${help}`
 }
 
@@ -33,7 +42,7 @@ export async function showWords(cli: Cli, invite: string): Promise<void> {
   const first = await wordsFor(cli, { invite, isNew: true })
   if (first?.words === undefined) return
   const left = duration(Math.round((first.expiresUnixMs - cli.io.now()) / 1000) * 1000)
-  await cli.say(`\nOr type these three words there within ${left}:\n${wordsText(first)}`)
+  await cli.say(`\nOr type these three words there within ${left}:\n${wordsText(cli, first)}`)
   await cli.say('Waiting for that machine. Ctrl-C ends only the waiting.\n')
   const interrupted = Promise.withResolvers<'interrupted'>()
   const release = cli.io.onInterrupt(() => interrupted.resolve('interrupted'))
@@ -45,7 +54,7 @@ export async function showWords(cli: Cli, invite: string): Promise<void> {
       if (now === undefined || now.ended !== undefined) return await cli.say(now ? endText(now) : '')
       if (now.words !== shown.words)
         await cli.say(
-          `Wrong words were tried ${LIMITS.wordsGuessesMax} times. These are valid now:\n${wordsText(now)}`,
+          `Wrong words were tried ${LIMITS.wordsGuessesMax} times. These are valid now:\n${wordsText(cli, now)}`,
         )
       shown = now
     }

@@ -15,27 +15,40 @@ const addressTrial = z.object({
   outcome: z.enum(['works', 'long_lost', 'silent', 'refused', 'no_route', 'other_program']),
   /** Both machines are in the network of the address, so it should work. */
   isNear: z.boolean(),
+  /** The address belongs to a tailnet. */
+  isTailscale: optional(z.boolean()),
   /** The interface through which the messages leave. */
   via: optional(z.object({ name: short, mtu: optional(count) })),
   /** See `net/detour.ts`. */
   detour: optional(z.object({ through: short, insteadOf: short, ownHost: short })),
+  /** See `net/peer-trial.ts`. Only nodes tell each other. */
+  mac: optional(short),
+  /** The member has not announced the address. It comes from Tailscale or from `peer.addresses`. */
+  isGuess: optional(z.boolean()),
 })
 export type AddressTrialView = z.infer<typeof addressTrial>
 
 /** How a port is opened on a machine. */
 const firewall = z.object({
   kind: z.enum(['ufw', 'firewalld', 'nft']),
-  /** The chains of nftables that decide about incoming packets, such as `inet filter input`, as far as this account may see them. */
+  /** The chains of nftables that can drop incoming packets, such as `inet filter input`, as far as this account may see them. */
   chains: z.array(short).max(LIMITS.firewallChainsMax).readonly(),
   /** The firewall of Hyper-V in Windows comes first. This is no `kind`, because version 0.2 refuses those that it does not know. */
   isWsl: optional(z.boolean()),
 })
 export type FirewallView = z.infer<typeof firewall>
 
+/** The options of `tailscale set` that keep other machines out. */
+const tailscaleOptions = z.object({ shieldsUp: z.boolean(), acceptsRoutes: z.boolean() })
+export type TailscaleOptions = z.infer<typeof tailscaleOptions>
+
 /** The answer of a node that was asked to call back. It fits into one short packet, because long ones may get lost. */
 export const callBackSchema = z.object({
   trials: z.array(addressTrial).max(LIMITS.addressesMax).readonly(),
   firewall: optional(firewall),
+  tailscale: optional(tailscaleOptions),
+  /** The hardware addresses of the node's machine. Only nodes tell each other. */
+  macs: optional(z.array(short).max(LIMITS.interfacesMax).readonly()),
 })
 export type CallBackView = z.infer<typeof callBackSchema>
 
@@ -43,6 +56,7 @@ const tailscale = z.object({
   /** Absent while it is connected, or the owner has switched it off. */
   state: optional(short),
   keyExpiresUnixMs: optional(number),
+  options: optional(tailscaleOptions),
   /** Tailscale has no direct path to these addresses, and sends everything through its own relay. */
   relayed: z
     .array(z.object({ host: short, relay: short }))
@@ -90,6 +104,8 @@ const member = z.object({
   back: optional(callBackSchema),
   /** The member runs a version that cannot call back. */
   isTooOld: z.boolean(),
+  /** What the Tailscale of this machine knows of the member, if it can tell which machine that is. */
+  tailnet: optional(z.object({ host: short, isOnline: z.boolean(), keyExpiresUnixMs: optional(number) })),
   /** Only for a member that was asked about itself. */
   machine: optional(machineSchema),
 })

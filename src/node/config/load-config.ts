@@ -2,7 +2,13 @@
 
 import { join } from 'node:path'
 import { CodedError, LIMITS } from '../../base/index.ts'
-import type { Setting, Settings, SettingsOwner, ValuesOf } from '../../base/values/index.ts'
+import {
+  Refused,
+  type Setting,
+  type Settings,
+  type SettingsOwner,
+  type ValuesOf,
+} from '../../base/values/index.ts'
 import { isMacos, isWsl } from '../../os/index.ts'
 import type { LogLevel } from '../../telemetry/index.ts'
 import { type FacadeConfig, facadeConfig } from './facade-config.ts'
@@ -21,8 +27,8 @@ import { PRESETS, type Preset, type Timings } from './timings.ts'
 import { readTomlFile, type TomlFile } from './toml-file.ts'
 
 export interface NodeConfig {
-  /** The interfaces to which the owner agreed; empty: `peerHost` and `facadeHost` say where the node listens. */
-  readonly peerOn: readonly string[]
+  /** The interfaces to which the owner agreed; empty: `peerHost` and `facadeHost` say where the node listens. It can change while the node runs. */
+  peerOn: readonly string[]
   readonly peerHost: string
   readonly peerPort: number
   /** Multiaddrs without the peer id. */
@@ -91,6 +97,11 @@ export interface NodeConfig {
 
 /** The configuration of a real node, with the parts that a simulation does not need. */
 export interface WholeConfig extends NodeConfig {
+  /** Entries `NAME=HOST`. They can change while the node runs. */
+  memberAddresses: readonly string[]
+  /** The URL of a SOCKS5 proxy, which may contain a password. */
+  readonly proxy: string | undefined
+  readonly tailscaleSocket: string | undefined
   readonly meshEnabled: boolean
   readonly keepsAwake: boolean
   /** `voterPolicy` was given, and is no default. */
@@ -158,6 +169,8 @@ export function loadConfig(init: {
     ofFeatures: Object.assign({}, ...init.features.map(({ settings = {} }) => valuesOf(settings))),
     peerOn: interfacesOf(flags, layers),
     ...read('peerHost', 'peerPort', 'announce', 'facadeHost', 'facadePort', 'announceUrls'),
+    ...read('memberAddresses', 'tailscaleSocket'),
+    proxy: proxyOf(flags, layers),
     stopGraceMs: fittingGrace(stopGraceMs, leaseTtlMs),
     ...partInFleet(flags, layers, witness),
     ...(isMacos() && { runsNoCommands: true }),
@@ -172,6 +185,13 @@ export function loadConfig(init: {
     ...read('commandsCores', 'commandsMemoryMib', 'commandsNice', 'containerEngine'),
     facade: facadeConfig((name) => readSetting<never>(SETTINGS[name] as Setting<never>, flags[name], layers)),
   }
+}
+
+/** `ALL_PROXY` belongs to other programs too, so a value that is no SOCKS5 proxy is not an error. */
+function proxyOf(flags: ConfigFlags, layers: Layers): string | undefined {
+  const general = layers.env['ALL_PROXY'] || layers.env['all_proxy'] || 'off'
+  const proxy = readSetting(SETTINGS.proxy, flags.proxy, layers) ?? SETTINGS.proxy.kind.read(general)
+  return proxy instanceof Refused || proxy === 'off' ? undefined : proxy
 }
 
 /** The timing argument of leases needs a bound only for a machine's own clock, so one machine can widen it alone. */

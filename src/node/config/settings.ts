@@ -29,7 +29,15 @@ import type { LogLevel } from '../../telemetry/index.ts'
 import { FACADE_SETTINGS } from './facade-settings.ts'
 import { PATHS_SETTING } from './paths-setting.ts'
 import { PRESETS, type Preset } from './timings.ts'
-import { folderKind, interfacesKind, peerAddressesKind, portKind, variablesKind } from './value-kinds.ts'
+import {
+  folderKind,
+  interfacesKind,
+  memberAddressesKind,
+  peerAddressesKind,
+  portKind,
+  proxyKind,
+  variablesKind,
+} from './value-kinds.ts'
 
 /** The defaults that each fleet role gives to other settings. */
 export const FLEET_DEFAULTS = {
@@ -78,7 +86,7 @@ export const SETTINGS = {
     kind: interfacesKind,
     default: [],
     defaultText: 'none, which leaves the decision to `peer.host` and `facade.host`',
-    doc: 'Network interfaces on which other machines may reach this one, such as `enp3s0` or `wg0`. The node listens on their addresses and follows when these change; an interface may also come up later. `peer.host` and `facade.host` then have no effect, unless they are given on the command line and this setting is not.',
+    doc: 'Network interfaces on which other machines may reach this one, such as `enp3s0` or `wg0`. The node listens on their addresses and follows when these change; an interface may also come up later. An IP address in the list allows only that address. On a running node, `populi up --on NAME` adds to the list, and `populi reload` puts an edited list in force. `peer.host` and `facade.host` then have no effect, unless they are given on the command line and this setting is not.',
   }),
   peerHost: setting({
     key: 'peer.host',
@@ -104,6 +112,33 @@ export const SETTINGS = {
     default: [],
     defaultText: 'none',
     doc: 'Further addresses at which other nodes can reach this one, such as a VPN address or a forwarded port.',
+  }),
+  memberAddresses: setting<readonly string[]>({
+    key: 'peer.addresses',
+    env: ['POPULI_PEER_ADDRESSES'],
+    flag: 'peer-address',
+    kind: memberAddressesKind,
+    default: [],
+    defaultText: 'none',
+    doc: 'Addresses of other machines of the mesh that this node cannot find by itself, each as `NAME=HOST` or `NAME=HOST:PORT`. On a running node, `populi up --peer-address NAME=HOST` adds one.',
+  }),
+  proxy: setting<string | undefined>({
+    key: 'peer.proxy',
+    env: ['POPULI_PEER_PROXY'],
+    flag: 'peer-proxy',
+    kind: proxyKind,
+    default: undefined,
+    defaultText: '`ALL_PROXY`, if that is a SOCKS5 proxy',
+    doc: 'A SOCKS5 proxy through which this machine joins and [dials the others](../operating/networks.md#a-rented-container), such as `socks5://localhost:1055` or `socks5://USER:PASSWORD@HOST:PORT`. Direct connections are tried as well. With `off`, `ALL_PROXY` is ignored.',
+  }),
+  tailscaleSocket: setting<string | undefined>({
+    key: 'peer.tailscaleSocket',
+    env: ['POPULI_TAILSCALE_SOCKET', 'TS_SOCKET'],
+    flag: 'tailscale-socket',
+    kind: textKind('the path of a socket'),
+    default: undefined,
+    defaultText: 'the usual paths of Linux, macOS, Synology, QNAP and the snap',
+    doc: 'The socket of `tailscaled`, which the node asks for the addresses of the other machines.',
   }),
   ...FACADE_SETTINGS,
   preset: setting<Preset>({

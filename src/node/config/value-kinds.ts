@@ -6,6 +6,7 @@ import { z } from 'zod'
 import { isSecretVariable, LIMITS } from '../../base/index.ts'
 import {
   hostAndPort,
+  isWildcard,
   listKind,
   mapKind,
   namedLines,
@@ -41,11 +42,47 @@ export const peerAddressesKind = listOf(
   'addresses such as 192.168.1.5:9846 or /ip4/192.168.1.5/tcp/9846',
 )
 
+/** Splits an entry of `peer.addresses`. */
+export function memberAddressOf(text: string): { readonly name: string } & ReturnType<typeof hostAndPort> {
+  const [name = '', address = ''] = text.split(/=(.*)/)
+  return { name: name.toLowerCase(), ...hostAndPort(address) }
+}
+
+const MEMBER_ADDRESS = 'desk=100.64.0.1 or desk=desk.example.org:9846'
+
+export const memberAddressesKind = listOf(
+  wordKind(`a name and an address, such as ${MEMBER_ADDRESS}`, (text) => {
+    if (!text.includes('=')) return new Refused(`${text} lacks the name of its machine`)
+    const { name, host, port = '1' } = memberAddressOf(text)
+    const isHost = isIP(host) !== 0 || /^[\w.-]*[a-z][\w.-]*$/i.test(host)
+    return name !== '' && isHost && Number(port) > 0 && Number(port) < 65_536 ? text : new Refused()
+  }),
+  LIMITS.rosterMax,
+  `names with addresses, such as ${MEMBER_ADDRESS}`,
+)
+
+/** `off`, or a URL whose account and password can be decoded. */
+export const proxyKind: ValueKind<string> = {
+  ...wordKind('the address of a SOCKS5 proxy, such as socks5://localhost:1055, or off', (text) => {
+    if (text.toLowerCase() === 'off') return 'off'
+    const url = URL.parse(text.includes('://') ? text : `socks5://${text}`)
+    if (url === null || !/^socks(5h?)?:$/.test(url.protocol) || url.hostname === '') return new Refused()
+    try {
+      decodeURIComponent(`${url.username}:${url.password}`)
+      return url.href
+    } catch {
+      return new Refused('a % in the password has to be written as %25')
+    }
+  }),
+  isConfidential: true,
+}
+
 const httpUrl = z.url({ protocol: /^https?$/ })
 
 const interfaceKind = wordKind('the name of a network interface, such as wg0', (text) => {
-  if (isIP(text) !== 0) return new Refused(`${text} is an address, which belongs to --listen or peer.host`)
-  return /^[^/\s]{1,15}$/.test(text) ? text : new Refused()
+  if (isWildcard(text))
+    return new Refused(`${text} means all interfaces, and belongs to --listen or peer.host`)
+  return isIP(text) !== 0 || /^[^/\s]{1,15}$/.test(text) ? text : new Refused()
 })
 
 export const interfacesKind = listOf(

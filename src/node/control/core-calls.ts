@@ -4,6 +4,7 @@ import type { z } from 'zod'
 import type { TaskId } from '../../base/index.ts'
 import { ADMIN, ALL, GIVES, RUNS } from '../roles/role-table.ts'
 import { aboutThis, BYTES, type Client, call, lateCall, NO_AUDIT, streamCall } from './call.ts'
+import { allowRequestSchema, allowSchema } from './views/allow-view.ts'
 import { eventNoticeSchema, eventQuerySchema, eventsSchema } from './views/event-view.ts'
 import { explanationSchema } from './views/explanation-view.ts'
 import { expulsionPlanSchema, expulsionRequestSchema, expulsionSchema } from './views/expulsion-view.ts'
@@ -202,6 +203,14 @@ const MACHINE_CALLS = {
     input: lendRequestSchema,
     output: lendSchema,
     audit: ({ on }) => (on === undefined ? on : { action: on ? 'node.lend' : 'node.lend_off', subject: '' }),
+  }),
+  /** Listens on further interfaces, and dials members at further addresses. Both are kept in `populi.toml`. */
+  allow: call({
+    route: 'POST /v1/allow',
+    roles: ALL,
+    input: allowRequestSchema,
+    output: allowSchema,
+    audit: ({ on, addresses }) => ({ action: 'node.allow', subject: `${on} ${addresses}`.trim() }),
   }),
   /** `everywhere` needs the role of the request `switch.order`. */
   switches: call({

@@ -103,11 +103,9 @@ export async function joinNode(
 ): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
   checkFolder(dataDir, { command: 'join -', isMaking: true })
-  const keepSettings = settingsToKeep(
-    dataDir,
-    withTraits(dataDir, options.invite, options.settings, features),
-    features,
-  )
+  const flags = withTraits(dataDir, options.invite, options.settings, features)
+  let keepSettings = settingsToKeep(dataDir, flags, features)
+  const { proxy } = loadConfig({ dataDir, env: process.env, flags: flags ?? {}, features })
   const clock = new SystemClock()
   const identity = await joinScope({
     dataDir,
@@ -116,6 +114,11 @@ export async function joinNode(
     addresses: configAtRest(dataDir, features).announce,
     clock,
     backOff: systemBackOff(options.onWait),
+    proxy,
+    // A service, or a later shell, lacks the variable that may have named the proxy.
+    onProxied: () => {
+      keepSettings = settingsToKeep(dataDir, { ...flags, proxy }, features)
+    },
     prepare: (made) => withFreshStores(dataDir, made, () => Promise.resolve()),
   })
   keepSettings()

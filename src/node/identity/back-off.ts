@@ -3,6 +3,7 @@
  * asked for in `Retry-After` (RFC 9110 §10.2.3). Without one, it doubles from try to try.
  */
 import { randomBytes } from 'node:crypto'
+import type { IncomingMessage } from 'node:http'
 import { CodedError, type ErrorDetails, LIMITS, Random } from '../../base/index.ts'
 import { type Scheduler, SystemScheduler } from '../transport/ports.ts'
 
@@ -23,9 +24,12 @@ export const systemBackOff = (onWait?: BackOff['onWait']): BackOff => ({
 })
 
 /** Notes in the details of an error that the server may answer later. */
-export function laterDetails({ status, headers }: Response, nowUnixMs: number): ErrorDetails {
-  if (status !== 429 && status !== 503) return {}
-  const text = headers.get('retry-after') ?? ''
+export function laterDetails(
+  { statusCode, headers }: Pick<IncomingMessage, 'statusCode' | 'headers'>,
+  nowUnixMs: number,
+): ErrorDetails {
+  if (statusCode !== 429 && statusCode !== 503) return {}
+  const text = headers['retry-after'] ?? ''
   const askedMs = /^\d+$/.test(text) ? Number(text) * 1000 : Date.parse(text) - nowUnixMs
   return { retryAfterMs: Number.isNaN(askedMs) ? 0 : Math.max(0, askedMs) }
 }

@@ -3,9 +3,13 @@
  * limited, and its texts are cleaned before a terminal shows them.
  */
 
+import { once } from 'node:events'
+import type { IncomingMessage } from 'node:http'
+import { isIP, type Socket } from 'node:net'
 import { z } from 'zod'
 import { CodedError, type ErrorDetails, LIMITS, SystemClock } from '../../base/index.ts'
 import { type EnrolAnswer, type EnrolRequest, errorBodySchema, ROUTES } from '../../contract/index.ts'
+import { connectThrough, type Route as ProxyRoute, routesTo } from '../../net/proxy/index.ts'
 import { readUpTo } from '../transport/bytes.ts'
 import { laterDetails } from './back-off.ts'
 
@@ -26,16 +30,28 @@ const ENROL_BOUNDS: Bounds = {
   answerBytesMax: LIMITS.enrolAnswerBytesMax,
 }
 
+/** A façade, and the way to it. */
+export interface Target {
+  readonly url: string
+  readonly proxy: ProxyRoute
+}
+
+const hostOf = ({ hostname }: URL): string => hostname.replace(/^\[|\]$/g, '')
+
+/** The ways to a façade, the likeliest first. */
+export const targetsAt = (url: string, proxy: ProxyRoute): readonly Target[] =>
+  routesTo(hostOf(new URL(url)), proxy).map((route) => ({ url, proxy: route }))
+
 /** @throws as `postToMesh` */
 export const postEnrolRequest = (
-  url: string,
+  target: Target,
   request: EnrolRequest,
   signal: AbortSignal,
-): Promise<EnrolAnswer> => postToMesh(url, ROUTES.enrol, request, signal, ENROL_BOUNDS)
+): Promise<EnrolAnswer> => postToMesh(target, ROUTES.enrol, request, signal, ENROL_BOUNDS)
 
 /** @throws CodedError the server's refusal, `enrol.unreachable` (with `reason`), `operation.cancelled`. */
 export async function postToMesh<Asked extends z.ZodType, Answer extends z.ZodType>(
-  url: string,
+  { url, proxy }: Target,
   route: Route<Asked, Answer>,
   request: z.output<Asked>,
   signal: AbortSignal,
@@ -43,31 +59,55 @@ export async function postToMesh<Asked extends z.ZodType, Answer extends z.ZodTy
 ): Promise<z.output<Answer>> {
   const timeout = AbortSignal.timeout(attemptMsMax)
   try {
-    const response = await fetch(new URL(route.path, url), {
-      method: route.method,
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(z.encode(route.request, request)),
-      redirect: 'manual',
-      signal: AbortSignal.any([signal, timeout]),
-    })
-    const bytes = await readUpTo(response.body ?? [], answerBytesMax)
+    const sent = JSON.stringify(z.encode(route.request, request))
+    const address = new URL(route.path, url)
+    const response = await send(address, route.method, sent, proxy, AbortSignal.any([signal, timeout]))
+    const status = response.statusCode ?? 0
+    const bytes = await readUpTo(response, answerBytesMax)
     const sizes = { got: `${bytes.length} bytes`, max: `${answerBytesMax} bytes` }
     if (bytes.length > answerBytesMax)
       throw new CodedError('limit.exceeded', { what: 'the answer to the request to join', ...sizes })
     const body = parseJson(bytes.toString())
-    const answer = response.ok ? route.answer.safeParse(body) : undefined
+    const answer = status >= 200 && status < 300 ? route.answer.safeParse(body) : undefined
     if (answer?.success === true) return answer.data
     const later = laterDetails(response, new SystemClock().wall())
     throw (
       refusalOf(body, later) ??
-      unreachable(url, `another program than populi answered (HTTP status ${response.status})`, later)
+      unreachable(url, `another program than populi answered (HTTP status ${status})`, later)
     )
   } catch (cause) {
-    if (cause instanceof CodedError) throw cause
+    if (cause instanceof CodedError && cause.code !== 'net.proxy_failed') throw cause
     if (signal.aborted) throw new CodedError('operation.cancelled', { what: 'joining' }, { cause })
     if (timeout.aborted) throw unreachable(url, `no answer within ${attemptMsMax / 1000} s`)
     throw unreachable(url, causeOf(cause))
   }
+}
+
+async function send(
+  url: URL,
+  method: string,
+  body: string,
+  proxy: ProxyRoute,
+  signal: AbortSignal,
+): Promise<IncomingMessage> {
+  const isSecure = url.protocol === 'https:'
+  const [host, port] = [hostOf(url), Number(url.port || (isSecure ? 443 : 80))]
+  const socket = proxy === undefined ? undefined : await connectThrough(proxy, { host, port }, signal)
+  const secured = (plain: Socket): Socket =>
+    process
+      .getBuiltinModule('node:tls')
+      .connect({ socket: plain, host, ...(!isIP(host) && { servername: host }) })
+  const http = isSecure ? process.getBuiltinModule('node:https') : process.getBuiltinModule('node:http')
+  const call = http.request(url, {
+    method,
+    signal,
+    headers: { 'content-type': 'application/json', connection: 'close' },
+    ...(socket && { createConnection: () => (isSecure ? secured(socket) : socket) }),
+  })
+  // After the answer has begun, its stream reports the failure.
+  call.on('error', () => undefined).end(body)
+  const [response] = await once(call, 'response')
+  return response
 }
 
 function parseJson(text: string): unknown {
@@ -102,9 +142,9 @@ const WORDS: Readonly<Record<string, string>> = {
   ENOTFOUND: 'no machine has this name',
 }
 
-/** The reason why there is no answer, in words if possible: `fetch` hides the system's error code in the cause. */
-function causeOf(thrown: unknown): string {
-  const cause = thrown instanceof Error ? thrown.cause : undefined
+/** The reason why there is no answer, in words if possible. */
+function causeOf(cause: unknown): string {
+  if (cause instanceof CodedError) return cause.message
   if (!(cause instanceof Error && 'code' in cause)) return 'the connection failed'
   const code = String(cause.code)
   return WORDS[code] ?? code

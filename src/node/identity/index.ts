@@ -14,10 +14,10 @@ export {
   verifyCredential,
 } from './credential.ts'
 export { createEnrolAnswer, type RosterPeer } from './enrol-answer.ts'
-export { postToMesh } from './enrol-client.ts'
+export { postToMesh, type Target, targetsAt } from './enrol-client.ts'
 export { verifyEnrolRequest } from './enrol-request.ts'
 export { type Identity, loadIdentity, refuseIfEnrolled } from './identity-file.ts'
-export { initScope, type Prepare } from './init-scope.ts'
+export { initScope, nodeIdOfHost, type Prepare } from './init-scope.ts'
 export { createInvite, type InviteRecord, parseInvite, type Traits, traitsSchema } from './invite.ts'
 export { joinScope } from './join-scope.ts'
 export { nodeKeyPath, rootKeyPath } from './key-file.ts'

@@ -9,7 +9,7 @@ import {
 } from '../../base/index.ts'
 import { type BackOff, retryAfterOf, systemBackOff, withBackOff } from './back-off.ts'
 import { type Enrolled, verifyEnrolAnswer } from './enrol-answer.ts'
-import { postEnrolRequest } from './enrol-client.ts'
+import { postEnrolRequest, type Target, targetsAt } from './enrol-client.ts'
 import { createEnrolRequest } from './enrol-request.ts'
 import { commitIdentity, type Identity, refuseIfEnrolled } from './identity-file.ts'
 import { chooseNodeId, type Prepare } from './init-scope.ts'
@@ -38,6 +38,10 @@ export async function joinScope(options: {
   /** How to wait while the mesh cannot answer. */
   readonly backOff?: BackOff
   readonly prepare: Prepare
+  /** The URL of a SOCKS5 proxy. */
+  readonly proxy?: string | undefined
+  /** Called when the mesh has answered through the proxy. */
+  readonly onProxied?: () => void
 }): Promise<Identity> {
   const { dataDir, clock } = options
   const invite = parseInvite(options.inviteText)
@@ -49,12 +53,18 @@ export async function joinScope(options: {
   const key = await loadOrCreateKey(nodeKeyPath(dataDir))
   const enrolAs = (name: NodeId): Promise<Enrolled> => {
     const request = createEnrolRequest(invite, key, { nodeId: name, addresses: options.addresses })
-    const attempt = async (url: string, signal: AbortSignal): Promise<Enrolled> => {
-      const answer = await postEnrolRequest(url, request, signal)
-      return verifyEnrolAnswer(invite, request, answer, { url, nowUnixMs: clock.wall() })
+    const attempt = async (target: Target, signal: AbortSignal): Promise<Enrolled> => {
+      const answer = await postEnrolRequest(target, request, signal)
+      const verified = verifyEnrolAnswer(invite, request, answer, {
+        url: target.url,
+        nowUnixMs: clock.wall(),
+      })
+      if (target.proxy !== undefined) options.onProxied?.()
+      return verified
     }
+    const targets = invite.urls.flatMap((url) => targetsAt(url, options.proxy))
     const { backOff = systemBackOff(), signal } = options
-    return withBackOff(() => tryEachUrl(invite.urls, attempt, signal), backOff, signal)
+    return withBackOff(() => tryEachUrl(targets, attempt, signal), backOff, signal)
   }
   // A name that a person has chosen is never changed.
   const enrolled = await (options.nodeId === undefined ? withFreeName(wanted, enrolAs) : enrolAs(wanted))
@@ -109,15 +119,15 @@ async function withFreeName<Result>(name: NodeId, join: (name: NodeId) => Promis
  * @throws CodedError `operation.cancelled`, or as above; `enrol.unreachable` when no address answered.
  */
 export async function tryEachUrl<Result>(
-  urls: readonly string[],
-  attempt: (url: string, signal: AbortSignal) => Promise<Result>,
+  targets: readonly Target[],
+  attempt: (target: Target, signal: AbortSignal) => Promise<Result>,
   signal: AbortSignal | undefined,
 ): Promise<Result> {
   try {
-    return await trySideBySide(urls, attempt, signal)
+    return await trySideBySide(targets, attempt, signal)
   } catch (thrown) {
     if (!(thrown instanceof AggregateError)) throw thrown
-    throw mostHelpful(thrown.errors, urls, signal)
+    throw mostHelpful(thrown.errors, [...new Set(targets.map(({ url }) => url))], signal)
   }
 }
 

@@ -1,10 +1,19 @@
 /** Gets an invite for three words, on the machine where a person has typed them (docs/decisions/0051-three-words.md). */
 import { randomBytes } from 'node:crypto'
 import { CodedError, LIMITS, SystemClock, silentLogger } from '../../base/index.ts'
+import type { SettingsOwner } from '../../base/values/index.ts'
 import { ROUTES } from '../../contract/index.ts'
 import { searchFor } from '../../mdns/index.ts'
 import { readWords, SCALAR_BYTES, SESSION_BYTES, TypedWords, type Words } from '../../words/index.ts'
-import { postToMesh, refuseIfEnrolled, systemBackOff, withBackOff } from '../identity/index.ts'
+import { type ConfigFlags, loadConfig } from '../config/index.ts'
+import {
+  postToMesh,
+  refuseIfEnrolled,
+  systemBackOff,
+  type Target,
+  targetsAt,
+  withBackOff,
+} from '../identity/index.ts'
 import { openInvite } from './sealed-invite.ts'
 import { ownAddresses, SERVICE_TYPE, urlAt } from './words-places.ts'
 
@@ -14,17 +23,22 @@ const BOUNDS = {
   answerBytesMax: 2 * LIMITS.wordsInviteBytesMax,
 }
 
-interface Options {
+interface WordsOptions {
   /** The data directory that is to join. */
   readonly dataDir: string
   /** As a person types them. */
   readonly words: string
   /** The machine that shows them: `HOST`, `HOST:PORT` or a URL. Without it, the machine is searched for on the networks of this one. */
   readonly at?: string | undefined
+  /** The flags of the command, which may name a proxy. */
+  readonly settings?: ConfigFlags | undefined
 }
 
 /** @throws CodedError `store.exists`, `input.invalid`, `enrol.words_wrong`, `enrol.words_void`, `enrol.words_unanswered`, `enrol.rate_limited` */
-export async function inviteForWords({ dataDir, words: typed, at }: Options): Promise<string> {
+export async function inviteForWords(
+  { dataDir, words: typed, at, settings: flags = {} }: WordsOptions,
+  features: readonly SettingsOwner[] = [],
+): Promise<string> {
   const words = readWords(typed)
   await refuseIfEnrolled(dataDir, new SystemClock().wall())
   if (at === undefined) return inviteFromNetwork(words, ownAddresses())
@@ -35,16 +49,24 @@ export async function inviteForWords({ dataDir, words: typed, at }: Options): Pr
       got: at,
       accepts: 'the address of the machine that shows the words, such as 192.168.1.5 or nas.lan:9847',
     })
-  return inviteFrom(url, words, new AbortController().signal).catch((thrown: unknown) => {
-    throw unansweredBy([thrown], `at ${url}`) ?? thrown
-  })
+  const failures: unknown[] = []
+  // One route at a time, because each exchange counts as a guess.
+  for (const target of targetsAt(url, loadConfig({ dataDir, env: process.env, flags, features }).proxy)) {
+    try {
+      return await inviteFrom(target, words, new AbortController().signal)
+    } catch (thrown) {
+      if (!isUnreachable(thrown)) throw thrown
+      failures.push(thrown)
+    }
+  }
+  throw unansweredBy(failures, `at ${url}`)
 }
 
 /**
  * The whole exchange with one machine. This side proves first that it knows the words, so a machine that does not know them can test one guess. It can make no
  * invite that this side accepts.
  */
-async function inviteFrom(url: string, words: Words, signal: AbortSignal): Promise<string> {
+async function inviteFrom(target: Target, words: Words, signal: AbortSignal): Promise<string> {
   const typed = new TypedWords(words, {
     session: randomBytes(SESSION_BYTES),
     scalar: randomBytes(SCALAR_BYTES),
@@ -52,13 +74,13 @@ async function inviteFrom(url: string, words: Words, signal: AbortSignal): Promi
   const opening = { version: 1 as const, session: typed.session, share: typed.share }
   const backOff = systemBackOff()
   const { share } = await withBackOff(
-    () => postToMesh(url, ROUTES.words, opening, signal, BOUNDS),
+    () => postToMesh(target, ROUTES.words, opening, signal, BOUNDS),
     backOff,
     signal,
   )
   const { proof, sealKey } = typed.confirm(share)
   const { sealed } = await withBackOff(
-    () => postToMesh(url, ROUTES.wordsProof, { ...opening, proof }, signal, BOUNDS),
+    () => postToMesh(target, ROUTES.wordsProof, { ...opening, proof }, signal, BOUNDS),
     backOff,
     signal,
   )
@@ -84,7 +106,7 @@ async function inviteFromNetwork(words: Words, addresses: readonly string[]): Pr
       const url = `http://${address}:${port}`
       if (tried.has(url) || tried.size === LIMITS.wordsAnswersMax) return
       tried.add(url)
-      inviteFrom(url, words, others.signal).then(resolve, (thrown: unknown) => {
+      inviteFrom({ url, proxy: undefined }, words, others.signal).then(resolve, (thrown: unknown) => {
         failures.push(thrown)
         settle()
       })

@@ -28,6 +28,7 @@ export function bannersOf(facts: MeshFacts): readonly BannerView[] {
   const warnings = (status.warnings ?? []).map((fault) => {
     return { code: 'warning', node: undefined, subject: undefined, fault, remedy: undefined }
   })
+  const isTravelling = machines.some(({ self, isLaptop }) => self && isLaptop)
   const isNew = (node: string): boolean =>
     orders.some((order) => order.node === node && now - order.givenUnixMs < CONFIRMED_WITHIN_MS)
   return [
@@ -39,7 +40,7 @@ export function bannersOf(facts: MeshFacts): readonly BannerView[] {
         ...orderBanners(machine),
         ...gpuBanners(machine),
         ...blockedGpuBanners(machine),
-        ...linkBanners(machine),
+        ...linkBanners(machine, isTravelling || machine.isLaptop === true),
         ...(machine.orders.isFollowed || isNew(machine.nodeId)
           ? []
           : [banner('order_unconfirmed', { node: machine.nodeId, subject: undefined })]),
@@ -103,13 +104,14 @@ function blockedGpuBanners({ nodeId: node, gpus }: MeshMachineView): readonly Ba
 const isReason = (code: string | undefined): code is Reason =>
   code !== undefined && Object.hasOwn(REASONS, code)
 
-function linkBanners({ nodeId: node, link }: MeshMachineView): readonly BannerView[] {
+/** @param travels one end is a laptop, whose path gets longer whenever it leaves home. */
+function linkBanners({ nodeId: node, link }: MeshMachineView, travels: boolean): readonly BannerView[] {
   if (link === undefined) return []
   const { fault, path, downgradedFrom, losesLong } = link
   return [
     ...(losesLong === true ? [banner('link_loses_long', { node, subject: undefined })] : []),
     ...(fault === undefined ? [] : [banner('link_faulty', { node, subject: undefined })]),
-    ...(downgradedFrom === undefined || path === undefined
+    ...(downgradedFrom === undefined || path === undefined || travels
       ? []
       : [banner('link_downgraded', { node, subject: `${path} instead of ${downgradedFrom}` })]),
   ]

@@ -42,6 +42,7 @@ import { noSuchNode, type RosterBook } from '../members/roster-book.ts'
 import type { Expelling } from '../mesh/expelling.ts'
 import type { TaskFolders } from '../mesh/hooks.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
+import type { Networks } from '../policy/networks.ts'
 import type { SwitchControl } from '../policy/switch-control.ts'
 import type { Switches } from '../policy/switches.ts'
 import { membersNow } from '../submitter/array-members.ts'
@@ -61,7 +62,7 @@ import { NO_SECRETS, withSecretsKept } from '../submitter/task-secrets.ts'
 import { taskDetailView, taskView } from '../submitter/task-views.ts'
 import { workOf } from '../submitter/task-work.ts'
 import type { Scheduler } from '../transport/ports.ts'
-import { bannersOf } from './banners.ts'
+import { bannersOf, problemOf } from './banners.ts'
 import {
   authorityView,
   clocksApart,
@@ -131,6 +132,7 @@ interface LocalControlInit {
   readonly enrolment: Enrolment
   readonly words: ShownInvite
   readonly expelling: Expelling
+  readonly networks: Networks
   readonly switches: Switches
   readonly switchControl: SwitchControl
   readonly events: EventLog
@@ -205,6 +207,7 @@ export class LocalControl implements CoreHandlers {
     }))
     return [
       ...bannersOf({ now: clock.wall(), status, orders: this.orders(), machines }),
+      ...this.init.networks.unused().flatMap(({ error, isOptional }) => (isOptional ? [] : problemOf(error))),
       ...node.hooks.all('problems').flatMap((more) => more()),
     ]
   }
@@ -387,6 +390,7 @@ export class LocalControl implements CoreHandlers {
     return this.init.events.follow(this.aboutExisting(query), report, signal)
   }
 
+  readonly allow: CoreHandlers['allow'] = (request) => this.init.networks.allow(request)
   readonly invite: CoreHandlers['invite'] = (request) => this.init.enrolment.invite(request)
   readonly words: CoreHandlers['words'] = (request) => this.init.words.show(request)
   readonly events: CoreHandlers['events'] = (query) => this.init.events.query(this.aboutExisting(query))

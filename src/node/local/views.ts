@@ -147,6 +147,7 @@ export function nodeView(
     untilUnixMs: mesh.book.endOf(peer),
     remoteExecute: record?.remote_execute === true,
     ...(record?.no_commands && { runsNoCommands: true }),
+    ...(record?.laptop && { isLaptop: true }),
     runningTasks: self ? mesh.runningHere : isThere ? (record?.running_tasks ?? 0) : 0,
     cores: record?.capabilities.cpu_cores ?? undefined,
     freeMemoryBytes: (isThere ? record?.memory_free_bytes : undefined) ?? undefined,

@@ -1,5 +1,6 @@
 /** The warnings of a node, for `populi status` in one text, and for `populi doctor` with a code and a remedy. */
 import type { CodedError, NodeId, PeerId } from '../../base/index.ts'
+import { kindOfInterface } from '../../os/index.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
 
 type Warning = Pick<CodedError, 'message' | 'hint'> & {
@@ -9,11 +10,16 @@ type Warning = Pick<CodedError, 'message' | 'hint'> & {
 }
 
 export function warningsOf(
-  node: Pick<MeshNode, 'disks' | 'features' | 'orders'>,
+  node: Pick<MeshNode, 'disks' | 'features' | 'orders' | 'membership'>,
   listening: { warnings(): readonly CodedError[] },
 ): readonly Warning[] {
+  const isLaptop = node.membership.members().some(({ self, record }) => self && record?.laptop === true)
+  // The cable or Wi-Fi of a laptop is missing whenever it travels.
+  const isExpected = ({ code, details }: CodedError): boolean =>
+    isLaptop && code === 'net.interface_absent' && kindOfInterface(String(details['interface'])) !== 'overlay'
   const unheard = listening
     .warnings()
+    .filter((warning) => !isExpected(warning))
     .map(({ code, message, hint }) => ({ code, message, hint, text: `${message}; ${hint}` }))
   const nameOf = (peer: PeerId): NodeId | undefined => node.orders.nameOf(peer)
   const disks = node.disks

@@ -1,19 +1,29 @@
 /**
  * Where peers can be dialled: the addresses that they announce themselves, else those of the roster. The book is on
  * disk, because a node that was away must find its peers again, and libp2p's own peer store forgets addresses after
- * hours.
+ * hours. It also keeps what helps to find a peer whose addresses have changed while the two were apart.
  */
 import { z } from 'zod'
 import { decode, encode, LIMITS, type Logger, type PeerId } from '../../base/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
+import { endpointOf } from '../../net/index.ts'
 import type { MetaStore } from '../../store/index.ts'
 import type { RosterBook } from './roster-book.ts'
 
 const KEY = 'addresses'
-const bookSchema = z.record(
-  z.string(),
-  z.array(z.string().max(LIMITS.addressBytesMax)).max(LIMITS.addressesMax),
-)
+const HINTS_KEY = 'address-hints'
+const addressesSchema = z.array(z.string().max(LIMITS.addressBytesMax)).max(LIMITS.addressesMax).readonly()
+
+const hintsSchema = z.object({
+  /** Addresses that the peer has announced before, the latest first. A network may only be down for a while. */
+  former: addressesSchema,
+  /** Where it will listen when its owner allows its overlay networks. */
+  unused: addressesSchema,
+  hostname: z.string(),
+})
+type AddressHints = z.output<typeof hintsSchema>
+
+const NO_HINTS: AddressHints = { former: [], unused: [], hostname: '' }
 
 export const saveAddresses = (
   meta: MetaStore,
@@ -25,6 +35,7 @@ export class AddressBook {
   private readonly roster: RosterBook
   private readonly logger: Logger
   private readonly known: Map<PeerId, readonly string[]>
+  private readonly hints: Map<PeerId, AddressHints>
   private readonly listeners: (() => void)[] = []
   private saving: Promise<void> = Promise.resolve()
 
@@ -32,7 +43,8 @@ export class AddressBook {
     this.meta = init.meta
     this.roster = init.roster
     this.logger = init.logger
-    this.known = new Map(this.load())
+    this.known = new Map(this.load(KEY, addressesSchema))
+    this.hints = new Map(this.load(HINTS_KEY, hintsSchema))
     init.roster.onAdded(() => this.changed())
     init.roster.onGone(() => this.changed())
   }
@@ -47,15 +59,32 @@ export class AddressBook {
     return [...new Set([...announced, ...enrolled])].slice(0, LIMITS.addressesMax)
   }
 
+  hintsOf(peer: PeerId): AddressHints {
+    return this.hints.get(peer) ?? NO_HINTS
+  }
+
   /** The addresses in a member's newest record replace its earlier ones. */
   learn(peer: PeerId, record: NodeRecord): void {
-    const addresses = record.addresses ?? []
-    const before = this.known.get(peer) ?? []
-    if (addresses.length === 0 || addresses.join() === before.join()) return
-    this.known.set(peer, [...addresses])
+    const before = { addresses: this.known.get(peer) ?? [], hints: this.hintsOf(peer) }
+    const addresses = record.addresses?.length ? [...record.addresses] : before.addresses
+    const hosts = new Set(addresses.map((address) => endpointOf(address)?.host))
+    const former = [...new Set([...before.addresses, ...before.hints.former])]
+      .filter((address) => !hosts.has(endpointOf(address)?.host))
+      .slice(0, LIMITS.formerAddressesMax)
+    const hints = {
+      former,
+      unused: record.unused_addresses ?? [],
+      hostname: record.capabilities.hostname ?? '',
+    }
+    if (JSON.stringify({ addresses, hints }) === JSON.stringify(before)) return
+    this.known.set(peer, addresses)
+    this.hints.set(peer, hints)
     this.changed()
     this.saving = this.saving
-      .then(() => saveAddresses(this.meta, this.known))
+      .then(async () => {
+        const saved = this.meta.put(HINTS_KEY, encode(Object.fromEntries(this.hints)))
+        await Promise.all([saved, saveAddresses(this.meta, this.known)])
+      })
       .catch((error: unknown) => this.logger.error({ err: error }, 'the address book could not be saved'))
   }
 
@@ -65,12 +94,12 @@ export class AddressBook {
   }
 
   /** If the stored book cannot be read, peers are dialled at the addresses of the roster. */
-  private load(): [PeerId, readonly string[]][] {
-    const saved = this.meta.get(KEY)
+  private load<Row>(key: string, row: z.ZodType<Row>): [PeerId, Row][] {
+    const saved = this.meta.get(key)
     if (saved === undefined) return []
     try {
-      const book = decode(bookSchema, saved, 'address book')
-      return Object.entries(book).map(([peer, addresses]) => [peer as PeerId, addresses])
+      const book = decode(z.record(z.string(), row), saved, 'address book')
+      return Object.entries(book).map(([peer, value]) => [peer as PeerId, value])
     } catch (error) {
       this.logger.error({ err: error }, 'the address book cannot be read and is replaced by an empty one')
       return []

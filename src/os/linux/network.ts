@@ -56,9 +56,13 @@ export function defaultInterfaces(): ReadonlySet<string> {
 /** `ATF_COM` of `linux/if_arp.h`: the neighbour has answered. */
 const ANSWERED = 0x2
 
-/** The IPv4 neighbours in Linux's table. Empty on other systems, which then judge no local network. */
-export function hardwareNeighbours(): ReadonlySet<string> {
+/** The IPv4 neighbours in Linux's table, each with its hardware address. Empty on other systems, which then judge no local network. */
+export function hardwareNeighbours(): ReadonlyMap<string, string> {
   const rows = textOf('/proc/self/net/arp').trim().split('\n').slice(1)
   const fields = rows.map((row) => row.split(/\s+/))
-  return new Set(fields.flatMap(([host = '', , flags]) => ((Number(flags) & ANSWERED) !== 0 ? [host] : [])))
+  return new Map(
+    fields.flatMap(([host = '', , flags, mac = '']) =>
+      (Number(flags) & ANSWERED) !== 0 ? [[host, mac]] : [],
+    ),
+  )
 }

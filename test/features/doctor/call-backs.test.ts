@@ -27,7 +27,7 @@ class Asked {
         this.tried.push(addresses)
         return this.answer
       },
-      firewall: async () => undefined,
+      barriers: async () => ({}),
       machine: async () => ({ dataDir: '/data', isDiskFull: false }),
     })
   }

@@ -98,6 +98,8 @@ const underWsl = (wsl: Partial<WslView>): Partial<DoctorView> => ({
 })
 const FAR_AND_SILENT = trial({ outcome: 'silent', isNear: false })
 const DETOUR = { through: 'tailscale0', insteadOf: 'eth0', ownHost: WORKS.host }
+const IN_TAILNET = trial({ host: '100.64.0.2', outcome: 'silent', isTailscale: true })
+const ONLINE = { host: '100.64.0.2', isOnline: true }
 const RELAYED = { relayed: [{ host: '100.64.0.2', relay: 'fra' }] }
 const OVERLAY = { path: 'overlay', remoteAddress: '100.64.0.2' } as const
 const link = (fields: object): NodeView['link'] => ({ ...attic({}).link, ...fields }) as NodeView['link']
@@ -126,6 +128,58 @@ test.each<[string, Case, string, RegExp]>([
     },
     'path.apart',
     /`sudo nft insert rule ip filter INPUT tcp dport 9846 accept && sudo nft insert rule inet f i tcp dport 9846 accept`; then run `populi doctor` on attic/,
+  ],
+  [
+    'something unknown, for which no command is guessed',
+    { member: { there: [SILENT], back: { trials: [WORKS], firewall: { kind: 'nft', chains: [] } } } },
+    'path.blocked',
+    /perhaps because of a firewall on attic, or a network that .* On attic, `sudo nft list ruleset` shows/,
+  ],
+  [
+    'the shields of Tailscale',
+    {
+      member: {
+        there: [IN_TAILNET],
+        back: { trials: [WORKS], tailscale: { shieldsUp: true, acceptsRoutes: false } },
+      },
+    },
+    'path.blocked',
+    /9846, because of the option --shields-up .* On attic, run `sudo tailscale set --shields-up=false`\./,
+  ],
+  [
+    'a machine that is online in the tailnet, and silent',
+    { member: { there: [IN_TAILNET], back: undefined, tailnet: ONLINE }, view: { status: 'dead' } },
+    'path.blocked',
+    /perhaps because of an access rule of the tailnet, or the option --shields-up/,
+  ],
+  [
+    'a machine that is online in the tailnet, and does not listen there',
+    {
+      member: {
+        there: [{ ...IN_TAILNET, outcome: 'refused', isGuess: true }],
+        back: undefined,
+        tailnet: ONLINE,
+      },
+      view: { status: 'dead' },
+    },
+    'tailscale.not_listening',
+    /`populi up --on tailscale0`/,
+  ],
+  [
+    'a refusal that may come from another machine in a café',
+    {
+      member: { there: [trial({ outcome: 'refused' })], back: undefined },
+      view: { status: 'dead' },
+      here: { isLaptop: true },
+    },
+    'node.refuses',
+    /or this is another network/,
+  ],
+  [
+    'the key of another machine expires soon',
+    { member: { tailnet: { ...ONLINE, keyExpiresUnixMs: NOW + 5.5 * DAY_MS } } },
+    'tailscale.key_expires',
+    /^attic: The Tailscale key of attic expires in 5 days/,
   ],
   [
     'long messages are lost in one direction only',
@@ -324,6 +378,13 @@ describe('no fault is', () => {
             { name: 'eth1', state: 'off' },
           ],
         }),
+      },
+    ],
+    [
+      'a laptop behind a relay of Tailscale',
+      {
+        view: { link: link(OVERLAY), isLaptop: true },
+        examination: { machine: { ...SOUND_EXAMINATION.machine, tailscale: RELAYED } },
       },
     ],
     ['WSL2 behind NAT that a VPN leads through', { examination: underWsl({ networking: 'nat' }) }],

@@ -8,7 +8,7 @@ import { findFirewall } from '../../../src/features/doctor/node/firewall.ts'
 import { askTailscale } from '../../../src/features/doctor/node/tailscale.ts'
 import { switchesIdleTimeoutOff } from '../../../src/features/doctor/node/wsl.ts'
 
-/** Plays the service of Tailscale, which was not tried itself. */
+/** Plays the service of Tailscale. */
 async function tailscaled(answer: string): Promise<string> {
   const folder = await mkdtemp(join(tmpdir(), 'populi-tailscale-'))
   const path = join(folder, 'tailscaled.sock')
@@ -67,9 +67,18 @@ test('no Tailscale on this machine', async () => {
   expect(await askTailscale('/nowhere/tailscaled.sock')).toBeUndefined()
 })
 
-const chain = (family: string, table: string, name: string, hook: string) => ({
-  chain: { family, table, name, type: 'filter', hook },
+const chain = (family: string, table: string, name: string, hook: string, policy = 'drop') => ({
+  chain: { family, table, name, type: 'filter', hook, policy },
 })
+/** An input chain that accepts by default, and jumps to one that drops. */
+const jumpingTo = (target: string): string =>
+  JSON.stringify({
+    nftables: [
+      chain('ip', 'filter', 'INPUT', 'input', 'accept'),
+      { rule: { family: 'ip', table: 'filter', chain: 'INPUT', expr: [{ jump: { target } }] } },
+      { rule: { family: 'ip', table: 'filter', chain: target, expr: [{ drop: null }] } },
+    ],
+  })
 const CHAINS = JSON.stringify({
   nftables: [
     { metainfo: { version: '1.0.6' } },
@@ -83,6 +92,12 @@ test.each([
   ['ufw', { ufw: 'ENABLED=yes\n', nft: CHAINS }, { kind: 'ufw', chains: [] }],
   ['firewalld', { ufw: 'ENABLED=no\n', 'firewall-cmd': 'running' }, { kind: 'firewalld', chains: [] }],
   ['nftables', { nft: CHAINS }, { kind: 'nft', chains: ['inet filter input'] }],
+  [
+    'nftables with a chain of the owner',
+    { nft: jumpingTo('mine') },
+    { kind: 'nft', chains: ['ip filter INPUT'] },
+  ],
+  ['not the rules of Tailscale', { nft: jumpingTo('ts-input') }, { kind: 'nft', chains: [] }],
   ['nftables that only root may read', {}, { kind: 'nft', chains: [] }],
 ])('the active firewall is %s', async (_, found: Readonly<Record<string, string>>, firewall) => {
   const host = { run: async (program: string) => found[program], read: async () => found['ufw'] }

@@ -55,6 +55,7 @@ function controlOf(name: string): Handlers<typeof OVERVIEW_CALLS> {
       version: 'x',
       dataDir: '/data',
       listening: { warnings: () => [] },
+      networks: { unused: () => [] },
       seenBefore: () => undefined,
     },
     ...{ facadeUrls: () => [], peerAddresses: () => [], devices: { withheld: () => [] } },

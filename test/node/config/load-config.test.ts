@@ -47,6 +47,7 @@ describe('layers', () => {
   test('without flags, environment and file a node listens on loopback only and executes nothing remotely', () => {
     expect(load()).toEqual({
       peerOn: [],
+      memberAddresses: [],
       ofFeatures: expect.objectContaining({
         modelsEnabled: false,
         modelsShare: false,

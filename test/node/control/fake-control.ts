@@ -103,6 +103,7 @@ export class FakeControl implements NodeControl {
   wake: NodeControl['wake'] = ({ node }) => Promise.reject(new CodedError('wake.not_allowed', { node }))
   wakeSettings: NodeControl['wakeSettings'] = () => ({ wakeable: false, sleepWhenIdleMs: 0, cards: [] })
   guests: NodeControl['guests'] = () => ({ lends: false, obstacle: undefined, submitters: [] })
+  allow: NodeControl['allow'] = async ({ on }) => ({ on: [on], addresses: [], isChanged: true, isKept: true })
   gpus: NodeControl['gpus'] = async () => GPUS
   reactions: NodeControl['reactions'] = async () => NO_REACTIONS
   replayRules: NodeControl['replayRules'] = () => ({ rules: 0, events: 0, matches: [] })

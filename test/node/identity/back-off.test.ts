@@ -81,10 +81,7 @@ test('only status 429 and 503 promise an answer later; Retry-After has seconds o
     retryAfterOf(
       new CodedError(
         'enrol.rate_limited',
-        laterDetails(
-          new Response(null, { status, headers: header === undefined ? {} : { 'retry-after': header } }),
-          now,
-        ),
+        laterDetails({ statusCode: status, headers: { 'retry-after': header } }, now),
       ),
     )
   expect(asked(429, '7')).toBe(7000)

@@ -399,7 +399,7 @@ describe('of several failures', () => {
     const left = [...codes]
     return codeOf(() =>
       tryEachUrl(
-        codes,
+        codes.map((url) => ({ url, proxy: undefined })),
         async () => {
           throw new CodedError(left.shift() ?? 'internal', { reason: 'r' })
         },

@@ -11,7 +11,7 @@ const LOOPBACK_NAMES = ['localhost', '127.0.0.1', '[::1]']
  * @throws CodedError `page.foreign_name`
  */
 export function checkName({ host = '' }: IncomingHttpHeaders, origins: readonly string[]): void {
-  const name = host.toLowerCase().replace(/:\d+$/, '')
+  const name = host.toLowerCase().replace(/\.?(:\d+)?$/, '')
   const isOwn = LOOPBACK_NAMES.includes(name) || origins.some((origin) => new URL(origin).hostname === name)
   if (!isOwn) throw new CodedError('page.foreign_name')
 }

@@ -4,12 +4,20 @@
  */
 
 import { isIPv6 } from 'node:net'
+import { hostname } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { type OwnInterface, ownInterfaces } from '../../../net/interfaces/index.ts'
 import type { Control } from '../../../node/control/index.ts'
-import { fromJson, Listening, type OpenedNode, PACKAGE_URL, type StopTimer } from '../../../node/index.ts'
+import {
+  fromJson,
+  type Host,
+  Listening,
+  type OpenedNode,
+  PACKAGE_URL,
+  type StopTimer,
+} from '../../../node/index.ts'
 import type { Guard } from '../../../node/roles/index.ts'
 import { accountOf } from '../../../os/index.ts'
 import type { PageRequest, PageServer } from '../http/index.ts'
@@ -25,6 +33,7 @@ interface DashboardInit extends Pick<OpenedNode, 'clock' | 'scheduler' | 'logger
   /** While the switch `mesh` is off, the page is served on loopback only. */
   readonly isolation?: OpenedNode['isolation']
   readonly control: Pick<Control, 'as'>
+  readonly search?: Pick<Host['search'], 'tailnet'>
   readonly interfaces?: () => readonly OwnInterface[]
 }
 
@@ -119,13 +128,24 @@ export class Dashboard {
     const server: PageServer = new PageServer({
       files: await readPageFiles(fileURLToPath(FILES)),
       origins: () => [
-        ...server.hosts.map((host) => originOf(host, this.open?.port ?? 0)),
+        ...[...server.hosts, ...this.ownNames(server.hosts)].map((host) =>
+          originOf(host, this.open?.port ?? 0),
+        ),
         ...this.browsers.ways().flatMap(({ via }) => (via === undefined ? [] : [new URL(via).origin])),
       ],
       answer: (request) => this.answer(request),
       logger: this.init.logger,
     })
     return server
+  }
+
+  /** The names by which browsers on an overlay know this machine. No foreign site can have one of them. */
+  private ownNames(hosts: readonly string[]): readonly string[] {
+    if (hosts.every((host) => host === LOOPBACK)) return []
+    const { dnsName = '' } = this.init.search?.tailnet?.self ?? {}
+    return [dnsName, dnsName.replace(/\..*/, ''), hostname(), this.init.identity.nodeId]
+      .map((name) => name.toLowerCase())
+      .filter((name) => /^[a-z][a-z\d.-]*$/.test(name) && URL.canParse(`http://${name}`))
   }
 
   /** Listens on the interfaces over which browsers come, and on no others. */

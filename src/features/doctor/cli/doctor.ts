@@ -9,7 +9,7 @@ import { isWsl } from '../../../os/index.ts'
 import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
 import { type Facts, type Finding, findingOf } from './finding.ts'
 import { findingsOf } from './findings.ts'
-import { isRunning } from './path-findings.ts'
+import { isRunning, refusingTrial, relayOf } from './path-findings.ts'
 import { findingsOfWsl, wslNotes } from './wsl-findings.ts'
 
 const LEADER_POLLS = 10
@@ -167,7 +167,16 @@ function notesOf(facts: Facts, findings: readonly Finding[]): readonly string[] 
   const unchecked = facts.isMeshOff
     ? ['The switch `mesh` is off, so the other machines were not checked.']
     : uncheckedText(facts, findings)
-  return [...unchecked, ...wakeNotes(facts), ...wslNotes(facts), ...cautions]
+  return [...unchecked, ...relayNotes(facts, findings), ...wakeNotes(facts), ...wslNotes(facts), ...cautions]
+}
+
+function relayNotes(facts: Facts, findings: readonly Finding[]): readonly string[] {
+  if (findings.some(({ code }) => code === 'tailscale.relayed')) return []
+  return facts.nodes.flatMap((view) =>
+    relayOf(facts, view) === undefined
+      ? []
+      : `The connection to ${view.nodeId} goes through a relay of Tailscale, so large files are slow.`,
+  )
 }
 
 /** A card on which wake-on-LAN is off is a finding, unless another one wakes the machine. */
@@ -184,16 +193,20 @@ function wakeNotes({ examined, status }: Facts): readonly string[] {
 }
 
 function uncheckedText({ examined, nodes }: Facts, findings: readonly Finding[]): readonly string[] {
+  const isTravelling = nodes.some(({ self, isLaptop }) => self && isLaptop)
   return examined.members.flatMap((member) => {
     const { node, isTooOld } = member
     const view = nodes.find(({ nodeId }) => nodeId === node)
     if (view !== undefined && !isRunning({ view, member })) {
-      if (findings.some((one) => one.node === node && one.code.startsWith('node.'))) return []
-      // A machine that refuses a connection is on.
-      if (member.there.some(({ isNear, outcome }) => isNear && outcome === 'refused'))
+      if (findings.some((one) => one.node === node && /^(node|path|tailscale)\./.test(one.code))) return []
+      if (refusingTrial(member) !== undefined)
         return [`The node of ${node} is stopped, so it was not checked.`]
+      if (member.tailnet?.isOnline === true)
+        return [`${node} is online in the tailnet, but its node does not answer, so it was not checked.`]
       const seen = view.lastSeenAgoMs === undefined ? '' : ` (seen ${ago(view.lastSeenAgoMs)})`
-      return [`${node} is off${seen}, so it was not checked.`]
+      return [
+        `${node} is off${view.isLaptop || isTravelling ? ' or out of reach' : ''}${seen}, so it was not checked.`,
+      ]
     }
     if (!isTooOld) return []
     const version = view?.version ?? 'of an unknown version'

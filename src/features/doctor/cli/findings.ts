@@ -23,6 +23,7 @@ export function findingsOf(facts: Facts): readonly Finding[] {
     ...examined.warnings.map((warning) => findingOf(status.nodeId, warning)),
     ...(isAway ? [] : withMacs(facts, pathFindings(facts))),
     ...wslFindings(facts),
+    ...memberKeyFindings(facts),
     ...clockFindings(facts),
     ...machineFindings(facts, status.nodeId, examined.machine),
     ...(about === undefined || memberMachine === undefined
@@ -94,6 +95,15 @@ function machineFindings(
       : [finding(node, 'sleep.lock_denied', { node, user, command: allowSleepLock(user) })]),
     ...(wake === undefined ? [] : wakeFindings(node, wake)),
   ]
+}
+
+/** Nobody looks at a machine that stays at home, so this one reports its key. */
+function memberKeyFindings({ examined, nowUnixMs }: Facts): readonly Finding[] {
+  return examined.members.flatMap(({ node, tailnet, machine }) => {
+    const days = Math.floor(((tailnet?.keyExpiresUnixMs ?? Number.POSITIVE_INFINITY) - nowUnixMs) / DAY_MS)
+    if (days >= KEY_NOTICE_DAYS || machine?.tailscale !== undefined) return []
+    return [finding(node, days < 0 ? 'tailscale.key_expired' : 'tailscale.key_expires', { node, days })]
+  })
 }
 
 const stoppedTailscale = (node: string, state: string, days: number): Finding =>

@@ -20,7 +20,8 @@ export function withMacs(facts: Facts, found: readonly Finding[]): readonly Find
     runsNoCommands ? nodeId : [],
   )
   const fitted = found.map((one) => {
-    const hint = macs.includes(one.node) ? HINTS[one.code] : undefined
+    const isOfTailscale = one.code.startsWith('path.') && /--shields-up=|admin console/.test(one.hint)
+    const hint = macs.includes(one.node) && !isOfTailscale ? HINTS[one.code] : undefined
     return hint === undefined ? one : { ...one, hint: `on ${one.node}, ${hint}` }
   })
   const denied = macs.includes(facts.status.nodeId) ? deniedNetwork(facts) : undefined

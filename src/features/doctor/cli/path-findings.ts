@@ -1,8 +1,8 @@
 /** Finds network problems between this machine and the others, from the probes of both ends. */
 
-import { BlockList, isIPv6 } from 'node:net'
 import { listed } from '../../../cli/render/index.ts'
-import type { AddressTrialView, CallBackView, FirewallView } from '../spec.ts'
+import type { AddressTrialView } from '../spec.ts'
+import { type Barriers, type Cause, causesOf, explain, openPort, routerOf } from './causes.ts'
 import { type Facts, type Finding, finding, type Pair } from './finding.ts'
 
 export function pathFindings(facts: Facts): readonly Finding[] {
@@ -66,7 +66,7 @@ const interfaceOf = (pair: Pair): AddressTrialView['via'] =>
 
 const FAILED: ReadonlySet<AddressTrialView['outcome']> = new Set(['silent', 'refused', 'no_route'])
 const blockedAmong = (trials: readonly AddressTrialView[]): readonly AddressTrialView[] =>
-  trials.filter(({ isNear, outcome }) => isNear && FAILED.has(outcome))
+  trials.filter(({ isNear, isGuess, outcome }) => isNear && isGuess !== true && FAILED.has(outcome))
 
 /** Two machines in one network should reach each other there in both directions. */
 function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
@@ -82,9 +82,7 @@ function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
   return [
     ...apart.map((one) => apartFinding(facts, one)),
     ...oneWay.flatMap(({ pair, there }) =>
-      there === undefined
-        ? []
-        : [blocked(pair, pair.self, pair.member.node, there, pair.member.back?.firewall)],
+      there === undefined ? [] : [blocked(facts, pair, pair.self, barriersThere(pair), there)],
     ),
     ...blockedHere(facts, oneWay),
   ]
@@ -104,34 +102,50 @@ const isCutOff = ({ view, member }: Pick<Pair, 'view' | 'member'>): boolean =>
   !member.isTooOld &&
   !member.there.some(({ outcome }) => outcome === 'works')
 
+const barriersHere = ({ status, examined }: Facts): Barriers => ({
+  node: status.nodeId,
+  firewall: examined.firewall,
+  tailscale: examined.machine.tailscale?.options,
+})
+
+const barriersThere = ({ member: { node, back } }: Pair): Barriers => ({
+  node,
+  firewall: back?.firewall,
+  tailscale: back?.tailscale,
+})
+
+const causesAt = ({ examined }: Facts, ...at: [Parameters<typeof causesOf>[0], Barriers]): readonly Cause[] =>
+  causesOf(...at, examined.machine.tailscale?.routers)
+
 function apartFinding(facts: Facts, { pair, there, back }: BlockedPair): Finding {
   const { self, member } = pair
-  const command = openPort(facts.examined.firewall, back?.port ?? portOf(facts))
+  const own = back ?? { host: '0.0.0.0', ...there, port: portOf(facts) }
+  const causes = [
+    ...causesAt(facts, own, barriersHere(facts)),
+    // One open direction is enough, so the other machine is named only for what is known of it, or cannot be seen there.
+    ...(there === undefined ? [] : causesAt(facts, there, barriersThere(pair))).filter(
+      ({ likelihood }) => likelihood === 'certain' || there?.isTailscale === true,
+    ),
+  ]
   const consequence = consequenceOf(pair, there ?? back)
-  return finding(self, 'path.apart', { node: self, other: member.node, consequence, command })
+  return finding(self, 'path.apart', { node: self, other: member.node, consequence, ...explain(causes) })
 }
 
-/** The firewall of this machine keeps all others out in the same way, so they are named together. */
-function blockedHere({ examined, status }: Facts, oneWay: readonly BlockedPair[]): readonly Finding[] {
+/** This machine keeps all others out in the same way, so they are named together. */
+function blockedHere(facts: Facts, oneWay: readonly BlockedPair[]): readonly Finding[] {
   const kept = oneWay.filter(({ back }) => back !== undefined)
   const [first] = kept
   if (first?.back === undefined) return []
   const from = listed(kept.map(({ pair }) => pair.member.node))
-  return [blocked(first.pair, from, status.nodeId, first.back, examined.firewall)]
+  return [blocked(facts, first.pair, from, barriersHere(facts), first.back)]
 }
 
-function blocked(
-  pair: Pair,
-  from: string,
-  to: string,
-  trial: AddressTrialView,
-  firewall: CallBackView['firewall'],
-): Finding {
-  const { host, port } = trial
-  const consequence = consequenceOf(pair, trial)
-  const command = openPort(firewall, port)
-  return finding(to, 'path.blocked', { from, to, address: `${host} port ${port}`, consequence, command })
+function blocked(facts: Facts, pair: Pair, from: string, to: Barriers, trial: AddressTrialView): Finding {
+  const details = { from, to: to.node, address: addressOf(trial), consequence: consequenceOf(pair, trial) }
+  return finding(to.node, 'path.blocked', { ...details, ...explain(causesAt(facts, trial, to)) })
 }
+
+const addressOf = ({ host, port }: AddressTrialView): string => `${host} port ${port}`
 
 const portOf = ({ status }: Facts): number =>
   Number(/\/tcp\/(\d+)/.exec(status.peerAddresses[0] ?? '')?.[1] ?? 0)
@@ -145,23 +159,59 @@ function consequenceOf({ view }: Pair, trial: AddressTrialView | undefined): str
 }
 
 /** A machine that is off is no fault, unless the person asks about it. */
-function absence({ about, status }: Facts, { member, view }: Pair): readonly Finding[] {
-  const { node, there } = member
+function absence(facts: Facts, pair: Pair): readonly Finding[] {
+  const { about, status } = facts
+  const { member, view } = pair
+  const { node } = member
+  if (view.status === 'legacy') return []
+  const isExpected = about === undefined && (view.status === 'left' || view.isLaptop === true)
+  const refusing = refusingTrial(member)
+  const unreached = refusing === undefined && !isExpected ? unreachedInTailnet(facts, pair) : undefined
+  if (unreached !== undefined) return [unreached]
   // The finding about the missing leader names it already.
-  const isNamed =
-    status.authority.leader === undefined && status.authority.voters.some((name) => name === node)
-  if (isNamed || view.status === 'legacy') return []
-  if (there.some(({ isNear, outcome }) => isNear && outcome === 'refused'))
-    return view.status === 'left' && about === undefined ? [] : [finding(node, 'node.stopped', { node })]
-  return about === undefined ? [] : [finding(node, view.isAsleep ? 'wake.asleep' : 'node.silent', { node })]
+  if (status.authority.leader === undefined && status.authority.voters.some((name) => name === node))
+    return []
+  if (refusing === undefined)
+    return about === undefined ? [] : [finding(node, view.isAsleep ? 'wake.asleep' : 'node.silent', { node })]
+  if (isExpected) return []
+  const mayBeElsewhere = refusing.isTailscale !== true && travels(facts)
+  return [finding(node, mayBeElsewhere ? 'node.refuses' : 'node.stopped', { node, address: refusing.host })]
 }
 
-function relay({ examined }: Facts, { self, member, view }: Pair): readonly Finding[] {
-  const used = view.link?.remoteAddress
-  const found = examined.machine.tailscale?.relayed.find(({ host }) => host === used)
-  if (found === undefined) return []
-  const command = openPort(examined.firewall, TAILSCALE_PORT, 'udp')
-  return [finding(self, 'tailscale.relayed', { node: self, other: member.node, relay: found.relay, command })]
+/** A machine that refuses a connection where its node has listened is on, unless Tailscale knows better. */
+export const refusingTrial = ({ there, tailnet }: Pair['member']): AddressTrialView | undefined =>
+  there.find(
+    ({ isNear, isGuess, isTailscale, outcome }) =>
+      isNear &&
+      isGuess !== true &&
+      outcome === 'refused' &&
+      (tailnet === undefined || isTailscale === true || tailnet.isOnline),
+  )
+
+/** The machine is on, as Tailscale says, and its node does not answer. */
+function unreachedInTailnet(facts: Facts, pair: Pair): Finding | undefined {
+  const { node, tailnet, there } = pair.member
+  const trial = there.find(({ host }) => host === tailnet?.host)
+  if (tailnet?.isOnline !== true || trial === undefined) return undefined
+  if (trial.outcome === 'refused')
+    return finding(node, 'tailscale.not_listening', { node, address: addressOf(trial) })
+  if (trial.outcome !== 'silent') return undefined
+  return blocked(facts, pair, pair.self, barriersThere(pair), trial)
+}
+
+const travels = ({ nodes }: Facts): boolean => nodes.some(({ self, isLaptop }) => self && isLaptop)
+
+/** The relay of Tailscale that carries the connection to a member. */
+export const relayOf = ({ examined }: Facts, view: Pair['view']): string | undefined =>
+  examined.machine.tailscale?.relayed.find(({ host }) => host === view.link?.remoteAddress)?.relay
+
+/** A laptop is often in networks that allow no direct path, and its owner cannot change those. */
+function relay(facts: Facts, { self, member, view }: Pair): readonly Finding[] {
+  const relay = relayOf(facts, view)
+  if (relay === undefined || view.isLaptop === true || travels(facts)) return []
+  const known = openPort(facts.examined.firewall, TAILSCALE_PORT, 'udp')
+  const command = known === undefined ? '' : `, here with ${known}`
+  return [finding(self, 'tailscale.relayed', { node: self, other: member.node, relay, command })]
 }
 
 const TAILSCALE_PORT = 41_641
@@ -180,7 +230,7 @@ function capturedRoute(facts: Facts, { self, member }: Pair): Finding | undefine
   const [node, other] = here === undefined ? [member.node, self] : [self, member.node]
   const { through, insteadOf } = trial.detour
   const routers = here === undefined ? [] : (facts.examined.machine.tailscale?.routers ?? [])
-  const name = routers.find(({ network }) => contains(network, trial.host))?.name
+  const name = routerOf(routers, trial.host)
   const router = name === undefined ? '' : ` and the router ${name}`
   const command = /^tailscale/.test(through)
     ? '`sudo tailscale set --accept-routes=false`'
@@ -194,40 +244,3 @@ const capturedAmong = (
   opposite: readonly AddressTrialView[],
 ): AddressTrialView | undefined =>
   trials.find(({ detour }) => opposite.some(({ isNear, host }) => isNear && host === detour?.ownHost))
-
-/** @param network such as `192.168.1.0/24`. */
-function contains(network: string, host: string): boolean {
-  const [first = '', bits] = network.split('/')
-  if (isIPv6(first) !== isIPv6(host)) return false
-  const family = isIPv6(host) ? 'ipv6' : 'ipv4'
-  const list = new BlockList()
-  list.addSubnet(first, Number(bits), family)
-  return list.check(host, family)
-}
-
-type Protocol = 'tcp' | 'udp'
-
-/** The usual name of the chain, for an account that may not list the real ones. */
-const USUAL_CHAIN = 'inet filter input'
-
-/** The command that opens a port in the firewall of a machine. Without a known firewall, it names all that are common. */
-function openPort(firewall: FirewallView | undefined, port: number, protocol: Protocol = 'tcp'): string {
-  if (firewall?.isWsl === true) return `\`${hyperVRule(port, protocol)}\` in PowerShell as administrator`
-  const kinds = firewall === undefined ? (['ufw', 'firewalld', 'nft'] as const) : [firewall.kind]
-  const chains = firewall === undefined || firewall.chains.length === 0 ? [USUAL_CHAIN] : firewall.chains
-  return kinds.map((kind) => `\`${COMMANDS[kind](port, protocol, chains)}\``).join(' or ')
-}
-
-/** The id is that of WSL on every Windows. */
-const hyperVRule = (port: number, protocol: Protocol): string =>
-  `New-NetFirewallHyperVRule -Name populi-${protocol}-${port} -DisplayName populi -Direction Inbound -VMCreatorId '{40E0AC32-46A5-438A-A0B2-2B479E8F2E90}' -Protocol ${protocol.toUpperCase()} -LocalPorts ${port}`
-
-const COMMANDS: Readonly<
-  Record<FirewallView['kind'], (port: number, protocol: Protocol, chains: readonly string[]) => string>
-> = {
-  ufw: (port, protocol) => `sudo ufw allow ${port}/${protocol}`,
-  firewalld: (port, protocol) =>
-    `sudo firewall-cmd --permanent --add-port=${port}/${protocol} && sudo firewall-cmd --reload`,
-  nft: (port, protocol, chains) =>
-    chains.map((chain) => `sudo nft insert rule ${chain} ${protocol} dport ${port} accept`).join(' && '),
-}

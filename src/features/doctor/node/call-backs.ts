@@ -1,15 +1,10 @@
+import { networkInterfaces } from 'node:os'
 import { type BootMs, type Clock, CodedError, LIMITS, type PeerId } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
 import type { LinkFacts, PeerTrial, tryPeer } from '../../../net/index.ts'
 import { NO_FIELDS, peerRequest, type Rpc } from '../../../node/peers/index.ts'
 import { ADMIN, ALL } from '../../../node/roles/index.ts'
-import {
-  type CallBackView,
-  callBackSchema,
-  type FirewallView,
-  type MachineView,
-  machineSchema,
-} from '../spec.ts'
+import { type CallBackView, callBackSchema, type MachineView, machineSchema } from '../spec.ts'
 
 const CALL_BACK = peerRequest('doctor.call_back', { roles: ALL, input: NO_FIELDS, output: callBackSchema })
 const MACHINE = peerRequest('doctor.machine', { roles: ADMIN, input: NO_FIELDS, output: machineSchema })
@@ -21,7 +16,8 @@ interface CallBacksInit {
   readonly addressesOf: (peer: PeerId) => readonly string[]
   readonly linkOf: (peer: PeerId) => LinkFacts | undefined
   readonly tryPeer: typeof tryPeer
-  readonly firewall: () => Promise<FirewallView | undefined>
+  /** What can keep other machines from connecting to this one. */
+  readonly barriers: () => Promise<Pick<CallBackView, 'firewall' | 'tailscale'>>
   readonly machine: () => Promise<MachineView>
 }
 
@@ -80,10 +76,15 @@ export class CallBacks {
     this.running += 1
     try {
       const addresses = this.init.member(from)?.record?.addresses ?? []
-      const [trials, firewall] = await Promise.all([this.try(from, addresses), this.init.firewall()])
-      return { trials, firewall }
+      const [trials, barriers] = await Promise.all([this.try(from, addresses), this.init.barriers()])
+      return { trials, ...barriers, macs: ownMacs() }
     } finally {
       this.running -= 1
     }
   }
+}
+
+export function ownMacs(): readonly string[] {
+  const macs = Object.values(networkInterfaces()).flatMap((infos = []) => infos.map(({ mac }) => mac))
+  return [...new Set(macs)].filter((mac) => /[^0:]/.test(mac)).slice(0, LIMITS.interfacesMax)
 }

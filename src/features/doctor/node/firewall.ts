@@ -37,42 +37,59 @@ async function firewallOfLinux(host: FirewallHost): Promise<FirewallView | undef
   const [ufw, firewalld, chains] = await Promise.all([
     host.read('/etc/ufw/ufw.conf'),
     host.run('firewall-cmd', ['--state']),
-    host.run('nft', ['--json', 'list', 'chains']),
+    host.run('nft', ['--json', 'list', 'ruleset']),
   ])
   if (ufw !== undefined && /^ENABLED=yes\b/m.test(ufw)) return { kind: 'ufw', chains: [] }
   if (firewalld !== undefined) return { kind: 'firewalld', chains: [] }
-  // Only root may list the chains. Every Linux of today has nftables, also below iptables.
+  // Only root may list the rules. Every Linux of today has nftables, also below iptables.
   if (chains !== undefined) return { kind: 'nft', chains: inputChains(chains) }
   return process.platform === 'linux' ? { kind: 'nft', chains: [] } : undefined
 }
 
-const chainsSchema = z.object({
+const inTable = { family: z.string(), table: z.string() }
+const rulesetSchema = z.object({
   nftables: z.array(
-    z.looseObject({
+    z.object({
       chain: z
-        .looseObject({
-          family: z.string(),
-          table: z.string(),
+        .object({
+          ...inTable,
           name: z.string(),
           type: z.string().optional(),
           hook: z.string().optional(),
+          policy: z.string().optional(),
         })
         .optional(),
+      rule: z.object({ ...inTable, chain: z.string(), expr: z.unknown() }).optional(),
     }),
   ),
 })
 
-/** Chains through which incoming IPv4 packets pass. A packet needs the consent of each. */
+/** Chains that can drop incoming IPv4 packets. A packet needs the consent of each. */
 function inputChains(json: string): readonly string[] {
-  let found: z.infer<typeof chainsSchema>
+  let found: z.infer<typeof rulesetSchema>['nftables']
   try {
-    found = chainsSchema.parse(JSON.parse(json))
+    found = rulesetSchema.parse(JSON.parse(json)).nftables
   } catch {
     return []
   }
-  return found.nftables
+  const rules = Map.groupBy(
+    found.flatMap(({ rule }) => rule ?? []),
+    ({ family, table, chain }) => `${family} ${table} ${chain}`,
+  )
+  const drops = (table: string, first: string): boolean => {
+    const reached = new Set([first])
+    for (const chain of reached) {
+      const text = JSON.stringify(rules.get(`${table} ${chain}`)?.map(({ expr }) => expr) ?? [])
+      if (/"(drop|reject)":|"REJECT"/.test(text)) return true
+      // The chains of Tailscale drop only packets with forged addresses.
+      for (const [, target = ''] of text.matchAll(/"target":"(?!ts-)([^"]+)"/g)) reached.add(target)
+    }
+    return false
+  }
+  return found
     .flatMap(({ chain }) => chain ?? [])
     .filter(({ family, type, hook }) => type === 'filter' && hook === 'input' && /^(ip|inet)$/.test(family))
+    .filter(({ family, table, name, policy }) => policy === 'drop' || drops(`${family} ${table}`, name))
     .map(({ family, table, name }) => `${family} ${table} ${name}`)
     .filter((chain) => chain.length <= LIMITS.addressBytesMax)
     .slice(0, LIMITS.firewallChainsMax)

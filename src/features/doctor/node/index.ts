@@ -1,13 +1,21 @@
 /** Collects the facts for `populi doctor`: it probes the paths to the members concurrently, in both directions. */
 
-import { CodedError, EVENT_TYPES, LIMITS, type UnixMs } from '../../../base/index.ts'
+import { CodedError, EVENT_TYPES, LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
-import { longMessagesArrive, tryPeer } from '../../../net/index.ts'
+import { endpointOf, isOverlayAddress, longMessagesArrive, tcpAddress, tryPeer } from '../../../net/index.ts'
+import { readTailscaleOptions } from '../../../net/tailscale/index.ts'
 import { type EventLog, type Host, type Parts, warningsOf } from '../../../node/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
-import type { DOCTOR_CALLS, DoctorRequest, DoctorView, ExaminedMember, MachineView } from '../spec.ts'
-import { CallBacks } from './call-backs.ts'
+import type {
+  AddressTrialView,
+  DOCTOR_CALLS,
+  DoctorRequest,
+  DoctorView,
+  ExaminedMember,
+  MachineView,
+} from '../spec.ts'
+import { CallBacks, ownMacs } from './call-backs.ts'
 import { findFirewall } from './firewall.ts'
 import { LongMessages } from './long-messages.ts'
 import { ownMachine } from './own-machine.ts'
@@ -28,7 +36,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
   const worksForOthers = (): boolean => config.remote.lends || use(modelsFeature)?.version !== undefined
   const machine = async (): Promise<MachineView> => {
     const [own, wake] = await Promise.all([
-      ownMachine(dataDir, config.keepsAwake && worksForOthers()),
+      ownMachine(dataDir, config.keepsAwake && worksForOthers(), config.tailscaleSocket),
       use(wakeFeature)?.check(),
     ])
     return { ...own, ...(wake && { wake }) }
@@ -39,8 +47,14 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
     member: (peer) => node.membership.member(peer),
     addressesOf: (peer) => node.addresses.addressesOf(peer),
     linkOf: (peer) => network.linkOf(peer),
-    tryPeer,
-    firewall: findFirewall,
+    tryPeer: (peer, addresses, link) => tryPeer(peer, addresses, link, config.proxy),
+    barriers: async () => {
+      const [firewall, tailscale] = await Promise.all([
+        findFirewall(),
+        readTailscaleOptions(config.tailscaleSocket),
+      ])
+      return { firewall, tailscale }
+    },
     machine,
   })
   return async (request) => {
@@ -48,6 +62,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
     const chosen = node.membership
       .members()
       .filter(({ peer }) => peer !== identity.peerId && (named === undefined || peer === named))
+    await host.search.askTailscale()
     const [members, own, firewall] = await Promise.all([
       examineAll(chosen, (member) => examine(host, callBacks, member, named !== undefined)),
       machine(),
@@ -59,7 +74,10 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
       trouble === undefined
         ? []
         : [`this machine gets no tasks with an image, because ${trouble.message}; ${trouble.hint}`]
-    const cautions = [...host.hooks.all('cautions').flatMap((some) => some()), ...engine]
+    const unused = host.networks
+      .unused()
+      .flatMap(({ error, isOptional }) => (isOptional ? `${error.message}; ${error.hint}` : []))
+    const cautions = [...host.hooks.all('cautions').flatMap((some) => some()), ...engine, ...unused]
     return { members, machine: own, firewall, warnings, cautions }
   }
 }
@@ -78,21 +96,65 @@ async function examineAll(
 }
 
 async function examine(
-  { node }: Host,
+  host: Host,
   callBacks: CallBacks,
   { peer, nodeId }: MemberView,
   inDetail: boolean,
 ): Promise<ExaminedMember> {
+  const { node, search } = host
   const isTooOld = node.features.lacks(peer, 'call_backs')
-  const [there, back] = await Promise.all([
+  const [announced, guessed, answer] = await Promise.all([
     callBacks.tryMember(peer),
+    tryGuesses(host, peer),
     isTooOld ? undefined : callBacks.ask(peer).catch(ignoreCoded),
   ])
+  const isTailscale = (address: string): boolean => search.tailnet !== undefined && isOverlayAddress(address)
+  const there = [...announced, ...guessed].map((trial) => judged(trial, answer?.macs, isTailscale))
+  const back = answer && {
+    ...answer,
+    macs: undefined,
+    trials: answer.trials.map((trial) => judged(trial, ownMacs(), isTailscale)),
+  }
   // A longer answer could block a connection that loses long messages, so only a healthy one carries it.
   const isHealthy =
     back !== undefined && ![...there, ...back.trials].some(({ outcome }) => outcome === 'long_lost')
   const machine = inDetail && isHealthy ? await callBacks.askMachine(peer).catch(ignoreCoded) : undefined
-  return { node: nodeId, there, back, isTooOld, machine }
+  return { node: nodeId, there, back, isTooOld, machine, tailnet: inTailnet(host, peer) }
+}
+
+/** A café can have the address range of home, and another machine at the same address. @param macs those of the machine that was meant. */
+function judged(
+  { mac, ...trial }: AddressTrialView,
+  macs: readonly string[] | undefined,
+  isTailscale: (host: string) => boolean,
+): AddressTrialView {
+  const isStranger = mac !== undefined && macs?.includes(mac) === false
+  return {
+    ...trial,
+    isNear: trial.isNear && !isStranger,
+    ...(isTailscale(trial.host) && { isTailscale: true }),
+  }
+}
+
+function inTailnet({ search }: Host, peer: PeerId): ExaminedMember['tailnet'] {
+  const [machine, other] = search.machinesOf(peer)
+  const host = machine?.addresses[0]
+  if (machine === undefined || host === undefined || other?.isOnline === machine.isOnline) return undefined
+  return { host, isOnline: machine.isOnline, keyExpiresUnixMs: machine.keyExpiresUnixMs }
+}
+
+/** The further addresses at which a member without a connection is dialled. */
+async function tryGuesses(host: Host, peer: PeerId): Promise<readonly AddressTrialView[]> {
+  const { node, search, network, config } = host
+  if (network.isConnected(peer)) return []
+  const announced = node.addresses.addressesOf(peer).map((address) => endpointOf(address)?.host)
+  const found = inTailnet(host, peer)?.host
+  const guesses = [
+    ...search.givenAddressesOf(peer),
+    ...(found === undefined || announced.includes(found) ? [] : [tcpAddress(found, search.portOf(peer))]),
+  ]
+  const trials = await tryPeer(peer, guesses.slice(0, LIMITS.addressesMax), undefined, config.proxy)
+  return trials.map((trial) => ({ ...trial, isGuess: true }))
 }
 
 /** A member that does not answer is a result, and no error. */

@@ -9,10 +9,14 @@ import { askTailscale } from './tailscale.ts'
 import { askWsl } from './wsl.ts'
 
 /** @param hasToStayAwake others rely on this machine, and its owner allows sleep locks. */
-export async function ownMachine(dataDir: string, hasToStayAwake: boolean): Promise<MachineView> {
+export async function ownMachine(
+  dataDir: string,
+  hasToStayAwake: boolean,
+  tailscaleSocket?: string,
+): Promise<MachineView> {
   const [isFull, tailscale, sleepLockDeniedTo, wsl] = await Promise.all([
     isDiskFull(dataDir),
-    askTailscale(),
+    askTailscale(tailscaleSocket),
     // No lock of Linux keeps Windows awake.
     hasToStayAwake && !isWsl() ? accountWithoutSleepLock() : undefined,
     isWsl() ? askWsl() : undefined,

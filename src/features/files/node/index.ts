@@ -51,6 +51,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
   const logger = host.logger.child({ room: 'files' })
   const client = new FilesClient({ folder: join(dataDir, 'files'), logger })
   host.onStop(() => client.stop())
+  followNetwork(host, client)
   streams.handle(FILES_STREAM, (_, stream) => connectStream(stream, client.port))
   const tunnels = new FileTunnels(streams)
   const scheduler = new EndingScheduler(host.scheduler)
@@ -120,6 +121,18 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
       scheduler.end()
     },
   }
+}
+
+/** Files are served where the node listens, and leave a path when the node does. */
+function followNetwork({ listening, network }: Host, client: FilesClient): void {
+  listening.onPeerHosts((hosts) => client.listenOn(hosts))
+  const hosts = new Map<PeerId, string>()
+  network.onPeer(({ peer }) => {
+    const [before, now] = [hosts.get(peer), network.linkOf(peer)?.remoteAddress]
+    if (now === undefined) return
+    hosts.set(peer, now)
+    if (before !== undefined && before !== now) client.doubtHost(before)
+  })
 }
 
 function placeOf({ node, identity }: Host, id: TaskId): TaskPlace {

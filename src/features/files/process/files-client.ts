@@ -61,6 +61,7 @@ export class FilesClient {
   private readonly served = new Set<string>()
   private readonly relays = new Set<string>()
   private process: FilesProcess | undefined
+  private hosts: readonly string[] = []
   private servedPort: number | undefined
   private idle: NodeJS.Timeout | undefined
   private callsMade = 0
@@ -72,6 +73,17 @@ export class FilesClient {
   /** Where served trees are, while there are any. */
   get port(): number | undefined {
     return this.served.size === 0 ? undefined : this.servedPort
+  }
+
+  /** Sets the addresses besides loopback on which trees are served. */
+  listenOn(hosts: readonly string[]): void {
+    this.hosts = hosts
+    this.notify('listenOn', { hosts })
+  }
+
+  /** Ends transfers from this address soon if they stall, because the node has changed to another one. */
+  doubtHost(host: string): void {
+    this.notify('doubtHost', { host })
   }
 
   /** Scans the user's folder, and keeps the result until `forget`. */
@@ -262,7 +274,17 @@ export class FilesClient {
           if (call.process === process) call.reject(new CodedError('files.process_lost'))
       },
     })
+    this.notify('listenOn', { hosts: this.hosts }, process)
     return process
+  }
+
+  /** Starts no process, and waits for no answer. */
+  private notify<Name extends OperationName>(
+    operation: Name,
+    request: Request<Name>,
+    to = this.process,
+  ): void {
+    to?.send({ kind: 'call', call: this.callsMade++, operation, request })
   }
 
   private forgetProcess(): void {

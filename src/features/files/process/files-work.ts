@@ -25,6 +25,7 @@ import { pathTree, treeWithin } from './path-tree.ts'
 import { PlacedTree } from './placed.ts'
 import { PlacedResults } from './placed-results.ts'
 import { Relays } from './relays.ts'
+import { doubtHost } from './secure-channel.ts'
 import { SentFolders } from './sent-folders.ts'
 import type { ServedTree, TreeSource } from './served-tree.ts'
 import type { Running } from './transfer.ts'
@@ -53,6 +54,8 @@ export class FilesWork {
   private readonly served = new Map<string, Promise<Served>>()
 
   private readonly operations: Operations = {
+    listenOn: ({ hosts }) => this.server.listenOn(hosts),
+    doubtHost: ({ host }) => doubtHost(host),
     look: (request) => this.look(request),
     share: ({ task, like }) => this.sent.share(task, like),
     serve: (tree) => this.serve(tree),

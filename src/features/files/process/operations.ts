@@ -154,6 +154,10 @@ export const OPERATIONS = {
       hasStart: z.boolean().optional(),
     }),
   },
+  /** The addresses on which the node listens for other nodes. */
+  listenOn: { request: z.strictObject({ hosts: z.array(z.string()).readonly() }), result: z.null() },
+  /** The node has stopped using this address of another machine. */
+  doubtHost: { request: z.strictObject({ host: z.string() }), result: z.null() },
   /** Gives a task the folder that another one has. */
   share: { request: z.strictObject({ task: z.string(), like: z.string() }), result: z.null() },
   serve: { request: treeSchema, result: servedSchema },

@@ -13,6 +13,21 @@ export interface Channel {
   readonly reader: ByteReader
 }
 
+/** The open connections that this process has made, with their hosts. */
+const dialled = new Map<TLSSocket, string>()
+/** The nodes have another path by then, on which the transfer continues. */
+const DOUBTED_SILENT_MS = 1500
+
+/** The nodes have changed to another path, so a transfer on this one gets little time before it counts as broken. */
+export function doubtHost(host: string): null {
+  for (const [socket, to] of dialled) {
+    if (to !== host) continue
+    dialled.delete(socket)
+    endWhenSilent(socket, DOUBTED_SILENT_MS)
+  }
+  return null
+}
+
 /** @throws CodedError `net.files_unreachable` when no address answers, `net.files_not_served` when the other side does not know the tree or its key. */
 export async function dial(source: Source, signal: AbortSignal): Promise<Channel> {
   try {
@@ -58,12 +73,14 @@ function dialOne(
   const abort = (): void => void socket.destroy()
   signal.addEventListener('abort', abort, { once: true })
   endWhenSilent(socket)
+  dialled.set(socket, way.host)
   socket.once('secureConnect', () => resolve({ socket, reader }))
   socket.on('error', (error: NodeJS.ErrnoException) =>
     reject(error.code?.startsWith('ERR_SSL') === true ? new CodedError('net.files_not_served') : error),
   )
   socket.once('close', () => {
     signal.removeEventListener('abort', abort)
+    dialled.delete(socket)
     reject(new CodedError('net.files_interrupted'))
   })
   return promise
@@ -75,13 +92,16 @@ const SILENT_POLLS_MAX = 6
  * Ends a connection on which no byte moves. The usual timeout of a socket would also end one whose process was busy for that long, such as with a disk that
  * takes no more, because it does not wait for the bytes that have arrived meanwhile.
  */
-export function endWhenSilent(socket: Pick<Socket, 'bytesRead' | 'bytesWritten' | 'destroy' | 'once'>): void {
+export function endWhenSilent(
+  socket: Pick<Socket, 'bytesRead' | 'bytesWritten' | 'destroy' | 'once'>,
+  silentMsMax: number = LIMITS.filesSilentMsMax,
+): void {
   let [moved, silentPolls] = [0, 0]
   const timer = setInterval(() => {
     const now = socket.bytesRead + socket.bytesWritten
     silentPolls = now === moved ? silentPolls + 1 : 0
     moved = now
     if (silentPolls === SILENT_POLLS_MAX) socket.destroy()
-  }, LIMITS.filesSilentMsMax / SILENT_POLLS_MAX)
+  }, silentMsMax / SILENT_POLLS_MAX)
   socket.once('close', () => clearInterval(timer))
 }

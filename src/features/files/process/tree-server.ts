@@ -1,8 +1,9 @@
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
-import { createServer, type Server, type TLSSocket } from 'node:tls'
+import { type AddressInfo, createServer as createListener, type Server } from 'node:net'
+import { createServer, type TLSSocket } from 'node:tls'
 import { CodedError, LIMITS } from '../../../base/index.ts'
+import { isWildcard } from '../../../base/values/index.ts'
 import type { Served } from './operations.ts'
 import { endWhenSilent, TLS } from './secure-channel.ts'
 import { sendTree } from './send.ts'
@@ -12,6 +13,7 @@ import { VERSION } from './wire.ts'
 const ID_BYTES = 16
 const KEY_BYTES = 32
 const HANDSHAKE_MS = 10_000
+const LOOPBACK = '127.0.0.1'
 
 interface Offer {
   readonly tree: TreeSource
@@ -19,13 +21,27 @@ interface Offer {
   readonly connections: Set<TLSSocket>
 }
 
-/** Offers trees on one port, which is open only while there are any. Each tree has a key of its own. */
+/**
+ * Offers trees on one port, which is open only while there are any. Each tree has a key of its own. The port is open on loopback and
+ * where the node listens for other nodes (P6). Elsewhere, transfers pass through the connection of the nodes.
+ */
 export class TreeServer {
   private readonly offers = new Map<string, Offer>()
   /** The tree that a connection has proved to know. */
   private readonly asked = new WeakMap<TLSSocket, Offer>()
-  private server: Server | undefined
-  private listening: Promise<number> | undefined
+  private readonly tls = this.createTls()
+  private hosts: readonly string[] = [LOOPBACK]
+  private readonly listeners = new Map<string, Server>()
+  /** Each change of the listeners waits for the one before. */
+  private port: Promise<number> | undefined
+
+  /** Sets the addresses on which the node listens. Running transfers go on. */
+  listenOn(hosts: readonly string[]): null {
+    const wildcard = hosts.find(isWildcard)
+    this.hosts = wildcard === undefined ? [...new Set([LOOPBACK, ...hosts])] : [wildcard]
+    this.port = this.port?.then((port) => this.listen(port))
+    return null
+  }
 
   async serve(tree: TreeSource): Promise<Served> {
     if (this.offers.size >= LIMITS.filesServedMax)
@@ -35,9 +51,9 @@ export class TreeServer {
         max: LIMITS.filesServedMax,
       })
     const id = randomBytes(ID_BYTES).toString('base64url')
-    this.listening ??= this.listen()
+    this.port ??= this.listen(0)
     const key = randomBytes(KEY_BYTES).toString('base64url')
-    const served = { id, port: await this.listening, key, version: VERSION }
+    const served = { id, port: await this.port, key, version: VERSION }
     this.offers.set(id, { tree, served, connections: new Set() })
     return served
   }
@@ -49,16 +65,39 @@ export class TreeServer {
     this.offers.delete(id)
     for (const socket of offer.connections) socket.destroy()
     if (this.offers.size > 0) return
-    this.server?.close()
-    this.server = undefined
-    this.listening = undefined
+    for (const listener of this.listeners.values()) listener.close()
+    this.listeners.clear()
+    this.port = undefined
   }
 
-  private async listen(): Promise<number> {
+  /** @param wanted 0 for a free one. @returns the port. */
+  private async listen(wanted: number): Promise<number> {
+    for (const [host, listener] of this.listeners) {
+      if (this.hosts.includes(host)) continue
+      listener.close()
+      this.listeners.delete(host)
+    }
+    let port = wanted
+    for (const host of this.hosts.filter((one) => !this.listeners.has(one))) {
+      const listener = createListener({ noDelay: true }, (socket) => this.tls.emit('connection', socket))
+      listener.maxConnections = LIMITS.filesConnectionsMax
+      this.listeners.set(host, listener)
+      try {
+        await once(listener.listen(port, host), 'listening')
+        port = (listener.address() as AddressInfo | null)?.port ?? port
+      } catch (thrown) {
+        // A further address may be gone, or have the port in use. The tunnel through the nodes serves it then.
+        this.listeners.delete(host)
+        if (port === 0) throw thrown
+      }
+    }
+    return port
+  }
+
+  private createTls(): Server {
     const server = createServer({
       ...TLS,
       handshakeTimeout: HANDSHAKE_MS,
-      noDelay: true,
       pskCallback: (socket, id) => {
         const offer = this.offers.get(id)
         if (offer === undefined) return null
@@ -66,14 +105,10 @@ export class TreeServer {
         return Buffer.from(offer.served.key, 'base64url')
       },
     })
-    server.maxConnections = LIMITS.filesConnectionsMax
     server.on('secureConnection', (socket) => this.connected(socket))
     // A stranger that does not know a key is turned away without a word.
     server.on('tlsClientError', () => undefined)
-    this.server = server
-    server.listen(0)
-    await once(server, 'listening')
-    return (server.address() as AddressInfo).port
+    return server
   }
 
   private connected(socket: TLSSocket): void {

@@ -30,13 +30,17 @@ const MUTE = peerRequest('reactions.mute', {
   audit: ({ forMs }) => mutingChange(forMs),
 })
 
+type Reloaded = Pick<WholeConfig, 'remote' | 'paths' | 'peerOn' | 'memberAddresses'>
+
 interface RuleControlInit extends ReactionsInit {
   readonly dataDir: string
   readonly features: readonly SettingsOwner[]
   readonly role: Role
-  readonly config: Pick<WholeConfig, 'remote' | 'paths'>
+  readonly config: Reloaded
+  /** Puts changed networks and addresses in force. */
+  readonly networks: { apply(): Promise<void> }
   /** Loads the configuration as at the start. */
-  readonly readConfig: () => Pick<WholeConfig, 'remote' | 'paths'>
+  readonly readConfig: () => Reloaded
 }
 
 export class RuleControl {
@@ -161,11 +165,19 @@ export class RuleControl {
     const { file, settings } = this.read()
     this.reactions.use(readRules(file, role))
     this.loadError = undefined
-    config.paths = settings.paths
+    const { paths, peerOn, memberAddresses } = settings
+    Object.assign(config, { paths, peerOn, memberAddresses })
+    void this.init.networks.apply()
     refreshRecord()
     const before = this.atStart.values
     const lend = settings.remote.lends === config.remote.lends ? [SETTINGS.lend.key] : []
-    const inForce = [...RULE_TABLES, SETTINGS.paths.key, ...lend]
+    const inForce = [
+      ...RULE_TABLES,
+      SETTINGS.paths.key,
+      SETTINGS.peerOn.key,
+      SETTINGS.memberAddresses.key,
+      ...lend,
+    ]
     return [...new Set([...before.keys(), ...file.values.keys()])]
       .filter((key) => !inForce.includes(key) && !isDeepStrictEqual(before.get(key), file.values.get(key)))
       .map(

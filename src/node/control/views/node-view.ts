@@ -142,6 +142,8 @@ export const nodeSchema = z.object({
   remoteExecute: z.boolean(),
   /** It is a Mac, which runs no commands. */
   runsNoCommands: optional(z.boolean()),
+  /** It sleeps and travels. */
+  isLaptop: optional(z.boolean()),
   runningTasks: count,
   /** Absent when an older node answers. Free memory is also absent while the machine is away. */
   cores: optional(count),

@@ -1,0 +1,59 @@
+/** net/proxy: connections through a SOCKS5 proxy, such as that of Tailscale in a container without a network interface. */
+import { once } from 'node:events'
+import { connect, type Socket } from 'node:net'
+import { CodedError } from '../../base/index.ts'
+import { isLoopback } from '../../base/values/index.ts'
+import { ownInterfaces } from '../interfaces/index.ts'
+import { isOverlayAddress } from '../link-path.ts'
+
+/** The URL of a proxy, or `undefined` for a direct connection. The URL may contain a password. */
+export type Route = string | undefined
+
+const SOCKS_PORT = 1080
+
+/**
+ * The routes to a host, the likeliest first. A proxy never replaces the direct route, because `ALL_PROXY` is often set for the
+ * internet on a machine that reaches its own network without it.
+ */
+export function routesTo(host: string, proxy: Route): readonly Route[] {
+  if (proxy === undefined || host === 'localhost' || isLoopback(host)) return [undefined]
+  const lacksInterface =
+    isOverlayAddress(host) && !ownInterfaces().some(({ addresses }) => addresses.some(isOverlayAddress))
+  return lacksInterface ? [proxy, undefined] : [undefined, proxy]
+}
+
+/**
+ * The proxy resolves a host name. `signal` has no effect once the connection is made.
+ * @throws CodedError `net.proxy_failed`
+ */
+export async function connectThrough(
+  proxy: string,
+  destination: { readonly host: string; readonly port: number },
+  signal: AbortSignal,
+): Promise<Socket> {
+  const { SocksClient } = await import('socks')
+  const url = new URL(proxy)
+  const server = { host: url.hostname.replace(/^\[|\]$/g, ''), port: Number(url.port || SOCKS_PORT) }
+  const account = { userId: decodeURIComponent(url.username), password: decodeURIComponent(url.password) }
+  // Callers see failures as `close`, or add listeners of their own.
+  const socket = connect({ ...server, noDelay: true, keepAlive: true }).on('error', () => undefined)
+  const abort = (): void => void socket.destroy()
+  signal.addEventListener('abort', abort, { once: true })
+  try {
+    await once(socket, 'connect', { signal })
+    await SocksClient.createConnection({
+      command: 'connect',
+      proxy: { type: 5, ...server, ...account },
+      destination,
+      existing_socket: socket,
+    })
+    return socket
+  } catch (thrown) {
+    socket.destroy()
+    // The library's error has its options, and so the password. Only its message is kept.
+    const reason = signal.aborted ? 'no answer in time' : (thrown as Error).message
+    throw new CodedError('net.proxy_failed', { proxy: `${url.hostname}:${server.port}`, reason })
+  } finally {
+    signal.removeEventListener('abort', abort)
+  }
+}

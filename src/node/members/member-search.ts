@@ -1,0 +1,208 @@
+/**
+ * Finds the addresses of members that this node dials in vain. A member that cannot dial this node has no way to tell a new address,
+ * so the node asks Tailscale for its peers, and the local network with multicast DNS. What it finds is only dialled: the handshake
+ * proves who answers (ADR 0097).
+ */
+import { hash } from 'node:crypto'
+import { isIPv4 } from 'node:net'
+import { networkInterfaces } from 'node:os'
+import { LIMITS, type Logger, type NodeId, type PeerId, type ScopeId } from '../../base/index.ts'
+import { isLoopback } from '../../base/values/index.ts'
+import { answerSearches, type Place, searchFor } from '../../mdns/index.ts'
+import { endpointOf, sharesNetwork, tcpAddress } from '../../net/index.ts'
+import { ownInterfaces } from '../../net/interfaces/index.ts'
+import { readTailnet, type Tailnet, type TailnetMachine } from '../../net/tailscale/index.ts'
+import { memberAddressOf, SETTINGS, type WholeConfig } from '../config/index.ts'
+import { nodeIdOfHost } from '../identity/index.ts'
+import { type Scheduler, type StopTimer, sleep } from '../transport/ports.ts'
+import type { AddressBook } from './address-book.ts'
+import type { RosterBook } from './roster-book.ts'
+
+const POLL_MS = 2000
+/** While a member is missing. */
+const SEARCH_MS = 6000
+/** While none is, only Tailscale is asked, for `populi status`. */
+const IDLE_MS = 60_000
+const ANSWER_MS = 400
+
+interface MemberSearchInit {
+  readonly identity: { readonly scopeId: ScopeId; readonly peerId: PeerId }
+  readonly config: Pick<WholeConfig, 'memberAddresses' | 'proxy' | 'tailscaleSocket'>
+  readonly book: RosterBook
+  readonly addresses: AddressBook
+  readonly network: { missingPeers(): readonly PeerId[]; addresses(): readonly string[] }
+  readonly isolation: { isCut(): boolean }
+  readonly scheduler: Scheduler
+  readonly logger: Logger
+  /** `addressesOf` may have another answer. */
+  readonly onChanged: () => void
+}
+
+export class MemberSearch {
+  /** The last answer of Tailscale. */
+  tailnet: Tailnet | undefined
+  private readonly init: MemberSearchInit
+  /** Where each member has last answered on the local network. */
+  private readonly found = new Map<PeerId, string>()
+  private answering: { readonly places: string; readonly stop: Promise<() => void> } | undefined
+  private last = { atMs: Number.NEGATIVE_INFINITY, cause: '' }
+  private stopPolling: StopTimer = () => undefined
+
+  constructor(init: MemberSearchInit) {
+    this.init = init
+  }
+
+  start(): void {
+    this.poll()
+    this.stopPolling = this.init.scheduler.every(POLL_MS, () => this.poll())
+  }
+
+  stop(): void {
+    this.stopPolling()
+    this.answer([])
+  }
+
+  /** All addresses at which the member may listen, the likeliest first. */
+  addressesOf(peer: PeerId): readonly string[] {
+    const { addresses } = this.init
+    const { former, unused } = addresses.hintsOf(peer)
+    const port = this.portOf(peer)
+    const found = this.found.get(peer)
+    const inTailnet = this.machinesOf(peer).flatMap((machine) => machine.addresses.slice(0, 1))
+    return [
+      ...this.givenAddressesOf(peer),
+      ...addresses.addressesOf(peer),
+      ...(found === undefined ? [] : [found]),
+      ...inTailnet.map((host) => tcpAddress(host, port)),
+      ...unused,
+      ...former,
+    ]
+  }
+
+  /** Those of `peer.addresses`. */
+  givenAddressesOf(peer: PeerId): readonly string[] {
+    const { config, book } = this.init
+    return config.memberAddresses
+      .map(memberAddressOf)
+      .filter(({ name }) => name === book.nodeIdOf(peer))
+      .map(({ host, port }) => tcpAddress(host, port === undefined ? this.portOf(peer) : Number(port)))
+  }
+
+  /** The machines of the tailnet that may be this member. */
+  machinesOf(peer: PeerId): readonly TailnetMachine[] {
+    const { addresses, book } = this.init
+    const name = book.nodeIdOf(peer)
+    if (this.tailnet === undefined || name === undefined) return []
+    const { former, unused, hostname } = addresses.hintsOf(peer)
+    const hosts = [...addresses.addressesOf(peer), ...unused, ...former].map((one) => endpointOf(one)?.host)
+    return matchMachines(this.tailnet, { name, hostname, hosts })
+  }
+
+  /** A machine without an overlay or a proxy cannot dial the peers of Tailscale. */
+  async askTailscale(): Promise<void> {
+    const { config, onChanged } = this.init
+    const mayDial = config.proxy !== undefined || ownInterfaces().some(({ kind }) => kind === 'overlay')
+    const before = this.tailnet
+    this.tailnet = mayDial ? await readTailnet(config.tailscaleSocket) : undefined
+    if (before !== undefined || this.tailnet !== undefined) onChanged()
+  }
+
+  /** The port on which the member has last listened. */
+  portOf(peer: PeerId): number {
+    const endpoints = this.init.addresses.addressesOf(peer).flatMap((address) => endpointOf(address) ?? [])
+    // Announced addresses come first, and may have the port of a router.
+    return endpoints.at(-1)?.port ?? SETTINGS.peerPort.default
+  }
+
+  private poll(): void {
+    const { network, scheduler, isolation } = this.init
+    const own = network.addresses().flatMap((address) => endpointOf(address) ?? [])
+    const local = localAddresses()
+    this.answer(own.flatMap(({ host, port }) => (local.has(host) ? { address: host, port } : [])))
+    if (isolation.isCut()) return
+    const missing = network.missingPeers()
+    const cause = [...missing, ...Object.keys(networkInterfaces())].join()
+    const pauseMs = cause !== this.last.cause ? 0 : missing.length > 0 ? SEARCH_MS : IDLE_MS
+    if (scheduler.now() - this.last.atMs < pauseMs) return
+    this.last = { atMs: scheduler.now(), cause }
+    void this.askTailscale()
+    void this.search(missing, local)
+  }
+
+  /** Answers on the local networks on which the node listens. */
+  private answer(places: readonly Place[]): void {
+    const wanted = JSON.stringify(places)
+    if (wanted === this.answering?.places) return
+    void this.answering?.stop.then((stop) => stop())
+    const { identity, logger } = this.init
+    const service = { type: this.serviceType(), name: this.nameOf(identity.peerId), places }
+    this.answering = { places: wanted, stop: answerSearches(service, logger) }
+  }
+
+  /** Asks only on networks on which a missing member has had an address. */
+  private async search(missing: readonly PeerId[], local: ReadonlyMap<string, string>): Promise<void> {
+    const { addresses, scheduler, logger, onChanged } = this.init
+    const hosts = missing
+      .flatMap((peer) => [...addresses.addressesOf(peer), ...addresses.hintsOf(peer).former])
+      .flatMap((address) => endpointOf(address)?.host ?? [])
+      .filter((host) => isIPv4(host) && !isLoopback(host) && !local.has(host))
+    const table = networkInterfaces()
+    const from = [...local].flatMap(([address, name]) =>
+      hosts.some((host) => sharesNetwork(host, { [name]: table[name] })) ? address : [],
+    )
+    if (from.length === 0) return
+    const peers = new Map(missing.map((peer) => [this.nameOf(peer), peer]))
+    const onFound = ({ address, port }: Place, name: string): void => {
+      const peer = peers.get(name)
+      if (peer === undefined) return
+      peers.delete(name)
+      this.found.set(peer, tcpAddress(address, port))
+      onChanged()
+    }
+    const stop = await searchFor(this.serviceType(), from, onFound, logger)
+    await sleep(scheduler, ANSWER_MS)
+    stop()
+  }
+
+  /** Only members can compute these names. A label of a service has at most 15 characters. */
+  private nameOf(what: string): string {
+    return hash('sha256', `populi/member-search ${this.init.identity.scopeId} ${what}`).slice(0, 15)
+  }
+
+  private serviceType(): string {
+    return `_${this.nameOf('mesh')}._tcp`
+  }
+}
+
+/** The IPv4 addresses of this machine on networks that carry multicast, each with its interface. */
+const localAddresses = (): ReadonlyMap<string, string> =>
+  new Map(
+    ownInterfaces()
+      .filter(({ kind }) => kind === 'hardware' || kind === 'other')
+      .flatMap(({ name, addresses }) =>
+        addresses.filter((one) => isIPv4(one)).map((one) => [one, name] as const),
+      ),
+  )
+
+interface KnownMember {
+  readonly name: NodeId
+  /** Empty when it is not known. */
+  readonly hostname: string
+  /** The hosts of all addresses that the member has told. */
+  readonly hosts: readonly (string | undefined)[]
+}
+
+/** An address that the member has told decides. Else its name does, and machines of the own account go before those of others. */
+export function matchMachines({ self, peers }: Tailnet, member: KnownMember): readonly TailnetMachine[] {
+  const told = peers.filter(({ addresses }) => addresses.some((host) => member.hosts.includes(host)))
+  const names = [member.name, ...(member.hostname === '' ? [] : [nodeIdOfHost(member.hostname)])]
+  const namesakes = peers.filter(({ hostName, dnsName }) =>
+    [hostName, dnsName].some((name) => name !== '' && names.includes(nodeIdOfHost(name))),
+  )
+  const own = namesakes.filter(({ userId }) => userId === self?.userId)
+  // A machine that has logged in again has a new address, and its old entry stays in the list.
+  const best = told.some(({ isOnline }) => isOnline) ? told : [...told, ...(own.length > 0 ? own : namesakes)]
+  return [...new Set(best)]
+    .toSorted((one, other) => Number(other.isOnline) - Number(one.isOnline))
+    .slice(0, LIMITS.namesakesMax)
+}

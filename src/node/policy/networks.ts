@@ -1,0 +1,162 @@
+/** The networks on which the owner lets other machines reach this one: allows more of them, and finds those that would help. */
+import { isIP } from 'node:net'
+import { networkInterfaces } from 'node:os'
+import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
+import { isLoopback, isWildcard, valueFrom } from '../../base/values/index.ts'
+import { endpointOf, isOverlayAddress, sharesNetwork, tcpAddress } from '../../net/index.ts'
+import { type OwnInterface, ownInterfaces } from '../../net/interfaces/index.ts'
+import { memberAddressOf, SETTINGS, type WholeConfig, writeSettings } from '../config/index.ts'
+import type { AllowRequest, AllowView } from '../control/views/allow-view.ts'
+import type { MemberSearch } from '../members/member-search.ts'
+import { noSuchNode, type RosterBook } from '../members/roster-book.ts'
+import type { MeshNode } from '../mesh/mesh-node.ts'
+import type { Transport } from '../transport/ports.ts'
+
+type Listened = Pick<WholeConfig, 'peerOn' | 'peerHost' | 'peerPort'>
+
+function listensOn({ peerOn, peerHost }: Listened, { name, addresses }: OwnInterface): boolean {
+  if (peerOn.length === 0) return isWildcard(peerHost) || addresses.includes(peerHost)
+  return peerOn.some((entry) => entry === name || addresses.includes(entry))
+}
+
+const unusedOverlays = (config: Listened): readonly OwnInterface[] =>
+  ownInterfaces().filter((one) => one.kind === 'overlay' && !listensOn(config, one))
+
+/** Where the node will listen when its owner allows its overlays. The others keep these, because they may be away by then. */
+export function unusedAddresses(config: Listened): readonly string[] {
+  if (config.peerPort === 0) return []
+  return unusedOverlays(config)
+    .flatMap(({ addresses }) => addresses.slice(0, 1))
+    .map((host) => tcpAddress(host, config.peerPort))
+    .slice(0, LIMITS.addressesMax)
+}
+
+interface NetworksInit {
+  readonly dataDir: string
+  readonly config: WholeConfig
+  readonly readConfig: () => WholeConfig
+  readonly book: RosterBook
+  readonly node: Pick<MeshNode, 'addresses' | 'membership'>
+  readonly network: Pick<Transport, 'linkOf'>
+  readonly search: Pick<MemberSearch, 'machinesOf'>
+  readonly apply: () => Promise<void>
+}
+
+interface UnusedOverlay {
+  readonly error: CodedError
+  /** Neither machine travels, and they are connected in another way. */
+  readonly isOptional: boolean
+}
+
+export class Networks {
+  private readonly init: NetworksInit
+
+  constructor(init: NetworksInit) {
+    this.init = init
+  }
+
+  /** Adds to `peer.on` and `peer.addresses`, here and in `populi.toml`. @throws CodedError `input.invalid`, `task.no_such_node`, `config.*` */
+  async allow(request: AllowRequest): Promise<AllowView> {
+    const { dataDir, config, readConfig, apply } = this.init
+    const peerOn = this.withInterfaces(valueFrom(SETTINGS.peerOn.kind, '--on', request.on))
+    const given = valueFrom(SETTINGS.memberAddresses.kind, '--peer-address', request.addresses)
+    const memberAddresses = this.withAddresses(given)
+    const changed = {
+      ...(peerOn.join() !== config.peerOn.join() && { [SETTINGS.peerOn.key]: peerOn }),
+      ...(memberAddresses.join() !== config.memberAddresses.join() && {
+        [SETTINGS.memberAddresses.key]: memberAddresses,
+      }),
+    }
+    const isChanged = Object.keys(changed).length > 0
+    // A mistake elsewhere in the file is reported before anything changes.
+    readConfig()
+    if (isChanged) writeSettings(dataDir, changed)
+    Object.assign(config, { peerOn, memberAddresses })
+    await apply()
+    const next = readConfig()
+    const isKept =
+      next.peerOn.join() === peerOn.join() && next.memberAddresses.join() === memberAddresses.join()
+    return { on: peerOn, addresses: given, isChanged, isKept }
+  }
+
+  /** Puts the present `peer.on` and `peer.addresses` in force. */
+  apply(): Promise<void> {
+    return this.init.apply()
+  }
+
+  /** Overlays that this machine shares with members, and on which neither side listens. */
+  unused(): readonly UnusedOverlay[] {
+    const overlays = unusedOverlays(this.init.config)
+    if (overlays.length === 0) return []
+    const members = this.init.node.membership.members()
+    const self = members.find((member) => member.self)
+    return overlays.flatMap((overlay) => {
+      const others = members.filter(({ self, peer }) => !self && this.sharesUnused(peer, overlay))
+      if (others.length === 0) return []
+      const names = others.map(({ nodeId }) => nodeId)
+      const details = { node: self?.nodeId ?? '', others: names.join(', '), interface: overlay.name }
+      const isOptional =
+        self?.record?.laptop !== true &&
+        others.every(({ status, record }) => status === 'alive' && record?.laptop !== true)
+      return { error: new CodedError('net.overlay_unused', details), isOptional }
+    })
+  }
+
+  private sharesUnused(peer: PeerId, { name, addresses: own }: OwnInterface): boolean {
+    const { node, search, network } = this.init
+    if (network.linkOf(peer)?.path === 'loopback') return false
+    const table = { [name]: networkInterfaces()[name] }
+    const isThere = (host: string | undefined): boolean =>
+      host !== undefined &&
+      isIP(host) !== 0 &&
+      !own.includes(host) &&
+      (sharesNetwork(host, table) || (isOverlayAddress(host) && own.some(isOverlayAddress)))
+    const hostsOf = (addresses: readonly string[]): readonly (string | undefined)[] =>
+      addresses.map((address) => endpointOf(address)?.host)
+    const { former, unused } = node.addresses.hintsOf(peer)
+    // The member's owner may have allowed the overlay while the two were apart.
+    const used = [...hostsOf(node.addresses.addressesOf(peer)), network.linkOf(peer)?.remoteAddress]
+    if (used.some(isThere)) return false
+    if (hostsOf(unused).some(isThere)) return true
+    const inTailnet = search.machinesOf(peer).flatMap(({ addresses }) => addresses)
+    return !hostsOf(former).some(isThere) && inTailnet.some(isThere)
+  }
+
+  private withInterfaces(names: readonly string[]): readonly string[] {
+    const { config } = this.init
+    const own = ownInterfaces()
+    const added = names.filter((name) => {
+      const found = own.find((one) => one.name === name || one.addresses.includes(name))
+      if (found !== undefined || config.peerOn.includes(name))
+        return config.peerOn.length > 0 ? !config.peerOn.includes(name) : !isWildcard(config.peerHost)
+      const present = own.flatMap((one) => (one.kind === 'loopback' ? [] : one.name)).join(', ') || 'none'
+      const accepts = `an interface that has an address (this machine has ${present}); one that comes later belongs into \`peer.on\` in populi.toml`
+      throw new CodedError('input.invalid', { field: '--on', got: name, accepts })
+    })
+    if (added.length === 0) return config.peerOn
+    const kept = config.peerOn.length > 0 ? config.peerOn : hostsToKeep(config)
+    return valueFrom(SETTINGS.peerOn.kind, '--on', [...new Set([...kept, ...added])])
+  }
+
+  /** New addresses of a machine replace those that were given for it before. */
+  private withAddresses(given: readonly string[]): readonly string[] {
+    const { config, book } = this.init
+    const names = given.map((entry) => memberAddressOf(entry).name)
+    for (const name of names) if (!book.names().includes(name as NodeId)) throw noSuchNode(name, book.names())
+    return [
+      ...config.memberAddresses.filter((entry) => !names.includes(memberAddressOf(entry).name)),
+      ...given,
+    ]
+  }
+}
+
+/** `peer.on` takes the place of `peer.host` and `facade.host`, so it has to contain their address. */
+function hostsToKeep({ peerHost, facadeHost }: WholeConfig): readonly string[] {
+  if (isLoopback(facadeHost) || facadeHost === peerHost) return isLoopback(peerHost) ? [] : [peerHost]
+  throw new CodedError('config.invalid', {
+    key: SETTINGS.peerOn.key,
+    got: 'a further interface',
+    source: `facade.host is ${facadeHost} and peer.host is ${peerHost}`,
+    accepts: 'a list in populi.toml that replaces both, and then `populi reload`',
+  })
+}
