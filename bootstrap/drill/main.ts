@@ -21,6 +21,7 @@ import { readOverlayOptions } from './overlay/overlay-options.ts'
 import { drillOverlay, measure } from './overlay/run-overlay.ts'
 import { drillRebirth } from './rebirth.ts'
 import { type CellPlan, runCells } from './run-cells.ts'
+import { drillTrip } from './trip/run-trip.ts'
 import { USAGE } from './usage.ts'
 
 function sayer(json: boolean) {
@@ -141,6 +142,8 @@ async function run(what: string | undefined, argv: readonly string[]): Promise<n
       return (await facade(argv)) ? 0 : 1
     case 'overlay':
       return overlay(argv)
+    case 'trip':
+      return drillTrip(argv, sayer(false))
     default:
       throw new DrillFailure(USAGE)
   }

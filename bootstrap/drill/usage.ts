@@ -1,4 +1,4 @@
-export const USAGE = `npm run drill -- tasks|files|absence|crowd|facade|overlay|rebirth [options]
+export const USAGE = `npm run drill -- tasks|files|absence|crowd|facade|overlay|rebirth|trip [options]
 
   Tests real nodes with real faults (docs/internals/drills.md).
 
@@ -41,4 +41,8 @@ rebirth: the founder of a mesh leaves, loses its disk, and joins again without a
 overlay: the WireGuard network between a household and a rented machine comes late, changes its address, loses long packets, or works in one direction only
 
   --measure N   measures instead the speed of output, and in N rounds what the rented machine costs the others
+
+trip: a laptop and a desktop go through the tutorial, reboots, Tailscale and a café, and a container joins through a proxy
+
+  --tailscale   with the real tailscaled of bootstrap/tailscale/install.sh, instead of plain interfaces
 `
