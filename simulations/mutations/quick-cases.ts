@@ -50,6 +50,6 @@ export const QUICK_CASES: readonly QuickCase[] = [
   ]),
   ...cases('schedules', [['due-times', 'last-due-time-forgotten', 1]]),
   ...cases('keepers', [['handed-once', 'refusal-not-saved', 2]]),
-  ...cases('one-way', [['reconnects', 'left-member-not-dialled', 1]]),
+  ...cases('one-way', [['reconnects', 'left-member-not-dialled', 5]]),
   ...cases('legacy', [['kept-mail', 'mail-key-forgotten', 2]]),
 ]
