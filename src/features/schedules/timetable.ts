@@ -9,6 +9,7 @@
 import { Cron, CronPattern } from 'croner'
 import { LIMITS, type UnixMs, unixMs } from '../../base/index.ts'
 import { mapKind, nearest, Refused, valueFrom, wordKind } from '../../base/values/index.ts'
+import { dialectWarning } from './dialects.ts'
 
 const SECOND_MS = 1000
 /** No zone changes its clocks twice within two days. */
@@ -93,6 +94,10 @@ export const NEW_CRON = mapKind(CRON, (cron) => {
     ? CRON.read(asInCrontab(cron))
     : new Refused(`programs read the weekdays ${weekdays} differently; ${remedy}`)
 })
+
+/** Says how a pattern is read that another program reads differently. */
+export const cronWarning = (cron: string): string | undefined =>
+  dialectWarning(cron, (text) => !(CRON.read(text) instanceof Refused))
 
 const readingsOf = (cron: string): Cron => new Cron(cron, { ...SYNTAX, utcOffset: 0 })
 

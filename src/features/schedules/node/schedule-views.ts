@@ -19,7 +19,7 @@ import type {
   ScheduleVersionView,
   ScheduleView,
 } from '../spec.ts'
-import { asInCrontab, NEW_ZONE } from '../timetable.ts'
+import { asInCrontab, cronWarning, NEW_ZONE } from '../timetable.ts'
 import { absentAnchorOf, authorGone, namedMachineOf, prospectsOf, wrongClockOfLeader } from './obstacles.ts'
 import type { ScheduleContext } from './schedule-context.ts'
 import { type Reading, readingOf, type Settings, settingsOf } from './schedule-text.ts'
@@ -66,6 +66,8 @@ function warningOf(reading: Reading | CodedError): Pick<ScheduleView, 'warning'>
     return {
       warning: `'${cron}' is due when the day or the weekday fits, but a crontab needs both; for that, write '${both}'`,
     }
+  const warning = cronWarning(cron)
+  if (warning !== undefined) return { warning }
   if (!(NEW_ZONE.read(zone) instanceof Refused)) return {}
   const { timeZone } = new Intl.DateTimeFormat('en', { timeZone: zone }).resolvedOptions()
   return { warning: `the zone ${zone} is read as ${timeZone}; write the name of the zone that you mean` }

@@ -6,6 +6,7 @@ import { type Cli, sayUnreplaced } from '../../../../cli/index.ts'
 import { type Colour, type Paint, printable } from '../../../../cli/render/index.ts'
 import type { Client } from '../../../../node/control/index.ts'
 import { SCHEDULE_CALLS, type SchedulePlanView, type SchedulesView, type ScheduleView } from '../../spec.ts'
+import { cronWarning } from '../../timetable.ts'
 import { unheardText } from '../render.ts'
 import { refuseScheduleForOlderNode } from '../schedule-options.ts'
 import type { WantedSchedule } from './read-mesh-file.ts'
@@ -37,6 +38,8 @@ export async function apply(
     if (!('wanted' in change)) continue
     const { name, settings, paused } = change.wanted
     await sayUnreplaced(cli, settings, name)
+    const warning = cli.json ? undefined : cronWarning(change.plan.settings.cron)
+    if (warning !== undefined) await cli.say(`populi: warning: ${printable(`${name}: ${warning}`)}\n`)
     if (!cli.json && paused === undefined && change.before?.paused === true)
       await cli.say(`populi: ${name} stays paused; \`paused = false\` in the file resumes it\n`)
   }

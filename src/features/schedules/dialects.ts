@@ -1,0 +1,54 @@
+/** Patterns of other programs that are valid here, too, and mean something else. */
+
+const WEEKDAYS = ['sun', 'mon', 'tue', 'wed', 'thu', 'fri', 'sat']
+const FIELDS = ['second', 'minute', 'hour', 'day', 'month', 'weekday']
+
+const isFree = (field: string): boolean => field === '*' || field === '?'
+
+/**
+ * Says how the pattern is read, if its author may have meant something else.
+ * @param isValid whether a text is a pattern.
+ */
+export function dialectWarning(cron: string, isValid: (cron: string) => boolean): string | undefined {
+  const fields = cron.split(' ')
+  if (fields.length < 5) return undefined
+  const names = FIELDS.slice(-fields.length)
+  const other = withYear(fields, isValid) ?? otherWeekdays(fields) ?? otherMeaning(fields)
+  const reading = fields.map((field, at) => `${names[at]} ${field}`).join(', ')
+  return other && `'${cron}' is read as ${reading}; ${other}`
+}
+
+/** AWS, and some libraries, have the year as the sixth field. */
+function withYear(fields: readonly string[], isValid: (cron: string) => boolean): string | undefined {
+  const [minute = '', hour = '', day = '', month = '', weekday = '', year] = fields
+  const isAws = day === '?' || weekday === '?'
+  // Nobody writes a year after a pattern without a minute and an hour, but that is the usual way to count seconds.
+  const countsSeconds = !isAws && minute.startsWith('*') && fields.slice(1).every(isFree)
+  if (year !== '*' || countsSeconds) return undefined
+  const meant = [minute, hour, day, month, isAws ? byName(weekday, 1) : weekday]
+    .join(' ')
+    .replaceAll('?', '*')
+  return isValid(meant) ? `if the last field is the year, as for AWS, write '${meant}'` : undefined
+}
+
+/** Quartz and AWS count the weekdays from Sunday as 1. Their patterns have `?` as the day. */
+function otherWeekdays(fields: readonly string[]): string | undefined {
+  const [day, , weekday = ''] = fields.slice(-3)
+  const [here, there] = [byName(weekday, 0), byName(weekday, 1)]
+  if (day !== '?' || here === there) return undefined
+  return `the weekday ${weekday} is ${here} here and ${there} for Quartz and AWS, so write the name that you mean`
+}
+
+/** Numbers after `#` and `/` are counts. */
+const byName = (weekdays: string, sunday: number): string =>
+  weekdays.replace(/(?<![#/\d])\d(?!\d)/g, (digit) => WEEKDAYS[(Number(digit) - sunday + 7) % 7] ?? digit)
+
+function otherMeaning(fields: readonly string[]): string | undefined {
+  const [day = '', month, weekday = ''] = fields.slice(-3)
+  if (month === '?' || fields.slice(0, -3).includes('?'))
+    return '? means every value here, and not the time of the start, so write * or a number'
+  const isEither = fields.length === 6 && !isFree(day) && !isFree(weekday) && !weekday.startsWith('+')
+  return isEither
+    ? `either the day or the weekday is enough here, and Spring needs both; for that, write +${weekday}`
+    : undefined
+}
