@@ -106,10 +106,10 @@ export const FILES_ERRORS = {
     'correct the permissions of its folder, then try again',
   ),
   'files.unreadable': entry(
-    'cannot read {path}: {reason}',
+    'cannot read {path} on {node}: {reason}',
     403,
     4,
-    'correct its permissions, or name it in `.populiignore` so that it stays here',
+    'correct that on {node}, or name the file in `.populiignore` so that it is not uploaded',
   ),
   'files.no_folder': entry(
     '{path} cannot be uploaded: {reason}',

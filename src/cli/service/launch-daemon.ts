@@ -30,6 +30,8 @@ export function plistText({ label, user, home, program, dataDir, searchPath }: D
     ExitTimeOut: STOP_TIMEOUT_S,
     // Otherwise macOS throttles its CPU and disk, and heartbeats come late.
     ProcessType: 'Interactive',
+    // Otherwise reading a file that iCloud has evicted fails with EDEADLK.
+    MaterializeDatalessFiles: true,
     StandardErrorPath: logOf(dataDir),
   }
   return [

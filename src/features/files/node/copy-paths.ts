@@ -25,7 +25,7 @@ async function findSource(typed: string, node: string): Promise<Found> {
     return { path: real, name: basename(path) || 'root', isFolder: (await stat(real)).isDirectory() }
   } catch (cause) {
     if (isAbsent(cause)) throw new CodedError('files.absent', { node, path }, { cause })
-    throw new CodedError('files.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+    throw new CodedError('files.unreadable', { path, node, reason: fileTrouble(cause) }, { cause })
   }
 }
 

@@ -49,7 +49,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
   const { dataDir, book, node } = host
   const { submitter, membership, features, rights, streams } = node
   const logger = host.logger.child({ room: 'files' })
-  const client = new FilesClient({ folder: join(dataDir, 'files'), logger })
+  const client = new FilesClient({ folder: join(dataDir, 'files'), node: host.identity.nodeId, logger })
   host.onStop(() => client.stop())
   streams.handle(FILES_STREAM, (_, stream) => connectStream(stream, client.port))
   const tunnels = new FileTunnels(streams)

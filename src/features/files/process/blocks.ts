@@ -4,6 +4,7 @@ import { setImmediate as turn } from 'node:timers/promises'
 import type { TLSSocket } from 'node:tls'
 import { KiB, LIMITS, MiB } from '../../../base/index.ts'
 import type { WantedFile } from '../core/index.ts'
+import { reading } from './disk.ts'
 
 const BLOCK_BYTES_MIN = 128 * KiB
 const BLOCK_BYTES_MAX = 16 * MiB
@@ -64,12 +65,14 @@ export async function sendTags(
   for (const file of files) {
     const { path, size } = file.entry
     const buffer = Buffer.allocUnsafe(Math.min(blockBytes(size), size))
-    const descriptor = openSync(file.basis ?? `${folder}/${path}`, 'r')
+    const descriptor = reading(path, () => openSync(file.basis ?? `${folder}/${path}`, 'r'))
     try {
       let tags: Buffer[] = []
       const blocks = comparableBlocks(file)
       for (let block = 0, read = 0; block < blocks && !socket.destroyed; block++) {
-        const bytes = readSync(descriptor, buffer, 0, buffer.length, block * buffer.length)
+        const bytes = reading(path, () =>
+          readSync(descriptor, buffer, 0, buffer.length, block * buffer.length),
+        )
         tags.push(tagOf(buffer.subarray(0, bytes)))
         read += bytes
         if (read < STEP_BYTES && block < blocks - 1) continue

@@ -109,6 +109,28 @@ export function inFolder<Result>(folder: string, work: () => Result): Result {
   }
 }
 
+let machine = 'this machine'
+
+/** Read errors name the machine, because its peer reports them, too. */
+export function nameMachine(name: string): void {
+  machine = name
+}
+
+/** @param cause an error of the system, or the reason in words. */
+export function readError(cause: unknown, path: string): CodedError {
+  const reason = typeof cause === 'string' ? cause : fileTrouble(cause)
+  return new CodedError('files.unreadable', { path, node: machine, reason }, { cause })
+}
+
+/** The error of a read from a descriptor has no path. @throws CodedError `files.unreadable` */
+export function reading<Result>(path: string, read: () => Result): Result {
+  try {
+    return read()
+  } catch (cause) {
+    throw readError(cause, path)
+  }
+}
+
 const FULL = ['ENOSPC', 'EDQUOT']
 
 /** Turns a full disk into `files.disk_full`, and leaves every other error as it is. */

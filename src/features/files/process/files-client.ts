@@ -38,6 +38,8 @@ import {
 interface FilesClientInit {
   /** `files` in the data directory. */
   readonly folder: string
+  /** The name of this machine, for errors. */
+  readonly node?: string
   readonly logger: Logger
   /** Replaces the usual time after which an idle process ends. */
   readonly idleMs?: number
@@ -254,6 +256,7 @@ export class FilesClient {
   private start(): FilesProcess {
     const process = new FilesProcess({
       folder: this.init.folder,
+      node: this.init.node ?? 'this machine',
       logger: this.init.logger,
       onAnswer: (answer) => this.take(answer),
       onEnd: () => {
@@ -292,6 +295,7 @@ const PROGRAM = fileURLToPath(new URL(`./files-main${import.meta.url.slice(-3)}`
 
 interface FilesProcessInit {
   readonly folder: string
+  readonly node: string
   readonly logger: Logger
   readonly onAnswer: (answer: Answer) => void
   /** Called once, when the process has ended or cannot be started. */
@@ -304,8 +308,8 @@ class FilesProcess {
   private stderrTail = ''
   private wasKilled = false
 
-  constructor({ folder, logger, onAnswer, onEnd }: FilesProcessInit) {
-    this.child = spawn(process.execPath, [PROGRAM, folder], {
+  constructor({ folder, node, logger, onAnswer, onEnd }: FilesProcessInit) {
+    this.child = spawn(process.execPath, [PROGRAM, folder, node], {
       // In a session of its own the process does not get the Ctrl-C that is meant for the node.
       detached: true,
       stdio: ['ignore', 'ignore', 'pipe', 'ipc'],

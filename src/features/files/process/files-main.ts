@@ -2,15 +2,17 @@
  * The files process scans folders, and sends and receives trees of files. It may use blocking calls, because nothing
  * else waits for it. It exits when the channel to its node closes.
  *
- * Usage: node files-main.ts FOLDER, with `files` of the data directory, and an IPC channel.
+ * Usage: node files-main.ts FOLDER NODE, with `files` of the data directory, the name of the node, and an IPC channel.
  */
 import { flushCompileCache } from 'node:module'
 import { resolve } from 'node:path'
 import { CodedError, conform, present, toCodedError } from '../../../base/index.ts'
+import { nameMachine } from './disk.ts'
 import { FilesWork } from './files-work.ts'
 import { type Answer, type Question, questionSchema } from './operations.ts'
 import type { Running } from './transfer.ts'
 
+if (process.argv[3] !== undefined) nameMachine(process.argv[3])
 const work = new FilesWork(resolve(present(process.argv[2], 'the folder')))
 const running = new Map<number, AbortController>()
 

@@ -2,9 +2,8 @@
 
 import { type Dirent, lstatSync, readFileSync, type Stats } from 'node:fs'
 import { dirname, relative, resolve } from 'node:path'
-import { CodedError, fileTrouble } from '../../../base/index.ts'
 import { IgnoreFile, type IgnoreFiles } from '../core/index.ts'
-import { codeOf } from './disk.ts'
+import { codeOf, readError } from './disk.ts'
 
 const GLOBAL_FILE = 'the global ignore file of git'
 const NONE: IgnoreFiles = { git: [], populi: [] }
@@ -71,6 +70,6 @@ function textOf(path: string): string | undefined {
     return readFileSync(path, 'utf8')
   } catch (cause) {
     if (['ENOENT', 'EISDIR', 'ENOTDIR'].includes(codeOf(cause))) return undefined
-    throw new CodedError('files.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+    throw readError(cause, path)
   }
 }

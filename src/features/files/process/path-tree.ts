@@ -1,8 +1,8 @@
 import { realpathSync, type Stats, statSync } from 'node:fs'
 import { basename, dirname, relative } from 'node:path'
-import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { CodedError, LIMITS } from '../../../base/index.ts'
 import { type Entry, linkStaysInside } from '../core/index.ts'
-import { staysIn, tryRead } from './disk.ts'
+import { readError, staysIn, tryRead } from './disk.ts'
 import { ServedTree } from './served-tree.ts'
 import { fileEntry, folderEntry, isPrivate, walk } from './walk.ts'
 
@@ -20,8 +20,7 @@ export function pathTree(path: string, deleted: readonly string[] = []): ServedT
     const about = { skipped: skipped.slice(0, LIMITS.namedPathsMax), isPrivate: isPrivate(stats.mode) }
     return new ServedTree({ ...how, folder: path, entries, deleted, about })
   }
-  if (!stats.isFile())
-    throw new CodedError('files.unreadable', { path, reason: 'it is no file and no folder' })
+  if (!stats.isFile()) throw readError('it is no file and no folder', path)
   const entries = [fileEntry(stats, basename(path), Date.now())]
   return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
 }
@@ -44,7 +43,7 @@ function statsOf(path: string): Stats {
   try {
     return statSync(path)
   } catch (cause) {
-    throw new CodedError('files.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+    throw readError(cause, path)
   }
 }
 

@@ -18,7 +18,7 @@ import {
   OWN_FOLDER,
   parentOf,
 } from '../core/index.ts'
-import { inFolder, statIfExists } from './disk.ts'
+import { inFolder, readError, statIfExists } from './disk.ts'
 import { EarlierResults } from './earlier-results.ts'
 import type { GitView } from './git-view.ts'
 import { ignoreFilesAbove, ignoreFilesIn } from './ignore-files.ts'
@@ -58,11 +58,7 @@ export function scanFolder(
     inFolder(folder, () => walk.list('', walk.namesIn(''), rules))
   } catch (cause) {
     if (!(cause instanceof Error && 'path' in cause)) throw cause
-    throw new CodedError(
-      'files.unreadable',
-      { path: String(cause.path), reason: fileTrouble(cause) },
-      { cause },
-    )
+    throw readError(cause, String(cause.path))
   }
   const { entries, optional } = results.chooseOptional(walk.entries)
   return { entries, leftOut: [...optional, ...walk.leftOut.list(folder)] }

@@ -1,9 +1,9 @@
 import { closeSync, constants, fstatSync, openSync, readSync } from 'node:fs'
-import { CodedError, fileTrouble } from '../../../base/index.ts'
+import { CodedError } from '../../../base/index.ts'
 import { isOpenBelow } from '../../../os/index.ts'
 import { type Entry, encodeManifest, type FileEntry, haveSameStamps } from '../core/index.ts'
 import { sha256 } from './blocks.ts'
-import { codeOf } from './disk.ts'
+import { codeOf, readError, reading } from './disk.ts'
 import type { Packed } from './snapshots.ts'
 import type { About } from './wire.ts'
 
@@ -114,7 +114,7 @@ function open(location: string, { path }: FileEntry, isFollowed: boolean): numbe
   } catch (cause) {
     if (['ENOENT', 'ENOTDIR', 'ELOOP'].includes(codeOf(cause)))
       throw new CodedError('files.changed', { path })
-    throw new CodedError('files.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+    throw readError(cause, path)
   }
 }
 
@@ -139,7 +139,7 @@ class OpenFile {
   read(into: Uint8Array, position: number): void {
     const from = (this.reading.offset ?? 0) + position
     for (let at = 0; at < into.length; ) {
-      const bytes = readSync(this.file, into, at, into.length - at, from + at)
+      const bytes = reading(this.entry.path, () => readSync(this.file, into, at, into.length - at, from + at))
       if (bytes === 0) throw this.changed()
       at += bytes
     }

@@ -38,7 +38,7 @@ import {
   usableBytes,
 } from '../core/index.ts'
 import { hashedName } from './blocks.ts'
-import { codeOf, diskOf, folderNameOf, namesIn, tryRead } from './disk.ts'
+import { codeOf, diskOf, folderNameOf, namesIn, reading, tryRead } from './disk.ts'
 import { fileEntry } from './walk.ts'
 
 const { COPYFILE_FICLONE_FORCE, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
@@ -271,14 +271,14 @@ class Packing {
       : undefined
   }
 
-  /** A file that changes meanwhile is taken as it is read. One that cannot be read is left to the transfer, which says so. */
+  /** A file that changes meanwhile is taken as it is read. One that cannot be opened is left to the transfer, which says so. */
   private copy(entry: FileEntry): PackedFile | undefined {
     this.file ??= openSync(join(this.packs, this.name), 'wx', 0o600)
     const source = tryRead(() => openSync(`${this.folder}/${entry.path}`, O_RDONLY | O_NOFOLLOW | O_NONBLOCK))
     if (source === undefined) return undefined
     try {
       const offset = this.written + this.buffered
-      const size = this.append(source, entry.size)
+      const size = this.append(source, entry)
       const stats = fstatSync(source)
       const isSame = size === entry.size && haveSameStamps(stats, entry)
       const read = isSame ? entry : { ...fileEntry(stats, entry.path, 0), size }
@@ -288,12 +288,12 @@ class Packing {
     }
   }
 
-  private append(source: number, bytesMax: number): number {
+  private append(source: number, { path, size: bytesMax }: FileEntry): number {
     let size = 0
     while (size < bytesMax) {
       if (this.buffered === BUFFER_BYTES) this.flush()
       const length = Math.min(BUFFER_BYTES - this.buffered, bytesMax - size)
-      const bytes = readSync(source, this.buffer, this.buffered, length, size)
+      const bytes = reading(path, () => readSync(source, this.buffer, this.buffered, length, size))
       if (bytes === 0) break
       this.buffered += bytes
       size += bytes

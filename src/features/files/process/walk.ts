@@ -1,7 +1,8 @@
 import { constants, lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs'
 import { posix } from 'node:path'
-import { CodedError, fileTrouble, LIMITS } from '../../../base/index.ts'
+import { CodedError, LIMITS } from '../../../base/index.ts'
 import { type Entry, type FileEntry, linkStaysInside } from '../core/index.ts'
+import { readError } from './disk.ts'
 
 const { S_IFDIR, S_IFLNK, S_IFMT, S_IFREG, S_IXUSR } = constants
 
@@ -44,7 +45,7 @@ function namesIn(path: string): string[] {
   try {
     return readdirSync(path).sort()
   } catch (cause) {
-    throw new CodedError('files.unreadable', { path, reason: fileTrouble(cause) }, { cause })
+    throw readError(cause, path)
   }
 }
 

@@ -11,7 +11,7 @@ import { type Entry, haveSameStamps, isAtOrBelow, OWN_FOLDER, selected, setupFil
 import { type Before, changesIn, collectResults, emptyFolders } from './changes.ts'
 import { completeTree } from './checkpoints.ts'
 import { copyTree } from './copy.ts'
-import { codeOf, namesIn, removeTree, statIfExists, staysIn, textOf } from './disk.ts'
+import { codeOf, namesIn, readError, removeTree, statIfExists, staysIn, textOf } from './disk.ts'
 import { fillCopy, keptIn, writeKept } from './fill.ts'
 import type { KeptFiles } from './kept-files.ts'
 import { type KeptTree, KeptTrees } from './kept-trees.ts'
@@ -55,8 +55,7 @@ export class WorkerCopies {
   async restore({ execution, below, from }: Request<'restore'>, running: Running): Promise<null> {
     const workspace = this.workspaceOf(execution)
     const to = join(workspace.folder, below)
-    if (!staysIn(workspace.folder, below))
-      throw new CodedError('files.unreadable', { path: below, reason: 'it is a link, or lies behind one' })
+    if (!staysIn(workspace.folder, below)) throw readError('it is a link, or lies behind one', below)
     // The download is staged there, and an earlier command may have left links in it.
     if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, ''))) removeTree(join(dirname(to), OWN_FOLDER))
     const { told } = await copyTree({ from, to, makesParents: true }, running)
