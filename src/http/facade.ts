@@ -4,6 +4,7 @@ import type { Socket } from 'node:net'
 import { assert, type Clock, CodedError, LIMITS, type Logger } from '../base/index.ts'
 import { isLoopback } from '../base/values/index.ts'
 import type { RouteName } from '../contract/index.ts'
+import { refuseToShadow } from '../os/index.ts'
 import { Authentication, isProtected } from './authentication.ts'
 import { ByteRoom } from './byte-room.ts'
 import { Connections } from './connections.ts'
@@ -112,6 +113,7 @@ class HttpFacade implements Facade {
     const certificate = tls && new (await import('./tls.ts')).Certificate(tls, { clock, logger })
     const server = createServer({ listener, connections, certificate, logger })
     try {
+      await refuseToShadow(host, port)
       server.listen({ host, port })
       await once(server, 'listening')
     } catch (cause) {

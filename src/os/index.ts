@@ -1,5 +1,6 @@
 /** os: everything that the program asks of the operating system beyond the API of Node.js. `linux/` reads the kernel's files, `macos/` asks programs, and `native/` calls the C library. */
 
+export { availableMemoryBytes, quotaTimes, usableCores, usableMemoryBytes } from './capacity.ts'
 export { KERNEL_FOLDERS } from './linux/kernel-files.ts'
 export { hasMount, innerPidOf } from './linux/namespaced.ts'
 export {
@@ -55,7 +56,8 @@ export {
 export { cpuMsOf, cpuTicks, memoryKibOf } from './linux/usage.ts'
 export { openWaitingInput, type WaitingInput } from './linux/waiting-input.ts'
 export { isWsl, wslConfigFiles } from './linux/wsl.ts'
-export { availableMemoryBytes } from './macos/memory.ts'
 export { isMacos, refuseOnMacos } from './macos/programs.ts'
+export { isOutsideMacDesktop } from './macos/session.ts'
+export { refuseToShadow } from './macos/shadowed-port.ts'
 export { hasBattery, isOnBattery } from './power.ts'
 export { RAY_LAUNCHER } from './ray-launcher.ts'

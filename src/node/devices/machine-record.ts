@@ -4,11 +4,11 @@
  * the owner's own settings. A setting can take a GPU out of the offer and never adds one. Flags that no probe can check
  * (Vulkan, WebGPU, an NPU) are passed on as claims of the owner.
  */
-import { availableParallelism, hostname } from 'node:os'
+import { hostname } from 'node:os'
 import { LIMITS, MiB, type UnixMs } from '../../base/index.ts'
 import type { DriverLook, SystemGpu } from '../../gpu/index.ts'
 import type { NodeRecord } from '../../membership/index.ts'
-import { availableMemoryBytes } from '../../os/index.ts'
+import { availableMemoryBytes, usableCores, usableMemoryBytes } from '../../os/index.ts'
 import type { NodeConfig } from '../config/index.ts'
 import type { OfferedGpu } from './offered-gpus.ts'
 import { recordedGpu } from './recorded-gpu.ts'
@@ -21,6 +21,10 @@ type Capabilities = NodeRecord['capabilities']
  */
 const GPU_STEP_MIB = 256
 const MEMORY_STEP_MIB = 1024
+
+/** A small container would otherwise never have a whole step free. */
+const memoryStepMib = (): number =>
+  usableMemoryBytes() / MiB > 4 * MEMORY_STEP_MIB ? MEMORY_STEP_MIB : GPU_STEP_MIB
 
 export interface MachineFacts {
   readonly gpus: readonly OfferedGpu[]
@@ -50,7 +54,7 @@ export class MachineRecord {
     // Older nodes and legacy clients take every GPU that they may use for one with CUDA.
     const gpus = offered.filter(({ kind }) => kind !== 'amd')
     const amd = offered.filter(({ kind }) => kind === 'amd')
-    const memory_free_bytes = this.coarse('memory', availableMemoryBytes() / MiB, MEMORY_STEP_MIB) * MiB
+    const memory_free_bytes = this.coarse('memory', availableMemoryBytes() / MiB, memoryStepMib()) * MiB
     const path_names = Object.keys(config.paths)
     const machine = {
       host_triple: hostTriple(),
@@ -88,7 +92,7 @@ export class MachineRecord {
 
 function claimsOf(config: NodeConfig): Capabilities {
   return {
-    cpu_cores: availableParallelism(),
+    cpu_cores: usableCores(),
     arch: ARCH[process.arch] ?? process.arch,
     hostname: hostname().slice(0, LIMITS.labelCharsMax),
     ...(config.labels.length === 0 ? {} : { labels: config.labels }),

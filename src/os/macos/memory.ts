@@ -4,7 +4,8 @@ import { isMacos, latestOutput } from './programs.ts'
 const vmStat = latestOutput('vm_stat', [])
 
 /** The memory that a new program can get. On macOS, `freemem` counts only unused pages, of which the file cache leaves almost none. */
-export const availableMemoryBytes = (): number => (isMacos() ? availableIn(vmStat()) : undefined) ?? freemem()
+export const machineAvailableBytes = (): number =>
+  (isMacos() ? availableIn(vmStat()) : undefined) ?? freemem()
 
 /** @param text the output of `vm_stat`. */
 export function availableIn(text: string): number | undefined {

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, expect, test, vi } from 'vitest'
+import { afterAll, afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { deliver } from '../../../src/features/reactions/node/deliver.ts'
 import type { Channel } from '../../../src/features/reactions/node/rule.ts'
 import { news, Receiver } from './support.ts'
@@ -92,4 +92,14 @@ test('a command that fails or hangs has not delivered', async () => {
   const hanging = send({ name, type: 'command', command: ['sleep', '600'] }, stopping.signal)
   stopping.abort()
   await expect(hanging).rejects.toMatchObject({ code: 'node.stopping' })
+})
+
+test('on a Mac, a node outside the session of the desktop says that nobody may have seen its notification', async () => {
+  const { platform } = process
+  Object.defineProperty(process, 'platform', { value: 'darwin' })
+  onTestFinished(() => void Object.defineProperty(process, 'platform', { value: platform }))
+  writeFileSync(join(folder, 'osascript'), '#!/bin/sh\n', { mode: 0o755 })
+  writeFileSync(join(folder, 'launchctl'), '#!/bin/sh\necho System\n', { mode: 0o755 })
+  vi.stubEnv('PATH', folder)
+  await expect(send({ name, type: 'desktop' })).rejects.toThrow('outside the desktop session')
 })

@@ -9,6 +9,7 @@ import { promisify } from 'node:util'
 import { gzip } from 'node:zlib'
 import { CodedError, LIMITS, type Logger, toCodedError } from '../../../base/index.ts'
 import { ByteRoom, Connections, listenError, readBody, TIME_LIMITS } from '../../../http/index.ts'
+import { refuseToShadow } from '../../../os/index.ts'
 import { checkName, checkSender, PROTECTING_HEADERS } from './own-page.ts'
 
 export interface PageRequest {
@@ -54,9 +55,12 @@ export class PageServer {
       this.handle(request, response).catch(() => response.destroy())
     })
     this.connections.watch(server)
-    await once(server.setTimeout(LIMITS.facadeIdleMsMax).listen(port, host), 'listening').catch((cause) => {
+    try {
+      await refuseToShadow(host, port)
+      await once(server.setTimeout(LIMITS.facadeIdleMsMax).listen(port, host), 'listening')
+    } catch (cause) {
       throw listenError(cause, `${host}:${port}`, { port: '--port', any: '--port' })
-    })
+    }
     server.on('error', (err) => this.init.logger.warn({ err }, 'the page could not accept a connection'))
     this.leave(host)
     this.servers.set(host, server)

@@ -6,8 +6,8 @@
  * it stands, so a field that is added later cannot leak.
  */
 import { isIP } from 'node:net'
-import { arch, availableParallelism, platform, release, totalmem } from 'node:os'
-import { isWsl } from '../../../os/index.ts'
+import { arch, platform, release } from 'node:os'
+import { isWsl, usableCores, usableMemoryBytes } from '../../../os/index.ts'
 import type { Facts, Finding } from './finding.ts'
 import { LOCAL_NETWORK } from './macos-findings.ts'
 
@@ -24,7 +24,7 @@ export function reportOf(findings: readonly Finding[], facts: Facts | undefined)
     ...{ platform: platform(), arch: arch(), isWsl: isWsl(), nodeJs: process.version },
     // The owner of a self-built kernel may have put a name after its number.
     kernel: /^[\d.]*/.exec(release())?.[0] ?? '',
-    ...{ cores: availableParallelism(), memoryBytes: totalmem() },
+    ...{ cores: usableCores(), memoryBytes: usableMemoryBytes() },
   }
   const found = findings.map(({ code, node }) => ({ code, node }))
   return { format: 1, system, ...new Placeholders().put({ findings: found, facts }) }

@@ -4,7 +4,7 @@ import { lstat, rm } from 'node:fs/promises'
 import { createServer, type Server, type Socket } from 'node:net'
 import { CodedError } from '../../../base/index.ts'
 import { someoneListens, systemCode } from '../../../node/control/index.ts'
-import { holderOf, listeningPorts } from '../../../os/index.ts'
+import { holderOf, listeningPorts, refuseToShadow } from '../../../os/index.ts'
 
 /** The mode of the socket is 0600. */
 const SOCKET_UMASK = 0o177
@@ -36,6 +36,7 @@ export async function listenOnPort(
       for (const server of servers) server.close()
     }
     try {
+      for (const host of ['127.0.0.1', '::1']) await refuseToShadow(host, port)
       const first = await listening(onConnection, { host: '127.0.0.1', port })
       servers.push(first.server)
       const second = await listening(onConnection, { host: '::1', port: first.port }).catch(ignoreMissing)

@@ -4,6 +4,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http'
 import type { AddressInfo, Socket } from 'node:net'
 import { CodedError, LIMITS } from '../../../base/index.ts'
 import { hostAndPort, isLoopback } from '../../../base/values/index.ts'
+import { refuseToShadow } from '../../../os/index.ts'
 
 type Handler = (request: IncomingMessage, response: ServerResponse, isOnLoopback: boolean) => void
 
@@ -107,6 +108,7 @@ export class Listeners {
         socket.once('close', () => this.connections.delete(socket))
       })
     server.maxConnections = LIMITS.modelConnectionsMax
+    await refuseToShadow(host, port)
     await once(server.listen(port, host), 'listening')
     // A connection that cannot be accepted must not end the node.
     return server.on('error', () => undefined)

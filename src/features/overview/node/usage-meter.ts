@@ -1,8 +1,8 @@
 /** Measures the CPU, memory and disk of this machine when somebody asks. It has no timer. */
 
 import { statfsSync } from 'node:fs'
-import { availableParallelism, cpus, loadavg, totalmem } from 'node:os'
-import { availableMemoryBytes } from '../../../os/index.ts'
+import { cpus, loadavg } from 'node:os'
+import { availableMemoryBytes, quotaTimes, usableCores, usableMemoryBytes } from '../../../os/index.ts'
 import type { UsageView } from '../spec.ts'
 
 /** The kernel counts CPU time in steps of 10 ms, so a shorter interval is too coarse. */
@@ -30,9 +30,9 @@ export class UsageMeter {
 
   read(nowMs: number): UsageView {
     return {
-      cores: availableParallelism(),
+      cores: usableCores(),
       cpuPercent: this.cpuPercent(nowMs),
-      memory: { bytes: totalmem(), freeBytes: availableMemoryBytes() },
+      memory: { bytes: usableMemoryBytes(), freeBytes: availableMemoryBytes() },
       disk: diskOf(this.dataDir),
     }
   }
@@ -55,7 +55,7 @@ function sampleOfSystem(): CpuSample {
   const cores = cpus().map(({ times }) => times)
   const busyMs = cores.reduce((sum, { user, nice, sys, irq }) => sum + user + nice + sys + irq, 0)
   const totalMs = cores.reduce((sum, { idle }) => sum + idle, busyMs)
-  return { busyMs, totalMs, load: (loadavg()[0] ?? 0) / (cores.length || 1) }
+  return { busyMs, totalMs, ...quotaTimes(), load: (loadavg()[0] ?? 0) / (cores.length || 1) }
 }
 
 function diskOf(path: string): UsageView['disk'] {

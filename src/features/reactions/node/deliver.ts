@@ -8,7 +8,7 @@ import { CodedError, fileTrouble, isSecretVariable, LIMITS, unreachable } from '
 import { durationText } from '../../../base/values/index.ts'
 import { absent } from '../../../node/control/index.ts'
 import { requestOutside, toJson } from '../../../node/index.ts'
-import { isMacos } from '../../../os/index.ts'
+import { isMacos, isOutsideMacDesktop } from '../../../os/index.ts'
 import { newsSchema } from './news.ts'
 import type { Argv, Channel } from './rule.ts'
 
@@ -56,11 +56,22 @@ function send(channel: Channel, message: Message, signal: AbortSignal): Promise<
     case 'command':
       return execute(channel, channel.command, message, signal)
     case 'desktop':
-      return execute(channel, desktopCommand(text), message, signal)
+      return showOnDesktop(channel, message, signal)
     default:
       return unreachable(channel)
   }
 }
+
+/** Outside the desktop's session, `osascript` can succeed without showing anything. */
+async function showOnDesktop(channel: Channel, message: Message, signal: AbortSignal): Promise<void> {
+  const shown = execute(channel, desktopCommand(message.text), message, signal)
+  if (!isOutsideMacDesktop()) return shown
+  await shown.catch(() => undefined)
+  throw new CodedError('notify.refused', { channel: channel.name, why: NO_DESKTOP })
+}
+
+export const NO_DESKTOP =
+  'the node runs outside the desktop session of this Mac, so macOS may show none of its notifications; use a channel of the type ntfy, webhook or command'
 
 /** The text is an argument of the script, so nothing in it is run. */
 const APPLE_SCRIPT = ['on run argv', `display notification (item 1 of argv) with title "${TITLE}"`, 'end run']

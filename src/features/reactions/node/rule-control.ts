@@ -7,6 +7,7 @@ import { choiceKind, durationText, type SettingsOwner, valueFrom } from '../../.
 import { readConfigFile, SETTINGS, type TomlFile, type WholeConfig } from '../../../node/config/index.ts'
 import { EMPTY, peerRequest } from '../../../node/peers/index.ts'
 import { ADMIN } from '../../../node/roles/index.ts'
+import { isOutsideMacDesktop } from '../../../os/index.ts'
 import {
   mutingChange,
   type ReactionsRequest,
@@ -15,6 +16,7 @@ import {
   type ReplayView,
   RULE_TABLES,
 } from '../spec.ts'
+import { NO_DESKTOP } from './deliver.ts'
 import { allows, replay } from './judge.ts'
 import type { Reactions, ReactionsInit } from './reactions.ts'
 import { readChannels } from './read-channels.ts'
@@ -113,6 +115,9 @@ export class RuleControl {
       ...(this.loadError === undefined
         ? []
         : [`no rule is in force, because of ${this.loadError.message}; ${this.loadError.hint}`]),
+      ...set.channels.flatMap(({ name, type }) =>
+        type === 'desktop' && isOutsideMacDesktop() ? `the channel ${name} is unreliable: ${NO_DESKTOP}` : [],
+      ),
       ...muted.map((which) => `the rules of ${which}; to end this, run \`populi reactions unmute\``),
       ...this.reactions.flooded.map(
         ({ name, untilUnixMs }) =>

@@ -1,0 +1,27 @@
+/** The cores and memory that this process and its children can have: those of the machine, or less in a container. */
+import { availableParallelism, totalmem } from 'node:os'
+import { OwnLimits } from './linux/own-limits.ts'
+import { machineAvailableBytes } from './macos/memory.ts'
+
+let known: OwnLimits | undefined
+
+function limits(): OwnLimits {
+  known ??= new OwnLimits(totalmem())
+  return known
+}
+
+/** Whole cores, and at least one. A cpuset shows in the affinity, which `availableParallelism` reads. */
+export const usableCores = (): number =>
+  Math.max(1, Math.min(availableParallelism(), Math.floor(limits().cores)))
+
+export const usableMemoryBytes = (): number => Math.min(totalmem(), limits().memoryBytes)
+
+/** The memory that a new program can get. */
+export const availableMemoryBytes = (): number => Math.min(machineAvailableBytes(), limits().availableBytes())
+
+/** The CPU time that was used of a quota, and that it has allowed. `undefined` without a quota: then the times of the machine count. */
+export function quotaTimes(): { readonly busyMs: number; readonly totalMs: number } | undefined {
+  const { cores } = limits()
+  const busyMs = cores > availableParallelism() + 1 ? undefined : limits().usedCpuMs()
+  return busyMs === undefined ? undefined : { busyMs, totalMs: performance.now() * cores }
+}
