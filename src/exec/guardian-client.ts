@@ -32,6 +32,8 @@ interface GuardianClientInit {
   readonly stopGraceMs: number
   /** Functions do not get them, because they belong to the program that registered them. */
   readonly commandDefaults?: CommandDefaults
+  /** The `PATH` of commands that name none. */
+  readonly searchPath?: { readonly current: string } | undefined
   /** Is added to the node's nice value for commands, except those with a terminal, in which a person waits for each key. */
   readonly nice?: number
   /** See `Delegation.folder`. */
@@ -136,12 +138,12 @@ export class GuardianClient {
    * @throws CodedError `node.stopping`; `limit.exceeded` when too many commands run already.
    */
   run(spec: ExecutionSpec, reader: OutputReader): Execution {
-    const { commandDefaults, nice = 0 } = this.init
+    const { commandDefaults, searchPath, nice = 0 } = this.init
     const isLowered = nice > 0 && spec.terminal === undefined
     const lowered = isLowered
       ? { ...spec, nice: Math.min(NICE_MAX, Math.max(0, getPriority()) + nice) }
       : spec
-    return this.launch(withDefaults(lowered, commandDefaults), reader, false)
+    return this.launch(withDefaults(lowered, commandDefaults, searchPath?.current), reader, false)
   }
 
   /** Like `run`, for a command that gets its input through `feed`. */
@@ -277,14 +279,23 @@ export class GuardianClient {
   }
 }
 
-function withDefaults(spec: ExecutionSpec, defaults: CommandDefaults | undefined): ExecutionSpec {
+function withDefaults(
+  spec: ExecutionSpec,
+  defaults: CommandDefaults | undefined,
+  path: string | undefined,
+): ExecutionSpec {
   if (spec.isIsolated === true) return { ...spec, env: { ...spec.defaultEnv, ...spec.env } }
   if (defaults === undefined) return spec
   const home = spec.startsAtHome === true ? defaults.home : undefined
   const unset = Object.entries(spec.defaultEnv ?? {}).filter(([name]) => process.env[name] === undefined)
   return {
     ...spec,
-    env: { ...Object.fromEntries(unset), ...defaults.env, ...spec.env },
+    env: {
+      ...Object.fromEntries(unset),
+      ...(path !== undefined && { PATH: path }),
+      ...defaults.env,
+      ...spec.env,
+    },
     cwd: spec.cwd ?? defaults.cwd ?? home,
   }
 }

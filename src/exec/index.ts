@@ -38,6 +38,7 @@ export {
 } from './functions/index.ts'
 export { GuardianClient } from './guardian-client.ts'
 export type { Leftover } from './leftovers.ts'
+export { LoginPath } from './login-path.ts'
 export { executionOfProcess } from './markers.ts'
 export type { ProcessOwner } from './process-owner.ts'
 export type { TerminalStart, WindowSize } from './pseudo-terminal.ts'

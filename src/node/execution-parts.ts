@@ -11,6 +11,7 @@ import {
   type Delegation,
   FunctionRegistry,
   GuardianClient,
+  LoginPath,
 } from '../exec/index.ts'
 import { AmdClient, DriverClient } from '../gpu/index.ts'
 import { readProcess } from '../os/index.ts'
@@ -30,6 +31,8 @@ const DRIVER_TIMEOUT_MS = 2000
 
 export interface ExecutionParts {
   readonly guardian: GuardianClient
+  /** `undefined` when the owner has set `PATH` for all commands. */
+  readonly loginPath: LoginPath | undefined
   readonly devices: DeviceWatches
   readonly gpus: Gpus
   /** The machine's fields in this node's record. */
@@ -47,12 +50,17 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
   const { config, clock, scheduler } = init
   const execLogger = init.logger.child({ room: 'exec' })
   const defaults = commandDefaults({ env: config.commandsEnv, cwd: config.commandsCwd })
+  const loginPath =
+    defaults.env['PATH'] === undefined
+      ? new LoginPath({ env: { ...process.env, ...defaults.env }, logger: execLogger })
+      : undefined
   const guardian = new GuardianClient({
     directory: join(init.dataDir, 'exec'),
     logger: execLogger,
     delegated: delegation.folder,
     stopGraceMs: config.stopGraceMs,
     commandDefaults: defaults,
+    searchPath: loginPath,
     nice: config.commandsNice,
   })
   const containers = new Containers({
@@ -70,6 +78,7 @@ export function createExecutionParts(init: OpenedNode, delegation: Delegation): 
   })
   return {
     guardian,
+    loginPath,
     containers,
     images: containers.images,
     meter: systemMeter(config, scheduler, metered),

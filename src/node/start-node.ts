@@ -128,9 +128,12 @@ async function bringUp(
 }
 
 async function startGuardian(
-  { guardian, containers }: Composed,
+  { guardian, containers, loginPath, config }: Composed,
   lifecycle: Lifecycle,
 ): Promise<readonly Leftover[]> {
+  lifecycle.onStop(() => loginPath?.stop())
+  // On other machines, the profile runs only when their owner runs a command there.
+  if (config.remote.lends) void loginPath?.refresh()
   const ended = await guardian.start()
   lifecycle.onStop(() => guardian.stop().then(() => containers.stop()))
   return containers.start(ended)

@@ -19,6 +19,11 @@ describe('3 real nodes', () => {
     expect(result.task?.leaseId).toBeGreaterThan(0)
   })
 
+  it('a command finds `populi`, and looks for the tools of its account', async () => {
+    const { output } = await ran(mesh.get('a'), 'b', ['sh', '-c', 'command -v populi; echo $PATH'])
+    expect(output).toMatch(/\/populi\n.*\/\.local\/bin\b/)
+  })
+
   it('kill -9 of the executing node: no process of the task is left, and the task ends once, elsewhere', async () => {
     let kill: Promise<void> | undefined
     // The first start leaves a child that changes its session, as a daemon would, and does not end by itself.

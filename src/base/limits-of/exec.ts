@@ -39,6 +39,12 @@ export const EXEC_LIMITS = {
   macosProgramMsMax: 2000,
   /** Age at which the output of these programs is renewed. Each renewal starts a process. */
   macosOutputAgeMsMax: 10_000,
+  /** The login shell has this long to tell its `PATH`. Profiles with conda or nvm take a second or two. One that takes longer is ended, and commands keep the `PATH` that they had. */
+  loginShellMsMax: 5000,
+  /** After the login shell has begun, commands whose program is found wait this long for its `PATH`. Then they start with the former one. */
+  loginShellWaitMsMax: 2000,
+  /** A profile that prints more is taken for an endless loop, and is ended. */
+  loginShellOutputBytesMax: 4 * MiB,
   /** Time for systemd to say whether it has delegated a control group, which can be long while a machine boots. After it, the node starts and takes no commands with limits. */
   delegationAnswerMsMax: 30_000,
   /** Functions that one node offers. With names of maximum length they take 1.6 KiB of the node record, which may have 6 KiB. Above the limit, new ones are refused with `limit.exceeded`. */

@@ -402,7 +402,7 @@ export const SETTINGS = {
     kind: variablesKind,
     default: {},
     defaultText: 'none',
-    doc: 'Environment variables for all commands that run on this machine, above all `PATH`. In the file this is a table `[commands.env]`. `--env` of a task replaces them, and they replace the variables with which the node was started. `$NAME` and `~` in a value are not replaced.',
+    doc: 'Environment variables for all commands that run on this machine, above all `PATH`. In the file this is a table `[commands.env]`. `--env` of a task replaces them, and they replace the variables with which the node was started. With `PATH` set here, the login shell is not asked for its folders. `$NAME` and `~` in a value are not replaced.',
   }),
   commandsCores: setting<number | undefined>({
     key: 'commands.cores',

@@ -88,7 +88,7 @@ import { TaskLink } from '../transport/task-link.ts'
 import { GroupSeats } from '../worker/group-seats.ts'
 import { type MachineMeter, Reservations } from '../worker/reservations.ts'
 import { Worker } from '../worker/worker.ts'
-import type { ContainerImages } from '../worker/worker-context.ts'
+import type { ContainerImages, WorkerContext } from '../worker/worker-context.ts'
 import {
   type Executor,
   type FunctionExecutor,
@@ -118,6 +118,7 @@ export interface MeshNodeInit {
   readonly freePort?: () => Promise<number>
   readonly executor: Executor
   readonly images?: ContainerImages
+  readonly loginPath?: WorkerContext['loginPath']
   /** Absent in a simulation, which enforces no limits. */
   readonly limitObstacles?: readonly LimitObstacle[]
   /** Absent when no program embeds the node. */
@@ -431,6 +432,7 @@ export class MeshNode {
       files: () => this.hooks.one('taskFiles') ?? NO_FILES,
       artifacts: () => this.hooks.one('artifacts'),
       guestRefusal: (submitter) => this.hooks.one('guests')?.refusal(submitter),
+      isGuest: (peer) => this.hooks.one('guests')?.list().includes(peer) === true,
       confine: (record, spec) => this.hooks.one('guests')?.confine(record, spec) ?? spec,
       reservations: this.reservations,
       groups: new GroupSeats({ ...this.init, rpc: this.rpc }),

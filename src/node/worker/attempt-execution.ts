@@ -18,6 +18,7 @@ import {
   type OfferRecord,
   type Outcome,
   type StopCause,
+  secretsIn,
   timeoutMsOf,
 } from '../../task/index.ts'
 import type { StopTimer } from '../transport/ports.ts'
@@ -39,6 +40,10 @@ import type { GroupSeat } from './group-seat.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { amongOwnDevices } from './worker-context.ts'
 
+const LINE_FEED = 0x0a
+/** A shell has not found a program. */
+const EXIT_NOT_FOUND = 127
+
 interface AttemptExecutionInit {
   readonly context: WorkerContext
   readonly logger: Logger
@@ -59,13 +64,18 @@ interface AttemptExecutionInit {
 export class AttemptExecution {
   private readonly init: AttemptExecutionInit
   private execution: Execution | undefined
-  /** Present while the image is being fetched. */
+  /** Present while the image is being fetched, or the login shell is asked. */
   private fetching: AbortController | undefined
   private imageId: string | undefined
   private seat: GroupSeat | undefined
   private started: Promise<void> = Promise.resolve()
   /** Lines for the user, which precede the output of the command. */
   private notes = ''
+  /** Present while a command runs that can still get a warning. */
+  private warnable: { readonly since: number; readonly hasSecrets: boolean } | undefined
+  private warning: Promise<void> | undefined
+  private piecesUnderWay = 0
+  private lastErrorByte: number | undefined
   private cancelTimeout: StopTimer | undefined
   private readonly files: AttemptFiles | undefined
 
@@ -103,7 +113,7 @@ export class AttemptExecution {
   /** The lease is renewed meanwhile, and nothing of the task runs. */
   private fetchImage(record: OfferRecord): void {
     const image = record.resources?.image
-    if (image === undefined) return this.launchInTurn(record)
+    if (image === undefined) return this.refreshPath(record)
     const { context, onPull } = this.init
     const fetching = new AbortController()
     this.fetching = fetching
@@ -123,6 +133,23 @@ export class AttemptExecution {
         this.failedToStart(toCodedError(thrown))
       },
     )
+  }
+
+  /** Guests have a `PATH` of their own, and must not make the owner's profile run. */
+  private refreshPath(record: OfferRecord): void {
+    const { loginPath, isGuest } = this.init.context
+    const command = record.work && commandOf(record.work)
+    const needsPath = command !== undefined && command.env['PATH'] === undefined
+    const refreshed =
+      needsPath && !isGuest?.(record.submitter) ? loginPath?.refresh(command.argv[0]) : undefined
+    if (refreshed === undefined) return this.launchInTurn(record)
+    const fetching = new AbortController()
+    this.fetching = fetching
+    void refreshed.then(() => {
+      if (fetching.signal.aborted) return
+      this.fetching = undefined
+      this.launchInTurn(record)
+    })
   }
 
   private failedToStart(error: CodedError): void {
@@ -176,6 +203,21 @@ export class AttemptExecution {
     fetching?.abort()
     if (this.seat?.close() === true || fetching !== undefined)
       this.notStarted('cancelled', 'it was ended before its start')
+  }
+
+  /** Does nothing while output waits for the submitter, so the caller repeats it. */
+  warnOnce(line: string, afterMs: number): void {
+    const { warnable, lastErrorByte } = this
+    const { context, output } = this.init
+    if (warnable === undefined || this.piecesUnderWay > 0 || context.clock.now() - warnable.since < afterMs)
+      return
+    this.warnable = undefined
+    // The line could cut a secret in two, whose halves would not be masked.
+    if (warnable.hasSecrets && lastErrorByte !== undefined) return
+    const start = (lastErrorByte ?? LINE_FEED) === LINE_FEED ? '' : '\n'
+    const bytes = new TextEncoder().encode(`${start}${line}\n`)
+    this.warning = this.started.then(() => output.take('stderr', bytes)).catch(() => undefined)
+    this.started = this.warning
   }
 
   /** A member stops watching the others, because one that has saved sooner must not end it. */
@@ -266,7 +308,15 @@ export class AttemptExecution {
       () => undefined, // `ended` tells why
     )
     const ended = notes === '' ? execution.ended : this.started.then(() => execution.ended)
-    void ended.then((end) => this.onEnded(end, resources))
+    const command = work && commandOf(work)
+    // A line would destroy the screen of a program in a terminal.
+    if (command !== undefined && command.terminal === undefined)
+      this.warnable = { since: this.init.context.clock.now(), hasSecrets: secretsIn(work).length > 0 }
+    void ended.then((end) => {
+      this.warnable = undefined
+      if (this.warning === undefined) this.onEnded(end, resources)
+      else void this.warning.then(() => this.onEnded(end, resources))
+    })
     const timeoutMs = work && timeoutMsOf(work)
     if (timeoutMs === undefined) return
     this.cancelTimeout = this.init.context.scheduler.after(timeoutMs, () => this.init.stop('timeout'))
@@ -284,15 +334,22 @@ export class AttemptExecution {
   }
 
   private async passOn(stream: 'stdout' | 'stderr', chunk: Uint8Array): Promise<void> {
-    // The submitter must hear that the task runs before it receives output of it.
-    await this.started
-    await this.init.output.take(stream, chunk)
+    if (stream === 'stderr') this.lastErrorByte = chunk.at(-1) ?? this.lastErrorByte
+    this.piecesUnderWay += 1
+    try {
+      // The submitter must hear that the task runs before it receives output of it.
+      await this.started
+      await this.init.output.take(stream, chunk)
+    } finally {
+      this.piecesUnderWay -= 1
+    }
   }
 
   private onEnded(end: ExecutionEnd, resources: OfferRecord['resources']): void {
     this.cancelTimeout?.()
     const { logger, output, leases, watch } = this.init
     const { cause, exitCode, quiet } = end
+    if (exitCode === EXIT_NOT_FOUND) this.init.context.loginPath?.markStale()
     this.leaveSeat(cause === 'exited' && exitCode === 0)
     if (quiet) logger.debug({ cause, exitCode }, 'execution ended')
     else

@@ -172,6 +172,10 @@ export class WorkerAttempt {
     void this.handle({ type: 'submitter-connected' })
   }
 
+  warnOnce(line: string, afterMs: number): void {
+    this.execution.warnOnce(line, afterMs)
+  }
+
   /** The lease was taken back: the execution ends now, and none may start. */
   leaseRevoked(): void {
     this.leases?.revoked()

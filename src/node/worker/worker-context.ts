@@ -8,7 +8,14 @@ import {
   present,
   type Reason,
 } from '../../base/index.ts'
-import type { DeviceFile, Execution, ExecutionSpec, FunctionSpec, OutputReader } from '../../exec/index.ts'
+import type {
+  DeviceFile,
+  Execution,
+  ExecutionSpec,
+  FunctionSpec,
+  LoginPath,
+  OutputReader,
+} from '../../exec/index.ts'
 import type { Standing } from '../../membership/index.ts'
 import type { Command, FilesProgress, OfferRecord, Outcome, OutputLogs, Pull } from '../../task/index.ts'
 import type { AuthorityClient } from '../authority/authority-client.ts'
@@ -125,6 +132,9 @@ export interface WorkerContext {
   readonly executor: Executor
   /** Absent in a simulation. */
   readonly images?: ContainerImages | undefined
+  /** Absent in a simulation, and when the owner has set `PATH`. */
+  readonly loginPath?: Pick<LoginPath, 'refresh' | 'markStale'> | undefined
+  readonly isGuest?: (submitter: PeerId) => boolean
   /** The last change to a command before it starts. @throws CodedError */
   readonly confine?: (record: OfferRecord, spec: ExecutionSpec) => ExecutionSpec
   readonly functions: FunctionExecutor

@@ -174,6 +174,11 @@ export class Worker {
         void attempt.stop('not-lent')
   }
 
+  /** Adds a line to the output of each command that has run for so long, and has had no warning yet. */
+  warnOnce(line: string, afterMs: number): void {
+    for (const attempt of this.book.live) attempt.warnOnce(line, afterMs)
+  }
+
   endTasksOfOthers(): void {
     for (const attempt of this.book.live)
       if (attempt.task.submitter !== this.init.transport.self) void attempt.stop('switched-off')

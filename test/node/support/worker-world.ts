@@ -27,6 +27,7 @@ import {
   NO_FILES,
   NO_FUNCTIONS,
   type TaskDevices,
+  type WorkerContext,
 } from '../../../src/node/worker/worker-context.ts'
 import type { NodeStores } from '../../../src/store/index.ts'
 import {
@@ -160,6 +161,7 @@ export class WorkerWorld {
   standing: Standing = { isQuarantined: false, isRetired: false, maintenance: undefined }
   functions: FunctionExecutor = NO_FUNCTIONS
   devices: TaskDevices = NO_DEVICES
+  loginPath: WorkerContext['loginPath']
   worker!: Worker
   stores!: NodeStores
   private life = new Life(this.time)
@@ -199,6 +201,8 @@ export class WorkerWorld {
       executor: this.executor,
       functions: this.functions,
       devices: this.devices,
+      loginPath: this.loginPath,
+      isGuest: (peer) => peer === 'guest',
       files: () => NO_FILES,
       authority: this.authority(this.life),
       journal: this.stores.workerJournal,

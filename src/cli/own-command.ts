@@ -1,0 +1,26 @@
+/** Lets the tasks of a node call `populi` where the node's `PATH` has none, as after an installation into another folder. */
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
+import { delimiter, join } from 'node:path'
+import { commandLine } from '../base/index.ts'
+import { runningProgram } from './service/program.ts'
+
+/**
+ * Call this before the node starts, because its commands inherit `env`.
+ * @returns a function that writes the command. Call it when the node has accepted the data directory.
+ */
+export function addOwnCommand(dataDir: string, env: NodeJS.ProcessEnv): () => void {
+  const path = env['PATH'] ?? '/bin:/usr/bin'
+  const folder = join(dataDir, 'bin')
+  const isFound = path.split(delimiter).some((one) => one !== folder && existsSync(join(one, 'populi')))
+  if (isFound || folder.includes(delimiter)) return () => undefined
+  env['PATH'] = `${path}${delimiter}${folder}`
+  return () => {
+    try {
+      mkdirSync(folder, { recursive: true, mode: 0o700 })
+      const script = `#!/bin/sh\nexec ${commandLine(runningProgram().argv)} "$@"\n`
+      writeFileSync(join(folder, 'populi'), script, { mode: 0o700 })
+    } catch {
+      // A node on a full disk has to start. Only tasks that call `populi` fail then.
+    }
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * Adds the folders of the account's login shell to the `PATH` of commands (ADR 0039). The shell runs once, and again when a profile
+ * has changed or a program is missing, so that a task does not pay for it.
+ */
+import { spawn } from 'node:child_process'
+import { statSync } from 'node:fs'
+import { basename, isAbsolute, join, resolve } from 'node:path'
+import { createInterface } from 'node:readline'
+import { LIMITS, type Logger } from '../base/index.ts'
+import { isFile, USUAL_PATH } from './find-program.ts'
+
+/** Profiles add these only if they exist at the login. */
+const USUAL_FOLDERS = ['.local/bin', 'bin']
+
+/** The files that installers edit, relative to the home folder. A folder changes when it gets a file. */
+const PROFILES = [
+  ...['.profile', '.bash_profile', '.bash_login', '.bashrc', '.zshenv', '.zprofile', '.zshrc'],
+  ...['.config/fish/config.fish', '.config/fish/conf.d', '.config/fish/fish_variables'],
+  ...['/etc/profile', '/etc/profile.d', '/etc/bash.bashrc'],
+]
+
+/** Profiles may print anything. `sh` prints the line, because fish and csh have other kinds of variables. */
+const MARK = 'populi-path='
+const PRINT_PATH = `/bin/sh -c 'echo; echo "${MARK}$PATH"'`
+
+interface LoginPathInit {
+  /** The variables of commands, with `HOME` and `SHELL` of the account. */
+  readonly env: Readonly<Record<string, string | undefined>>
+  readonly logger: Logger
+  /** Replace the usual limits. */
+  readonly timeoutMs?: number
+  readonly waitMs?: number
+}
+
+interface Probe {
+  /** Resolves when the shell has answered or failed. */
+  readonly ended: Promise<void>
+  /** Resolves at that time, or when commands have waited long enough. */
+  readonly due: Promise<void>
+  isDue: boolean
+}
+
+export class LoginPath {
+  private readonly init: LoginPathInit
+  private readonly home: string
+  private readonly stopping = new AbortController()
+  private folders: readonly string[]
+  /** The change times that the profiles had when the last probe began. */
+  private stamp: string | undefined
+  private probe: Probe | undefined
+  private hasFailed = false
+
+  constructor(init: LoginPathInit) {
+    this.init = init
+    this.home = init.env['HOME'] ?? '/'
+    this.folders = this.merged([])
+  }
+
+  get current(): string {
+    return this.folders.join(':')
+  }
+
+  /**
+   * Asks the shell again if that may change what `program` finds. Never rejects.
+   * @returns `undefined` when `current` can be used at once.
+   */
+  refresh(program?: string): Promise<void> | undefined {
+    const isMissing =
+      program !== undefined &&
+      !program.includes('/') &&
+      !this.folders.some((one) => isFile(join(one, program)))
+    const stamp = PROFILES.map((name) => changeTimeOf(resolve(this.home, name))).join()
+    if (this.probe === undefined && (stamp !== this.stamp || (isMissing && !this.hasFailed))) {
+      this.stamp = stamp
+      this.probe = this.startProbe()
+    }
+    if (isMissing) return this.probe?.ended
+    return this.probe?.isDue === false ? this.probe.due : undefined
+  }
+
+  /** A script has not found a program, so the next command asks the shell again. */
+  markStale(): void {
+    if (!this.hasFailed) this.stamp = undefined
+  }
+
+  stop(): void {
+    this.stopping.abort()
+  }
+
+  private startProbe(): Probe {
+    const { promise: due, resolve } = Promise.withResolvers<void>()
+    const release = (): void => {
+      probe.isDue = true
+      resolve()
+    }
+    const timer = setTimeout(release, this.init.waitMs ?? LIMITS.loginShellWaitMsMax).unref()
+    const ended = this.readFolders().then(() => {
+      clearTimeout(timer)
+      this.probe = undefined
+      release()
+    })
+    const probe: Probe = { ended, due, isDue: false }
+    return probe
+  }
+
+  /** Installers of conda and nvm edit what only an interactive shell reads. Such a file may also start tmux and never return. */
+  private async readFolders(): Promise<void> {
+    const interactive = await this.ask(['-i'])
+    const path = interactive ?? (await this.ask([]))
+    this.hasFailed = interactive === undefined
+    if (path !== undefined) this.folders = this.merged(path.split(':').filter((one) => isAbsolute(one)))
+    else if (!this.stopping.signal.aborted)
+      this.init.logger.info(
+        { shell: this.init.env['SHELL'] },
+        'the login shell did not tell its PATH, so commands may not find the programs of its profile',
+      )
+  }
+
+  /** The node's own folders come first, so that a name keeps meaning the same program. */
+  private merged(login: readonly string[]): readonly string[] {
+    const own = (this.init.env['PATH'] ?? USUAL_PATH).split(':')
+    return [...new Set([...own, ...login, ...USUAL_FOLDERS.map((name) => join(this.home, name))])]
+  }
+
+  private ask(options: readonly string[]): Promise<string | undefined> {
+    const { SHELL = '/bin/sh', HOME, USER, LOGNAME, LANG, PATH, XDG_CONFIG_HOME, ZDOTDIR } = this.init.env
+    const { signal } = this.stopping
+    if (signal.aborted) return Promise.resolve(undefined)
+    const { promise, resolve: answer } = Promise.withResolvers<string | undefined>()
+    // The dash makes every kind of shell a login shell. In a session of its own, it cannot take the terminal of the node.
+    const shell = spawn(SHELL, [...options, '-c', PRINT_PATH], {
+      argv0: `-${basename(SHELL)}`,
+      env: { SHELL, HOME, USER, LOGNAME, LANG, PATH, XDG_CONFIG_HOME, ZDOTDIR, TERM: 'dumb' },
+      cwd: this.home,
+      detached: true,
+      stdio: ['ignore', 'pipe', 'ignore'],
+    })
+    const giveUp = (): void => answer(undefined)
+    shell.on('error', giveUp).on('close', giveUp)
+    const { pid, stdout } = shell
+    if (pid === undefined) return promise
+    const timer = setTimeout(giveUp, this.init.timeoutMs ?? LIMITS.loginShellMsMax)
+    signal.addEventListener('abort', giveUp)
+    let bytes = 0
+    stdout.on('data', (chunk: Buffer) => {
+      bytes += chunk.length
+      if (bytes > LIMITS.loginShellOutputBytesMax) giveUp()
+    })
+    createInterface(stdout).on('line', (line) => line.startsWith(MARK) && answer(line.slice(MARK.length)))
+    return promise.finally(() => {
+      clearTimeout(timer)
+      signal.removeEventListener('abort', giveUp)
+      stdout.destroy()
+      killGroup(pid)
+    })
+  }
+}
+
+function changeTimeOf(path: string): number | undefined {
+  try {
+    return statSync(path, { throwIfNoEntry: false })?.ctimeMs
+  } catch {
+    return undefined
+  }
+}
+
+function killGroup(pid: number): void {
+  try {
+    process.kill(-pid, 'SIGKILL')
+  } catch {
+    // The shell has ended, and has left nothing behind.
+  }
+}
