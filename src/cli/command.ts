@@ -164,6 +164,8 @@ export interface CliFeature extends SettingsOwner {
   runningTasks?(cli: Cli): Promise<readonly { readonly node: string | undefined; readonly name: string }[]>
   /** `populi down`: the things that need this machine to be on. */
   stopsWith?(cli: Cli, node: string): Promise<readonly { readonly message: string }[]>
+  /** `populi up` and `populi lend on`: permissions that the node will need and lacks, as lines for people. */
+  adviseOwner?(cli: Cli, lends: boolean): Promise<readonly string[]>
   /** `populi expel`: what ends with these machines, as fields of `--json` and as text. */
   endsWith?(cli: Cli, nodes: readonly string[]): Promise<{ readonly fields: object; readonly text: string }>
 }

@@ -8,6 +8,7 @@ import type {
   SwitchesView,
   SwitchRequest,
 } from '../node/control/index.ts'
+import type { checkOwnInvite } from '../node/identity/index.ts'
 import type {
   AsideFolder,
   checkStore,
@@ -27,6 +28,11 @@ export interface CliDeps {
   readonly rejoinStore: typeof rejoinStore
   readonly machineAtRest: typeof machineAtRest
   readonly isInUse: typeof isInUse
+  readonly checkOwnInvite: typeof checkOwnInvite
+  /** @throws CodedError `store.absent`, `node.left`, `node.ended`, `store.…` */
+  readMembership(dataDir: string): Promise<EnrolledNode & { readonly isFounder: boolean }>
+  /** Keeps settings in `populi.toml` while no node runs. @returns their keys. @throws CodedError `config.…` */
+  keepSettings(dataDir: string, settings: ConfigFlags): Promise<readonly string[]>
   /** @throws CodedError `store.exists`, `input.invalid` */
   init(options: NewNode): Promise<EnrolledNode>
   /** @throws CodedError `enrol.…`, `store.exists`, `input.invalid` */

@@ -6,6 +6,7 @@ import { toJson } from '../node/control/index.ts'
 import type { Cli } from './command.ts'
 import { commandTexts, descend, withSubcommands, wordsOf } from './help/command-text.ts'
 import type { CliIo } from './io.ts'
+import { withLocalAdvice } from './local-advice.ts'
 import type { MeshOptions } from './profiles.ts'
 import { paintFor } from './render/paint.ts'
 import { printable } from './render/text.ts'
@@ -18,7 +19,7 @@ const EXIT_USAGE = 2
  * @param called the command that failed, such as `populi run`.
  */
 export async function reportError(thrown: unknown, cli: Cli, called: string): Promise<number> {
-  const error = toCodedError(thrown)
+  const error = await withLocalAdvice(cli, toCodedError(thrown))
   // A reader that closed the output (`populi tasks | head -1`) has all that it wanted, so nothing is reported.
   if (error.code === 'output.closed') return error.exitCode
   try {

@@ -29,6 +29,7 @@ export {
 } from './help/command-text.ts'
 export { groupedCommands } from './help/layout.ts'
 export { absolutePath, type CliIo, type Sink, streamSink } from './io.ts'
+export { withLocalAdvice } from './local-advice.ts'
 export { kindOptionOf, refuseOlderNode } from './older-node.ts'
 export {
   attemptOption,

@@ -9,6 +9,7 @@ import { collectAtRest } from './collect-at-rest.ts'
 import type { CliDeps } from './deps.ts'
 import { boundLog, startDetached } from './detached-node.ts'
 import { processIo } from './io.ts'
+import { addOwnCommand } from './own-command.ts'
 import { supervised } from './service/supervised.ts'
 import { serviceOfThisMachine } from './service/this-machine.ts'
 
@@ -22,6 +23,7 @@ function settle(): void {
 }
 
 const loadNode = () => import('../node/index.ts')
+const loadIdentity = () => import('../node/identity/index.ts')
 
 const deps: CliDeps = {
   version: (
@@ -33,7 +35,9 @@ const deps: CliDeps = {
   start: async (options) => {
     const { startNode } = await loadNode()
     boundLog(options.dataDir)
+    const writeOwnCommand = addOwnCommand(options.dataDir, process.env)
     const node = await supervised(() => startNode({ ...options, features: FEATURES }), process.env)
+    writeOwnCommand()
     collectAtRest()
     // Node.js writes the cache when the process ends, and a node may be killed.
     setTimeout(settle, SETTLED_MS).unref()
@@ -45,6 +49,9 @@ const deps: CliDeps = {
   machineAtRest: async (dataDir) => (await loadNode()).machineAtRest(dataDir),
   setAside: async (dataDir) => (await loadNode()).setAside(dataDir),
   isInUse: async (dataDir) => (await loadNode()).isInUse(dataDir),
+  readMembership: async (dataDir) => (await loadIdentity()).readMembership(dataDir),
+  checkOwnInvite: async (dataDir, invite) => (await loadIdentity()).checkOwnInvite(dataDir, invite),
+  keepSettings: async (dataDir, settings) => (await loadNode()).keepSettings(dataDir, settings, FEATURES),
   startDetached,
   rejoinStore: async (dataDir, options) => (await loadNode()).rejoinStore(dataDir, options),
   connect,

@@ -11,7 +11,7 @@ import { reachableAddresses } from '../net/interfaces/index.ts'
 import { isOnBattery } from '../os/index.ts'
 import { isArrayAtWork, type TaskRecord } from '../task/index.ts'
 import { KeepAwake } from './awake/keep-awake.ts'
-import { type TakeLock, takeLock } from './awake/sleep-locks.ts'
+import { needsPolkitRule, type TakeLock, takeLock } from './awake/sleep-locks.ts'
 import type { WholeConfig } from './config/load-config.ts'
 import { Control } from './control/control.ts'
 import { CORE_CALLS } from './control/core-calls.ts'
@@ -19,6 +19,7 @@ import { withheldFields } from './devices/withheld-devices.ts'
 import { seenBefore } from './events/event-log.ts'
 import { createExecutionParts, type ExecutionParts } from './execution-parts.ts'
 import type { Host, NodeFeature } from './host.ts'
+import { markAsLeft } from './identity/index.ts'
 import { keepRootKey } from './identity/key-file.ts'
 import { recordSigner } from './identity/record-signer.ts'
 import { Enrolment } from './joining/enrolment.ts'
@@ -64,6 +65,7 @@ export async function compose(
   const node = await createMeshNode(opened, { network, execution, delegation, facadeUrls })
   // Whatever the settings say, a submitter runs nothing for the others.
   if (node.rights.role === 'submitter') opened.switches.useRemote({ lends: false })
+  lifecycle.onStop(() => (node.orders.isOut(identity.peerId) ? markAsLeft(dataDir) : undefined))
   if (node.orders.isOut(identity.peerId)) throw new CodedError('node.left', { path: dataDir })
   const enrolment = createEnrolment(opened, node, { ownAddresses: peerAddresses, urls: facadeUrls })
   const words = createShownInvite(opened, node, facadeUrls)
@@ -136,7 +138,7 @@ async function createMeshNode(opened: OpenedNode, adapters: Adapters): Promise<M
     savedState: await stores.state.load(),
     ...{ transport: network, streams: network.streams, freePort },
     ...{ executor: execution.executor, functions: execution.functions },
-    images: execution.images,
+    ...{ images: execution.images, loginPath: execution.loginPath },
     ...{ devices: execution.gpus, machine: execution.meter, limitObstacles: delegation.obstacles },
     random: random.fork(),
     taskIds: unpredictableTaskIds,
@@ -216,13 +218,21 @@ function createShownInvite(opened: OpenedNode, node: MeshNode, urls: () => reado
 
 /** Connects the sleep locks with the parts of the node that have work. */
 export function createKeepAwake(
-  { config, scheduler, logger, events }: Pick<OpenedNode, 'config' | 'scheduler' | 'logger' | 'events'>,
+  {
+    config,
+    scheduler,
+    logger,
+    events,
+    identity,
+  }: Pick<OpenedNode, 'config' | 'scheduler' | 'logger' | 'events' | 'identity'>,
   { worker, submitter, binder }: MeshNode,
   takeLock: TakeLock,
 ): KeepAwake {
   const awake = new KeepAwake({
     ...{ isOn: config.keepsAwake, scheduler, takeLock, isOnBattery },
     beforeSleep: () => binder.bindAll(),
+    whileDenied: () =>
+      needsPolkitRule() && worker.warnOnce(sleepWarning(identity.nodeId), LIMITS.sleepLockWorkMsMin),
     logger: logger.child({ room: 'awake' }),
     runsTasks: () => worker.running > 0,
     hasOpenTasks: () => submitter.unfinishedCount > 0,
@@ -233,6 +243,9 @@ export function createKeepAwake(
   })
   return awake
 }
+
+const sleepWarning = (node: string): string =>
+  `populi: ${node} may suspend during this task, because polkit refuses its sleep lock; \`populi doctor\` on ${node} prints the command that allows it`
 
 /** An array is `queued` until its last member has ended, but needs this node only until it has made that member. */
 function hasYetToStart(record: TaskRecord): boolean {

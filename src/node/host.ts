@@ -19,7 +19,7 @@ export interface Host extends OpenedNode, ExecutionParts {
   readonly node: MeshNode
   readonly network: MeshNetwork
   readonly listening: Listening
-  readonly awake: Pick<KeepAwake, 'during'>
+  readonly awake: Pick<KeepAwake, 'during' | 'hasBeenDenied'>
   readonly switchControl: SwitchControl
   /** Makes control calls under a name that the audit log records. */
   readonly control: Omit<Control, 'add'>

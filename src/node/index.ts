@@ -7,13 +7,14 @@ export { Audit } from './audit/audit.ts'
 export { AuthorityClient } from './authority/authority-client.ts'
 export { AuthorityDriver } from './authority/authority-driver.ts'
 export { FeatureGate } from './authority/feature-gate.ts'
-export { isBlockingDenied } from './awake/sleep-locks.ts'
+export { isBlockingDenied, needsPolkitRule } from './awake/sleep-locks.ts'
 export { ControlServer } from './control/control-server.ts'
 export {
   credentialOf,
   eventsPath,
   initNode,
   joinNode,
+  keepSettings,
   type MadeFolder,
   servesOtherAccounts,
   storePath,

@@ -188,6 +188,6 @@ test('no node: one sentence and one hint', async () => {
     code: 5,
     signal: null,
     out: Buffer.alloc(0),
-    err: `populi: no node is running with the data directory ${dataDir}\n  hint: start it with \`populi up\`\n`,
+    err: `populi: no node is running with the data directory ${dataDir}\n  hint: start it with \`populi up --data-dir ${dataDir}\`\n`,
   })
 })

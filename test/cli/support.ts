@@ -1,5 +1,5 @@
 import { Writable } from 'node:stream'
-import { logIndex, term } from '../../src/base/index.ts'
+import { CodedError, logIndex, term } from '../../src/base/index.ts'
 import type { CliFeature } from '../../src/cli/command.ts'
 import type { HomeTerminal } from '../../src/cli/home-terminal.ts'
 import { type CliDeps, type CliIo, type CliNode, main, type Sink, streamSink } from '../../src/cli/index.ts'
@@ -132,6 +132,9 @@ function fakeDeps(control: FakeControl): CliDeps {
     machineAtRest: async () => undefined,
     setAside: async (dataDir) => ({ path: `${dataDir}.old`, putBack: () => true }),
     isInUse: async () => false,
+    readMembership: (path) => Promise.reject(new CodedError('store.absent', { path })),
+    checkOwnInvite: async () => undefined,
+    keepSettings: async (_, settings) => Object.keys(settings),
     startDetached: async () => undefined,
     rejoinStore: async () => ({ movedTo: '/data/db.damaged', store: SOUND, lost: [] }),
     connect: (_, calls) => controlOf(control).as('command line', calls),

@@ -175,7 +175,7 @@ describe.skipIf(reason !== undefined)('3 machines, one of them behind WireGuard'
   test('no node runs here; then because another program has its port', async () => {
     await nodes.nas.end('SIGTERM')
     onTestFinished(() => nodes.nas.up())
-    expect((await expectFindings('nas', [], ['node.not_running']))?.hint).toMatch(/`populi up`/)
+    expect((await expectFindings('nas', [], ['node.not_running']))?.hint).toMatch(/`populi up --data-dir /)
     const [program = '', ...prefix] = lab.prefix('nas')
     const listens = "require('net').createServer().listen(9846, () => console.log('ready'))"
     const other = spawn(program, [...prefix, process.execPath, '-e', listens])

@@ -7,6 +7,7 @@ import { createServer, type Server } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
@@ -163,17 +164,27 @@ it('a machine that was off hears of it at its first contact, and a copy of the s
 
 it('a new machine gets the name of the stolen one, and refuses the thief, too', async () => {
   const { invite } = await desk.json(invited, ['invite'])
+  await thief.end('SIGTERM')
+  await expect(thief.cli(['up', '--join', '-'], invite)).rejects.toThrow('was expelled')
+  // The question of a member does not use up the invite.
+  await box.end('SIGTERM')
+  await box.cli(['up', '--join', '-', '--detach', '--peer-port', '0', '--facade-port', '0'], invite)
+  await box.cli(['down'])
+  await Promise.all([box.up(), thief.up()])
   await successor.cli(['join', '-', '--node-id', 'attic'], invite)
   await successor.up()
   for (const node of [desk, nas, box, successor])
     await expect.poll(() => seenBy(node), PATIENT).toEqual(['attic', 'box', 'desk', 'nas'])
   const known = async () => (await successor.json(orders, ['admin', 'orders'])).map(({ node }) => node)
   await expect.poll(known, PATIENT).toEqual(['attic-old', 'attic-old'])
+  // The successor has met the former attic in the log.
+  expect(await text(successor.start(['doctor']).stdout)).not.toContain('--new-key')
   await successor.end('SIGTERM')
 })
 
 it('a machine that leaves tells the others, stops, and does not start again', async () => {
   expect(await box.cli(['leave', '--yes'])).toContain(`are still in ${box.dataDir}`)
   for (const node of [desk, nas]) await expect.poll(() => seenBy(node), PATIENT).toEqual(['desk', 'nas'])
+  await expect(box.cli(['status'])).rejects.toThrow('`populi up --new-key')
   await expect(box.cli(['up'])).rejects.toThrow('has left its mesh')
 })

@@ -1,9 +1,14 @@
+import { once } from 'node:events'
 import { mkdtemp, open, rm } from 'node:fs/promises'
+import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { proposedInterfaces } from '../../src/cli/setup/proposed-interfaces.ts'
+import { deniedFolderNotes } from '../../src/features/doctor/cli/owner-advice.ts'
+import { findDeniedFolders } from '../../src/features/doctor/node/protected-folders.ts'
 import { ownInterfaces } from '../../src/net/interfaces/index.ts'
+import { refuseToShadow } from '../../src/os/index.ts'
 import { availableIn } from '../../src/os/macos/memory.ts'
 import { macPower } from '../../src/os/macos/power.ts'
 import { DiskRoom } from '../../src/store/disk-room.ts'
@@ -57,4 +62,26 @@ test('a batch of the database is done only when Node.js has synced, which emptie
   await write()
   asMac()
   await expect(write()).rejects.toMatchObject({ code: 'store.write_failed' })
+})
+
+test('a port that another program holds counts as taken, although macOS would give its loopback address away', async () => {
+  asMac()
+  const server = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  await expect(refuseToShadow('127.0.0.1', port)).rejects.toMatchObject({ code: 'EADDRINUSE' })
+  await once(server.close(), 'close')
+  await refuseToShadow('127.0.0.1', port)
+})
+
+test('the folders that macOS keeps from the node are named, with the program that needs the permission', async () => {
+  const deniedFolders = await findDeniedFolders(async (path) => {
+    throw Object.assign(new Error('refused'), {
+      code: String(path).endsWith('Documents') ? 'EPERM' : 'ENOENT',
+    })
+  })
+  const machine = { dataDir: '/d', isDiskFull: false, deniedFolders }
+  const [note] = deniedFolderNotes('mac', machine as never)
+  expect(note).toContain('out of Documents and iCloud Drive')
+  expect(note).toContain(`add ${process.execPath} under`)
 })

@@ -55,7 +55,7 @@ export const TASK_ERRORS = {
     'tasks on several machines are a pilot, which is switched off on this node',
     409,
     4,
-    'set `groups = true` under `[placement]` in populi.toml and start the node again, or start it with `populi up --groups`',
+    'stop the node with `populi down`, and start it with `populi up --groups`; in populi.toml, that is `groups = true` under `[placement]`',
   ),
   'task.not_for_groups': entry(
     '`{option}` does not work together with `--machines`',

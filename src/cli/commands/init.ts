@@ -3,6 +3,7 @@ import { addCommand, type Cli } from '../command.ts'
 import type { EnrolledNode } from '../deps.ts'
 import { roleText } from '../render/role.ts'
 import { renderFields } from '../render/table.ts'
+import { populi } from '../setup/introduction.ts'
 
 export function addInit(cli: Cli, program: Command): void {
   addCommand<{ nodeId?: string }>(cli, program, 'init', {
@@ -12,7 +13,7 @@ export function addInit(cli: Cli, program: Command): void {
     run: async ({ nodeId }) => {
       const made = await cli.deps.init({ dataDir: cli.dataDir, nodeId })
       await cli.answer(made, () => enrolled(cli, made))
-      if (!cli.json) await cli.say('Start the node with `populi up`.\n')
+      if (!cli.json) await cli.say(`Start the node with ${populi(cli, 'up')}.\n`)
     },
   }).option('--node-id <name>', 'name of this machine in the mesh (default: its host name)')
 }

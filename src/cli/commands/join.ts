@@ -4,6 +4,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { logOf } from '../detached-node.ts'
 import type { CliIo } from '../io.ts'
 import { printable } from '../render/text.ts'
+import { populi, sayOwnerAdvice } from '../setup/introduction.ts'
 import { type Readiness, waitUntilReady } from '../setup/readiness.ts'
 import { inviteFor } from '../setup/typed-words.ts'
 import { enrolled } from './init.ts'
@@ -81,11 +82,12 @@ async function join(cli: Cli, options: JoinOptions, given: string): Promise<void
     { ...joined, ...(ready && { ready }) },
     () => enrolled(cli, joined) + (ready ? readyText(ready) : ''),
   )
+  if (service || lend) await sayOwnerAdvice(cli, lend === true)
   if (cli.json || service) return
   await cli.say(
     waitReady
-      ? 'The node runs in the background until the next reboot. To keep it running, use `populi down` and `populi service install`.\n'
-      : 'Start the node with `populi up`.\n',
+      ? `The node runs in the background until the next reboot. To keep it running, use ${populi(cli, 'down')} and ${populi(cli, 'service', 'install')}.\n`
+      : `Start the node with ${populi(cli, 'up')}.\n`,
   )
 }
 

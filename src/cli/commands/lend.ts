@@ -4,6 +4,7 @@ import { switchKind, valueFrom } from '../../base/values/index.ts'
 import type { LendView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
+import { sayOwnerAdvice } from '../setup/introduction.ts'
 
 /** The exit code when another setting keeps the command from having an effect. */
 const EXIT_WITHOUT_EFFECT = 1
@@ -24,6 +25,7 @@ export function addLend(cli: Cli, program: Command): void {
       const answer = await changed(cli, on)
       if (on !== undefined && answer.lends !== on) cli.exitCode = EXIT_WITHOUT_EFFECT
       await cli.answer(answer, textOf)
+      if (on === true && answer.lends) await sayOwnerAdvice(cli, true)
     },
   }).argument('[on|off]', 'whether this machine runs tasks of the others')
 }

@@ -28,7 +28,7 @@ function addInstall(cli: Cli, service: Command): void {
   addCommand(cli, service, 'install', {
     summary: 'start the node now and whenever this machine starts',
     description:
-      'The node comes back after a failure. It runs with your account, and finds the programs that are on the PATH of this shell. Its settings are in populi.toml in the data directory. Run the command again to bring the service up to date, for example after a change of your PATH.',
+      'The node comes back after a failure. It runs with your account, and its commands find the programs that this shell and your login shell find. Its settings are in populi.toml in the data directory. Run the command again to bring the service up to date.',
     examples: ['populi service install'],
     run: async () => {
       const installed = await cli.deps.service.install(cli.dataDir)

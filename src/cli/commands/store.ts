@@ -7,6 +7,8 @@ import { renderFields } from '../render/table.ts'
 /** The exit code for damaged data, as in `ERRORS`. */
 const DAMAGED = 6
 
+import { populi } from '../setup/introduction.ts'
+
 export function addStore(cli: Cli, program: Command): void {
   const store = addParentCommand(program, 'store', 'data', 'check or repair the data of a stopped node')
   addCommand(cli, store, 'check', {
@@ -28,7 +30,9 @@ export function addStore(cli: Cli, program: Command): void {
       const report = await cli.deps.rejoinStore(cli.dataDir, { force })
       await cli.answer(report, () => renderRebuild(report))
       if (!cli.json)
-        await cli.say('Start the node with `populi up`; it then asks the other nodes to take it back.\n')
+        await cli.say(
+          `Start the node with ${populi(cli, 'up')}; it then asks the other nodes to take it back.\n`,
+        )
     },
   }).option(
     '--force',

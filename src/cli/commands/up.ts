@@ -30,7 +30,7 @@ export function addUp(cli: Cli, program: Command): void {
       for (const { option } of flags) command.addOption(option)
     },
     description:
-      'On a new machine, the command asks three questions and installs the service; scripts use --join or --new instead, and the settings that they give are kept in populi.toml. Otherwise, a setting is taken from the flags, then from the environment, then from populi.toml in the data directory. The log is written to standard error as JSON lines. SIGINT, SIGTERM and SIGHUP stop the node in good order. With --json, the node prints one line when it is ready: {"event":"ready", …} with the fields of `populi status --json`.',
+      'On a new machine, the command asks three questions and installs the service; scripts use --join or --new instead, and the settings that they give are kept in populi.toml. With the same mesh, they can be repeated. On a machine that is set up, the command starts the installed service if it is typed on a terminal, and keeps --on, --groups and --fleet-role in populi.toml. With other flags, without a terminal or without a service, the node runs in the foreground. A setting is taken from the flags, then from the environment, then from populi.toml in the data directory. The log is written to standard error as JSON lines. SIGINT, SIGTERM and SIGHUP stop the node in good order. With --json, the node prints one line when it is ready: {"event":"ready", …} with the fields of `populi status --json`.',
     examples: [
       'populi up',
       'populi up --join "tiger maple canoe" --lend',
@@ -50,14 +50,14 @@ export function addUp(cli: Cli, program: Command): void {
       'set this machine up again as a new one, because its disk was copied or it changes to another mesh',
     )
     .option('--node-id <name>', 'name of a machine that is set up (default: its host name)')
-    .option('--no-service', 'run a machine that is set up in the foreground, and not as a service')
+    .option('--no-service', 'run the node in this process, and neither install nor start the service')
     .option(
       '--listen <address>',
       'address on which the node listens; sets both --peer-host and --facade-host',
     )
     .option(
       '--detach',
-      'return when the node is ready, and let it run in the background until the next reboot',
+      'return when the node is ready, and let it run in the background: as the service if one is installed, or else until the next reboot',
     )
 }
 
@@ -96,9 +96,7 @@ function flagsOf(options: UpOptions, known: readonly Flag[]): ConfigFlags {
 function start(cli: Cli, options: UpOptions, known: readonly Flag[]): Promise<void> {
   const settings = flagsOf(options, known)
   if (options['detach'] !== true) return startOrSetUp(cli, options, settings, (...all) => up(cli, ...all))
-  return startOrSetUp(cli, { ...options, service: false }, settings, (all, onReady) =>
-    upDetached(cli, wordsOf(all, known), onReady),
-  )
+  return startOrSetUp(cli, options, settings, (all, onReady) => upDetached(cli, wordsOf(all, known), onReady))
 }
 
 /** The options of `up` that say the same. */

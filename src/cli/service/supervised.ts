@@ -29,7 +29,10 @@ export async function supervised(
   const isWatched = span !== undefined && (watched === undefined || watched === String(process.pid))
   if (isWatched)
     setInterval(() => manager.tell({ WATCHDOG: 1 }), Number(span) / 1000 / PINGS_PER_SPAN).unref()
-  const fail = (thrown: unknown): void => manager.tell({ STOPPING: 1, STATUS: toCodedError(thrown).message })
+  const fail = (thrown: unknown): void => {
+    const { message, hint } = toCodedError(thrown)
+    manager.tell({ STOPPING: 1, STATUS: `${message}; ${hint}` })
+  }
   try {
     const node = await start()
     manager.tell({ READY: 1 })

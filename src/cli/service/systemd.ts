@@ -108,7 +108,7 @@ export class SystemdService implements ServiceManager {
     const { stderr } = await this.host.call(this.command(verb, UNIT))
     const view = await this.view(dataDir)
     if (view.state === 'running') return view
-    const { failure = stderr.trim(), log } = view
+    const { failure = stderr.trim() || `it is ${view.state}`, log } = view
     const next =
       view.state === 'restarting'
         ? 'the service tries again every few seconds'

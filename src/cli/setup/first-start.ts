@@ -1,15 +1,17 @@
 /**
  * `populi up` on a new machine: it joins a mesh or founds one, keeps the settings in `populi.toml`, and installs the
- * service. A person is asked; a script says everything with options.
+ * service. A person is asked; a script says everything with options. A machine that is set up only starts.
  */
-import { CodedError, commandLine, fileTrouble, LIMITS } from '../../base/index.ts'
+import { CodedError, fileTrouble, LIMITS } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import { isMacos } from '../../os/index.ts'
 import type { Cli } from '../command.ts'
+import { canAsk } from '../commands/expel.ts'
 import { readInvite, waiting } from '../commands/join.ts'
-import type { EnrolledNode } from '../deps.ts'
 import { absolutePath } from '../io.ts'
-import { introduce, nextMachine } from './introduction.ts'
+import { startInstalledService, warnOfTerminal } from './installed-service.ts'
+import { introduce, nextMachine, populi } from './introduction.ts'
+import { findMembership, type Machine, refuseOtherName, repeatSetUp } from './membership.ts'
 import { proposedInterfaces } from './proposed-interfaces.ts'
 import type { InviteForWords, Person } from './questions.ts'
 import { exchangeFor, inviteFor } from './typed-words.ts'
@@ -48,86 +50,89 @@ export async function startOrSetUp(
   const isAsked = join === undefined && options.new === undefined
   if (join !== undefined && options.new === true)
     throw new CodedError('input.invalid', { field: 'options', got: '--join --new', accepts: 'one of them' })
-  const mayAsk = !cli.json && cli.io.isStdinTerminal && cli.io.stderr.isTerminal
-  if (newKey && isAsked && !mayAsk)
+  if (newKey && isAsked && !canAsk(cli))
     throw new CodedError('input.invalid', {
       field: 'options',
       got: '--new-key',
       accepts: '--join or --new as well, because there is no terminal to ask',
     })
-  if (isAsked && !newKey && options.nodeId !== undefined) await refuseOtherName(cli, options.nodeId)
+  if (isAsked && !newKey && options.nodeId !== undefined) {
+    const { ownMachine } = await import('./new-key.ts')
+    // Whatever keeps the name from being read is reported by the start.
+    refuseOtherName((await ownMachine(cli).catch(() => undefined))?.nodeId, options.nodeId)
+  }
+  const readGiven = join === undefined ? undefined : await readerOf(cli, join)
   const run = (): Promise<void> =>
-    startOrMake(cli, options, flags, foreground).catch(async (thrown: unknown) => {
-      throw (await alreadyUp(cli, thrown)) ?? thrown
+    startOrMake(cli, options, { readGiven, flags, foreground }).catch(async (thrown: unknown) => {
+      throw (await alreadyUp(cli, thrown, flags)) ?? thrown
     })
-  if (!newKey && join === undefined) return run()
-  const { leavesOwnMesh, withNewKey } = await import('./new-key.ts')
-  return newKey || (await leavesOwnMesh(cli)) ? withNewKey(cli, run) : run()
-}
-
-async function refuseOtherName(cli: Cli, wanted: string): Promise<void> {
-  const { ownMachine } = await import('./new-key.ts')
-  // Whatever keeps the name from being read is reported by the start.
-  const name = (await ownMachine(cli).catch(() => undefined))?.nodeId
-  if (name !== undefined && name !== wanted.trim().toLowerCase())
-    throw new CodedError('node.named', { name, wanted })
+  if (!newKey && !canAsk(cli)) return run()
+  const { wantsNewKey, withNewKey } = await import('./new-key.ts')
+  return newKey || (await wantsNewKey(cli, join !== undefined)) ? withNewKey(cli, run) : run()
 }
 
 /** The same error in the words of the usual cause. */
-async function alreadyUp(cli: Cli, thrown: unknown): Promise<CodedError | undefined> {
+async function alreadyUp(cli: Cli, thrown: unknown, flags: ConfigFlags): Promise<CodedError | undefined> {
   if (!(thrown instanceof CodedError) || thrown.code !== 'store.in_use') return undefined
   const status = await cli.client.status().catch(() => undefined)
-  const populi = (word: string): string => `\`${commandLine(['populi', word, ...cli.meshWords])}\``
+  const hint =
+    Object.keys(flags).length === 0
+      ? `${populi(cli, 'status')} shows its state, and ${populi(cli, 'down')} stops it`
+      : `it reads settings only when it starts, so stop it with ${populi(cli, 'down')}, which ends its tasks, and repeat this command`
   return (
     status &&
     CodedError.fromShape({
       code: thrown.code,
       message: `${status.nodeId} is already up (pid ${status.pid})`,
-      hint: `${populi('status')} shows its state, and ${populi('down')} stops it`,
+      hint,
     })
   )
 }
 
-async function startOrMake(
-  cli: Cli,
-  options: SetupOptions,
-  flags: ConfigFlags,
-  foreground: Foreground,
-): Promise<void> {
-  const { join, nodeId } = options
-  const isAsked = join === undefined && options.new === undefined
+interface Start {
+  /** Reads the invite or the three words of `--join`. */
+  readonly readGiven: (() => Promise<string>) | undefined
+  readonly flags: ConfigFlags
+  readonly foreground: Foreground
+}
+
+async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promise<void> {
+  const { flags, foreground } = start
+  const isAsked = options.join === undefined && options.new === undefined
+  const isDetached = options.detach === true
   if (isAsked) {
+    const mayServe = options.service !== false
+    if (mayServe && (await startInstalledService(cli, flags, isDetached))) return
     try {
-      return await foreground(flags)
+      return await foreground(flags, mayServe && !isDetached ? () => warnOfTerminal(cli, flags) : undefined)
     } catch (thrown) {
       const isNew = thrown instanceof CodedError && thrown.code === 'store.absent'
-      if (!isNew || cli.json || !cli.io.isStdinTerminal || !cli.io.stderr.isTerminal) throw thrown
+      if (!isNew || !canAsk(cli)) throw thrown
     }
   }
-  const obstacle = options.service === false ? undefined : cli.deps.service.obstacle()
+  const hasService = options.service !== false && !isDetached
+  const obstacle = hasService ? cli.deps.service.obstacle() : undefined
   // The mesh would belong to root, too, so nothing is made.
   if (obstacle?.code === 'service.under_sudo')
     throw new CodedError(obstacle.code, { ...obstacle.details, command: 'populi up' })
-  const plan = { invite: join && (await inviteFrom(cli, join, options.at)), nodeId, settings: flags }
-  const made = isAsked ? await askAndMake(cli, plan, options.at) : await make(cli, plan)
+  const made = await setUp(cli, options, start, isAsked)
   const isFirst = isAsked && made.isFounder
   const tellNext = async (): Promise<void> => {
     if (isFirst) await cli.io.stdout.write(`\n${await nextMachine(cli, true)}`)
   }
   // The log would bury the three words that the person has to read.
-  const isQuiet = isAsked && options.detach !== true && cli.io.env['POPULI_LOG_LEVEL'] === undefined
+  const isQuiet = isAsked && !isDetached && cli.io.env['POPULI_LOG_LEVEL'] === undefined
   // populi.toml has this choice now. As a flag it would overrule `populi lend off`.
   const { lend: _kept, ...flagged } = made.settings
   const settings = isQuiet ? { logLevel: 'error', ...flagged } : flagged
-  if (options.service === false) return foreground(settings, tellNext)
+  if (!hasService) return foreground(settings, tellNext)
   try {
     return await introduce(cli, made, await cli.deps.service.install(cli.dataDir), isAsked)
   } catch (thrown) {
     if (!(thrown instanceof CodedError) || !NO_SERVICE.has(thrown.code)) throw thrown
-    const detach = commandLine(['populi', 'up', '--detach', ...cli.meshWords])
     await cli.say(
       `The node runs in the foreground and not as a service, because ${thrown.message}.\n` +
-        `It ends with this terminal, and nothing starts it after a reboot. To run it in the background, press Ctrl-C and type \`${detach}\`.\n`,
+        `It ends with this terminal, and nothing starts it after a reboot. To run it in the background, press Ctrl-C and type ${populi(cli, 'up', '--detach')}.\n`,
     )
     return foreground(settings, tellNext)
   }
@@ -140,9 +145,24 @@ const NO_SERVICE: ReadonlySet<string> = new Set([
   'service.command_failed',
 ])
 
-interface NewMachine extends EnrolledNode {
-  readonly isFounder: boolean
+interface NewMachine extends Machine {
   readonly settings: ConfigFlags
+}
+
+async function setUp(
+  cli: Cli,
+  { at, nodeId }: SetupOptions,
+  { readGiven, flags: settings }: Start,
+  isAsked: boolean,
+): Promise<NewMachine> {
+  if (isAsked) return askAndMake(cli, { invite: undefined, nodeId, settings }, at)
+  const machine = await findMembership(cli)
+  if (machine === undefined)
+    return make(cli, { invite: readGiven && (await inviteFor(cli, await readGiven(), at)), nodeId, settings })
+  await repeatSetUp(cli, machine, { readGiven, at, nodeId, settings })
+  // As a flag, the interfaces would hide those that were allowed since.
+  const { peerOn: _kept, ...others } = settings
+  return { ...machine, settings: others }
 }
 
 async function make(cli: Cli, { invite, nodeId, settings: given }: Plan): Promise<NewMachine> {
@@ -213,16 +233,22 @@ const AGAIN = 'Three words or an invite, or Ctrl-C to stop: '
 /** The invite is still valid after these. */
 const NAME_ERRORS: ReadonlySet<string> = new Set(['enrol.node_id_taken', 'enrol.node_id_not_free_yet'])
 
+/** A file is read at once, because it may lie in the data directory that `--new-key` sets aside. Its error waits until it is needed. */
+async function readerOf(cli: Cli, source: string): Promise<() => Promise<string>> {
+  if (source === '-') return () => readInvite(cli.io)
+  const given = readFileOrWords(cli, source)
+  await given.catch(() => undefined)
+  return () => given
+}
+
 /** @throws CodedError `input.invalid` */
-async function inviteFrom(cli: Cli, source: string, at: string | undefined): Promise<string> {
-  if (source === '-') return inviteFor(cli, await readInvite(cli.io), at)
+async function readFileOrWords(cli: Cli, source: string): Promise<string> {
   const path = absolutePath(cli.io, source)
   try {
     return (await import('../../node/text-files/index.ts')).readTextFile(path, LIMITS.writtenFileBytesMax)
   } catch (cause) {
     if (cause instanceof CodedError) throw cause
-    const invite = await inviteFor(cli, source, at)
-    if (invite !== source) return invite
+    if ((await import('../../words/index.ts')).looksLikeWords(source)) return source
     const accepts = `three words, a file with an invite, or - for standard input (${fileTrouble(cause)})`
     throw new CodedError('input.invalid', { field: '--join', got: path, accepts }, { cause })
   }

@@ -3,7 +3,7 @@ import type { StatusView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { bootAdvice } from '../commands/service.ts'
 import { asRole, endText, isUsual, type Membership } from '../render/role.ts'
-import type { InstalledService } from '../service/service-manager.ts'
+import type { InstalledService, ServiceView } from '../service/service-manager.ts'
 import { wordsFor, wordsText } from './shown-words.ts'
 
 interface Machine extends Membership {
@@ -28,9 +28,10 @@ export async function introduce(
   const { nodeId, isFounder } = machine
   const { remoteExecute } = await cli.client.status()
   const next = isFounder ? await nextMachine(cli, isAsked) : ''
+  await sayOwnerAdvice(cli, remoteExecute.enabled)
   await cli.answer({ event: 'installed', ...machine, service }, () =>
     [
-      `${nodeId} is up${service.startsAtBoot ? ', and will be after every reboot' : ''}.\n`,
+      upText(nodeId, service),
       isUsual(machine)
         ? ''
         : `It belongs to the mesh ${asRole(machine.role)}${endText(machine.untilUnixMs)}.\n`,
@@ -40,6 +41,15 @@ export async function introduce(
     ].join(''),
   )
 }
+
+export async function sayOwnerAdvice(cli: Cli, lends: boolean): Promise<void> {
+  if (cli.json) return
+  for (const feature of cli.features)
+    for (const line of (await feature.adviseOwner?.(cli, lends)) ?? []) await cli.say(`${line}\n`)
+}
+
+export const upText = (nodeId: string, { startsAtBoot }: ServiceView): string =>
+  `${nodeId} is up${startsAtBoot ? ', and will be after every reboot' : ''}.\n`
 
 function lendingText(cli: Cli, { enabled, reason }: StatusView['remoteExecute']): string {
   if (reason === 'worker_runs_no_commands')
@@ -66,6 +76,7 @@ export async function nextMachine(cli: Cli, isAsked: boolean): Promise<string> {
     : `On the next machine, run \`populi up\` within 15 minutes and paste this invite:\n\n${invite}\n\n`
 }
 
-function populi(cli: Cli, ...words: readonly string[]): string {
+/** A command for the mesh of this call, in backticks. */
+export function populi(cli: Cli, ...words: readonly string[]): string {
   return `\`${commandLine(['populi', ...words, ...cli.meshWords])}\``
 }

@@ -5,17 +5,31 @@
 import { CodedError } from '../../base/index.ts'
 import type { Cli } from '../command.ts'
 import { stopNode } from '../commands/down.ts'
+import { findMembership, isOutOfMesh } from './membership.ts'
 
-/** Whether a person who joins wants to leave the mesh that this machine has founded and in which it is alone. */
-export async function leavesOwnMesh(cli: Cli): Promise<boolean> {
-  if (cli.json || !cli.io.isStdinTerminal || !cli.io.stderr.isTerminal) return false
-  const machine = await ownMachine(cli)
+/**
+ * Asks the person at the terminal whether the machine shall be set up again: because it is out of its mesh, or because it is to join
+ * another one and is alone in its own.
+ */
+export async function wantsNewKey(cli: Cli, isJoining: boolean): Promise<boolean> {
+  const found = await findMembership(cli).catch((thrown: unknown) => {
+    if (!isOutOfMesh(thrown)) throw thrown
+    return 'out' as const
+  })
+  if (found === 'out')
+    return ask(cli, 'This machine does not belong to its mesh any more.', 'Set it up again, with a new key?')
+  const machine = isJoining ? await ownMachine(cli) : undefined
   if (machine === undefined || machine.others.length > 0) return false
+  const state = `${machine.nodeId} belongs to a mesh of its own, which has no other machine.`
+  return ask(cli, state, 'Leave that mesh, and join the other one?')
+}
+
+async function ask(cli: Cli, state: string, question: string): Promise<boolean> {
   const [{ yesOrNo }, { Terminal }] = await Promise.all([import('./questions.ts'), import('./terminal.ts')])
   const person = new Terminal(cli, 'joining')
   try {
-    await person.tell(`${machine.nodeId} belongs to a mesh of its own, which has no other machine.\n`)
-    return await yesOrNo(person, 'Leave that mesh, and join the other one?', true)
+    await person.tell(`${state}\n`)
+    return await yesOrNo(person, question, true)
   } finally {
     await person.close()
   }
@@ -30,7 +44,7 @@ export async function ownMachine(
     const others = nodes.filter(({ self, status }) => !self && status !== 'legacy')
     return own && { nodeId: own.nodeId, others: others.map(({ nodeId }) => nodeId) }
   } catch (thrown) {
-    if (!(thrown instanceof CodedError) || thrown.code !== 'node.not_running') throw thrown
+    ifNotRunning(thrown)
     return cli.deps.machineAtRest(cli.dataDir)
   }
 }
@@ -59,5 +73,6 @@ export async function withNewKey(cli: Cli, setUp: () => Promise<void>): Promise<
 }
 
 function ifNotRunning(thrown: unknown): void {
-  if (!(thrown instanceof CodedError) || thrown.code !== 'node.not_running') throw thrown
+  const isStopped = thrown instanceof CodedError && ['node.not_running', 'store.absent'].includes(thrown.code)
+  if (!isStopped) throw thrown
 }

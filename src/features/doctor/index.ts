@@ -2,6 +2,7 @@
 
 import { defineFeature } from '../feature.ts'
 import { addDoctor } from './cli/doctor.ts'
+import { adviseOwner } from './cli/owner-advice.ts'
 import { DOCTOR_CALLS } from './spec.ts'
 
 export const doctorFeature = defineFeature({
@@ -9,4 +10,5 @@ export const doctorFeature = defineFeature({
   calls: DOCTOR_CALLS,
   load: () => import('./node/index.ts'),
   commands: [addDoctor],
+  adviseOwner,
 })

@@ -67,14 +67,21 @@ const wsl = z.object({
 })
 export type WslView = z.infer<typeof wsl>
 
+/** The name becomes part of a shell command. */
+const account = short.regex(/^[\w.@-]+$/)
+
 /** Facts that only the machine itself knows. */
 export const machineSchema = z.object({
   dataDir: text.max(LIMITS.folderPathCharsMax),
   isDiskFull: z.boolean(),
   /** Absent where Tailscale does not run. */
   tailscale: optional(tailscale),
-  /** The account of a node that works for others and may not block a suspend. The name becomes part of a shell command. */
-  sleepLockDeniedTo: optional(short.regex(/^[\w.@-]+$/)),
+  /** The account of a node that works for others and may not block a suspend. */
+  sleepLockDeniedTo: optional(account),
+  /** The same for an account that may do so now, because it is logged in at the machine. */
+  sleepLockNeedsLoginOf: optional(account),
+  /** The folders that macOS keeps from the node, and the program that needs the permission. */
+  deniedFolders: optional(z.object({ names: list(short), program: text.max(LIMITS.folderPathCharsMax) })),
   /** Absent unless the machine may be woken. */
   wake: optional(wakeCheckSchema),
   /** Absent unless the node runs under WSL2. */

@@ -4,7 +4,7 @@
  */
 import { LIMITS, type Logger } from '../../base/index.ts'
 import type { Scheduler, StopTimer } from '../transport/ports.ts'
-import type { LockKind, TakeLock } from './sleep-locks.ts'
+import { isDenial, type LockKind, type TakeLock } from './sleep-locks.ts'
 
 interface KeepAwakeInit {
   readonly isOn: boolean
@@ -18,6 +18,8 @@ interface KeepAwakeInit {
   /** Whether one of them has yet to start. This may look at all of them. */
   readonly hasWaitingTasks: () => boolean
   readonly beforeSleep: () => Promise<void>
+  /** Is called at each poll while there is work and polkit refuses the lock. */
+  readonly whileDenied?: () => void
 }
 
 export class KeepAwake {
@@ -28,6 +30,7 @@ export class KeepAwake {
   /** For locks that have failed before. */
   private readonly retryAt = new Map<LockKind, number>()
   private requests = 0
+  private wasDenied = false
   private isOn: boolean
   private stopPolling: StopTimer | undefined
   /** Set while a suspend waits for `beforeSleep`. */
@@ -46,6 +49,11 @@ export class KeepAwake {
     if (this.requests > 0 || runsTasks()) this.work.note(now)
     if (hasOpenTasks()) this.openTasks.note(now)
     if (this.isActive(now)) this.stopPolling ??= scheduler.every(LIMITS.sleepLockPollMsMax, () => this.poll())
+  }
+
+  /** Whether polkit was the reason when the lock last failed. */
+  get hasBeenDenied(): boolean {
+    return this.wasDenied
   }
 
   /** Counts as work until `request` has settled. */
@@ -78,6 +86,7 @@ export class KeepAwake {
     if (hasWaitingTasks()) this.work.note(now)
     const blocks = this.work.needsLock(now) && !isOnBattery()
     this.hold('logind', blocks, now)
+    if (blocks && this.wasDenied && !this.held.has('logind')) this.init.whileDenied?.()
     this.hold('gnome', blocks, now)
     this.hold('delay', this.openTasks.needsLock(now), now)
     if (this.isActive(now)) return
@@ -109,6 +118,8 @@ export class KeepAwake {
       'this node has no sleep lock, so the machine may suspend while it works',
     )
     this.held.delete(kind)
+    if (kind === 'logind') this.wasDenied = isDenial(reason)
+    if (kind === 'logind' && this.wasDenied) this.init.whileDenied?.()
     this.retryAt.set(
       kind,
       isMissing ? Number.POSITIVE_INFINITY : scheduler.now() + LIMITS.sleepLockRetryMsMin,

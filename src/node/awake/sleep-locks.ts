@@ -4,9 +4,10 @@
  */
 
 import { execFile, spawn } from 'node:child_process'
+import { existsSync } from 'node:fs'
 import { createInterface } from 'node:readline'
 import { LIMITS } from '../../base/index.ts'
-import { hasBattery, isMacos } from '../../os/index.ts'
+import { canSuspend, hasBattery, isMacos, isWsl } from '../../os/index.ts'
 
 /**
  * - `logind` blocks a suspend. On macOS, `caffeinate` takes this part, and the other two are missing.
@@ -105,6 +106,13 @@ export const takeLock: TakeLock = (kind, listener) => {
   return release
 }
 
+/** @param errors what `systemd-inhibit` has printed. */
+export const isDenial = (errors: string): boolean =>
+  /^Failed to inhibit: .*(denied|authentication)/im.test(errors)
+
+/** Whether this machine can suspend, and its polkit takes rules. No lock of Linux keeps Windows awake. */
+export const needsPolkitRule = (): boolean => canSuspend() && !isWsl() && existsSync('/etc/polkit-1/rules.d')
+
 /** Whether logind runs and refuses this process the lock that blocks a suspend. */
 export function isBlockingDenied(): Promise<boolean> {
   const args = ['--mode=block', ...SLEEP, '--why=populi doctor tries the lock', 'true']
@@ -113,7 +121,7 @@ export function isBlockingDenied(): Promise<boolean> {
       'systemd-inhibit',
       args,
       { env: environment(), timeout: LIMITS.sleepLockProbeMsMax },
-      (_failure, _out, errors) => resolve(/^Failed to inhibit: .*(denied|authentication)/im.test(errors)),
+      (_failure, _out, errors) => resolve(isDenial(errors)),
     )
   })
 }

@@ -6,32 +6,30 @@
 
 import { join, resolve } from 'node:path'
 import { encodeProposal, type RosterEntry } from '../../authority/index.ts'
-import {
-  CodedError,
-  logIndex,
-  type NodeId,
-  type PeerId,
-  type Role,
-  type ScopeId,
-  SystemClock,
-  term,
-  type UnixMs,
-} from '../../base/index.ts'
-import type { SettingsOwner } from '../../base/values/index.ts'
+import { CodedError, logIndex, SystemClock, term, type UnixMs } from '../../base/index.ts'
+import { Refused, type Setting, type SettingsOwner } from '../../base/values/index.ts'
 import { bootstrapLog } from '../../raft/index.ts'
 import { type MetaStore, type NodeStores, openStores, removeStores } from '../../store/index.ts'
-import { type ConfigFlags, loadConfig, settingsToKeep, type WholeConfig } from '../config/index.ts'
+import {
+  allSettings,
+  type ConfigFlags,
+  loadConfig,
+  readConfigFile,
+  SETTINGS,
+  settingsToKeep,
+  type WholeConfig,
+} from '../config/index.ts'
 import { configAtRest } from '../config/load-config.ts'
 import {
   type Credential,
-  endOfCredential,
+  describeMembership,
   type Identity,
   initScope,
   joinScope,
+  type OwnMembership,
   parseInvite,
   type RosterPeer,
   readCredential,
-  roleOfCredential,
   type SignedCredential,
   systemBackOff,
 } from '../identity/index.ts'
@@ -39,16 +37,7 @@ import { saveRoster } from '../members/roster-store.ts'
 import { saveTrusted } from '../members/trust-store.ts'
 import { checkFolder } from './folder-access.ts'
 
-export interface MadeFolder {
-  readonly nodeId: NodeId
-  readonly scopeId: ScopeId
-  readonly peerId: PeerId
-  /** The rights of the machine in the mesh. */
-  readonly role: Role
-  /** Until when it belongs to the mesh, if the invite has set an end. */
-  readonly untilUnixMs?: UnixMs
-  readonly dataDir: string
-}
+export type MadeFolder = OwnMembership
 
 /** The first configuration and the founder's entry. */
 const FOUNDATION_ENTRIES = 2
@@ -72,7 +61,7 @@ export async function initNode(
 ): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
   checkFolder(dataDir, { command: 'init', isMaking: true })
-  const keepSettings = settingsToKeep(dataDir, options.settings, features)
+  const keep = settingsToKeep(dataDir, options.settings, features)
   const clock = new SystemClock()
   const identity = await initScope({
     dataDir,
@@ -81,8 +70,8 @@ export async function initNode(
     prepare: (made) =>
       withFreshStores(dataDir, made, (stores) => writeFoundation(stores, made, clock.wall())),
   })
-  keepSettings()
-  return made(identity, dataDir)
+  keep()
+  return describeMembership(identity, dataDir)
 }
 
 /**
@@ -103,7 +92,7 @@ export async function joinNode(
 ): Promise<MadeFolder> {
   const dataDir = resolve(options.dataDir)
   checkFolder(dataDir, { command: 'join -', isMaking: true })
-  const keepSettings = settingsToKeep(
+  const keep = settingsToKeep(
     dataDir,
     withTraits(dataDir, options.invite, options.settings, features),
     features,
@@ -118,8 +107,34 @@ export async function joinNode(
     backOff: systemBackOff(options.onWait),
     prepare: (made) => withFreshStores(dataDir, made, () => Promise.resolve()),
   })
-  keepSettings()
-  return made(identity, dataDir)
+  keep()
+  return describeMembership(identity, dataDir)
+}
+
+/**
+ * Keeps settings in `populi.toml` of a machine that is set up. Interfaces are added to those that are allowed, and a No to lending
+ * stays, because the command may be older than `populi lend off`.
+ * @returns the keys that the file has as they were given. @throws CodedError `config.*`; as `checkFolder`
+ */
+export function keepSettings(
+  dataDir: string,
+  { lend, peerOn, ...others }: ConfigFlags,
+  features: readonly SettingsOwner[],
+): readonly string[] {
+  checkFolder(dataDir, { command: 'up' })
+  const inFile = (setting: Setting<unknown>): unknown => {
+    const value = readConfigFile(dataDir, features).values.get(setting.key)
+    return value === undefined ? undefined : setting.kind.read(value)
+  }
+  const interfaces = [inFile(SETTINGS.peerOn), peerOn && SETTINGS.peerOn.kind.read(peerOn)].flat()
+  const areNames = interfaces.every((name) => !(name instanceof Refused))
+  const flags: ConfigFlags = {
+    ...others,
+    ...(lend !== undefined && inFile(SETTINGS.lend) !== false && { lend }),
+    ...(peerOn !== undefined && { peerOn: areNames ? [...new Set(interfaces.filter(Boolean))] : peerOn }),
+  }
+  if (Object.keys(flags).length > 0) settingsToKeep(dataDir, flags, features)()
+  return Object.entries(allSettings(features)).flatMap(([name, { key }]) => (name in flags ? key : []))
 }
 
 /** Adds what the invite hands on. What the new machine says about itself wins. */
@@ -210,12 +225,6 @@ async function writeFoundation(stores: NodeStores, identity: Identity, atUnixMs:
     hardState: { term: term(1), vote: undefined, commitIndex: logIndex(2) },
     entries: [...first.entries, { index: logIndex(2), term: term(1), kind: 'command', data }],
   })
-}
-
-function made({ nodeId, scopeId, peerId, credential }: Identity, dataDir: string): MadeFolder {
-  const untilUnixMs = endOfCredential(credential)
-  const role = roleOfCredential(credential)
-  return { nodeId, scopeId, peerId, role, ...(untilUnixMs && { untilUnixMs }), dataDir }
 }
 
 const KEY = 'own-account-only'

@@ -1,5 +1,5 @@
 /** A machine gets a new key, and with it a new place in a mesh. Its former data are kept beside the new ones. */
-import { copyFileSync, existsSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync, rmdirSync, rmSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { CodedError, fileTrouble, SystemClock, silentLogger } from '../../base/index.ts'
 import { openStores } from '../../store/index.ts'
@@ -26,24 +26,52 @@ export function setAside(folder: string): AsideFolder | undefined {
   const dataDir = resolve(folder)
   if (!existsSync(dataDir)) return undefined
   checkFolder(dataDir, { command: 'up --new-key' })
-  const path = unusedPath(dataDir)
   try {
-    renameSync(dataDir, path)
-    mkdirSync(dataDir, { mode: 0o700 })
+    const { path, moveBack } = moveAway(dataDir)
     if (existsSync(join(path, SETTINGS))) copyFileSync(join(path, SETTINGS), join(dataDir, SETTINGS))
+    const putBack = (): boolean => {
+      if (existsSync(join(dataDir, 'identity.cbor'))) return false
+      moveBack()
+      return true
+    }
+    return { path, putBack }
   } catch (cause) {
     throw new CodedError('store.write_failed', { path: dataDir, reason: fileTrouble(cause) }, { cause })
   }
-  return {
-    path,
-    putBack: () => {
-      if (existsSync(join(dataDir, 'identity.cbor'))) return false
-      rmSync(dataDir, { recursive: true, force: true })
-      renameSync(path, dataDir)
-      return true
-    },
-  }
 }
+
+/** Leaves an empty data directory. One that cannot be renamed, such as the volume of a container, keeps its data in a subfolder. */
+function moveAway(dataDir: string): { readonly path: string; moveBack(): void } {
+  const beside = unusedPath(dataDir)
+  try {
+    renameSync(dataDir, beside)
+  } catch {
+    return moveIntoSubfolder(dataDir)
+  }
+  mkdirSync(dataDir, { mode: 0o700 })
+  const moveBack = (): void => {
+    rmSync(dataDir, { recursive: true, force: true })
+    renameSync(beside, dataDir)
+  }
+  return { path: beside, moveBack }
+}
+
+function moveIntoSubfolder(dataDir: string): ReturnType<typeof moveAway> {
+  const path = unusedPath(join(dataDir, 'populi'))
+  const present = (): readonly string[] => readdirSync(dataDir).filter((name) => !STAYING.test(name))
+  mkdirSync(path, { mode: 0o700 })
+  const moved = present()
+  for (const name of moved) renameSync(join(dataDir, name), join(path, name))
+  const moveBack = (): void => {
+    for (const name of present()) rmSync(join(dataDir, name), { recursive: true, force: true })
+    for (const name of moved) renameSync(join(path, name), join(dataDir, name))
+    rmdirSync(path)
+  }
+  return { path, moveBack }
+}
+
+/** Data that were set aside before, and the folder that the root of a file system has. */
+const STAYING = /^(populi\.old(-\d+)?|lost\+found)$/
 
 /** `populi.old`, `populi.old-2`, … */
 function unusedPath(dataDir: string): string {

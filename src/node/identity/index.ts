@@ -21,6 +21,13 @@ export { initScope, type Prepare } from './init-scope.ts'
 export { createInvite, type InviteRecord, parseInvite, type Traits, traitsSchema } from './invite.ts'
 export { joinScope } from './join-scope.ts'
 export { nodeKeyPath, rootKeyPath } from './key-file.ts'
+export {
+  checkOwnInvite,
+  describeMembership,
+  markAsLeft,
+  type OwnMembership,
+  readMembership,
+} from './own-membership.ts'
 export { createPrivateFile, ensurePrivateFolder, syncFolder } from './private-file.ts'
 export { orderKeysOf, type RecordSigner, recordSigner } from './record-signer.ts'
 export { ResultKey } from './result-key.ts'

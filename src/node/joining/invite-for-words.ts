@@ -15,8 +15,8 @@ const BOUNDS = {
 }
 
 interface Options {
-  /** The data directory that is to join. */
-  readonly dataDir: string
+  /** The data directory that is to join. Absent for a member, which only wants to know the mesh of the words. */
+  readonly dataDir?: string
   /** As a person types them. */
   readonly words: string
   /** The machine that shows them: `HOST`, `HOST:PORT` or a URL. Without it, the machine is searched for on the networks of this one. */
@@ -26,7 +26,7 @@ interface Options {
 /** @throws CodedError `store.exists`, `input.invalid`, `enrol.words_wrong`, `enrol.words_void`, `enrol.words_unanswered`, `enrol.rate_limited` */
 export async function inviteForWords({ dataDir, words: typed, at }: Options): Promise<string> {
   const words = readWords(typed)
-  await refuseIfEnrolled(dataDir, new SystemClock().wall())
+  if (dataDir !== undefined) await refuseIfEnrolled(dataDir, new SystemClock().wall())
   if (at === undefined) return inviteFromNetwork(words, ownAddresses())
   const url = urlAt(at)
   if (url === undefined)

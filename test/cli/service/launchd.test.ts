@@ -153,6 +153,7 @@ test.skipIf(!hasPython)("Python's parser of property lists reads odd paths as th
     ProgramArguments: ['/a b/populi', 'up', '--data-dir', dataDir],
     EnvironmentVariables: { HOME: '/Users/ada', PATH: '/a&b' },
     KeepAlive: { SuccessfulExit: false },
+    MaterializeDatalessFiles: true,
   })
   expect(dataDirOfPlist(text)).toBe(dataDir)
 })

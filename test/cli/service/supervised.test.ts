@@ -28,7 +28,7 @@ test('a node under a service manager reports that it is ready, and that it stops
 test('a node that cannot start, or fails later, reports the reason', async () => {
   const { told, open } = manager()
   const error = new CodedError('store.absent', { path: '/d' })
-  const failed = { STOPPING: 1, STATUS: 'there is no node in /d' }
+  const failed = { STOPPING: 1, STATUS: `there is no node in /d; ${error.hint}` }
   const start = () => Promise.reject(error)
   await expect(supervised(start, { NOTIFY_SOCKET: '/run/notify' }, open)).rejects.toBe(error)
   expect(told).toEqual([failed])

@@ -220,7 +220,7 @@ test('a machine with others in its mesh is not asked to leave it', async () => {
   const setup = { ...terminal, deps: { ...deps, setAside } }
   const { code, err } = await upFor(setup, [], ['--join', 'tiger maple canoe'])
   expect([code, calls]).toEqual([4, []])
-  expect(err).toContain('`populi up --new-key`')
+  expect(err).toContain('`populi up --new-key --data-dir /d`')
 })
 
 test('--new-key: a copied machine is set up as a new one, and a failure changes nothing', async () => {

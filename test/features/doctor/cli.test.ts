@@ -214,7 +214,7 @@ test.each<[string, Case, string, RegExp]>([
     'polkit refuses the sleep lock',
     { examination: { machine: { dataDir: '/data', isDiskFull: false, sleepLockDeniedTo: 'kim' } } },
     'sleep.lock_denied',
-    /inhibit-block-sleep" && subject\.user == "kim".* \| sudo tee \/etc\/polkit-1\/rules\.d\/50-populi-kim\.rules`/,
+    /inhibit-block-sleep" && subject\.user == "kim".* \| sudo tee \/etc\/polkit-1\/rules\.d\/50-populi-kim\.rules && touch \S+`/,
   ],
   [
     'wake-on-LAN is off',
@@ -450,4 +450,10 @@ describe('a member without a connection, which this node cannot open either', ()
     expect(await codes(cutOff(status, 'silent'))).toEqual([])
     expect((await doctor(cutOff(status, 'silent'))).out).toMatch(/attic is off/i)
   })
+})
+
+test('a sleep lock that works only while its owner is logged in is a warning with the rule, and no finding', async () => {
+  const machine = { dataDir: '/data', isDiskFull: false, sleepLockNeedsLoginOf: 'kim' }
+  const { code, out } = await doctor(controlOf({ examination: { machine } }))
+  expect([code, out]).toEqual([0, expect.stringMatching(/^Warning: on desk, polkit lets kim .*sudo tee/m)])
 })

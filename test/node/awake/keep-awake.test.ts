@@ -15,8 +15,9 @@ function scene(isOn = true) {
   const taken: LockKind[] = []
   const beforeSleep = vi.fn(async (): Promise<void> => undefined)
   const hasWaitingTasks = vi.fn(() => facts.waits)
+  const whileDenied = vi.fn()
   const awake = new KeepAwake({
-    ...{ isOn, scheduler: time, logger: silentLogger, beforeSleep, hasWaitingTasks },
+    ...{ whileDenied, isOn, scheduler: time, logger: silentLogger, beforeSleep, hasWaitingTasks },
     takeLock: (kind, listener) => {
       taken.push(kind)
       locks.set(kind, listener)
@@ -32,7 +33,7 @@ function scene(isOn = true) {
     return time.run(thenMs)
   }
   const held = () => [...locks.keys()].toSorted()
-  return { time, awake, locks, taken, beforeSleep, polls: hasWaitingTasks, change, held }
+  return { whileDenied, time, awake, locks, taken, beforeSleep, polls: hasWaitingTasks, change, held }
 }
 
 test('a running task holds the locks; soon after its end the node has neither locks nor a timer', async () => {
@@ -138,4 +139,15 @@ test('a node takes no locks with the setting off, or after it has stopped', asyn
   awake.stop()
   await change({}, IDLE_AGAIN_MS)
   expect(held()).toEqual([])
+})
+
+test.for([
+  ['Failed to inhibit: Access denied', 2],
+  ['Failed to connect to bus: No such file or directory', 0],
+] as const)('after "%s", the tasks are warned %d times until the next poll', async ([reason, times]) => {
+  const { change, locks, whileDenied } = scene()
+  await change({ runs: true }, POLL_MS)
+  locks.get('logind')?.lost(reason, false)
+  await change({}, POLL_MS)
+  expect(whileDenied).toHaveBeenCalledTimes(times)
 })

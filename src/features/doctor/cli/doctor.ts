@@ -2,13 +2,23 @@
 
 import type { Command } from 'commander'
 import { CodedError } from '../../../base/index.ts'
-import { addCommand, type Cli, EXIT_FAILED, gpuCaptureOf, userOf, writeNewJson } from '../../../cli/index.ts'
+import {
+  addCommand,
+  type Cli,
+  EXIT_FAILED,
+  gpuCaptureOf,
+  userOf,
+  withLocalAdvice,
+  writeNewJson,
+} from '../../../cli/index.ts'
 import { ago, listed, printable, sentencesOf } from '../../../cli/render/index.ts'
 import type { StatusView } from '../../../node/control/index.ts'
 import { isWsl } from '../../../os/index.ts'
+import { sleepRuleAdvice } from '../polkit-rules.ts'
 import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
 import { type Facts, type Finding, findingOf } from './finding.ts'
 import { findingsOf } from './findings.ts'
+import { deniedFolderNotes } from './owner-advice.ts'
 import { isRunning } from './path-findings.ts'
 import { findingsOfWsl, wslNotes } from './wsl-findings.ts'
 
@@ -106,7 +116,7 @@ async function examine(cli: Cli, about: string | undefined, status: Facts['statu
 /** The cause takes the place of "no node is running", because it has another remedy. */
 async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
   const here = 'this machine'
-  if (error.code !== 'node.not_running') return findingOf(here, error)
+  if (error.code !== 'node.not_running') return findingOf(here, await withLocalAdvice(cli, error))
   const service = await serviceOf(cli)
   if (typeof service === 'object' && service.failure !== undefined) {
     const next = 'correct the cause, then run `populi service install` again'
@@ -114,7 +124,8 @@ async function whyUnanswered(cli: Cli, error: CodedError): Promise<Finding> {
     return findingOf(here, new CodedError('service.not_started', details))
   }
   const { obstacleAtRest } = await import('../node/at-rest.ts')
-  return findingOf(here, (await obstacleAtRest(cli.dataDir, cli.features)) ?? error)
+  const obstacle = (await obstacleAtRest(cli.dataDir, cli.features)) ?? error
+  return findingOf(here, await withLocalAdvice(cli, CodedError.fromShape(obstacle)))
 }
 
 /** These are the likeliest reasons why no node runs under WSL2. */
@@ -167,7 +178,18 @@ function notesOf(facts: Facts, findings: readonly Finding[]): readonly string[] 
   const unchecked = facts.isMeshOff
     ? ['The switch `mesh` is off, so the other machines were not checked.']
     : uncheckedText(facts, findings)
-  return [...unchecked, ...wakeNotes(facts), ...wslNotes(facts), ...cautions]
+  return [...unchecked, ...wakeNotes(facts), ...wslNotes(facts), ...permissionNotes(facts), ...cautions]
+}
+
+function permissionNotes({ examined, status }: Facts): readonly string[] {
+  return [{ node: status.nodeId, machine: examined.machine }, ...examined.members].flatMap(
+    ({ node, machine }) => {
+      if (machine === undefined) return []
+      const { sleepLockNeedsLoginOf: user, dataDir } = machine
+      const sleep = user === undefined ? [] : [`Warning: on ${node}, ${sleepRuleAdvice(user, dataDir)}`]
+      return [...sleep, ...deniedFolderNotes(node, machine)]
+    },
+  )
 }
 
 /** A card on which wake-on-LAN is off is a finding, unless another one wakes the machine. */

@@ -3,6 +3,7 @@
 import { REASONS } from '../../../base/index.ts'
 import { clocksText, listed } from '../../../cli/render/index.ts'
 import type { WakeCheck } from '../../wake/spec.ts'
+import { allowSleepLock, allowSuspend } from '../polkit-rules.ts'
 import type { MachineView } from '../spec.ts'
 import { type Facts, type Finding, finding, findingOf } from './finding.ts'
 import { withMacs } from './macos-findings.ts'
@@ -91,7 +92,7 @@ function machineFindings(
       : []),
     ...(user === undefined
       ? []
-      : [finding(node, 'sleep.lock_denied', { node, user, command: allowSleepLock(user) })]),
+      : [finding(node, 'sleep.lock_denied', { node, user, command: allowSleepLock(user, dataDir) })]),
     ...(wake === undefined ? [] : wakeFindings(node, wake)),
   ]
 }
@@ -112,16 +113,6 @@ function wakeFindings(node: string, { cards, suspendDeniedTo: user }: WakeCheck)
       ? []
       : [finding(node, 'wake.suspend_denied', { node, user, command: allowSuspend(user) })]),
   ]
-}
-
-const allowSleepLock = (user: string): string => polkitRule('inhibit-block-sleep', user, `populi-${user}`)
-const allowSuspend = (user: string): string => polkitRule('suspend', user, `populi-suspend-${user}`)
-
-/** The command that adds a polkit rule for this one action and account. Polkit reads a new file at once. */
-function polkitRule(action: string, user: string, file: string): string {
-  const applies = `action.id == "org.freedesktop.login1.${action}" && subject.user == "${user}"`
-  const rule = `polkit.addRule(function (action, subject) { if (${applies}) return polkit.Result.YES; });`
-  return `\`echo '${rule}' | sudo tee /etc/polkit-1/rules.d/50-${file}.rules\``
 }
 
 const isReason = (code: string): code is keyof typeof REASONS => Object.hasOwn(REASONS, code)

@@ -7,7 +7,7 @@ import { CodedError, isErrorCode, SystemClock, silentLogger, toCodedError } from
 import type { SettingsOwner } from '../../../base/values/index.ts'
 import { ownInterfaces } from '../../../net/interfaces/index.ts'
 import { configAtRest, readConfigFile, type WholeConfig } from '../../../node/config/index.ts'
-import { loadIdentity } from '../../../node/identity/index.ts'
+import { readMembership } from '../../../node/identity/index.ts'
 import { checkFolder, EventLog, eventsPath, storePath } from '../../../node/index.ts'
 import { isDiskFull, requireFree } from '../../../store/index.ts'
 
@@ -22,7 +22,7 @@ export async function obstacleAtRest(
   const dataDir = resolve(folder)
   try {
     checkFolder(dataDir, { command: 'up' })
-    await loadIdentity(dataDir, new SystemClock().wall())
+    await readMembership(dataDir)
     const config = configAtRest(dataDir, features)
     await requireFree(storePath(dataDir))
     if (await isDiskFull(dataDir)) return new CodedError('store.full', { path: dataDir })

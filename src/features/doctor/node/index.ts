@@ -1,9 +1,9 @@
 /** Collects the facts for `populi doctor`: it probes the paths to the members concurrently, in both directions. */
 
-import { CodedError, EVENT_TYPES, LIMITS, type UnixMs } from '../../../base/index.ts'
+import { CodedError, EVENT_TYPES, LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
 import { longMessagesArrive, tryPeer } from '../../../net/index.ts'
-import { type EventLog, type Host, type Parts, warningsOf } from '../../../node/index.ts'
+import { type Host, type Parts, warningsOf } from '../../../node/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
 import type { DOCTOR_CALLS, DoctorRequest, DoctorView, ExaminedMember, MachineView } from '../spec.ts'
@@ -23,12 +23,12 @@ export function create(host: Host): Parts<typeof DOCTOR_CALLS> {
 
 /** The handler throws `task.no_such_node` for an unknown name. */
 function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorView> {
-  const { dataDir, config, book, identity, clock, events, node, network, listening, use } = host
+  const { dataDir, config, book, identity, clock, node, network, listening, use } = host
   const since = clock.wall()
   const worksForOthers = (): boolean => config.remote.lends || use(modelsFeature)?.version !== undefined
   const machine = async (): Promise<MachineView> => {
     const [own, wake] = await Promise.all([
-      ownMachine(dataDir, config.keepsAwake && worksForOthers()),
+      ownMachine(dataDir, config.keepsAwake && (worksForOthers() || host.awake.hasBeenDenied)),
       use(wakeFeature)?.check(),
     ])
     return { ...own, ...(wake && { wake }) }
@@ -53,7 +53,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
       machine(),
       findFirewall(),
     ])
-    const warnings = [...warningsOf(node, listening), ...takenNames(events, since)]
+    const warnings = [...warningsOf(node, listening), ...takenNames(host, since)]
     const { trouble } = host.containers.images
     const engine =
       trouble === undefined
@@ -114,10 +114,17 @@ function watchLongMessages({ scheduler, events, node, network }: Host): LongMess
   })
 }
 
-/** Machines that this node has refused since its start, because another one has their name. */
-function takenNames(events: EventLog, sinceUnixMs: UnixMs): DoctorView['warnings'] {
+/**
+ * Machines that this node has refused since its start, because another one has their name. A node that replays the log also refuses
+ * the former holder of a name, until it reads that this one was expelled or renamed.
+ */
+function takenNames({ events, book, node }: Host, sinceUnixMs: UnixMs): DoctorView['warnings'] {
   const all = events.query({ kinds: ['member'], node: undefined, sinceUnixMs, limit: LIMITS.eventsKept })
-  const names = all.filter(({ type }) => type === 'member:conflict').map(({ node }) => node)
+  const names = all.flatMap(({ type, node: name, detail }) => {
+    const { refused, holder } = detail as Readonly<Record<'refused' | 'holder', PeerId>>
+    const lasts = !book.isKnown(refused) && !node.orders.isOut(refused) && book.peerOf(name ?? '') === holder
+    return type === 'member:conflict' && lasts ? [name] : []
+  })
   return [...new Set(names)].map((name) => ({
     code: 'enrol.node_id_taken',
     message: `${name} ${EVENT_TYPES['member:conflict']}`,

@@ -1,0 +1,27 @@
+/** Fits the advice of an error to the data directory of the command, so that it works when it is typed as printed. */
+import { CodedError, commandLine } from '../base/index.ts'
+import type { Cli } from './command.ts'
+import { isOutOfMesh } from './setup/membership.ts'
+
+/** The hints of these errors advise `up` or `down` for the node of this machine. Other hints mean other machines, too. */
+const ABOUT_THIS_NODE =
+  /^(store\.|node\.(not_running|stopping|named)$|(control|agent)\.older_node$|task\.(groups_off|array_goes_on)$|enrol\.(no_address|expelled)$)/
+
+const COMMAND = /`populi\s((?:up|down|leave|init|join|status|store|service)\b[^`]*)`/g
+
+/** Code and exit code stay as they are, because scripts rely on them. */
+export async function withLocalAdvice(cli: Cli, error: CodedError): Promise<CodedError> {
+  const { code, details } = error
+  if (!ABOUT_THIS_NODE.test(code)) return error
+  const found =
+    code === 'node.not_running'
+      ? await cli.deps.readMembership(cli.dataDir).catch((thrown: unknown) => thrown)
+      : undefined
+  if (isOutOfMesh(found)) return CodedError.fromShape({ ...found.toShape(), code }, details)
+  // `reportError` has a line of its own for a profile.
+  if (cli.profile !== undefined || cli.meshWords.length === 0) return error
+  const hint = error.hint.replace(COMMAND, (whole, words: string) =>
+    /--(data-dir|profile)/.test(words) ? whole : `\`populi ${words} ${commandLine(cli.meshWords)}\``,
+  )
+  return CodedError.fromShape({ code, message: error.message, hint }, details)
+}

@@ -1,0 +1,89 @@
+/** `populi up` on a machine that is set up starts the service, so that the node outlives the terminal (ADR 0035). */
+import { CodedError, isSecretVariable } from '../../base/index.ts'
+import type { ConfigFlags } from '../../node/config/index.ts'
+import type { Cli } from '../command.ts'
+import { canAsk } from '../commands/expel.ts'
+import { bootAdvice } from '../commands/service.ts'
+import { listed } from '../render/text.ts'
+import type { ServiceView } from '../service/service-manager.ts'
+import { populi, sayOwnerAdvice, upText } from './introduction.ts'
+import { findMembership } from './membership.ts'
+
+/** Messages advise these flags for good. All others count for one run, which the service cannot do. */
+const LASTING_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'hasGroups', 'fleetRole'])
+
+/** A script that reads or redirects the output expects the node in the foreground. */
+const isTyped = (cli: Cli): boolean => canAsk(cli) && cli.io.stdout.isTerminal
+
+/**
+ * @param isDetached the caller expects the node in the background.
+ * @returns whether the service has started the node.
+ * @throws CodedError `config.…`, `service.not_started`
+ */
+export async function startInstalledService(
+  cli: Cli,
+  flags: ConfigFlags,
+  isDetached: boolean,
+): Promise<boolean> {
+  const { deps, dataDir } = cli
+  const names = Object.keys(flags)
+  const isWanted = isTyped(cli)
+    ? names.every((name) => LASTING_FLAGS.has(name))
+    : isDetached && !cli.json && names.length === 0
+  const service = isWanted ? await findOwnService(cli) : undefined
+  if (service === undefined || (await findMembership(cli)) === undefined) return false
+  const isChanging = service.state === 'starting' || service.state === 'stopping'
+  if (service.state === 'running' || (!isChanging && (await deps.isInUse(dataDir)))) return false
+  const variables = await settingVariables(cli)
+  if (variables.length > 0 && !isTyped(cli)) return false
+  if (names.length > 0) await cli.say(keptText(cli, await deps.keepSettings(dataDir, flags)))
+  await deps.service.check(dataDir)
+  try {
+    const started = await deps.service.restart()
+    const { nodeId, remoteExecute } = await cli.client.status()
+    await cli.io.stdout.write(upText(nodeId, started) + bootAdvice(cli, started))
+    await sayOwnerAdvice(cli, remoteExecute.enabled)
+  } catch (thrown) {
+    // On a Mac, the account may have lost the right to use sudo.
+    if (!(thrown instanceof CodedError) || thrown.code !== 'service.command_failed') throw thrown
+    await cli.say(`The node runs without its service, because ${thrown.message}.\n`)
+    return false
+  }
+  if (variables.length > 0)
+    await cli.say(
+      `The service does not get ${listed(variables)} from this shell. ${populi(cli, 'up', '--no-service')} would.\n`,
+    )
+  return true
+}
+
+const keptText = ({ dataDir }: Cli, keys: readonly string[]): string =>
+  `${dataDir}/populi.toml keeps ${listed(keys)} for the service.\n`
+
+async function findOwnService({ deps, dataDir }: Cli): Promise<ServiceView | undefined> {
+  // A container or another machine can share the home folder, and with it the unit.
+  const view = deps.service.obstacle() === undefined ? await deps.service.status() : undefined
+  return view?.dataDir === dataDir ? view : undefined
+}
+
+/** The variables of this shell that a node would read. */
+async function settingVariables({ features, io }: Cli): Promise<readonly string[]> {
+  const { allSettings } = await import('../../node/config/index.ts')
+  const known = new Set(Object.values(allSettings(features)).flatMap(({ env }) => env))
+  return Object.keys(io.env).filter((name) => io.env[name] && (known.has(name) || isSecretVariable(name)))
+}
+
+/** Tells a person whose node runs in the foreground how it outlives the terminal. */
+export async function warnOfTerminal(cli: Cli, flags: ConfigFlags): Promise<void> {
+  if (!isTyped(cli)) return
+  const { service } = cli.deps
+  const isPossible = service.obstacle() === undefined
+  const folder = isPossible ? (await service.status())?.dataDir : undefined
+  let next = `type ${populi(cli, 'up', '--detach')}`
+  if (folder === cli.dataDir) next = `type ${populi(cli, 'up')}`
+  else if (isPossible && folder === undefined) next = `type ${populi(cli, 'service', 'install')}`
+  const settings =
+    Object.keys(flags).length > 0 ? ` write these settings into ${cli.dataDir}/populi.toml,` : ''
+  await cli.say(
+    `The node and its tasks end with this terminal. To run it in the background, press Ctrl-C,${settings} and ${next}.\n`,
+  )
+}

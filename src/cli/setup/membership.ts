@@ -1,0 +1,83 @@
+/** `populi up --join` or `--new` on a machine that has done that before, as when a container starts again with its command. */
+import { CodedError, toCodedError } from '../../base/index.ts'
+import type { ConfigFlags } from '../../node/config/index.ts'
+import type { Cli } from '../command.ts'
+import type { EnrolledNode } from '../deps.ts'
+import { printable } from '../render/text.ts'
+import { populi } from './introduction.ts'
+
+export interface Machine extends EnrolledNode {
+  readonly isFounder: boolean
+}
+
+/** After these errors, the machine needs a new key. */
+export const isOutOfMesh = (thrown: unknown): thrown is CodedError =>
+  thrown instanceof CodedError && (thrown.code === 'node.left' || thrown.code === 'node.ended')
+
+/**
+ * `undefined` for a new machine, and for a folder that cannot be read, which the next step reports.
+ * @throws CodedError `node.left`, `node.ended`
+ */
+export async function findMembership({ deps, dataDir }: Cli): Promise<Machine | undefined> {
+  try {
+    return await deps.readMembership(dataDir)
+  } catch (thrown) {
+    if (isOutOfMesh(thrown) || !(thrown instanceof CodedError)) throw thrown
+    return undefined
+  }
+}
+
+/** @throws CodedError `node.named` */
+export function refuseOtherName(name: string | undefined, wanted: string | undefined): void {
+  if (name !== undefined && wanted !== undefined && name !== wanted.trim().toLowerCase())
+    throw new CodedError('node.named', { name, wanted })
+}
+
+interface Repeated {
+  /** Reads the invite or the three words. `undefined` for `--new`. */
+  readonly readGiven: (() => Promise<string>) | undefined
+  readonly at: string | undefined
+  readonly nodeId: string | undefined
+  readonly settings: ConfigFlags
+}
+
+/**
+ * Prepares the start of a machine that is set up already, unless the command means another mesh.
+ * @throws CodedError `store.exists`, `enrol.expelled`, `node.named`, `store.in_use`, `config.…`
+ */
+export async function repeatSetUp(cli: Cli, machine: Machine, asked: Repeated): Promise<void> {
+  const { deps, dataDir: path } = cli
+  const { nodeId: node, scopeId: scope } = machine
+  if (asked.readGiven === undefined && !machine.isFounder)
+    throw new CodedError('store.exists', { path, node, scope })
+  const doubt = asked.readGiven && (await checkGiven(cli, asked.readGiven, asked.at))
+  refuseOtherName(node, asked.nodeId)
+  if (await deps.isInUse(path)) throw new CodedError('store.in_use', { path })
+  const kept = await deps.keepSettings(path, asked.settings)
+  if (cli.json) return
+  const unused = doubt === undefined ? '' : ` --join is not used: ${printable(doubt)}.`
+  await cli.say(
+    `${node} belongs to the mesh ${scope} already, and starts in it.${unused} For another mesh, type ${populi(cli, 'up', '--new-key')}.\n`,
+  )
+  if (asked.settings.lend === 'true' && !kept.includes('remote.lend'))
+    await cli.say(`--lend does not undo an earlier No. ${populi(cli, 'lend', 'on')} does.\n`)
+}
+
+/** @returns why the mesh of the invite is unknown. Words expire, and a file with an invite is deleted after its use. */
+async function checkGiven(
+  { deps, dataDir }: Cli,
+  readGiven: () => Promise<string>,
+  at: string | undefined,
+): Promise<string | undefined> {
+  try {
+    const given = await readGiven()
+    const { looksLikeWords } = await import('../../words/index.ts')
+    const invite = looksLikeWords(given) ? await deps.inviteForWords({ words: given, at }) : given
+    await deps.checkOwnInvite(dataDir, invite)
+    return undefined
+  } catch (thrown) {
+    const { code, message } = toCodedError(thrown)
+    if (code === 'store.exists' || code === 'enrol.expelled' || code === 'internal') throw thrown
+    return message
+  }
+}

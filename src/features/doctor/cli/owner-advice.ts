@@ -1,0 +1,39 @@
+/** The checks that `populi up` and `populi lend on` make, because their owner is there and the fault would show much later. */
+import { CodedError } from '../../../base/index.ts'
+import type { Cli } from '../../../cli/index.ts'
+import { listed, printable } from '../../../cli/render/index.ts'
+import { isMacos } from '../../../os/index.ts'
+import { sleepRuleAdvice } from '../polkit-rules.ts'
+import { DOCTOR_CALLS, type MachineView } from '../spec.ts'
+
+/** A check that fails must not fail the command. */
+export async function adviseOwner(cli: Cli, lends: boolean): Promise<readonly string[]> {
+  try {
+    if (isMacos()) {
+      const { nodeId: node } = await cli.client.status()
+      return deniedFolderNotes(node, (await cli.clientOf(DOCTOR_CALLS).doctor({ node })).machine)
+    }
+    return lends ? await sleepLockNotes(cli) : []
+  } catch (thrown) {
+    if (thrown instanceof CodedError) return []
+    throw thrown
+  }
+}
+
+async function sleepLockNotes({ dataDir, features }: Cli): Promise<readonly string[]> {
+  const { configAtRest } = await import('../../../node/config/index.ts')
+  if (!configAtRest(dataDir, features).keepsAwake) return []
+  const missing = await (await import('../node/sleep-lock.ts')).findMissingRule(dataDir)
+  return missing === undefined ? [] : [`Warning: ${sleepRuleAdvice(missing.user, dataDir)}`]
+}
+
+/** This is no finding, because an owner may well keep these folders closed. */
+export function deniedFolderNotes(node: string, { deniedFolders }: MachineView): readonly string[] {
+  if (deniedFolders === undefined) return []
+  const { names, program } = deniedFolders
+  return [
+    printable(
+      `Warning: macOS keeps the node of ${node} out of ${listed(names)}, so --files and \`populi cp\` fail there. Use a folder such as ~/code, or add ${program} under System Settings > Privacy & Security > Full Disk Access, and run \`populi service restart\`.`,
+    ),
+  ]
+}

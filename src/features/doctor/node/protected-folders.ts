@@ -1,0 +1,34 @@
+/** Finds the folders that macOS keeps from this node. Only the node can tell, because a terminal has permissions of its own. */
+import { opendir } from 'node:fs/promises'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { setTimeout } from 'node:timers/promises'
+import { LIMITS } from '../../../base/index.ts'
+import type { MachineView } from '../spec.ts'
+
+const PROTECTED: Readonly<Record<string, string>> = {
+  Desktop: 'Desktop',
+  Documents: 'Documents',
+  Downloads: 'Downloads',
+  'iCloud Drive': 'Library/Mobile Documents',
+}
+
+/** A node in a terminal waits while macOS asks its user, and blocks a thread meanwhile. So only one probe runs at a time. */
+let running: Promise<MachineView['deniedFolders']> | undefined
+
+export function findDeniedFolders(open: typeof opendir = opendir): Promise<MachineView['deniedFolders']> {
+  running ??= probe(open).finally(() => {
+    running = undefined
+  })
+  return Promise.race([running, setTimeout(LIMITS.macosProgramMsMax, undefined, { ref: false })])
+}
+
+async function probe(open: typeof opendir): Promise<MachineView['deniedFolders']> {
+  const names: string[] = []
+  for (const [name, path] of Object.entries(PROTECTED))
+    await open(join(homedir(), path)).then(
+      (folder) => folder.close(),
+      ({ code }: NodeJS.ErrnoException) => code === 'EPERM' && names.push(name),
+    )
+  return names.length === 0 ? undefined : { names, program: process.execPath }
+}

@@ -1,0 +1,41 @@
+/** Finds out whether polkit lets this account keep the machine awake, now and at the login screen (ADR 0072). */
+import { execFile } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { userInfo } from 'node:os'
+import { promisify } from 'node:util'
+import { LIMITS } from '../../../base/index.ts'
+import { isBlockingDenied, needsPolkitRule } from '../../../node/index.ts'
+import { sleepRuleMark } from '../polkit-rules.ts'
+import { machineSchema } from '../spec.ts'
+
+export interface MissingRule {
+  readonly user: string
+  /** `false`: polkit allows the lock while the account is logged in at the machine, and the rule is not known to exist. */
+  readonly isDenied: boolean
+}
+
+/** Polkit decides by session, so the answer is about this process. */
+export async function findMissingRule(dataDir: string): Promise<MissingRule | undefined> {
+  const user = needsPolkitRule() ? plainAccountName() : undefined
+  if (user === undefined) return undefined
+  if (await isBlockingDenied()) return { user, isDenied: true }
+  const isUnsure = user !== 'root' && !existsSync(sleepRuleMark(dataDir)) && (await isAtSeat())
+  return isUnsure ? { user, isDenied: false } : undefined
+}
+
+/** No rule can be written for an account without a plain name. */
+function plainAccountName(): string | undefined {
+  try {
+    return machineSchema.shape.sleepLockDeniedTo.parse(userInfo().username)
+  } catch {
+    return undefined
+  }
+}
+
+/** The columns begin with session, uid, user and seat. */
+async function isAtSeat(): Promise<boolean> {
+  const { stdout } = await promisify(execFile)('loginctl', ['list-sessions', '--no-legend'], {
+    timeout: LIMITS.sleepLockProbeMsMax,
+  }).catch(() => ({ stdout: '' }))
+  return new RegExp(`^ *\\S+ +${process.getuid?.()} +\\S+ +seat`, 'm').test(stdout)
+}

@@ -1,0 +1,22 @@
+/** The commands that add a polkit rule for one action and one account. Polkit reads a new file at once. */
+import { join } from 'node:path'
+import { commandLine } from '../../base/index.ts'
+
+/** Ordinary accounts may not read the rules of polkit, so the command leaves this file behind. */
+export const sleepRuleMark = (dataDir: string): string => join(dataDir, 'sleep-rule-added')
+
+export const allowSleepLock = (user: string, dataDir: string): string =>
+  `\`${addRule('inhibit-block-sleep', user, `populi-${user}`)} && ${commandLine(['touch', sleepRuleMark(dataDir)])}\``
+
+export const allowSuspend = (user: string): string =>
+  `\`${addRule('suspend', user, `populi-suspend-${user}`)}\``
+
+function addRule(action: string, user: string, file: string): string {
+  const applies = `action.id == "org.freedesktop.login1.${action}" && subject.user == "${user}"`
+  const rule = `polkit.addRule(function (action, subject) { if (${applies}) return polkit.Result.YES; });`
+  return `echo '${rule}' | sudo tee /etc/polkit-1/rules.d/50-${file}.rules`
+}
+
+/** A clause for an account that lacks the rule. */
+export const sleepRuleAdvice = (user: string, dataDir: string): string =>
+  `polkit lets ${user} keep this machine awake only while logged in at its screen, so it may suspend in the middle of a task; to allow that always, run ${allowSleepLock(user, dataDir)}`
