@@ -28,5 +28,7 @@ test('a file that iCloud has evicted is named when it is sent', () => {
 test('a read error names the machine', async () => {
   const files = new FilesClient({ folder: temporaryFolder(), node: 'laptop', logger: silentLogger })
   onTestFinished(() => files.stop())
-  await expect(files.serve({ kind: 'path', path: '/dev/null' })).rejects.toThrow('cannot read /dev/null on laptop: ')
+  await expect(files.serve({ kind: 'path', path: '/dev/null' })).rejects.toThrow(
+    'cannot read /dev/null on laptop: ',
+  )
 })
