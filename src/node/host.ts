@@ -23,7 +23,7 @@ export interface Host extends OpenedNode, ExecutionParts {
   readonly listening: Listening
   readonly search: MemberSearch
   readonly networks: Networks
-  readonly awake: Pick<KeepAwake, 'during'>
+  readonly awake: Pick<KeepAwake, 'during' | 'hasBeenDenied'>
   readonly switchControl: SwitchControl
   /** Makes control calls under a name that the audit log records. */
   readonly control: Omit<Control, 'add'>

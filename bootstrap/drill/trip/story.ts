@@ -135,13 +135,11 @@ export const STORY: readonly Chapter[] = [
     play: async ({ desk, laptop, box }, tailnet) => {
       const proxy = await tailnet.addInUserspace(box)
       await laptop.does('populi up --on tailscale0')
-      await box.does(
-        `ALL_PROXY=${proxy} populi up --join - --lend --detach`,
-        await desk.does('populi invite --role worker'),
-      )
+      const invite = await desk.does('populi invite --role worker')
+      await box.does(`ALL_PROXY=${proxy} populi up --join - --lend --detach`, invite)
       await laptop.reaches(box, 'overlay')
       await trains(laptop, box)
-      await box.does('populi down; populi up --detach')
+      await box.does('populi down; populi up --join - --lend --detach', invite)
       for (const other of [desk, laptop]) await box.reaches(other, 'overlay')
       await box.prints('populi doctor', HEALTHY)
     },

@@ -4,7 +4,7 @@ import type { Cli } from '../command.ts'
 import type { Person } from './questions.ts'
 
 /** The option `--at`, and the flags of the command, which may name a proxy. */
-export type Where = Pick<Parameters<Cli['deps']['inviteForWords']>[0], 'at' | 'settings'>
+type Where = Pick<Parameters<Cli['deps']['inviteForWords']>[0], 'at' | 'settings'>
 
 const ADDRESS = 'Address of the machine that shows the words, such as 192.168.1.5, or Enter to stop: '
 

@@ -26,6 +26,8 @@ const BOUNDS = {
 interface WordsOptions {
   /** The data directory that is to join. */
   readonly dataDir: string
+  /** It belongs to a mesh already, and only wants to know the mesh of the words. */
+  readonly isMember?: true
   /** As a person types them. */
   readonly words: string
   /** The machine that shows them: `HOST`, `HOST:PORT` or a URL. Without it, the machine is searched for on the networks of this one. */
@@ -36,11 +38,11 @@ interface WordsOptions {
 
 /** @throws CodedError `store.exists`, `input.invalid`, `enrol.words_wrong`, `enrol.words_void`, `enrol.words_unanswered`, `enrol.rate_limited` */
 export async function inviteForWords(
-  { dataDir, words: typed, at, settings: flags = {} }: WordsOptions,
+  { dataDir, isMember, words: typed, at, settings: flags = {} }: WordsOptions,
   features: readonly SettingsOwner[] = [],
 ): Promise<string> {
   const words = readWords(typed)
-  await refuseIfEnrolled(dataDir, new SystemClock().wall())
+  if (!isMember) await refuseIfEnrolled(dataDir, new SystemClock().wall())
   if (at === undefined) return inviteFromNetwork(words, ownAddresses())
   const url = urlAt(at)
   if (url === undefined)
