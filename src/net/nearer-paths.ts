@@ -20,8 +20,9 @@ const FIRST_LOOK_MS = 5000
 const SILENT_MS = 7000
 /** Another path need not wait for that. A machine that has left its Wi-Fi keeps the address for a while. */
 const OTHER_PATHS_MS = 1500
-const PAUSE_MS_MIN = 15_000
-const PAUSE_MS_MAX = 3_600_000
+const PAUSE_MS = { min: 15_000, max: 3_600_000 } as const
+/** For a connection that is dead or silent. An overlay needs some seconds to follow a machine into another network. */
+const URGENT_PAUSE_MS = { min: 500, max: 8000 } as const
 
 interface NearerPathsInit {
   readonly clock: Clock
@@ -90,12 +91,10 @@ export class NearerPaths {
     if (isKept && !link.isSilent) return
     const now = init.clock.now()
     const { waitsUntil = now } = tries
-    if (now < waitsUntil) tries.nextAt = waitsUntil
-    else {
-      const pauseMs = Math.min(PAUSE_MS_MIN * 2 ** tries.count, PAUSE_MS_MAX)
-      tries.count += 1
-      tries.nextAt = bootMs(now + pauseMs * (1 + init.random.float() / 4))
-    }
+    const { min, max } = link.isSilent || isLost(rank) ? URGENT_PAUSE_MS : PAUSE_MS
+    const pauseMs = Math.min(min * 2 ** tries.count, max)
+    tries.count += 1
+    tries.nextAt = bootMs(now + pauseMs * (1 + init.random.float() / 4))
     const { peer } = link
     const spared = isKept || now < waitsUntil ? init.hostOf(link) : undefined
     const nearer = init

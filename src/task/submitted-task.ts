@@ -66,6 +66,8 @@ export class SubmittedTask {
   private readonly outcome: AttemptOutcome
   private readonly bound: BoundAttempt
   private readonly home: Home
+  /** How often the named worker has not answered before an offer. */
+  private unanswered = 0
 
   constructor(home: Home, record: TaskRecord) {
     this.home = home
@@ -273,8 +275,12 @@ export class SubmittedTask {
   private onHolderBarred(reason: Reason, detail: string): void {
     if (this.fallback.isWaiting) return this.fallback.barred({ reason, detail })
     if (this.record.state !== 'leasing') return
-    if (reason === 'worker_lost') this.tryWithout(reason, 'does not answer', true)
-    else this.tryWithout(reason, `gets no lease for the task: ${detail}`)
+    if (reason !== 'worker_lost') return this.tryWithout(reason, `gets no lease for the task: ${detail}`)
+    // The two machines may be changing to another path. A task that came a second later would wait for that, too.
+    const { on, mayBind } = this.record
+    if (on !== undefined && mayBind === true && ++this.unanswered <= PLACEMENTS_MAX)
+      return this.place({ detail: `${this.attempt.current.nodeId} does not answer` })
+    this.tryWithout(reason, 'does not answer', true)
   }
 
   private onLeaseExpired(leaseId: LeaseId): void {

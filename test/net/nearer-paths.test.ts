@@ -81,9 +81,9 @@ test('a nearer address is dialled at growing intervals, not while byte streams a
 })
 
 test.each([
-  [false, ['100.64.0.1', '192.168.1.10 100.64.0.1']],
-  [true, ['100.64.0.1', '100.64.0.1']],
-])('a silent connection with byte streams %s: other paths are dialled first', async (isBusy, expected) => {
+  [false, '192.168.1.10 100.64.0.1'],
+  [true, '100.64.0.1'],
+])('a silent connection with byte streams %s: other paths are dialled first', async (isBusy, last) => {
   const clock = new TestClock()
   const link = { peer: 'one' } as Link
   const dials: string[] = []
@@ -102,9 +102,9 @@ test.each([
     clock.bootMs += 1000
     paths.look()
     await Promise.resolve()
-    expect(dials).toHaveLength(Number(second >= 2) + Number(second >= 7))
+    if (second === 6) expect(dials).toEqual(['100.64.0.1', '100.64.0.1', '100.64.0.1'])
   }
-  expect(dials).toEqual(expected)
+  expect(dials.slice(3)).toEqual([last])
 })
 
 test.each(['lower', 'higher'])(
