@@ -8,7 +8,7 @@ import type { Libp2p } from '@libp2p/interface'
 import { type TCPOptions, tcp } from '@libp2p/tcp'
 import { getNetConfig } from '@libp2p/utils'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
-import { trySideBySide } from '../base/index.ts'
+import { type CodedError, toCodedError, trySideBySide } from '../base/index.ts'
 import { nearestFirst } from './nearness.ts'
 import { connectThrough, type Route, routesTo } from './proxy/index.ts'
 import type { NetSettings } from './settings.ts'
@@ -22,6 +22,8 @@ interface Connecting {
 }
 
 export class Dialler {
+  /** Why the proxy could not be used at the last dial. */
+  proxyFault: CodedError | undefined
   private readonly timeouts: Timeouts
   private readonly proxy: Route
   /** All addresses of the peers that are being dialled, by the one address that libp2p knows. */
@@ -57,7 +59,7 @@ export class Dialler {
   transport(options: TCPOptions): TransportFactory {
     return (components) => {
       const transport = tcp(options)(components)
-      addProxying(transport as unknown as Connecting)
+      this.addProxying(transport as unknown as Connecting)
       const dial = transport.dial.bind(transport)
       transport.dial = (given, init) =>
         trySideBySide(
@@ -94,13 +96,21 @@ export class Dialler {
       return transport
     }
   }
-}
 
-function addProxying(transport: Connecting): void {
-  const direct = transport._connect.bind(transport)
-  transport._connect = (address, { route, ...options }) => {
-    if (route === undefined) return direct(address, options)
-    const { host, port = 0 } = getNetConfig(address)
-    return connectThrough(route, { host, port }, options.signal)
+  private addProxying(transport: Connecting): void {
+    const direct = transport._connect.bind(transport)
+    transport._connect = async (address, { route, ...options }) => {
+      if (route === undefined) return direct(address, options)
+      const { host, port = 0 } = getNetConfig(address)
+      try {
+        const socket = await connectThrough(route, { host, port }, options.signal)
+        this.proxyFault = undefined
+        return socket
+      } catch (thrown) {
+        const error = toCodedError(thrown)
+        this.proxyFault = error.details['isUnusable'] === true ? error : undefined
+        throw error
+      }
+    }
   }
 }

@@ -227,6 +227,11 @@ export class MeshNetwork {
     if (this.connector.isNeighbour(peer)) this.nearerPaths.doubt(this.links.connectedTo(peer))
   }
 
+  /** Why the proxy cannot be used, while peers are missing. */
+  get proxyFault(): CodedError | undefined {
+    return this.dialler.proxyFault && this.missingPeers().length > 0 ? this.dialler.proxyFault : undefined
+  }
+
   /** The peers that this node dials in vain. */
   missingPeers(): PeerId[] {
     return this.connector.missing()

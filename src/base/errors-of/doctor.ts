@@ -12,7 +12,7 @@ export const DOCTOR_ERRORS = {
     '{node} shares the network {interface} with {others}, but neither side listens there, so they cannot connect away from home',
     503,
     1,
-    'on {node}, run `populi up --on {interface}`; one side is enough',
+    'on {where}, run `populi up --on {interface}`; one side is enough',
   ),
   'path.long_lost': entry(
     'short messages between {node} and {others} arrive and long ones do not: the path carries less than the packets of {interface}, which have {mtu} bytes',
@@ -60,7 +60,7 @@ export const DOCTOR_ERRORS = {
     '{node} is online in the tailnet, but no node listens at {address}',
     503,
     1,
-    'on {node}, run `populi status`; if its node is running, run `populi up --on tailscale0` there',
+    'on {node}, run `populi status`; if its node is running, run `populi up --on tailscale0` there; if that address belongs to another machine, run `populi up --peer-address {node}=ADDRESS` here',
   ),
   'node.stopped': entry(
     'the machine {node} is on, but no node is running there',

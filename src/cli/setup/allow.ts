@@ -1,9 +1,38 @@
-/** `populi up --on` and `--peer-address` while the node runs. */
+/** `populi up --on` and `--peer-address` on a machine that is set up. */
 import { CodedError } from '../../base/index.ts'
 import type { ConfigFlags } from '../../node/config/index.ts'
 import type { AllowView } from '../../node/control/index.ts'
 import type { Cli } from '../command.ts'
 import { listed, printable } from '../render/text.ts'
+import { isTyped } from './installed-service.ts'
+import { populi } from './introduction.ts'
+import { findMembership } from './membership.ts'
+
+export const NETWORK_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses'])
+
+/**
+ * Before a start without the service. A person's networks are added to `populi.toml`, as on a running node. For a script, the flag
+ * replaces the list for one run, as it always has.
+ * @returns the flags for this run.
+ */
+export async function keepNetworks(cli: Cli, flags: ConfigFlags, isDetached: boolean): Promise<ConfigFlags> {
+  const { peerOn, memberAddresses, ...others } = flags
+  const isAddressGiven = (others.peerHost ?? others.facadeHost) !== undefined
+  if ((peerOn ?? memberAddresses) === undefined || isAddressGiven) return flags
+  if ((await findMembership(cli)) === undefined || (await cli.deps.isInUse(cli.dataDir))) return flags
+  if (isTyped(cli)) {
+    await cli.deps.keepSettings(cli.dataDir, {
+      ...(peerOn !== undefined && { peerOn }),
+      ...(memberAddresses !== undefined && { memberAddresses }),
+    })
+    return others
+  }
+  if (peerOn !== undefined && !cli.json && isDetached)
+    await cli.say(
+      `--on replaces the allowed networks for this run only. To add one for good, start the node without it, and then run ${populi(cli, 'up', '--on', String(peerOn))}.\n`,
+    )
+  return flags
+}
 
 /** @returns false when the flags ask for something else, or no node runs. @throws CodedError `input.invalid`, `config.*`, `control.older_node` */
 export async function allowOnRunningNode(cli: Cli, flags: ConfigFlags): Promise<boolean> {

@@ -9,6 +9,7 @@ import type { Cli } from '../command.ts'
 import { canAsk } from '../commands/expel.ts'
 import { readInvite, waiting } from '../commands/join.ts'
 import { absolutePath } from '../io.ts'
+import { keepNetworks, NETWORK_FLAGS } from './allow.ts'
 import { startInstalledService, warnOfTerminal } from './installed-service.ts'
 import { introduce, nextMachine, populi } from './introduction.ts'
 import { findMembership, type Machine, refuseOtherName, repeatSetUp } from './membership.ts'
@@ -75,10 +76,9 @@ export async function startOrSetUp(
 async function alreadyUp(cli: Cli, thrown: unknown, flags: ConfigFlags): Promise<CodedError | undefined> {
   if (!(thrown instanceof CodedError) || thrown.code !== 'store.in_use') return undefined
   const status = await cli.client.status().catch(() => undefined)
-  const hint =
-    Object.keys(flags).length === 0
-      ? `${populi(cli, 'status')} shows its state, and ${populi(cli, 'down')} stops it`
-      : `it reads settings only when it starts, so stop it with ${populi(cli, 'down')}, which ends its tasks, and repeat this command`
+  const hint = Object.keys(flags).every((name) => NETWORK_FLAGS.has(name))
+    ? `${populi(cli, 'status')} shows its state, and ${populi(cli, 'down')} stops it`
+    : `it reads settings only when it starts, so stop it with ${populi(cli, 'down')}, which ends its tasks, and repeat this command`
   return (
     status &&
     CodedError.fromShape({
@@ -103,8 +103,9 @@ async function startOrMake(cli: Cli, options: SetupOptions, start: Start): Promi
   if (isAsked) {
     const mayServe = options.service !== false
     if (mayServe && (await startInstalledService(cli, flags, isDetached))) return
+    const left = await keepNetworks(cli, flags, isDetached)
     try {
-      return await foreground(flags, mayServe && !isDetached ? () => warnOfTerminal(cli, flags) : undefined)
+      return await foreground(left, mayServe && !isDetached ? () => warnOfTerminal(cli, left) : undefined)
     } catch (thrown) {
       const isNew = thrown instanceof CodedError && thrown.code === 'store.absent'
       if (!isNew || !canAsk(cli)) throw thrown

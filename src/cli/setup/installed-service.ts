@@ -13,7 +13,7 @@ import { findMembership } from './membership.ts'
 const LASTING_FLAGS: ReadonlySet<string> = new Set(['peerOn', 'memberAddresses', 'hasGroups', 'fleetRole'])
 
 /** A script that reads or redirects the output expects the node in the foreground. */
-const isTyped = (cli: Cli): boolean => canAsk(cli) && cli.io.stdout.isTerminal
+export const isTyped = (cli: Cli): boolean => canAsk(cli) && cli.io.stdout.isTerminal
 
 /**
  * @param isDetached the caller expects the node in the background.

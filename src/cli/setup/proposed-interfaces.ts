@@ -7,6 +7,8 @@ export interface ProposedInterface {
   readonly name: string
   /** One of its addresses, for the question. */
   readonly address: string
+  /** An IPv6 address of the internet beside a private `address`. Only the router keeps strangers from it. */
+  readonly alsoPublic?: string | undefined
   /** Tailscale, WireGuard or ZeroTier, which connect machines in different places. */
   readonly isOverlay: boolean
   /** Everybody on the internet can use the address. */
@@ -31,6 +33,9 @@ export function proposedInterfaces(own: readonly OwnInterface[]): readonly Propo
       const address = addresses.find((one) => !isIPv6(one)) ?? addresses[0]
       if (address === undefined) return []
       const isPublic = !PRIVATE.check(address, isIPv6(address) ? 'ipv6' : 'ipv4')
-      return [{ name, address, isOverlay: kind === 'overlay', isPublic }]
+      const alsoPublic = isPublic
+        ? undefined
+        : addresses.find((one) => isIPv6(one) && !PRIVATE.check(one, 'ipv6'))
+      return [{ name, address, alsoPublic, isOverlay: kind === 'overlay', isPublic }]
     })
 }

@@ -88,7 +88,12 @@ async function askForInterfaces(
 }
 
 const named = (interfaces: readonly ProposedInterface[]): string =>
-  interfaces.map(({ name, address }) => `${name} (${address})`).join(' and ')
+  interfaces
+    .map(
+      ({ name, address, alsoPublic }) =>
+        `${name} (${address}${alsoPublic ? `, and the public ${alsoPublic}` : ''})`,
+    )
+    .join(' and ')
 
 export async function yesOrNo(person: Person, question: string, usual: boolean): Promise<boolean> {
   for (;;) {

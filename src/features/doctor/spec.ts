@@ -15,7 +15,7 @@ const addressTrial = z.object({
   outcome: z.enum(['works', 'long_lost', 'silent', 'refused', 'no_route', 'other_program']),
   /** Both machines are in the network of the address, so it should work. */
   isNear: z.boolean(),
-  /** The address belongs to a tailnet. */
+  /** The address is from the range of Tailscale. */
   isTailscale: optional(z.boolean()),
   /** The interface through which the messages leave. */
   via: optional(z.object({ name: short, mtu: optional(count) })),
@@ -126,6 +126,8 @@ const doctorSchema = z.object({
   members: list(member),
   machine: machineSchema,
   firewall: optional(firewall),
+  /** Its owner has switched it off, which matters only while machines are missing. */
+  isTailscaleStopped: optional(z.boolean()),
   /** The warnings of `populi status`, with a code for each. */
   warnings: list(z.object({ code: text, message: text, hint: text })),
   /** Settings that are less safe than those of a new machine, and work as they always did. */

@@ -24,7 +24,7 @@ export function routesTo(host: string, proxy: Route): readonly Route[] {
 
 /**
  * The proxy resolves a host name. `signal` has no effect once the connection is made.
- * @throws CodedError `net.proxy_failed`
+ * @throws CodedError `net.proxy_failed`, with the detail `isUnusable` when the fault is the proxy's and not the destination's.
  */
 export async function connectThrough(
   proxy: string,
@@ -52,7 +52,8 @@ export async function connectThrough(
     socket.destroy()
     // The library's error has its options, and so the password. Only its message is kept.
     const reason = signal.aborted ? 'no answer in time' : (thrown as Error).message
-    throw new CodedError('net.proxy_failed', { proxy: `${url.hostname}:${server.port}`, reason })
+    const isUnusable = !signal.aborted && !reason.includes('rejected connection')
+    throw new CodedError('net.proxy_failed', { proxy: `${url.hostname}:${server.port}`, reason, isUnusable })
   } finally {
     signal.removeEventListener('abort', abort)
   }

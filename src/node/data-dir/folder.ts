@@ -115,13 +115,13 @@ export async function joinNode(
 }
 
 /**
- * Keeps settings in `populi.toml` of a machine that is set up. Interfaces are added to those that are allowed, and a No to lending
+ * Keeps settings in `populi.toml` of a machine that is set up. Interfaces and addresses are added to those in the file, and a No to lending
  * stays, because the command may be older than `populi lend off`.
  * @returns the keys that the file has as they were given. @throws CodedError `config.*`; as `checkFolder`
  */
 export function keepSettings(
   dataDir: string,
-  { lend, peerOn, ...others }: ConfigFlags,
+  { lend, peerOn, memberAddresses, ...others }: ConfigFlags,
   features: readonly SettingsOwner[],
 ): readonly string[] {
   checkFolder(dataDir, { command: 'up' })
@@ -129,12 +129,18 @@ export function keepSettings(
     const value = readConfigFile(dataDir, features).values.get(setting.key)
     return value === undefined ? undefined : setting.kind.read(value)
   }
-  const interfaces = [inFile(SETTINGS.peerOn), peerOn && SETTINGS.peerOn.kind.read(peerOn)].flat()
-  const areNames = interfaces.every((name) => !(name instanceof Refused))
+  // A list that cannot be read is passed on as it is, and refused there.
+  const added = (setting: Setting<unknown>, given: unknown): unknown => {
+    const all = [inFile(setting) ?? [], setting.kind.read(given)].flat()
+    return all.some((one) => one instanceof Refused) ? given : [...new Set(all)]
+  }
   const flags: ConfigFlags = {
     ...others,
     ...(lend !== undefined && inFile(SETTINGS.lend) !== false && { lend }),
-    ...(peerOn !== undefined && { peerOn: areNames ? [...new Set(interfaces.filter(Boolean))] : peerOn }),
+    ...(peerOn !== undefined && { peerOn: added(SETTINGS.peerOn, peerOn) }),
+    ...(memberAddresses !== undefined && {
+      memberAddresses: added(SETTINGS.memberAddresses, memberAddresses),
+    }),
   }
   if (Object.keys(flags).length > 0) settingsToKeep(dataDir, flags, features)()
   return Object.entries(allSettings(features)).flatMap(([name, { key }]) => (name in flags ? key : []))

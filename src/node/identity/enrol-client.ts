@@ -78,7 +78,8 @@ export async function postToMesh<Asked extends z.ZodType, Answer extends z.ZodTy
   } catch (cause) {
     if (cause instanceof CodedError && cause.code !== 'net.proxy_failed') throw cause
     if (signal.aborted) throw new CodedError('operation.cancelled', { what: 'joining' }, { cause })
-    if (timeout.aborted) throw unreachable(url, `no answer within ${attemptMsMax / 1000} s`)
+    if (timeout.aborted && !(cause instanceof CodedError))
+      throw unreachable(url, `no answer within ${attemptMsMax / 1000} s`)
     throw unreachable(url, causeOf(cause))
   }
 }

@@ -1,5 +1,5 @@
 /** Where machines exchange three words, seen from both sides. */
-import { isIPv4 } from 'node:net'
+import { isIPv4, isIPv6 } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import type { Place } from '../../mdns/index.ts'
 import { SETTINGS } from '../config/index.ts'
@@ -22,7 +22,7 @@ export const addressesIn = (urls: readonly string[]): readonly string[] =>
 
 /** The URL that a person means by `192.168.1.5`, `nas.lan:9847` or a whole URL. `undefined` when it is none of these. */
 export function urlAt(typed: string): string | undefined {
-  const text = typed.trim()
+  const text = isIPv6(typed.trim()) ? `[${typed.trim()}]` : typed.trim()
   const isUrl = /^https?:\/\//i.test(text)
   const url = URL.parse(isUrl ? text : `http://${text}`)
   if (url === null || url.hostname === '' || url.username !== '') return undefined

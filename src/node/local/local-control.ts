@@ -207,7 +207,7 @@ export class LocalControl implements CoreHandlers {
     }))
     return [
       ...bannersOf({ now: clock.wall(), status, orders: this.orders(), machines }),
-      ...this.init.networks.unused().flatMap(({ error, isOptional }) => (isOptional ? [] : problemOf(error))),
+      ...this.init.networks.problems().map(problemOf),
       ...node.hooks.all('problems').flatMap((more) => more()),
     ]
   }

@@ -59,6 +59,12 @@ export class AddressBook {
     return [...new Set([...announced, ...enrolled])].slice(0, LIMITS.addressesMax)
   }
 
+  /** Without those of its enrolment, which may be years old, once it has announced any. */
+  newestOf(peer: PeerId): readonly string[] {
+    const announced = this.known.get(peer) ?? []
+    return announced.length > 0 ? announced : this.addressesOf(peer)
+  }
+
   hintsOf(peer: PeerId): AddressHints {
     return this.hints.get(peer) ?? NO_HINTS
   }

@@ -109,7 +109,7 @@ export class MemberSearch {
 
   /** The port on which the member has last listened. */
   portOf(peer: PeerId): number {
-    const endpoints = this.init.addresses.addressesOf(peer).flatMap((address) => endpointOf(address) ?? [])
+    const endpoints = this.init.addresses.newestOf(peer).flatMap((address) => endpointOf(address) ?? [])
     // Announced addresses come first, and may have the port of a router.
     return endpoints.at(-1)?.port ?? SETTINGS.peerPort.default
   }

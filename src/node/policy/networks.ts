@@ -3,14 +3,13 @@ import { isIP } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import { CodedError, LIMITS, type NodeId, type PeerId } from '../../base/index.ts'
 import { isLoopback, isWildcard, valueFrom } from '../../base/values/index.ts'
-import { endpointOf, isOverlayAddress, sharesNetwork, tcpAddress } from '../../net/index.ts'
+import { endpointOf, isOverlayAddress, type MeshNetwork, sharesNetwork, tcpAddress } from '../../net/index.ts'
 import { type OwnInterface, ownInterfaces } from '../../net/interfaces/index.ts'
 import { memberAddressOf, SETTINGS, type WholeConfig, writeSettings } from '../config/index.ts'
 import type { AllowRequest, AllowView } from '../control/views/allow-view.ts'
 import type { MemberSearch } from '../members/member-search.ts'
 import { noSuchNode, type RosterBook } from '../members/roster-book.ts'
 import type { MeshNode } from '../mesh/mesh-node.ts'
-import type { Transport } from '../transport/ports.ts'
 
 type Listened = Pick<WholeConfig, 'peerOn' | 'peerHost' | 'peerPort'>
 
@@ -35,9 +34,10 @@ interface NetworksInit {
   readonly dataDir: string
   readonly config: WholeConfig
   readonly readConfig: () => WholeConfig
+  readonly identity: { readonly nodeId: NodeId }
   readonly book: RosterBook
   readonly node: Pick<MeshNode, 'addresses' | 'membership'>
-  readonly network: Pick<Transport, 'linkOf'>
+  readonly network: Pick<MeshNetwork, 'linkOf' | 'proxyFault'>
   readonly search: Pick<MemberSearch, 'machinesOf'>
   readonly apply: () => Promise<void>
 }
@@ -84,6 +84,13 @@ export class Networks {
     return this.init.apply()
   }
 
+  /** What keeps members apart, or will when one of them travels. */
+  problems(): readonly CodedError[] {
+    const { proxyFault } = this.init.network
+    const unused = this.unused().flatMap(({ error, isOptional }) => (isOptional ? [] : error))
+    return [...(proxyFault ? [proxyFault] : []), ...unused]
+  }
+
   /** Overlays that this machine shares with members, and on which neither side listens. */
   unused(): readonly UnusedOverlay[] {
     const overlays = unusedOverlays(this.init.config)
@@ -94,7 +101,10 @@ export class Networks {
       const others = members.filter(({ self, peer }) => !self && this.sharesUnused(peer, overlay))
       if (others.length === 0) return []
       const names = others.map(({ nodeId }) => nodeId)
-      const details = { node: self?.nodeId ?? '', others: names.join(', '), interface: overlay.name }
+      const node = self?.nodeId ?? ''
+      // A laptop meets networks of other people, and the others may be out of its reach now.
+      const where = self?.record?.laptop === true ? `${names.join(', ')}, or else on ${node}` : node
+      const details = { node, where, others: names.join(', '), interface: overlay.name }
       const isOptional =
         self?.record?.laptop !== true &&
         others.every(({ status, record }) => status === 'alive' && record?.laptop !== true)
@@ -115,7 +125,7 @@ export class Networks {
       addresses.map((address) => endpointOf(address)?.host)
     const { former, unused } = node.addresses.hintsOf(peer)
     // The member's owner may have allowed the overlay while the two were apart.
-    const used = [...hostsOf(node.addresses.addressesOf(peer)), network.linkOf(peer)?.remoteAddress]
+    const used = [...hostsOf(node.addresses.newestOf(peer)), network.linkOf(peer)?.remoteAddress]
     if (used.some(isThere)) return false
     if (hostsOf(unused).some(isThere)) return true
     const inTailnet = search.machinesOf(peer).flatMap(({ addresses }) => addresses)
@@ -140,9 +150,10 @@ export class Networks {
 
   /** New addresses of a machine replace those that were given for it before. */
   private withAddresses(given: readonly string[]): readonly string[] {
-    const { config, book } = this.init
+    const { config, book, identity } = this.init
     const names = given.map((entry) => memberAddressOf(entry).name)
-    for (const name of names) if (!book.names().includes(name as NodeId)) throw noSuchNode(name, book.names())
+    const others = book.names().filter((name) => name !== identity.nodeId)
+    for (const name of names) if (!others.includes(name as NodeId)) throw noSuchNode(name, others)
     return [
       ...config.memberAddresses.filter((entry) => !names.includes(memberAddressOf(entry).name)),
       ...given,

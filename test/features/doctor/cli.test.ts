@@ -176,6 +176,12 @@ test.each<[string, Case, string, RegExp]>([
     /or this is another network/,
   ],
   [
+    'Tailscale is stopped, and a machine of the tailnet is missing',
+    { member: { there: [SILENT, IN_TAILNET], back: undefined }, examination: { isTailscaleStopped: true } },
+    'tailscale.down',
+    /its state is Stopped.*`sudo tailscale up`/,
+  ],
+  [
     'the key of another machine expires soon',
     { member: { tailnet: { ...ONLINE, keyExpiresUnixMs: NOW + 5.5 * DAY_MS } } },
     'tailscale.key_expires',
@@ -386,6 +392,10 @@ describe('no fault is', () => {
         view: { link: link(OVERLAY), isLaptop: true },
         examination: { machine: { ...SOUND_EXAMINATION.machine, tailscale: RELAYED } },
       },
+    ],
+    [
+      'a machine at home that a travelling laptop does not reach',
+      { member: { there: [SILENT], back: undefined }, view: { link: undefined }, here: { isLaptop: true } },
     ],
     ['WSL2 behind NAT that a VPN leads through', { examination: underWsl({ networking: 'nat' }) }],
     ['a machine that is off', { member: { there: [SILENT], back: undefined }, view: { status: 'dead' } }],

@@ -55,7 +55,7 @@ function controlOf(name: string): Handlers<typeof OVERVIEW_CALLS> {
       version: 'x',
       dataDir: '/data',
       listening: { warnings: () => [] },
-      networks: { unused: () => [] },
+      networks: { problems: () => [] },
       seenBefore: () => undefined,
     },
     ...{ facadeUrls: () => [], peerAddresses: () => [], devices: { withheld: () => [] } },

@@ -12,8 +12,16 @@ function desk(toml: string, flags: ConfigFlags = {}, env: Record<string, string>
   writeFileSync(path, toml)
   const readConfig = () => loadConfig({ dataDir, env, flags, features: [] })
   const config = readConfig()
-  const book = { names: () => ['desk', 'nas'] }
-  const networks = new Networks({ dataDir, config, readConfig, book, apply: async () => undefined } as never)
+  const book = { names: () => ['laptop', 'desk', 'nas'] }
+  const identity = { nodeId: 'laptop' }
+  const networks = new Networks({
+    dataDir,
+    config,
+    readConfig,
+    book,
+    identity,
+    apply: async () => undefined,
+  } as never)
   const allow = (on: string, addresses = '') => networks.allow({ on, addresses })
   return { config, allow, file: () => readFileSync(path, 'utf8') }
 }
@@ -45,6 +53,7 @@ test.each([
   ['tailscale9', '', 'input.invalid'],
   ['', '100.64.0.1', 'input.invalid'],
   ['', 'nas=100.64.0.300', 'input.invalid'],
+  ['', 'laptop=100.64.0.1', 'task.no_such_node'],
   ['', 'nass=100.64.0.1', 'task.no_such_node'],
 ])('--on %j --peer-address %j is refused, and changes nothing', async (on, addresses, code) => {
   const { allow, file } = desk('')

@@ -19,7 +19,7 @@ import { DOCTOR_CALLS, type ExaminedMember } from '../spec.ts'
 import { type Facts, type Finding, findingOf } from './finding.ts'
 import { findingsOf } from './findings.ts'
 import { deniedFolderNotes } from './owner-advice.ts'
-import { isRunning, refusingTrial, relayOf } from './path-findings.ts'
+import { isAway, isRunning, refusingTrial, relayOf } from './path-findings.ts'
 import { findingsOfWsl, wslNotes } from './wsl-findings.ts'
 
 const LEADER_POLLS = 10
@@ -221,22 +221,31 @@ function wakeNotes({ examined, status }: Facts): readonly string[] {
   )
 }
 
-function uncheckedText({ examined, nodes }: Facts, findings: readonly Finding[]): readonly string[] {
+function uncheckedText(facts: Facts, findings: readonly Finding[]): readonly string[] {
+  const { examined, nodes } = facts
   const isTravelling = nodes.some(({ self, isLaptop }) => self && isLaptop)
   return examined.members.flatMap((member) => {
     const { node, isTooOld } = member
     const view = nodes.find(({ nodeId }) => nodeId === node)
     if (view !== undefined && !isRunning({ view, member })) {
       if (findings.some((one) => one.node === node && /^(node|path|tailscale)\./.test(one.code))) return []
-      if (refusingTrial(member) !== undefined)
+      const isMobile = view.isLaptop === true || isTravelling
+      if (refusingTrial(member) !== undefined && !isMobile)
         return [`The node of ${node} is stopped, so it was not checked.`]
       if (member.tailnet?.isOnline === true)
         return [`${node} is online in the tailnet, but its node does not answer, so it was not checked.`]
       const seen = view.lastSeenAgoMs === undefined ? '' : ` (seen ${ago(view.lastSeenAgoMs)})`
+      const guesses = member.there.flatMap(({ host, isGuess }) => (isGuess ? host : []))
+      const tried = guesses.length === 0 ? '' : ` It does not answer at ${listed(guesses)} either.`
+      const advice = isTravelling
+        ? ` If it is on, \`populi up --peer-address ${node}=ADDRESS\` says where it is.`
+        : ''
       return [
-        `${node} is off${view.isLaptop || isTravelling ? ' or out of reach' : ''}${seen}, so it was not checked.`,
+        `${node} is off${isMobile ? ' or out of reach' : ''}${seen}, so it was not checked.${tried}${advice}`,
       ]
     }
+    if (view !== undefined && isAway(facts, { view, member }))
+      return [`${node} is running, but cannot be reached from this network, so it was not checked.`]
     if (!isTooOld) return []
     const version = view?.version ?? 'of an unknown version'
     return [

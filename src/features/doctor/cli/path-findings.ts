@@ -10,6 +10,11 @@ export function pathFindings(facts: Facts): readonly Finding[] {
     const view = facts.nodes.find(({ nodeId }) => nodeId === member.node)
     return view === undefined ? [] : [{ self: facts.status.nodeId, member, view }]
   })
+  const needsTailscale = ({ member }: Pair): boolean =>
+    member.back === undefined && member.there.some(({ isTailscale }) => isTailscale)
+  const self = facts.status.nodeId
+  if (facts.examined.isTailscaleStopped === true && pairs.some(needsTailscale))
+    return [finding(self, 'tailscale.down', { node: self, state: 'Stopped' })]
   const captured = pairs.map((pair) => capturedRoute(facts, pair))
   return [
     ...captured.filter((one) => one !== undefined),
@@ -71,6 +76,8 @@ const blockedAmong = (trials: readonly AddressTrialView[]): readonly AddressTria
 /** Two machines in one network should reach each other there in both directions. */
 function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
   const blockedPairs = pairs.flatMap((pair): readonly BlockedPair[] => {
+    // Without an answer of the member, nothing tells a laptop whether it is in the same network at all.
+    if (isAway(facts, pair)) return []
     const [there] = blockedAmong(pair.member.there)
     const [back] = blockedAmong(pair.member.back?.trials ?? [])
     return there === undefined && back === undefined && !isCutOff(pair) ? [] : [{ pair, there, back }]
@@ -87,6 +94,14 @@ function connections(facts: Facts, pairs: readonly Pair[]): readonly Finding[] {
     ...blockedHere(facts, oneWay),
   ]
 }
+
+/** One of the two is a laptop, the member does not answer, and no tailnet shows that it should. */
+export const isAway = (facts: Facts, { view, member }: Pick<Pair, 'view' | 'member'>): boolean =>
+  (travels(facts) || view.isLaptop === true) &&
+  member.back === undefined &&
+  !member.isTooOld &&
+  !member.there.some(({ outcome }) => outcome === 'works') &&
+  !blockedAmong(member.there).some(({ isTailscale }) => isTailscale)
 
 /** A pair with the first near address that does not work in each direction. */
 interface BlockedPair {
@@ -127,7 +142,7 @@ function apartFinding(facts: Facts, { pair, there, back }: BlockedPair): Finding
       ({ likelihood }) => likelihood === 'certain' || there?.isTailscale === true,
     ),
   ]
-  const consequence = consequenceOf(pair, there ?? back)
+  const consequence = consequenceOf(pair, there ?? back, 'so their connection cannot be made again')
   return finding(self, 'path.apart', { node: self, other: member.node, consequence, ...explain(causes) })
 }
 
@@ -150,11 +165,14 @@ const addressOf = ({ host, port }: AddressTrialView): string => `${host} port ${
 const portOf = ({ status }: Facts): number =>
   Number(/\/tcp\/(\d+)/.exec(status.peerAddresses[0] ?? '')?.[1] ?? 0)
 
-function consequenceOf({ view }: Pair, trial: AddressTrialView | undefined): string {
+function consequenceOf(
+  { view }: Pair,
+  trial: AddressTrialView | undefined,
+  onThisPath = 'so only one of the two can open their connection',
+): string {
   const { path, remoteAddress } = view.link ?? {}
   if (path === undefined) return 'so the two are not connected'
-  if (path === 'lan' || path === 'loopback' || remoteAddress === trial?.host)
-    return 'so only one of the two can open their connection'
+  if (path === 'lan' || path === 'loopback' || remoteAddress === trial?.host) return onThisPath
   return `so their connection takes a longer way (${path})`
 }
 
@@ -169,7 +187,11 @@ function absence(facts: Facts, pair: Pair): readonly Finding[] {
   const unreached = refusing === undefined && !isExpected ? unreachedInTailnet(facts, pair) : undefined
   if (unreached !== undefined) return [unreached]
   // The finding about the missing leader names it already.
-  if (status.authority.leader === undefined && status.authority.voters.some((name) => name === node))
+  if (
+    about === undefined &&
+    status.authority.leader === undefined &&
+    status.authority.voters.some((name) => name === node)
+  )
     return []
   if (refusing === undefined)
     return about === undefined ? [] : [finding(node, view.isAsleep ? 'wake.asleep' : 'node.silent', { node })]

@@ -3,7 +3,7 @@
 import { CodedError, EVENT_TYPES, LIMITS, type PeerId, type UnixMs } from '../../../base/index.ts'
 import type { MemberView } from '../../../membership/index.ts'
 import { endpointOf, isOverlayAddress, longMessagesArrive, tcpAddress, tryPeer } from '../../../net/index.ts'
-import { readTailscaleOptions } from '../../../net/tailscale/index.ts'
+import { readTailnet, readTailscaleOptions } from '../../../net/tailscale/index.ts'
 import { type Host, type Parts, warningsOf } from '../../../node/index.ts'
 import { modelsFeature } from '../../models/index.ts'
 import { wakeFeature } from '../../wake/index.ts'
@@ -49,7 +49,7 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
     rpc: node.rpc,
     clock,
     member: (peer) => node.membership.member(peer),
-    addressesOf: (peer) => node.addresses.addressesOf(peer),
+    addressesOf: (peer) => node.addresses.newestOf(peer),
     linkOf: (peer) => network.linkOf(peer),
     tryPeer: (peer, addresses, link) => tryPeer(peer, addresses, link, config.proxy),
     barriers: async () => {
@@ -82,7 +82,8 @@ function createDoctor(host: Host): (request: DoctorRequest) => Promise<DoctorVie
       .unused()
       .flatMap(({ error, isOptional }) => (isOptional ? `${error.message}; ${error.hint}` : []))
     const cautions = [...host.hooks.all('cautions').flatMap((some) => some()), ...engine, ...unused]
-    return { members, machine: own, firewall, warnings, cautions }
+    const isTailscaleStopped = (await readTailnet(config.tailscaleSocket))?.state === 'Stopped' || undefined
+    return { isTailscaleStopped, members, machine: own, firewall, warnings, cautions }
   }
 }
 
@@ -105,19 +106,18 @@ async function examine(
   { peer, nodeId }: MemberView,
   inDetail: boolean,
 ): Promise<ExaminedMember> {
-  const { node, search } = host
+  const { node } = host
   const isTooOld = node.features.lacks(peer, 'call_backs')
   const [announced, guessed, answer] = await Promise.all([
     callBacks.tryMember(peer),
     tryGuesses(host, peer),
     isTooOld ? undefined : callBacks.ask(peer).catch(ignoreCoded),
   ])
-  const isTailscale = (address: string): boolean => search.tailnet !== undefined && isOverlayAddress(address)
-  const there = [...announced, ...guessed].map((trial) => judged(trial, answer?.macs, isTailscale))
+  const there = [...announced, ...guessed].map((trial) => judged(trial, answer?.macs))
   const back = answer && {
     ...answer,
     macs: undefined,
-    trials: answer.trials.map((trial) => judged(trial, ownMacs(), isTailscale)),
+    trials: answer.trials.map((trial) => judged(trial, ownMacs())),
   }
   // A longer answer could block a connection that loses long messages, so only a healthy one carries it.
   const isHealthy =
@@ -127,16 +127,12 @@ async function examine(
 }
 
 /** A café can have the address range of home, and another machine at the same address. @param macs those of the machine that was meant. */
-function judged(
-  { mac, ...trial }: AddressTrialView,
-  macs: readonly string[] | undefined,
-  isTailscale: (host: string) => boolean,
-): AddressTrialView {
+function judged({ mac, ...trial }: AddressTrialView, macs: readonly string[] | undefined): AddressTrialView {
   const isStranger = mac !== undefined && macs?.includes(mac) === false
   return {
     ...trial,
     isNear: trial.isNear && !isStranger,
-    ...(isTailscale(trial.host) && { isTailscale: true }),
+    ...(isOverlayAddress(trial.host) && { isTailscale: true }),
   }
 }
 
@@ -151,7 +147,7 @@ function inTailnet({ search }: Host, peer: PeerId): ExaminedMember['tailnet'] {
 async function tryGuesses(host: Host, peer: PeerId): Promise<readonly AddressTrialView[]> {
   const { node, search, network, config } = host
   if (network.isConnected(peer)) return []
-  const announced = node.addresses.addressesOf(peer).map((address) => endpointOf(address)?.host)
+  const announced = node.addresses.newestOf(peer).map((address) => endpointOf(address)?.host)
   const found = inTailnet(host, peer)?.host
   const guesses = [
     ...search.givenAddressesOf(peer),
