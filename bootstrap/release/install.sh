@@ -69,6 +69,10 @@ install() {
     command=populi
     programs=/usr/lib/populi
   else
+    case $HASHES in
+      *-"$platform".tar.gz*) ;;
+      *) fail "This release has no package for $platform. In the sources, type: npm run release -- --for here,$platform" ;;
+    esac
     get_package "populi-$VERSION-$platform.tar.gz"
     install_archive
   fi
@@ -78,7 +82,7 @@ install() {
   echo "populi $VERSION is installed.$next"
 }
 
-# A release that was built on a Mac has none.
+# A release that was built without dpkg-deb has none.
 wants_debian_package() {
   [ "$system" = Linux ] && [ "$(id -u)" = 0 ] && command -v dpkg >/dev/null || return 1
   case $HASHES in *_"$debian".deb*) ;; *) return 1 ;; esac

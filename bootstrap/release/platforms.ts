@@ -1,3 +1,5 @@
+import { ReleaseFailure } from './tool.ts'
+
 export interface Platform {
   /** As Node.js names them. */
   readonly os: 'linux' | 'darwin'
@@ -30,3 +32,21 @@ export const PLATFORMS: readonly Platform[] = [
 
 /** The version to which the hashes belong. npm lacks some versions for macOS, and `npm ci` fails there with those. */
 export const HASHED_NODE = '24.20.0'
+
+/** @param lists the values of `--for`. Without one, all platforms are chosen. */
+export function choosePlatforms(
+  lists: readonly string[],
+  here = `${process.platform}-${process.arch}`,
+): readonly Platform[] {
+  const names = PLATFORMS.map(({ os, cpu }) => `${os}-${cpu}`)
+  const typed = lists.flatMap((list) => list.toLowerCase().match(/[^\s,]+/g) ?? [])
+  // A Mac runs no commands, so its owner has a machine with Linux too.
+  const own = here.startsWith('darwin') ? [here, 'linux-x64'] : [here]
+  const wanted = typed.flatMap((name) => (name === 'here' ? own : name))
+  const unknown = wanted.find((name) => !names.includes(name))
+  if (unknown !== undefined)
+    throw new ReleaseFailure(
+      `there is no package for ${unknown}. After --for, name some of ${names.join(', ')}`,
+    )
+  return PLATFORMS.filter(({ os, cpu }) => wanted.length === 0 || wanted.includes(`${os}-${cpu}`))
+}

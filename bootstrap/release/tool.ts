@@ -21,3 +21,9 @@ export async function tool(
     throw new ReleaseFailure(`${program} ${args.join(' ')} failed: ${stderr}`, { cause })
   }
 }
+
+export const isInstalled = (program: string): Promise<boolean> =>
+  tool(program, ['--version']).then(
+    () => true,
+    () => false,
+  )

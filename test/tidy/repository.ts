@@ -1,7 +1,7 @@
 /** The files that the tidy rules look at: what git tracks plus what it would add, so that a new file counts at once. */
-import { execFileSync } from 'node:child_process'
-import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { spawnSync } from 'node:child_process'
+import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { extname, join } from 'node:path'
 
 export interface TextFile {
   /** Relative to the root of the repository, with `/`. */
@@ -15,21 +15,33 @@ export type Finding = string
 export const ROOT = join(import.meta.dirname, '../..')
 
 /** Every file of the repository, sorted by path. */
-export function repositoryFiles(): readonly TextFile[] {
-  const listed = execFileSync('git', ['ls-files', '-z', '--cached', '--others', '--exclude-standard'], {
-    cwd: ROOT,
-    encoding: 'utf8',
-    maxBuffer: 64 * 1024 * 1024,
-  })
-  const paths = [...new Set(listed.split('\0').filter((path) => path !== ''))]
-  return (
-    paths
-      .sort()
-      // A file that is deleted and not yet committed is still listed.
-      .filter((path) => existsSync(join(ROOT, path)))
-      .map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }))
-  )
+export const repositoryFiles = (): readonly TextFile[] =>
+  repositoryPaths().map((path) => ({ path, text: readFileSync(join(ROOT, path), 'utf8') }))
+
+export function repositoryPaths(): readonly string[] {
+  const options = ['ls-files', '-z', '--cached', '--others', '--exclude-standard']
+  const git = existsSync(join(ROOT, '.git'))
+    ? spawnSync('git', options, { cwd: ROOT, encoding: 'utf8', maxBuffer: 2 ** 26 })
+    : undefined
+  const paths = git?.status === 0 ? git.stdout.split('\0') : listWithoutGit('')
+  // A file that is deleted and not yet committed is still listed.
+  return [...new Set(paths)].filter((path) => path !== '' && existsSync(join(ROOT, path))).sort()
 }
+
+const IGNORED = [
+  '.git',
+  ...readFileSync(join(ROOT, '.gitignore'), 'utf8')
+    .trim()
+    .split(/\/?\r?\n|\/$/),
+]
+
+/** For sources from a zip file. It understands only the simple patterns of our `.gitignore`. */
+const listWithoutGit = (folder: string): string[] =>
+  readdirSync(join(ROOT, folder), { withFileTypes: true }).flatMap((entry) => {
+    const path = join(folder, entry.name)
+    if ([entry.name, `/${path}`, `*${extname(path)}`].some((name) => IGNORED.includes(name))) return []
+    return entry.isDirectory() ? listWithoutGit(path) : path
+  })
 
 /** A made-up repository, to show that a rule can fail. */
 export function sample(texts: Readonly<Record<string, string>>): readonly TextFile[] {

@@ -226,3 +226,10 @@ test('manual pages and completions follow the version and go with it, and a file
   await install(newer, '--uninstall')
   expect(await shared()).toBe(`${own}:mine\n`)
 })
+
+test('a release for another system names the command that builds the missing package', async () => {
+  platform = 'darwin-arm64'
+  const { code, printed } = await install(await release('1.0.0'))
+  expect(code).toBe(1)
+  expect(printed).toContain(`npm run release -- --for here,linux-${CPU}`)
+})

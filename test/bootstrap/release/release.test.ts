@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, expect, test } from 'vitest'
 import { launcher } from '../../../bootstrap/release/launcher.ts'
-import { HASHED_NODE } from '../../../bootstrap/release/platforms.ts'
+import { choosePlatforms, HASHED_NODE } from '../../../bootstrap/release/platforms.ts'
 import { isLoaded } from '../../../bootstrap/release/program-tree.ts'
 import manifest from '../../../package.json' with { type: 'json' }
 import lock from '../../../package-lock.json' with { type: 'json' }
@@ -78,4 +78,21 @@ test('a package has the binaries of its platform only', () => {
     'classic-level/binding.js',
     'classic-level/LICENSE',
   ])
+})
+
+test.each([
+  [[], 'linux-x64', 'linux-x64 linux-arm64 darwin-arm64'],
+  [['here'], 'linux-arm64', 'linux-arm64'],
+  [['here'], 'darwin-arm64', 'linux-x64 darwin-arm64'],
+  [['here, Linux-arm64', 'linux-x64'], 'linux-x64', 'linux-x64 linux-arm64'],
+])('--for %j on %s builds for %s', (lists, here, expected) => {
+  expect(
+    choosePlatforms(lists, here)
+      .map(({ os, cpu }) => `${os}-${cpu}`)
+      .join(' '),
+  ).toBe(expected)
+})
+
+test('--for with an unknown system names the known ones', () => {
+  expect(() => choosePlatforms(['windows'])).toThrow(/windows.*linux-x64, linux-arm64, darwin-arm64/)
 })

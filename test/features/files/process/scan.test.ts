@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process'
+import { execFileSync, spawnSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -127,23 +127,26 @@ test('a folder that the repository above it ignores goes along all the same', ()
   expect(going([], join(folder, 'work/a'))).toEqual(['b'])
 })
 
-test('a worktree follows the excluded paths of its repository', () => {
-  const git = (...args: string[]) => execFileSync('git', ['-C', folder, ...args])
-  git('init', '--quiet')
-  git(
-    '-c',
-    'user.name=a',
-    '-c',
-    'user.email=a@example',
-    'commit',
-    '--quiet',
-    '--allow-empty',
-    '--message=first',
-  )
-  git('worktree', 'add', '--quiet', join(room, 'tree'))
-  write({ '.git/info/exclude': 'data', '../tree/data': '', '../tree/a': '' })
-  expect(going([], join(room, 'tree'))).toEqual(['a'])
-})
+test.runIf(spawnSync('git', ['--version']).status === 0)(
+  'a worktree follows the excluded paths of its repository (needs git)',
+  () => {
+    const git = (...args: string[]) => execFileSync('git', ['-C', folder, ...args])
+    git('init', '--quiet')
+    git(
+      '-c',
+      'user.name=a',
+      '-c',
+      'user.email=a@example',
+      'commit',
+      '--quiet',
+      '--allow-empty',
+      '--message=first',
+    )
+    git('worktree', 'add', '--quiet', join(room, 'tree'))
+    write({ '.git/info/exclude': 'data', '../tree/data': '', '../tree/a': '' })
+    expect(going([], join(room, 'tree'))).toEqual(['a'])
+  },
+)
 
 test('what cannot travel is told: links that lead out, sockets, and names that are no text', async () => {
   write({ 'a/b': '' })
