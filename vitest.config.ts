@@ -1,9 +1,14 @@
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { BaseSequencer, type TestSpecification } from 'vitest/node'
+import { isShortRun, NIGHTLY_FILES } from './test/nightly.ts'
 
 /** These files replace modules, which needs vite. */
-const MOCKING = ['test/features/doctor/cli.test.ts', 'test/features/legacy/import-hub.test.ts']
+const MOCKING = [
+  'test/features/doctor/cli.test.ts',
+  'test/features/files/process/results.test.ts',
+  'test/features/legacy/import-hub.test.ts',
+]
 
 /** These files change their process, so each gets one of its own. All others share one, and load the sources once. */
 const ISOLATED = ['test/{exec,gpu,smoke}/**/*.test.ts', 'test/pins/start-and-stop.test.ts']
@@ -12,8 +17,8 @@ const ISOLATED = ['test/{exec,gpu,smoke}/**/*.test.ts', 'test/pins/start-and-sto
 const NATIVE = { experimental: { viteModuleRunner: false, nodeLoader: false } }
 
 /**
- * `npm test` leaves these files out, so that it ends in about two minutes on two idle cores. `npm run test:long` runs them, and
- * `npm run test:all` and CI run all tests. A new test belongs here when it starts nodes as processes, or when its file takes more than five seconds.
+ * `npm test` leaves these files out, so that it stays short, and `npm run test:long` runs them.
+ * A new test belongs here when it starts nodes as processes, or when its file takes more than five seconds.
  */
 const LONG = [
   // Whole nodes as processes; test/smoke shows their main job in `npm test`.
@@ -28,7 +33,7 @@ const LONG = [
   'test/cli/{process,up-process}.test.ts',
   'test/gpu/device-facts.test.ts',
   'test/features/forward/forwards.test.ts',
-  'test/features/files/process/{results,transfer}.test.ts',
+  'test/features/files/process/transfer.test.ts',
   'test/http/facade.test.ts',
   'test/net/{connections,demand}.test.ts',
   // Many random histories or inputs, of code whose single cases `npm test` has.
@@ -50,8 +55,6 @@ const LONG = [
   // Ten thousand cron patterns, against another implementation.
   'test/features/schedules/crontab.test.ts',
   'test/simulations/membership/targets.test.ts',
-  // For each checker a deliberate bug that it has to find.
-  'test/simulations/mutations/quick.test.ts',
 ]
 
 /** Today's version in one mesh with each released one. */
@@ -64,6 +67,12 @@ const PACKAGES = 'test/packages/**/*.test.ts'
 const PAGE = 'test/page/**/*.test.ts'
 
 const BUNDLE = 'test/e2e/support/bundle.ts'
+
+const REAL_NODES = {
+  ...NATIVE,
+  setupFiles: ['test/e2e/support/in-process-cli.ts'],
+  expect: { poll: { interval: 100 } },
+}
 
 /** Long files start first, so that both workers finish at about the same time. */
 class LongestFirst extends BaseSequencer {
@@ -83,6 +92,10 @@ export default defineConfig({
     hookTimeout: 300_000,
     expect: { poll: { timeout: 120_000 } },
     maxWorkers: 2,
+    // Failures and a summary. `--reporter=default` lists the files too.
+    reporters: ['minimal'],
+    exclude: isShortRun ? NIGHTLY_FILES : [],
+    tags: [{ name: 'nightly', ...(isShortRun && { skip: true }) }],
     setupFiles: ['test/setup.ts'],
     sequence: { sequencer: LongestFirst },
     env: {
@@ -109,9 +122,17 @@ export default defineConfig({
         },
       },
       { extends: true, test: { name: 'programs', include: ISOLATED, exclude: LONG, ...NATIVE } },
-      { extends: true, test: { name: 'mocking', include: MOCKING, isolate: false } },
-      { extends: true, test: { name: 'long', include: LONG, globalSetup: BUNDLE } },
-      { extends: true, test: { name: 'upgrade', include: [UPGRADE], globalSetup: BUNDLE } },
+      { extends: true, test: { name: 'mocking', include: MOCKING } },
+      { extends: true, test: { name: 'long', include: LONG, globalSetup: BUNDLE, ...REAL_NODES } },
+      {
+        extends: true,
+        test: {
+          name: 'upgrade',
+          include: [UPGRADE],
+          globalSetup: [BUNDLE, 'test/upgrade/support/unpack-releases.ts'],
+          ...REAL_NODES,
+        },
+      },
       // After the others, because some of them build `dist` anew.
       {
         extends: true,
@@ -120,6 +141,7 @@ export default defineConfig({
           include: [PAGE],
           globalSetup: ['test/page/support/build.ts', BUNDLE],
           sequence: { groupOrder: 1 },
+          ...REAL_NODES,
         },
       },
       {

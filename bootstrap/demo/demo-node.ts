@@ -8,6 +8,7 @@ import { once } from 'node:events'
 import { createWriteStream } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
+import { text } from 'node:stream/consumers'
 import { fileURLToPath } from 'node:url'
 import { z } from 'zod'
 import { controlClient } from '../control-client.ts'
@@ -77,7 +78,23 @@ export const statusShape = z.looseObject({
 })
 export type Status = z.output<typeof statusShape>
 
+export interface CliResult {
+  readonly out: string
+  readonly err: string
+  readonly code: number | null
+}
+
+export interface CliCall {
+  readonly dataDir: string
+  readonly args: readonly string[]
+  readonly input: string
+  readonly cwd: string | undefined
+  readonly env: NodeJS.ProcessEnv
+}
+
 export class DemoNode {
+  /** Tests set this to save the start of a process. It returns `undefined` for a command that needs one. */
+  static callInProcess: ((call: CliCall) => Promise<CliResult> | undefined) | undefined
   readonly name: string
   readonly dataDir: string
   protected readonly env: NodeJS.ProcessEnv
@@ -128,15 +145,26 @@ export class DemoNode {
     return spawn(program, rest, { env: this.env, cwd })
   }
 
-  /** Runs one CLI command on this node and returns its stdout. @throws CliFailure when it fails. */
-  async cli(args: readonly string[], input?: string, cwd?: string): Promise<string> {
+  /** Runs one CLI command on this node, and returns its output whatever its exit code. */
+  async call(args: readonly string[], input = '', cwd?: string): Promise<CliResult> {
+    const { dataDir, env, program, prefix } = this
+    const isPlain = program === CLI && prefix.length === 0
+    const result = isPlain ? DemoNode.callInProcess?.({ dataDir, args, input, cwd, env }) : undefined
+    if (result !== undefined) return result
     const child = this.start(args, cwd)
-    child.stdin.end(input ?? '')
+    // A command that ends before it reads its input closes this pipe.
+    child.stdin.on('error', () => undefined).end(input)
     const [out, err, [code]] = await Promise.all([
       text(child.stdout),
       text(child.stderr),
       once(child, 'close'),
     ])
+    return { out, err, code }
+  }
+
+  /** Runs one CLI command on this node and returns its stdout. @throws CliFailure when it fails. */
+  async cli(args: readonly string[], input?: string, cwd?: string): Promise<string> {
+    const { out, err, code } = await this.call(args, input, cwd)
     if (code !== 0)
       throw new CliFailure(`populi ${args[0]} on ${this.name} ended with ${code}: ${err.trim()}`)
     return out
@@ -226,10 +254,4 @@ export class DemoNode {
 
 export class CliFailure extends Error {
   override readonly name = 'CliFailure'
-}
-
-async function text(stream: NodeJS.ReadableStream): Promise<string> {
-  let all = ''
-  for await (const chunk of stream) all += String(chunk)
-  return all
 }

@@ -3,7 +3,7 @@
  * in the middle of a task, and the task still ends exactly once.
  */
 import { z } from 'zod'
-import { CliFailure, type DemoNode, type DemoRunEvent, outputOf } from './demo-node.ts'
+import { CliFailure, type DemoNode, type DemoRunEvent, outputOf, type Status } from './demo-node.ts'
 
 export interface DemoTask {
   readonly id: string
@@ -78,12 +78,18 @@ export async function formMesh(
     say(`${node.name} joined with an invite of its own and is up`)
   }
   const size = others.length + 1
+  const isFormed = ({ authority, members }: Status): boolean =>
+    Boolean(authority.leader) && authority.voters.length === voting && members.alive === size
   const until = Date.now() + READY_WITHIN_MS
   for (;;) {
     signal?.throwIfAborted()
-    const { authority, members } = await founder.status()
-    const { leader, voters } = authority
-    if (leader && voters.length === voting && members.alive === size) {
+    const status = await founder.status()
+    const { leader, voters } = status.authority
+    if (
+      leader &&
+      isFormed(status) &&
+      (await Promise.all(others.map((node) => node.status()))).every(isFormed)
+    ) {
       say(`${leader} leads the lease authority; ${voters.length} nodes vote`)
       return leader
     }

@@ -11,8 +11,13 @@ export interface Release {
 export const RELEASES: readonly Release[] = [
   { version: '0.1.0', commit: '52036eaf7e35bac3c66dfcd1883040a55acf6a30' },
   { version: '0.2.0', commit: '7f633e348ae94ecd3cb24e6bff7d91fdb55ef292' },
+  { version: '0.3.0', commit: 'b1bee8bb67212e4d41a291f890433096edda4380' },
 ]
 
 /** Version 0.1 has no features, no own keys and no expulsions, and stores neither schedules nor files nor the state of rules. */
 export const BEFORE_0_2 = RELEASES.filter(({ version }) => version.startsWith('0.1.'))
 export const SINCE_0_2 = RELEASES.filter((release) => !BEFORE_0_2.includes(release))
+
+/** Version 0.3 adds AMD GPUs, and stores a task history, snapshots, kept tasks and secrets. */
+export const BEFORE_0_3 = RELEASES.filter(({ version }) => /^0\.[12]\./.test(version))
+export const SINCE_0_3 = RELEASES.filter((release) => !BEFORE_0_3.includes(release))

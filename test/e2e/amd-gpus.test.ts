@@ -6,7 +6,8 @@ import { createInterface } from 'node:readline'
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { AmdTree, deviceOf, GiB, MiB } from '../gpu/amd-tree.ts'
-import { PATIENT, TestMesh, typedIn } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { TestMesh, typedIn } from './support/mesh.ts'
 
 const UUID = 'GPU-5c88007d760374f3'
 const SHOW = `echo "$$ \${ROCR_VISIBLE_DEVICES-unset} [\${HIP_VISIBLE_DEVICES-unset}] \${DRI_PRIME-unset}"`
@@ -98,18 +99,18 @@ describe('2 real nodes, one with two AMD cards, an APU and a desktop', () => {
     tree.computes(task.pid, 'sh', 0, GiB)
     await task.end()
     expect(await mesh.get('attic').cli(['status', '--json'])).toContain(`pid ${task.pid} with 1024 MiB`)
-    await expect.poll(states, PATIENT).toEqual(['gpu_not_quiet', 'free'])
+    await expect.poll(states).toEqual(['gpu_not_quiet', 'free'])
     tree.ends(task.pid)
-    await expect.poll(states, PATIENT).toEqual(['probation', 'free'])
+    await expect.poll(states).toEqual(['probation', 'free'])
     await mesh.get('attic').cli(['gpus', 'release', '0000:03'])
   })
 
   it('a card that the account may not open takes no task, and `populi gpus` names the group', async () => {
     tree.remove('dev/kfd')
-    await expect.poll(states, PATIENT).toEqual(['gpu_no_access', 'gpu_no_access'])
+    await expect.poll(states).toEqual(['gpu_no_access', 'gpu_no_access'])
     expect((await typed('gpus')).out).toContain('usermod -aG render')
     tree.write('dev', { kfd: '' })
-    await expect.poll(states, PATIENT).toEqual(['free', 'free'])
+    await expect.poll(states).toEqual(['free', 'free'])
   })
 
   it('a small notebook of the owner blocks its card, and so does memory of another account', async () => {
@@ -119,7 +120,7 @@ describe('2 real nodes, one with two AMD cards, an APU and a desktop', () => {
     await task.end()
     tree.write(deviceOf(1), { mem_info_vram_used: 9 * GiB })
     await expect
-      .poll(states, PATIENT)
+      .poll(states)
       .toEqual([`foreign ${process.pid} python3`, 'foreign a program that the driver does not name'])
   })
 

@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, processesOf, TestMesh, typedIn } from './support/mesh.ts'
+import { processesOf, untilConnected } from './support/conditions.ts'
+import { TestMesh, typedIn } from './support/mesh.ts'
 
 /** Works until the file `$0` exists. */
 const TRAIN = `echo m > model.pt; echo 1,0.5 > "$POPULI_ARTIFACTS/loss.csv"; echo begun
@@ -36,8 +37,7 @@ afterAll(() => mesh?.end())
 beforeEach(async () => {
   project = await mkdtemp(join(mesh.folder, 'project-'))
   dawn = `${project}.dawn`
-  for (const node of mesh.nodes)
-    await expect.poll(async () => (await node.status()).members.alive, PATIENT).toBe(3)
+  await untilConnected(mesh.nodes)
 })
 
 const typed = (node: DemoNode, ...args: readonly string[]) => typedIn(project, node, args)
@@ -49,7 +49,7 @@ async function train(name: string, exitCode = 0, from = laptop): Promise<string>
   const id = (
     await typed(from, 'submit', ...options, '--', 'sh', '-c', TRAIN, dawn, `${exitCode}`)
   ).out.trim()
-  await expect.poll(() => from.cli(['logs', id]), PATIENT).toContain('begun')
+  await expect.poll(() => from.cli(['logs', id])).toContain('begun')
   return id
 }
 
@@ -119,7 +119,7 @@ it('3 real nodes: the worker answers while the submitter sleeps, and a reader go
     read += chunk
   })
   const readerEnd = once(reader, 'close')
-  await expect.poll(() => read, PATIENT).toBe('begun\n')
+  await expect.poll(() => read).toBe('begun\n')
   const wake = sleeps(laptop)
 
   const list = await json(nas, 'tasks', '--mesh', '--state', 'running')

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { isOnBattery } from '../../src/os/linux/power.ts'
 import { PlayedServer } from '../features/models/http/played-server.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 import { addressOf, answerer, chat, modelsEnv } from './support/models.ts'
 
 const LOCK = '#!/bin/sh\ncase "$1" in --mode=delay) exit 1;; esac\ntouch "$0.held"; cat; rm "$0.held"\n'
@@ -41,12 +41,12 @@ it.skipIf(isOnBattery())(
   async () => {
     const desk = mesh.get('desk')
     const url = await addressOf(desk)
-    await expect.poll(() => answerer(chat(url, 'big')), PATIENT).toBe('desk')
+    await expect.poll(() => answerer(chat(url, 'big'))).toBe('desk')
     const [arrived, asked] = [server.next(), chat(url, 'big').catch(() => undefined)]
     await arrived
-    await expect.poll(held, PATIENT).toEqual(PROGRAMS)
+    await expect.poll(held).toEqual(PROGRAMS)
     await desk.end('SIGKILL')
     await asked
-    await expect.poll(held, PATIENT).toEqual([])
+    await expect.poll(held).toEqual([])
   },
 )

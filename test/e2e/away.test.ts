@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, processesOf, TestMesh, typedIn } from './support/mesh.ts'
+import { untilConnected, untilIdle, untilLeader, untilTerminated } from './support/conditions.ts'
+import { TestMesh, typedIn } from './support/mesh.ts'
 
 /** Works until the file `$0` exists. */
 const TRAIN = 'echo m > model.pt; echo begun; until [ -e "$0" ]; do sleep 0.1; done; echo trained; exit $1'
@@ -30,12 +31,12 @@ afterAll(() => mesh?.end())
 beforeEach(async () => {
   project = await mkdtemp(join(mesh.folder, 'project-'))
   dawn = `${project}.dawn`
-  for (const node of mesh.nodes) await expect.poll(async () => (await node.status()).members.alive).toBe(3)
-  await expect.poll(async () => (await laptop.status()).authority.leader).toBeTruthy()
+  await untilConnected(mesh.nodes)
+  await untilLeader(mesh.nodes)
 })
 
 const task = (id: string) => controlClient(laptop.dataDir).task(id as never)
-const becomes = (id: string, fields: object) => expect.poll(() => task(id), PATIENT).toMatchObject(fields)
+const becomes = (id: string, fields: object) => expect.poll(() => task(id)).toMatchObject(fields)
 
 const typed = (node: DemoNode, ...args: readonly string[]) => typedIn(project, node, args)
 
@@ -52,7 +53,7 @@ async function train(options: readonly string[], exitCode = 0): Promise<string> 
     dawn,
     `${exitCode}`,
   )
-  await expect.poll(() => laptop.cli(['logs', out.trim()]), PATIENT).toContain('begun')
+  await expect.poll(() => laptop.cli(['logs', out.trim()])).toContain('begun')
   return out.trim()
 }
 
@@ -62,10 +63,10 @@ it('3 real nodes: a result counts although submitter and worker were not on toge
   const id = await train(['--on', 'desk'])
   await laptop.end('SIGKILL')
   await writeFile(dawn, '')
-  await expect.poll(async () => (await desk.status()).runningHere, PATIENT).toBe(0)
+  await untilIdle(desk)
   await desk.end('SIGTERM')
   await laptop.up()
-  await expect.poll(() => laptop.cli(['leases']), PATIENT).toBe('No leases.\n')
+  await expect.poll(() => laptop.cli(['leases'])).toBe('No leases.\n')
   // A start is written to the journal with a delay, so the kill may have come first.
   await becomes(id, { state: expect.stringMatching(/offered|running/), reason: 'worker_away' })
   await desk.up()
@@ -79,9 +80,9 @@ it('3 real nodes: a result counts although submitter and worker were not on toge
 it('3 real nodes: a command that fails while its submitter sleeps has its exit code as the reason', async () => {
   const id = await train(['--on', 'desk'], 5)
   laptop.signal('SIGSTOP')
-  await expect.poll(async () => (await desk.status()).members.alive, PATIENT).toBe(2)
+  await untilConnected([desk], 2)
   await writeFile(dawn, '')
-  await expect.poll(async () => (await desk.status()).runningHere, PATIENT).toBe(0)
+  await untilIdle(desk)
   laptop.signal('SIGCONT')
   const { code, out, err } = await typed(laptop, 'wait', id)
   expect(code).toBe(5)
@@ -111,8 +112,8 @@ it('3 real nodes: a cancel waits for the worker, and retry --force does not', as
   expect((await typed(laptop, 'files', id, '--get')).err).toContain('desk has not reported the end')
   await laptop.cli(['cancel', again])
   desk.signal('SIGCONT')
-  await expect.poll(() => processesOf(id), PATIENT).toEqual([])
-  await expect.poll(async () => (await task(id)).mayBeRunning, PATIENT).not.toBe(true)
+  await untilTerminated(id)
+  await expect.poll(async () => (await task(id)).mayBeRunning).not.toBe(true)
   expect((await task(id)).error).toContain('desk has since reported its end')
 })
 
@@ -128,7 +129,7 @@ it('3 real nodes: `task` names the commands that fetch what a lost attempt has m
     [
       ...(await laptop.cli(['task', id])).replaceAll(/\s+/g, ' ').matchAll(/`populi ([^`]*--attempt[^`]*)`/g),
     ].map(([, command = '']) => command.split(' '))
-  await expect.poll(hints, PATIENT).toHaveLength(2)
+  await expect.poll(hints).toHaveLength(2)
   const [logs = [], files = []] = await hints()
   expect(await laptop.cli(logs)).toBe('begun\n')
   const [beside = ''] = /model\.from-desk-\d+\.pt/.exec(await laptop.cli(files)) ?? []
@@ -145,7 +146,7 @@ it('3 real nodes: submit and down say what has to stay on', async () => {
   expect(await submit('--on', 'desk', '--fallback', 'none')).toContain('needs a majority of the voters')
   expect(await desk.cli(['down'])).toMatch(/has ended 2 tasks\. This needed it: .*task/)
   await nas.end('SIGKILL')
-  await expect.poll(async () => (await laptop.status()).members.alive, PATIENT).toBe(1)
+  await untilConnected([laptop], 1)
 
   expect(await submit('--on', 'laptop', '--fallback', 'none')).toContain('waits on this machine for a lease')
   expect(await submit()).toContain('the task runs on this machine')

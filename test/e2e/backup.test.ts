@@ -8,7 +8,8 @@ import { z } from 'zod'
 import { addRows } from '../../bootstrap/bench/backup.ts'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, ran, TestMesh } from './support/mesh.ts'
+import { PATIENT, untilLeader } from './support/conditions.ts'
+import { ran, TestMesh } from './support/mesh.ts'
 
 const ROWS = 10_000
 const figures = z.looseObject({ rows: z.record(z.string(), z.number()), digest: z.string() })
@@ -32,9 +33,7 @@ const controlOf = ({ dataDir }: DemoNode) => controlClient(dataDir, PATIENT.time
 
 async function meet(node: DemoNode, name: string): Promise<void> {
   const look = async () => (await controlOf(node).nodes()).find(({ nodeId }) => nodeId === name)
-  await expect
-    .poll(look, PATIENT)
-    .toMatchObject({ status: 'alive', remoteExecute: true, link: { path: 'loopback' } })
+  await expect.poll(look).toMatchObject({ status: 'alive', remoteExecute: true, link: { path: 'loopback' } })
 }
 
 async function admit(name: string, role: 'admin' | 'worker'): Promise<void> {
@@ -116,10 +115,10 @@ it('2 real nodes: the restore has the same counts and digest, and the surviving 
   })
   expect(plan).toMatchObject({ stoppedSchedules: ['mail'] })
   await nas.up()
-  await expect.poll(async () => (await nas.status()).authority.leader, PATIENT).toBe('nas')
+  await untilLeader([nas], 'nas')
   expect(await tokenOnWorker(nas)).toBeGreaterThan(lastToken)
   const known = async () => (await controlOf(machine('rented')).nodes()).map(({ nodeId }) => nodeId)
-  await expect.poll(known, PATIENT).not.toContain('desk')
+  await expect.poll(known).not.toContain('desk')
   // Schedules wait for leases that the backup may lack.
   const waits = (await controlOf(nas).leases()).filter(({ scopeKey }) => scopeKey === 'takeover')
   expect(waits).toHaveLength(1)
@@ -131,7 +130,7 @@ it('3 real nodes: an admin that was off follows the restored log, and has its ro
   const laptop = machine('laptop')
   await laptop.up()
   await expect
-    .poll(async () => (await laptop.status()).authority, PATIENT)
+    .poll(async () => (await laptop.status()).authority)
     .toMatchObject({ leader: 'nas', voters: ['nas'] })
   expect((await sealed(laptop, ['backup'], 'second.backup')).rows).toMatchObject({ once: ROWS, roster: 4 })
 })

@@ -2,7 +2,7 @@ import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 
 let mesh: TestMesh
 
@@ -48,7 +48,7 @@ it('2 machines: a member that waits for a machine has the folder as it was when 
   await desk.cli(['admin', 'maintenance', 'attic'])
   const words = ['submit', '--files', '--on', 'attic', '--array', '1', '--', 'grep', 'old', 'word']
   const array = (await text(desk.start(words, folder).stdout)).trim()
-  await expect.poll(() => desk.cli(['tasks', '--members', array]), PATIENT).toContain('grep[1]')
+  await expect.poll(() => desk.cli(['tasks', '--members', array])).toContain('grep[1]')
   await writeFile(join(folder, 'word'), 'newer')
   await desk.cli(['admin', 'maintenance', 'attic', '--off'])
   expect(await desk.cli(['wait', array])).toContain('completed')

@@ -1,6 +1,7 @@
 import { userInfo } from 'node:os'
-import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { PATIENT, processesOf, ran, residentMiB, TestMesh } from './support/mesh.ts'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { processesOf, untilTerminated } from './support/conditions.ts'
+import { ran, residentMiB, TestMesh } from './support/mesh.ts'
 
 const MiB = 1024 * 1024
 
@@ -78,6 +79,6 @@ describe('2 real nodes run difficult commands', () => {
     })
     await cancel
     expect(result.task).toMatchObject({ state: 'cancelled' })
-    await vi.waitFor(async () => expect(await processesOf(result.taskId)).toEqual([]), PATIENT)
+    await untilTerminated(result.taskId)
   })
 })

@@ -18,7 +18,9 @@ import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { AmdTree, deviceOf } from '../gpu/amd-tree.ts'
 import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
-import { PATIENT, processesOf, taskShape, typedIn } from './support/mesh.ts'
+import { NIGHTLY } from '../nightly.ts'
+import { processesOf } from './support/conditions.ts'
+import { taskShape, typedIn } from './support/mesh.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
 
 let lab: EngineLab | undefined
@@ -91,7 +93,7 @@ async function begin(args: readonly string[]) {
   const { out, err } = await populi(['submit', ...args])
   const id = out.trim()
   expect(id, err).toMatch(/^\d+$/)
-  await expect.poll(async () => (await populi(['logs', id])).out, PATIENT).toContain('ready')
+  await expect.poll(async () => (await populi(['logs', id])).out).toContain('ready')
   return id
 }
 
@@ -113,7 +115,7 @@ it('a machine without an engine names what to install', async ({ skip }) => {
   expect(code).not.toBe(0)
 })
 
-describe('3 real nodes, and two workers with engines', () => {
+describe('3 real nodes, and two workers with engines', NIGHTLY, () => {
   beforeEach(({ skip }) => skip(refused.size > 0, [...refused.values()].join('; ')))
 
   it('members leave a worker whose engine is down, a task for it waits, and doctor names the cause', async () => {
@@ -124,7 +126,7 @@ describe('3 real nodes, and two workers with engines', () => {
     expect((await populi(['run', '--array', '1-4', '--image', IMAGE, '--', 'true'])).code).toBe(0)
     expect((await typedIn(work, node('docker'), ['doctor'])).out).toContain('the daemon is down')
     await expect
-      .poll(async () => (await populi(['run', '--dry-run', '--image', IMAGE, '--', 'true'])).out, PATIENT)
+      .poll(async () => (await populi(['run', '--dry-run', '--image', IMAGE, '--', 'true'])).out)
       .toContain('does not answer')
     const id = (await populi(['submit', '--on', 'docker', '--image', IMAGE, '--', 'true'])).out.trim()
     expect(await taskOf(id)).toMatchObject({ state: 'queued', reason: 'engine_down' })
@@ -188,7 +190,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     ])
     expect({ out, code }).toEqual({ out: 'PIPED\n', code: 7 })
     expect(err).toContain('/usr: No such file')
-    await expect.poll(listed, PATIENT).toBe('')
+    await expect.poll(listed).toBe('')
   })
 
   it('passes the variables of the task as they are, and none of the machine', async () => {
@@ -227,7 +229,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     expect(statSync(join(work, `shared/made-${engine}`)).uid).toBe(LAB_UID)
   })
 
-  it('runs the setup of a project in the container, once for each image', async () => {
+  it('runs the setup of a project in the container, once for each image', NIGHTLY, async () => {
     const folder = await project({
       'populi.project.toml': `image = "${IMAGE}"\nsetup = "test ! -e /usr"\n`,
     })
@@ -339,29 +341,33 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     expect((await populi(['logs', id])).out).toContain('saved')
   })
 
-  it('a frozen engine does not delay a cancel, and the container is removed when it goes on', async () => {
-    const id = await begin([...inImage, '--', 'sh', '-c', 'trap "" TERM; echo ready; env -i sleep 70002'])
-    theLab().freeze(engine)
-    const { out } = await populi(['cancel', id, '--json'])
-    expect(running('70002')).toEqual([])
-    expect(JSON.parse(out)).toMatchObject({ state: 'cancelled' })
-    expect(JSON.parse(out).mayBeRunning).toBeFalsy()
-    theLab().thaw()
-    await expect.poll(listed, PATIENT).toBe('')
-  })
+  it(
+    'a frozen engine does not delay a cancel, and the container is removed when it goes on',
+    NIGHTLY,
+    async () => {
+      const id = await begin([...inImage, '--', 'sh', '-c', 'trap "" TERM; echo ready; env -i sleep 70002'])
+      theLab().freeze(engine)
+      const { out } = await populi(['cancel', id, '--json'])
+      expect(running('70002')).toEqual([])
+      expect(JSON.parse(out)).toMatchObject({ state: 'cancelled' })
+      expect(JSON.parse(out).mayBeRunning).toBeFalsy()
+      theLab().thaw()
+      await expect.poll(listed).toBe('')
+    },
+  )
 
-  it('a start that the engine carries out after the cancel fails', async () => {
-    await expect.poll(listed, PATIENT).toBe('')
+  it('a start that the engine carries out after the cancel fails', NIGHTLY, async () => {
+    await expect.poll(listed).toBe('')
     await writeFile(join(work, 'hold'), '')
     const id = (await populi(['submit', ...inImage, '--', 'sleep', '70009'])).out.trim()
-    await expect.poll(() => existsSync(join(work, `start-${engine}`)), PATIENT).toBe(true)
+    await expect.poll(() => existsSync(join(work, `start-${engine}`))).toBe(true)
     await rm(join(work, `rm-${engine}`), { force: true })
     const cancelled = populi(['cancel', id])
-    await expect.poll(() => existsSync(join(work, `rm-${engine}`)), PATIENT).toBe(true)
+    await expect.poll(() => existsSync(join(work, `rm-${engine}`))).toBe(true)
     await expect(ask('start', (await listed()).trim())).rejects.toThrow(/gate/)
     await rm(join(work, 'hold'))
     await cancelled
-    await expect.poll(listed, PATIENT).toBe('')
+    await expect.poll(listed).toBe('')
   })
 
   it('a secret reaches the command and `exec`, but neither the files of the engine nor a command line', async () => {
@@ -386,7 +392,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
     await populi(['cancel', id])
   })
 
-  it('a command beside a container ends with its own proof', async () => {
+  it('a command beside a container ends with its own proof', NIGHTLY, async () => {
     const gate = join(work, `shared/go-${engine}`)
     const plain = await begin([
       '--on',
@@ -418,7 +424,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
         await window.press('Enter')
         await window.shows(/^again$/m)
         await window.enter('sleep 70011')
-        await expect.poll(() => running('70011'), PATIENT).toHaveLength(1)
+        await expect.poll(() => running('70011')).toHaveLength(1)
         await window.press('C-z')
         await window.shows('Stopped')
         await window.enter('kill -9 %1; disown -a; exit 4')
@@ -445,7 +451,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
       await populi(['cancel', id])
       expect(running('70004')).toEqual([])
       expect(await taskOf(id)).toMatchObject({ state: 'cancelled' })
-      await expect.poll(() => ask('ps', '--all', '--quiet', '--filter=name=mine'), PATIENT).toBe('')
+      await expect.poll(() => ask('ps', '--all', '--quiet', '--filter=name=mine')).toBe('')
     })
 
     it('ends with the task if it was detached, keeps its files, and spares other containers', async () => {
@@ -461,7 +467,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
       await ask('kill', other.trim())
     })
 
-    it('ends when the node starts again after it has died with its guardian', async () => {
+    it('ends when the node starts again after it has died with its guardian', NIGHTLY, async () => {
       await begin(['--on', engine, '--fallback', 'none', '--', 'sh', '-c', plain('--rm', '70007')])
       await begin([...inImage, '--fallback', 'none', '--', 'sh', '-c', 'echo ready; exec env -i sleep 70008'])
       const worker = node(engine)
@@ -474,7 +480,7 @@ describe.each(ENGINES)('3 real nodes, and a worker with %s', (engine) => {
       expect([running('70007').length, running('70008').length]).toEqual([1, 1])
       await worker.up()
       expect([...running('70007'), ...running('70008')]).toEqual([])
-      await expect.poll(listed, PATIENT).toBe('')
+      await expect.poll(listed).toBe('')
     })
   })
 })

@@ -9,7 +9,7 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { MiB } from '../../src/base/index.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 
 const notice = z.looseObject({ type: z.string() })
 
@@ -110,7 +110,7 @@ async function cancelledTask(): Promise<string> {
   )
   child.stdin.end()
   const id = (await text(child.stdout)).trim()
-  await expect.poll(() => desk.cli(['logs', id]), PATIENT).toBe('made\n')
+  await expect.poll(() => desk.cli(['logs', id])).toBe('made\n')
   await desk.cli(['cancel', id])
   return id
 }

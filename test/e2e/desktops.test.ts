@@ -9,7 +9,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { BUSY_SCENES, IDLE_SCENES, JETSON, linesOf, type Scene } from '../gpu/fake-nvml/scenes.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 
 describe.skipIf(compiler === undefined)('1 real node', () => {
   let mesh: TestMesh
@@ -29,7 +29,7 @@ describe.skipIf(compiler === undefined)('1 real node', () => {
     return uuid
   }
   const cli = (...args: string[]) => mesh.get('desk').cli(args)
-  const enter = (uuid: string) => expect.poll(() => cli('gpus', '--json'), PATIENT).toContain(`"${uuid}"`)
+  const enter = (uuid: string) => expect.poll(() => cli('gpus', '--json')).toContain(`"${uuid}"`)
   const visible = (...options: string[]) =>
     cli('run', '-q', ...options, '--', 'sh', '-c', 'echo "$CUDA_VISIBLE_DEVICES $CUDA_DEVICE_ORDER"')
 
@@ -66,7 +66,7 @@ describe.skipIf(compiler === undefined)('1 real node', () => {
       await enter(uuid)
       show(scene, uuid)
       const id = (await cli('submit', '--gpus', '1', '--', 'true')).trim()
-      await expect.poll(() => cli('explain', id), PATIENT).toMatch(/gpu_foreign_use|program outside/)
+      await expect.poll(() => cli('explain', id)).toMatch(/gpu_foreign_use|program outside/)
       const tasks = await controlClient(mesh.get('desk').dataDir).tasks()
       expect(tasks.find(({ taskId }) => taskId === id)?.state).not.toMatch(/running|completed|failed/)
       await cli('cancel', id)

@@ -7,7 +7,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { CLI, type DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, processesOf, TestMesh, taskShape } from './support/mesh.ts'
+import { PATIENT, processesOf } from './support/conditions.ts'
+import { TestMesh, taskShape } from './support/mesh.ts'
 
 /** Prints a line every 50 ms until the file exists. */
 const countingUntil = (file: string): readonly string[] => [

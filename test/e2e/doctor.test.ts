@@ -7,7 +7,8 @@ import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test
 import { z } from 'zod'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { PATIENT } from './support/mesh.ts'
+import { NIGHTLY } from '../nightly.ts'
+import { PATIENT } from './support/conditions.ts'
 import { type MachineName, NetworkLab, obstacle, overlayAddress } from './support/network-lab.ts'
 
 const diagnosisShape = z.object({
@@ -92,7 +93,7 @@ describe.skipIf(reason !== undefined)('3 machines, one of them behind WireGuard'
   // The machine that the former test has restarted or cut off must be known to be back, or the next one begins with an old picture.
   beforeEach(async () => {
     await expect
-      .poll(async () => (await doctor(nodes.desk)).checked[0], PATIENT)
+      .poll(async () => (await doctor(nodes.desk)).checked[0])
       .toBe('the connections with nas and box in both directions, with short and long messages')
   })
 
@@ -119,60 +120,64 @@ describe.skipIf(reason !== undefined)('3 machines, one of them behind WireGuard'
     await expectFindings('desk', [], [])
   })
 
-  test('the path loses long packets: both commands, and the nodes have noticed it, too', async () => {
-    lab.limitPackets(1400)
-    onTestFinished(() => {
-      lab.liftLimit()
-      for (const machine of ['desk', 'nas', 'box'] as const) lab.sh(machine, 'ip link set wg0 mtu 1420')
-    })
-    const found = await expectFindings('desk', ['box'], ['path.long_lost'])
-    expect(found?.message).toMatch(/^short messages between desk and box arrive and long ones do not: .* wg0/)
-    expect(found?.hint).toMatch(/`MTU = 1280` .*\/etc\/wireguard\/wg0\.conf/)
-    // The connection is made again when a long message has blocked it.
-    await nodes.box.end('SIGTERM')
-    await nodes.box.up()
-    await expect
-      .poll(() => nodes.desk.cli(['events', '--kind', 'link']), PATIENT)
-      .toMatch(/link:long_lost +box/)
-    expect(await nodes.desk.cli(['nodes'])).toMatch(/^box .*loses long messages: MTU\?/m)
-    for (const machine of ['desk', 'nas', 'box'] as const) obey(machine, found?.hint)
-    await expectFindings('desk', [], [])
-  })
+  test(
+    'the path loses long packets: both commands, and the nodes have noticed it, too',
+    NIGHTLY,
+    async () => {
+      lab.limitPackets(1400)
+      onTestFinished(() => {
+        lab.liftLimit()
+        for (const machine of ['desk', 'nas', 'box'] as const) lab.sh(machine, 'ip link set wg0 mtu 1420')
+      })
+      const found = await expectFindings('desk', ['box'], ['path.long_lost'])
+      expect(found?.message).toMatch(
+        /^short messages between desk and box arrive and long ones do not: .* wg0/,
+      )
+      expect(found?.hint).toMatch(/`MTU = 1280` .*\/etc\/wireguard\/wg0\.conf/)
+      // The connection is made again when a long message has blocked it.
+      await nodes.box.end('SIGTERM')
+      await nodes.box.up()
+      await expect.poll(() => nodes.desk.cli(['events', '--kind', 'link'])).toMatch(/link:long_lost +box/)
+      expect(await nodes.desk.cli(['nodes'])).toMatch(/^box .*loses long messages: MTU\?/m)
+      for (const machine of ['desk', 'nas', 'box'] as const) obey(machine, found?.hint)
+      await expectFindings('desk', [], [])
+    },
+  )
 
-  test('a VPN has taken over the route to the local network', async () => {
+  test('a VPN has taken over the route to the local network', NIGHTLY, async () => {
     lab.sh('desk', 'ip route add 10.99.0.2/32 dev wg0')
     onTestFinished(() => void lab.sh('desk', 'ip route del 10.99.0.2/32 dev wg0'))
     const found = await expectFindings('desk', [], ['path.captured'])
     expect(found?.message).toContain('at 10.99.0.2 go through wg0 instead of eth0')
   })
 
-  test('a machine whose clock is two hours ahead', async () => {
+  test('a machine whose clock is two hours ahead', NIGHTLY, async () => {
     const ahead = 'const now = Date.now; Date.now = () => now() + 7_200_000'
     await restart('nas', { NODE_OPTIONS: `--import=data:text/javascript,${encodeURIComponent(ahead)}` })
     const found = await expectFindings('desk', [], ['clock.apart'])
     expect(found?.message).toBe('compared with this machine, nas is 2 h ahead')
   })
 
-  test('a node has crashed on a machine that is on', async () => {
+  test('a node has crashed on a machine that is on', NIGHTLY, async () => {
     await nodes.nas.end('SIGKILL')
     onTestFinished(() => nodes.nas.up())
     const found = await expectFindings('desk', [], ['node.stopped'])
     expect(found).toMatchObject({ node: 'nas', hint: 'on nas, run `populi up --detach`' })
   })
 
-  test('a machine is off: no fault, unless one asks about it', async () => {
+  test('a machine is off: no fault, unless one asks about it', NIGHTLY, async () => {
     lab.sh('nas', 'ip link set eth0 down; ip link set wg0 down')
     onTestFinished(() => {
       lab.sh('nas', 'ip link set eth0 up; ip link set wg0 up; ip route add default via 10.99.0.254')
     })
     await expect
-      .poll(async () => (await doctor(nodes.desk)).notes, PATIENT)
+      .poll(async () => (await doctor(nodes.desk)).notes)
       .toEqual([expect.stringMatching(/^nas is off/)])
     await expectFindings('desk', [], [])
     await expectFindings('desk', ['nas'], ['node.silent'])
   })
 
-  test('no node runs here; then because another program has its port', async () => {
+  test('no node runs here; then because another program has its port', NIGHTLY, async () => {
     await nodes.nas.end('SIGTERM')
     onTestFinished(() => nodes.nas.up())
     expect((await expectFindings('nas', [], ['node.not_running']))?.hint).toMatch(/`populi up --data-dir /)
@@ -186,19 +191,19 @@ describe.skipIf(reason !== undefined)('3 machines, one of them behind WireGuard'
     await once(other, 'exit')
   })
 
-  test('the node waits for an address that is missing', async () => {
+  test('the node waits for an address that is missing', NIGHTLY, async () => {
     await restart('nas', { POPULI_PEER_HOST: '10.99.0.77' })
     const found = await expectFindings('nas', [], ['net.address_absent'])
     expect(found?.message).toContain('10.99.0.77')
   })
 
-  test('the node waits for an interface that is missing', async () => {
+  test('the node waits for an interface that is missing', NIGHTLY, async () => {
     await restart('nas', { POPULI_PEER_ON: 'eth0,wg7' })
     const found = await expectFindings('nas', [], ['net.interface_absent'])
     expect(found?.message).toContain('the interface wg7 has no address')
   })
 
-  test('no leader: both voters that are missing are named', async () => {
+  test('no leader: both voters that are missing are named', NIGHTLY, async () => {
     await Promise.all([nodes.nas.end('SIGKILL'), nodes.box.end('SIGKILL')])
     onTestFinished(async () => {
       await Promise.all([nodes.nas.up(), nodes.box.up()])
@@ -207,7 +212,7 @@ describe.skipIf(reason !== undefined)('3 machines, one of them behind WireGuard'
     expect(found?.message).toMatch(/because (nas and box|box and nas) cannot be reached/)
   })
 
-  test('a cloned disk: two machines have one key', async () => {
+  test('a cloned disk: two machines have one key', NIGHTLY, async () => {
     await expectFindings('desk', [], [])
     const folder = join(lab.folder, 'copy')
     await nodes.box.end('SIGTERM')
@@ -232,7 +237,7 @@ describe.skipIf(reason !== undefined)('3 machines, one of them behind WireGuard'
       .parse(JSON.parse(await nodes.desk.cli(['invite', '--json'])))
     const ports = ['--peer-port', '9946', '--facade-port', '9947']
     await copy.cli(['up', '--new-key', '--join', '-', '--node-id', 'copy', '--detach', ...ports], invite)
-    await expect.poll(() => nodes.desk.cli(['nodes']), PATIENT).toMatch(/^copy .*alive/m)
+    await expect.poll(() => nodes.desk.cli(['nodes'])).toMatch(/^copy .*alive/m)
     await copy.cli(['down'])
   })
 })

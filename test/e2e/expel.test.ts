@@ -12,7 +12,8 @@ import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { createNode, silentLogger, TaskError } from '../../src/index.ts'
-import { PATIENT, processesOf, ran, TestMesh } from './support/mesh.ts'
+import { processesOf } from './support/conditions.ts'
+import { ran, TestMesh } from './support/mesh.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
 
 const names = z.array(z.string())
@@ -110,7 +111,7 @@ it('everything that it had open ends on all machines that can be reached', async
     await window.enter('$POPULI shell desk')
   }
   const running = async () => (await attic.json(tasks, ['tasks'])).filter(({ state }) => state === 'running')
-  await expect.poll(async () => (await running()).length, PATIENT).toBe(window === undefined ? 1 : 2)
+  await expect.poll(async () => (await running()).length).toBe(window === undefined ? 1 : 2)
   const ids = (await running()).map(({ taskId }) => taskId)
   await box.end('SIGTERM')
 
@@ -120,7 +121,7 @@ it('everything that it had open ends on all machines that can be reached', async
   })
   const isAllOver = async () =>
     (await Promise.all(ids.map(processesOf))).flat().length === 0 && (await page(localPort)) === 'closed'
-  await expect.poll(isAllOver, PATIENT).toBe(true)
+  await expect.poll(isAllOver).toBe(true)
   for (const node of [desk, nas]) expect(await seenBy(node)).toEqual(['desk', 'nas'])
 })
 
@@ -131,7 +132,7 @@ it('a machine that was off hears of it at its first contact, and a copy of the s
   const made = await desk.cli(['submit', '--json', '--on', 'nas', '--', 'sleep', '1000'])
   const { taskId } = submitted.parse(JSON.parse(made))
   await box.up()
-  await expect.poll(() => seenBy(box), PATIENT).toEqual(['box', 'desk', 'nas'])
+  await expect.poll(() => seenBy(box)).toEqual(['box', 'desk', 'nas'])
 
   for (const command of [
     ['run', '--on', 'desk', '--fallback', 'none', '--no-wait', '--', 'true'],
@@ -174,9 +175,9 @@ it('a new machine gets the name of the stolen one, and refuses the thief, too', 
   await successor.cli(['join', '-', '--node-id', 'attic'], invite)
   await successor.up()
   for (const node of [desk, nas, box, successor])
-    await expect.poll(() => seenBy(node), PATIENT).toEqual(['attic', 'box', 'desk', 'nas'])
+    await expect.poll(() => seenBy(node)).toEqual(['attic', 'box', 'desk', 'nas'])
   const known = async () => (await successor.json(orders, ['admin', 'orders'])).map(({ node }) => node)
-  await expect.poll(known, PATIENT).toEqual(['attic-old', 'attic-old'])
+  await expect.poll(known).toEqual(['attic-old', 'attic-old'])
   // The successor has met the former attic in the log.
   expect(await text(successor.start(['doctor']).stdout)).not.toContain('--new-key')
   await successor.end('SIGTERM')
@@ -184,7 +185,7 @@ it('a new machine gets the name of the stolen one, and refuses the thief, too', 
 
 it('a machine that leaves tells the others, stops, and does not start again', async () => {
   expect(await box.cli(['leave', '--yes'])).toContain(`are still in ${box.dataDir}`)
-  for (const node of [desk, nas]) await expect.poll(() => seenBy(node), PATIENT).toEqual(['desk', 'nas'])
+  for (const node of [desk, nas]) await expect.poll(() => seenBy(node)).toEqual(['desk', 'nas'])
   await expect(box.cli(['status'])).rejects.toThrow('`populi up --new-key')
   await expect(box.cli(['up'])).rejects.toThrow('has left its mesh')
 })

@@ -1,11 +1,9 @@
-/** The examples of docs/guides/files.md with real nodes. */
-import { once } from 'node:events'
 import { mkdir, mkdtemp, readdir, readFile, rm, truncate, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { untilIdle } from './support/conditions.ts'
+import { TestMesh } from './support/mesh.ts'
 
 let mesh: TestMesh
 let desk: DemoNode
@@ -50,18 +48,12 @@ async function write(files: Readonly<Record<string, string>>): Promise<void> {
 const read = (path: string): Promise<string> => readFile(join(project, path), 'utf8')
 
 async function populi(...args: readonly string[]) {
-  const child = desk.start(args, project)
-  child.stdin.end()
-  const [stdout, stderr, [code]] = await Promise.all([
-    text(child.stdout),
-    text(child.stderr),
-    once(child, 'close'),
-  ])
+  const { out: stdout, err: stderr, code } = await desk.call(args, '', project)
   return { stdout, stderr, code }
 }
 
 const until = (id: string, state: string): Promise<void> =>
-  expect.poll(async () => (await populi('task', id)).stdout, PATIENT).toMatch(new RegExp(`state +${state}`))
+  expect.poll(async () => (await populi('task', id)).stdout).toMatch(new RegExp(`state +${state}`))
 
 const SLOW = 'sleep 1; echo done > result'
 
@@ -124,7 +116,7 @@ it('2 nodes: results wait for this node while it is away', async () => {
   await until(stdout.trim(), 'running')
   await desk.end('SIGKILL')
   await writeFile(go, '')
-  await expect.poll(async () => (await attic.status()).runningHere, PATIENT).toBe(0)
+  await untilIdle(attic)
   await desk.up()
   const { code } = await populi('wait', stdout.trim())
   expect(code).toBe(0)

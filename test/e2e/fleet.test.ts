@@ -3,7 +3,7 @@ import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { type ControlClient, controlClient } from '../../bootstrap/control-client.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 
 let mesh: TestMesh
 let desk: ControlClient
@@ -33,22 +33,22 @@ it('2 real nodes: files that a cancelled task has left, and an HTTP client, depe
       folder: { path, also: [], deletes: false },
     },
   })
-  await expect.poll(() => existsSync(begun), PATIENT).toBe(true)
+  await expect.poll(() => existsSync(begun)).toBe(true)
   await desk.cancel(taskId)
   await (await fetch(`${(await attic.status()).facadeUrls[0]}/v1/populi/nodes`)).text()
-  await expect.poll(async () => (await desk.task(taskId)).folder?.home?.state, PATIENT).toBe('kept')
-  await expect.poll(needs, PATIENT).toEqual(['client', 'results'])
+  await expect.poll(async () => (await desk.task(taskId)).folder?.home?.state).toBe('kept')
+  await expect.poll(needs).toEqual(['client', 'results'])
   await desk.results(taskId, { does: 'get' })
-  await expect.poll(needs, PATIENT).toEqual(['client'])
+  await expect.poll(needs).toEqual(['client'])
 })
 
 it('2 real nodes: an absent machine listens nowhere, says how to end that, and comes back early', async () => {
   await desk.absence({ does: 'begin', node: 'attic', forMs: 3_600_000, anyway: false })
   await expect
-    .poll(() => attic.status(), PATIENT)
+    .poll(() => attic.status())
     .toMatchObject({ peerAddresses: [], warnings: [expect.stringContaining('populi absence attic --end')] })
   await attic.absence({ does: 'end', node: 'attic' })
   await expect
-    .poll(() => desk.absence({ does: 'show', node: 'attic' }), PATIENT)
+    .poll(() => desk.absence({ does: 'show', node: 'attic' }))
     .toMatchObject({ state: 'failed', failures: [expect.stringContaining('attic came back after')] })
 })

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline'
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 
 const notice = z.looseObject({
   type: z.string().nullish(),
@@ -63,11 +63,11 @@ it('2 nodes: a page of the other machine is on localhost, also after this node w
   await desk.end('SIGTERM')
   await desk.up()
   expect(await next()).toMatchObject({ type: 'open', localPort: here })
-  await expect.poll(() => page(here, '/lab').catch(String), PATIENT).toBe('you asked for /lab')
+  await expect.poll(() => page(here, '/lab').catch(String)).toBe('you asked for /lab')
 
   child.kill('SIGINT')
   expect(await exited).toEqual([null, 'SIGINT'])
-  await expect.poll(() => page(here, '/').catch(() => 'closed'), PATIENT).toBe('closed')
+  await expect.poll(() => page(here, '/').catch(() => 'closed')).toBe('closed')
   const lines = (await attic.cli(['events', '--kind', 'link', '--json'])).trim().split('\n')
   const told = lines.map((line) => events.parse(JSON.parse(line)))
   expect(told).toContainEqual(expect.objectContaining({ type: 'link:forward_served', node: 'desk' }))
@@ -87,7 +87,7 @@ it('2 nodes: a forward to a task ends with the task and exit code 0', async () =
   const { taskId } = z.looseObject({ taskId: z.string() }).parse(JSON.parse(submitted))
   const { next, exited } = forward(taskId, `0:${port}`)
   const { localPort } = await next()
-  await expect.poll(() => page(Number(localPort), '/').catch(String), PATIENT).toBe('you asked for /')
+  await expect.poll(() => page(Number(localPort), '/').catch(String)).toBe('you asked for /')
   await desk.cli(['cancel', taskId])
   expect(await exited).toEqual([0, null])
 })

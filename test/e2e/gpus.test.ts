@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
-import { PATIENT, ran, TestMesh } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { ran, TestMesh } from './support/mesh.ts'
 
 const withheldShape = z.looseObject({
   gpusWithheld: z.array(

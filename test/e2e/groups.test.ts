@@ -10,8 +10,8 @@ import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { processesOf } from './support/conditions.ts'
 import { canMakeMachines, Machines } from './support/machines.ts'
-import { processesOf } from './support/mesh.ts'
 
 const TORCHRUN = fileURLToPath(new URL('../../node_modules/.cache/torch/bin/torchrun', import.meta.url))
 const SCRIPT = new URL('../../bootstrap/torch/all_reduce.py', import.meta.url)

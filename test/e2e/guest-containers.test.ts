@@ -5,7 +5,8 @@ import { expect, it, onTestFinished, vi } from 'vitest'
 import { z } from 'zod'
 import { ENGINES, EngineLab, IMAGE, labObstacle } from '../../bootstrap/containers/engine-lab.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, typedIn } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { typedIn } from './support/mesh.ts'
 
 it.for(ENGINES)(
   "2 real nodes, %s: a guest's container can change no user or owner, has no variables or older routes, and only reads a named path",
@@ -64,8 +65,6 @@ it.for(ENGINES)(
     expect(await typedIn(work, laptop, run)).toMatchObject({ code: 0, out: 'runs\npowerless\n' })
     await desk.cli(['guests', 'trust', 'laptop'])
     // The ports stay closed to containers for some seconds after the last guest.
-    await expect
-      .poll(async () => (await typedIn(work, laptop, run)).out, PATIENT)
-      .toContain('routes\nwrites\n')
+    await expect.poll(async () => (await typedIn(work, laptop, run)).out).toContain('routes\nwrites\n')
   },
 )

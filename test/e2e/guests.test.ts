@@ -13,7 +13,8 @@ import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { AmdTree, deviceOf } from '../gpu/amd-tree.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { accountsCanRun, TestAccount } from './support/accounts.ts'
-import { PATIENT, processesOf, typedIn } from './support/mesh.ts'
+import { PATIENT, processesOf } from './support/conditions.ts'
+import { typedIn } from './support/mesh.ts'
 
 const SANDBOXED = ['bwrap', '--unshare-user', '--unshare-pid', '--ro-bind', '/', '/', '--proc', '/proc']
 const canRun =
@@ -51,7 +52,7 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     child.stdout.on('data', (chunk) => {
       out += chunk
     })
-    await expect.poll(() => out, PATIENT).toMatch(/^\d+\n/)
+    await expect.poll(() => out).toMatch(/^\d+\n/)
     const id = out.split('\n')[0] ?? ''
     return { id, child, ended: closed.then(([code]) => ({ code, out })) }
   }
@@ -252,13 +253,13 @@ describe.skipIf(!canRun)('an admin that lends, and a submitter', () => {
     desk = new DemoNode(owner.home, 'desk', owner.env, undefined, [...owner.prefix, 'env', 'PATH=/nowhere'])
     await desk.up()
     await expect
-      .poll(async () => (await asGuest('true', '--no-wait')).err, PATIENT)
+      .poll(async () => (await asGuest('true', '--no-wait')).err)
       .toContain('bubblewrap is not installed')
     expect(await laptop.cli(['explain', 'sh']).catch(String)).toContain('apt install bubblewrap')
     expect(await desk.cli(['guests'])).toContain('takes no guests, because bubblewrap is not installed')
     await desk.cli(['guests', 'trust', 'laptop'])
     await expect
-      .poll(() => typedIn(project, laptop, [...ON_DESK, '--', '/bin/true']), PATIENT)
+      .poll(() => typedIn(project, laptop, [...ON_DESK, '--', '/bin/true']))
       .toMatchObject({ code: 0 })
   })
 })

@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, TestMesh, taskShape } from './support/mesh.ts'
+import { isShortRun } from '../nightly.ts'
+import { TestMesh, taskShape } from './support/mesh.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
 
 const TTL_MS = 4000
@@ -95,7 +96,7 @@ const runs = z.looseObject({ runs: z.array(z.looseObject({ state: z.string() }))
 const linesOf = async (path: string) =>
   (await readFile(path, 'utf8').catch(() => '')).split('\n').filter(Boolean)
 
-describe.each(HOUSEHOLDS)('$title', (household) => {
+describe.each(isShortRun ? HOUSEHOLDS.slice(0, 1) : HOUSEHOLDS)('$title', (household) => {
   let mesh: TestMesh
   let window: TestWindow | undefined
 
@@ -121,7 +122,7 @@ describe.each(HOUSEHOLDS)('$title', (household) => {
   }
 
   it.each(process.env.ALL_NIGHTS ? WAYS : [household.way])('the others get %s', async (way) => {
-    for (const node of mesh.nodes) await expect.poll(() => isWhole(node), PATIENT).toBe(true)
+    for (const node of mesh.nodes) await expect.poll(() => isWhole(node)).toBe(true)
     const { worker, awake = [] } = household
     const submitter = mesh.get(household.submitter)
     const nightOwl = mesh.get(awake[0] ?? worker)
@@ -141,9 +142,7 @@ describe.each(HOUSEHOLDS)('$title', (household) => {
     }
     const dueTimes = () => linesOf(join(night, 'due'))
     const haveStarted = (names: readonly string[]) =>
-      expect
-        .poll(async () => (await linesOf(join(night, 'starts'))).toSorted(), PATIENT)
-        .toEqual(names.toSorted())
+      expect.poll(async () => (await linesOf(join(night, 'starts'))).toSorted()).toEqual(names.toSorted())
 
     // Evening.
     const schedule = way.toLowerCase()
@@ -163,21 +162,19 @@ describe.each(HOUSEHOLDS)('$title', (household) => {
       names.push('shell')
     }
     await haveStarted(names)
-    await expect.poll(async () => (await dueTimes()).length, PATIENT).toBeGreaterThan(0)
+    await expect.poll(async () => (await dueTimes()).length).toBeGreaterThan(0)
 
     // Night.
     await Promise.all(sleepers.map((node) => (way === 'SIGSTOP' ? node.signal(way) : node.end(way))))
     const atDusk = (await dueTimes()).length
-    await expect
-      .poll(async () => (await dueTimes()).length, PATIENT)
-      .toBeGreaterThan(atDusk + DUE_TIMES_OF_A_NIGHT)
+    await expect.poll(async () => (await dueTimes()).length).toBeGreaterThan(atDusk + DUE_TIMES_OF_A_NIGHT)
     submitted.push(await submit(nightOwl, 'late-submit', '--on', worker))
     attached.push(run('late-run'))
     names.push('late-submit', 'late-run')
     await haveStarted(names)
     await writeFile(join(night, 'dawn'), '')
     expect(await Promise.all(attached)).toEqual(['run done\n', 'late-run done\n'])
-    await expect.poll(() => linesOf(join(night, 'ends')), PATIENT).toHaveLength(names.length)
+    await expect.poll(() => linesOf(join(night, 'ends'))).toHaveLength(names.length)
     expect(existsSync(join(project, 'result'))).toBe(false)
 
     // Morning.
@@ -196,10 +193,10 @@ describe.each(HOUSEHOLDS)('$title', (household) => {
     await window?.end()
     await haveStarted(names)
 
-    await expect.poll(() => isWhole(submitter), PATIENT).toBe(true)
+    await expect.poll(() => isWhole(submitter)).toBe(true)
     await submitter.cli(['schedule', 'pause', schedule])
     const listed = async () => (await submitter.json(runs, ['schedule', 'show', schedule])).runs
-    await expect.poll(listed, PATIENT).toContainEqual(expect.objectContaining({ state: 'completed' }))
+    await expect.poll(listed).toContainEqual(expect.objectContaining({ state: 'completed' }))
     const due = await dueTimes()
     expect(due).toEqual([...new Set(due)].toSorted())
   })

@@ -2,8 +2,9 @@
 import { mkdtemp, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { processesOf } from './support/conditions.ts'
 import { interruptedRun } from './support/interrupted-run.ts'
-import { processesOf, TestMesh, taskShape } from './support/mesh.ts'
+import { TestMesh, taskShape } from './support/mesh.ts'
 
 describe('2 real nodes: after Ctrl-C', () => {
   let mesh: TestMesh

@@ -8,7 +8,8 @@ import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished } from 'vitest'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, TestMesh, typedIn } from './support/mesh.ts'
+import { untilConnected, untilTask } from './support/conditions.ts'
+import { TestMesh, typedIn } from './support/mesh.ts'
 
 let mesh: TestMesh
 let laptop: DemoNode
@@ -34,8 +35,7 @@ afterAll(() => mesh?.end())
 beforeEach(async () => {
   project = await mkdtemp(join(mesh.folder, 'project-'))
   outside = await mkdtemp(join(mesh.folder, 'outside-'))
-  for (const node of mesh.nodes)
-    await expect.poll(async () => (await node.status()).members.alive, PATIENT).toBe(3)
+  await untilConnected(mesh.nodes)
 })
 
 const typed = (node: DemoNode, ...args: readonly string[]) => typedIn(project, node, args)
@@ -49,7 +49,7 @@ async function submit(options: readonly string[], script: string): Promise<strin
   const { out } = await typed(laptop, 'submit', '--json', ...options, '--', 'sh', '-c', script, outside)
   const { taskId, submitter } = JSON.parse(out)
   expect(submitter).toBe('nas')
-  await expect.poll(async () => (await json(laptop, 'task', taskId)).source, PATIENT).toBeFalsy()
+  await expect.poll(async () => (await json(laptop, 'task', taskId)).source).toBeFalsy()
   return taskId
 }
 
@@ -80,7 +80,7 @@ it('3 real nodes: a pipeline with files ends while the laptop sleeps, and its re
   const wake = sleeps(laptop)
   await writeFile(join(outside, 'night'), '')
 
-  await expect.poll(async () => (await typed(desk, 'logs', 'sweep[7]')).out, PATIENT).toBe('member 7\n')
+  await expect.poll(async () => (await typed(desk, 'logs', 'sweep[7]')).out).toBe('member 7\n')
   expect((await typed(desk, 'tasks', '--mesh')).out).toMatch(
     /queued +- +laptop +nas .* of 20 members completed.* sweep:/,
   )
@@ -89,7 +89,7 @@ it('3 real nodes: a pipeline with files ends while the laptop sleeps, and its re
   expect(await readdir(project)).toEqual(['.gitignore', 'title'])
   wake()
 
-  await expect.poll(() => read('report').catch(() => ''), PATIENT).toBe('written after the first steps\n19\n')
+  await expect.poll(() => read('report').catch(() => '')).toBe('written after the first steps\n19\n')
   const members = Array.from({ length: 20 }, (_, at) => `${at + 1}`)
   expect(await starts()).toEqual(['download', ...members, '3', 'report'].sort())
   expect((await typed(laptop, 'wait', 'last')).out).toMatch(/completed on (desk|nas).*report/)
@@ -142,7 +142,7 @@ it('3 real nodes: a retry on the laptop uploads the corrected folder, and one el
   expect((await typed(desk, 'retry', 'flawed')).err).toContain('the files that laptop uploaded last')
   // A newer hand-over must not hide that retry.
   await submit([], 'true')
-  await expect.poll(() => read('out-2'), PATIENT).not.toBe(first)
+  await expect.poll(() => read('out-2')).not.toBe(first)
 
   await typed(desk, 'wait', (await typed(desk, 'retry', 'flawed')).out.trim())
   await writeFile(join(project, 'job.sh'), 'echo third > out-$POPULI_ARRAY_INDEX')
@@ -184,10 +184,10 @@ it('3 real nodes: a rule of the laptop fires once for a task that two machines k
     { flag: 'a' },
   )
   await laptop.cli(['reload'])
-  await expect.poll(async () => (await json(nas, 'reactions')).others, PATIENT).toEqual(['laptop'])
+  await expect.poll(async () => (await json(nas, 'reactions')).others).toEqual(['laptop'])
 
   await typed(laptop, 'wait', await submit(['--name', 'doomed'], 'exit 3'))
-  await expect.poll(() => posts.length, PATIENT).toBeGreaterThan(0)
+  await expect.poll(() => posts.length).toBeGreaterThan(0)
   await laptop.cli(['reactions', 'send', 'phone'])
 
   expect(posts.filter((post) => post.includes('doomed'))).toHaveLength(1)
@@ -221,7 +221,7 @@ it('3 real nodes: while its keeper is off, a task is followed at its worker, or 
   const untilCopied = async (script: string): Promise<string> => {
     const id = await submit([], script)
     const copies = () => readdir(join(laptop.dataDir, 'output/submitter')).catch(() => [])
-    await expect.poll(copies, PATIENT).toContainEqual(expect.stringContaining(id))
+    await expect.poll(copies).toContainEqual(expect.stringContaining(id))
     return id
   }
   const earlier = await untilCopied('echo yesterday; echo warned >&2')
@@ -229,7 +229,7 @@ it('3 real nodes: while its keeper is off, a task is followed at its worker, or 
   await untilCopied('echo later')
   const waiting = await submit(['--after', running], 'echo second >> "$0/starts"')
   const givenUp = await submit(['--after', running], 'echo third >> "$0/starts"')
-  await expect.poll(async () => (await typed(laptop, 'logs', running)).out, PATIENT).toBe('begun\n')
+  await expect.poll(async () => (await typed(laptop, 'logs', running)).out).toBe('begun\n')
   await nas.end('SIGKILL')
   onTestFinished(async () => void (nas.pid === 0 && (await nas.up())))
 
@@ -240,13 +240,12 @@ it('3 real nodes: while its keeper is off, a task is followed at its worker, or 
     err: expect.stringContaining(`populi cancel --force ${waiting}`),
   })
   await expect
-    .poll(async () => (await typed(laptop, 'tasks')).out, PATIENT)
+    .poll(async () => (await typed(laptop, 'tasks')).out)
     .toContain('its keeper nas is out of reach')
   expect((await typed(laptop, 'cancel', '--force', givenUp)).out).toContain('it may still run')
   await nas.up()
 
-  for (const id of [waiting, givenUp])
-    await expect.poll(async () => (await json(nas, 'task', id)).state, PATIENT).toBe('cancelled')
+  for (const id of [waiting, givenUp]) await untilTask(nas, id, { state: 'cancelled' })
   await writeFile(join(outside, 'go'), '')
   expect((await typed(laptop, 'wait', running)).code).toBe(0)
   expect(await readdir(outside)).toEqual(['go'])

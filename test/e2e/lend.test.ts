@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, ran, TestMesh } from './support/mesh.ts'
+import { ran, TestMesh } from './support/mesh.ts'
 
 const answer = z.object({ lends: z.boolean(), because: z.array(z.string()), nodeRuns: z.boolean() })
 const nodes = z.array(z.looseObject({ nodeId: z.string(), remoteExecute: z.boolean() }))
@@ -32,7 +32,7 @@ it('2 machines without any switch: one lends, the other uses it, and a running t
   expect((await ran(desk, 'attic', ['echo', 'hi'])).task?.reason).toBe('worker_refuses_remote')
 
   expect(await attic.json(answer, ['lend', 'on'])).toEqual({ lends: true, because: [], nodeRuns: true })
-  await expect.poll(isLending, PATIENT).toBe(true)
+  await expect.poll(isLending).toBe(true)
   const off = join(mesh.folder, 'off')
   const command = ['sh', '-c', 'echo begun; until [ -e "$0" ]; do sleep 0.1; done; echo done', off]
   let switched: Promise<void> | undefined
@@ -44,7 +44,7 @@ it('2 machines without any switch: one lends, the other uses it, and a running t
   expect(JSON.parse(await readFile(off, 'utf8'))).toMatchObject({ lends: false })
   expect(long).toMatchObject({ exitCode: 0, output: 'begun\ndone\n', task: { node: 'attic' } })
 
-  await expect.poll(isLending, PATIENT).toBe(false)
+  await expect.poll(isLending).toBe(false)
   expect((await ran(desk, 'attic', ['echo', 'hi'])).task?.reason).toBe('worker_refuses_remote')
 })
 
@@ -56,13 +56,13 @@ it.each([
   await writeFile(path, '')
   await attic.cli(['lend', 'on'])
   await attic.cli(['models', 'share', 'on'])
-  await expect.poll(isLending, PATIENT).toBe(true)
+  await expect.poll(isLending).toBe(true)
   await appendFile(path, mistake)
   for (const command of [['lend'], ['models', 'share']]) {
     await expect(attic.cli([...command, 'off'])).rejects.toThrow(new RegExp(`populi.toml[^]*${says}`))
     await expect(attic.cli([...command, 'on'])).rejects.toThrow('populi.toml')
   }
-  await expect.poll(isLending, PATIENT).toBe(false)
+  await expect.poll(isLending).toBe(false)
   expect((await ran(desk, 'attic', ['echo', 'hi'])).task?.reason).toBe('worker_refuses_remote')
   expect(await attic.cli(['models'])).toContain('does not share')
   expect(await readFile(path, 'utf8')).toBe(`remote.lend = ${kept}\nmodels.share = ${kept}\n${mistake}`)

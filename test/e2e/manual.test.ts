@@ -13,8 +13,9 @@ import { controlClient } from '../../bootstrap/control-client.ts'
 import { NODE_FLAGS } from '../../bootstrap/demo/demo-node.ts'
 import { PlayedServer } from '../features/models/http/played-server.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
+import { NIGHTLY } from '../nightly.ts'
+import { PATIENT } from './support/conditions.ts'
 import { canPlayMac, macPrefix } from './support/mac.ts'
-import { PATIENT } from './support/mesh.ts'
 import { answerer, chat } from './support/models.ts'
 import { isInstalled, TestWindow } from './support/window.ts'
 
@@ -28,7 +29,7 @@ const RUN_ELSEWHERE: Readonly<Record<string, readonly [file: string, text: strin
   'npm ci': ['.ci/run', 'npm ci'],
   'npm test': ['.ci/run', 'npm test'],
   'npm run demo': ['.ci/run', 'npm run demo'],
-  'npm run release': ['test/packages/support/build.ts', "['run', 'release'"],
+  'npm run release -- --for here': ['test/packages/newcomer.test.ts', 'npm run release -- --for here'],
   'sh release/install.sh': ['test/packages/debian.test.ts', '/release/install.sh'],
 }
 
@@ -180,7 +181,7 @@ test.skipIf(lacksTools)('2 nodes: every command of the README and of the tutoria
 const isMacPlayable = canPlayMac()
 if (!isMacPlayable) process.stderr.write('the tutorial with a Mac is skipped: it needs a mount namespace\n')
 
-describe.skipIf(lacksTools || !isMacPlayable)('3 nodes, of which the laptop is a Mac', () => {
+describe.skipIf(lacksTools || !isMacPlayable)('3 nodes, of which the laptop is a Mac', NIGHTLY, () => {
   let household: Household
   const mac = (line: string): Promise<string> => household.type('laptop', line)
   const desk = (line: string): Promise<string> => household.type('desk', line)
@@ -202,7 +203,7 @@ describe.skipIf(lacksTools || !isMacPlayable)('3 nodes, of which the laptop is a
 
   test('it votes, and is not chosen although it lends itself; explain says why there and on Linux', async () => {
     await mac(`populi up ${ON_LOOPBACK} --lend`)
-    await expect.poll(() => desk('populi status'), PATIENT).toMatch(/^voters .*laptop/m)
+    await expect.poll(() => desk('populi status')).toMatch(/^voters .*laptop/m)
     const failed = 'id=$(populi submit --on laptop -- touch ran || true); populi explain $id'
     expect(await mac(failed)).toMatch(NO_COMMANDS)
     expect(await desk(failed)).toMatch(NO_COMMANDS)
@@ -232,7 +233,7 @@ describe.skipIf(lacksTools || !isMacPlayable)('3 nodes, of which the laptop is a
     await Promise.all([settings('laptop', `"${server.address}"`), settings('desk', '')])
     await mac('populi models share on')
     const { urls } = await controlClient(join(household.folder, 'desk/data')).models({})
-    await expect.poll(() => answerer(chat(urls[0] ?? '', 'tiny')), PATIENT).toBe('laptop')
+    await expect.poll(() => answerer(chat(urls[0] ?? '', 'tiny'))).toBe('laptop')
     const start = `printf '[models.start.big]\\ncommand = ["llama-server", "--port", "$PORT"]\\n' >>../data/populi.toml`
     await expect(mac(`${start}; populi models on`)).rejects.toThrow('because a Mac runs no commands')
   })

@@ -16,7 +16,8 @@ import {
   PythonAgent,
 } from '../features/mcp/clients.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
-import { PATIENT, processesOf, residentMiB, TestMesh } from './support/mesh.ts'
+import { processesOf } from './support/conditions.ts'
+import { residentMiB, TestMesh } from './support/mesh.ts'
 
 if (!hasPython)
   process.stderr.write(
@@ -95,7 +96,7 @@ describe.runIf(hasPython)('2 real nodes and the official client', () => {
     const command = 'tr a-z A-Z < in.txt > out.txt'
     const { task } = await agent.call('submit', { command, files: true, on: 'attic' })
     await expect
-      .poll(() => agent.call('wait', { task }), PATIENT)
+      .poll(() => agent.call('wait', { task }))
       .toMatchObject({
         state: 'completed',
         name: 'tr',
@@ -163,9 +164,7 @@ describe.runIf(hasPython)('2 real nodes and the official client', () => {
     const command = 'echo half > half.txt; echo ready; sleep 600'
     const { task, ended } = await agent.call('run', { command, folder: 'queue', wait_seconds: '0' })
     expect(ended).toBe(false)
-    await expect
-      .poll(() => agent.call('output', { task }), PATIENT)
-      .toMatchObject({ output: { text: 'ready\n' } })
+    await expect.poll(() => agent.call('output', { task })).toMatchObject({ output: { text: 'ready\n' } })
 
     const next = await bare()
     expect(await next.refusal('cancel', { task: own })).toContain('an agent may not cancel')
@@ -232,15 +231,15 @@ describe('2 real nodes and a bare client', () => {
     const kept = await agent.call('submit', { command: 'sleep 600' })
     const start = async (name: string): Promise<number> => {
       const id = agent.request('tools/call', { name: 'run', arguments: { command: 'sleep 600', name } })
-      await expect.poll(() => taskNamed(name), PATIENT).toBeDefined()
+      await expect.poll(() => taskNamed(name)).toBeDefined()
       return id
     }
     agent.notify('cancelled', { requestId: await start('first') })
-    await expect.poll(() => taskNamed('first'), PATIENT).toMatchObject({ state: 'cancelled' })
+    await expect.poll(() => taskNamed('first')).toMatchObject({ state: 'cancelled' })
     await agent.call('machines')
     await start('second')
     expect(await agent.end()).toBe(0)
-    await expect.poll(() => taskNamed('second'), PATIENT).toMatchObject({ state: 'cancelled' })
+    await expect.poll(() => taskNamed('second')).toMatchObject({ state: 'cancelled' })
     expect(await desk.cli(['cancel', kept.task])).toContain('cancelled')
   })
 

@@ -5,7 +5,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import { folderForTest, meshFile } from '../features/schedules/mesh-file/support.ts'
-import { PATIENT, TestMesh, typedIn } from './support/mesh.ts'
+import { TestMesh, typedIn } from './support/mesh.ts'
 
 const CLI = join(import.meta.dirname, '../../src/cli/main.ts')
 
@@ -31,7 +31,7 @@ it('2 machines: commands and schedules get the path of the machine that has its 
   mkdirSync(photos)
   appendFileSync(join(attic.dataDir, 'populi.toml'), `\n[paths]\nphotos = "${photos}"\n`)
   expect(await attic.cli(['reload'])).toBe('1 path, 0 rules and 0 channels are in force.\n')
-  await expect.poll(() => desk.cli(['nodes']), PATIENT).toMatch(/attic .* photos/)
+  await expect.poll(() => desk.cli(['nodes'])).toMatch(/attic .* photos/)
   // Without the path, attic would prefer the other machine.
   expect(await attic.cli(['run', '--path', 'photos', '--cwd', '@photos', 'pwd'])).toBe(`${photos}\n`)
   expect(await desk.cli(['run', '--path', 'photos', 'echo', '@photos/a', '@b'])).toBe(`${photos}/a @b\n`)

@@ -7,7 +7,8 @@ import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { parseStrictly } from '../features/metrics/strict-parser.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
-import { PATIENT, ran, TestMesh } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { ran, TestMesh } from './support/mesh.ts'
 import { hasPrometheus, Prometheus } from './support/prometheus.ts'
 
 const boardShape = z.object({
@@ -85,16 +86,16 @@ describe.skipIf(!hasPrometheus || compiler === undefined)('2 real nodes and a Pr
   })
 
   it.each(queries)('our board finds data for "%s": %s', async (_title, query) => {
-    await expect.poll(() => prometheus.find(filledIn(query)), PATIENT).not.toEqual([])
+    await expect.poll(() => prometheus.find(filledIn(query))).not.toEqual([])
   })
 
   it.each(NVIDIA)('the board of NVIDIA finds DCGM_FI_%s', async (name) => {
     const query = `DCGM_FI_${name}{instance=~"attic", gpu=~"0"}`
-    await expect.poll(() => prometheus.find(query), PATIENT).toHaveLength(1)
+    await expect.poll(() => prometheus.find(query)).toHaveLength(1)
   })
 
   it('a machine that is killed counts as down, and the other one stays up', async () => {
     await mesh.get('attic').end('SIGKILL')
-    await expect.poll(areUp, PATIENT).toEqual({ attic: 0, desk: 1 })
+    await expect.poll(areUp).toEqual({ attic: 0, desk: 1 })
   })
 })

@@ -15,7 +15,7 @@ import {
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { CLI, DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
@@ -30,7 +30,7 @@ import {
 import { tinyModel } from '../../bootstrap/models/tiny-model.ts'
 import { KiB, MiB } from '../../src/base/index.ts'
 import { accountsCanRun, TestAccount } from './support/accounts.ts'
-import { PATIENT } from './support/mesh.ts'
+import { untilConnected } from './support/conditions.ts'
 import { addressOf, modelsEnv } from './support/models.ts'
 import { UploadGate } from './support/upload-gate.ts'
 
@@ -110,7 +110,7 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
         options: { temperature: 0 },
       })
     )['response']
-  const holding = (): Promise<void> => expect.poll(() => gate.isHolding, PATIENT).toBe(true)
+  const holding = (): Promise<void> => expect.poll(() => gate.isHolding).toBe(true)
 
   beforeAll(async () => {
     folder = await mkdtemp(join(tmpdir(), 'populi-model-copy-'))
@@ -137,8 +137,7 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     await attic.up()
     await attic.cli(['lend', 'on'])
     await desk.cli(['models', 'share', 'on'])
-    for (const one of [laptop, desk])
-      await vi.waitFor(async () => expect((await one.status()).members.alive).toBe(3), PATIENT)
+    await untilConnected([laptop, desk], 3)
   })
 
   afterEach(async () => {
@@ -188,7 +187,7 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     await attic.up()
     expect([(await exited)[0], gate.absences]).toEqual([0, 0])
     expect(layersOf('to', 'tiny')).toEqual(layersOf('from', 'tiny'))
-    await vi.waitFor(async () => expect((await laptop.status()).members.alive).toBe(3), PATIENT)
+    await untilConnected([laptop, desk], 3)
   })
 
   it('the copy survives that the source makes another model of the same weights', async () => {
@@ -236,11 +235,11 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     gate.hold()
     const command = desk.start(['models', 'copy', 'tiny', 'attic'])
     await holding()
-    await expect.poll(blobs, PATIENT).toHaveLength(1)
+    await expect.poll(blobs).toHaveLength(1)
     command.kill('SIGINT')
     await once(command, 'exit')
     gate.release()
-    await expect.poll(blobs, PATIENT).toEqual([])
+    await expect.poll(blobs).toEqual([])
   })
 
   it('a client that leaves its pull ends the copy', async () => {
@@ -251,9 +250,9 @@ describe.skipIf(!isInstalled('ollama'))('3 real nodes with 2 real ollamas', () =
     await fetch(`${url}/api/pull`, { method: 'POST', body, signal: leaving.signal })
     await holding()
     leaving.abort()
-    await expect.poll(() => desk.cli(['audit']), PATIENT).toMatch(/model proxy.*cancelled/)
+    await expect.poll(() => desk.cli(['audit'])).toMatch(/model proxy.*cancelled/)
     gate.release()
-    await expect.poll(blobs, PATIENT).toEqual([])
+    await expect.poll(blobs).toEqual([])
     expect((await post(`${url}/api/pull`, { model: 'tiny@atic' }))['error']).toContain('attic')
   })
 

@@ -12,7 +12,8 @@ import {
   type ServerProcess,
   startOllama,
 } from '../../bootstrap/models/real-servers.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { TestMesh } from './support/mesh.ts'
 import { pythonSays } from './support/model-clients.ts'
 import { addressOf, answerer, chat, modelsEnv, modelsOf, placesOf } from './support/models.ts'
 
@@ -111,7 +112,7 @@ describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () =
     const variants = async () =>
       (await modelsOf(laptop())).warnings.filter((one) => one.includes('another model'))
     await expect
-      .poll(variants, PATIENT)
+      .poll(variants)
       .toEqual([expect.stringMatching(/^mine is another model on laptop than on desk/)])
     const answers = await Promise.all(Array.from({ length: 5 }, () => answerer(chat(url, 'mine'))))
     expect(new Set(answers)).toEqual(new Set(['desk']))
@@ -120,9 +121,7 @@ describe.skipIf(!hasLlamaCppPython)('2 real nodes with real model servers', () =
   it('`ollama stop` unloads a model on both machines, and `ollama run` names a mistyped one', async () => {
     for (const name of ['desk', 'laptop']) expect(await answerer(chat(url, `mine@${name}`))).toBe(name)
     await ollamaSays(folder, url, 'stop', 'mine')
-    await expect
-      .poll(() => placesOf(laptop(), 'mine'), PATIENT)
-      .toEqual({ desk: 'on_disk', laptop: 'on_disk' })
+    await expect.poll(() => placesOf(laptop(), 'mine')).toEqual({ desk: 'on_disk', laptop: 'on_disk' })
     await expect(ollamaSays(folder, url, 'run', 'mien', 'hello')).rejects.toThrow('offers the model "mien')
     await expect(ollamaSays(folder, url, 'stop', 'plain@desk')).rejects.toThrow('cannot be stopped on desk')
     await expect(laptop().cli(['explain', 'mien'])).rejects.toThrow('the models are: ')

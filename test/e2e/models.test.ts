@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { LIMITS, MiB } from '../../src/base/index.ts'
 import { type Asked, EVENTS, PlayedServer } from '../features/models/http/played-server.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 import { addressOf, answerer, chat, modelsEnv, modelsOf, placesOf } from './support/models.ts'
 
 let mesh: TestMesh
@@ -36,7 +36,7 @@ afterAll(async () => {
 })
 
 /** An answer also makes the laptop forget an earlier failure of desk. */
-const deskAnswers = () => expect.poll(() => answerer(chat(url, 'big')), PATIENT).toBe('desk')
+const deskAnswers = () => expect.poll(() => answerer(chat(url, 'big'))).toBe('desk')
 
 /** A stream from desk that has begun. */
 async function begun(model: string, signal?: AbortSignal) {
@@ -157,7 +157,7 @@ it('a server that has stopped is named, and a request waits for one that loads',
   far.status = 503
   await far.startAgain()
   const waiting = [answerer(chat(url, 'big')), answerer(chat(url, 'newer'))]
-  await expect.poll(async () => (await modelsOf(laptop)).waiting, PATIENT).toBe(2)
+  await expect.poll(async () => (await modelsOf(laptop)).waiting).toBe(2)
   far.offer('big', 'newer')
   far.status = undefined
   expect(await Promise.all(waiting)).toEqual(['desk', 'desk'])
@@ -191,7 +191,7 @@ it('an address that was taken is opened when it becomes free', async () => {
   await late.up()
   expect((await modelsOf(late)).urls).toEqual([])
   other.close()
-  await expect.poll(() => addressOf(late), PATIENT).toBe(`http://localhost:${port}`)
+  await expect.poll(() => addressOf(late)).toBe(`http://localhost:${port}`)
 })
 
 it('when the client leaves, the connection to the server closes, with and without a stream', async () => {
@@ -230,7 +230,7 @@ it('when the owner stops sharing, answers end and no request arrives any more', 
   await desk.cli(['models', 'share', 'off'])
   expect(await answer.text()).toMatch(/"error".*has stopped sharing/)
   expect(await answerer(chat(url, 'big'))).toMatch(/^(404|502) /)
-  await expect.poll(() => placesOf(laptop, 'big'), PATIENT).toEqual({})
+  await expect.poll(() => placesOf(laptop, 'big')).toEqual({})
   expect(far.asked.length).toBe(before)
   await desk.cli(['models', 'share', 'on'])
 })

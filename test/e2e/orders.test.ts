@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { PATIENT, processesOf, ran, TestMesh } from './support/mesh.ts'
+import { PATIENT, processesOf } from './support/conditions.ts'
+import { ran, TestMesh } from './support/mesh.ts'
 
 const orders = z.array(
   z.looseObject({ node: z.string(), field: z.string(), on: z.boolean(), issuer: z.string() }),

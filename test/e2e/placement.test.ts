@@ -9,7 +9,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { compiler, DEVICES, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
-import { PATIENT, TestMesh, taskShape } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { TestMesh, taskShape } from './support/mesh.ts'
 
 const [RTX, A100] = DEVICES
 const deviceLine = ({ uuid, totalBytes, usedBytes, name }: (typeof DEVICES)[number]): string =>
@@ -106,24 +107,21 @@ describe.skipIf(compiler === undefined)('5 real nodes with GPUs of their own', (
         `while [ ! -e '${gate(name)}' ]; do sleep 0.1; done`,
       )
     const [attic, cabin] = [await hold('attic'), await hold('cabin')]
-    for (const id of [attic, cabin])
-      await expect.poll(async () => (await taskOf(id)).state, PATIENT).toBe('running')
+    for (const id of [attic, cabin]) await expect.poll(async () => (await taskOf(id)).state).toBe('running')
     const waiting = await ask('submit', '--gpus', '1', '--', 'true')
-    await expect.poll(() => taskOf(waiting), PATIENT).toMatchObject({ state: 'queued', reason: 'gpu_leased' })
+    await expect.poll(() => taskOf(waiting)).toMatchObject({ state: 'queued', reason: 'gpu_leased' })
     expect(await ask('explain', waiting.trim())).toContain(
       `attic: ${RTX.uuid.slice(0, 12)} must be given back by task ${attic.trim()}`,
     )
 
     drivers.get('attic')?.write([])
     await expect
-      .poll(() => ask('explain', waiting.trim()), PATIENT)
+      .poll(() => ask('explain', waiting.trim()))
       .toContain('attic: the task needs 1 GPU, but attic has 0')
     await writeFile(gate('cabin'), '')
-    await expect.poll(() => taskOf(waiting), PATIENT).toMatchObject({ state: 'completed', node: 'cabin' })
+    await expect.poll(() => taskOf(waiting)).toMatchObject({ state: 'completed', node: 'cabin' })
     expect(await taskOf(attic)).toMatchObject({ state: 'running', node: 'attic', starts: 1 })
     await writeFile(gate('attic'), '')
-    await expect
-      .poll(() => taskOf(attic), PATIENT)
-      .toMatchObject({ state: 'completed', node: 'attic', starts: 1 })
+    await expect.poll(() => taskOf(attic)).toMatchObject({ state: 'completed', node: 'attic', starts: 1 })
   })
 })

@@ -1,11 +1,9 @@
 /** Two real nodes with things that are wrong. Every view has to tell the same, and the true cause. */
 import { execFileSync } from 'node:child_process'
-import { once } from 'node:events'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { ROOT } from '../tidy/repository.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 
 let mesh: TestMesh
 
@@ -17,9 +15,7 @@ afterAll(() => mesh.end())
 
 /** The exit code and all that was printed. */
 async function typed(line: string, { at = 'desk', input = '' } = {}): Promise<string> {
-  const child = mesh.get(at).start(line.split(' '))
-  child.stdin.end(input)
-  const [out, err, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
+  const { out, err, code } = await mesh.get(at).call(line.split(' '), input)
   return `${code} ${err}${out}`
 }
 
@@ -30,9 +26,9 @@ it('doctor, status, top and the metrics show the same problems, each with the co
   expect(await metrics()).toMatch(/^populi_problems\S* 0$/m)
   await typed('schedule add photos --cron @yearly -- false')
   await typed('schedule run -f photos')
-  await expect.poll(() => typed('admin quarantine attic'), PATIENT).toContain('attic has confirmed the order')
+  await expect.poll(() => typed('admin quarantine attic')).toContain('attic has confirmed the order')
   await typed('rollout start --session nightly')
-  await expect.poll(metrics, PATIENT).toMatch(/^populi_problem\{.*schedule="photos".* 1$/m)
+  await expect.poll(metrics).toMatch(/^populi_problem\{.*schedule="photos".* 1$/m)
   expect(await metrics()).toMatch(/^populi_problems\S* 3$/m)
   const views = await Promise.all(['doctor', 'status', 'top --once'].map((line) => typed(line)))
   expect(views[0]).toMatch(/^1 /)
@@ -41,32 +37,30 @@ it('doctor, status, top and the metrics show the same problems, each with the co
       expect(view.replace(/\s+/g, ' ')).toContain(`\`populi ${command}\``)
   for (const line of ['admin quarantine attic --off', 'rollout end', 'schedule pause photos'])
     await typed(line)
-  await expect.poll(metrics, PATIENT).toMatch(/^populi_problems\S* 0$/m)
+  await expect.poll(metrics).toMatch(/^populi_problems\S* 0$/m)
 })
 
 it('a switch that is off is named at both ends, and the table says what holds', async () => {
   expect(await typed('switch')).toMatch(/^remote +on +this machine may use other machines/m)
   await typed('rollout back')
   expect(await typed('run --on attic -- true')).toContain('`populi switch remote on`')
-  await expect
-    .poll(() => typed('run --on desk -- true', { at: 'attic' }), PATIENT)
-    .toContain('`populi switch` there')
+  await expect.poll(() => typed('run --on desk -- true', { at: 'attic' })).toContain('`populi switch` there')
   await typed('switch remote on')
   await typed('switch mesh off', { at: 'attic' })
   expect(await typed('doctor', { at: 'attic' })).toMatch(
     /^1 (?!.*firewall).*switch `mesh` of this machine is off/s,
   )
   await typed('switch mesh on', { at: 'attic' })
-  await expect.poll(() => typed('run --on attic -- true'), PATIENT).toMatch(/^0 /)
+  await expect.poll(() => typed('run --on attic -- true')).toMatch(/^0 /)
 })
 
 it('a run that a drain has ended is not shown as running', async () => {
   await typed('schedule add backup --cron @yearly --on attic -- sleep 600')
   await typed('schedule run backup')
-  await expect.poll(() => typed('schedule show backup'), PATIENT).toMatch(/attic +running/)
+  await expect.poll(() => typed('schedule show backup')).toMatch(/attic +running/)
   // A deadline that has passed before the node hears of it is refused.
-  await expect.poll(() => typed('drain attic --deadline 1s --wait'), PATIENT).toMatch(/^1 /)
-  await expect.poll(() => typed('schedule show backup'), PATIENT).toMatch(/in maintenance.*attic +waiting/s)
+  await expect.poll(() => typed('drain attic --deadline 1s --wait')).toMatch(/^1 /)
+  await expect.poll(() => typed('schedule show backup')).toMatch(/in maintenance.*attic +waiting/s)
   await typed('schedule cancel backup')
   await typed('admin maintenance attic --off')
 })

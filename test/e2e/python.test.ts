@@ -11,7 +11,8 @@ import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { PYTHON, pathWithProgram } from '../../bootstrap/python/environment.ts'
 import { writeWheel } from '../../bootstrap/release/wheel.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { TestMesh } from './support/mesh.ts'
 
 const ROOT = join(import.meta.dirname, '../..')
 const SCENES = join(import.meta.dirname, 'python/scenes.py')
@@ -126,7 +127,7 @@ def train():
       const [pid] = await once(caller.stdout, 'data')
       caller.kill(signal)
       await once(caller, 'exit')
-      await expect.poll(() => existsSync(`/proc/${Number(pid)}`), PATIENT).toBe(false)
+      await expect.poll(() => existsSync(`/proc/${Number(pid)}`)).toBe(false)
     },
   )
 

@@ -11,6 +11,7 @@ import { promisify } from 'node:util'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { NIGHTLY } from '../nightly.ts'
 import { canMakeMachines, Machines } from './support/machines.ts'
 import { typedIn } from './support/mesh.ts'
 
@@ -130,33 +131,43 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
     await rm(folder, { recursive: true, force: true })
   })
 
-  it('a program runs tasks on both and ends with its exit code, also in a retry beside a Ray of the owner', async () => {
-    const code = join(folder, 'code')
-    await writeFile(code, '3')
-    const failed = await populi('run', ...ON_BOTH, '--', PYTHON, 'ranks.py', code)
-    expect(failed.code, failed.err).toBe(3)
-    expect(JSON.parse(failed.out)).toEqual(REPORT)
-    expect(await leftovers()).toEqual([])
-    expect([await readdir(head.rayFolder), await readdir(other.rayFolder)]).toEqual([[], []])
+  it(
+    'a program runs tasks on both and ends with its exit code, also in a retry beside a Ray of the owner',
+    NIGHTLY,
+    async () => {
+      const code = join(folder, 'code')
+      await writeFile(code, '3')
+      const failed = await populi('run', ...ON_BOTH, '--', PYTHON, 'ranks.py', code)
+      expect(failed.code, failed.err).toBe(3)
+      expect(JSON.parse(failed.out)).toEqual(REPORT)
+      expect(await leftovers()).toEqual([])
+      expect([await readdir(head.rayFolder), await readdir(other.rayFolder)]).toEqual([[], []])
 
-    const address = `--node-ip-address=${machines.addressOf('desk')}`
-    const options = ['--head', address, '--num-cpus=0', '--include-dashboard=false', '--disable-usage-stats']
-    await runOn(head, 'RAY_AUTH_MODE=disabled', PYTHON, '-c', OWNERS_RAY, 'start', ...options)
-    const owners = async () => [
-      (await rayProcessesOn(head)).filter((name) => !name.startsWith('python')),
-      await readFile(join(head.rayFolder, 'ray', 'ray_current_cluster'), 'utf8'),
-    ]
-    const before = await owners()
-    await writeFile(code, '0')
-    const id = (await populi('retry', 'last')).out.trim()
-    const logs = await populi('logs', '-f', id)
-    expect((await populi('wait', id)).code, logs.err).toBe(0)
-    expect(JSON.parse(logs.out)).toEqual(REPORT)
-    expect(await owners()).toEqual(before)
-    expect((await populi('task', id)).out).toMatch(/^command .*python ranks\.py .*^Ray /ms)
-    expect((await populi('task', String(Number(id) + 1))).out).toContain('POPULI_RAY_LAUNCHER')
-    await runOn(head, PYTHON, join(BIN, 'ray'), 'stop', '--force')
-  })
+      const address = `--node-ip-address=${machines.addressOf('desk')}`
+      const options = [
+        '--head',
+        address,
+        '--num-cpus=0',
+        '--include-dashboard=false',
+        '--disable-usage-stats',
+      ]
+      await runOn(head, 'RAY_AUTH_MODE=disabled', PYTHON, '-c', OWNERS_RAY, 'start', ...options)
+      const owners = async () => [
+        (await rayProcessesOn(head)).filter((name) => !name.startsWith('python')),
+        await readFile(join(head.rayFolder, 'ray', 'ray_current_cluster'), 'utf8'),
+      ]
+      const before = await owners()
+      await writeFile(code, '0')
+      const id = (await populi('retry', 'last')).out.trim()
+      const logs = await populi('logs', '-f', id)
+      expect((await populi('wait', id)).code, logs.err).toBe(0)
+      expect(JSON.parse(logs.out)).toEqual(REPORT)
+      expect(await owners()).toEqual(before)
+      expect((await populi('task', id)).out).toMatch(/^command .*python ranks\.py .*^Ray /ms)
+      expect((await populi('task', String(Number(id) + 1))).out).toContain('POPULI_RAY_LAUNCHER')
+      await runOn(head, PYTHON, join(BIN, 'ray'), 'stop', '--force')
+    },
+  )
 
   it('after Ctrl-C the program can still use both machines, and then nothing is left', async () => {
     const { child, lines, ended } = await runUntilStopped()
@@ -182,10 +193,14 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
     expect((await populi('run', '--ray', '--', PYTHON)).err).toContain('add `--machines 2`')
   })
 
-  it('when a machine loses its cable, the task fails, and nothing is left on either side', async () => {
-    const { ended } = await runUntilStopped()
-    await runOn(other, 'ip', 'link', 'set', 'lan0', 'down')
-    expect((await ended)[0]).not.toBe(0)
-    await expect.poll(leftovers).toEqual([])
-  })
+  it(
+    'when a machine loses its cable, the task fails, and nothing is left on either side',
+    NIGHTLY,
+    async () => {
+      const { ended } = await runUntilStopped()
+      await runOn(other, 'ip', 'link', 'set', 'lan0', 'down')
+      expect((await ended)[0]).not.toBe(0)
+      await expect.poll(leftovers).toEqual([])
+    },
+  )
 })

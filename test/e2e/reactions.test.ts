@@ -6,7 +6,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
 import type { ReactionsView } from '../../src/features/reactions/spec.ts'
 import type { NodeView } from '../../src/node/control/index.ts'
 import { Receiver } from '../features/reactions/support.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 
 const phone = new Receiver()
 let mesh: TestMesh
@@ -49,7 +49,7 @@ async function give(node: string, rules: string): Promise<string> {
 async function untilAllKnow(...ruling: string[]): Promise<void> {
   for (const { name } of mesh.nodes)
     await expect
-      .poll(async () => (await view(name)).others.toSorted(), PATIENT)
+      .poll(async () => (await view(name)).others.toSorted())
       .toEqual(ruling.filter((other) => other !== name))
 }
 
@@ -59,12 +59,12 @@ test('3 machines: a rule on one tells of a long task between the other two', asy
   await cli('desk', 'reactions', 'send', 'phone')
   await cli('laptop', 'run', '--on', 'attic', '--', 'sleep', '2')
   await expect
-    .poll(texts, PATIENT)
+    .poll(texts)
     .toEqual([
       'This is a test message from desk.',
       expect.stringMatching(/^"sleep" has completed on attic after \d/),
     ])
-  await expect.poll(() => cli('desk', 'audit'), PATIENT).toMatch(/rule long +message.send/)
+  await expect.poll(() => cli('desk', 'audit')).toMatch(/rule long +message.send/)
   const [facade] = JSON.parse(await cli('desk', 'status', '--json')).facadeUrls
   expect(await (await fetch(`${facade}/metrics`)).text()).toMatch(
     /^populi_reactions_total\{.*rule="long",outcome="fired".*\} 1$/m,
@@ -80,22 +80,22 @@ test('3 machines: the end of a task is told while its laptop sleeps, not again w
   const gate = join(mesh.folder, 'gate')
   const script = 'echo begun; until [ -e "$0" ]; do sleep 0.1; done'
   const task = (await cli('laptop', 'submit', '--on', 'attic', '--', 'sh', '-c', script, gate)).trim()
-  await expect.poll(() => cli('laptop', 'logs', task), PATIENT).toContain('begun')
+  await expect.poll(() => cli('laptop', 'logs', task)).toContain('begun')
   process.kill(mesh.get('laptop').pid, 'SIGSTOP')
-  await expect.poll(() => counts('desk', 'lost'), PATIENT).toMatchObject({ laptop: 1 })
+  await expect.poll(() => counts('desk', 'lost')).toMatchObject({ laptop: 1 })
   await writeFile(gate, '')
-  await expect.poll(texts, PATIENT).toHaveLength(1)
+  await expect.poll(texts).toHaveLength(1)
   process.kill(mesh.get('laptop').pid, 'SIGCONT')
-  await expect.poll(() => counts('laptop', 'phone'), PATIENT).toMatchObject({ elsewhere: 1, sent: 0 })
-  await expect.poll(laptopAtDesk, PATIENT).toMatchObject({ status: 'alive' })
+  await expect.poll(() => counts('laptop', 'phone')).toMatchObject({ elsewhere: 1, sent: 0 })
+  await expect.poll(laptopAtDesk).toMatchObject({ status: 'alive' })
   expect(texts()).toEqual([expect.stringMatching(/^"sh" has completed on attic/)])
 })
 
 test('3 machines: muting reaches the others, and a machine without rules shows it too', async () => {
   await cli('desk', 'reactions', 'mute', '8h')
-  await expect.poll(() => cli('attic', 'top', '--once'), PATIENT).toMatch(/rules of laptop are muted/)
+  await expect.poll(() => cli('attic', 'top', '--once')).toMatch(/rules of laptop are muted/)
   await cli('attic', 'reactions', 'unmute')
-  await expect.poll(async () => (await view('desk')).warnings, PATIENT).toEqual([])
+  await expect.poll(async () => (await view('desk')).warnings).toEqual([])
 })
 
 test('3 machines: a rule acts once and not for its own task, and a wrong file leaves it in force', async () => {
@@ -108,9 +108,7 @@ test('3 machines: a rule acts once and not for its own task, and a wrong file le
   )
   await expect(give('desk', '[[reaction]]\non = "nothing"')).rejects.toThrow(/line 6 of/)
   await cli('desk', 'submit', '--on', 'attic', '--', 'false')
-  await expect
-    .poll(() => counts('desk', 'mend'), PATIENT)
-    .toMatchObject({ fired: 1, recursion: 1, failed: 1 })
+  await expect.poll(() => counts('desk', 'mend')).toMatchObject({ fired: 1, recursion: 1, failed: 1 })
   expect(await readFile(file, 'utf8')).toBe('attic\n')
   expect(await laptopAtDesk()).toMatchObject({ orders: { maintenance: true } })
   expect(texts()).toEqual([expect.stringMatching(/with exit code 1/)])
@@ -120,7 +118,7 @@ test('3 machines: the message about a killed one waits for its server, over a cr
   await give('desk', `${LOST}node = "attic"\nlasts = "1s"`)
   phone.status = 503
   await mesh.get('attic').end('SIGKILL')
-  await expect.poll(() => cli('desk', 'status'), PATIENT).toContain('HTTP status 503')
+  await expect.poll(() => cli('desk', 'status')).toContain('HTTP status 503')
   // This command returns when the state of the rules is on disk.
   await cli('desk', 'reactions', 'unmute')
   await expect(give('desk', '[[reaction]]')).rejects.toThrow()
@@ -129,6 +127,6 @@ test('3 machines: the message about a killed one waits for its server, over a cr
   await mesh.get('desk').up()
   expect(await cli('desk', 'status')).toContain('no rule is in force')
   await give('desk', LONG)
-  await expect.poll(texts, PATIENT).toEqual([expect.stringMatching(/^attic does not answer any more\./)])
+  await expect.poll(texts).toEqual([expect.stringMatching(/^attic does not answer any more\./)])
   expect(await mesh.log('desk')).not.toContain('SECRET')
 })

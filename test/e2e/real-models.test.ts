@@ -16,7 +16,9 @@ import {
   startOllama,
 } from '../../bootstrap/models/real-servers.ts'
 import { compiler } from '../gpu/fake-nvml/fake-driver.ts'
-import { PATIENT, processesOf, TestMesh } from './support/mesh.ts'
+import { NIGHTLY } from '../nightly.ts'
+import { processesOf, untilTerminated } from './support/conditions.ts'
+import { TestMesh } from './support/mesh.ts'
 import { answeredBy, askWithEveryClient } from './support/model-clients.ts'
 import { ModelGpu } from './support/model-gpu.ts'
 import { addressOf, answerer, chat, modelsEnv, placesOf } from './support/models.ts'
@@ -81,11 +83,11 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
   const expectClientsAt = async (node: string): Promise<void> =>
     expect((await askWithEveryClient(url)).join()).toMatch(answeredBy(node))
   const expectDesk = (state: string) =>
-    expect.poll(() => placesOf(laptop, 'tiny'), PATIENT).toMatchObject({ desk: state })
+    expect.poll(() => placesOf(laptop, 'tiny')).toMatchObject({ desk: state })
 
   it("every client gets desk's GPU, although the laptop has the model loaded", async () => {
     await expect
-      .poll(() => laptop.cli(['models', 'tiny']).catch(String), PATIENT)
+      .poll(() => laptop.cli(['models', 'tiny']).catch(String))
       .toContain('A request goes to ollama on desk.')
     await expectClientsAt('desk')
     await expectDesk('loaded')
@@ -103,14 +105,14 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
   const tasksOf = ({ dataDir }: DemoNode) => controlClient(dataDir).tasks()
   const expectRunning = (id: string) =>
     expect
-      .poll(async () => (await tasksOf(laptop)).find(({ taskId }) => taskId === id)?.state, PATIENT)
+      .poll(async () => (await tasksOf(laptop)).find(({ taskId }) => taskId === id)?.state)
       .toBe('running')
-  const expectUnloaded = () => expect.poll(() => gpu.follow(), PATIENT).toBe(0)
+  const expectUnloaded = () => expect.poll(() => gpu.follow()).toBe(0)
 
   it('idle models leave the GPU for a task; requests go elsewhere or wait, and the model returns', async () => {
     expect(await answerer(chat(url, 'other'))).toBe('desk')
     expect(gpu.follow()).toBe(2)
-    await expect.poll(() => laptop.cli(['gpus']), PATIENT).toMatch(/serving .* \d+ ollama/)
+    await expect.poll(() => laptop.cli(['gpus'])).toMatch(/serving .* \d+ ollama/)
     const id = await submit()
     expect(await laptop.cli(['explain', id])).toMatch(
       /must finish its requests and be unloaded by pid \d+ `ollama`/,
@@ -121,13 +123,13 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
     expect(await answerer(chat(url, 'tiny'))).toBe('laptop')
     const waiting = answerer(chat(url, 'tiny@desk'))
     await expect
-      .poll(() => laptop.cli(['explain', 'tiny@desk']), PATIENT)
+      .poll(() => laptop.cli(['explain', 'tiny@desk']))
       .toMatch(new RegExp(`^A request waits for desk.*task ${id} has the GPU.*1 request waits`, 's'))
     await laptop.cli(['cancel', id])
     expect(await waiting).toBe('desk')
   })
 
-  it('when the owner of desk plays, the model leaves and the laptop answers', async () => {
+  it('when the owner of desk plays, the model leaves and the laptop answers', NIGHTLY, async () => {
     gpu.isPlayedOn = true
     expect(gpu.follow()).toBe(1)
     await expectDesk('gpu_foreign_use')
@@ -143,7 +145,7 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
 
   it('a server starts once as a leased task, and takes turns on the GPU with ollama and with tasks', async () => {
     gpu.follow()
-    await expect.poll(() => desk.cli(['gpus']), PATIENT).toMatch(/serving .* \d+ ollama/)
+    await expect.poll(() => desk.cli(['gpus'])).toMatch(/serving .* \d+ ollama/)
     const both = Promise.all([answerer(chat(url, 'large')), answerer(chat(url, 'large'))])
     await expectUnloaded()
     expect(await both).toEqual(['desk', 'desk'])
@@ -155,12 +157,12 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
     await laptop.cli(['cancel', id])
     expect(await answerer(chat(url, 'large'))).toBe('desk')
     expect(await answerer(chat(url, 'tiny@desk'))).toBe('desk')
-    await expect.poll(running, PATIENT).toEqual([])
+    await expect.poll(running).toEqual([])
   })
 
   it('an idle server is stopped, and one that cannot start says why', async () => {
     expect(await answerer(chat(url, 'brief'))).toBe('desk')
-    await expect.poll(() => startsOf('brief'), PATIENT).toMatchObject([{ state: 'cancelled' }])
+    await expect.poll(() => startsOf('brief')).toMatchObject([{ state: 'cancelled' }])
     expect(await answerer(chat(url, 'broken'))).toMatch(/^502 .*exit code 3; `populi logs \d+` on desk/)
   })
 
@@ -169,26 +171,26 @@ describe.skipIf(!hasServers || compiler === undefined)('2 real nodes with real m
     expect(await says('show', 'talk')).toContain('completion')
     expect(await startsOf('talk')).toEqual([])
     expect(await says('run', 'talk', 'hello')).toMatch(/^[a-z]{8}\s*$/)
-    await expect.poll(() => says('ps'), PATIENT).toContain('talk:latest')
+    await expect.poll(() => says('ps')).toContain('talk:latest')
     // No buffer holds this answer, so the request stays open while it is not read.
     const open = await chat(url, 'talk', { stream: true, max_tokens: 30_000, logprobs: true })
     await expect(says('stop', 'talk')).rejects.toThrow('it is answering a request')
     await open.body?.cancel()
-    await expect.poll(() => says('stop', 'talk').then(() => 'stopped', String), PATIENT).toBe('stopped')
+    await expect.poll(() => says('stop', 'talk').then(() => 'stopped', String)).toBe('stopped')
     expect(await startsOf('talk')).toMatchObject([{ state: 'cancelled' }])
   })
 
-  it('while desk sleeps the laptop answers, and afterwards desk does again', async () => {
+  it('while desk sleeps the laptop answers, and afterwards desk does again', NIGHTLY, async () => {
     process.kill(desk.pid, 'SIGSTOP')
     await expectClientsAt('laptop').finally(() => process.kill(desk.pid, 'SIGCONT'))
-    await expect.poll(() => answerer(chat(url, 'tiny@desk')), PATIENT).toBe('desk')
+    await expect.poll(() => answerer(chat(url, 'tiny@desk'))).toBe('desk')
   })
 
   it('when desk is killed the laptop answers, and no started server is left', async () => {
     expect(await answerer(chat(url, 'large'))).toBe('desk')
     const starts = await startsOf('large')
     await desk.end('SIGKILL')
-    for (const { taskId } of starts) await expect.poll(() => processesOf(taskId), PATIENT).toEqual([])
+    for (const { taskId } of starts) await untilTerminated(taskId)
     await expectClientsAt('laptop')
   })
 })

@@ -2,7 +2,8 @@ import { readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { PATIENT, ran, TestMesh } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { ran, TestMesh } from './support/mesh.ts'
 
 const report = z.looseObject({ damage: z.array(z.string()) })
 

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { z } from 'zod'
-import { PATIENT, ran, TestMesh } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { ran, TestMesh } from './support/mesh.ts'
 
 const nodes = z.array(
   z.looseObject({ nodeId: z.string(), status: z.string(), orders: z.looseObject({ retired: z.boolean() }) }),

@@ -5,7 +5,8 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it, vi } from 'vitest'
 import { z } from 'zod'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, ran } from './support/mesh.ts'
+import { PATIENT } from './support/conditions.ts'
+import { ran } from './support/mesh.ts'
 
 const invited = z.looseObject({ invite: z.string() })
 const nodes = z.array(
@@ -121,6 +122,6 @@ it('the submitter runs nothing, not even its own commands', async () => {
 it('a worker can leave the mesh', async () => {
   expect(await box.cli(['leave', '--yes'])).toContain('box has left the mesh')
   await expect
-    .poll(async () => (await desk.json(nodes, ['nodes'])).map(({ nodeId }) => nodeId).sort(), PATIENT)
+    .poll(async () => (await desk.json(nodes, ['nodes'])).map(({ nodeId }) => nodeId).sort())
     .toEqual(['ci', 'desk'])
 })

@@ -1,9 +1,7 @@
-import { once } from 'node:events'
-import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 
 const TOKEN = 'the-token-of-this-mesh'
 
@@ -18,9 +16,7 @@ beforeAll(async () => {
 afterAll(() => mesh.end())
 
 async function typed(node: DemoNode, line: string): Promise<string> {
-  const child = node.start(line.split(' '))
-  child.stdin.end()
-  const [out, err, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
+  const { out, err, code } = await node.call(line.split(' '))
   return `${err}${out}exit ${code}`
 }
 
@@ -59,9 +55,7 @@ it('3 machines, the only voter away: the way back reaches the other one, and the
   await laptop.cli(['join', '-', '--node-id', 'laptop'], invite)
   await laptop.up()
   const toAttic = { argv: ['true'], on: 'attic', env: {}, cwd: undefined, timeoutMs: undefined }
-  await expect
-    .poll(() => controlClient(laptop.dataDir).plan(toAttic), PATIENT)
-    .toMatchObject({ node: 'attic' })
+  await expect.poll(() => controlClient(laptop.dataDir).plan(toAttic)).toMatchObject({ node: 'attic' })
   expect((await desk.status()).authority.voters).toEqual(['desk'])
   await desk.end('SIGKILL')
 
@@ -74,5 +68,5 @@ it('3 machines, the only voter away: the way back reaches the other one, and the
 
   await desk.up()
   const warnings = async () => (await controlClient(desk.dataDir).status()).warnings?.join()
-  await expect.poll(warnings, PATIENT).toMatch(/`remote` of this machine is off.*`scoring`/)
+  await expect.poll(warnings).toMatch(/`remote` of this machine is off.*`scoring`/)
 }, 400_000)

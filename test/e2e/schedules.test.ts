@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 
 let mesh: TestMesh
 
@@ -13,7 +13,7 @@ it('2 machines: a schedule runs on one, and the other shows its result and outpu
   const schedule = (...words: string[]): Promise<string> => mesh.get('desk').cli(['schedule', ...words])
   const command = ['sh', '-c', 'echo $POPULI_SCHEDULE $POPULI_DUE_TIME $DAY; test -n "$DAY"']
   await schedule('add', 'note', '--cron', '*/5 * * * * *', '--on', 'attic', '--', ...command)
-  await expect.poll(() => schedule('show', 'note'), PATIENT).toMatch(/attic +failed after .*: exit code 1/)
+  await expect.poll(() => schedule('show', 'note')).toMatch(/attic +failed after .*: exit code 1/)
   await schedule('pause', 'note')
   expect(await schedule('logs', '-f', 'note')).toMatch(/^note \d{4}-\d\d-\d\dT\d\d:\d\d:\d[05]Z\n$/)
   expect(await schedule('run', '-f', 'note', '--env', 'DAY=monday')).toMatch(/Z monday\n$/)

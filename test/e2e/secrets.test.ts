@@ -8,7 +8,8 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { unseal } from '../../src/features/backup/file/seal.ts'
 import { Collector } from '../features/otel/collector.ts'
-import { PATIENT, TestMesh, typedIn } from './support/mesh.ts'
+import { untilConnected, untilTask } from './support/conditions.ts'
+import { TestMesh, typedIn } from './support/mesh.ts'
 
 const PASSPHRASE = 'tiger maple canoe violin'
 
@@ -45,19 +46,14 @@ afterAll(async () => {
 beforeEach(async () => {
   project = await mkdtemp(join(tmpdir(), 'populi-secrets-'))
   values = []
-  await allAlive()
+  await untilConnected(mesh.nodes)
 })
 
 afterEach(async () => {
   await rm(project, { recursive: true, force: true })
-  for (const node of mesh.nodes) await expect.poll(() => filesOfTasks(node), PATIENT).toEqual([])
+  for (const node of mesh.nodes) await expect.poll(() => filesOfTasks(node)).toEqual([])
   expect(await placesWith(values)).toEqual([])
 })
-
-async function allAlive(): Promise<void> {
-  for (const node of mesh.nodes)
-    await expect.poll(async () => (await node.status()).members.alive, PATIENT).toBe(3)
-}
 
 /** Random text, which the compression of LevelDB leaves as it is. */
 function newValue(): string {
@@ -145,7 +141,7 @@ it('3 real nodes: values from the shell, a file in the uploaded folder and the s
   expect(err).toContain('asterisks in place of the value of A, B, C')
   const { taskId, traceparent } = await viewOf(desk, 'last')
   const traceId = traceparent.split('-')[1]
-  await expect.poll(() => collector.spans.some((span) => span.traceId === traceId), PATIENT).toBe(true)
+  await expect.poll(() => collector.spans.some((span) => span.traceId === traceId)).toBe(true)
   expect(await desk.cli(['task', taskId])).toMatch(/secrets +B, C, A/)
 
   const path = join(mesh.folder, 'mesh.backup')
@@ -171,7 +167,7 @@ it('3 real nodes: while the submitter is away, the spool and the journal of the 
     script,
     project,
   )
-  await expect.poll(async () => (await viewOf(desk, id)).state, PATIENT).toBe('running')
+  await untilTask(desk, id, { state: 'running' })
   expect((await typed(laptop, 'exec', id, '--', 'sh', '-c', `${printHash('A')}; echo $A`)).out).toBe(
     `${hashOf(value)}  -\n${'*'.repeat(value.length)}\n`,
   )
@@ -179,7 +175,7 @@ it('3 real nodes: while the submitter is away, the spool and the journal of the 
   await desk.end('SIGKILL')
   await writeFile(join(project, 'go'), '')
   await expect
-    .poll(() => placesWith(['* marker']), PATIENT)
+    .poll(() => placesWith(['* marker']))
     .toContainEqual(expect.stringContaining(join(attic.dataDir, 'output')))
   expect(await placesWith([value], ['cmdline'])).toEqual([])
   await desk.up()
@@ -229,7 +225,7 @@ it('3 real nodes: a task whose stored secret is removed while it waits fails, an
   await desk.cli(['secret', 'set', 'GONE'], newValue())
   const inTurn = ['--session', 'turns', '--queue', 'collect']
   const { id: before, open } = await gate(desk, 'attic', ...inTurn)
-  await expect.poll(async () => (await viewOf(desk, before)).state, PATIENT).toBe('running')
+  await untilTask(desk, before, { state: 'running' })
   const id = await submit(desk, '--on', 'attic', ...inTurn, '--secret', 'GONE', '--', 'true')
   await desk.cli(['secret', 'remove', 'GONE'])
   await open()
@@ -266,8 +262,8 @@ it('3 real nodes: a hand-over outlasts a crash of the laptop, and the keeper run
   )
   await laptop.end('SIGKILL')
   await Promise.all([laptop.up(), desk.up()])
-  await expect.poll(() => filesOfTasks(desk), PATIENT).toEqual([`task-${id}`])
-  await expect.poll(() => filesOfTasks(laptop), PATIENT).toEqual([])
+  await expect.poll(() => filesOfTasks(desk)).toEqual([`task-${id}`])
+  await expect.poll(() => filesOfTasks(laptop)).toEqual([])
   await writeFile(join(project, 'go'), '')
   const expected = `${hashOf(fromShell)}  -\n${hashOf(stored)}  -\n`
   expect(await outputAtEnd(laptop, id)).toBe(expected)
@@ -293,5 +289,5 @@ it('3 real nodes: a schedule stores only the name, and its machine has the value
   expect(await desk.cli(['schedule', 'run', 'sync', '-f'])).toContain(hashOf(value))
   await attic.cli(['secret', 'remove', 'D'])
   await desk.cli(['schedule', 'run', 'sync'])
-  await expect.poll(() => desk.cli(['schedule', 'show', 'sync']), PATIENT).toMatch(/failed.*has no secret D/)
+  await expect.poll(() => desk.cli(['schedule', 'show', 'sync'])).toMatch(/failed.*has no secret D/)
 })

@@ -15,8 +15,8 @@ import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { canSplit, rpcServerCommand, splitServerCommand } from '../../bootstrap/models/split.ts'
 import { compiler } from '../gpu/fake-nvml/fake-driver.ts'
+import { processesOf, untilTerminated } from './support/conditions.ts'
 import { canMakeMachines, Machines } from './support/machines.ts'
-import { PATIENT, processesOf } from './support/mesh.ts'
 import { ModelGpu } from './support/model-gpu.ts'
 import { modelsEnv, placesOf } from './support/models.ts'
 
@@ -101,7 +101,7 @@ describe.skipIf(!hasMachines || compiler === undefined)(
         ?.gpus[0]
       return gpu?.reason ?? gpu?.state
     }
-    const expectGpu = (node: DemoNode, state: string) => expect.poll(() => gpuOf(node), PATIENT).toBe(state)
+    const expectGpu = (node: DemoNode, state: string) => expect.poll(() => gpuOf(node)).toBe(state)
     const stateOf = async (model: string) => (await placesOf(desk, model))['desk']
 
     async function configure(start: object): Promise<void> {
@@ -135,7 +135,7 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       expect(await ask('split').all).toContain('attic needs `populi models share on`')
       expect(await desk.cli(['models', 'split'])).toMatch(/the last start has failed: .*attic needs/)
       await attic.cli(['models', 'share', 'on'])
-      await expect.poll(() => ask('huge').all, PATIENT).not.toContain('share on')
+      await expect.poll(() => ask('huge').all).not.toContain('share on')
       expect(await ask('huge').all).toMatch(/too few can help \(.*80 GiB/)
       expect(await ask('mistyped').all).toMatch(
         /its helper on attic has ended \(.*rpc-sevrer.*`populi logs \d+` on desk/,
@@ -145,12 +145,12 @@ describe.skipIf(!hasMachines || compiler === undefined)(
 
     it('P7: a machine that shares its models and does not lend itself runs no helper', async () => {
       await attic.cli(['lend', 'off'])
-      await expect.poll(() => ask('mistyped').all, PATIENT).toContain('attic must lend itself')
+      await expect.poll(() => ask('mistyped').all).toContain('attic must lend itself')
       const before = await tasksNamed('helper split')
       expect(await ask('split').all).toContain('attic must lend itself')
       expect(await tasksNamed('helper split')).toEqual(before)
       await attic.cli(['lend', 'on'])
-      await expect.poll(() => ask('mistyped').all, PATIENT).toContain('rpc-sevrer')
+      await expect.poll(() => ask('mistyped').all).toContain('rpc-sevrer')
     })
 
     it('a helper that listens beyond loopback is stopped', async () => {
@@ -190,7 +190,7 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       const open = endless('split')
       await open.begun
       const id = (await attic.cli(['submit', '--on', 'attic', '--gpus', '1', '--', 'sleep', '600'])).trim()
-      await expect.poll(() => stateOf('split'), PATIENT).toBe('stopping')
+      await expect.poll(() => stateOf('split')).toBe('stopping')
       const next = textOf('split')
       expect(await running('helper split')).toHaveLength(1)
       open.leave()
@@ -210,7 +210,7 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       expect(await running('model small')).toHaveLength(1)
       open.leave()
       expect(await open.all).not.toContain('error')
-      await expect.poll(() => running('model small'), PATIENT).toEqual([])
+      await expect.poll(() => running('model small')).toEqual([])
       await configure(START)
     })
 
@@ -224,7 +224,7 @@ describe.skipIf(!hasMachines || compiler === undefined)(
         await open.begun
         const [server] = await running('model split')
         await change()
-        await expect.poll(() => stateOf('split'), PATIENT).toBe('stopping')
+        await expect.poll(() => stateOf('split')).toBe('stopping')
         open.leave()
         expect(await open.all).not.toContain('error')
         await expectGpu(attic, 'free')
@@ -239,10 +239,10 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       const [ofHelper = expect.fail()] = await running('helper split')
       await desk.cli(['admin', 'quarantine', 'attic'])
       await expectGpu(desk, 'free')
-      await expect.poll(() => processesOf(ofHelper.taskId), PATIENT).toEqual([])
+      await untilTerminated(ofHelper.taskId)
       const before = (await tasksNamed('helper split')).map(({ taskId }) => taskId)
       const next = ask('split')
-      await expect.poll(() => desk.cli(['models', 'split']), PATIENT).toMatch(/attic.*quarantine/)
+      await expect.poll(() => desk.cli(['models', 'split'])).toMatch(/attic.*quarantine/)
       expect((await tasksNamed('helper split')).map(({ taskId }) => taskId)).toEqual(before)
       next.leave()
       await desk.cli(['admin', 'quarantine', 'attic', '--off'])
@@ -277,7 +277,7 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       const open = endless('first')
       await open.begun
       const waiting = textOf('second')
-      await expect.poll(() => stateOf('first'), PATIENT).toBe('stopping')
+      await expect.poll(() => stateOf('first')).toBe('stopping')
       expect(await desk.cli(['models', 'second'])).toContain(
         'waiting for the memory of first, which is answering',
       )
@@ -333,7 +333,7 @@ describe.skipIf(!hasMachines || compiler === undefined)(
         ['join', '-', '--node-id', 'friend'],
         invite,
       )
-      await expect.poll(() => ask('split').all, PATIENT).toContain('`populi guests trust friend` on attic')
+      await expect.poll(() => ask('split').all).toContain('`populi guests trust friend` on attic')
       await attic.cli(['guests', 'trust', 'friend'])
     })
 
@@ -345,7 +345,7 @@ describe.skipIf(!hasMachines || compiler === undefined)(
       expect(await open.all).toContain('desk was lost')
       await expectGpu(attic, 'free')
       expect(tasks).toHaveLength(2)
-      for (const { taskId } of tasks) await expect.poll(() => processesOf(taskId), PATIENT).toEqual([])
+      for (const { taskId } of tasks) await untilTerminated(taskId)
     })
   },
 )

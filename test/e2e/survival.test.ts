@@ -2,7 +2,8 @@ import { readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
-import { PATIENT, processesOf, ran, TestMesh, taskShape } from './support/mesh.ts'
+import { PATIENT, processesOf, untilConnected } from './support/conditions.ts'
+import { ran, TestMesh, taskShape } from './support/mesh.ts'
 
 describe('3 real nodes', () => {
   let mesh: TestMesh
@@ -40,7 +41,7 @@ describe('3 real nodes', () => {
         expect(after.authority.voters).toHaveLength(3)
         expect(after.members.alive).toBe(3)
       }, PATIENT)
-      await vi.waitFor(async () => expect((await mesh.status(left)).members.alive).toBe(3), PATIENT)
+      await untilConnected(mesh.nodes)
     },
   )
 
@@ -89,7 +90,7 @@ describe('3 real nodes', () => {
       process.kill(mesh.get('b').pid, 'SIGCONT')
       await rm(record, { force: true })
     }
-    await vi.waitFor(async () => expect((await mesh.status('a')).members.alive).toBe(3), PATIENT)
+    await untilConnected(mesh.nodes)
   })
 
   it('kill -9 of the submitting node: the worker ends the abandoned task within the lease', async () => {

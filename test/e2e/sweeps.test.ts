@@ -7,7 +7,7 @@ import { getPriority } from 'node:os'
 import { join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, it } from 'vitest'
-import { PATIENT, TestMesh, typedIn } from './support/mesh.ts'
+import { TestMesh, typedIn } from './support/mesh.ts'
 
 let mesh: TestMesh
 
@@ -37,7 +37,7 @@ it('3 submitters at once: the worker never gives out more cores or memory than i
     submit('attic', '--array', '1-100000', ...noting(2, 10, 'sleep 0.05')),
   ])
   const lines = async () => (await readFile(log, 'utf8').catch(() => '')).trim().split('\n')
-  await expect.poll(async () => new Set(await lines()).size, PATIENT).toBe(6)
+  await expect.poll(async () => new Set(await lines()).size).toBe(6)
   await mesh.get('nas').cli(['run', ...noting(4, 1000, `touch ${stop}`)])
   expect(existsSync(stop)).toBe(true)
   const seen = await lines()
@@ -177,7 +177,7 @@ it('when the node restarts, `run` names the array that goes on, and a reader els
     read += chunk
   })
   const closed = once(reader, 'close')
-  await expect.poll(() => read, PATIENT).toBe('1\n2\n')
+  await expect.poll(() => read).toBe('1\n2\n')
   await mesh.get('desk').end('SIGTERM')
   expect(await err).toMatch(/the array \d+ goes on when it is back/)
   await mesh.get('desk').up()

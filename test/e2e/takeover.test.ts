@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { z } from 'zod'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, ran, TestMesh, taskShape } from './support/mesh.ts'
+import { ran, TestMesh, taskShape } from './support/mesh.ts'
 
 const takeover = z.looseObject({
   votes: z.string(),
@@ -37,7 +37,7 @@ it('2 real nodes: leases are granted again, with higher tokens, and a task of th
   const command = ['submit', '--json', '--on', 'desk', '--fallback', 'local', '--', 'sh', '-c', until]
   const { taskId } = submitted.parse(JSON.parse(await attic.cli(command)))
   const task = () => attic.json(taskShape, ['task', taskId])
-  await expect.poll(async () => (await task()).state, PATIENT).toBe('running')
+  await expect.poll(async () => (await task()).state).toBe('running')
   await desk.end('SIGKILL')
   await rm(desk.dataDir, { recursive: true })
 
@@ -50,7 +50,7 @@ it('2 real nodes: leases are granted again, with higher tokens, and a task of th
   expect((await mesh.status('attic')).authority).toMatchObject({ role: 'leader', voters: ['attic'] })
   expect(await attic.cli(['events'])).toMatch(/authority:taken_over +attic /)
   await writeFile(signal, '')
-  await expect.poll(async () => (await task()).state, PATIENT).toBe('completed')
+  await expect.poll(async () => (await task()).state).toBe('completed')
   expect(await task()).toMatchObject({ node: 'attic', finalResults: 1 })
 })
 
@@ -59,7 +59,7 @@ it('2 real nodes: the founder joins again with an invite, under its old name and
   await desk.cli(['join', '-', '--node-id', 'desk'], invite)
   await desk.up()
   await expect
-    .poll(async () => (await mesh.status('desk')).authority, PATIENT)
+    .poll(async () => (await mesh.status('desk')).authority)
     .toMatchObject({ role: 'learner', voters: ['attic'] })
   expect(await ran(attic, 'desk', ['echo', 'back'])).toMatchObject({ exitCode: 0, output: 'back\n' })
 })
@@ -80,10 +80,9 @@ it('3 real nodes: a worker follows the admin that expels the only machine that h
   const box = await joined('box', 'worker')
   const laptop = await joined('laptop', 'admin')
   await box.cli(['lend', 'on'])
-  const runs = () =>
-    expect.poll(() => laptop.cli(['run', '--on', 'box', 'echo', 'here']), PATIENT).toBe('here\n')
+  const runs = () => expect.poll(() => laptop.cli(['run', '--on', 'box', 'echo', 'here'])).toBe('here\n')
   await runs()
-  await expect.poll(async () => (await laptop.status()).authority.role, PATIENT).toBe('learner')
+  await expect.poll(async () => (await laptop.status()).authority.role).toBe('learner')
   await attic.end('SIGKILL')
   await laptop.cli(['expel', 'attic', 'desk', '--yes'])
   await runs()

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { parseStrictly } from '../features/metrics/strict-parser.ts'
 import { Collector } from '../features/otel/collector.ts'
-import { PATIENT, ran, TestMesh } from './support/mesh.ts'
+import { ran, TestMesh } from './support/mesh.ts'
 
 const TOKEN = 'a-mesh-token-that-must-stay-secret'
 
@@ -34,7 +34,7 @@ describe('2 real nodes and a collector', () => {
     const [, traceId, spanId] = output.split('-')
     const named = (name: string) =>
       collector.spans.find((span) => span.traceId === traceId && span.name === name)
-    await expect.poll(() => named('run sh') && named('execute sh'), PATIENT).toBeDefined()
+    await expect.poll(() => named('run sh') && named('execute sh')).toBeDefined()
     const ids = { 'populi.task.id': taskId, 'populi.lease.id': task?.['leaseId'] }
     expect(named('task sh')?.attributes).toMatchObject({
       ...ids,
@@ -70,7 +70,7 @@ describe('2 real nodes and a collector', () => {
     expect(shown).not.toContain(TOKEN)
     const order = { who: 'machine desk', action: 'node.quarantine', subject: 'attic', outcome: 'done' }
     await expect
-      .poll(async () => JSON.parse(await attic.cli(['audit', '--json'])), PATIENT)
+      .poll(async () => JSON.parse(await attic.cli(['audit', '--json'])))
       .toContainEqual({ ...order, atUnixMs: expect.any(Number) })
     const scrape = parseStrictly(await (await fetch(`${url}/metrics`)).text())
     expect(scrape.value('populi_control_events_total', { action: 'node.quarantine', outcome: 'done' })).toBe(
@@ -82,7 +82,7 @@ describe('2 real nodes and a collector', () => {
     const { invite } = JSON.parse(await mesh.get('desk').cli(['invite', '--json']))
     await mesh.get('desk').cli(['down'])
     const actions = () => collector.logs.map(({ attributes }) => attributes['populi.action'])
-    await expect.poll(actions, PATIENT).toContain('node.stop')
+    await expect.poll(actions).toContain('node.stop')
     expect(collector.logs[0]).toMatchObject({ eventName: 'populi_control_event' })
     expect(collector.requests[0]?.headers.authorization).toBe(`Bearer ${TOKEN}`)
     const all = collector.requests.map(({ body }) => body).join() + (await mesh.log('desk'))

@@ -4,7 +4,8 @@ import { join } from 'node:path'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { z } from 'zod'
 import type { DemoNode } from '../../bootstrap/demo/demo-node.ts'
-import { PATIENT, processesOf, TestMesh } from './support/mesh.ts'
+import { untilTerminated } from './support/conditions.ts'
+import { TestMesh } from './support/mesh.ts'
 import { IN_ORDER, isInstalled, TestWindow } from './support/window.ts'
 
 /** Does what editors do to a window, and stays. */
@@ -38,7 +39,7 @@ describe.skipIf(!isInstalled('tmux'))('2 machines, a shell from desk on attic', 
 
   beforeEach(async () => {
     opened += 1
-    await expect.poll(async () => (await seen())?.remoteExecute, PATIENT).toBe(true)
+    await expect.poll(async () => (await seen())?.remoteExecute).toBe(true)
     window = await TestWindow.open(mesh.folder, `window-${opened}`, desk.dataDir)
     const before = (await newest())?.taskId
     await window.enter(`sh -c 'echo $$ > ${mesh.folder}/pid; exec $POPULI shell attic'; echo "= $?"`)
@@ -46,7 +47,7 @@ describe.skipIf(!isInstalled('tmux'))('2 machines, a shell from desk on attic', 
       const one = await newest()
       return one?.taskId !== before && one?.state
     }
-    await expect.poll(running, PATIENT).toBe('running')
+    await expect.poll(running).toBe('running')
     task = (await newest())?.taskId ?? ''
     await window.enter('PS1="there> "; clear')
     await window.shows(/^there>/)
@@ -58,7 +59,7 @@ describe.skipIf(!isInstalled('tmux'))('2 machines, a shell from desk on attic', 
   const seen = async (by = desk) =>
     (await by.json(nodes, ['nodes'])).find(({ nodeId }) => nodeId === (by === desk ? 'attic' : 'desk'))
 
-  const nothingIsLeft = (): Promise<void> => expect.poll(() => processesOf(task), PATIENT).toEqual([])
+  const nothingIsLeft = (): Promise<void> => untilTerminated(task)
 
   const endsInOrder = async (): Promise<void> => {
     await window.shows(/^= [1-9]/m)
@@ -105,7 +106,7 @@ describe.skipIf(!isInstalled('tmux'))('2 machines, a shell from desk on attic', 
   test.each(['attic', 'desk'])('%s sleeps for a while: the shell goes on', async (name) => {
     const [sleeper, other] = name === 'attic' ? [attic, desk] : [desk, attic]
     process.kill(sleeper.pid, 'SIGSTOP')
-    await expect.poll(async () => (await seen(other))?.status, PATIENT).toBe('dead')
+    await expect.poll(async () => (await seen(other))?.status).toBe('dead')
     await window.enter('echo typed $((40 + 2))')
     process.kill(sleeper.pid, 'SIGCONT')
     await window.shows(/^typed 42$/m)

@@ -7,7 +7,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 import { IN_ORDER, isInstalled, TestWindow } from './support/window.ts'
 
 const run = promisify(execFile)
@@ -143,22 +143,20 @@ describe.skipIf(!isInstalled('tmux'))('2 machines: the screen is the same here a
     await there.end()
   })
 
-  test.each(SESSIONS.filter(([program]) => isInstalled(program)))(
-    '%s',
-    async (program, command, first, steps) => {
-      const line = command.replace('$SOCKET', `$0-${program}`)
-      await here.enter(`clear; sh -c '${quoted(line)}' here`)
-      await there.enter(`clear; $POPULI run -t --on attic --cwd "$PWD" -- sh -c '${quoted(line)}' there`)
-      await both(first)
-      for (const { press, until } of steps) {
-        for (const window of [here, there]) await window.press(...press)
-        await both(until)
-      }
-      for (const window of [here, there]) await window.enter('echo "ended $?"')
-      await both(/^ended \d+$/m)
-      expect(await there.modes()).toEqual(IN_ORDER)
-    },
-  )
+  test.for(SESSIONS)('%s', async ([program, command, first, steps], { skip }) => {
+    skip(!isInstalled(program))
+    const line = command.replace('$SOCKET', `$0-${program}`)
+    await here.enter(`clear; sh -c '${quoted(line)}' here`)
+    await there.enter(`clear; $POPULI run -t --on attic --cwd "$PWD" -- sh -c '${quoted(line)}' there`)
+    await both(first)
+    for (const { press, until } of steps) {
+      for (const window of [here, there]) await window.press(...press)
+      await both(until)
+    }
+    for (const window of [here, there]) await window.enter('echo "ended $?"')
+    await both(/^ended \d+$/m)
+    expect(await there.modes()).toEqual(IN_ORDER)
+  })
 
   test.skipIf(!isInstalled('less'))('text through a pipe, and keys from the window', async () => {
     await here.enter('clear; seq 200 | less')
@@ -193,7 +191,7 @@ describe.skipIf(!isInstalled('tmux'))('2 machines: the screen is the same here a
       )
       return expected === got ? '' : `here:\n${expected}\nthere:\n${got}`
     }
-    await expect.poll(differences, PATIENT).toBe('')
+    await expect.poll(differences).toBe('')
   }
 })
 

@@ -1,6 +1,6 @@
 /** `populi top` in a real window, with real nodes. */
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from 'vitest'
-import { PATIENT, TestMesh } from './support/mesh.ts'
+import { TestMesh } from './support/mesh.ts'
 import { IN_ORDER, isInstalled, TestWindow } from './support/window.ts'
 
 const isHere = isInstalled('tmux')
@@ -51,14 +51,14 @@ test.runIf(isHere)(
     await window.press('c')
     await window.shows('Stop "train llama" on attic?')
     await window.press('y')
-    await expect.poll(() => stateOf('desk', own), PATIENT).toBe('cancelled')
+    await expect.poll(() => stateOf('desk', own)).toBe('cancelled')
     // The picture may still show the first task.
     await window.press('End')
     await window.shows(/^> "tests"/m)
     await window.press('c')
     await window.shows('Stop "tests" on attic?')
     await window.press('y')
-    await expect.poll(() => stateOf('attic', other), PATIENT).toBe('cancelled')
+    await expect.poll(() => stateOf('attic', other)).toBe('cancelled')
     await window.shows('Nothing runs and nothing waits.')
 
     await window.press('t')

@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, it } from 'vitest'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { enrol } from '../../bootstrap/demo/scenario.ts'
-import { PATIENT, ran } from './support/mesh.ts'
+import { ran } from './support/mesh.ts'
 
 let folder: string
 let laptop: DemoNode
@@ -26,14 +26,14 @@ afterAll(async () => {
 
 const authorityAt = async (node: DemoNode) => (await node.status()).authority
 const expectVoters = (...names: readonly string[]) =>
-  expect.poll(async () => (await authorityAt(desk)).voters.toSorted(), PATIENT).toEqual(names)
+  expect.poll(async () => (await authorityAt(desk)).voters.toSorted()).toEqual(names)
 
 it('2 real nodes: the only vote moves from the laptop that founded the mesh to the desktop', async () => {
   await laptop.cli(['init', '--node-id', 'laptop'])
   await laptop.up()
   await enrol(laptop, desk)
   await desk.up()
-  await expect.poll(() => authorityAt(desk), PATIENT).toMatchObject({ role: 'leader', voters: ['desk'] })
+  await expect.poll(() => authorityAt(desk)).toMatchObject({ role: 'leader', voters: ['desk'] })
   expect((await ran(laptop, 'desk', ['true'])).task).toMatchObject({ node: 'desk', state: 'completed' })
 })
 
@@ -47,7 +47,7 @@ it('3 real nodes: both laptops vote when one is set to `auto`, and lose their vo
   await rm(join(spare.dataDir, 'populi.toml'))
   await spare.up()
   await expectVoters('desk')
-  await expect.poll(() => desk.cli(['status']), PATIENT).toMatch(/have\s+batteries\s+and\s+do\s+not\s+vote/)
+  await expect.poll(() => desk.cli(['status'])).toMatch(/have\s+batteries\s+and\s+do\s+not\s+vote/)
 })
 
 it('3 real nodes: the desktop grants leases while both laptops are off', async () => {

@@ -12,7 +12,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import { CLI, DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { PATIENT } from './support/mesh.ts'
+import { untilAllSee } from './support/conditions.ts'
 import { addressOf, modelsEnv, placesOf } from './support/models.ts'
 import { type MachineName, NetworkLab, obstacle, overlayAddress } from './support/network-lab.ts'
 
@@ -68,13 +68,10 @@ describe.skipIf(reason !== undefined)(
       return (await once(lines, 'line'))[0]
     }
 
-    const statusAt = async ({ dataDir }: DemoNode, name: string) =>
-      (await controlClient(dataDir).nodes()).find(({ nodeId }) => nodeId === name)?.status
-
     async function suspendDesk(): Promise<void> {
-      await expect.poll(() => statusAt(box, 'desk'), PATIENT).toBe('alive')
+      await untilAllSee([box], 'desk', { status: 'alive' })
       desk.signal('SIGSTOP')
-      await expect.poll(() => statusAt(box, 'desk'), PATIENT).toBe('dead')
+      await untilAllSee([box], 'desk', { status: 'dead' })
       senders.clear()
     }
 
@@ -110,9 +107,7 @@ describe.skipIf(reason !== undefined)(
       // The list of models travels after the record that allows waking.
       await desk.end('SIGTERM')
       await desk.up()
-      await expect
-        .poll(() => placesOf(box, 'big'), PATIENT)
-        .toEqual({ desk: expect.stringMatching(/loaded|on_disk/) })
+      await expect.poll(() => placesOf(box, 'big')).toEqual({ desk: expect.stringMatching(/loaded|on_disk/) })
     })
 
     it('a task wakes desk through nas, and runs', async () => {
@@ -143,7 +138,7 @@ describe.skipIf(reason !== undefined)(
       await suspendDesk()
       for (const node of [nas, box]) await node.end('SIGTERM')
       await Promise.all([nas.up(), box.up()])
-      await expect.poll(() => statusAt(box, 'nas'), PATIENT).toBe('alive')
+      await untilAllSee([box], 'nas', { status: 'alive' })
       expect([await placesOf(box, 'big'), [...senders]]).toEqual([{ desk: 'worker_asleep' }, []])
       expect(await text(start('box', process.execPath, '-e', CHAT, await addressOf(box)).stdout)).toBe(
         'desk\n',

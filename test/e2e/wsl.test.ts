@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { DemoNode } from '../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { PATIENT, typedIn } from './support/mesh.ts'
+import { typedIn } from './support/mesh.ts'
 
 const canMount = spawnSync('unshare', ['--mount', 'true']).status === 0
 if (!canMount) process.stderr.write('the tests of WSL2 are skipped: they need a mount namespace\n')
@@ -38,7 +38,7 @@ describe.skipIf(!canMount)('2 machines, one of them under WSL2', () => {
   }
 
   it('the others see its clock, and send it only tasks that do not move', async () => {
-    await expect.poll(() => typed('nodes'), PATIENT).toMatch(/gamer .*unreliable \(WSL2\)/)
+    await expect.poll(() => typed('nodes')).toMatch(/gamer .*unreliable \(WSL2\)/)
     expect(await typed('run -- printenv POPULI_NODE_ID')).toContain('gamer')
     expect(await typed('run --dry-run --fallback local -- true')).toMatch(
       /gamer .*clock of the node is unreliable/,

@@ -3,7 +3,7 @@ import { mkdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { PATIENT, TestMesh } from '../e2e/support/mesh.ts'
+import { TestMesh } from '../e2e/support/mesh.ts'
 import { button, region, shows, withChromium } from './support/tabs.ts'
 
 const tab = withChromium()
@@ -85,7 +85,7 @@ test('3 machines: output of several megabytes is searched and downloaded, artifa
 
   await button(page, 'Run again count').click()
   await button(page, 'Run again').click()
-  await expect.poll(() => page.url(), PATIENT).not.toContain(id)
+  await expect.poll(() => page.url()).not.toContain(id)
   await shows(page.locator('pre').last(), '700000')
   expect((await mesh.get('laptop').cli(['tasks'])).match(/count/g)).toHaveLength(2)
 })

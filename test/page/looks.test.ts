@@ -5,7 +5,6 @@ import type { Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
 import { BreakableLink } from '../../bootstrap/bench/breakable-link.ts'
 import { LIMITS, taskId, unixMs } from '../../src/base/index.ts'
-import { PATIENT } from '../e2e/support/mesh.ts'
 import { MODELS, NIGHTLY, SWEEP } from '../features/overview/sample-lists.ts'
 import { DETAIL, DONE } from '../node/control/fake-control.ts'
 import { busyGpu, machine, meshTask, OVERVIEW } from '../node/control/fake-overview.ts'
@@ -79,7 +78,7 @@ test('the list of all tasks has pages, and a search or a state begins at the fir
       state: at === 5 ? 'failed' : 'completed',
     }))
   const page = await tab(link)
-  const names = () => expect.poll(() => page.locator('.listed a').allInnerTexts(), PATIENT)
+  const names = () => expect.poll(() => page.locator('.listed a').allInnerTexts())
   await page.getByRole('link', { name: 'Tasks' }).click()
   await names().toHaveLength(LIMITS.pageTasksMax)
   await button(page, 'Older').click()

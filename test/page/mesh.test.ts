@@ -3,7 +3,8 @@ import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { PATIENT, processesOf, TestMesh } from '../e2e/support/mesh.ts'
+import { untilIdle, untilTerminated } from '../e2e/support/conditions.ts'
+import { TestMesh } from '../e2e/support/mesh.ts'
 import { FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import { button, region, shows, withChromium } from './support/tabs.ts'
 
@@ -50,7 +51,7 @@ test('3 machines: a task waits for the GPU and is explained, and gets it when a 
   await button(page, 'Stop train').click()
   await button(page, 'Stop').click()
   await shows(region(page, 'Ended'), /train[\s\S]*cancelled/)
-  await expect.poll(() => processesOf(train), PATIENT).toEqual([])
+  await untilTerminated(train)
   await shows(region(page, 'Running'), /render\s+on attic for/)
   await shows(region(page, 'Waiting, and why'), 'Nothing waits.')
   await page.getByRole('link', { name: 'render' }).click()
@@ -80,8 +81,8 @@ test('3 machines: artifacts show while their task runs, wait for a submitter tha
 
   await desk.end('SIGKILL')
   await writeFile(gate, '')
-  await expect.poll(() => readFile(done, 'utf8'), PATIENT).toBe('')
-  await expect.poll(async () => (await attic.status()).runningHere, PATIENT).toBe(0)
+  await expect.poll(() => readFile(done, 'utf8')).toBe('')
+  await untilIdle(attic)
   await attic.end('SIGTERM')
   await attic.up()
   await desk.up()
@@ -94,11 +95,11 @@ test('3 machines: artifacts show while their task runs, wait for a submitter tha
 test('3 machines: one is drained, two are killed, and the page outlives a restart of its own node', async () => {
   const page = await open()
   await button(page, 'Drain nas').click()
-  await expect.poll(() => mesh.get('nas').cli(['admin', 'orders']), PATIENT).toContain('maintenance')
+  await expect.poll(() => mesh.get('nas').cli(['admin', 'orders'])).toContain('maintenance')
   await button(page, 'Resume nas').click()
   await button(page, 'Drain nas').waitFor()
 
-  await expect.poll(async () => (await mesh.status('desk')).authority.voters, PATIENT).toHaveLength(3)
+  await expect.poll(async () => (await mesh.status('desk')).authority.voters).toHaveLength(3)
   await mesh.get('attic').end('SIGKILL')
   await shows(page.locator('.machine.old'), /attic\s+last seen/)
   await mesh.get('nas').end('SIGKILL')

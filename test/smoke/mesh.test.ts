@@ -1,6 +1,7 @@
 /** The main job of a mesh, with nodes as processes: a command runs on another machine, and ends once when that machine is lost. */
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
-import { PATIENT, processesOf, ran, TestMesh, taskShape } from '../e2e/support/mesh.ts'
+import { PATIENT, processesOf } from '../e2e/support/conditions.ts'
+import { ran, TestMesh, taskShape } from '../e2e/support/mesh.ts'
 
 describe('3 real nodes', () => {
   let mesh: TestMesh

@@ -1,8 +1,9 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { z } from 'zod'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { RELEASES, SINCE_0_2 } from '../../bootstrap/released/releases.ts'
-import { PATIENT, typedIn } from '../e2e/support/mesh.ts'
+import { BEFORE_0_3, SINCE_0_2 } from '../../bootstrap/released/releases.ts'
+import { PATIENT } from '../e2e/support/conditions.ts'
+import { typedIn } from '../e2e/support/mesh.ts'
 import { AmdTree } from '../gpu/amd-tree.ts'
 import { compiler, FakeDriver } from '../gpu/fake-nvml/fake-driver.ts'
 import type { Machine } from './support/machine.ts'
@@ -13,7 +14,7 @@ const gpusShape = z.array(
   z.looseObject({ nodeId: z.string(), gpus: z.array(z.unknown()), others: z.array(z.unknown()) }),
 )
 
-describe.skipIf(compiler === undefined).each(RELEASES)(
+describe.skipIf(compiler === undefined).each(BEFORE_0_3)(
   'version $version with NVIDIA, beside AMD',
   (release) => {
     let tree: AmdTree

@@ -1,7 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { RELEASES } from '../../bootstrap/released/releases.ts'
-import { type Machine, PATIENT } from './support/machine.ts'
+import { untilTask } from '../e2e/support/conditions.ts'
+import type { Machine } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
 const STEP_MS = 600_000
@@ -27,7 +28,7 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
     async () => {
       await desk.expectRuns(attic)
       const own = await attic.submit(['--on', 'desk'], 'sleep 600')
-      await expect.poll(() => attic.task(own), PATIENT).toMatchObject({ state: 'running' })
+      await untilTask(attic, own, { state: 'running' })
 
       const { unasked } = JSON.parse(await desk.cli(['tasks', '--mesh', '--json']))
       expect(unasked).toEqual([{ node: 'attic', why: `populi ${release.version} there needs an update` }])

@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { untilTask } from '../e2e/support/conditions.ts'
 import type { Machine } from './support/machine.ts'
 import { PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
@@ -27,8 +28,8 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
       await desk.expectRuns(attic)
       const given = await desk.submit(['--on', 'attic'], 'sleep 600')
       const taken = await attic.submit(['--on', 'desk'], 'sleep 600')
-      await expect.poll(() => attic.task(taken), PATIENT).toMatchObject({ state: 'running' })
-      await expect.poll(() => desk.task(given), PATIENT).toMatchObject({ state: 'running' })
+      await untilTask(attic, taken, { state: 'running' })
+      await untilTask(desk, given, { state: 'running' })
       expect(await desk.task(given)).not.toHaveProperty('bound')
 
       await attic.end('SIGKILL')

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { untilTask } from '../e2e/support/conditions.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
@@ -109,7 +110,7 @@ describe.each(RELEASES.filter(({ version }) => version.startsWith('0.2.')))('ver
       expect(await run(desk, attic, 'cat runs/log node_modules/tool')).toBe('old\nbuilt')
       await type(desk, 'files', cancelled, '--get')
       expect(read('waiting')).toBe('kept\n')
-      await expect.poll(async () => (await desk.task(interrupted)).state, PATIENT).toBe('failed')
+      await untilTask(desk, interrupted, { state: 'failed' })
       const again = await type(desk, 'retry', interrupted)
       await type(desk, 'wait', again)
       expect(await type(desk, 'logs', again)).toBe('step')

@@ -1,14 +1,14 @@
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { RELEASES } from '../../bootstrap/released/releases.ts'
+import { BEFORE_0_3 } from '../../bootstrap/released/releases.ts'
 import { interruptedRun } from '../e2e/support/interrupted-run.ts'
 import type { Machine } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
 const STEP_MS = 600_000
 
-describe.each(RELEASES.filter(({ version }) => /^0\.[12]\./.test(version)))('version $version', (release) => {
+describe.each(BEFORE_0_3)('version $version', (release) => {
   let released: ReleasedMachines
   let desk: Machine
   let attic: Machine

@@ -9,6 +9,7 @@ import { freePorts } from '../../bootstrap/bench/contestant.ts'
 import { controlClient } from '../../bootstrap/control-client.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { SINCE_0_2 } from '../../bootstrap/released/releases.ts'
+import { untilLeader } from '../e2e/support/conditions.ts'
 import { Receiver } from '../features/reactions/support.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
@@ -162,7 +163,7 @@ describe.each(SINCE_0_2)('what version $version has stored, after SIGKILL and an
     expect(backup.rows).toMatchObject({ roster: 2, schedule: 1 })
     expect(await withBackup(restored, 'restore', '--yes')).toEqual(backup)
     await restored.up()
-    await expect.poll(async () => (await restored.status()).authority.leader, PATIENT).toBe('desk')
+    await untilLeader([restored], 'desk')
     expect(await restored.json(scheduleShape, ['schedule', 'show', 'note'])).toMatchObject(schedule)
     expect(await restored.json(rulesShape, ['reactions'])).toMatchObject({ rules: [{ name: 'failed' }] })
     await expectSwitchedOff(restored)

@@ -5,7 +5,7 @@ import { controlClient } from '../../bootstrap/control-client.ts'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { BEFORE_0_2 } from '../../bootstrap/released/releases.ts'
 import type { TaskView } from '../../src/node/control/index.ts'
-import { PATIENT } from '../e2e/support/mesh.ts'
+import { PATIENT } from '../e2e/support/conditions.ts'
 import type { Machine } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 

@@ -10,6 +10,7 @@ import { joinNode } from '../../src/library/index.ts'
 import { issueCredential, SigningKey } from '../../src/node/identity/index.ts'
 import { peerIdOfPublicKey } from '../../src/node/identity/signing-key.ts'
 import { type EmbeddableNode, startNode } from '../../src/node/start-node.ts'
+import { untilConnected } from '../e2e/support/conditions.ts'
 import { raw } from '../node/support/rpc-pair.ts'
 import { type Machine, PATIENT } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
@@ -63,7 +64,7 @@ describe.each(BEFORE_0_2)('a mesh of version $version gets own keys', (release) 
         machine.install(TODAY)
         await machine.end('SIGTERM')
         await machine.up()
-        await expect.poll(async () => (await machine.status()).members.alive, PATIENT).toBe(4)
+        await untilConnected([machine], 4)
         expect((await machine.status()).authority.voters.toSorted()).toEqual(['a', 'b', 'c'])
       }
       await expect.poll(holders, PATIENT).toEqual([])
@@ -86,8 +87,7 @@ describe.each(BEFORE_0_2)('a mesh of version $version gets own keys', (release) 
         flags: settings,
         program: { functions: {}, logger: silentLogger },
       })
-      for (const machine of all)
-        await expect.poll(async () => (await machine.status()).members.alive, PATIENT).toBe(5)
+      await untilConnected(all, 5)
     },
     STEP_MS,
   )

@@ -1,13 +1,12 @@
 /** Real nodes: processes of the CLI on loopback, each with a data directory of its own. */
 
-import { once } from 'node:events'
-import { mkdtemp, readdir, readFile, rm } from 'node:fs/promises'
+import { mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { text } from 'node:stream/consumers'
 import { z } from 'zod'
 import { DemoNode, type DemoRunEvent, outputOf, type Status } from '../../../bootstrap/demo/demo-node.ts'
 import { formMesh } from '../../../bootstrap/demo/scenario.ts'
+import { untilConnected } from './conditions.ts'
 
 export const taskShape = z.looseObject({
   taskId: z.string(),
@@ -28,12 +27,6 @@ export interface Ran {
   readonly taskId: string
   readonly task: NonNullable<DemoRunEvent['task']> | undefined
 }
-
-/**
- * How tests poll conditions of real nodes. The timeout only decides when a hanging test is reported, because a node
- * takes up to a minute to start on a busy machine.
- */
-export const PATIENT = { timeout: 120_000, interval: 100 }
 
 const FORMED_WITHIN_MS = 240_000
 
@@ -69,6 +62,7 @@ export class TestMesh {
     try {
       // Must end before the timeout of the hook, because vitest would go on then and leave the nodes running.
       await formMesh(founder, others, () => undefined, AbortSignal.timeout(FORMED_WITHIN_MS), voting)
+      await untilConnected(mesh.nodes)
     } catch (failure) {
       await mesh.end()
       throw failure
@@ -120,17 +114,6 @@ export async function ran(
   return { exitCode, output, taskId, task: task ?? undefined }
 }
 
-/** Processes of this machine whose environment names the task. */
-export async function processesOf(taskId: string): Promise<number[]> {
-  const found: number[] = []
-  for (const name of await readdir('/proc')) {
-    if (!/^\d+$/.test(name)) continue
-    const environ = await readFile(`/proc/${name}/environ`, 'utf8').catch(() => '')
-    if (environ.split('\0').includes(`POPULI_TASK_ID=${taskId}`)) found.push(Number(name))
-  }
-  return found
-}
-
 /** Resident memory of a process in MiB. */
 export async function residentMiB(pid: number): Promise<number> {
   const status = await readFile(`/proc/${pid}/status`, 'utf8')
@@ -138,9 +121,5 @@ export async function residentMiB(pid: number): Promise<number> {
 }
 
 /** Types a command in a folder, and returns its output whatever its exit code. */
-export async function typedIn(folder: string, node: DemoNode, args: readonly string[]) {
-  const child = node.start(args, folder)
-  child.stdin.end()
-  const [out, err, [code]] = await Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')])
-  return { out, err, code }
-}
+export const typedIn = (folder: string, node: DemoNode, args: readonly string[]) =>
+  node.call(args, '', folder)

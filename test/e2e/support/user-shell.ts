@@ -6,7 +6,6 @@ import { dirname, join } from 'node:path'
 import { text } from 'node:stream/consumers'
 import { expect } from 'vitest'
 import { CLI, type DemoNode } from '../../../bootstrap/demo/demo-node.ts'
-import { PATIENT } from './mesh.ts'
 
 const TODAY = CLI
 const GIT_USER = {
@@ -60,6 +59,6 @@ export class UserShell {
 
   /** Repeats the script until it prints this. */
   async until(script: string, printed: string | RegExp): Promise<void> {
-    await expect.poll(async () => (await this.type(script)).out, PATIENT).toMatch(printed)
+    await expect.poll(async () => (await this.type(script)).out).toMatch(printed)
   }
 }

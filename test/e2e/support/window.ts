@@ -4,7 +4,6 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import { expect } from 'vitest'
 import { CLI, NODE_FLAGS } from '../../../bootstrap/demo/demo-node.ts'
-import { PATIENT } from './mesh.ts'
 
 const run = promisify(execFile)
 
@@ -66,7 +65,7 @@ export class TestWindow {
   }
 
   async shows(text: string | RegExp): Promise<void> {
-    await expect.poll(() => this.screen(), PATIENT).toMatch(text)
+    await expect.poll(() => this.screen()).toMatch(text)
   }
 
   async modes(): Promise<Readonly<Record<string, string>>> {

@@ -1,7 +1,7 @@
 import type { Browser, BrowserContextOptions, Locator, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest'
 import { startChromium } from '../../../bootstrap/bench/chromium.ts'
-import { PATIENT } from '../../e2e/support/mesh.ts'
+import { PATIENT } from '../../e2e/support/conditions.ts'
 
 /** Starts Chromium for the tests of a file. @returns opens a tab in a browser profile of its own. An exception in the page fails the test. */
 export function withChromium(): (url?: string, options?: BrowserContextOptions) => Promise<Page> {

@@ -4,12 +4,12 @@
  */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer } from 'node:net'
-import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { text } from 'node:stream/consumers'
-import { expect, vi } from 'vitest'
+import { expect, inject, vi } from 'vitest'
 import { z } from 'zod'
 import { DemoNode, type Status, statusShape } from '../../../bootstrap/demo/demo-node.ts'
+import { untilTask } from '../../e2e/support/conditions.ts'
 import { taskShape } from '../../e2e/support/mesh.ts'
 
 /** Each look starts a process, which takes a third of a second of processor time. */
@@ -51,7 +51,7 @@ export class Machine extends DemoNode {
     more: Readonly<Record<string, string>> = {},
   ) {
     // The released program lies in another folder in each run, so its compiled code must not go into the cache of this repository.
-    const env = { POPULI_LEASE_TTL_MS: LEASE_TTL_MS, NODE_COMPILE_CACHE: join(folder, 'compile-cache') }
+    const env = { POPULI_LEASE_TTL_MS: LEASE_TTL_MS, NODE_COMPILE_CACHE: inject('released').compileCache }
     super(folder, name, { ...env, ...more }, { peer: peerPort, facade: 0 })
     this.program = program
   }
@@ -86,10 +86,7 @@ export class Machine extends DemoNode {
 
   /** Runs a command with `populi run`, which may fail. */
   private async ran(options: readonly string[], argv: readonly string[]) {
-    const child = this.start(['run', '--json', ...options, '--', ...argv])
-    child.stdin.end()
-    child.stderr.resume()
-    const [printed] = await Promise.all([text(child.stdout), once(child, 'close')])
+    const { out: printed } = await this.call(['run', '--json', ...options, '--', ...argv])
     const events = printed
       .trim()
       .split('\n')
@@ -143,7 +140,7 @@ export class Machine extends DemoNode {
 
   /** Checks that a task is in the queue and never ran. After a restart it is `placing` until the connections have settled. */
   async expectWaits(id: string): Promise<void> {
-    await expect.poll(() => this.task(id), PATIENT).toMatchObject({ state: 'queued', starts: 0 })
+    await untilTask(this, id, { state: 'queued', starts: 0 })
   }
 
   /** Checks that `populi forward` brings a port of `from` to this machine. */

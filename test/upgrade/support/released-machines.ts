@@ -1,11 +1,12 @@
 /** Machines on which a released version is installed. */
 
-import { mkdir, mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { inject } from 'vitest'
 import { CLI } from '../../../bootstrap/demo/demo-node.ts'
-import { unpackProgram } from '../../../bootstrap/released/released-program.ts'
 import type { Release } from '../../../bootstrap/released/releases.ts'
+import { present } from '../../../src/base/index.ts'
 import { Machine } from './machine.ts'
 
 export const TODAY = CLI
@@ -23,9 +24,7 @@ export class ReleasedMachines {
 
   static async of(release: Release): Promise<ReleasedMachines> {
     const folder = await mkdtemp(join(tmpdir(), 'populi-upgrade-'))
-    const unpacked = join(folder, 'released')
-    await mkdir(unpacked)
-    return new ReleasedMachines(folder, await unpackProgram(release, unpacked))
+    return new ReleasedMachines(folder, present(inject('released').programs[release.version], 'its program'))
   }
 
   /** @param peerPort by default another one at each start. */

@@ -3,7 +3,7 @@
 import { expect, test, vi } from 'vitest'
 import type { Answer } from '../../../../bootstrap/legacy/http-client.ts'
 import { joining } from '../../../../bootstrap/legacy/legacy-client.ts'
-import { PATIENT } from '../../support/mesh.ts'
+import { PATIENT } from '../../support/conditions.ts'
 import type { Site } from '../support/site.ts'
 
 const WEEK_MS = 604_800_000

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from 'vitest'
 import { joining, type LegacyClient } from '../../../../bootstrap/legacy/legacy-client.ts'
-import { PATIENT } from '../../support/mesh.ts'
+import { PATIENT } from '../../support/conditions.ts'
 import type { Site } from '../support/site.ts'
 
 const RENEW = '/v1/populi/a2a/lease-renew'

@@ -4,7 +4,7 @@
  */
 import { expect, test, vi } from 'vitest'
 import { joining, type LegacyClient } from '../../../../bootstrap/legacy/legacy-client.ts'
-import { PATIENT } from '../../support/mesh.ts'
+import { PATIENT } from '../../support/conditions.ts'
 import { jwt, nowSeconds, SigningKey } from '../support/credentials.ts'
 import type { Site } from '../support/site.ts'
 

@@ -1,0 +1,67 @@
+/**
+ * Runs the commands that only talk to a running node inside the test's process, which saves a third of a second each. A test whose subject is
+ * the process, with its pipes, signals or terminal, calls `DemoNode.start`.
+ */
+import { Readable } from 'node:stream'
+import { type CliCall, type CliResult, DemoNode } from '../../../bootstrap/demo/demo-node.ts'
+import manifest from '../../../package.json' with { type: 'json' }
+import { type CliDeps, type CliIo, main } from '../../../src/cli/index.ts'
+import { processIo } from '../../../src/cli/io.ts'
+import { streamedInput } from '../../../src/cli/passed-input.ts'
+import { FEATURES } from '../../../src/features/index.ts'
+import { connect } from '../../../src/node/control/index.ts'
+
+const CLIENT_COMMANDS =
+  `admin artifacts audit cancel cp drain events exec explain files gpus guests invite leases logs models nodes
+  reactions reload retry run schedule secret status submit task tasks wait`.split(/\s+/)
+
+const { account, interfaces, hasBattery, now, pause } = processIo()
+
+const deps: Partial<CliDeps> = {
+  version: manifest.version,
+  connect,
+  readMembership: async (dataDir) =>
+    (await import('../../../src/node/identity/index.ts')).readMembership(dataDir),
+}
+
+async function call({ dataDir, args, cwd = process.cwd(), env }: CliCall): Promise<CliResult> {
+  const [out, err]: [Buffer[], Buffer[]] = [[], []]
+  const sink = (chunks: Buffer[]) => ({
+    isTerminal: false,
+    columns: undefined,
+    write: async (data: string | Uint8Array) => void chunks.push(Buffer.from(data)),
+  })
+  const io: CliIo = {
+    env,
+    cwd,
+    account,
+    commandLine: () => undefined,
+    stdin: Readable.from([]),
+    passedInput: async () => streamedInput(Readable.from([])),
+    hasUnreadInput: async () => false,
+    isStdinTerminal: false,
+    terminal: {
+      streams: [],
+      size: { columns: 0, rows: 0 },
+      onResized: () => undefined,
+      pass: async () => ({ restore: () => undefined }),
+    },
+    stdout: sink(out),
+    stderr: sink(err),
+    interfaces,
+    hasBattery,
+    openInBrowser: async () => false,
+    now,
+    pause,
+    onInterrupt: () => () => undefined,
+  }
+  const code = await main(['--data-dir', dataDir, ...args], io, deps as CliDeps, FEATURES)
+  return { out: Buffer.concat(out).toString(), err: Buffer.concat(err).toString(), code }
+}
+
+DemoNode.callInProcess = (asked) => {
+  const { args, input, env } = asked
+  // The time zone belongs to the process.
+  const needsProcess = input !== '' || env['TZ'] !== process.env['TZ']
+  return CLIENT_COMMANDS.includes(args[0] ?? '') && !needsProcess ? call(asked) : undefined
+}

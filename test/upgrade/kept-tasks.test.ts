@@ -1,0 +1,67 @@
+/** What a data folder has since version 0.3: a task history, snapshots, kept tasks and secrets. */
+import { mkdir, readFile, writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { afterAll, beforeAll, describe, expect, it } from 'vitest'
+import { formMesh } from '../../bootstrap/demo/scenario.ts'
+import { SINCE_0_3 } from '../../bootstrap/released/releases.ts'
+import { untilConnected } from '../e2e/support/conditions.ts'
+import type { Machine } from './support/machine.ts'
+import { ReleasedMachines, TODAY } from './support/released-machines.ts'
+
+describe.each(SINCE_0_3)('2 real nodes: a laptop and its keeper of version $version', (release) => {
+  let released: ReleasedMachines
+  let desk: Machine
+  let laptop: Machine
+
+  const pathOf = (name: string, file = '') => join(released.folder, `project-${name}`, file)
+
+  /** Submits a folder of its own with a secret, and edits the folder afterwards. */
+  async function submit(name: string, keeper: string): Promise<void> {
+    await mkdir(pathOf(name))
+    await writeFile(pathOf(name, 'config'), 'submitted ')
+    const options = ['--name', name, '--keeper', keeper, '--on', 'desk', '--files', '--secret', 'TOKEN']
+    const script = '{ cat config; echo "$TOKEN"; } >result'
+    await laptop.cli(['submit', ...options, '--', 'sh', '-c', script], '', pathOf(name))
+    await writeFile(pathOf(name, 'config'), 'edited ')
+  }
+
+  async function expectResult(name: string): Promise<void> {
+    await laptop.cli(['wait', name])
+    expect(await laptop.task(name)).toMatchObject({ state: 'completed', starts: 1 })
+    await expect.poll(() => readFile(pathOf(name, 'result'), 'utf8')).toBe('submitted hf_0123456789\n')
+  }
+
+  async function upgrade(machine: Machine): Promise<void> {
+    await machine.end('SIGKILL')
+    machine.install(TODAY)
+    await machine.up()
+    await untilConnected([desk, laptop])
+  }
+
+  beforeAll(async () => {
+    released = await ReleasedMachines.of(release)
+    desk = released.add('desk')
+    laptop = released.add('laptop', released.program, 0, { VOX_MESH_DEVICE_CLASS: 'laptop' })
+    await formMesh(desk, [laptop], () => undefined)
+    await laptop.cli(['secret', 'set', 'TOKEN'], 'hf_0123456789')
+    await submit('ended', 'desk')
+    await expectResult('ended')
+    await desk.cli(['admin', 'maintenance', 'desk'])
+    await submit('kept', 'desk')
+    await submit('snapshot', 'here')
+    await upgrade(laptop)
+    await submit('mixed', 'desk')
+    await upgrade(desk)
+    await desk.cli(['admin', 'maintenance', 'desk', '--off'])
+  })
+
+  afterAll(() => released?.end())
+
+  it('the history has a task that ended before the upgrade', async () => {
+    expect(JSON.parse(await desk.cli(['tasks', 'ended', '--json']))).toMatchObject([{ state: 'completed' }])
+  })
+
+  it('a task that waited at the keeper has its files and its secret', () => expectResult('kept'))
+  it('a task that waited on the laptop has its snapshot and its secret', () => expectResult('snapshot'))
+  it('a task that today’s version has handed to the old keeper has both', () => expectResult('mixed'))
+})
