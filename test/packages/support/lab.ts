@@ -112,15 +112,20 @@ export class Lab {
   }
 }
 
+/** @returns the path of a tar file with the system. */
+export async function systemArchive(more: readonly string[] = []): Promise<string> {
+  const packages = [...PACKAGES, ...more]
+  if (!existsSync(systemWith(packages))) await makeSystem(packages)
+  return systemWith(packages)
+}
+
 /** @returns a new folder with the system, the packages in /srv/release, and the accounts. */
 export async function unpackSystem(
   release: string,
   accounts: readonly string[],
   more: readonly string[] = [],
 ): Promise<string> {
-  const packages = [...PACKAGES, ...more]
-  const system = systemWith(packages)
-  if (!existsSync(system)) await makeSystem(packages)
+  const system = await systemArchive(more)
   const folder = await mkdtemp(join(tmpdir(), 'populi-lab-'))
   await run('tar', ['-xf', system, '-C', folder])
   await cp(release, join(folder, 'srv/release'), { recursive: true })
@@ -129,11 +134,14 @@ export async function unpackSystem(
   return folder
 }
 
-/** Call it once before the tests: of two apt-get that run at the same time, one fails. */
-export async function installLabTools(): Promise<void> {
-  if (obstacle() !== undefined || existsSync('/usr/sbin/debootstrap')) return
-  await run('apt-get', ['-qq', 'update'])
-  await run('apt-get', ['-qq', 'install', '-y', 'debootstrap'])
+/** Call it once before the tests, which would each make the system. Only one apt-get can run at a time. */
+export async function prepareLab(): Promise<void> {
+  if (obstacle() !== undefined) return
+  if (!existsSync('/usr/sbin/debootstrap')) {
+    await run('apt-get', ['-qq', 'update'])
+    await run('apt-get', ['-qq', 'install', '-y', 'debootstrap'])
+  }
+  await systemArchive()
 }
 
 async function makeSystem(packages: readonly string[]): Promise<void> {
