@@ -6,7 +6,7 @@
 import { CodedError } from '../src/base/index.ts'
 import { corpus, readRecordedRun } from './corpus.ts'
 import { runMembership } from './membership/index.ts'
-import { showMutations, showQuick } from './mutations/index.ts'
+import { showMutations } from './mutations/index.ts'
 import type { SeedResult } from './run-seed.ts'
 import { commandFor, scheduleText, shrinkFailure, writeReport } from './runner/failure.ts'
 import { type Job, runJob } from './runner/job.ts'
@@ -37,9 +37,7 @@ async function main(options: Options): Promise<number> {
     case 'membership':
       return runMembership(options.plan, options.isJson)
     case 'mutations':
-      return showMutations(options.mutations, options.isJson)
-    case 'quick-mutations':
-      return showQuick(options.isJson)
+      return showMutations(options)
     case 'replay': {
       const { scenario, seed, replay } = readRecordedRun(options.file)
       return runOne({ scenario, seed, replay, isTwice: true, file: undefined }, options.isJson)

@@ -1,8 +1,8 @@
 /** Mistakes with bound tasks: a promise that is not kept, and work that stops although it could go on. */
 import type { Mutation } from './mutation.ts'
 
-const HOUSEHOLDS = ['households']
-const OLDER = ['older-journals']
+const HOUSEHOLDS = ['late-bindings', 'households']
+const OLDER = ['late-bindings', 'older-journals']
 
 export const BINDING_MUTATIONS: readonly Mutation[] = [
   {

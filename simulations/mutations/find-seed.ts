@@ -1,5 +1,5 @@
 /**
- * Runs seeds of a scenario until a run fails, and prints the seed. Prints nothing when all of them pass. `run-quick.ts` starts this program with a mutation
+ * Runs seeds of a scenario until a run fails, and prints the seed and the checker. Prints nothing when all of them pass. `run-mutations.ts` starts this program with a mutation
  * (`preload.ts`) and without.
  *
  * Usage: node find-seed.ts SCENARIO CHECKER|any SEED...
@@ -13,6 +13,6 @@ const scenario = scenarioNamed(present(name, 'SCENARIO'))
 for (const seed of seeds.map(Number)) {
   const { violation } = await runSeed({ scenario, seed })
   if (violation === undefined || (checker !== 'any' && checker !== violation.checker)) continue
-  process.stdout.write(`${seed}\n`)
+  process.stdout.write(`${seed} ${violation.checker}\n`)
   break
 }

@@ -1,50 +1,41 @@
 /** mutations: deliberate bugs, and the command that shows which checker finds each. */
 import type { Mutation } from './mutation.ts'
-import { QUICK_CASES, type QuickCase } from './quick-cases.ts'
-import { type Caught, type MutationReport, runBatchInProcess, runMutations } from './run-mutations.ts'
-import { findSeedInProcess, runQuick } from './run-quick.ts'
+import { findSeedInProcess, listCases, runMutations } from './run-mutations.ts'
+import { readSeeds, writeSeeds } from './seeds.ts'
 
-/**
- * `npm run sim -- --mutations [--only NAME,…] [--json]`. Returns the exit code, which is 0 if every mutation was
- * caught.
- */
-export async function showMutations(asked: readonly Mutation[], isJson: boolean): Promise<number> {
-  const width = Math.max(...asked.map(({ name }) => name.length))
-  const onResult = ({ name, why }: Mutation, caught: Caught | undefined, elapsedMs: number): void => {
-    const by =
-      caught === undefined ? 'NOT CAUGHT' : `${caught.checker}, ${caught.scenario} seed ${caught.seed}`
-    const line = `${name.padEnd(width)}  ${by}  (${(elapsedMs / 1000).toFixed(0)} s)\n${' '.repeat(width)}  ${why}\n`
-    if (isJson) process.stderr.write(line)
-    else process.stdout.write(line)
-  }
-  return conclude(await runMutations({ mutations: asked, runBatch: runBatchInProcess, onResult }), isJson)
+export interface MutationOptions {
+  readonly mutations: readonly Mutation[]
+  /** Only one mutation for each checker. */
+  readonly isQuick: boolean
+  /** New seeds are written to `seeds.json`. */
+  readonly saves: boolean
+  readonly isJson: boolean
 }
 
-/** `npm run sim -- --mutations --quick [--json]`. Returns the exit code: 0 when every checker objected to its mutation. */
-export async function showQuick(isJson: boolean): Promise<number> {
-  const width = Math.max(...QUICK_CASES.map(({ checker }) => checker.length))
-  const onResult = ({ checker, mutation, scenario, seed }: QuickCase, found: number | undefined): void => {
-    const by = found === undefined ? 'DID NOT CATCH' : 'caught'
-    const where = found === undefined ? '' : `, ${scenario} seed ${found}`
-    // The remembered seed saves the search.
-    const hint = found === undefined || found === seed ? '' : ` (quick-cases.ts says ${seed}: correct it)`
-    const line = `${checker.padEnd(width)}  ${by} ${mutation}${where}${hint}\n`
-    if (isJson) process.stderr.write(line)
-    else process.stdout.write(line)
-  }
-  const missed = await runQuick({ cases: QUICK_CASES, findSeed: findSeedInProcess, onResult })
-  const mutations = QUICK_CASES.map((one) => ({
-    name: one.mutation,
-    caughtBy: missed.includes(one) ? null : one.checker,
-  }))
-  return conclude({ mutations, uncaught: missed.map(({ mutation }) => mutation) }, isJson)
-}
-
-function conclude(report: MutationReport, isJson: boolean): number {
-  const { mutations, uncaught } = report
+/** `npm run sim -- --mutations`. @returns the exit code, which is 0 if every mutation was caught. */
+export async function showMutations(options: MutationOptions): Promise<number> {
+  const { isQuick, saves, isJson } = options
+  const rows = [...readSeeds()]
+  const cases = listCases(options.mutations, rows).filter(({ checker }) => !isQuick || checker !== undefined)
+  const width = Math.max(...cases.map(({ mutation }) => mutation.name.length))
+  const progress = isJson ? process.stderr : process.stdout
+  const mutations = cases.map(({ mutation }) => ({ name: mutation.name, caughtBy: null as string | null }))
+  await runMutations(cases, findSeedInProcess, (one, caught) => {
+    const { name, why } = one.mutation
+    if (caught === undefined) return void progress.write(`${name.padEnd(width)}  NOT CAUGHT: ${why}\n`)
+    mutations[cases.indexOf(one)] = { name, caughtBy: caught.checker }
+    const isNew = caught.seed !== one.remembered?.seed || caught.scenario !== one.remembered.scenario
+    const hint = isNew && !saves ? ' (a new seed; --save remembers it)' : ''
+    progress.write(
+      `${name.padEnd(width)}  ${caught.checker}, ${caught.scenario} seed ${caught.seed}${hint}\n`,
+    )
+    rows[one.remembered === undefined ? rows.length : rows.indexOf(one.remembered)] = caught
+    if (saves) writeSeeds(rows)
+  })
+  const uncaught = mutations.filter(({ caughtBy }) => caughtBy === null).map(({ name }) => name)
   process.stdout.write(
     isJson
-      ? `${JSON.stringify(report)}\n`
+      ? `${JSON.stringify({ mutations, uncaught })}\n`
       : `${mutations.length - uncaught.length} of ${mutations.length} mutations were caught\n`,
   )
   return uncaught.length === 0 ? 0 : 1

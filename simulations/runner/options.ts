@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util'
 import { CodedError, LIMITS } from '../../src/base/index.ts'
 import { CASES, type MembershipPlan, PROFILE } from '../membership/index.ts'
 import { MUTATIONS } from '../mutations/catalogue.ts'
+import type { MutationOptions } from '../mutations/index.ts'
 import type { Mutation } from '../mutations/mutation.ts'
 import { isScenario, SCENARIOS } from '../scenarios/index.ts'
 
@@ -26,16 +27,15 @@ export type Options =
     }
   | { readonly mode: 'one'; readonly scenario: string; readonly seed: number; readonly isJson: boolean }
   | { readonly mode: 'membership'; readonly plan: MembershipPlan; readonly isJson: boolean }
-  | { readonly mode: 'mutations'; readonly mutations: readonly Mutation[]; readonly isJson: boolean }
-  | { readonly mode: 'quick-mutations'; readonly isJson: boolean }
+  | ({ readonly mode: 'mutations' } & MutationOptions)
   | { readonly mode: 'replay'; readonly file: string; readonly isJson: boolean }
 
 export const USAGE = `npm run sim -- --scenario NAME [--seeds N] [--from S] [--twice] [--json]
 npm run sim -- --scenario NAME --seed S      one seed; if it fails, its timeline is written
 npm run sim -- --replay FILE                 repeats a recorded run
-npm run sim -- --mutations [--only NAME,…] [--json]
-                                             shows which checker catches each deliberate bug
-npm run sim -- --mutations --quick [--json]  the same in a few minutes, with one bug for each checker
+npm run sim -- --mutations [--only NAME,…] [--save] [--json]
+                                             shows which checker catches each deliberate bug; --save remembers new seeds
+npm run sim -- --mutations --quick [--json]  the same with one bug for each checker
 
 scenarios:
 ${SCENARIOS.map(({ name, summary }) => `  ${name.padEnd(20)}${summary}`).join('\n')}
@@ -54,8 +54,9 @@ export function parseOptions(argv: readonly string[]): Options {
   const values = read(argv)
   const isJson = values.json ?? false
   if (values.help) return { mode: 'help' }
-  if (values.mutations && values.quick) return { mode: 'quick-mutations', isJson }
-  if (values.mutations) return { mode: 'mutations', mutations: mutationsNamed(values.only), isJson }
+  const { quick: isQuick = false, save: saves = false } = values
+  if (values.mutations)
+    return { mode: 'mutations', mutations: mutationsNamed(values.only), isQuick, saves, isJson }
   if (values.replay !== undefined) return { mode: 'replay', file: values.replay, isJson }
   const scenario = values.scenario ?? 'authority'
   if (scenario === 'membership') return { mode: 'membership', plan: membershipPlan(values), isJson }
@@ -86,6 +87,7 @@ function read(argv: readonly string[]) {
         mutations: { type: 'boolean' },
         only: { type: 'string' },
         quick: { type: 'boolean' },
+        save: { type: 'boolean' },
         nodes: { type: 'string' },
         hours: { type: 'string' },
         case: { type: 'string' },

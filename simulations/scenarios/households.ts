@@ -53,6 +53,41 @@ export const olderJournals: Scenario = {
   },
 }
 
+/** Tasks that begin under a lease, because a voter is spare, and are bound later. Random faults rarely come in these orders. */
+export const lateBindings: Scenario = {
+  name: 'late-bindings',
+  summary: 'long tasks that lose their majority, or whose submitter forgets that it has bound them',
+  plan: (random) => ({
+    ...householdWith(random, {}),
+    laptops: [],
+    safetyMs: 28_000,
+    tasks: { pauseMs: 2000, workMsMax: 25_000, kinds: 'nights' },
+    ...(random.float() < 0.4 ? majorityGoes(random) : journalForgets(random)),
+  }),
+}
+
+const majorityGoes = (random: Random): Partial<Plan> => ({
+  machines: 4,
+  faults: [0, 1].map((machine) => ({
+    atMs: 13_000 + 2000 * machine,
+    fault: goesOff(random, machine, 13_000),
+  })),
+})
+
+/** The submitter, machine 0, binds its tasks while machine 2 is off. Its journal goes back while the worker, machine 1, is cut off. */
+const journalForgets = (random: Random): Partial<Plan> => ({
+  machines: 3,
+  journalsGoBack: true,
+  faults: [
+    {
+      atMs: 6000,
+      fault: { kind: 'journal-restore', machine: 0, afterMs: 7500, forMs: random.integer(50, 500) },
+    },
+    { atMs: 9000, fault: { kind: 'stop', machine: 2, forMs: 3000 } },
+    { atMs: 13_000, fault: { kind: 'split', group: [1], isLoud: true, forMs: 15_000 } },
+  ],
+})
+
 function householdWith(random: Random, mix: FaultMix): Plan {
   const machines = random.integer(2, 4)
   const laptops = Array.from({ length: machines }, (_, at) => at).filter(() => random.float() < LAPTOP_PART)

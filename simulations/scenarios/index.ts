@@ -5,7 +5,8 @@ import { authority } from './authority.ts'
 import { clocks } from './clocks.ts'
 import { disks } from './disks.ts'
 import { expulsions } from './expulsions.ts'
-import { households, olderJournals } from './households.ts'
+import { failovers } from './failovers.ts'
+import { households, lateBindings, olderJournals } from './households.ts'
 import { keepers } from './keepers.ts'
 import { laptop } from './laptop.ts'
 import { legacy } from './legacy.ts'
@@ -23,6 +24,7 @@ export type { Plan, Scenario } from './scenario.ts'
 export const SCENARIOS: readonly Scenario[] = [
   authority,
   partitions,
+  failovers,
   disks,
   olderDisks,
   clocks,
@@ -32,6 +34,7 @@ export const SCENARIOS: readonly Scenario[] = [
   tasks,
   households,
   olderJournals,
+  lateBindings,
   legacy,
   schedules,
   keepers,

@@ -26,6 +26,8 @@ describe('npm run sim', () => {
     expect(parseOptions(['--mutations', '--json'])).toEqual({
       mode: 'mutations',
       mutations: MUTATIONS,
+      isQuick: false,
+      saves: false,
       isJson: true,
     })
     const [first] = MUTATIONS

@@ -7,9 +7,8 @@ import { describe, expect, test } from 'vitest'
 import { CheckerSuite } from '../../../simulations/checkers/index.ts'
 import { MUTATIONS } from '../../../simulations/mutations/catalogue.ts'
 import { type Mutation, mutate } from '../../../simulations/mutations/mutation.ts'
-import { QUICK_CASES, type QuickCase } from '../../../simulations/mutations/quick-cases.ts'
-import { type RunBatch, runMutations } from '../../../simulations/mutations/run-mutations.ts'
-import { runQuick } from '../../../simulations/mutations/run-quick.ts'
+import { type FindSeed, listCases, runMutations } from '../../../simulations/mutations/run-mutations.ts'
+import { type Caught, readSeeds } from '../../../simulations/mutations/seeds.ts'
 import { SCENARIOS } from '../../../simulations/scenarios/index.ts'
 
 const ROOT = join(import.meta.dirname, '../../..')
@@ -130,98 +129,45 @@ describe('a process with a mutation', () => {
 })
 
 describe('the search', () => {
-  const search = async (...names: readonly string[]) => {
+  const REMEMBERED: Caught = { mutation: 'm', scenario: 'second', seed: 3, checker: 'fencing' }
+
+  /** A mutant that fails with some seeds of the second scenario, of which some fail without it as well. */
+  async function search(failing: readonly number[], unclear: readonly number[] = [], rows = [REMEMBERED]) {
     const asked: string[] = []
-    const told: string[] = []
-    const runBatch: RunBatch = async ({ mutation, scenario, from, seeds }) => {
-      asked.push(`${mutation?.name ?? 'none'} ${scenario} ${from}+${seeds}`)
-      const failed = (seed: number) => ({ checker: 'single-owner', scenario, seed })
-      if (mutation === undefined) return from === 6 ? [failed(6)] : []
-      if (mutation.name === 'missed' || scenario === 'first') return []
-      return mutation.name === 'unclear'
-        ? [failed(6)]
-        : [6, 7].map(failed).filter(({ seed }) => seed >= from + 1)
+    let result: Caught | undefined
+    const findSeed: FindSeed = async ({ mutation, scenario }, seeds) => {
+      asked.push(`${mutation ?? 'none'} ${scenario} ${seeds[0]}+${seeds.length}`)
+      const seed = seeds.find((one) => (mutation === undefined ? unclear : failing).includes(one))
+      return seed === undefined || scenario === 'first' ? undefined : { seed, checker: 'fencing' }
     }
-    const report = await runMutations({
-      mutations: names.map((name) => mutation(name)),
-      runBatch,
-      onResult: ({ name }, by) => told.push(`${name} ${by?.checker} ${by?.seed}`),
+    await runMutations(listCases([mutation('m')], rows), findSeed, (_, caught) => {
+      result = caught
     })
-    return { asked, told, report }
+    return { asked, seed: result?.seed }
   }
 
-  test('reports which mutations are caught, by which checker, and which are not', async () => {
-    const { told, report } = await search('caught', 'missed')
-    expect(told).toEqual(['caught single-owner 7', 'missed undefined undefined'])
-    expect(report).toEqual({
-      mutations: [
-        { name: 'caught', caughtBy: 'single-owner' },
-        { name: 'missed', caughtBy: null },
-      ],
-      uncaught: ['missed'],
-    })
+  test('tries the remembered seed first, and others when it passes', async () => {
+    expect(await search([1, 3])).toEqual({ asked: ['m second 3+1', 'none second 3+1'], seed: 3 })
+    expect(await search([5, 9])).toMatchObject({ seed: 5 })
   })
 
   test('tries few seeds of every scenario before many of any', async () => {
-    const { asked } = await search('missed')
-    expect(asked).toEqual([
-      'missed first 1+4',
-      'missed second 1+4',
-      'missed first 5+12',
-      'missed second 5+12',
-      'missed first 17+48',
-      'missed second 17+48',
-      'missed first 65+192',
-      'missed second 65+192',
-    ])
+    const { asked, seed } = await search([], [], [])
+    expect(asked.slice(0, 3)).toEqual(['m first 1+8', 'm second 1+8', 'm first 9+24'])
+    expect(seed).toBeUndefined()
   })
 
   test('ignores seeds that also fail without the mutation', async () => {
-    const { asked, report } = await search('caught', 'unclear')
-    expect(asked.slice(0, 4)).toEqual([
-      'caught first 1+4',
-      'caught second 1+4',
-      'none second 6+1',
-      'none second 7+1',
-    ])
-    expect(report.uncaught).toEqual(['unclear'])
+    expect(await search([3, 7], [3])).toMatchObject({ seed: 7 })
+    expect(await search([3], [3])).toMatchObject({ seed: undefined })
   })
 })
 
-describe('the quick form', () => {
-  const CASE: QuickCase = { checker: 'fencing', mutation: 'm', scenario: 'tasks', seed: 3 }
-  /** A mutant that fails with some seeds, of which some fail without it as well. */
-  const quick = async (failing: readonly number[], unclear: readonly number[] = []) => {
-    const told: (number | undefined)[] = []
-    const missed = await runQuick({
-      cases: [CASE],
-      findSeed: async ({ mutation }, seeds) =>
-        seeds.find((seed) => (mutation === undefined ? unclear : failing).includes(seed)),
-      onResult: (_, seed) => told.push(seed),
-    })
-    return { told, missed }
-  }
-
-  test('has a case for every checker, with a mutation of the catalogue', () => {
+describe('the remembered seeds', () => {
+  test('have a mutation that each checker must catch', () => {
     const sink = { violation: () => undefined, undecided: () => undefined }
     const options = { driftRatio: 0.05, driftBounded: true, historiesComplete: true, grantWithinMs: 1 }
-    expect(QUICK_CASES.map(({ checker }) => checker).sort()).toEqual(
-      new CheckerSuite(sink, options).names.toSorted(),
-    )
-    const known = MUTATIONS.map(({ name }) => name)
-    for (const { mutation } of QUICK_CASES) expect(known).toContain(mutation)
-  })
-
-  test('tries the remembered seed first, and others when it shows nothing', async () => {
-    expect(await quick([1, 3])).toEqual({ told: [3], missed: [] })
-    expect(await quick([5, 9])).toEqual({ told: [5], missed: [] })
-  })
-
-  test('takes no seed for evidence that fails without the mutation as well', async () => {
-    expect(await quick([3, 7], [3])).toEqual({ told: [7], missed: [] })
-  })
-
-  test('names the case whose checker did not object', async () => {
-    expect(await quick([])).toEqual({ told: [undefined], missed: [CASE] })
+    const required = listCases(MUTATIONS, readSeeds()).map(({ checker }) => checker)
+    expect(required).toEqual(expect.arrayContaining([...new CheckerSuite(sink, options).names]))
   })
 })
