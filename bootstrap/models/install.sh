@@ -12,12 +12,13 @@ server() {
 
 python_package() {
   python3 -m venv "$tools/$1"
-  "$tools/$1/bin/pip" install --quiet --disable-pip-version-check "${@:2}"
+  "$tools/$1/bin/pip" install --quiet --disable-pip-version-check --no-compile "${@:2}"
 }
 
 server llama-server 'llama.cpp=9222=cpu*'
 server ollama 'ollama=0.24.0=cpu*'
-[ -x "$tools/llama-cpp-python/bin/python" ] ||
+# Only a nightly test needs this one.
+[ -n "${SHORT_RUN-}" ] || [ -x "$tools/llama-cpp-python/bin/python" ] ||
   micromamba create --quiet --yes --prefix "$tools/llama-cpp-python" --override-channels --channel conda-forge llama-cpp-python=0.3.16 jinja2
 python_package python openai==3.76.1 ollama==0.6.5
 npm install --silent --ignore-scripts --prefix "$tools" openai@7.79.0

@@ -1,4 +1,4 @@
-/** Our reading of cron patterns against cronsim, which follows Debian's cron. `.ci/run` installs it. */
+/** Our reading of cron patterns against cronsim, which follows Debian's cron. `bootstrap/python/install.sh` installs it. */
 import { execFileSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
@@ -8,7 +8,7 @@ import { Refused } from '../../../src/base/values/index.ts'
 import { asInCrontab, NEW_CRON, Timetable } from '../../../src/features/schedules/timetable.ts'
 import { ROOT } from '../../tidy/repository.ts'
 
-const PYTHON = join(ROOT, 'node_modules/.cache/cronsim/bin/python')
+const PYTHON = join(ROOT, 'node_modules/.cache/python/bin/python')
 const TIMES = 6
 const SCRIPT = `
 import datetime as d, itertools, json, sys
@@ -62,7 +62,7 @@ function patternOf(random: Random): string {
 }
 
 if (!existsSync(PYTHON))
-  process.stderr.write('the comparison with cronsim is skipped: `.ci/run` installs it\n')
+  process.stderr.write('the comparison with cronsim is skipped: `bootstrap/python/install.sh` installs it\n')
 
 it.skipIf(!existsSync(PYTHON))('10,000 random patterns are due when cronsim says so, or are refused', () => {
   const random = new Random(37)
