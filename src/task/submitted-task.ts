@@ -275,12 +275,13 @@ export class SubmittedTask {
   private onHolderBarred(reason: Reason, detail: string): void {
     if (this.fallback.isWaiting) return this.fallback.barred({ reason, detail })
     if (this.record.state !== 'leasing') return
-    if (reason !== 'worker_lost') return this.tryWithout(reason, `gets no lease for the task: ${detail}`)
+    if (reason !== 'worker_lost')
+      return this.tryWithout(reason, `gets no lease for the task: ${detail}`, this.waitsAfter(reason))
     // The two machines may be changing to another path. A task that came a second later would wait for that, too.
     const { on, mayBind } = this.record
     if (on !== undefined && mayBind === true && ++this.unanswered <= PLACEMENTS_MAX)
       return this.place({ detail: `${this.attempt.current.nodeId} does not answer` })
-    this.tryWithout(reason, 'does not answer', true)
+    this.tryWithout(reason, 'does not answer', waitsForItsMachine(this.record))
   }
 
   private onLeaseExpired(leaseId: LeaseId): void {
@@ -364,8 +365,15 @@ export class SubmittedTask {
     if (this.attempt.isAtHome && isLate && mayBeginAgain(this.record))
       return this.fallback.begin(detail, 'its lease was too old to begin it here')
     if (isFirst || this.attempt.isAtHome)
-      return this.tryWithout('offer_refused', `refused: ${detail}`, PASSING_REFUSALS.has(detail))
+      return this.tryWithout('offer_refused', `refused: ${detail}`, this.waitsAfter(detail))
     this.fallback.begin('worker_lost', `${nodeId} knows nothing of it any more: ${detail}`)
+  }
+
+  private waitsAfter(refusal: string): boolean {
+    const { on, demand } = this.record
+    // The leader and the worker can hear of the start or end of a maintenance at another time than this node.
+    if (refusal === 'maintenance') return on !== undefined && demand.noWait !== true
+    return PASSING_REFUSALS.has(refusal) && waitsForItsMachine(this.record)
   }
 
   /** Another task was quicker, which says nothing about this one. */
@@ -390,14 +398,13 @@ export class SubmittedTask {
 
   /**
    * @param what happened at the chosen node, as text for people that follows the name of the node.
-   * @param mayPass the node may take the task later.
+   * @param waits the task goes back to the queue, because the node may take it later.
    */
-  private tryWithout(reason: Reason, what: string, mayPass = false): void {
+  private tryWithout(reason: Reason, what: string, waits = false): void {
     const { peer, nodeId } = this.attempt.current
     const refusedBy = [...this.record.refusedBy, peer]
     this.book.update({ refusedBy })
     const why = `${nodeId} ${what}`
-    const waits = mayPass && waitsForItsMachine(this.record)
     if (waits && this.attempt.current.isUnbegun === true)
       this.book.update({ declined: (this.record.declined ?? 0) + 1 })
     if (waits || this.isPlacedAnew) return this.place({ detail: why })

@@ -89,7 +89,7 @@ function submitterEvent(draw: Draw, script: SubmitterScript): SubmitterEvent {
     () => granted((script.now + 100) as LeaseId),
     () => ({ type: 'lease-unavailable', detail: 'no leader' }),
     () => ({ type: 'lease-held' }),
-    () => ({ type: 'holder-barred', reason: 'maintenance', detail: 'in maintenance' }),
+    () => ({ type: 'holder-barred', reason: 'quarantined', detail: 'quarantined' }),
     () => ({ type: 'lease-expired', leaseId }),
     () => ({ type: 'peer-connected', peer: from }),
     () => ({ type: 'peer-lost', peer: from }),

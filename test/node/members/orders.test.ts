@@ -261,6 +261,31 @@ describe('each of worker, submitter and leader obeys by itself', () => {
     expect(worker.executor.spans).toEqual([])
   })
 
+  it.each(['leader', 'worker'] as const)(
+    'a task waits for its machine until the %s has heard that the maintenance is over',
+    async (late) => {
+      await start(['a', 'b', 'c'])
+      const { leader, worker, third } = roles()
+      await give(third.name, maintenance(worker.name))
+      const request = {
+        argv: ['sleep', '10'],
+        on: worker.name,
+        cwd: undefined,
+        env: {},
+        timeoutMs: undefined,
+      }
+      const submission = third.node.submitter.submit({ ...request, attached: false, fallback: 'none' }, () =>
+        Promise.resolve(),
+      )
+      await mesh.time.until('it waits', () => submission.task.record.state === 'queued')
+      for (const node of mesh.nodes) if (node !== { leader, worker }[late]) blind(node.name)
+      await mesh.time.run(3000)
+      expect(worker.executor.spans).toEqual([])
+      await give(third.name, { ...maintenance(worker.name), on: false })
+      expect(await finish(submission)).toMatchObject({ state: 'completed', starts: 1 })
+    },
+  )
+
   it('the leader renews nothing for a worker that has not heard: its work ends with the lease', async () => {
     await start(['a', 'b', 'c'])
     const { leader, worker, third: submitter } = roles()
