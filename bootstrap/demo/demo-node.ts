@@ -166,7 +166,9 @@ export class DemoNode {
   async cli(args: readonly string[], input?: string, cwd?: string): Promise<string> {
     const { out, err, code } = await this.call(args, input, cwd)
     if (code !== 0)
-      throw new CliFailure(`populi ${args[0]} on ${this.name} ended with ${code}: ${err.trim()}`)
+      throw new CliFailure(
+        `populi ${args[0]} on ${this.name} ended with ${code}: ${err.trim() || out.trim()}`,
+      )
     return out
   }
 

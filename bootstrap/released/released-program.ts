@@ -14,7 +14,7 @@ const run = promisify(execFile)
 class MissingRelease extends Error {
   override readonly name = 'MissingRelease'
 }
-const lockShape = z.object({ packages: z.record(z.string(), z.unknown()) })
+const lockShape = z.object({ packages: z.record(z.string(), z.object({ version: z.string().optional() })) })
 
 /**
  * Unpacks the program and its benchmarks into `folder`, which must exist, and links its modules there.
@@ -49,10 +49,11 @@ async function expectInHistory(version: string, commit: string, repository: stri
   )
 }
 
-/** Uses today's modules if the release locks the same ones. Otherwise installs those of the release, once for all runs. */
+/** Uses today's modules if they include those that the release locks. Otherwise installs those of the release, once for all runs. */
 async function modulesFor(folder: string, commit: string): Promise<string> {
   const todays = join(ROOT, 'node_modules')
-  if ((await lockedModules(folder)) === (await lockedModules(ROOT))) return todays
+  const installed = new Set(await lockedModules(ROOT))
+  if ((await lockedModules(folder)).every((module) => installed.has(module))) return todays
   const kept = join(todays, '.cache/releases', commit)
   const modules = join(kept, 'node_modules')
   if (await exists(modules)) return modules
@@ -69,10 +70,12 @@ async function modulesFor(folder: string, commit: string): Promise<string> {
   return modules
 }
 
-/** Leaves out the entry of the program itself, because it changes with each version. */
-async function lockedModules(folder: string): Promise<string> {
+/** Leaves out the program itself, and Node.js, because every version runs on today's. */
+async function lockedModules(folder: string): Promise<readonly string[]> {
   const lock = lockShape.parse(JSON.parse(await readFile(join(folder, 'package-lock.json'), 'utf8')))
-  return JSON.stringify({ ...lock.packages, '': undefined })
+  return Object.entries(lock.packages)
+    .filter(([path]) => path !== '' && path !== 'node_modules/node')
+    .map(([path, { version }]) => `${path}@${version}`)
 }
 
 const exists = (path: string): Promise<boolean> =>

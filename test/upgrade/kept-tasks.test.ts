@@ -28,7 +28,7 @@ describe.each(SINCE_0_3)('2 real nodes: a laptop and its keeper of version $vers
   async function expectResult(name: string): Promise<void> {
     await laptop.cli(['wait', name])
     expect(await laptop.task(name)).toMatchObject({ state: 'completed', starts: 1 })
-    await expect.poll(() => readFile(pathOf(name, 'result'), 'utf8')).toBe('submitted hf_0123456789\n')
+    expect(await readFile(pathOf(name, 'result'), 'utf8')).toBe('submitted hf_0123456789\n')
   }
 
   async function upgrade(machine: Machine): Promise<void> {

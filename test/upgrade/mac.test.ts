@@ -37,7 +37,7 @@ it.skipIf(!canPlayMac()).each(SINCE_0_2)(
 
     const mark = join(released.folder, 'mark')
     await expect(desk.cli(['run', '--on', 'mac', '--', 'touch', mark])).rejects.toThrow(
-      /not placed.*does not accept/s,
+      /not placed.*(does not accept|is a Mac)/s,
     )
     expect(existsSync(mark)).toBe(false)
   },

@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
-import { SINCE_0_2 } from '../../bootstrap/released/releases.ts'
+import { SINCE_0_2, SINCE_0_3 } from '../../bootstrap/released/releases.ts'
 import { addressOf, answerer, chat, modelsEnv } from '../e2e/support/models.ts'
 import { PlayedServer } from '../features/models/http/played-server.ts'
 import { PATIENT } from './support/machine.ts'
@@ -50,6 +50,9 @@ describe.each(SINCE_0_2)('2 real nodes: a model server on version $version', (re
     const answer = await post('/api/generate', { prompt: 'a', stream: false })
     expect(await answer.json()).toMatchObject({ response: 'Hi', done: true })
   })
+
+  // The other tests are about what version 0.2 lacks.
+  if (SINCE_0_3.includes(release)) return
 
   it('gets no helper and no copy of a model, and the errors say that it needs an update', async () => {
     expect(await answerer(chat(url, 'split'))).toContain('populi must be updated on attic')
