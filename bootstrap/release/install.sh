@@ -168,11 +168,18 @@ install_archive() {
   change tar -xzf "$package" -C "$unpacked"
   [ -n "$dry" ] || "$unpacked/populi-$VERSION/bin/populi" version >/dev/null || fail "The program does not start from $programs on this system."
   change mv "$unpacked/populi-$VERSION" "$new"
+  [ "$system" != Darwin ] || share_node
   # Renaming the new link over the old one leaves no moment without the command.
   change ln -s "$new/bin/populi" "$bin/populi-$$"
   change mv -f "$bin/populi-$$" "$bin/populi"
   link_shared
   remove_others
+}
+
+# macOS grants Full Disk Access to the real path of a program, so Node.js keeps one path through all upgrades.
+share_node() {
+  change mv -f "$new/bin/node" "$programs/node"
+  change ln -s ../../node "$new/bin/node"
 }
 
 # Links the manual pages and completions to where man and the shells look for them. Files of the user stay.
@@ -209,8 +216,8 @@ find_bin() {
 # Removes the other versions, except one that still runs.
 remove_others() {
   for old in "$programs"/*; do
-    if [ "$old" = "$new" ] || [ ! -e "$old" ]; then continue; fi
-    if is_running "$old/bin/node"; then
+    if [ "$old" = "$new" ] || [ ! -d "$old" ]; then continue; fi
+    if is_running "$old/bin/node" || { [ "$system" = Darwin ] && [ -n "$(mac_processes "$programs/node" "$old/")" ]; }; then
       echo 'A node still runs with the program from before. To restart it when its tasks have ended, type: populi service restart'
     else
       change rm -rf "$old"

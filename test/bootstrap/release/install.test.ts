@@ -1,9 +1,9 @@
 /** `install.sh` with small packages that only print. test/packages installs the real ones. */
-import { execFile, execFileSync, spawn } from 'node:child_process'
+import { execFile, execFileSync, spawn, spawnSync } from 'node:child_process'
 import { createHash } from 'node:crypto'
 import { once } from 'node:events'
 import { existsSync } from 'node:fs'
-import { chmod, cp, mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises'
+import { chmod, cp, mkdir, mkdtemp, readdir, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -12,6 +12,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { installer } from '../../../bootstrap/release/installer.ts'
 
 const CPU = process.arch === 'arm64' ? 'arm64' : 'x64'
+const has = (program: string) => spawnSync(program).error === undefined
 let platform = ''
 let folder = ''
 let home = ''
@@ -44,6 +45,7 @@ async function release(version: string, url = '', shared: readonly string[] = []
     `#!/bin/sh\necho "$0" >"$HOME/started"\n[ "$1" = version ] && echo ${version}\n`,
   )
   await chmod(join(bin, 'populi'), 0o755)
+  await writeFile(join(bin, 'node'), version)
   for (const path of shared) {
     await mkdir(join(bin, '../share', path, '..'), { recursive: true })
     await writeFile(join(bin, '../share', path), `${version}\n`)
@@ -114,29 +116,34 @@ test('it starts nothing from /tmp, and stops a node without a service before it 
   expect(node.signalCode).toBe('SIGTERM')
 })
 
-test('a Mac gets its own archive, and its node is found without /proc', async () => {
-  platform = 'darwin-arm64'
-  await pretend('uname', '[ "$1" = -s ] && echo Darwin || echo arm64')
-  await pretend('shasum', '[ "$*" = "-a 256" ] && PATH=/usr/bin:/bin exec sha256sum')
-  await pretend('sha256sum', 'exit 127')
-  const place = await release('1.0.0')
-  await pretend('sw_vers', 'echo 13.4.1')
-  expect((await install(place)).printed).toMatch(/needs macOS 13\.5 or newer, and this Mac has 13\.4\.1/)
-  await pretend('sw_vers', 'echo 15.1')
-  expect((await install(place)).printed).toBe('populi 1.0.0 is installed. Next, type: populi up\n')
+test.runIf(has('ps'))(
+  'a Mac gets its own archive and a fixed path of Node.js, and its node is found without /proc (needs ps)',
+  async () => {
+    platform = 'darwin-arm64'
+    await pretend('uname', '[ "$1" = -s ] && echo Darwin || echo arm64')
+    await pretend('shasum', '[ "$*" = "-a 256" ] && PATH=/usr/bin:/bin exec sha256sum')
+    await pretend('sha256sum', 'exit 127')
+    const place = await release('1.0.0')
+    await pretend('sw_vers', 'echo 13.4.1')
+    expect((await install(place)).printed).toMatch(/needs macOS 13\.5 or newer, and this Mac has 13\.4\.1/)
+    await pretend('sw_vers', 'echo 15.1')
+    expect((await install(place)).printed).toBe('populi 1.0.0 is installed. Next, type: populi up\n')
 
-  // Only `ps` tells that this is the node.
-  const argv0 = join(home, '.local/lib/populi/1.0.0/bin/node')
-  const node = spawn('/bin/sh', ['-c', 'read -r line', 'up'], { argv0 })
-  onTestFinished(() => void node.kill('SIGKILL'))
-  await once(node, 'spawn')
-  const newer = await release('1.1.0')
-  expect((await install(newer)).printed).toMatch(/A node still runs with the program from before/)
-  expect((await install(newer, '--uninstall')).printed).toMatch(
-    /^The node was stopped\.\nThe program is removed/,
-  )
-  expect(node.signalCode).toBe('SIGTERM')
-})
+    // Only `ps` tells that this is the node.
+    const argv0 = join(home, '.local/lib/populi/1.0.0/bin/node')
+    const node = spawn('/bin/sh', ['-c', 'read -r line', 'up'], { argv0 })
+    onTestFinished(() => void node.kill('SIGKILL'))
+    await once(node, 'spawn')
+    const newer = await release('1.1.0')
+    expect((await install(newer)).printed).toMatch(/A node still runs with the program from before/)
+    const fixed = await realpath(join(home, '.local/lib/populi/1.1.0/bin/node'))
+    expect([fixed, await readFile(fixed, 'utf8')]).toEqual([join(home, '.local/lib/populi/node'), '1.1.0'])
+    expect((await install(newer, '--uninstall')).printed).toMatch(
+      /^The node was stopped\.\nThe program is removed/,
+    )
+    expect(node.signalCode).toBe('SIGTERM')
+  },
+)
 
 test('root on Debian gets the archive of a release that was built on a Mac', async () => {
   await pretend('id', 'echo 0')
@@ -144,24 +151,27 @@ test('root on Debian gets the archive of a release that was built on a Mac', asy
   expect((await install(await release('1.0.0'), '--dry-run')).printed).toMatch(/tar -xzf .* -C \/usr\/local/)
 })
 
-test('it is piped into a shell, and loads the package from its URL', async () => {
-  const place = await release('1.0.0')
-  const server = createServer(async ({ url = '' }, response) => {
-    response.end(await readFile(join(place, url)).catch(() => undefined))
-  }).listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
-  try {
-    await rm(place, { recursive: true })
-    await release('1.0.0', url)
-    expect(await shell('curl -fsSL "$1/install.sh" | sh && populi version', url)).toEqual({
-      code: 0,
-      printed: 'populi 1.0.0 is installed. Next, type: populi up\n1.0.0\n',
-    })
-  } finally {
-    server.close()
-  }
-})
+test.runIf(has('curl'))(
+  'it is piped into a shell, and loads the package from its URL (needs curl)',
+  async () => {
+    const place = await release('1.0.0')
+    const server = createServer(async ({ url = '' }, response) => {
+      response.end(await readFile(join(place, url)).catch(() => undefined))
+    }).listen(0, '127.0.0.1')
+    await once(server, 'listening')
+    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    try {
+      await rm(place, { recursive: true })
+      await release('1.0.0', url)
+      expect(await shell('curl -fsSL "$1/install.sh" | sh && populi version', url)).toEqual({
+        code: 0,
+        printed: 'populi 1.0.0 is installed. Next, type: populi up\n1.0.0\n',
+      })
+    } finally {
+      server.close()
+    }
+  },
+)
 
 test('half a download, a damaged package and a dry run install nothing', async () => {
   const place = await release('1.0.0')
