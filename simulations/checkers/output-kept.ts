@@ -4,6 +4,7 @@
  * in order, each byte once. If a command ended at a worker that stayed alive, its output is complete.
  */
 import type { PeerId, ScopeKey, TaskId } from '../../src/base/index.ts'
+import { isFinal, type TaskRecord } from '../../src/task/index.ts'
 import type { Observation, Observed } from '../observation.ts'
 import type { LeaseOrNone, Printed } from '../work-facts.ts'
 import { GAP_MARK } from '../world/printed.ts'
@@ -32,6 +33,8 @@ export class OutputKept implements Checker {
   private readonly diedMs = new Map<PeerId, number>()
   /** When a node lost its disk. What was on it is not expected afterwards. */
   private readonly lostMs = new Map<PeerId, number>()
+  /** Whether the journal has the task's result. */
+  private readonly hasResult = new RecentMap<TaskId, boolean>(REMEMBERED_ENDED_MAX)
 
   constructor(sink: Sink) {
     this.sink = sink
@@ -55,6 +58,9 @@ export class OutputKept implements Checker {
       case 'journal-lost':
         this.lostMs.set(observation.node, observation.atMs)
         return
+      case 'task-recorded':
+        this.hasResult.set(observation.task, isFinal(observation.state as TaskRecord['state']))
+        return
       case 'task-said':
         return this.said(observation)
       case 'task-settled':
@@ -69,6 +75,8 @@ export class OutputKept implements Checker {
   }
 
   private found({ node, task, begin, pieces, atMs }: Observed<'output-found'>): void {
+    // The journal may be an older copy.
+    this.hasResult.set(task, false)
     const before = this.logOf(task)
     const log: Log = { node, sinceMs: atMs, ends: new Map(), gapBytes: 0 }
     this.logs.set(task, log)
@@ -88,6 +96,9 @@ export class OutputKept implements Checker {
   private logged(piece: Observed<'output-logged'>): void {
     const { task, node, atMs } = piece
     if (piece.isLate === true) return this.loggedLate(piece)
+    // A crash between the two writes would lose this output, because no worker is asked for it again.
+    if (this.hasResult.get(task) === true && piece.mark !== GAP_MARK)
+      this.report(`task ${task} has its result on disk before the output of ${piece.mark}`, node, atMs)
     const log = this.logOf(task) ?? { node, sinceMs: atMs, ends: new Map(), gapBytes: 0 }
     this.logs.set(task, log)
     this.take(log, piece, task, false, atMs)

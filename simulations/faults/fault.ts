@@ -41,7 +41,14 @@ const fault = z.discriminatedUnion('kind', [
   /** The disk is replaced after `afterMs` by a copy that is made now; `restored-disks.ts` says when that happens. */
   z.object({ kind: z.literal('disk-restore'), machine: z.int().nonnegative(), afterMs: ms, forMs: ms }),
   /** The same for the submitter's tasks alone, which no other machine notices (`older-journals.ts`). */
-  z.object({ kind: z.literal('journal-restore'), machine: z.int().nonnegative(), afterMs: ms, forMs: ms }),
+  z.object({
+    kind: z.literal('journal-restore'),
+    machine: z.int().nonnegative(),
+    afterMs: ms,
+    forMs: ms,
+    /** The schedule keeps all workers connected, so tasks that name no machine can go back too. */
+    reachesWorkers: z.boolean().optional(),
+  }),
   /**
    * The folder of a running machine is copied and started on another machine. A copy that has lost its connections
    * dials again after `everyMs`.

@@ -104,7 +104,7 @@ export class FaultInjector {
         return this.onDisk(fault, this.choose(fault.machine))
       case 'journal-restore': {
         const one = this.choose(fault.machine)
-        return restoreJournal(this.world, one, fault.afterMs, () => this.startLater(one, fault.forMs))
+        return restoreJournal(this.world, one, fault, () => this.startLater(one, fault.forMs))
       }
       case 'isolate':
       case 'split':

@@ -6,9 +6,16 @@
 import { encodeTaskRecord, type TaskRecord } from '../../src/task/index.ts'
 import type { Machine } from '../world/machine.ts'
 import type { World } from '../world/world.ts'
+import type { Fault } from './fault.ts'
 
 const onDisk = ({ running }: Machine): readonly TaskRecord[] =>
   running?.submitter.unfinished().flatMap((submission) => submission.onDisk ?? []) ?? []
+
+type Restore = Extract<Fault, { kind: 'journal-restore' }>
+
+/** A named worker refuses a second attempt, and a connected one answers the roll call. */
+const isProtected = (fault: Restore, on: string | undefined): boolean =>
+  on !== undefined || fault.reachesWorkers === true
 
 const POLL_MS = 5
 const POLLS_MAX = 600
@@ -19,11 +26,13 @@ const POLLS_MAX = 600
  *
  * @param restart called when the node was killed.
  */
-export function restoreJournal(world: World, machine: Machine, afterMs: number, restart: () => void): void {
+export function restoreJournal(world: World, machine: Machine, fault: Restore, restart: () => void): void {
   const poll = (polls: number): void => {
     const copy = onDisk(machine)
-    const hasUnbegun = copy.some(({ on, attempt, attached }) => on !== undefined && !attempt && !attached)
-    if (hasUnbegun || polls === POLLS_MAX) restore(world, machine, copy, afterMs, restart)
+    const hasUnbegun = copy.some(
+      ({ on, attempt, attached }) => isProtected(fault, on) && !attempt && !attached,
+    )
+    if (hasUnbegun || polls === POLLS_MAX) restore(world, machine, copy, fault, restart)
     else world.queue.after(POLL_MS, () => poll(polls + 1))
   }
   poll(0)
@@ -33,14 +42,14 @@ function restore(
   world: World,
   machine: Machine,
   copy: readonly TaskRecord[],
-  afterMs: number,
+  fault: Restore,
   restart: () => void,
 ): void {
-  world.queue.after(afterMs, () => {
+  world.queue.after(fault.afterMs, () => {
     const { running } = machine
     if (running === undefined) return
     const isCovered = ({ taskId, on, mayBind, attempts, attempt }: TaskRecord): boolean =>
-      (on !== undefined && mayBind === true && on !== machine.name) ||
+      (isProtected(fault, on) && mayBind === true && on !== machine.name) ||
       (attempt?.mayExecute === true && running.submitter.get(taskId)?.task.record.attempts === attempts)
     machine.olderTasks = copy
       .filter(isCovered)

@@ -42,7 +42,7 @@ export const CONSENSUS_MUTATIONS: readonly Mutation[] = [
         replace: '(isFree || state.vote !== state.self) &&',
       },
     ],
-    scenarios: ['authority', 'partitions'],
+    scenarios: ['coincidences', 'authority', 'partitions'],
   },
   {
     name: 'vote-for-an-older-log',
@@ -175,7 +175,7 @@ export const CONSENSUS_MUTATIONS: readonly Mutation[] = [
         replace: 'return halves(configuration).some(',
       },
     ],
-    scenarios: ['membership-changes', 'authority'],
+    scenarios: ['coincidences', 'membership-changes', 'authority'],
   },
   {
     name: 'joint-left-too-early',
@@ -233,7 +233,7 @@ export const CONSENSUS_MUTATIONS: readonly Mutation[] = [
         replace: 'await init.readBarrier()',
       },
     ],
-    scenarios: ['partitions', 'disks', 'authority'],
+    scenarios: ['failovers', 'partitions', 'disks', 'authority'],
   },
   {
     name: 'read-at-a-leader-that-is-alone',
@@ -250,7 +250,7 @@ export const CONSENSUS_MUTATIONS: readonly Mutation[] = [
         replace: 'if (!hasQuorum(state.configuration, isHeard) && state.log.commitIndex === 0) {',
       },
     ],
-    scenarios: ['partitions', 'authority'],
+    scenarios: ['failovers', 'partitions', 'authority'],
   },
   {
     name: 'log-kept-under-a-snapshot',
@@ -275,7 +275,7 @@ export const CONSENSUS_MUTATIONS: readonly Mutation[] = [
           "for (const name of this.records.names) if (name === '' && !records.has(name)) changes.push(",
       },
     ],
-    scenarios: ['partitions', 'authority'],
+    scenarios: ['failovers', 'partitions', 'authority'],
   },
   {
     name: 'votes-after-losing-its-log',

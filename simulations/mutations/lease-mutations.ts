@@ -60,7 +60,7 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
         replace: 'if (lease !== undefined && lease.renewals >= renewals) end(',
       },
     ],
-    scenarios: ['disks', 'partitions', 'authority'],
+    scenarios: ['coincidences', 'disks', 'partitions', 'authority'],
   },
   {
     name: 'expired-by-a-stale-leader',
@@ -99,7 +99,7 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
         replace: 'return { answer: unwrap(answer), sentAt: this.init.clock.now() }',
       },
     ],
-    scenarios: ['authority', 'partitions'],
+    scenarios: ['coincidences', 'authority', 'partitions'],
   },
   {
     name: 'granted-while-held',
@@ -148,7 +148,7 @@ export const LEASE_MUTATIONS: readonly Mutation[] = [
           "return encode([SNAPSHOT_VERSION, tables.records().filter(([key]) => !key.startsWith('answers/'))])",
       },
     ],
-    scenarios: ['partitions', 'authority'],
+    scenarios: ['failovers', 'partitions', 'authority'],
   },
   {
     name: 'log-cut-before-its-effects',

@@ -46,7 +46,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
         replace: '  if (expected === undefined || damaged === 0) return\n  if (count !== expected.count)',
       },
     ],
-    scenarios: ['disks', 'authority'],
+    scenarios: ['coincidences', 'disks', 'authority'],
   },
   {
     name: 'lost-batches-accepted',

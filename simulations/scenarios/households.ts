@@ -62,8 +62,43 @@ export const lateBindings: Scenario = {
     laptops: [],
     safetyMs: 28_000,
     tasks: { pauseMs: 2000, workMsMax: 25_000, kinds: 'nights' },
-    ...(random.float() < 0.4 ? majorityGoes(random) : journalForgets(random)),
+    ...drawLateBinding(random),
   }),
+}
+
+function drawLateBinding(random: Random): Partial<Plan> {
+  const draw = random.float()
+  if (draw < 0.4) return majorityGoes(random)
+  if (draw < 0.6) return SLOW_TO_END
+  return draw < 0.8 ? journalForgets(random) : JOURNAL_LACKS_ATTEMPT
+}
+
+/** The submitter offers a task again at the moment when it meets the worker that runs it. */
+const JOURNAL_LACKS_ATTEMPT: Partial<Plan> = {
+  machines: 2,
+  journalsGoBack: true,
+  safetyMs: 14_000,
+  tasks: { pauseMs: 700, workMsMax: 25_000, kinds: 'nights' },
+  faults: [
+    { atMs: 1500, fault: { kind: 'journal-restore', machine: 0, afterMs: 3500, forMs: 100 } },
+    { atMs: 4800, fault: { kind: 'cut', from: 0, to: 1, forMs: 7500 } },
+  ],
+}
+
+/** No lease protects an attempt that the journal lacks, and its command takes long to end after the cancel. */
+const SLOW_TO_END: Partial<Plan> = {
+  machines: 4,
+  neverVote: [1, 2, 3],
+  config: { ...HOME.config, leaseTtlMs: 20_000, stopGraceMs: 5000 },
+  journalsGoBack: true,
+  safetyMs: 16_000,
+  faults: [
+    { atMs: 2000, fault: { kind: 'stop', machine: 0, forMs: 14_000 } },
+    {
+      atMs: 4000,
+      fault: { kind: 'journal-restore', machine: 1, afterMs: 3500, forMs: 100, reachesWorkers: true },
+    },
+  ],
 }
 
 const majorityGoes = (random: Random): Partial<Plan> => ({

@@ -3,6 +3,7 @@
 import { present } from '../../src/base/index.ts'
 import { authority } from './authority.ts'
 import { clocks } from './clocks.ts'
+import { coincidences } from './coincidences.ts'
 import { disks } from './disks.ts'
 import { expulsions } from './expulsions.ts'
 import { failovers } from './failovers.ts'
@@ -25,6 +26,7 @@ export const SCENARIOS: readonly Scenario[] = [
   authority,
   partitions,
   failovers,
+  coincidences,
   disks,
   olderDisks,
   clocks,
