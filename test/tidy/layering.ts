@@ -56,6 +56,7 @@ const OUTSIDE: Readonly<Record<string, readonly string[]>> = {
   bootstrap: ['src'],
   simulations: ['src'],
   test: ['src', 'bootstrap', 'simulations'],
+  'vitest.config.ts': ['test'],
 }
 
 /**

@@ -3,8 +3,8 @@ import { describe, expect, test } from 'vitest'
 import { ROOT, repositoryFiles, sample } from './repository.ts'
 import { checkCode, checkPortable } from './wording.ts'
 
-/** Where this repository and its owner live. */
-const PLACES = [ROOT, homedir()].filter((place) => place !== '/')
+/** Where this repository and its owner live. Only in CI, because a newcomer may have a path that an example has too. */
+const PLACES = process.env['CI'] === 'true' ? [ROOT, homedir()].filter((place) => place !== '/') : []
 
 test('the code goes around no type, throws coded errors, and leaves no notes; every test runs', () => {
   expect(checkCode(repositoryFiles())).toEqual([])

@@ -4,14 +4,15 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, it } from 'vitest'
 import { formMesh } from '../../bootstrap/demo/scenario.ts'
 import { SINCE_0_3 } from '../../bootstrap/released/releases.ts'
-import { untilConnected } from '../e2e/support/conditions.ts'
+import { untilAllSee, untilConnected } from '../e2e/support/conditions.ts'
 import type { Machine } from './support/machine.ts'
 import { ReleasedMachines, TODAY } from './support/released-machines.ts'
 
-describe.each(SINCE_0_3)('2 real nodes: a laptop and its keeper of version $version', (release) => {
+describe.each(SINCE_0_3)('3 real nodes: a laptop, its keeper and a worker of version $version', (release) => {
   let released: ReleasedMachines
   let desk: Machine
   let laptop: Machine
+  let attic: Machine
 
   const pathOf = (name: string, file = '') => join(released.folder, `project-${name}`, file)
 
@@ -19,7 +20,7 @@ describe.each(SINCE_0_3)('2 real nodes: a laptop and its keeper of version $vers
   async function submit(name: string, keeper: string): Promise<void> {
     await mkdir(pathOf(name))
     await writeFile(pathOf(name, 'config'), 'submitted ')
-    const options = ['--name', name, '--keeper', keeper, '--on', 'desk', '--files', '--secret', 'TOKEN']
+    const options = ['--name', name, '--keeper', keeper, '--on', 'attic', '--files', '--secret', 'TOKEN']
     const script = '{ cat config; echo "$TOKEN"; } >result'
     await laptop.cli(['submit', ...options, '--', 'sh', '-c', script], '', pathOf(name))
     await writeFile(pathOf(name, 'config'), 'edited ')
@@ -35,24 +36,27 @@ describe.each(SINCE_0_3)('2 real nodes: a laptop and its keeper of version $vers
     await machine.end('SIGKILL')
     machine.install(TODAY)
     await machine.up()
-    await untilConnected([desk, laptop])
+    await untilConnected([desk, laptop, attic])
   }
 
   beforeAll(async () => {
     released = await ReleasedMachines.of(release)
     desk = released.add('desk')
     laptop = released.add('laptop', released.program, 0, { VOX_MESH_DEVICE_CLASS: 'laptop' })
-    await formMesh(desk, [laptop], () => undefined)
+    attic = released.add('attic')
+    await formMesh(desk, [laptop, attic], () => undefined)
+    await untilConnected([desk, laptop, attic])
     await laptop.cli(['secret', 'set', 'TOKEN'], 'hf_0123456789')
     await submit('ended', 'desk')
     await expectResult('ended')
-    await desk.cli(['admin', 'maintenance', 'desk'])
+    await desk.cli(['admin', 'maintenance', 'attic'])
+    await untilAllSee([desk, laptop], 'attic', { orders: { maintenance: true } })
     await submit('kept', 'desk')
     await submit('snapshot', 'here')
     await upgrade(laptop)
     await submit('mixed', 'desk')
     await upgrade(desk)
-    await desk.cli(['admin', 'maintenance', 'desk', '--off'])
+    await desk.cli(['admin', 'maintenance', 'attic', '--off'])
   })
 
   afterAll(() => released?.end())

@@ -103,5 +103,5 @@ test('network cards, overlays and the way to the internet are proposed, and no b
     own('tailscale0', 'overlay', false, '100.71.2.9'),
     own('eth0', 'other', true, '203.0.113.7'),
   ])
-  expect(found).toEqual([LAN, TAILNET, OPEN])
+  expect(found).toEqual([{ ...LAN, alsoPublic: '2001:db8::5' }, TAILNET, OPEN])
 })
