@@ -69,7 +69,7 @@ export const lateBindings: Scenario = {
 function drawLateBinding(random: Random): Partial<Plan> {
   const draw = random.float()
   if (draw < 0.4) return majorityGoes(random)
-  if (draw < 0.6) return SLOW_TO_END
+  if (draw < 0.6) return CANCEL_IS_LATE
   return draw < 0.8 ? journalForgets(random) : JOURNAL_LACKS_ATTEMPT
 }
 
@@ -85,11 +85,11 @@ const JOURNAL_LACKS_ATTEMPT: Partial<Plan> = {
   ],
 }
 
-/** No lease protects an attempt that the journal lacks, and its command takes long to end after the cancel. */
-const SLOW_TO_END: Partial<Plan> = {
+/** No lease protects an attempt that the journal lacks, and its worker does not hear that it should end it. */
+const CANCEL_IS_LATE: Partial<Plan> = {
   machines: 4,
   neverVote: [1, 2, 3],
-  config: { ...HOME.config, leaseTtlMs: 20_000, stopGraceMs: 5000 },
+  paths: { ...HOME.paths, delayMsMin: 25, delayMsMax: 30 },
   journalsGoBack: true,
   safetyMs: 16_000,
   faults: [
@@ -98,6 +98,14 @@ const SLOW_TO_END: Partial<Plan> = {
       atMs: 4000,
       fault: { kind: 'journal-restore', machine: 1, afterMs: 3500, forMs: 100, reachesWorkers: true },
     },
+    // A stall belongs to one connection, and the time of the restart is not known in advance.
+    ...Array.from(
+      { length: 80 },
+      (_, at): TimedFault => ({
+        atMs: 7500 + 50 * at,
+        fault: { kind: 'stall-stream', from: 1, to: 2, protocol: 'task', forMs: 5000 },
+      }),
+    ),
   ],
 }
 

@@ -164,6 +164,13 @@ describe('the search', () => {
 })
 
 describe('the remembered seeds', () => {
+  test('have every mutation and no other', () => {
+    const hint = 'npm run sim -- --mutations --save --only NAME'
+    expect(new Set(readSeeds().map((row) => row.mutation)), hint).toEqual(
+      new Set(MUTATIONS.map(({ name }) => name)),
+    )
+  })
+
   test('have a mutation that each checker must catch', () => {
     const sink = { violation: () => undefined, undecided: () => undefined }
     const options = { driftRatio: 0.05, driftBounded: true, historiesComplete: true, grantWithinMs: 1 }
