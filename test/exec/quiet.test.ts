@@ -23,7 +23,12 @@ function startGroup(script: string, env: NodeJS.ProcessEnv = process.env): Proce
   const child = spawn(command, args, { detached: true, stdio: 'ignore', env })
   const { pid, startTicks } = present(readProcess(present(child.pid, 'pid')), 'process')
   onTestFinished(() => {
-    for (const info of listProcesses()) if (info.group === pid) process.kill(info.pid, 'SIGKILL')
+    // One signal for the group, because a zombie vanishes as soon as its parent is killed.
+    try {
+      process.kill(-pid, 'SIGKILL')
+    } catch {
+      // The test has ended them all.
+    }
   })
   return { pid, startTicks }
 }
