@@ -17,6 +17,8 @@ export const failovers: Scenario = {
     raftOptions: { compactEntriesMax: 10 },
     paths: { ...HOME.paths, delayMsMax: random.integer(10, 80), spikePart: 0.05 },
     leases: { keys: 3, ttlMs: LEASE_TTL_MS, pauseMs: 100 },
+    // The paths stay slow after the faults, so a task may lose its lease and begin again.
+    restWithinMs: 40_000,
     safetyMs: CALM_MS + FAILOVERS * FAILOVER_EVERY_MS,
     faults: Array.from({ length: FAILOVERS }, (_, at) => ({
       atMs: CALM_MS + at * FAILOVER_EVERY_MS,
