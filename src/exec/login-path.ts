@@ -116,10 +116,11 @@ export class LoginPath {
       )
   }
 
-  /** The node's own folders come first, so that a name keeps meaning the same program. */
+  /** The Python of conda goes before the system's, as on the terminal. An environment in which the node was started goes before both. */
   private merged(login: readonly string[]): readonly string[] {
     const own = (this.init.env['PATH'] ?? USUAL_PATH).split(':')
-    return [...new Set([...own, ...login, ...USUAL_FOLDERS.map((name) => join(this.home, name))])]
+    const first = [own, login].flatMap(takeBeforeSystem)
+    return [...new Set([...first, ...own, ...login, ...USUAL_FOLDERS.map((name) => join(this.home, name))])]
   }
 
   private ask(options: readonly string[]): Promise<string | undefined> {
@@ -154,6 +155,11 @@ export class LoginPath {
       killGroup(pid)
     })
   }
+}
+
+function takeBeforeSystem(folders: readonly string[]): readonly string[] {
+  const system = folders.findIndex((folder) => /^(\/usr(\/local)?)?\/s?bin\/?$/.test(folder))
+  return system < 0 ? folders : folders.slice(0, system)
 }
 
 function changeTimeOf(path: string): number | undefined {

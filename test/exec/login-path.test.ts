@@ -31,12 +31,12 @@ function loginPath(
 
 const foldersOf = (path: LoginPath): readonly string[] => path.current.split(':')
 
-test('the folders of a chatty, interactive profile follow those of the node, and relative ones are left out', async () => {
+test('the folders of a chatty, interactive profile go before those of the system but not before the node’s own, and relative ones are left out', async () => {
   const path = loginPath(
     'printf "Hello"; echo oops >&2; read answer; case $- in *i*) PATH=/conda/bin:.:$PATH; esac',
   )
   await path.refresh('sh')
-  expect(path.current).toMatch(/^\/first:\/usr\/bin:\/bin:\/conda\/bin:/)
+  expect(path.current).toMatch(/^\/first:\/conda\/bin:(.*:)?\/usr\/bin:/)
   expect(foldersOf(path)).not.toContain('.')
   expect(foldersOf(path)).toContain(join(home, '.local/bin'))
 })
