@@ -67,7 +67,10 @@ export async function compose(
   // Whatever the settings say, a submitter runs nothing for the others.
   if (node.rights.role === 'submitter') opened.switches.useRemote({ lends: false })
   lifecycle.onStop(() => (node.orders.isOut(identity.peerId) ? markAsLeft(dataDir) : undefined))
-  if (node.orders.isOut(identity.peerId)) throw new CodedError('node.left', { path: dataDir })
+  if (node.orders.isOut(identity.peerId)) {
+    await opened.book.saved()
+    throw new CodedError('node.left', { path: dataDir })
+  }
   const enrolment = createEnrolment(opened, node, { ownAddresses: peerAddresses, urls: facadeUrls })
   const words = createShownInvite(opened, node, facadeUrls)
   lifecycle.onStop(() => words.stop())

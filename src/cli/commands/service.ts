@@ -31,6 +31,10 @@ function addInstall(cli: Cli, service: Command): void {
       'The node comes back after a failure. It runs with your account, and its commands find the programs that this shell and your login shell find. Its settings are in populi.toml in the data directory. Run the command again to bring the service up to date.',
     examples: ['populi service install'],
     run: async () => {
+      // Such a service could never start. The installation reports all other faults of the folder.
+      await cli.deps.readMembership(cli.dataDir).catch((thrown: unknown) => {
+        if (thrown instanceof CodedError && thrown.code === 'node.left') throw thrown
+      })
       const installed = await cli.deps.service.install(cli.dataDir)
       await cli.answer(installed, () => renderService(cli, installed, undefined))
       if (cli.json) return

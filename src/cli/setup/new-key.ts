@@ -27,12 +27,11 @@ export async function wantsNewKey(cli: Cli, isJoining: boolean): Promise<boolean
 async function ask(cli: Cli, state: string, question: string): Promise<boolean> {
   const [{ yesOrNo }, { Terminal }] = await Promise.all([import('./questions.ts'), import('./terminal.ts')])
   const person = new Terminal(cli, 'joining')
-  try {
-    await person.tell(`${state}\n`)
-    return await yesOrNo(person, question, true)
-  } finally {
-    await person.close()
-  }
+  await person.tell(`${state}\n`)
+  const isAgreed = await yesOrNo(person, question, true)
+  // The setup asks further questions, and a closed input cannot be opened again.
+  if (!isAgreed) await person.close()
+  return isAgreed
 }
 
 export async function ownMachine(

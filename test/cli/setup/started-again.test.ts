@@ -219,6 +219,19 @@ test('on a terminal, `up` offers a new key to a machine that has left, and reads
   expect(joined.mock.calls).toMatchObject([[{ invite }]])
 })
 
+test('after the offer of a new key, the questions of the setup can be answered', async () => {
+  markAsLeft(dataDir)
+  start.mockRejectedValueOnce(new CodedError('store.absent', { path: dataDir }))
+  const { code, err } = await populi(['up'], { ...TERMINAL, stdin: ['\n', '\n', '\n', '\n'] })
+  expect([code, err]).toEqual([0, expect.stringContaining('May they run commands here')])
+})
+
+test('a machine that has left gets no service', async () => {
+  markAsLeft(dataDir)
+  const { out } = await populi(['service', 'install', '--json'])
+  expect([JSON.parse(out).error?.code, service.calls]).toEqual(['node.left', []])
+})
+
 test('on a terminal, `up --join` and `up --new-key` work where there is no data directory yet', async () => {
   rmSync(dataDir, { recursive: true })
   const refuse = (): Promise<never> => Promise.reject(new CodedError('store.absent', { path: dataDir }))
