@@ -18,11 +18,11 @@ const hook = (
 })
 
 /** A file that arrives, in a copy of the folder at the worker, or at home. */
-const arriving = hook('file-placer.ts', { class: 'FilePlacer', method: 'place' })
+const arriving = hook('transfer/file-placer.ts', { class: 'FilePlacer', method: 'place' })
 
 export const FILES_HOOKS = {
   // Everything was looked at, and nothing is noted.
-  'folder seen': hook('snapshots.ts', { class: 'Snapshots', method: 'take' }, { isBlocking: true }),
+  'folder seen': hook('store/snapshots.ts', { class: 'Snapshots', method: 'take' }, { isBlocking: true }),
   'file arriving at the worker': arriving,
   // All results have left the copy, and no list of them is there.
   'results moved, not noted': hook(
@@ -32,7 +32,7 @@ export const FILES_HOOKS = {
   ),
   'file arriving at home': arriving,
   'result taking its place': hook(
-    'result-placer.ts',
+    'placing/result-placer.ts',
     { class: 'ResultPlacer', method: 'place' },
     { isBlocking: true },
   ),

@@ -10,7 +10,7 @@ import { CodedError, conform, present, toCodedError } from '../../../base/index.
 import { nameMachine } from './disk.ts'
 import { FilesWork } from './files-work.ts'
 import { type Answer, type Question, questionSchema } from './operations.ts'
-import type { Running } from './transfer.ts'
+import type { Running } from './transfer/transfer.ts'
 
 if (process.argv[3] !== undefined) nameMachine(process.argv[3])
 const work = new FilesWork(resolve(present(process.argv[2], 'the folder')))

@@ -1,12 +1,9 @@
 import { join } from 'node:path'
 import { conform } from '../../../base/index.ts'
-import { hashedName } from './blocks.ts'
-import { Checkpoints, settledIn } from './checkpoints.ts'
-import { copyTree } from './copy.ts'
+import { KeptFiles, sizeOnDisk } from './copies/kept-files.ts'
+import { WorkerCopies } from './copies/worker-copies.ts'
 import { fullDiskOr } from './disk.ts'
-import { Downloads } from './downloads.ts'
-import { KeeperCopies } from './keeper-copies.ts'
-import { KeptFiles, sizeOnDisk } from './kept-files.ts'
+import { KeeperCopies } from './migrations/keeper-copies.ts'
 import {
   type CleanedUp,
   type CleanUpRequest,
@@ -21,16 +18,19 @@ import {
   type Served,
   type Tree,
 } from './operations.ts'
-import { pathTree, treeWithin } from './path-tree.ts'
-import { PlacedTree } from './placed.ts'
-import { PlacedResults } from './placed-results.ts'
-import { Relays } from './relays.ts'
-import { doubtHost } from './secure-channel.ts'
-import { SentFolders } from './sent-folders.ts'
-import type { ServedTree, TreeSource } from './served-tree.ts'
-import type { Running } from './transfer.ts'
-import { TreeServer } from './tree-server.ts'
-import { WorkerCopies } from './worker-copies.ts'
+import { Downloads } from './placing/downloads.ts'
+import { Checkpoints, settledIn } from './store/checkpoints.ts'
+import { PlacedResults } from './store/placed-results.ts'
+import { SentFolders } from './store/sent-folders.ts'
+import { hashedName } from './transfer/blocks.ts'
+import { copyTree } from './transfer/copy.ts'
+import { pathTree, treeWithin } from './transfer/path-tree.ts'
+import { PlacedTree } from './transfer/placed.ts'
+import { Relays } from './transfer/relays.ts'
+import { doubtHost } from './transfer/secure-channel.ts'
+import type { ServedTree, TreeSource } from './transfer/served-tree.ts'
+import type { Running } from './transfer/transfer.ts'
+import { TreeServer } from './transfer/tree-server.ts'
 
 type Operations = {
   readonly [Name in OperationName]: (

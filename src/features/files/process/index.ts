@@ -24,4 +24,4 @@ export {
   servedSchema,
   type Tree,
 } from './operations.ts'
-export type { GitState } from './wire.ts'
+export type { GitState } from './transfer/wire.ts'

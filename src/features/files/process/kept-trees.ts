@@ -7,8 +7,8 @@ import { bytesSchema, CodedError, decode, encode } from '../../../base/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
 import { folderNameOf, removeTree, tryRead, writeWhole } from './disk.ts'
 import { staysSchema } from './operations.ts'
-import type { SentHashes } from './served-tree.ts'
-import { aboutSchema } from './wire.ts'
+import type { SentHashes } from './transfer/served-tree.ts'
+import { aboutSchema } from './transfer/wire.ts'
 
 const notesSchema = z.object({
   about: aboutSchema.optional(),

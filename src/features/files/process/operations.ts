@@ -4,7 +4,7 @@
  */
 import { z } from 'zod'
 import { isErrorCode } from '../../../base/index.ts'
-import { gitStateSchema } from './wire.ts'
+import { gitStateSchema } from './transfer/wire.ts'
 
 /** The tree that a source serves. */
 const treeSchema = z.discriminatedUnion('kind', [

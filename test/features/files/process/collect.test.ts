@@ -13,7 +13,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, expect, test } from 'vitest'
 import type { Stamps } from '../../../../src/features/files/core/index.ts'
-import { collectResults } from '../../../../src/features/files/process/changes.ts'
+import { collectResults } from '../../../../src/features/files/process/copies/changes.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
 let room: string

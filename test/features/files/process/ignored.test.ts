@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { scanFolder } from '../../../../src/features/files/process/scan.ts'
+import { scanFolder } from '../../../../src/features/files/process/scan/scan.ts'
 
 interface Tree {
   readonly files: readonly string[]

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { afterEach, beforeEach, expect, it } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
-import { KeptFiles } from '../../../../src/features/files/process/kept-files.ts'
+import { KeptFiles } from '../../../../src/features/files/process/copies/kept-files.ts'
 
 let folder: string
 let kept: KeptFiles

@@ -18,9 +18,9 @@ import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest'
-import { DiskMoves, type Moves } from '../../../../src/features/files/process/moves.ts'
-import { type PlaceRequest, placeHome } from '../../../../src/features/files/process/place-home.ts'
-import type { SentEntry } from '../../../../src/features/files/process/versions.ts'
+import { DiskMoves, type Moves } from '../../../../src/features/files/process/placing/moves.ts'
+import { type PlaceRequest, placeHome } from '../../../../src/features/files/process/placing/place-home.ts'
+import type { SentEntry } from '../../../../src/features/files/process/placing/versions.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
 let room: string

@@ -3,7 +3,7 @@ import { syncBuiltinESMExports } from 'node:module'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import { FilesClient } from '../../../../src/features/files/process/index.ts'
-import { TreeFiles } from '../../../../src/features/files/process/served-tree.ts'
+import { TreeFiles } from '../../../../src/features/files/process/transfer/served-tree.ts'
 import { fileEntry } from '../../../../src/features/files/process/walk.ts'
 import { temporaryFolder, write } from './support.ts'
 

@@ -12,9 +12,9 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { collectResults } from '../../../../src/features/files/process/changes.ts'
-import { placeHome } from '../../../../src/features/files/process/place-home.ts'
-import { scanFolder } from '../../../../src/features/files/process/scan.ts'
+import { collectResults } from '../../../../src/features/files/process/copies/changes.ts'
+import { placeHome } from '../../../../src/features/files/process/placing/place-home.ts'
+import { scanFolder } from '../../../../src/features/files/process/scan/scan.ts'
 import { walk } from '../../../../src/features/files/process/walk.ts'
 
 let room: string

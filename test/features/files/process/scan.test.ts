@@ -4,7 +4,7 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import { scanFolder } from '../../../../src/features/files/process/scan.ts'
+import { scanFolder } from '../../../../src/features/files/process/scan/scan.ts'
 
 let room: string
 let folder: string

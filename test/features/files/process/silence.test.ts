@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { LIMITS } from '../../../../src/base/index.ts'
-import { endWhenSilent } from '../../../../src/features/files/process/secure-channel.ts'
+import { endWhenSilent } from '../../../../src/features/files/process/transfer/secure-channel.ts'
 
 test('a connection ends when no byte has moved for a minute', () => {
   vi.useFakeTimers()

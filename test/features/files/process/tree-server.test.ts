@@ -1,8 +1,8 @@
 import { once } from 'node:events'
 import { connect } from 'node:net'
 import { expect, onTestFinished, test } from 'vitest'
-import type { TreeSource } from '../../../../src/features/files/process/served-tree.ts'
-import { TreeServer } from '../../../../src/features/files/process/tree-server.ts'
+import type { TreeSource } from '../../../../src/features/files/process/transfer/served-tree.ts'
+import { TreeServer } from '../../../../src/features/files/process/transfer/tree-server.ts'
 
 async function isOpen(host: string, port: number): Promise<boolean> {
   const socket = connect(port, host)

@@ -1,7 +1,7 @@
 import { truncateSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { Workspaces } from '../../../../src/features/files/process/workspaces.ts'
+import { Workspaces } from '../../../../src/features/files/process/copies/workspaces.ts'
 import { temporaryFolder } from './support.ts'
 
 test('a copy of a folder can be used again after a full disk has left its notes empty', () => {

@@ -1,0 +1,230 @@
+/** Finds what a command has made, changed or deleted in its copy. */
+import {
+  chmodSync,
+  type Dirent,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs'
+import { LIMITS } from '../../../../base/index.ts'
+import {
+  type Entry,
+  foldersAbove,
+  haveSameStamps,
+  isDisposable,
+  isMachineFolder,
+  isMachineName,
+  isRepositoryName,
+  nameOf,
+  parentOf,
+  type Stamps,
+  textNameOf,
+} from '../../core/index.ts'
+import { makeWritable, statIfExists, staysIn, tryRead } from '../disk.ts'
+import type { Stays } from '../operations.ts'
+import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
+
+/** The copy as it was when the command began. */
+export interface Before {
+  /** The files and links that were placed in it. */
+  readonly placed: ReadonlyMap<string, Stamps>
+  readonly folders?: readonly string[]
+  /** The paths of `--keep`. */
+  readonly keep?: readonly string[] | undefined
+  /** Paths that earlier commands have left there. Only what this command changes in them is a result. */
+  readonly kept?: readonly string[]
+  readonly beganMs?: number | undefined
+}
+
+interface Changes {
+  /** In the order of a walk, with the folders above them. */
+  readonly entries: Entry[]
+  /** The files and links that were placed, and are there no more or have changed. */
+  readonly gone: Set<string>
+  readonly stays: Stays[]
+}
+
+interface Scope {
+  /** Only this folder is examined. */
+  readonly below?: string
+  /** Nothing of the command is left, so permissions and names may be corrected. */
+  readonly hasEnded?: boolean
+}
+
+export function changesIn(folder: string, before: Before, { below, hasEnded = false }: Scope): Changes {
+  const scan = new Scan(folder, before, hasEnded)
+  if (below === undefined) scan.enter('', 'all')
+  else if (staysIn(folder, below) && statIfExists(`${folder}/${below}`)?.isDirectory() === true)
+    scan.enter(below, 'all')
+  const isMeant = (path: string): boolean =>
+    (below === undefined || path.startsWith(`${below}/`)) && !path.split('/').some(isRepositoryName)
+  const gone = [...before.placed.keys()].filter((path) => !scan.unchanged.has(path) && isMeant(path))
+  return { entries: scan.entries, gone: new Set(gone), stays: scan.stays }
+}
+
+/** Which files in a folder can be results: all, those that the command has changed, or only those that were sent. */
+type Takes = 'all' | 'new' | 'sent'
+
+class Scan {
+  readonly entries: Entry[] = []
+  readonly unchanged = new Set<string>()
+  readonly stays: Stays[] = []
+  private readonly folder: string
+  private readonly placed: Before['placed']
+  private readonly folders: ReadonlySet<string>
+  private readonly keep: ReadonlySet<string>
+  private readonly kept: ReadonlySet<string>
+  private readonly beganMs: number
+  private readonly hasEnded: boolean
+  private readonly roots: readonly string[]
+
+  constructor(folder: string, { placed, folders = [], keep, kept, beganMs = 0 }: Before, hasEnded: boolean) {
+    this.folder = folder
+    this.placed = placed
+    this.folders = new Set([...folders, ...foldersAbove(placed.keys())])
+    this.keep = new Set(keep)
+    this.kept = new Set(kept)
+    this.beganMs = beganMs
+    this.hasEnded = hasEnded
+    this.roots = [folder, realpathSync(folder)]
+  }
+
+  /** @param found the names in the folder, if they have been read. */
+  enter(path: string, takes: Takes, found = this.namesIn(path)): void {
+    for (const one of found) {
+      const inside = path === '' ? one.name : `${path}/${one.name}`
+      const isSent = this.placed.has(inside) || this.folders.has(inside)
+      const because = this.keep.has(inside) ? 'kept' : isMachineName(one.name) ? 'machine' : undefined
+      if (isRepositoryName(one.name) && isSent) continue
+      if (!isSent && takes === 'sent') continue
+      if (!isSent && because !== undefined) this.noteIfWritten(inside, because)
+      else if (Buffer.byteLength(inside) > LIMITS.resultPathBytesMax) this.noteIfWritten(path, 'too_deep')
+      else if (one.isDirectory()) this.takeFolder(inside, this.takesIn(inside, takes), because)
+      else this.takeLeaf(inside, this.takesIn(inside, takes))
+    }
+  }
+
+  private takesIn(path: string, around: Takes): Takes {
+    return around === 'all' && this.kept.has(path) ? 'new' : around
+  }
+
+  private takeFolder(path: string, takes: Takes, given: Stays['because'] | undefined): void {
+    const stats = statIfExists(`${this.folder}/${path}`)
+    if (stats === undefined) return
+    const found = this.namesIn(path)
+    const because = given ?? (isMachineFolder(found.map(({ name }) => name)) ? 'machine' : undefined)
+    const isSent = this.folders.has(path)
+    if (because !== undefined) this.noteIfWritten(path, because)
+    if (because !== undefined && !isSent) return
+    const count = this.entries.push(folderEntry(stats, path))
+    this.enter(path, because === undefined ? takes : 'sent', found)
+    const isNewAndEmpty = !isSent && found.length === 0 && (takes === 'all' || stats.ctimeMs >= this.beganMs)
+    if (this.entries.length === count && !isNewAndEmpty) this.entries.pop()
+  }
+
+  private takeLeaf(path: string, takes: Takes): void {
+    const location = `${this.folder}/${path}`
+    const [before, now] = [this.placed.get(path), statIfExists(location)]
+    if (now === undefined) return
+    if (before !== undefined && haveSameStamps(before, now)) return void this.unchanged.add(path)
+    if (before === undefined && takes === 'new' && now.ctimeMs < this.beganMs) return
+    if (now.isFile()) return void this.entries.push(fileEntry(now, path, Date.now()))
+    if (!now.isSymbolicLink()) return
+    const target = portableTarget(path, readlinkSync(location), this.roots)
+    if (target === undefined) this.stays.push({ path, because: 'leads_out' })
+    else this.entries.push({ kind: 'link', path, target })
+  }
+
+  private noteIfWritten(path: string, because: Stays['because']): void {
+    if (isDisposable(nameOf(path)) || this.stays.at(-1)?.path === path) return
+    if (this.isWritten(path)) this.stays.push({ path, because })
+  }
+
+  /** Examines the names that are nearest to the top. */
+  private isWritten(root: string): boolean {
+    const paths = [root]
+    for (const path of paths) {
+      const stats = tryRead(() => lstatSync(`${this.folder}/${path}`))
+      if (stats !== undefined && stats.ctimeMs >= this.beganMs && !this.placed.has(path)) return true
+      const probesLeft = LIMITS.keptFolderProbesMax - paths.length
+      if (stats?.isDirectory() === true && probesLeft > 0 && !isDisposable(nameOf(path)))
+        paths.push(
+          ...this.read(path)
+            .slice(0, probesLeft)
+            .map(({ name }) => `${path}/${name}`),
+        )
+    }
+    return false
+  }
+
+  /** A running command may delete a folder at any moment. */
+  private read(path: string): Dirent[] {
+    return tryRead(() => readdirSync(`${this.folder}/${path}`, { withFileTypes: true })) ?? []
+  }
+
+  /** Sorted by UTF-16 code units. Names that are not valid UTF-8 cannot be transferred, so these files get others. */
+  private namesIn(path: string): Dirent[] {
+    const location = `${this.folder}/${path}/`
+    // A command may leave folders behind from which nothing can be moved.
+    if (this.hasEnded) makeWritable(location)
+    const read = (): Dirent[] =>
+      this.hasEnded ? readdirSync(location, { withFileTypes: true }) : this.read(path)
+    let found = read()
+    if (this.hasEnded && found.some(({ name }) => name.includes('\uFFFD'))) {
+      for (const name of readdirSync(location, { encoding: 'buffer' })) {
+        const text = textNameOf(name)
+        if (!name.equals(Buffer.from(text)))
+          renameSync(Buffer.concat([Buffer.from(location), name]), location + text)
+      }
+      found = read()
+    }
+    return found.sort((one, other) => (one.name < other.name ? -1 : 1))
+  }
+}
+
+/** The folders among the entries that have nothing in them. */
+export function emptyFolders(entries: readonly Entry[]): number {
+  return entries.filter(
+    ({ kind, path }, at) => kind === 'folder' && parentOf(entries[at + 1]?.path ?? '') !== path,
+  ).length
+}
+
+/**
+ * Moves what a command has made or changed in its workspace to another folder on the same disk. After an interruption, it can simply be called again.
+ * @param placed the files and links that were there before the command, with the stamps that they had then.
+ * @returns everything in `into`, and the files of `placed` that the command has deleted.
+ */
+export function collectResults(
+  folder: string,
+  placed: ReadonlyMap<string, Stamps>,
+  into: string,
+  before: Omit<Before, 'placed'> = {},
+): { entries: Entry[]; deleted: string[]; stays: Stays[] } {
+  const { entries: changed, gone, stays } = changesIn(folder, { ...before, placed }, { hasEnded: true })
+  mkdirSync(into, { recursive: true })
+  for (const entry of changed) take(entry, `${folder}/${entry.path}`, `${into}/${entry.path}`)
+  const entries = walk(into)
+  for (const { kind, path } of entries) if (kind !== 'folder') gone.delete(path)
+  for (const { path } of stays) gone.delete(path)
+  return { entries, deleted: [...gone], stays }
+}
+
+function take(entry: Entry, from: string, to: string): void {
+  if (entry.kind === 'folder')
+    return void mkdirSync(to, { recursive: true, mode: entry.isPrivate ? 0o700 : 0o777 })
+  if (entry.kind === 'link') {
+    rmSync(to, { force: true })
+    symlinkSync(entry.target, to)
+    return unlinkSync(from)
+  }
+  const { mode } = lstatSync(from)
+  // The file must be readable for the download.
+  if ((mode & 0o400) === 0) chmodSync(from, mode | 0o400)
+  renameSync(from, to)
+}

@@ -1,0 +1,259 @@
+/** Makes the copy of a folder equal to the tree of its user, apart from what stays on this machine. */
+
+import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats, writeFileSync } from 'node:fs'
+import { sizeText } from '../../../../base/index.ts'
+import {
+  compareFolder,
+  type Entry,
+  type FolderChanges,
+  foldersAbove,
+  haveSameStamps,
+  isMachineFolder,
+  isMachineName,
+  isRepositoryName,
+  nameOf,
+  parentOf,
+  readColumns,
+} from '../../core/index.ts'
+import { inFolder, statIfExists, textOf, writeWhole } from '../disk.ts'
+import type { Filled, Source } from '../operations.ts'
+import type { MtimeOf } from '../transfer/file-placer.ts'
+import { PlacedTree } from '../transfer/placed.ts'
+import { applyChanges } from '../transfer/pull.ts'
+import { type Running, Transfer } from '../transfer/transfer.ts'
+import { type Omits, sizeOf, walk } from '../walk.ts'
+import { Returned } from './returned.ts'
+import type { Workspace } from './workspaces.ts'
+
+const NAMED_MAX = 3
+/** `futimes` keeps microseconds. */
+const MTIME_STEP_MS = 0.002
+
+/** The paths that stay in a copy although they were not uploaded. */
+interface Kept {
+  /** The paths of `--keep` for the current command. */
+  readonly keep: readonly string[]
+  /** The paths that earlier commands have left in the copy. */
+  readonly kept: readonly string[]
+}
+
+export function keptIn({ note }: Workspace): Kept {
+  const [keep = '', kept = ''] = textOf(note('kept'))?.split('\0\0') ?? []
+  return { keep: keep.split('\0').filter(Boolean), kept: kept.split('\0').filter(Boolean) }
+}
+
+export function writeKept({ note }: Workspace, { keep, kept }: Kept): void {
+  writeWhole(note('kept'), `${keep.join('\0')}\0\0${[...new Set(kept)].join('\0')}`)
+}
+
+/** @param fetch puts back those of the wanted files that wait among the results of this machine. */
+export async function fillCopy(
+  workspace: Workspace,
+  source: Source,
+  running: Running,
+  fetch: (wanted: PlacedTree) => void,
+): Promise<Filled> {
+  const { folder, record, note } = workspace
+  writeFileSync(note('filling'), '')
+  const old = PlacedTree.read(record)
+  using transfer = await Transfer.open(source, old, running)
+  const { placed, about: { keep = [], git, newer = [] } = {} } = transfer.told
+  const copy = new Copy(workspace, keep)
+  fetch(placed)
+  let moved = { files: 0, bytes: 0 }
+  const isSame = placed === old && !copy.hasChangedRules && isAsPlaced(folder, placed, copy.roots)
+  if (!isSame) {
+    const changes = copy.compare(placed, old)
+    const { bytes } = await applyChanges(transfer, changes, {
+      folder,
+      record,
+      placed,
+      moveAway: copy.moveAway,
+      mtimeOf: mtimesFor(workspace, changes),
+    })
+    moved = { files: changes.files.length, bytes }
+  }
+  rmSync(note('returned'), { force: true })
+  writeFileSync(note('filled'), '')
+  rmSync(note('filling'))
+  const missing = isSame ? [] : placed.missing()
+  const notes = [
+    ...copy.notes,
+    ...(newer.length === 0
+      ? []
+      : [`not in the snapshot of the task, and taken as it is now: ${named(newer)}`]),
+    ...(missing.length === 0 ? [] : [missingText(missing)]),
+  ]
+  return { folder, ...moved, ...(git && { git }), ...(notes.length > 0 && { notes }) }
+}
+
+const named = (paths: readonly string[]): string =>
+  paths.slice(0, NAMED_MAX).join(', ') +
+  (paths.length > NAMED_MAX ? ` and ${paths.length - NAMED_MAX} more` : '')
+
+const missingText = (missing: readonly Entry[]): string =>
+  `the worker lacks ${sizeText(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads: ${named(missing.map(({ path }) => path))}`
+
+class Copy {
+  readonly notes: string[] = []
+  /** The paths that stay. */
+  readonly roots: Set<string>
+  readonly hasChangedRules: boolean
+  private readonly workspace: Workspace
+  private readonly keep: readonly string[]
+
+  constructor(workspace: Workspace, keep: readonly string[]) {
+    this.workspace = workspace
+    this.keep = keep
+    const before = keptIn(workspace)
+    const earlier = [...before.keep, ...before.kept].filter((path) => this.at(path) !== undefined)
+    this.roots = new Set([...keep, ...earlier])
+    this.hasChangedRules = `${before.keep}` !== `${keep}`
+    this.save()
+  }
+
+  compare(placed: PlacedTree, old: PlacedTree | undefined): FolderChanges {
+    const returned = new Returned(this.workspace)
+    const known = (path: string) => returned.find(path) ?? old?.find(path)
+    const wanted = new Set(placed.entries.map(({ path }) => path))
+    const isKept = (path: string): boolean =>
+      path !== '' && (this.keep.includes(path) || isKept(parentOf(path)))
+    // Paths that were uploaded before but not this time must be deleted, such as the `.git` of another commit.
+    const earlier = [...(old?.entries ?? []).map(({ path }) => path), ...returned.paths()].filter(
+      (path) => !isKept(path),
+    )
+    const found = walk(
+      this.workspace.folder,
+      this.omits(new Set([...wanted, ...earlier, ...foldersAbove(earlier)])),
+    )
+    const own = this.roots.size === 0 ? found : this.withoutKept(found, placed, old, returned)
+    const changes = compareFolder(placed.entries, own, known)
+    const files = changes.files.filter(({ entry, present }) => !entry.isOptional || present !== undefined)
+    // Their stamps were those of an earlier command.
+    for (const { index } of changes.files) placed.unset(index)
+    return { ...changes, files }
+  }
+
+  /** Leaves out what stays on this machine, but not those paths in it that were sent. */
+  private omits(sent: ReadonlySet<string>): Omits {
+    const staying = new Set<string>()
+    const repositories = new Set<string>()
+    return (path, inside) => {
+      const name = nameOf(path)
+      if (repositories.has(parentOf(path)) || (isRepositoryName(name) && sent.has(path))) {
+        repositories.add(path)
+        return false
+      }
+      const stays =
+        isMachineName(name) ||
+        this.roots.has(path) ||
+        staying.has(parentOf(path)) ||
+        (inside !== undefined && isMachineFolder(inside))
+      if (stays && inside !== undefined) staying.add(path)
+      return stays && !sent.has(path)
+    }
+  }
+
+  /** A file of the user may have the name of one that exists only here. That one then gets another name. */
+  private withoutKept(
+    found: readonly Entry[],
+    placed: PlacedTree,
+    old: PlacedTree | undefined,
+    returned: Returned,
+  ): Entry[] {
+    const stamps = old?.stamps()
+    const wanted = new Set(placed.entries.map(({ path }) => path))
+    const isBelowRoot = (path: string): boolean =>
+      path !== '' && (this.roots.has(path) || isBelowRoot(parentOf(path)))
+    return found.filter(({ kind, path }) => {
+      if (kind === 'folder' || !isBelowRoot(path)) return true
+      const [before, now] = [returned.find(path)?.local ?? stamps?.get(path), this.at(path)]
+      if (before !== undefined && now !== undefined && haveSameStamps(before, now)) return true
+      if (wanted.has(path)) this.moveAway(path)
+      return false
+    })
+  }
+
+  readonly moveAway = (path: string): void => {
+    const { folder } = this.workspace
+    const names = readdirSync(`${folder}/${parentOf(path)}`)
+    let count = 1
+    while (names.includes(`${nameOf(path)}.kept-${count}`)) count++
+    const as = `${path}.kept-${count}`
+    if (!this.roots.has(parentOf(path))) this.roots.add(as)
+    this.save()
+    renameSync(`${folder}/${path}`, `${folder}/${as}`)
+    if (this.notes.length < NAMED_MAX)
+      this.notes.push(`the ${path} that was made on the worker is now called ${as}`)
+  }
+
+  private save(): void {
+    writeKept(this.workspace, {
+      keep: this.keep,
+      kept: [...this.roots].filter((path) => !this.keep.includes(path)),
+    })
+  }
+
+  private at(path: string): ReturnType<typeof statIfExists> {
+    return statIfExists(`${this.workspace.folder}/${path}`)
+  }
+}
+
+/**
+ * A file may have been edited before the last command here has built from its former content. Build tools would take it for older than what they have
+ * built, so it gets the time at which that command ended. Files keep their order in time.
+ */
+function mtimesFor({ note }: Workspace, { files }: FolderChanges): MtimeOf | undefined {
+  const endedMs = statIfExists(note('ended'))?.mtimeMs
+  if (endedMs === undefined) return undefined
+  const older = files.filter(({ entry, present }) => present !== undefined && entry.mtimeMs <= endedMs)
+  const ranks = new Map(
+    older.sort((a, b) => a.entry.mtimeMs - b.entry.mtimeMs).map((file, at) => [file, at + 1]),
+  )
+  return (file, hasChanged) => {
+    const { entry, present } = file
+    const rank = ranks.get(file)
+    if (!hasChanged) return Math.max(entry.mtimeMs, present?.mtimeMs ?? 0)
+    return rank === undefined ? entry.mtimeMs : endedMs + rank * MTIME_STEP_MS
+  }
+}
+
+/**
+ * Whether a folder is still as a transfer has left it. This is the usual case for a command that runs again, so the folder is only compared with the record,
+ * and no list of it is made.
+ * @param kept paths that may be there besides, like those that belong to this machine.
+ */
+function isAsPlaced(folder: string, placed: PlacedTree, kept: ReadonlySet<string>): boolean {
+  const { kinds, texts } = readColumns(placed.manifest)
+  let [index, text] = [0, 0]
+
+  const isSame = (path: string, stats: Stats): boolean => {
+    const at = index++
+    text += 1
+    switch (kinds[at]) {
+      case 'file':
+        return stats.isFile() && placed.isUnchanged(at, stats)
+      case 'folder':
+        return stats.isDirectory() && isContentSame(`${path}/`)
+      default:
+        return stats.isSymbolicLink() && readlinkSync(path) === texts[text++]
+    }
+  }
+
+  const isContentSame = (prefix: string): boolean => {
+    for (const name of readdirSync(`./${prefix}`).sort()) {
+      const path = prefix + name
+      const stats = lstatSync(path, { throwIfNoEntry: false })
+      if (stats === undefined) return false
+      if (path === texts[text] ? isSame(path, stats) : isOfMachine(name, path, stats)) continue
+      return false
+    }
+    return true
+  }
+
+  const isOfMachine = (name: string, path: string, stats: Stats): boolean =>
+    !path.startsWith('.git/') &&
+    (isMachineName(name) || kept.has(path) || (stats.isDirectory() && isMachineFolder(readdirSync(path))))
+
+  return inFolder(folder, () => isContentSame('')) && index === kinds.length
+}

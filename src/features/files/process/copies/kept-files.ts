@@ -1,0 +1,129 @@
+/**
+ * Lists and cleans up the folder of the files process: the copies in which commands run, the results that wait for
+ * their submitters, and the manifests of uploaded folders.
+ */
+
+import { lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { setImmediate } from 'node:timers/promises'
+import { LIMITS } from '../../../../base/index.ts'
+import { chooseDeletions, spaceAvailable } from '../../core/index.ts'
+import { diskOf, folderNameOf, namesIn, removeTree, removeTreeSlowly, textOf, tryRead } from '../disk.ts'
+import type { CleanedUp, CleanUpRequest, KeptList } from '../operations.ts'
+
+/** The notes of `Workspaces`. */
+const [NOTES, HOLDER, NAME] = ['.populi', 'execution', 'name']
+/** In the folder of results. Without it, they are kept for the usual time. */
+const UNTIL = 'until'
+
+export class KeptFiles {
+  private readonly folder: string
+
+  /** @param folder `files` in the data directory. */
+  constructor(folder: string) {
+    this.folder = folder
+  }
+
+  async list(): Promise<KeptList> {
+    mkdirSync(this.folder, { recursive: true })
+    const copies: KeptList['copies'] = []
+    for (const id of namesIn(this.at('workspaces'))) {
+      const name = textOf(this.at('workspaces', id, NOTES, NAME))
+      const usedUnixMs = changedAt(this.at('workspaces', id, NOTES))
+      if (name === undefined || usedUnixMs === undefined) continue
+      const isTaken = this.holderOf(id) !== undefined
+      copies.push({ id, name, usedUnixMs, isTaken, ...(await sizeOnDisk(this.at('workspaces', id))) })
+    }
+    const results: KeptList['results'] = []
+    for (const id of namesIn(this.at('held'))) {
+      const sinceUnixMs = changedAt(this.at('held', id, 'manifest'))
+      if (sinceUnixMs === undefined) continue
+      const untilUnixMs = this.untilOf(id) ?? sinceUnixMs + LIMITS.resultsKeptMs
+      const size = await sizeOnDisk(this.at('held', id, 'tree'))
+      results.push({ id, execution: decodeURIComponent(id), sinceUnixMs, untilUnixMs, ...size })
+    }
+    const disk = diskOf(this.folder)
+    return { copies, results, disk, roomBytes: Math.floor(spaceAvailable({ copies, results, disk })) }
+  }
+
+  /** Deletes expired files, and evicts copies if space is short. */
+  async cleanUp({ workspaces, tasks, copiesMin }: CleanUpRequest): Promise<CleanedUp> {
+    for (const id of namesIn(this.at('copies')))
+      if ((changedAt(this.at('copies', id)) ?? 0) < Date.now() - LIMITS.reusedRecordsKeptMs)
+        rmSync(this.at('copies', id), { recursive: true })
+    const sent = new Set(tasks.map(folderNameOf))
+    for (const kind of ['sent', 'checkpoints'] as const)
+      for (const id of namesIn(this.at(kind)))
+        if (!sent.has(id) && (changedAt(this.at(kind, id)) ?? 0) < Date.now() - LIMITS.sentFolderUnknownMsMax)
+          this.discard(kind, id)
+    const kept = await this.list()
+    // After a lost connection, a partly uploaded copy has no holder but is still needed.
+    const isNeeded = (id: string): boolean => workspaces.some((workspace) => id.startsWith(workspace))
+    const copies = kept.copies.map((copy) => ({ ...copy, isTaken: copy.isTaken || isNeeded(copy.id) }))
+    const chosen = chooseDeletions({ ...kept, copies }, Date.now(), copiesMin)
+    // A command may have got its copy while the others were being measured.
+    const gone = copies.filter(({ id }) => chosen.copies.includes(id) && this.holderOf(id) === undefined)
+    for (const { id } of gone) this.discard('workspaces', id)
+    for (const id of chosen.results) this.discard('held', id)
+    await removeTreeSlowly(this.at('deleted'))
+    return {
+      copies: gone.length,
+      bytes: gone.reduce((sum, { bytes }) => sum + bytes, 0),
+      results: kept.results.filter(({ id }) => chosen.results.includes(id)).map(({ execution }) => execution),
+    }
+  }
+
+  /** Results of a cancelled task are kept for a shorter time than others. */
+  keepUntil(execution: string, unixMs: number): void {
+    writeFileSync(this.at('held', folderNameOf(execution), UNTIL), String(unixMs))
+  }
+
+  private untilOf(id: string): number | undefined {
+    const text = textOf(this.at('held', id, UNTIL))
+    return text === undefined ? undefined : Number(text)
+  }
+
+  private holderOf(id: string): string | undefined {
+    return textOf(this.at('workspaces', id, NOTES, HOLDER))
+  }
+
+  /** Deleting a large folder takes a while, and nobody may use half of one meanwhile. */
+  private discard(kind: 'workspaces' | 'held' | 'sent' | 'checkpoints', id: string): void {
+    mkdirSync(this.at('deleted'), { recursive: true })
+    removeTree(this.at('deleted', `${kind}-${id}`))
+    renameSync(this.at(kind, id), this.at('deleted', `${kind}-${id}`))
+  }
+
+  private at(...names: readonly string[]): string {
+    return join(this.folder, ...names)
+  }
+}
+
+const changedAt = (path: string): number | undefined => {
+  const found = statSync(path, { throwIfNoEntry: false })
+  return found && Math.floor(found.mtimeMs)
+}
+
+const BLOCK_BYTES = 512
+/** The event loop gets a turn after this many calls, so that transfers continue. */
+const STATS_PER_TURN = 500
+
+/** Counts the files in a folder and their disk usage. The folder may change meanwhile. */
+export async function sizeOnDisk(folder: string): Promise<{ files: number; bytes: number }> {
+  const folders = [folder]
+  const size = { files: 0, bytes: 0 }
+  // A command can leave folders that cannot be entered, and paths that are too long.
+  const readable = (path: string): string[] => tryRead(() => readdirSync(path)) ?? []
+  let examined = 0
+  for (let next = folders.pop(); next !== undefined; next = folders.pop())
+    for (const name of readable(next)) {
+      const path = join(next, name)
+      const found = tryRead(() => lstatSync(path, { throwIfNoEntry: false }))
+      if (found?.isDirectory() === true) folders.push(path)
+      else if (found !== undefined) size.files += 1
+      size.bytes += (found?.blocks ?? 0) * BLOCK_BYTES
+      examined += 1
+      if (examined % STATS_PER_TURN === 0) await setImmediate()
+    }
+  return size
+}

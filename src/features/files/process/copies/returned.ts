@@ -1,0 +1,62 @@
+import { appendFileSync, lstatSync, mkdirSync, renameSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { z } from 'zod'
+import type { FileEntry, PlacedFile } from '../../core/index.ts'
+import { codeOf, statIfExists, staysIn, textOf, tryRead } from '../disk.ts'
+import { numbersOf, stampsAt } from '../store/placed-results.ts'
+import type { Workspace } from './workspaces.ts'
+
+const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])
+
+/** Results that are back in their copy after their download. The next transfer recognises them by the stamps that they had as results. */
+export class Returned {
+  private readonly files = new Map<string, PlacedFile>()
+
+  constructor({ note }: Workspace) {
+    for (const line of textOf(note('returned'))?.split('\n') ?? []) {
+      // A full disk may have cut the line off.
+      const [path, numbers] = tryRead(() => lineSchema.parse(JSON.parse(line))) ?? []
+      if (path === undefined || numbers === undefined) continue
+      const all = Float64Array.from(numbers)
+      this.files.set(path, { source: stampsAt(all, 0), local: stampsAt(all, 4), isSettled: true })
+    }
+  }
+
+  find(path: string): PlacedFile | undefined {
+    return this.files.get(path)
+  }
+
+  paths(): Iterable<string> {
+    return this.files.keys()
+  }
+}
+
+/** Moves results from `held` into the copy, where their names are free. @returns those that were moved. */
+export function returnResults(
+  { folder, note }: Workspace,
+  held: string,
+  files: readonly FileEntry[],
+): FileEntry[] {
+  const lines: string[] = []
+  const moved = files.filter((entry) => {
+    const to = `${folder}/${entry.path}`
+    try {
+      if (!staysIn(folder, entry.path) || statIfExists(to) !== undefined) return false
+      mkdirSync(dirname(to), { recursive: true })
+      renameSync(`${held}/${entry.path}`, to)
+      lines.push(JSON.stringify([entry.path, [...numbersOf(entry), ...numbersOf(lstatSync(to))]]))
+      return true
+    } catch (thrown) {
+      // It is uploaded again when it is needed.
+      if (codeOf(thrown) === '') throw thrown
+      return false
+    }
+  })
+  try {
+    if (lines.length > 0) appendFileSync(note('returned'), `\n${lines.join('\n')}`)
+  } catch (thrown) {
+    // On a full disk, the next transfer compares them by their content.
+    if (codeOf(thrown) === '') throw thrown
+  }
+  return moved
+}

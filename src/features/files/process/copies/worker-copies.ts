@@ -1,0 +1,251 @@
+/**
+ * The worker's side: the copies in which commands run, and their results. Results are moved out of the copy when the command has ended, so that nothing
+ * can change them until their submitter has them. Then they are moved back, for the next command.
+ */
+
+import { appendFileSync, existsSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { filesOpenForWriting } from '../../../../os/index.ts'
+import {
+  type Entry,
+  haveSameStamps,
+  isAtOrBelow,
+  OWN_FOLDER,
+  selected,
+  setupFileOf,
+} from '../../core/index.ts'
+import { codeOf, namesIn, readError, removeTree, statIfExists, staysIn, textOf } from '../disk.ts'
+import { type KeptTree, KeptTrees } from '../kept-trees.ts'
+import type { Filled, FillRequest, Held, Request, Stays } from '../operations.ts'
+import { completeTree } from '../store/checkpoints.ts'
+import { copyTree } from '../transfer/copy.ts'
+import { PlacedTree } from '../transfer/placed.ts'
+import { ServedTree } from '../transfer/served-tree.ts'
+import type { Running } from '../transfer/transfer.ts'
+import type { About } from '../transfer/wire.ts'
+import { sizeOf } from '../walk.ts'
+import { type Before, changesIn, collectResults, emptyFolders } from './changes.ts'
+import { fillCopy, keptIn, writeKept } from './fill.ts'
+import type { KeptFiles } from './kept-files.ts'
+import { returnResults } from './returned.ts'
+import { type Workspace, Workspaces } from './workspaces.ts'
+
+/** Beside results: the place of the copy that they come from. */
+const PLACE = 'place'
+
+export class WorkerCopies {
+  private readonly root: string
+  private readonly workspaces: Workspaces
+  private readonly held: KeptTrees
+  private readonly kept: KeptFiles
+
+  /** @param folder `files` in the data directory. */
+  constructor(folder: string, kept: KeptFiles) {
+    this.root = folder
+    this.workspaces = new Workspaces(join(folder, 'workspaces'))
+    this.held = new KeptTrees(join(folder, 'held'))
+    this.kept = kept
+  }
+
+  async fill({ workspace: id, name, execution, from }: FillRequest, running: Running): Promise<Filled> {
+    const workspace = this.workspaces.take(id, name, execution)
+    try {
+      return await fillCopy(workspace, from, running, (wanted) => this.returnWanted(id, workspace, wanted))
+    } catch (thrown) {
+      // The next execution continues with what has arrived.
+      this.workspaces.giveBack(execution)
+      throw thrown
+    }
+  }
+
+  async restore({ execution, below, from }: Request<'restore'>, running: Running): Promise<null> {
+    const workspace = this.workspaceOf(execution)
+    const to = join(workspace.folder, below)
+    if (!staysIn(workspace.folder, below)) throw readError('it is a link, or lies behind one', below)
+    // The download is staged there, and an earlier command may have left links in it.
+    if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, ''))) removeTree(join(dirname(to), OWN_FOLDER))
+    const { told } = await copyTree({ from, to, makesParents: true }, running)
+    const placed = PlacedTree.read(workspace.record)?.stamps()
+    for (const path of told.deleted)
+      if (placed?.has(`${below}/${path}`) && staysIn(to, dirname(path)))
+        rmSync(`${to}/${path}`, { force: true })
+    return null
+  }
+
+  collect({ execution, keptMs, hasExited = false }: Request<'collect'>): Held {
+    const { entries, deleted, stays = [] } = this.held.find(execution) ?? this.hold(execution, hasExited)
+    this.kept.keepUntil(execution, Date.now() + keptMs)
+    this.workspaces.giveBack(execution)
+    const folders = emptyFolders(entries)
+    return {
+      files: entries.filter(({ kind }) => kind !== 'folder').length,
+      bytes: sizeOf(entries).bytes,
+      deleted: deleted.slice(0, LIMITS.deletedNamesMax),
+      ...(folders > 0 && { folders }),
+      ...(stays.length > 0 && { stays }),
+    }
+  }
+
+  /** Keeps what executions have made whose node was stopped, or whose end could not be proven, and frees their copies. */
+  collectAllBut(executions: readonly string[]): void {
+    for (const execution of this.workspaces.holders().filter((one) => !executions.includes(one))) {
+      try {
+        if (this.collect({ execution, keptMs: LIMITS.resultsKeptMs }).files === 0) this.held.forget(execution)
+      } catch (thrown) {
+        // On a full disk the clean-up has to go on. The copy stays as it is until the next one.
+        if (codeOf(thrown) === '') throw thrown
+      }
+    }
+  }
+
+  forget(execution: string, isHome: boolean): void {
+    this.workspaces.giveBack(execution)
+    const place = isHome ? textOf(join(this.held.folderOf(execution), PLACE)) : undefined
+    const workspace = place === undefined ? undefined : this.workspaces.ifFree(place)
+    const held = workspace && this.held.find(execution)
+    if (workspace !== undefined && held !== undefined)
+      returnResults(
+        workspace,
+        held.folder,
+        held.entries.filter((entry) => entry.kind === 'file'),
+      )
+    this.held.forget(execution)
+  }
+
+  /** @throws CodedError `files.forgotten` */
+  heldTree(execution: string): ServedTree {
+    return new ServedTree(this.held.get(execution))
+  }
+
+  /** The results of an execution so far. @throws CodedError `files.forgotten` */
+  madeTree(execution: string): ServedTree {
+    const workspace = this.workspaceOf(execution)
+    const { before, about } = stateOf(workspace)
+    const { entries } = changesIn(workspace.folder, before, {})
+    const { folder } = workspace
+    return new ServedTree({ folder, within: folder, entries, about, tolerates: 'changes' })
+  }
+
+  /** @throws CodedError `files.forgotten` */
+  checkpointTree(execution: string, below: string): ServedTree {
+    const held = this.held.find(execution)
+    if (held !== undefined) {
+      const entries = selected(held.entries, ({ path }) => isAtOrBelow(path, below))
+      return completeTree({ ...held, entries, below, nowMs: held.completeUntilMs ?? 0, open: new Map() })
+    }
+    const workspace = this.workspaceOf(execution)
+    const { folder } = workspace
+    const { entries, gone } = changesIn(folder, stateOf(workspace).before, { below })
+    for (const { path } of entries) gone.delete(path)
+    const open = entries.length === 0 ? new Map() : filesOpenForWriting(folder)
+    return completeTree({ folder, entries, deleted: [...gone], below, nowMs: Date.now(), open })
+  }
+
+  /** @throws CodedError `files.forgotten` */
+  locate({ workspace: id, execution, path }: Request<'locate'>): string {
+    const own = this.workspaces.of(execution)
+    if (own !== undefined) return join(own.folder, path)
+    // The results are no whole folder, and theirs has another name.
+    const held = /^\.\.?(\/|$)/.test(path) ? undefined : this.held.find(execution)
+    const folders = [held, this.workspaces.lastOf(id, execution)].flatMap((one) => one?.folder ?? [])
+    const found = folders.map((folder) => join(folder, path))
+    const location = found.find((one) => statIfExists(one) !== undefined) ?? found.at(-1)
+    if (location === undefined) throw new CodedError('files.forgotten', { id: execution })
+    return location
+  }
+
+  private workspaceOf(execution: string): Workspace {
+    const workspace = this.workspaces.of(execution)
+    if (workspace === undefined) throw new CodedError('files.forgotten', { id: execution })
+    return workspace
+  }
+
+  private hold(execution: string, hasExited: boolean): KeptTree {
+    const workspace = this.workspaceOf(execution)
+    const folder = join(this.held.folderOf(execution), 'tree')
+    const hashes = new Map<string, string>()
+    if (existsSync(workspace.note('filling')))
+      return this.held.keep(execution, { folder, hashes, entries: [], deleted: [] })
+    const { before, about } = stateOf(workspace)
+    const { entries, deleted, stays } = collectResults(workspace.folder, before.placed, folder, before)
+    const left = stays.filter(({ because }) => because === 'leads_out' || because === 'too_deep')
+    const { keep, kept } = keptIn(workspace)
+    if (left.length > 0) writeKept(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
+    noteWhatSetupMade(workspace, entries, before.beganMs)
+    writeFileSync(workspace.note('ended'), '')
+    writeFileSync(join(this.held.folderOf(execution), PLACE), workspace.place)
+    // A command that was killed may have been writing. After a power failure, only `alive` tells when that was.
+    const completeUntilMs = hasExited
+      ? Date.now() + LIMITS.checkpointSettledMs
+      : (statIfExists(workspace.note('alive'))?.mtimeMs ?? 0)
+    const named = [...writtenBeside(workspace, before.beganMs), ...stays]
+      .slice(0, LIMITS.placedNamesMax)
+      .map((one) => ({ ...one, path: one.path.slice(0, LIMITS.fileNameBytesMax) }))
+    return this.held.keep(execution, {
+      folder,
+      hashes,
+      entries,
+      deleted,
+      about,
+      completeUntilMs,
+      stays: named,
+    })
+  }
+
+  /** The next command may arrive before the download is acknowledged. A tree with a result's own stamps proves the download. */
+  private returnWanted(id: string, workspace: Workspace, wanted: PlacedTree): void {
+    for (const name of namesIn(join(this.root, 'held'))) {
+      const place = textOf(join(this.root, 'held', name, PLACE))
+      const execution = decodeURIComponent(name)
+      const held =
+        place !== undefined && this.workspaces.isCopyOf(place, id) ? this.held.find(execution) : undefined
+      if (held === undefined) continue
+      const isWanted = (entry: Entry): boolean => {
+        const source = entry.kind === 'file' ? wanted.find(entry.path)?.source : undefined
+        return entry.kind === 'file' && source !== undefined && haveSameStamps(source, entry)
+      }
+      const files = held.entries.filter((entry) => entry.kind === 'file').filter(isWanted)
+      const moved = new Set<Entry>(returnResults(workspace, held.folder, files))
+      if (moved.size > 0)
+        this.held.keep(execution, { ...held, entries: held.entries.filter((entry) => !moved.has(entry)) })
+    }
+  }
+}
+
+function stateOf(workspace: Workspace): { before: Before; about: About } {
+  const placed = PlacedTree.read(workspace.record)
+  const before = {
+    ...keptIn(workspace),
+    placed: placed?.stamps() ?? new Map(),
+    folders: placed?.entries.flatMap(({ kind, path }) => (kind === 'folder' ? [path] : [])) ?? [],
+    beganMs: statIfExists(workspace.note('filled'))?.mtimeMs,
+  }
+  return { before, about: { basis: placed?.hash, unseen: placed?.missing().map(({ path }) => path) } }
+}
+
+/** Finds the paths that a command has written beside its folder, such as `../results`. */
+function writtenBeside({ folder }: Workspace, beganMs = 0): Stays[] {
+  const own = [basename(folder), OWN_FOLDER, basename(setupFileOf(folder))]
+  return namesIn(dirname(folder))
+    .filter((name) => !own.includes(name))
+    .filter((name) => (statIfExists(join(dirname(folder), name))?.ctimeMs ?? 0) >= beganMs)
+    .map((name) => ({ path: `../${name}`, because: 'outside' }))
+}
+
+/** The setup runs again when a path in its file is missing (`../node/setup.ts`). The setup writes that file when it ends. */
+function noteWhatSetupMade({ folder }: Workspace, results: readonly Entry[], beganMs = 0): void {
+  const file = setupFileOf(folder)
+  const endedMs = statIfExists(file)?.mtimeMs
+  if (endedMs === undefined || endedMs < beganMs) return
+  const made = results.filter(
+    (entry) => entry.kind === 'file' && entry.mtimeMs <= endedMs && !entry.path.includes('\n'),
+  )
+  appendFileSync(
+    file,
+    made
+      .slice(0, LIMITS.keptFolderProbesMax)
+      .map(({ path }) => `${path}\n`)
+      .join(''),
+  )
+}

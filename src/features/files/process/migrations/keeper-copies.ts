@@ -1,0 +1,316 @@
+/**
+ * A keeper's copies of the folders of other machines. The keeper's tasks use such a copy as their user's folder, so their results
+ * gather in it. Each upload and download goes through the *base*: the version of each path on which both machines last agreed.
+ * A file here that differs from the base is a result, and a file of the snapshot that differs from it is a change of the user.
+ *
+ *   <id>/tree/<name>    the folder
+ *   <id>/base           the base, and the paths and commit of the newest snapshot
+ *   <id>/placed         the record of the last upload
+ */
+
+import { mkdirSync, readFileSync, renameSync, rmdirSync, rmSync, type Stats } from 'node:fs'
+import { dirname, join, relative } from 'node:path'
+import { z } from 'zod'
+import { CodedError, decode, encode, LIMITS } from '../../../../base/index.ts'
+import {
+  conflictName,
+  type Entry,
+  foldersAbove,
+  haveSameStamps,
+  isAtOrBelow,
+  KEEPER_LABEL,
+  nameOf,
+  OWN_FOLDER,
+  parentOf,
+  type Stamps,
+} from '../../core/index.ts'
+import { changesIn } from '../copies/changes.ts'
+import {
+  folderNameOf,
+  namesIn,
+  removeTreeSlowly,
+  requireName,
+  statIfExists,
+  tryRead,
+  writeWhole,
+} from '../disk.ts'
+import type { Request } from '../operations.ts'
+import type { GitView } from '../scan/git-view.ts'
+import { NO_STAMPS, numbersOf, type PlacedResults } from '../store/placed-results.ts'
+import { copyTree, type Merge } from '../transfer/copy.ts'
+import { ServedTree } from '../transfer/served-tree.ts'
+import type { Running } from '../transfer/transfer.ts'
+import { type About, type GitState, gitStateSchema } from '../transfer/wire.ts'
+
+/** A version as both machines know it. Transfers keep the modification time to less than a millisecond. */
+type Version = Pick<Stamps, 'size' | 'mtimeMs'>
+export const isSameVersion = (one: Version, other: Version): boolean =>
+  one.size === other.size && Math.abs(one.mtimeMs - other.mtimeMs) < 1
+
+/** `local` is absent for a folder. `isResult`: it was made here, so no upload has a record of it. */
+type Agreed = Version & {
+  readonly local: Stamps | undefined
+  readonly isResult: boolean
+  /** Set for a link. */
+  readonly target?: string | undefined
+}
+
+function agreedOn(entry: Entry, local: Stamps | undefined, isResult: boolean): Agreed {
+  const { size = 0, mtimeMs = 0 } = entry.kind === 'file' ? entry : {}
+  const target = entry.kind === 'link' ? entry.target : undefined
+  return { size, mtimeMs, target, isResult, local: entry.kind === 'folder' ? undefined : local }
+}
+
+function seenAs(path: string, { local, target, size, mtimeMs }: Agreed): NonNullable<About['seen']>[number] {
+  if (local === undefined) return { kind: 'folder', path }
+  return target === undefined ? { kind: 'file', path, size, mtimeMs } : { kind: 'link', path, target }
+}
+
+interface Base {
+  readonly name: string
+  readonly agreed: Map<string, Agreed>
+  readonly uploaded: readonly string[]
+  readonly git?: GitState | undefined
+}
+
+const baseSchema = z.object({
+  name: z.string(),
+  agreed: z.array(z.tuple([z.string(), z.boolean(), z.array(z.number()), z.string()])),
+  uploaded: z.array(z.string()),
+  git: gitStateSchema.optional(),
+})
+
+export class KeeperCopies {
+  private readonly root: string
+  private readonly results: PlacedResults
+  /** The tree that was served last, for each copy. */
+  private readonly served = new Map<string, { readonly tree: ServedTree; readonly agreed: Base['agreed'] }>()
+
+  /** @param folder `files` in the data directory. */
+  constructor(folder: string, results: PlacedResults) {
+    this.root = join(folder, 'keeping')
+    this.results = results
+  }
+
+  async update(
+    { copy, name, from, spared, wanted }: Request<'updateKeeperCopy'>,
+    running: Running,
+  ): Promise<{ folder: string }> {
+    const folder = join(this.placeOf(copy), 'tree', requireName(name))
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    const agreed = this.read(copy)?.agreed ?? new Map<string, Agreed>()
+    const upload = new Upload(folder, agreed, spared, wanted)
+    const { told } = await copyTree({ from, to: folder, records: this.placeOf(copy), merge: upload }, running)
+    const { entries } = told.placed
+    const isOptional = (entry: Entry): boolean => entry.kind === 'file' && entry.isOptional === true
+    const placed = upload.end(entries)
+    // They reach workers as they would from the user's machine: only those that have them already.
+    const large = new Map(placed.filter(isOptional).map(({ path }) => [path, NO_STAMPS]))
+    this.results.note(folder, large, { task: 0, node: '' })
+    const uploaded = entries.filter((entry) => !isOptional(entry)).map(({ path }) => path)
+    this.served.delete(copy)
+    this.write(copy, { name, agreed, uploaded, git: told.about?.git })
+    return { folder }
+  }
+
+  /** A copy has no repository, so the snapshot says what is uploaded whatever `.gitignore` says. */
+  gitOf(folder: string): { view: GitView; state: Promise<GitState | undefined> } | undefined {
+    const [place = '', tree] = relative(this.root, folder).split('/')
+    const base = tree === 'tree' && place !== '..' ? this.read(decodeURIComponent(place)) : undefined
+    return base && { view: { tracked: () => base.uploaded }, state: Promise.resolve(base.git) }
+  }
+
+  /** @throws CodedError `files.forgotten` */
+  gathered(copy: string): ServedTree {
+    const { folder, agreed, entries, deleted } = this.changesOf(copy)
+    const seen = [...entries.map(({ path }) => path), ...deleted].flatMap((path) => {
+      const before = agreed.get(path)
+      return before === undefined ? [] : [seenAs(path, before)]
+    })
+    const tree = new ServedTree({ folder, entries, deleted, about: { seen } })
+    for (const path of deleted) agreed.delete(path)
+    for (const entry of entries) {
+      const local = entry.kind === 'file' ? entry : statIfExists(join(folder, entry.path))
+      agreed.set(entry.path, agreedOn(entry, local, true))
+    }
+    this.served.set(copy, { tree, agreed })
+    return tree
+  }
+
+  /** Without effect when another tree was served since. The owner then gets these results again. */
+  noteDownloaded({ copy, hash }: Request<'noteDownloaded'>): null {
+    const [served, base] = [this.served.get(copy), this.read(copy)]
+    if (base !== undefined && served?.tree.hash === hash) this.write(copy, { ...base, agreed: served.agreed })
+    this.served.delete(copy)
+    return null
+  }
+
+  /** `hasResults`: some were not downloaded. */
+  list(): readonly {
+    id: string
+    name: string
+    place: string
+    folder: string
+    usedUnixMs: number
+    hasResults: boolean
+  }[] {
+    return namesIn(this.root).map((placeName) => {
+      const id = decodeURIComponent(placeName)
+      const place = this.placeOf(id)
+      const { name = '' } = this.read(id) ?? {}
+      const hasResults = (tryRead(() => this.changesOf(id))?.entries.length ?? 0) > 0
+      const usedUnixMs = Math.floor(statIfExists(place)?.mtimeMs ?? 0)
+      return { id, name, place, folder: join(place, 'tree', name), usedUnixMs, hasResults }
+    })
+  }
+
+  /** @param isUrgent space is needed, or a user has asked. @returns the number of deleted copies. */
+  async cleanUp(inUse: readonly string[], isUrgent: boolean): Promise<number> {
+    const idle = this.list().filter(({ id, folder, usedUnixMs, hasResults }) => {
+      const keptMs = hasResults ? LIMITS.gatheredResultsKeptMs : isUrgent ? 0 : LIMITS.keeperCopyKeptMs
+      return !inUse.includes(folder) && !inUse.includes(id) && Date.now() - usedUnixMs >= keptMs
+    })
+    const bin = join(dirname(this.root), 'deleted')
+    if (idle.length > 0) mkdirSync(bin, { recursive: true })
+    for (const { id, place } of idle)
+      renameSync(place, join(bin, `keeping-${folderNameOf(id)}-${Date.now()}`))
+    await removeTreeSlowly(bin)
+    return idle.length
+  }
+
+  private changesOf(copy: string): {
+    folder: string
+    agreed: Base['agreed']
+    entries: Entry[]
+    deleted: string[]
+  } {
+    const base = this.read(copy)
+    if (base === undefined) throw new CodedError('files.forgotten', { id: copy })
+    const { name, agreed } = base
+    const folder = join(this.placeOf(copy), 'tree', name)
+    const placed = new Map(
+      [...agreed].flatMap(([path, { local }]) => (local ? [[path, local] as const] : [])),
+    )
+    const folders = [...agreed.keys()].filter((path) => !placed.has(path))
+    const { entries, gone } = changesIn(folder, { placed, folders }, {})
+    const isDeleted = (path: string): boolean => statIfExists(join(folder, path))?.isDirectory() ?? true
+    return { folder, agreed, entries, deleted: [...gone].filter(isDeleted) }
+  }
+
+  private placeOf(copy: string): string {
+    return join(this.root, folderNameOf(copy))
+  }
+
+  private read(copy: string): Base | undefined {
+    const saved = tryRead(() =>
+      decode(baseSchema, readFileSync(join(this.placeOf(copy), 'base')), 'base of a copy'),
+    )
+    const agreed = saved?.agreed.map(([path, isResult, [size = 0, mtimeMs = 0, ...local], target]) => {
+      const [own = 0, ownMs = 0, ctimeMs = 0, ino] = local
+      const stamps = ino === undefined ? undefined : { size: own, mtimeMs: ownMs, ctimeMs, ino }
+      return [path, { size, mtimeMs, isResult, local: stamps, target: target || undefined }] as const
+    })
+    if (saved !== undefined) return { ...saved, agreed: new Map(agreed) }
+    // After a power failure that has damaged the base, every file counts as a result.
+    const name = namesIn(join(this.placeOf(copy), 'tree')).find((one) => one !== OWN_FOLDER)
+    return name === undefined ? undefined : { name, agreed: new Map(), uploaded: [] }
+  }
+
+  private write(copy: string, base: Base): void {
+    const agreed = Array.from(base.agreed, ([path, { size, mtimeMs, local, isResult, target = '' }]) => [
+      ...[path, isResult],
+      [size, mtimeMs, ...(local ? numbersOf(local) : [])],
+      target,
+    ])
+    writeWhole(join(this.placeOf(copy), 'base'), encode({ ...base, agreed }))
+  }
+}
+
+/** One upload into a copy. It changes the base that it is given. */
+class Upload implements Merge {
+  private readonly folder: string
+  private readonly agreed: Base['agreed']
+  private readonly spared: readonly string[]
+  private readonly wanted: readonly string[]
+  private readonly written = new Set<string>()
+  /** The paths that the user has changed, and the folders above them. */
+  private hasNews: ReadonlySet<string> = new Set()
+
+  constructor(folder: string, agreed: Base['agreed'], spared: readonly string[], wanted: readonly string[]) {
+    this.folder = folder
+    this.agreed = agreed
+    this.spared = spared.map((pattern) => pattern.replace(/[*?[].*/s, ''))
+    this.wanted = wanted
+  }
+
+  /** Deletes what the user has deleted, unless a task has changed it since. */
+  begin(entries: readonly Entry[]): void {
+    const kinds = new Map(entries.map(({ path, kind }) => [path, kind]))
+    const lastFirst = [...this.agreed].sort(([one], [other]) => (one < other ? 1 : -1))
+    for (const [path, { local }] of lastFirst) {
+      const kind = kinds.get(path)
+      const stays = kind
+        ? (kind === 'folder') === (local === undefined)
+        : this.spared.some((start) => path.startsWith(start))
+      if (stays) continue
+      const location = join(this.folder, path)
+      if (local === undefined) tryRead(() => rmdirSync(location))
+      else if (!this.hasChanged(path)) rmSync(location)
+      this.agreed.delete(path)
+    }
+    const news = entries.filter((entry) => !this.isAgreed(entry)).map(({ path }) => path)
+    this.hasNews = new Set([...news, ...foldersAbove(news)])
+    // A result of another kind is in the way of what the user has changed.
+    for (const { path, kind } of entries) {
+      const here = this.hasNews.has(path) ? statIfExists(join(this.folder, path)) : undefined
+      if (here !== undefined && here.isDirectory() !== (kind === 'folder')) this.moveAside(path)
+    }
+  }
+
+  private isAgreed(entry: Entry): boolean {
+    const before = this.agreed.get(entry.path)
+    if (before === undefined || entry.kind === 'folder') return before !== undefined
+    return entry.kind === 'link' ? before.target === entry.target : isSameVersion(before, entry)
+  }
+
+  leaves(entry: Entry, here: Stats | undefined): boolean {
+    const before = this.agreed.get(entry.path)
+    if (entry.kind === 'link') return before?.target === entry.target && this.hasChanged(entry.path)
+    // A task has deleted or replaced the folder.
+    if (entry.kind === 'folder')
+      return before !== undefined && here?.isDirectory() !== true && !this.hasNews.has(entry.path)
+    if (before && isSameVersion(before, entry) && (before.isResult || this.hasChanged(entry.path)))
+      return true
+    // The owner has this result, and its acknowledgement was lost.
+    if (!before && here?.isFile() === true && isSameVersion(here, entry)) return true
+    return entry.isOptional === true && !here && !this.wanted.some((root) => isAtOrBelow(entry.path, root))
+  }
+
+  /** The user's version gets the name, and a result that was not downloaded lies beside it. */
+  beforePut({ path, kind }: Entry, isSame: boolean): void {
+    this.written.add(path)
+    const location = join(this.folder, path)
+    if (kind !== 'folder' && !isSame && statIfExists(location) && this.hasChanged(path)) this.moveAside(path)
+  }
+
+  private moveAside(path: string): void {
+    const location = join(this.folder, path)
+    for (let count = 1; ; count++) {
+      const beside = join(this.folder, parentOf(path), conflictName(nameOf(path), KEEPER_LABEL, count))
+      if (!statIfExists(beside)) return renameSync(location, beside)
+    }
+  }
+
+  /** @returns the entries that were written. */
+  end(entries: readonly Entry[]): readonly Entry[] {
+    const written = entries.filter(({ path }) => this.written.has(path))
+    for (const entry of [...written, ...entries.filter(({ kind }) => kind === 'folder')])
+      this.agreed.set(entry.path, agreedOn(entry, statIfExists(join(this.folder, entry.path)), false))
+    return written
+  }
+
+  private hasChanged(path: string): boolean {
+    const [before, now] = [this.agreed.get(path)?.local, statIfExists(join(this.folder, path))]
+    return before === undefined || now === undefined || !haveSameStamps(before, now)
+  }
+}

@@ -1,0 +1,63 @@
+/** Atomic file system operations for moving files. */
+
+import { linkSync, lstatSync, mkdirSync, readlinkSync, renameSync, symlinkSync, unlinkSync } from 'node:fs'
+import { bindRename, type RenameWith } from '../../../../os/native/index.ts'
+import { codeOf, statIfExists } from '../disk.ts'
+
+/** A file system returns these errors if it supports a call for no files, or only for some. */
+const UNSUPPORTED = ['EPERM', 'EINVAL', 'ENOSYS', 'ENOTSUP', 'EOPNOTSUPP', 'EMLINK']
+
+export interface Moves {
+  /**
+   * Gives a file one more name, or another one on a disk without hard links. `taken`: something has that name already, and nothing was done. `linked`:
+   * the old name is still there.
+   */
+  name(from: string, to: string): 'taken' | 'linked' | 'moved'
+  /** Exchanges two names. Returns false, and does nothing, if one of them is missing or the disk cannot do so. */
+  exchange(a: string, b: string): boolean
+  /** Replaces whatever has the new name. */
+  move(from: string, to: string): void
+  remove(path: string): void
+  makeFolder(path: string, mode?: number): void
+}
+
+export class DiskMoves implements Moves {
+  private readonly renameWith: RenameWith
+
+  constructor(renameWith: RenameWith = bindRename()) {
+    this.renameWith = renameWith
+  }
+
+  name(from: string, to: string): 'taken' | 'linked' | 'moved' {
+    try {
+      // A link to a symbolic link would follow it on macOS.
+      if (lstatSync(from).isSymbolicLink()) symlinkSync(readlinkSync(from), to)
+      else linkSync(from, to)
+      return 'linked'
+    } catch (thrown) {
+      if (codeOf(thrown) === 'EEXIST') return 'taken'
+      if (!UNSUPPORTED.includes(codeOf(thrown))) throw thrown
+    }
+    const error = this.renameWith(from, to, 'new')
+    if (error === undefined) return 'moved'
+    if (error === 'EEXIST' || statIfExists(to) !== undefined) return 'taken'
+    renameSync(from, to)
+    return 'moved'
+  }
+
+  exchange(a: string, b: string): boolean {
+    return this.renameWith(a, b, 'exchange') === undefined
+  }
+
+  move(from: string, to: string): void {
+    renameSync(from, to)
+  }
+
+  remove(path: string): void {
+    unlinkSync(path)
+  }
+
+  makeFolder(path: string, mode?: number): void {
+    mkdirSync(path, { recursive: true, mode })
+  }
+}

@@ -1,0 +1,197 @@
+import { readdirSync, rmdirSync } from 'node:fs'
+import { posix } from 'node:path'
+import { CodedError, fileTrouble, LIMITS } from '../../../../base/index.ts'
+import {
+  type Entry,
+  escapedName,
+  isRepositoryName,
+  isSteeringName,
+  nameOf,
+  parentOf,
+} from '../../core/index.ts'
+import { codeOf } from '../disk.ts'
+import type { Home } from '../operations.ts'
+import { walk } from '../walk.ts'
+import { Landing } from './landing.ts'
+import { DiskMoves, type Moves } from './moves.ts'
+import { ResultPlacer } from './result-placer.ts'
+import type { SentEntry } from './versions.ts'
+
+export interface PlaceRequest {
+  readonly folder: string
+  /** A folder on the same disk that holds the downloaded files. After an error, the rest is still there. */
+  readonly staging: string
+  readonly entries: readonly Entry[]
+  /** The versions that the command has seen. */
+  readonly sent: ReadonlyMap<string, SentEntry>
+  /** Whether a link in the folder was made by a command. */
+  readonly isResult?: (path: string) => boolean
+  /** Files that were sent, and that the command has deleted. */
+  readonly deleted: readonly string[]
+  /** Whether they are deleted here as well. */
+  readonly deletes: boolean
+  /** Names the origin in the name of a conflict, such as `attic-98`. */
+  readonly label: string
+  /** Called for each result that has got its own name. */
+  readonly onPlaced?: (entry: Entry) => void
+}
+
+/** A file system returns these errors for a name that it rejects. */
+const REFUSED_NAME = ['EINVAL', 'EILSEQ', 'ENAMETOOLONG']
+
+/**
+ * Moves downloaded results into the user's folder without losing any local file. The call is idempotent, so it can be
+ * repeated after an interruption.
+ * @throws CodedError `files.not_placed`. The files that could not be placed stay in `staging`.
+ */
+export function placeHome(request: PlaceRequest, moves: Moves = new DiskMoves()): Home {
+  return new Placement(request, moves).run()
+}
+
+class Placement {
+  private readonly home: Home = { files: 0, bytes: 0, names: [], beside: [], stayed: [] }
+  private readonly request: PlaceRequest
+  private readonly moves: Moves
+  private readonly placer: ResultPlacer
+  private readonly landing: Landing
+  /** Where the content of each folder goes. It has another name if a file of the user has that of the folder. */
+  private readonly folders = new Map([['', '']])
+  private readonly placed: { readonly name: string; readonly bytes: number }[] = []
+  private failure: { readonly path: string; readonly cause: unknown } | undefined
+
+  constructor(request: PlaceRequest, moves: Moves) {
+    this.request = request
+    this.moves = moves
+    this.landing = new Landing(request)
+    this.placer = new ResultPlacer(
+      { ...request, isHeldBack: (result, path) => this.landing.steers(result, path) },
+      moves,
+    )
+  }
+
+  run(): Home {
+    const { deleted, entries, folder } = this.request
+    for (const path of deleted.filter((one) => this.mayBeDeleted(one)))
+      this.attempt(path, () => this.delete(path))
+    for (const entry of entries) this.attempt(entry.path, () => this.place(entry))
+    this.placer.end()
+    if (this.failure === undefined) return { ...this.home, names: this.largest() }
+    const { path, cause } = this.failure
+    const details = { path: posix.join(folder, path), reason: fileTrouble(cause) }
+    throw new CodedError('files.not_placed', details, { cause })
+  }
+
+  /** People look for a model first, and not for the logs beside it. */
+  private largest(): string[] {
+    const sorted = this.placed.sort((one, other) => other.bytes - one.bytes)
+    return sorted.slice(0, LIMITS.placedNamesMax).map(({ name }) => name)
+  }
+
+  /** If one file cannot be placed, the others are placed anyway. */
+  private attempt(path: string, work: () => void): void {
+    try {
+      work()
+    } catch (cause) {
+      if (codeOf(cause) === '') throw cause
+      this.failure ??= { path, cause }
+    }
+  }
+
+  /** The list comes from another machine and is not trusted. */
+  private mayBeDeleted(path: string): boolean {
+    return this.request.sent.has(path) && !path.split('/').some(isRepositoryName)
+  }
+
+  private place(entry: Entry): void {
+    const dir = this.folders.get(parentOf(entry.path))
+    // Its folder was refused, or could not be made.
+    if (dir === undefined) return
+    const path = posix.join(dir, nameOf(entry.path))
+    if (!this.landing.accepts(entry, path)) return this.refuse(path)
+    if (entry.kind !== 'folder' && this.request.deletes) this.removeIfOnlyFolders(path)
+    const as = this.withAcceptedName(path, (accepted) =>
+      entry.kind === 'folder'
+        ? this.placeFolder(accepted, entry.isPrivate ? 0o700 : 0o777)
+        : this.placer.place(`${this.request.staging}/${entry.path}`, accepted),
+    )
+    if (as === entry.path) this.request.onPlaced?.(entry)
+    if (as !== path) this.noteBeside(entry, path, as)
+    if (entry.kind === 'folder') this.folders.set(entry.path, as)
+    else {
+      const bytes = entry.kind === 'file' ? entry.size : 0
+      this.home.files++
+      this.home.bytes += bytes
+      this.placed.push({ name: as, bytes })
+    }
+  }
+
+  private refuse(path: string): void {
+    this.home.refused = [...(this.home.refused ?? []), path].slice(0, LIMITS.namedPathsMax)
+  }
+
+  /** A file that steers populi is always named, so that many conflicts cannot hide it. */
+  private noteBeside({ kind }: Entry, path: string, as: string): void {
+    const { home } = this
+    const steers = isSteeringName(nameOf(path))
+    const isUnseen = !this.request.sent.has(path) && this.placer.stat(path) !== undefined
+    const seen = this.request.sent.get(path)
+    const isOtherKind = seen !== undefined && (seen.kind === 'folder') !== (kind === 'folder')
+    const because = steers ? 'steers' : isUnseen ? 'unseen' : isOtherKind ? 'kind' : undefined
+    if (steers) home.beside.unshift({ path, as, because })
+    else home.beside.push({ path, as, ...(because && { because }) })
+    if (home.beside.length <= LIMITS.namedPathsMax) return
+    home.beside.pop()
+    home.moreBeside = (home.moreBeside ?? 0) + 1
+  }
+
+  private withAcceptedName(path: string, place: (path: string) => string): string {
+    try {
+      return place(path)
+    } catch (thrown) {
+      const { dir, base } = posix.parse(path)
+      if (!REFUSED_NAME.includes(codeOf(thrown)) || escapedName(base) === base) throw thrown
+      return place(posix.join(dir, escapedName(base)))
+    }
+  }
+
+  private placeFolder(path: string, mode: number): string {
+    for (let count = isSteeringName(nameOf(path)) ? 1 : 0; ; count++) {
+      const as = count === 0 ? path : this.placer.besideName(path, count)
+      if (this.placer.stat(as) === undefined) this.makeFolder(as, mode)
+      if (this.landing.enters(as)) return as
+    }
+  }
+
+  private makeFolder(path: string, mode: number): void {
+    try {
+      this.moves.makeFolder(this.placer.at(path), mode)
+    } catch (thrown) {
+      // A file got the name in this very moment.
+      if (codeOf(thrown) !== 'EEXIST') throw thrown
+    }
+  }
+
+  private delete(path: string): void {
+    if (!this.request.deletes || isSteeringName(nameOf(path)) || !this.placer.delete(path)) {
+      if (this.placer.stat(path)?.isDirectory() === false) this.home.stayed.push(path)
+    } else this.removeEmpty(posix.dirname(path))
+  }
+
+  /** The command has put a file in the place of a folder, whose files were deleted before. */
+  private removeIfOnlyFolders(path: string): void {
+    if (this.request.sent.get(path)?.kind !== 'folder' || this.placer.stat(path)?.isDirectory() !== true)
+      return
+    const inside = walk(this.placer.at(path))
+    if (inside.some(({ kind }) => kind !== 'folder')) return
+    for (const one of inside.reverse()) rmdirSync(this.placer.at(`${path}/${one.path}`))
+    rmdirSync(this.placer.at(path))
+  }
+
+  private removeEmpty(path: string): void {
+    const folder = this.placer.at(path)
+    if (path === '.' || this.placer.stat(path)?.isDirectory() !== true || readdirSync(folder).length > 0)
+      return
+    rmdirSync(folder)
+    this.removeEmpty(posix.dirname(path))
+  }
+}

@@ -1,0 +1,244 @@
+import { createHash } from 'node:crypto'
+import {
+  chmodSync,
+  copyFileSync,
+  lstatSync,
+  readdirSync,
+  readlinkSync,
+  realpathSync,
+  rmdirSync,
+  rmSync,
+  type Stats,
+  statSync,
+  symlinkSync,
+  utimesSync,
+} from 'node:fs'
+import { posix } from 'node:path'
+import { LIMITS } from '../../../../base/index.ts'
+import { conflictName, decidePlacing } from '../../core/index.ts'
+import { statIfExists } from '../disk.ts'
+import { modeFor } from '../transfer/file-placer.ts'
+import { isPrivate } from '../walk.ts'
+import type { Moves } from './moves.ts'
+import { isAsSent, isUntouched, relationOf, type SentEntry } from './versions.ts'
+
+interface Init {
+  readonly folder: string
+  readonly staging: string
+  readonly sent: ReadonlyMap<string, SentEntry>
+  readonly label: string
+  /** Whether a result must not get its own name, unless the same is there already. */
+  readonly isHeldBack: (result: string, path: string) => boolean
+}
+
+/** Ends the name of a copy that is not complete yet. */
+const PART = 'part'
+
+/**
+ * Places single files. A file that replaces another one first moves to a *shelf*, a folder on the same disk, and is
+ * then atomically exchanged with it. A name on the shelf consists of the hash of the path and the inode of the result,
+ * which allows recovery after an interruption.
+ */
+export class ResultPlacer {
+  private readonly init: Init
+  private readonly moves: Moves
+  private readonly roots: readonly string[]
+  private readonly device: number
+  /** The leftovers of an interruption on each shelf: the hashes of the paths, with the inodes of the results. */
+  private readonly shelves = new Map<string, Map<string, string>>()
+  /** The folder whose shelf was asked for last. */
+  private newest: { readonly folder: string; readonly shelf: string } | undefined
+
+  constructor(init: Init, moves: Moves) {
+    this.init = init
+    this.moves = moves
+    this.roots = [init.folder, realpathSync(init.folder)]
+    this.device = statSync(init.staging).dev
+  }
+
+  /** Returns the path that the result has got. */
+  place(result: string, path: string): string {
+    const as = this.finishInterrupted(path)
+    if (statIfExists(result) !== undefined) return this.settle(this.bringNear(result, path), path)
+    // It was placed before an interruption.
+    const beside = this.besideName(path, 1)
+    return as ?? (this.stat(beside) === undefined ? path : beside)
+  }
+
+  /** Deletes a file that is as it was sent. Returns false if it stays. */
+  delete(path: string): boolean {
+    this.finishInterrupted(path)
+    const here = this.stat(path)
+    if (here === undefined || here.isDirectory()) return true
+    if (!this.isAsSent(path)) return false
+    const aside = this.asideFor(path, 0)
+    this.moves.makeFolder(posix.dirname(aside))
+    this.moves.move(this.at(path), aside)
+    const isUseless = this.mayGo(aside, path)
+    if (isUseless) this.moves.remove(aside)
+    else this.settle(aside, path)
+    return isUseless
+  }
+
+  /** Deletes the shelves that lie in the folder of the user. */
+  end(): void {
+    for (const shelf of this.shelves.keys())
+      if (!shelf.startsWith(this.init.staging) && namesIn(shelf)?.length === 0) rmdirSync(shelf)
+  }
+
+  readonly at = (path: string): string => `${this.init.folder}/${path}`
+  readonly stat = (path: string): Stats | undefined => statIfExists(this.at(path))
+
+  besideName(path: string, count: number): string {
+    const { dir, base } = posix.parse(path)
+    return posix.join(dir, conflictName(base, this.init.label, count))
+  }
+
+  /** Ends what was interrupted for this path. Returns the path of a result that was on the shelf. */
+  private finishInterrupted(path: string): string | undefined {
+    const shelf = this.shelfOf(posix.dirname(path))
+    const left = this.shelves.get(shelf)
+    if (left === undefined || left.size === 0) return undefined
+    const key = keyOf(path)
+    const inode = left.get(key)
+    if (inode === undefined) return undefined
+    left.delete(key)
+    const aside = `${shelf}/${key}-${inode}`
+    if (lstatSync(aside).ino === Number(inode)) return this.settle(aside, path)
+    if (this.mayGo(aside, path)) this.moves.remove(aside)
+    else {
+      // It is a version of the user, which should not have lost its place.
+      if (this.stat(path) !== undefined) this.moves.exchange(aside, this.at(path))
+      return this.settle(aside, path)
+    }
+    return undefined
+  }
+
+  private settle(result: string, path: string): string {
+    for (let attempts = 0; attempts < LIMITS.placeAttemptsMax; attempts++) {
+      const statAtMs = Date.now()
+      const here = this.stat(path)
+      const placing = decidePlacing(
+        here && {
+          isAsSent: () => this.isAsSent(path),
+          relation: () => relationOf(this.at(path), result),
+          mayHaveGrown: this.mayHaveGrown(path, here),
+        },
+      )
+      if (placing === 'beside') break
+      if (placing !== 'drop' && this.init.isHeldBack(result, path)) break
+      if (placing === 'drop') {
+        this.moves.remove(result)
+        return path
+      }
+      if (here ? this.replace(result, path, here, statAtMs) : this.name(result, path)) return path
+    }
+    return this.placeBeside(result, path)
+  }
+
+  private mayHaveGrown(path: string, { size }: Stats): boolean {
+    const sent = this.init.sent.get(path)
+    return sent?.kind === 'file' && size >= sent.size
+  }
+
+  private placeBeside(result: string, path: string): string {
+    for (let count = 1; ; count++) {
+      const as = this.besideName(path, count)
+      if (this.name(result, as)) return as
+      if (relationOf(this.at(as), result) !== 'same') continue
+      this.moves.remove(result)
+      return as
+    }
+  }
+
+  private name(from: string, path: string): boolean {
+    const done = this.moves.name(from, this.at(path))
+    if (done === 'linked') this.moves.remove(from)
+    return done !== 'taken'
+  }
+
+  /** Returns false if the file here was changed in this very moment. Then everything is as before. */
+  private replace(result: string, path: string, here: Stats, statAtMs: number): boolean {
+    const own = lstatSync(result)
+    if (here.isFile() && own.isFile()) keepPermissions(result, own.mode, here.mode)
+    const aside = this.asideFor(path, own.ino)
+    this.moves.makeFolder(posix.dirname(aside))
+    this.moves.move(result, aside)
+    if (!this.moves.exchange(aside, this.at(path))) {
+      const now = this.stat(path)
+      const isSame =
+        now !== undefined && now.ctimeMs === here.ctimeMs && now.ino === here.ino && now.size === here.size
+      this.moves.move(aside, isSame ? this.at(path) : result)
+      return isSame
+    }
+    const isUseless = isUntouched(here, statAtMs, lstatSync(aside)) || this.mayGo(aside, path)
+    if (isUseless) this.moves.remove(aside)
+    else {
+      this.moves.exchange(aside, this.at(path))
+      this.moves.move(aside, result)
+    }
+    return isUseless
+  }
+
+  /** Whether a version that came out of the folder is as it was sent, or is contained in the one that has its place. */
+  private mayGo(aside: string, path: string): boolean {
+    if (this.isAsSent(path, aside)) return true
+    const relation = this.stat(path) && relationOf(aside, this.at(path))
+    return (
+      relation === 'same' || (relation === 'beginning_of_result' && this.mayHaveGrown(path, lstatSync(aside)))
+    )
+  }
+
+  private isAsSent(path: string, aside?: string): boolean {
+    const options = { roots: this.roots, isMoved: aside !== undefined }
+    return isAsSent(aside ?? this.at(path), path, this.init.sent.get(path), options)
+  }
+
+  /** Copies a result for a folder on another disk, such as one that a symbolic link leads to. */
+  private bringNear(result: string, path: string): string {
+    const shelf = this.shelfOf(posix.dirname(path))
+    if (shelf.startsWith(this.init.staging) || result.startsWith(`${shelf}/`)) return result
+    const copy = `${shelf}/${keyOf(path)}-${PART}`
+    this.moves.makeFolder(shelf)
+    rmSync(copy, { force: true })
+    const { mtime } = lstatSync(result)
+    if (lstatSync(result).isSymbolicLink()) symlinkSync(readlinkSync(result), copy)
+    else {
+      copyFileSync(result, copy)
+      utimesSync(copy, mtime, mtime)
+    }
+    const near = this.asideFor(path, lstatSync(copy).ino)
+    this.moves.move(copy, near)
+    this.moves.remove(result)
+    return near
+  }
+
+  private asideFor(path: string, inode: number): string {
+    return `${this.shelfOf(posix.dirname(path))}/${keyOf(path)}-${inode}`
+  }
+
+  private shelfOf(folder: string): string {
+    if (this.newest?.folder === folder) return this.newest.shelf
+    const isHere = statIfExists(this.at(folder), statSync)?.dev === this.device
+    const shelf = `${isHere ? this.init.staging : this.at(folder)}/.populi`
+    this.newest = { folder, shelf }
+    if (!this.shelves.has(shelf)) {
+      const names = (namesIn(shelf) ?? []).map((name) => name.split('-'))
+      const whole = names.filter(([, inode]) => inode !== PART)
+      this.shelves.set(shelf, new Map(whole.map(([key = '', inode = '']) => [key, inode])))
+    }
+    return shelf
+  }
+}
+
+function keepPermissions(path: string, own: number, here: number): void {
+  const mode = modeFor(
+    { isExecutable: (own & 0o100) !== 0, ...(isPrivate(own) && { isPrivate: true }) },
+    here,
+  )
+  if ((own & 0o777) !== mode) chmodSync(path, mode)
+}
+
+const namesIn = (folder: string): string[] | undefined => statIfExists(folder) && readdirSync(folder)
+
+const keyOf = (path: string): string => createHash('sha256').update(path).digest('hex')

@@ -1,0 +1,83 @@
+/** Compares the version of a file that is here with the one that was sent, and with a result. */
+import { createHash } from 'node:crypto'
+import { closeSync, lstatSync, openSync, readlinkSync, readSync, type Stats } from 'node:fs'
+import { LIMITS, MiB } from '../../../../base/index.ts'
+import type { Entry, Relation } from '../../core/index.ts'
+import { portableTarget } from '../walk.ts'
+
+/** The hash, in hexadecimal digits, is known for files that were fresh when they were sent. */
+export type SentEntry = Entry & { readonly sha256?: string }
+
+/** `location` is where the version of `path` lies now. It can have been moved there, which changes only `ctimeMs`. */
+export function isAsSent(
+  location: string,
+  path: string,
+  sent: SentEntry | undefined,
+  { roots, isMoved = false }: { readonly roots: readonly string[]; readonly isMoved?: boolean },
+): boolean {
+  const here = lstatSync(location)
+  if (sent?.kind === 'link')
+    return here.isSymbolicLink() && portableTarget(path, readlinkSync(location), roots) === sent.target
+  if (sent?.kind !== 'file' || !here.isFile() || here.size !== sent.size) return false
+  const hasSameStamps =
+    here.mtimeMs === sent.mtimeMs && here.ino === sent.ino && (isMoved || here.ctimeMs === sent.ctimeMs)
+  return (hasSameStamps && !sent.isFresh) || (sent.sha256 !== undefined && sha256Of(location) === sent.sha256)
+}
+
+/** How the version at `here` relates to the result at `result`. */
+export function relationOf(here: string, result: string): Relation {
+  const [own, other] = [lstatSync(here), lstatSync(result)]
+  if (own.isFile() && other.isFile())
+    return own.ino === other.ino && own.dev === other.dev ? 'same' : relate(here, result)
+  const areLinks = own.isSymbolicLink() && other.isSymbolicLink()
+  return areLinks && readlinkSync(here) === readlinkSync(result) ? 'same' : 'other'
+}
+
+/** Whether a file has certainly not changed between two `stat` calls, apart from its name. */
+export const isUntouched = (before: Stats, statAtMs: number, now: Stats): boolean =>
+  before.ctimeMs < statAtMs - LIMITS.folderFreshMs &&
+  before.ino === now.ino &&
+  before.size === now.size &&
+  before.mtimeMs === now.mtimeMs
+
+const PIECE_BYTES = MiB
+
+function relate(here: string, result: string): Relation {
+  const [left, right] = [piecesOf(here), piecesOf(result)]
+  try {
+    for (;;) {
+      const [a, b] = [left.next().value, right.next().value]
+      const common = Math.min(a?.length ?? 0, b?.length ?? 0)
+      if (a !== undefined && b !== undefined && a.compare(b, 0, common, 0, common) !== 0) return 'other'
+      if (a?.length === b?.length) {
+        if (a === undefined) return 'same'
+      } else return (a?.length ?? 0) < (b?.length ?? 0) ? 'beginning_of_result' : 'continues_result'
+    }
+  } finally {
+    left.return(undefined)
+    right.return(undefined)
+  }
+}
+
+function sha256Of(path: string): string {
+  const hash = createHash('sha256')
+  for (const piece of piecesOf(path)) hash.update(piece)
+  return hash.digest('hex')
+}
+
+/** Each piece but the last one has the full length. It is valid until the next one. */
+function* piecesOf(path: string): Generator<Buffer, undefined> {
+  const descriptor = openSync(path, 'r')
+  try {
+    const buffer = Buffer.allocUnsafe(PIECE_BYTES)
+    for (;;) {
+      let filled = 0
+      for (let read = -1; read !== 0 && filled < buffer.length; filled += read)
+        read = readSync(descriptor, buffer, filled, buffer.length - filled, null)
+      if (filled > 0) yield buffer.subarray(0, filled)
+      if (filled < buffer.length) return undefined
+    }
+  } finally {
+    closeSync(descriptor)
+  }
+}

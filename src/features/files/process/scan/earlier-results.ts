@@ -1,0 +1,101 @@
+/**
+ * The results of earlier commands, during one scan of a folder. They are uploaded even if they are ignored, because a
+ * local command would see them.
+ */
+import type { Stats } from 'node:fs'
+import { LIMITS } from '../../../../base/index.ts'
+import {
+  type Entry,
+  type FileEntry,
+  foldersAbove,
+  haveSameStamps,
+  type LeftOutReason,
+  smallestWithin,
+} from '../../core/index.ts'
+import { isStillResult, numbersOf, type Results } from '../store/placed-results.ts'
+import type { LeftOut } from './left-out.ts'
+
+/** The first and the last id of some tasks. */
+type TaskRange = readonly number[]
+
+interface Candidate {
+  readonly size: number
+  readonly path: string
+  /** The outermost path above it that is ignored. */
+  readonly root: string
+  readonly by: string | undefined
+  readonly node: string
+}
+
+export class EarlierResults {
+  private readonly results: Results
+  private readonly needed: readonly TaskRange[]
+  private readonly candidates: Candidate[] = []
+  private above: ReadonlySet<string> | undefined
+
+  /** @param needed the tasks whose results are uploaded whatever their size. */
+  constructor(results: Results, needed: readonly TaskRange[]) {
+    this.results = results
+    this.needed = needed
+  }
+
+  /** Whether a result was placed at or below the path. */
+  mayHave(path: string): boolean {
+    this.above ??= foldersAbove(this.results.keys())
+    return this.results.has(path) || this.above.has(path)
+  }
+
+  isFolder(path: string): boolean {
+    return this.results.get(path)?.local.ino === 0
+  }
+
+  /** @returns whether the ignored file is a result that nobody has changed. */
+  take(path: string, root: string, { by }: LeftOutReason, stats: Stats): boolean {
+    const result = this.results.get(path)
+    if (result === undefined || !isStillResult(result, stats)) return false
+    const isNeeded = this.needed.some(([first = 0, last = 0]) => first <= result.task && result.task <= last)
+    if (stats.isFile() && !isNeeded)
+      this.candidates.push({ size: stats.size, path, root, by, node: result.node })
+    return true
+  }
+
+  /** A change of a result would show in its modification time, however young it is. */
+  settled(entry: FileEntry): FileEntry {
+    const result = entry.isFresh ? this.results.get(entry.path) : undefined
+    return result !== undefined && haveSameStamps(result.local, entry) ? { ...entry, isFresh: false } : entry
+  }
+
+  /** Marks those that are not uploaded to a machine which lacks them, and describes them. */
+  chooseOptional(all: Entry[]): { entries: Entry[]; optional: LeftOut[] } {
+    const allowed = this.candidates.filter(({ by }) => by?.endsWith('.populiignore') !== true)
+    const uploaded = smallestWithin(allowed, LIMITS.resultsUploadedBytesMax)
+    const others = this.candidates.filter((one) => !uploaded.has(one))
+    if (others.length === 0) return { entries: all, optional: [] }
+    const paths = new Set(others.map(({ path }) => path))
+    const entries = all.map(
+      (entry): Entry =>
+        entry.kind === 'file' && paths.has(entry.path) ? { ...entry, isOptional: true } : entry,
+    )
+    const optional = Array.from(
+      Map.groupBy(others, ({ root }) => root),
+      ([path, group]): LeftOut => ({
+        ...{ path, because: 'ignored', by: group[0]?.by },
+        bytes: group.reduce((sum, { size }) => sum + size, 0),
+        madeOn: [...new Set(group.map(({ node }) => node))].filter(Boolean),
+      }),
+    )
+    return { entries, optional }
+  }
+
+  /** For each entry the stamps under which a worker knows it, or zeros. @returns `undefined` if there are none. */
+  originsOf(entries: readonly Entry[]): Uint8Array | undefined {
+    if (this.results.size === 0) return undefined
+    const numbers = new Float64Array(4 * entries.length)
+    for (const [at, entry] of entries.entries()) {
+      const result = this.results.get(entry.path)
+      if (entry.kind === 'file' && result?.origin.size === entry.size && haveSameStamps(result.local, entry))
+        numbers.set(numbersOf(result.origin), 4 * at)
+    }
+    return new Uint8Array(numbers.buffer)
+  }
+}

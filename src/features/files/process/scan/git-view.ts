@@ -1,0 +1,59 @@
+/** Asks git about a folder: what it tracks, which file of the user names what to ignore everywhere, and which commit is checked out. */
+import { execFile } from 'node:child_process'
+import { realpathSync } from 'node:fs'
+import { homedir } from 'node:os'
+import { join } from 'node:path'
+import { LIMITS } from '../../../../base/index.ts'
+import { statIfExists } from '../disk.ts'
+import { type GitState, gitStateSchema } from '../transfer/wire.ts'
+import { repositoryOf } from './ignore-files.ts'
+
+export interface GitView {
+  /** Paths from the folder. */
+  readonly tracked?: (() => readonly string[]) | undefined
+  readonly globalIgnoreFile?: string | undefined
+}
+
+/** Without git, or when it refuses the repository, only the usual place of the global ignore file is known. */
+export async function gitViewOf(
+  folder: string,
+): Promise<{ view: GitView; state: Promise<GitState | undefined> }> {
+  const isRepository = statIfExists(folder) !== undefined && repositoryOf(realpathSync(folder)) !== undefined
+  const state = isRepository ? stateOf(folder) : Promise.resolve(undefined)
+  const configs = process.env['XDG_CONFIG_HOME'] || join(homedir(), '.config')
+  const files = [join(homedir(), '.gitconfig'), join(configs, 'git/config'), '/etc/gitconfig']
+  const mayBeSet = isRepository || files.some((path) => statIfExists(path) !== undefined)
+  const [tracked, configured] = await Promise.all([
+    isRepository ? git(folder, 'ls-files', '-z', '--recurse-submodules') : undefined,
+    mayBeSet ? git(folder, 'config', '--path', '--get', 'core.excludesFile') : undefined,
+  ])
+  const globalIgnoreFile = configured?.trim() || join(configs, 'git/ignore')
+  return {
+    view: { tracked: tracked === undefined ? undefined : () => tracked.split('\0'), globalIgnoreFile },
+    state,
+  }
+}
+
+/** As with `git describe --dirty`, files that git does not track do not count. */
+async function stateOf(folder: string): Promise<GitState | undefined> {
+  const status = await git(folder, 'status', '--porcelain=v2', '--branch', '--no-ahead-behind', '-uno')
+  const commit = status?.match(/^# branch\.oid (\w+)$/m)?.[1]
+  return gitStateSchema.safeParse({ commit, isDirty: /^[^#\n]/m.test(status ?? '') }).data
+}
+
+/** It takes no lock that a command of the user could run into, and starts no monitor. */
+function git(cwd: string, ...args: readonly string[]): Promise<string | undefined> {
+  const options = ['--no-optional-locks', '-c', 'core.fsmonitor=false', '-c', 'safe.bareRepository=explicit']
+  // A node that was started from a hook of git has inherited the variables of another repository.
+  const { GIT_DIR: _, GIT_WORK_TREE: _tree, GIT_INDEX_FILE: _index, ...env } = process.env
+  const limits = { timeout: LIMITS.gitCallMsMax, maxBuffer: LIMITS.folderManifestBytesMax }
+  return new Promise((resolve) => {
+    try {
+      execFile('git', [...options, ...args], { cwd, env, ...limits }, (error, out) =>
+        resolve(error ? undefined : out),
+      )
+    } catch {
+      resolve(undefined)
+    }
+  })
+}

@@ -1,0 +1,75 @@
+/** Finds and reads the ignore files of a folder. */
+
+import { type Dirent, lstatSync, readFileSync, type Stats } from 'node:fs'
+import { dirname, relative, resolve } from 'node:path'
+import { IgnoreFile, type IgnoreFiles } from '../../core/index.ts'
+import { codeOf, readError } from '../disk.ts'
+
+const GLOBAL_FILE = 'the global ignore file of git'
+const NONE: IgnoreFiles = { git: [], populi: [] }
+
+type Find = (name: string) => Pick<Dirent, 'isFile'> | undefined
+
+/**
+ * Reads the ignore files of one folder. Git does not follow a `.gitignore` that is a symbolic link.
+ * @param shown how users see the path of the folder: empty, or with a slash at its end.
+ */
+export function ignoreFilesIn(folder: string, shown: string, find: Find): IgnoreFiles {
+  const readIf = (name: string): IgnoreFile[] =>
+    find(name)?.isFile() === true ? read(`${folder}/${name}`, shown + name) : []
+  const [git, populi] = [readIf('.gitignore'), readIf('.populiignore')]
+  if (find('.git') === undefined) return git.length + populi.length === 0 ? NONE : { git, populi }
+  return { git: [...read(excludeFileOf(folder), `${shown}.git/info/exclude`), ...git], populi }
+}
+
+/** The root of the repository in which a folder lies. */
+export function repositoryOf(folder: string): string | undefined {
+  if (find(folder, '.git') !== undefined) return folder
+  return folder === dirname(folder) ? undefined : repositoryOf(dirname(folder))
+}
+
+/** The ignore files of a folder and of those above it, up to the root of its repository, which comes first. */
+export function ignoreFilesAbove(
+  folder: string,
+  globalFile?: string,
+): { levels: IgnoreFiles[]; names: string[] } {
+  // Without a repository, only the folder itself counts.
+  const names = relative(repositoryOf(folder) ?? folder, folder)
+    .split('/')
+    .filter(Boolean)
+  const global = globalFile === undefined ? [] : read(globalFile, GLOBAL_FILE)
+  const levels = [...names, ''].map((_, depth) => {
+    const up = '../'.repeat(names.length - depth)
+    const files = ignoreFilesAt(resolve(folder, up), up)
+    return depth === 0 ? { ...files, git: [...global, ...files.git] } : files
+  })
+  return { levels, names }
+}
+
+const ignoreFilesAt = (folder: string, shown: string): IgnoreFiles =>
+  ignoreFilesIn(folder, shown, (name) => find(folder, name))
+
+const find = (folder: string, name: string): Stats | undefined =>
+  lstatSync(`${folder}/${name}`, { throwIfNoEntry: false })
+
+/** In a worktree or submodule, `.git` is a file that names the folder with the data of git. That folder can name another one in turn. */
+function excludeFileOf(folder: string): string {
+  const named = textOf(`${folder}/.git`)?.match(/^gitdir: (.+)/)?.[1]
+  const own = resolve(folder, named ?? '.git')
+  const common = textOf(`${own}/commondir`)?.trim() ?? '.'
+  return `${resolve(own, common)}/info/exclude`
+}
+
+function read(path: string, name: string): IgnoreFile[] {
+  const text = textOf(path)
+  return text === undefined ? [] : [new IgnoreFile(name, text)]
+}
+
+function textOf(path: string): string | undefined {
+  try {
+    return readFileSync(path, 'utf8')
+  } catch (cause) {
+    if (['ENOENT', 'EISDIR', 'ENOTDIR'].includes(codeOf(cause))) return undefined
+    throw readError(cause, path)
+  }
+}

@@ -1,0 +1,72 @@
+import { lstatSync, readdirSync } from 'node:fs'
+import { LIMITS } from '../../../../base/index.ts'
+import type { ScanSummary } from '../operations.ts'
+
+export type LeftOut = ScanSummary['leftOut'][number]
+
+/** Above this number, the paths that are excluded for the same reason are reported as one. */
+const LISTED_SINGLY_MAX = 3
+
+interface Group {
+  readonly told: Omit<LeftOut, 'bytes'>
+  readonly paths: string[]
+  count: number
+}
+
+/** Collects the paths that a scan excludes, and adds up their sizes where that is cheap. */
+export class LeftOutTally {
+  private readonly groups = new Map<string, Group>()
+
+  /** `told.path` stands for all names with the same reason. */
+  add(path: string, told: Omit<LeftOut, 'bytes'>): void {
+    const key = `${told.because} ${told.by ?? ''} ${told.path}`
+    const group = this.groups.get(key) ?? { told, paths: [], count: 0 }
+    this.groups.set(key, group)
+    group.count++
+    if (group.paths.length < LIMITS.leftOutLooksMax) group.paths.push(path)
+  }
+
+  list(folder: string): LeftOut[] {
+    let statsLeft: number = LIMITS.leftOutLooksTotalMax
+    return [...this.groups.values()].flatMap(({ told, paths, count }) => {
+      const isTogether = count > LISTED_SINGLY_MAX
+      const parts = isTogether ? [paths] : paths.map((path) => [path])
+      return parts.map((part) => {
+        const size = new Size(Math.min(statsLeft, LIMITS.leftOutLooksMax))
+        for (const path of part) size.add(`${folder}/${path}`)
+        statsLeft -= size.stats
+        const isKnown = !size.isCut && part.length === (isTogether ? count : 1)
+        return {
+          ...told,
+          path: isTogether ? told.path : part.join(),
+          ...(isKnown ? { bytes: size.bytes } : {}),
+        }
+      })
+    })
+  }
+}
+
+class Size {
+  bytes = 0
+  stats = 0
+  isCut = false
+  private readonly statsMax: number
+
+  constructor(statsMax: number) {
+    this.statsMax = statsMax
+  }
+
+  add(path: string): void {
+    if (this.stats >= this.statsMax) this.isCut = true
+    if (this.isCut) return
+    this.stats++
+    try {
+      const found = lstatSync(path)
+      if (found.isDirectory()) for (const name of readdirSync(path)) this.add(`${path}/${name}`)
+      else this.bytes += found.size
+    } catch {
+      // The size of an unreadable path is unknown, and the path is not uploaded anyway.
+      this.isCut = true
+    }
+  }
+}

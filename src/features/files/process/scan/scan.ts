@@ -1,0 +1,259 @@
+import { type Dirent, lstatSync, readdirSync, readlinkSync, realpathSync, statSync } from 'node:fs'
+import { posix } from 'node:path'
+import { CodedError, fileTrouble, LIMITS } from '../../../../base/index.ts'
+import {
+  CACHE_TAG,
+  type Entry,
+  FolderRules,
+  foldersAbove,
+  IgnoreFile,
+  isEnvironment,
+  isRepositoryName,
+  type LeftOutReason,
+  largestFolder,
+  lineFor,
+  MACHINE,
+  NODE_FILES,
+  nameOf,
+  OWN_FOLDER,
+  parentOf,
+} from '../../core/index.ts'
+import { inFolder, readError, statIfExists } from '../disk.ts'
+import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
+import { EarlierResults } from './earlier-results.ts'
+import type { GitView } from './git-view.ts'
+import { ignoreFilesAbove, ignoreFilesIn } from './ignore-files.ts'
+import { type LeftOut, LeftOutTally } from './left-out.ts'
+
+interface ScanOptions {
+  /** Like `also`, for paths that need not exist. */
+  readonly alsoIfThere?: readonly string[] | undefined
+  readonly keep?: readonly string[] | undefined
+  readonly git?: GitView | undefined
+  readonly results?: EarlierResults | undefined
+}
+
+const KEPT: LeftOutReason = { because: 'machine', by: '--keep' }
+const CACHE: LeftOutReason = { because: 'machine', by: CACHE_TAG }
+
+/**
+ * Lists the files to upload with a command, and the excluded ones. The calls block, because promises would take several
+ * times as long.
+ * @param also the values of `--with`: paths in the folder, or patterns like `data/*`.
+ */
+export function scanFolder(
+  folder: string,
+  also: readonly string[],
+  options: ScanOptions = {},
+): { entries: Entry[]; leftOut: LeftOut[] } {
+  const { alsoIfThere = [], git, results = new EarlierResults(new Map(), []) } = options
+  const walk = new FolderScan(folder, { ...options, results })
+  const lines = [
+    ...also.map((named) => askedLine(folder, named, true)),
+    ...alsoIfThere.map((named) => askedLine(folder, named, false)),
+  ]
+  const { levels, names } = ignoreFilesAbove(realpathSync(folder), git?.globalIgnoreFile)
+  try {
+    const rules = FolderRules.of(levels, names, new IgnoreFile('--with', lines.join('\n')))
+    inFolder(folder, () => walk.list('', walk.namesIn(''), rules))
+  } catch (cause) {
+    if (!(cause instanceof Error && 'path' in cause)) throw cause
+    throw readError(cause, String(cause.path))
+  }
+  const { entries, optional } = results.chooseOptional(walk.entries)
+  return { entries, leftOut: [...optional, ...walk.leftOut.list(folder)] }
+}
+
+/** Makes a line of an ignore file from what `--with` names: a path, or a pattern for several. */
+function askedLine(folder: string, named: string, mustExist: boolean): string {
+  const path = posix.relative(folder, posix.resolve(folder, named))
+  const isInside = path !== '..' && !path.startsWith('../')
+  if (path === '') return '!/*'
+  if (isInside && statIfExists(`${folder}/${path}`) !== undefined) return lineFor(path)
+  if (isInside && /[*?[]/.test(named)) return `!${named}`
+  if (isInside && !mustExist) return lineFor(path)
+  throw new CodedError('files.no_such_path', { path: named, folder })
+}
+
+/** An excluded folder that is entered only for a path below it. */
+interface Within {
+  readonly reason: LeftOutReason
+  readonly root: string
+}
+
+class FolderScan {
+  readonly entries: Entry[] = []
+  readonly leftOut = new LeftOutTally()
+  private readonly folder: string
+  private readonly roots: readonly string[]
+  private readonly keep: ReadonlySet<string>
+  private readonly results: EarlierResults
+  private readonly git: GitView | undefined
+  /** The tracked files and the folders above them. */
+  private tracked: ReadonlySet<string> | undefined
+  private readonly beganMs = Date.now()
+
+  constructor(folder: string, { keep, git, results }: ScanOptions & { readonly results: EarlierResults }) {
+    this.folder = folder
+    this.keep = new Set(keep)
+    this.git = git
+    this.results = results
+    try {
+      this.roots = [folder, realpathSync(folder)]
+      readdirSync(folder)
+    } catch (cause) {
+      throw new CodedError('files.no_folder', { path: folder, reason: fileTrouble(cause) }, { cause })
+    }
+    if (isNodeFolder(readdirSync(folder)))
+      throw new CodedError('files.no_folder', { path: folder, reason: 'it is the data directory of a node' })
+  }
+
+  /** `prefix` is empty or ends with a slash. */
+  list(prefix: string, names: readonly Dirent[], rules: FolderRules, within?: Within): void {
+    const texts = names.some(({ name }) => name.includes('\uFFFD')) ? this.textsIn(prefix) : undefined
+    for (const found of names) {
+      const path = prefix + found.name
+      // Two invalid names can decode to the same text, so each text counts once.
+      if (texts?.delete(found.name) === false) this.leftOut.add(path, { path: `${prefix}*`, because: 'name' })
+      else this.judge(path, found, rules, within)
+    }
+  }
+
+  /** Sorted by UTF-16 code units. */
+  namesIn(path: string): Dirent[] {
+    const names = readdirSync(`${this.folder}/${path}`, { withFileTypes: true })
+    return names.sort((a, b) => (a.name < b.name ? -1 : 1))
+  }
+
+  private judge(path: string, found: Dirent, rules: FolderRules, within: Within | undefined): void {
+    const { name } = found
+    const isFolder = found.isDirectory() || (found.isSymbolicLink() && this.isFollowed(path, rules))
+    const isKept = this.keep.has(path) && !rules.isSpelledOut(name, false)
+    const reason = isKept ? KEPT : rules.reasonAgainst(name, isFolder)
+    if (reason === undefined) {
+      if (isRepositoryName(name) && rules.isSpelledOut(name, false)) this.addRepository(path, found)
+      else if (isFolder) this.enter(path, rules, undefined)
+      else this.addLeaf(path, found)
+      return
+    }
+    const root = within?.root ?? path
+    const isTracked = this.isTracked(path, reason)
+    const mayBeResult = reason.because === 'ignored' && this.results.mayHave(path)
+    const isAsked = reason.because === 'ignored' ? rules.leadsToMore(name) : rules.isSpelledOut(name, true)
+    if (isFolder && name !== OWN_FOLDER && (isTracked || mayBeResult || isAsked))
+      this.enter(path, rules, { reason, root })
+    else if (
+      !isFolder &&
+      (isTracked || (mayBeResult && this.results.take(path, root, reason, lstatSync(path))))
+    )
+      this.addLeaf(path, found)
+    else
+      this.leave(
+        path,
+        isFolder && statIfExists(`${path}/${CACHE_TAG}`) && !isKept && reason !== MACHINE ? CACHE : reason,
+      )
+  }
+
+  /** Files that git tracks are uploaded, unless `.populiignore` or `--keep` excludes them. */
+  private isTracked(path: string, reason: LeftOutReason): boolean {
+    const listed = this.git?.tracked
+    if (listed === undefined || reason === KEPT || reason.by?.endsWith('.populiignore')) return false
+    if (this.tracked === undefined) {
+      const files = listed()
+      this.tracked = new Set([...files, ...foldersAbove(files)])
+    }
+    return this.tracked.has(path)
+  }
+
+  /** `--with` follows a link to a folder elsewhere. @throws CodedError `files.not_with` for any other link that leads out. */
+  private isFollowed(path: string, rules: FolderRules): boolean {
+    const name = nameOf(path)
+    if (!rules.isSpelledOut(name, false) && !rules.isSpelledOut(name, true)) return false
+    if (portableTarget(path, readlinkSync(path), this.roots) !== undefined) return false
+    if (statIfExists(path, statSync)?.isDirectory() === true) return true
+    throw notWith(path, 'it is a link that leads out of the folder, and not to a folder')
+  }
+
+  private enter(path: string, rules: FolderRules, within: Within | undefined): void {
+    const name = nameOf(path)
+    const names = this.namesIn(path)
+    const inside = names.map((one) => one.name)
+    const isAsked = rules.isSpelledOut(name, false) || rules.isSpelledOut(name, true)
+    if (isNodeFolder(inside) || isEnvironment(inside)) {
+      if (isAsked && isEnvironment(inside)) throw new CodedError('files.of_this_machine', { path })
+      if (isAsked) throw notWith(path, 'it is the data directory of a node')
+      return this.leave(path, MACHINE)
+    }
+    if (inside.includes(CACHE_TAG) && !isAsked) return this.leave(path, CACHE)
+    this.add(folderEntry(statSync(path), path))
+    const count = this.entries.length
+    const files = ignoreFilesIn(`${this.folder}/${path}`, `${path}/`, (wanted) =>
+      names.find((one) => one.name === wanted),
+    )
+    this.list(`${path}/`, names, rules.enter(name, files, within?.reason), within)
+    if (within !== undefined && this.entries.length === count && !this.results.isFolder(path))
+      this.entries.pop()
+  }
+
+  /** No rule applies inside, because git needs all of it. */
+  private addRepository(path: string, found: Dirent): void {
+    if (!found.isDirectory())
+      throw notWith(path, 'it belongs to a worktree or submodule, whose history lies elsewhere')
+    this.add({ kind: 'folder', path })
+    // A lock of a command that runs here at this moment would block git there for good.
+    for (const entry of walk(`${this.folder}/${path}`, (inside) => inside.endsWith('.lock'))) {
+      const inside = { ...entry, path: `${path}/${entry.path}` }
+      if (inside.kind === 'link') this.addLink(inside.path)
+      else this.add(inside)
+    }
+  }
+
+  /** The folder is the current one, because most of the time goes here. */
+  private addLeaf(path: string, found: Dirent): void {
+    if (found.isSymbolicLink()) return this.addLink(path)
+    if (!found.isFile()) return this.leftOut.add(path, { path: siblingsOf(path), because: 'special' })
+    const stats = lstatSync(path, { throwIfNoEntry: false })
+    // Otherwise it was deleted meanwhile.
+    if (stats !== undefined) this.add(this.results.settled(fileEntry(stats, path, this.beganMs)))
+  }
+
+  private addLink(path: string): void {
+    const target = portableTarget(path, readlinkSync(path), this.roots)
+    if (target === undefined) this.leftOut.add(path, { path: siblingsOf(path), because: 'leads_out' })
+    else this.add({ kind: 'link', path, target })
+  }
+
+  private add(entry: Entry): void {
+    this.entries.push(entry)
+    if (this.entries.length <= LIMITS.folderEntriesMax) return
+    const largest = largestFolder(this.entries.map(({ path }) => path))
+    throw new CodedError('files.too_many', { folder: this.folder, max: LIMITS.folderEntriesMax, largest })
+  }
+
+  private leave(path: string, reason: LeftOutReason): void {
+    this.leftOut.add(path, told(path, reason))
+  }
+
+  /** The names that are valid UTF-8. In others, Node.js puts U+FFFD in the place of some bytes. */
+  private textsIn(prefix: string): Set<string> {
+    const names = readdirSync(`${this.folder}/${prefix}`, { encoding: 'buffer' })
+    return new Set(names.filter((name) => Buffer.from(name.toString()).equals(name)).map(String))
+  }
+}
+
+const isNodeFolder = (names: readonly string[]): boolean => NODE_FILES.every((name) => names.includes(name))
+
+const notWith = (path: string, why: string): CodedError => new CodedError('files.not_with', { path, why })
+
+const siblingsOf = (path: string): string => posix.join(parentOf(path), '*')
+
+/** Several names with one reason are told as what they have in common, in a form that `--with` accepts. */
+function told(path: string, { because, by, pattern }: LeftOutReason): Omit<LeftOut, 'bytes'> {
+  if (pattern === undefined)
+    return { path: because === 'ignored' ? '*.from-*' : nameOf(path), because, ...(by && { by }) }
+  const folder = by?.startsWith('../') ? '' : parentOf(by?.replace('.git/info/', '') ?? '')
+  const isForNames = !pattern.replace(/\/$/, '').includes('/')
+  if (!isForNames && by?.startsWith('../')) return { path: siblingsOf(path), because, by }
+  const anywhere = isForNames && (folder !== '' || !/[*?[]/.test(pattern)) ? '**' : ''
+  return { path: posix.join(folder, anywhere, pattern.replace(/^\//, '')), because, by }
+}

@@ -1,0 +1,194 @@
+/** Checkpoints of running tasks at their submitter. Each file has one complete version, which a newer one replaces as a whole. */
+
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  renameSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { filesOpenForWriting, type OpenFiles } from '../../../../os/index.ts'
+import { type Entry, judgeCheckpoints, linkStaysInside, selected } from '../../core/index.ts'
+import { folderNameOf, removeTree, statIfExists, textOf, tryRead } from '../disk.ts'
+import type { Request } from '../operations.ts'
+import { copyTree } from '../transfer/copy.ts'
+import { pathTree } from '../transfer/path-tree.ts'
+import { ServedTree } from '../transfer/served-tree.ts'
+import type { Running, Told } from '../transfer/transfer.ts'
+import { walk } from '../walk.ts'
+
+interface Made {
+  readonly folder: string
+  /** The entries that an execution has written; `deleted` lists those that it has deleted. */
+  readonly entries: readonly Entry[]
+  readonly deleted: readonly string[]
+  readonly below: string
+  /** The last moment at which the command is known to have run. */
+  readonly nowMs: number
+  readonly open: OpenFiles
+}
+
+/** The worker's side: the checkpoints that are complete, with paths from their folder. */
+export function completeTree({ folder, entries: all, deleted, below, nowMs, open }: Made): ServedTree {
+  const isInside = (path: string): boolean => path.startsWith(`${below}/`)
+  const inside = (path: string): string => path.slice(below.length + 1)
+  const entries = all
+    .filter(({ path }) => isInside(path))
+    .map((entry) => ({ ...entry, path: inside(entry.path) }))
+  const root = join(folder, below)
+  const files = entries.filter((entry) => entry.kind === 'file')
+  const { complete, writing } = judgeCheckpoints(
+    files.map(({ path, mtimeMs }) => ({
+      ...{ path, idleMs: nowMs - mtimeMs, open: open.get(`${root}/${path}`) },
+      ageMs: nowMs - (statIfExists(`${root}/${path}`)?.birthtimeMs || nowMs),
+    })),
+  )
+  // A link such as `latest` must not come before what it leads to.
+  const isServed = (entry: Entry): boolean =>
+    entry.kind === 'link'
+      ? writing.length === 0 && linkStaysInside(entry.path, entry.target)
+      : complete.has(entry.path)
+  const withheld = entries
+    .filter((entry) => entry.kind !== 'folder' && !isServed(entry))
+    .map(({ path }) => path)
+  return new ServedTree({
+    ...{ folder: root, within: folder, entries: selected(entries, isServed) },
+    ...{ deleted: deleted.filter(isInside).map(inside), about: { withheld, writing } },
+  })
+}
+
+export class Checkpoints {
+  private readonly root: string
+  /** By task: files that the command has deleted, with those that it was writing then. They go when their successors are here. */
+  private readonly outdated = new Map<string, Map<string, readonly string[]>>()
+
+  /** @param root has one folder for each task. */
+  constructor(root: string) {
+    this.root = root
+  }
+
+  /** @returns the newest file that has arrived. */
+  async sync({ task, from }: Request<'syncCheckpoints'>, running: Running): Promise<string | null> {
+    const folder = this.folderOf(task)
+    const to = join(folder, 'complete')
+    const { changed, told } = await copyTree({ from, to, records: folder, makesParents: true }, running)
+    this.followDeletions(task, told)
+    const newestFirst = changed.toSorted((one, other) => other.mtimeMs - one.mtimeMs)
+    return newestFirst[0]?.path ?? null
+  }
+
+  private followDeletions(task: string, { placed, deleted, about }: Told): void {
+    const folder = join(this.folderOf(task), 'complete')
+    const { withheld = [], writing = [] } = about ?? {}
+    const there = new Set([...placed.entries.map(({ path }) => path), ...withheld])
+    const kept = walk(folder)
+    const missing = kept
+      .filter(({ kind, path }) => kind !== 'folder' && !there.has(path))
+      .map(({ path }) => path)
+    const before = this.outdated.get(task)
+    const outdated = new Map([...missing, ...deleted].map((path) => [path, before?.get(path) ?? writing]))
+    this.outdated.set(task, outdated)
+    const isWritten = new Set(writing)
+    const isDue = (path: string): boolean => outdated.get(path)?.some((one) => isWritten.has(one)) === false
+    for (const path of missing.filter(isDue)) rmSync(join(folder, path))
+    for (const { kind, path } of kept.toReversed())
+      if (kind === 'folder' && readdirSync(join(folder, path)).length === 0) rmdirSync(join(folder, path))
+    const [file, text] = [join(this.folderOf(task), 'deleted'), deleted.filter(isDue).join('\0')]
+    if ((textOf(file) ?? '') !== text) writeFileSync(file, text)
+  }
+
+  /** For a worker of version 0.2, which offers each name in the folder by itself. */
+  async keep({ task, name, from }: Request<'keepCheckpoint'>, running: Running): Promise<null> {
+    const [complete, coming, old] = ['complete', 'coming', 'old'].map((state) =>
+      join(this.folderOf(task), state),
+    )
+    for (const folder of [complete, coming, old]) mkdirSync(`${folder}`, { recursive: true })
+    await copyTree({ from, to: `${coming}/${name}` }, running)
+    if (existsSync(`${complete}/${name}`)) renameSync(`${complete}/${name}`, `${old}/${name}`)
+    renameSync(`${coming}/${name}`, `${complete}/${name}`)
+    rmSync(`${old}/${name}`, { recursive: true, force: true })
+    return null
+  }
+
+  /** For the next attempt. @throws CodedError `files.forgotten` when there is none. */
+  tree(task: string): ServedTree {
+    return pathTree(this.completeOf(task), textOf(join(this.folderOf(task), 'deleted'))?.split('\0'))
+  }
+
+  /** @throws CodedError `files.forgotten` when there is none. */
+  completeOf(task: string): string {
+    const folder = join(this.folderOf(task), 'complete')
+    if (!existsSync(folder) || readdirSync(folder).length === 0)
+      throw new CodedError('files.forgotten', { id: task })
+    return folder
+  }
+
+  forget(task: string): void {
+    this.outdated.delete(task)
+    removeTree(this.folderOf(task))
+  }
+
+  private folderOf(task: string): string {
+    return join(this.root, folderNameOf(task))
+  }
+}
+
+/** A file or folder directly in the folder of the checkpoints. */
+interface Settled {
+  readonly name: string
+  /** Changes with the content. */
+  readonly stamp: string
+}
+
+/** @returns what nothing has changed for a while, and no process has open for writing. The rest does not hold it up. */
+export function settledIn(folder: string, nowMs: number): readonly Settled[] {
+  // The program may not have created the folder yet.
+  const names = tryRead(() => readdirSync(folder)) ?? []
+  const found = names.slice(0, LIMITS.checkpointsMax).flatMap((name) => {
+    const { count, bytes, newestMs } = sizeOf(join(folder, name))
+    const isSettled = nowMs - newestMs >= LIMITS.checkpointSettledMs
+    return isSettled ? [{ name, stamp: `${count} ${bytes} ${newestMs}` }] : []
+  })
+  if (found.length === 0) return []
+  const written = [...filesOpenForWriting(folder).keys()]
+  return found.filter(({ name }) => {
+    const path = join(folder, name)
+    return !written.some((file) => file === path || file.startsWith(`${path}/`))
+  })
+}
+
+interface Size {
+  readonly count: number
+  readonly bytes: number
+  readonly newestMs: number
+}
+
+function sizeOf(path: string): Size {
+  try {
+    const stats = lstatSync(path)
+    const own = {
+      count: 1,
+      bytes: stats.isFile() ? stats.size : 0,
+      newestMs: Math.max(stats.mtimeMs, stats.ctimeMs),
+    }
+    return stats.isDirectory()
+      ? readdirSync(path)
+          .map((name) => sizeOf(join(path, name)))
+          .reduce(add, own)
+      : own
+  } catch {
+    // It was renamed or deleted a moment ago.
+    return { count: 0, bytes: 0, newestMs: Number.POSITIVE_INFINITY }
+  }
+}
+
+const add = (one: Size, other: Size): Size => ({
+  count: one.count + other.count,
+  bytes: one.bytes + other.bytes,
+  newestMs: Math.max(one.newestMs, other.newestMs),
+})

@@ -1,0 +1,88 @@
+import { createCipheriv, hash } from 'node:crypto'
+import { closeSync, openSync, readSync } from 'node:fs'
+import { setImmediate as turn } from 'node:timers/promises'
+import type { TLSSocket } from 'node:tls'
+import { KiB, LIMITS, MiB } from '../../../../base/index.ts'
+import type { WantedFile } from '../../core/index.ts'
+import { reading } from '../disk.ts'
+
+const BLOCK_BYTES_MIN = 128 * KiB
+const BLOCK_BYTES_MAX = 16 * MiB
+/** The keys and the tags of blocks. */
+export const TAG_BYTES = 16
+
+/** The size of the blocks of a file, so that most files have at most `fileBlocksUsual` of them. Both ends compute it from the manifest. */
+export function blockBytes(size: number): number {
+  let bytes = BLOCK_BYTES_MIN
+  while (bytes < BLOCK_BYTES_MAX && size / bytes > LIMITS.fileBlocksUsual) bytes *= 2
+  return bytes
+}
+
+export const sha256 = (bytes: Uint8Array): Buffer => hash('sha256', bytes, 'buffer')
+
+/** A file name that stands for a path of any length. */
+export const hashedName = (path: string): string => hash('sha256', path, 'hex').slice(0, 32)
+
+const NONCE = Buffer.alloc(12)
+
+/**
+ * A checksum of a block with AES-GMAC. It takes a quarter of the time of SHA-256, and far less on processors without instructions for that. Two different
+ * blocks have the same tag with a probability below 2^-100, because the key is new for each transfer: no content can have been chosen for it. The tags
+ * are encrypted in transit, so all blocks can have the same nonce.
+ */
+function tagOf(block: Uint8Array, key: Uint8Array): Buffer {
+  const cipher = createCipheriv('aes-128-gcm', key, NONCE)
+  cipher.setAAD(block)
+  cipher.final()
+  return cipher.getAuthTag()
+}
+
+export type Tagger = (block: Uint8Array) => Buffer
+
+/** The source knows the key, and could compute 16 bytes of a receiver's block from its plain tag. So version 2 sends a hash of the tag. */
+export const taggerOf = (key: Uint8Array, version: number): Tagger =>
+  version === 1 ? (block) => tagOf(block, key) : (block) => sha256(tagOf(block, key)).subarray(0, TAG_BYTES)
+
+/** Content is compared in steps, so that new content is received meanwhile. */
+const STEP_BYTES = 2 * MiB
+
+/** How many blocks of the file that lies here can be compared with those of the source. */
+export function comparableBlocks({ entry, present }: WantedFile): number {
+  if (present === undefined) return 0
+  const block = blockBytes(entry.size)
+  return present.size === entry.size
+    ? Math.ceil(entry.size / block)
+    : Math.floor(Math.min(present.size, entry.size) / block)
+}
+
+/** Sends the tags of all blocks that can be compared. A block is overwritten only after its tag has left. */
+export async function sendTags(
+  folder: string,
+  files: readonly WantedFile[],
+  tagOf: Tagger,
+  socket: TLSSocket,
+): Promise<void> {
+  for (const file of files) {
+    const { path, size } = file.entry
+    const buffer = Buffer.allocUnsafe(Math.min(blockBytes(size), size))
+    const descriptor = reading(path, () => openSync(file.basis ?? `${folder}/${path}`, 'r'))
+    try {
+      let tags: Buffer[] = []
+      const blocks = comparableBlocks(file)
+      for (let block = 0, read = 0; block < blocks && !socket.destroyed; block++) {
+        const bytes = reading(path, () =>
+          readSync(descriptor, buffer, 0, buffer.length, block * buffer.length),
+        )
+        tags.push(tagOf(buffer.subarray(0, bytes)))
+        read += bytes
+        if (read < STEP_BYTES && block < blocks - 1) continue
+        socket.write(Buffer.concat(tags))
+        tags = []
+        read = 0
+        await turn()
+      }
+    } finally {
+      closeSync(descriptor)
+    }
+  }
+}

@@ -1,0 +1,99 @@
+import type { TLSSocket } from 'node:tls'
+import { CodedError, KiB, MiB } from '../../../../base/index.ts'
+import { HEADER_BYTES, type Header, malformed, readHeader } from './wire.ts'
+
+const CAPACITY = 4 * MiB
+/** Node.js decrypts what it has read before it obeys a pause. */
+const MARGIN = 512 * KiB
+
+/**
+ * Bytes of a connection, which are taken in any size without a promise for each piece. A piece that was taken is a view: it is valid until the next
+ * `await`.
+ */
+export class ByteReader {
+  private buffer = Buffer.allocUnsafe(CAPACITY)
+  private start = 0
+  private end = 0
+  private socket: TLSSocket | undefined
+  private isPaused = false
+  private ended: Error | undefined
+  private waiting: (PromiseWithResolvers<void> & { readonly bytes: number }) | undefined
+
+  /** The socket of a receiver calls `take` itself (`onread`), which saves a buffer for each 16 KiB. */
+  attach(socket: TLSSocket, isFed: boolean): void {
+    this.socket = socket
+    if (!isFed) socket.on('data', (bytes: Buffer) => void (this.put(bytes) || socket.pause()))
+    socket.on('close', () => this.stop(new CodedError('net.files_interrupted')))
+  }
+
+  /** Returns false when the socket has to pause. */
+  put(bytes: Uint8Array): boolean {
+    if (this.end + bytes.length > this.buffer.length) this.grow(bytes.length)
+    this.buffer.set(bytes, this.end)
+    this.end += bytes.length
+    if (this.waiting !== undefined && this.available >= this.waiting.bytes) this.wake()
+    this.isPaused = this.end > this.buffer.length - MARGIN
+    return !this.isPaused
+  }
+
+  get available(): number {
+    return this.end - this.start
+  }
+
+  /** Waits until so many bytes are there. @param bytes at most 1 MiB */
+  async wait(bytes: number): Promise<void> {
+    if (this.available >= bytes) return
+    if (this.ended !== undefined) throw this.ended
+    this.buffer.copyWithin(0, this.start, this.end)
+    this.end -= this.start
+    this.start = 0
+    this.waiting = { bytes, ...Promise.withResolvers<void>() }
+    if (this.isPaused) this.socket?.resume()
+    this.isPaused = false
+    await this.waiting.promise
+  }
+
+  /** Consumes bytes that are already buffered. */
+  take(bytes: number): Buffer {
+    this.start += bytes
+    return this.buffer.subarray(this.start - bytes, this.start)
+  }
+
+  async header(): Promise<Header> {
+    await this.wait(HEADER_BYTES)
+    return readHeader(this.take(HEADER_BYTES))
+  }
+
+  /** Reads a whole message into a buffer of its own. */
+  async payload(length: number, max: number): Promise<Buffer> {
+    if (length > max) throw malformed(`a message has ${length} bytes, and at most ${max} are allowed`)
+    const payload = Buffer.allocUnsafe(length)
+    for (let at = 0; at < length; ) {
+      await this.wait(1)
+      at += this.take(Math.min(length - at, this.available)).copy(payload, at)
+    }
+    return payload
+  }
+
+  /** Buffered bytes can still be read afterwards. */
+  stop(reason: Error): void {
+    this.ended ??= reason
+    this.waiting?.reject(this.ended)
+    this.waiting = undefined
+  }
+
+  /** The reader continues when everything that the system has was read, and not with the first 16 KiB of it. */
+  private wake(): void {
+    const { waiting } = this
+    this.waiting = undefined
+    setImmediate(() => waiting?.resolve())
+  }
+
+  private grow(bytes: number): void {
+    const larger = Buffer.allocUnsafe(this.available + bytes + CAPACITY)
+    this.buffer.copy(larger, 0, this.start, this.end)
+    this.end -= this.start
+    this.start = 0
+    this.buffer = larger
+  }
+}

@@ -1,0 +1,69 @@
+import { CodedError, decode, KiB } from '../../../../base/index.ts'
+import type { ByteReader } from './byte-reader.ts'
+import { failedSchema, KIND, malformed } from './wire.ts'
+
+/** The largest part of a file that is written at once. */
+const PART_BYTES = 512 * KiB
+
+/** A part of a file: bytes, or how many of them are zero or as they were. */
+type Part =
+  | { readonly kind: typeof KIND.data; readonly bytes: Buffer }
+  | { readonly kind: typeof KIND.zeros | typeof KIND.same; readonly length: number }
+
+/** The content of all wanted files, which arrives in a row. */
+export class IncomingContent {
+  private readonly reader: ByteReader
+  /** Bytes that were transferred. */
+  transferred = 0
+  private kind: number = KIND.data
+  /** The remaining bytes of the current message. */
+  private left = 0
+
+  constructor(reader: ByteReader) {
+    this.reader = reader
+  }
+
+  /** Takes a small file at once. @returns `undefined` when its content is not there yet, or comes in parts. */
+  takeWhole(bytes: number): Buffer | undefined {
+    if (this.kind !== KIND.data || this.left < bytes || this.reader.available < bytes) return undefined
+    this.left -= bytes
+    this.transferred += bytes
+    return this.reader.take(bytes)
+  }
+
+  /** The next part of a file of which so many bytes are missing. Its bytes are valid until the next call. */
+  async next(missing: number): Promise<Part> {
+    if (this.left === 0) await this.begin()
+    const length = Math.min(missing, this.left)
+    if (this.kind !== KIND.data) {
+      this.left -= length
+      return { kind: this.kind === KIND.same ? KIND.same : KIND.zeros, length }
+    }
+    await this.reader.wait(Math.min(length, PART_BYTES))
+    const bytes = this.reader.take(Math.min(length, this.reader.available))
+    this.left -= bytes.length
+    this.transferred += bytes.length
+    return { kind: KIND.data, bytes }
+  }
+
+  /** @throws CodedError when there is more than was wanted. */
+  async end(): Promise<void> {
+    if (this.left === 0) await this.begin()
+    if (this.kind !== KIND.end) throw malformed('more content than was wanted')
+  }
+
+  private async begin(): Promise<void> {
+    const { kind, length } = await this.reader.header()
+    if (kind === KIND.failed) throw await failureOf(this.reader, length)
+    if (kind !== KIND.end && (kind < KIND.data || kind > KIND.same || length === 0))
+      throw malformed(`message ${kind} among the content`)
+    this.kind = kind
+    this.left = length
+  }
+}
+
+/** The error that the source reports. */
+export async function failureOf(reader: ByteReader, length: number): Promise<CodedError> {
+  const shape = decode(failedSchema, await reader.payload(length, 64 * KiB), 'error of a transfer')
+  return CodedError.fromShape(shape)
+}

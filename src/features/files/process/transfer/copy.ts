@@ -1,0 +1,231 @@
+/** `populi cp` at the machine that gets the files. */
+
+import {
+  chmodSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readlinkSync,
+  renameSync,
+  type Stats,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { CodedError } from '../../../../base/index.ts'
+import {
+  compareFolder,
+  type Entry,
+  type FileEntry,
+  foldersAbove,
+  isUnchanged,
+  type WantedFile,
+} from '../../core/index.ts'
+import { statIfExists, textOf, writeError } from '../disk.ts'
+import type { Copied, CopyRequest } from '../operations.ts'
+import { fileEntry, sizeOf, walk } from '../walk.ts'
+import { hashedName } from './blocks.ts'
+import { modeFor } from './file-placer.ts'
+import { PlacedTree } from './placed.ts'
+import { applyChanges } from './pull.ts'
+import { Staging } from './staging.ts'
+import { type Running, type Told, Transfer } from './transfer.ts'
+import { malformed } from './wire.ts'
+
+interface CopyOrder extends CopyRequest {
+  /** A folder for the record that lets the next copy skip unchanged files without reading them. */
+  readonly records?: string
+  readonly makesParents?: boolean
+  readonly merge?: Merge
+}
+
+/** For a target that has changes of its own. */
+export interface Merge {
+  begin(entries: readonly Entry[]): void
+  /** Whether the target stays as it is at this path. */
+  leaves(entry: Entry, here: Stats | undefined): boolean
+  /** @param isSame the file here has the content already. */
+  beforePut(entry: Entry, isSame: boolean): void
+}
+
+/**
+ * Copies what differs from a file or folder to a path of the user. It arrives beside that path first, so nobody sees half a file. Other files in a folder
+ * that is there stay.
+ * @returns the files that have changed, too.
+ */
+export async function copyTree(
+  order: CopyOrder,
+  running: Running,
+): Promise<{ copied: Copied; changed: FileEntry[]; told: Told }> {
+  const { from, to, records, source = '' } = order
+  const old = records === undefined ? undefined : PlacedTree.read(join(records, 'placed'))
+  using transfer = await Transfer.open(from, old, running)
+  const { told } = transfer
+  if (told.isFile && (told.placed.entries.length !== 1 || told.placed.entries[0]?.kind !== 'file'))
+    throw malformed('a single file is a tree')
+  if (order.mustRenew === true && !told.isFile) requireEarlierCopy(order, told.placed.entries)
+  if (order.makesParents === true) mkdirSync(dirname(to), { recursive: true })
+  order.merge?.begin(told.placed.entries)
+  const copy = new Copy(transfer, to, old, order.merge)
+  const { changed, bytes } = await copy.run()
+  if (records !== undefined && (told.placed !== old || copy.hasWritten)) {
+    mkdirSync(records, { recursive: true })
+    told.placed.write(join(records, 'placed'))
+    writeFileSync(join(records, 'source'), source)
+  }
+  const unchanged = sizeOf(told.placed.entries).files - changed.length
+  const { skipped = [] } = told.about ?? {}
+  const copied = {
+    files: changed.length,
+    bytes,
+    ...(unchanged > 0 && { unchanged }),
+    ...(skipped.length > 0 && { skipped }),
+  }
+  return { copied, changed, told }
+}
+
+/** `scp -r` would put the source into such a folder. Version 0.2 has left no record, so its copies are known by their times. */
+function requireEarlierCopy({ to, records, source }: CopyOrder, entries: readonly Entry[]): void {
+  if (statIfExists(to)?.isDirectory() !== true || readdirSync(to).length === 0) return
+  const isCopied = (entry: Entry): boolean => {
+    const here = entry.kind === 'file' ? statIfExists(`${to}/${entry.path}`) : undefined
+    return entry.kind === 'file' && here?.size === entry.size && Math.abs(here.mtimeMs - entry.mtimeMs) < 1
+  }
+  const hasOwnName = (): boolean =>
+    statIfExists(join(to, basename(to))) !== undefined && !entries.some(({ path }) => path === basename(to))
+  const earlier = records === undefined ? undefined : textOf(join(records, 'source'))
+  if (earlier === undefined ? !hasOwnName() && entries.some(isCopied) : earlier === source) return
+  throw new CodedError('files.ambiguous_target', { path: to, parent: dirname(to) })
+}
+
+class Copy {
+  hasWritten = false
+  private readonly transfer: Transfer
+  private readonly to: string
+  private readonly old: PlacedTree | undefined
+  /** Gets the stamps that the files have at the target. */
+  private readonly placed: PlacedTree
+  private readonly isNew: boolean
+
+  private readonly merge: Merge | undefined
+
+  constructor(transfer: Transfer, to: string, old: PlacedTree | undefined, merge: Merge | undefined) {
+    this.merge = merge
+    this.transfer = transfer
+    this.to = to
+    this.old = old
+    this.placed = transfer.told.placed
+    this.isNew = statIfExists(to) === undefined
+  }
+
+  async run(): Promise<{ changed: FileEntry[]; bytes: number }> {
+    if (!this.isNew && !this.transfer.told.isFile) requireFolder(this.to)
+    const differing = this.differing()
+    if (differing.size === 0 && !this.isNew) return { changed: [], bytes: 0 }
+    this.hasWritten = true
+    const staging = new Staging(dirname(this.to), `copy-${hashedName(basename(this.to)).slice(0, 16)}`)
+    const { basisBytes, asBasis } = await this.stage(staging, differing)
+    const same = new Set(Array.from(asBasis, ({ entry }) => entry.path))
+    const entries = this.placed.entries.filter(({ path }) => differing.has(path))
+    // An empty file has no block that could be compared.
+    for (const entry of entries) {
+      const here = differing.get(entry.path)
+      if (entry.kind === 'file' && here?.isFile() === true && entry.size + here.size === 0)
+        same.add(entry.path)
+    }
+    if (this.isNew && !this.transfer.told.isFile) {
+      if (this.transfer.told.about?.isPrivate === true) chmodSync(staging.folder, 0o700)
+      move(staging.folder, this.to)
+    } else
+      for (const entry of entries) this.put(entry, staging, differing.get(entry.path), same.has(entry.path))
+    for (const [index, entry] of this.placed.entries.entries())
+      if (entry.kind === 'file' && differing.has(entry.path))
+        this.placed.set(index, lstatSync(this.at(entry)), this.transfer.isSettled({ entry }))
+    staging.remove()
+    const changed = entries.filter((entry) => entry.kind === 'file').filter(({ path }) => !same.has(path))
+    const sameBytes = sizeOf(entries).bytes - sizeOf(changed).bytes
+    return { changed, bytes: sizeOf(changed).bytes - (basisBytes - sameBytes) }
+  }
+
+  /** The paths at which the target may differ from the tree, with what is there. */
+  private differing(): Map<string, Stats | undefined> {
+    const { placed, old } = this
+    const found = new Map<string, Stats | undefined>()
+    for (const [index, entry] of placed.entries.entries()) {
+      const location = this.at(entry)
+      const here = this.isNew ? undefined : statIfExists(location)
+      if (this.merge?.leaves(entry, here) === true) continue
+      if (entry.kind === 'folder' && here !== undefined) requireFolder(location, here)
+      else if (
+        entry.kind === 'link' &&
+        here?.isSymbolicLink() === true &&
+        readlinkSync(location) === entry.target
+      )
+        continue
+      else if (entry.kind !== 'file' || here?.isFile() !== true) found.set(entry.path, here)
+      else if (
+        placed === old ? !placed.isUnchanged(index, here) : !isUnchanged(entry, here, old?.find(entry.path))
+      )
+        found.set(entry.path, here)
+      else placed.set(index, here, true)
+    }
+    return found
+  }
+
+  private stage(
+    { folder, record }: Staging,
+    differing: ReadonlyMap<string, Stats | undefined>,
+  ): ReturnType<typeof applyChanges> {
+    const begun = PlacedTree.read(record)
+    const placed = PlacedTree.of(this.placed.hash, this.placed.manifest)
+    const all = compareFolder(placed.entries, walk(folder), (path) => begun?.find(path))
+    const needed = foldersAbove(differing.keys())
+    const withBasis = (file: WantedFile): WantedFile => {
+      const here = differing.get(file.entry.path)
+      if (file.present !== undefined || here?.isFile() !== true || (here.mode & 0o400) === 0) return file
+      return { ...file, present: fileEntry(here, file.entry.path, 0), basis: this.at(file.entry) }
+    }
+    const changes = {
+      ...all,
+      folders: all.folders.filter(({ path }) => needed.has(path) || differing.has(path)),
+      links: all.links.filter(({ path }) => differing.has(path)),
+      files: all.files.filter(({ entry }) => differing.has(entry.path)).map(withBasis),
+    }
+    return applyChanges(this.transfer, changes, { folder, record, placed })
+  }
+
+  /** @param isSame the file here has the content already. */
+  private put(entry: Entry, staging: Staging, here: Stats | undefined, isSame: boolean): void {
+    const [staged, location] = [`${staging.folder}/${entry.path}`, this.at(entry)]
+    try {
+      this.merge?.beforePut(entry, isSame)
+      if (entry.kind === 'folder')
+        return void mkdirSync(location, { recursive: true, mode: entry.isPrivate ? 0o700 : 0o777 })
+      if (entry.kind === 'file' && here?.isFile() === true)
+        chmodSync(isSame ? location : staged, modeFor(entry, here.mode))
+      if (entry.kind === 'file' && isSame)
+        utimesSync(location, new Date(), Math.min(entry.mtimeMs, Date.now()) / 1000)
+      else renameSync(staged, location)
+    } catch (cause) {
+      throw writeError(cause, location)
+    }
+  }
+
+  private at({ path }: Entry): string {
+    return this.transfer.told.isFile ? this.to : `${this.to}/${path}`
+  }
+}
+
+/** A link to a folder is no folder here, because the files could land anywhere. */
+function requireFolder(path: string, found = lstatSync(path)): void {
+  if (!found.isDirectory())
+    throw new CodedError('files.unwritable', { path, reason: 'there is something else with this name' })
+}
+
+function move(from: string, to: string): void {
+  try {
+    renameSync(from, to)
+  } catch (cause) {
+    throw writeError(cause, to)
+  }
+}

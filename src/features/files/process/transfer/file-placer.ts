@@ -1,0 +1,141 @@
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  copyFileSync,
+  fchmodSync,
+  fstatSync,
+  ftruncateSync,
+  futimesSync,
+  openSync,
+  type Stats,
+  unlinkSync,
+  writeSync,
+} from 'node:fs'
+import { KiB } from '../../../../base/index.ts'
+import type { FileEntry, WantedFile } from '../../core/index.ts'
+import { writeError } from '../disk.ts'
+import type { IncomingContent } from './content.ts'
+import { KIND, malformed } from './wire.ts'
+
+const { COPYFILE_FICLONE, O_CREAT, O_EXCL, O_NOFOLLOW, O_WRONLY } = constants
+/** Smaller files are written at once. */
+const SMALL_BYTES = 256 * KiB
+const ZEROS = Buffer.alloc(64 * KiB)
+
+/** The modification time for a file. @param hasChanged its content differs from that of `present`. */
+export type MtimeOf = (file: WantedFile, hasChanged: boolean) => number
+
+interface FilePlacerInit {
+  readonly folder: string
+  readonly content: IncomingContent
+  readonly mtimeOf: MtimeOf | undefined
+  /** Called for all content, including bytes that did not have to be transferred. */
+  readonly onBytes: (bytes: number) => void
+}
+
+/** Writes the wanted files into a folder. Nothing is synced: what a transfer that broke off has written is compared again. */
+export class FilePlacer {
+  /** The number of bytes that were reused from the basis of a file. */
+  basisBytes = 0
+  private readonly init: FilePlacerInit
+  private file: number | undefined
+  private hasChanged = false
+
+  constructor(init: FilePlacerInit) {
+    this.init = init
+  }
+
+  /**
+   * @param keepsOld the present file has some of the content.
+   * @returns `undefined` for a file that is equal to its basis, and so was not written.
+   */
+  async place(wanted: WantedFile, keepsOld: boolean): Promise<Stats | undefined> {
+    const { entry, present, basis } = wanted
+    const { content, mtimeOf } = this.init
+    this.hasChanged = !keepsOld || present?.size !== entry.size
+    try {
+      const whole = entry.size <= SMALL_BYTES && !keepsOld ? content.takeWhole(entry.size) : undefined
+      if (whole === undefined) await this.receive(wanted, keepsOld)
+      else this.write(this.open(wanted, false), whole, 0)
+      if (basis !== undefined && !this.hasChanged) return undefined
+      const file = this.open(wanted, keepsOld)
+      if (whole === undefined) ftruncateSync(file, entry.size)
+      const nowMs = Date.now()
+      // `make` and others stumble over times in the future.
+      const mtimeMs = Math.min(mtimeOf?.(wanted, this.hasChanged) ?? entry.mtimeMs, nowMs)
+      futimesSync(file, nowMs / 1000, mtimeMs / 1000)
+      return fstatSync(file)
+    } catch (cause) {
+      throw writeError(cause, entry.path)
+    } finally {
+      if (this.file !== undefined) closeSync(this.file)
+      this.file = undefined
+    }
+  }
+
+  private async receive(wanted: WantedFile, keepsOld: boolean): Promise<void> {
+    const { content, onBytes } = this.init
+    const { size } = wanted.entry
+    for (let position = 0; position < size; ) {
+      const part = await content.next(size - position)
+      if (part.kind === KIND.data) {
+        this.hasChanged = true
+        this.write(this.open(wanted, keepsOld), part.bytes, position)
+        position += part.bytes.length
+        continue
+      }
+      if (part.kind === KIND.same && !keepsOld) throw malformed('there is no older version of a file')
+      if (part.kind === KIND.same && wanted.basis !== undefined) this.basisBytes += part.length
+      if (part.kind === KIND.zeros && keepsOld) {
+        this.hasChanged = true
+        writeZeros(this.open(wanted, true), position, part.length)
+      }
+      position += part.length
+      onBytes(part.length)
+    }
+  }
+
+  /** A basis is copied only when the first difference arrives. */
+  private open({ entry, present, basis }: WantedFile, keepsOld: boolean): number {
+    if (this.file !== undefined) return this.file
+    const location = `${this.init.folder}/${entry.path}`
+    if (!keepsOld) {
+      if (present !== undefined && basis === undefined) unlinkSync(location)
+      const mode = (entry.isExecutable ? 0o777 : 0o666) & (entry.isPrivate ? 0o700 : 0o777)
+      this.file = openSync(location, O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW, mode)
+      return this.file
+    }
+    if (basis !== undefined) {
+      copyFileSync(basis, location, COPYFILE_FICLONE)
+      chmodSync(location, 0o600)
+    }
+    this.file = openSync(location, O_WRONLY | O_NOFOLLOW)
+    const { mode } = fstatSync(this.file)
+    if (modeFor(entry, mode) !== (mode & 0o777)) fchmodSync(this.file, modeFor(entry, mode))
+    return this.file
+  }
+
+  private write(file: number, bytes: Buffer, position: number): void {
+    writeAll(file, bytes, position)
+    this.init.onBytes(bytes.length)
+  }
+}
+
+/** A file keeps the permissions of the one that it replaces, unless it is private. A program can be executed by those who can read it. */
+export function modeFor(
+  { isExecutable, isPrivate }: Pick<FileEntry, 'isExecutable' | 'isPrivate'>,
+  before: number,
+): number {
+  const mode = (before & 0o666) | (isExecutable ? (before & 0o444) >> 2 : 0)
+  return isPrivate ? mode & 0o700 : mode
+}
+
+function writeAll(file: number, bytes: Buffer, position: number): void {
+  for (let at = 0; at < bytes.length; ) at += writeSync(file, bytes, at, bytes.length - at, position + at)
+}
+
+function writeZeros(file: number, position: number, length: number): void {
+  for (let at = 0; at < length; at += ZEROS.length)
+    writeAll(file, ZEROS.subarray(0, Math.min(ZEROS.length, length - at)), position + at)
+}

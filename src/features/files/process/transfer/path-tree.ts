@@ -1,0 +1,69 @@
+import { realpathSync, type Stats, statSync } from 'node:fs'
+import { basename, dirname, relative } from 'node:path'
+import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { type Entry, linkStaysInside } from '../../core/index.ts'
+import { readError, staysIn, tryRead } from '../disk.ts'
+import { fileEntry, folderEntry, isPrivate, walk } from '../walk.ts'
+import { ServedTree } from './served-tree.ts'
+
+/**
+ * A file or folder as `populi cp` copies it. A symbolic link that leads out of it becomes a copy of what it leads to, because it would lead nowhere
+ * on the other machine.
+ */
+export function pathTree(path: string, deleted: readonly string[] = []): ServedTree {
+  const stats = statsOf(path)
+  // A log that is being written can be copied.
+  const how = { isFollowed: true, tolerates: 'growth' } as const
+  if (stats.isDirectory()) {
+    const skipped: string[] = []
+    const entries = listed(path, [path], (one) => skipped.push(one))
+    const about = { skipped: skipped.slice(0, LIMITS.namedPathsMax), isPrivate: isPrivate(stats.mode) }
+    return new ServedTree({ ...how, folder: path, entries, deleted, about })
+  }
+  if (!stats.isFile()) throw readError('it is no file and no folder', path)
+  const entries = [fileEntry(stats, basename(path), Date.now())]
+  return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
+}
+
+/** A file or folder in the copy of a running command, without anything that a link leads to. */
+export function treeWithin(within: string, path: string): ServedTree {
+  if (!staysIn(within, relative(within, path)))
+    throw new CodedError('files.changed', { path: basename(path) })
+  const stats = statsOf(path)
+  const how = { within, tolerates: 'growth' } as const
+  if (!stats.isDirectory()) {
+    const entries = [fileEntry(stats, basename(path), Date.now())]
+    return new ServedTree({ ...how, folder: dirname(path), entries, isFile: true })
+  }
+  const entries = walk(path).filter((one) => one.kind !== 'link' || linkStaysInside(one.path, one.target))
+  return new ServedTree({ ...how, folder: path, entries })
+}
+
+function statsOf(path: string): Stats {
+  try {
+    return statSync(path)
+  } catch (cause) {
+    throw readError(cause, path)
+  }
+}
+
+/** @param around the folders that this one lies in. A link back to one of them would never end. */
+function listed(folder: string, around: readonly string[], skip: (path: string) => void): Entry[] {
+  return walk(folder, undefined, skip).flatMap((entry) => {
+    if (entry.kind !== 'link' || linkStaysInside(entry.path, entry.target)) return entry
+    const location = `${folder}/${entry.path}`
+    // The link may dangle, form a loop, or lead to a folder that this account may not enter.
+    const stats = tryRead(() => statSync(location))
+    if (stats?.isFile() === true) return fileEntry(stats, entry.path, Date.now())
+    const real = stats?.isDirectory() === true ? realpathSync(location) : undefined
+    if (stats === undefined || real === undefined || around.some((one) => `${one}/`.startsWith(`${real}/`))) {
+      skip(entry.path)
+      return []
+    }
+    const inside = listed(real, [...around, real], (path) => skip(`${entry.path}/${path}`))
+    return [
+      folderEntry(stats, entry.path),
+      ...inside.map((one) => ({ ...one, path: `${entry.path}/${one.path}` })),
+    ]
+  })
+}

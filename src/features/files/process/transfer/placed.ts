@@ -1,0 +1,113 @@
+import { readFileSync } from 'node:fs'
+import { z } from 'zod'
+import { bytesSchema, decode, encode } from '../../../../base/index.ts'
+import { decodeManifest, type Entry, type FileEntry, type PlacedFile, type Stamps } from '../../core/index.ts'
+import { tryRead, writeWhole } from '../disk.ts'
+import { NO_STAMPS, stampsAt } from '../store/placed-results.ts'
+
+const STAMPS = 4
+
+const recordSchema = z.strictObject({
+  hash: z.string(),
+  manifest: bytesSchema,
+  /** The stamps here, of each entry: size, modification time, change time and inode. All are zero for what is no file, or was not placed. */
+  local: bytesSchema,
+  /** One byte for each entry: 1 if no later change at the source can hide behind the same stamps. */
+  settled: bytesSchema,
+})
+
+/** Records the files that a transfer has written, so that the next one can tell what has changed at either end. */
+export class PlacedTree {
+  readonly hash: string
+  readonly manifest: Uint8Array
+  private readonly local: Float64Array
+  private readonly settled: Uint8Array
+  private decoded: readonly Entry[] | undefined
+  private indexes: Map<string, number> | undefined
+
+  private constructor(hash: string, manifest: Uint8Array, local: Float64Array, settled: Uint8Array) {
+    this.hash = hash
+    this.manifest = manifest
+    this.local = local
+    this.settled = settled
+  }
+
+  /** Nothing of the tree is placed yet. */
+  static of(hash: string, manifest: Uint8Array): PlacedTree {
+    const entries = decodeManifest(manifest)
+    const local = new Float64Array(entries.length * STAMPS)
+    const placed = new PlacedTree(hash, manifest, local, new Uint8Array(entries.length))
+    placed.decoded = entries
+    return placed
+  }
+
+  /** @returns `undefined` when there is none, or when it cannot be read: then everything is compared by its content. */
+  static read(path: string): PlacedTree | undefined {
+    return tryRead(() => {
+      const bytes = readFileSync(path)
+      const { hash, manifest, local, settled } = decode(recordSchema, bytes, 'record of placed files')
+      const stamps = new Float64Array(local.slice().buffer)
+      if (stamps.length !== settled.length * STAMPS) return undefined
+      return new PlacedTree(hash, manifest, stamps, settled)
+    })
+  }
+
+  get entries(): readonly Entry[] {
+    this.decoded ??= decodeManifest(this.manifest)
+    return this.decoded
+  }
+
+  write(path: string): void {
+    const { hash, manifest, settled } = this
+    const local = new Uint8Array(this.local.buffer)
+    writeWhole(path, encode({ hash, manifest, local, settled }))
+  }
+
+  unset(index: number): void {
+    this.set(index, NO_STAMPS, false)
+  }
+
+  set(index: number, { size, mtimeMs, ctimeMs, ino }: Stamps, isSettled: boolean): void {
+    this.local.set([size, mtimeMs, ctimeMs, ino], index * STAMPS)
+    this.settled[index] = isSettled ? 1 : 0
+  }
+
+  find(path: string): PlacedFile | undefined {
+    this.indexes ??= new Map(this.entries.map((entry, index) => [entry.path, index]))
+    const index = this.indexes.get(path)
+    const source = index === undefined ? undefined : this.entries[index]
+    if (index === undefined || source?.kind !== 'file') return undefined
+    return { source, local: this.localAt(index), isSettled: this.settled[index] === 1 }
+  }
+
+  /** Whether a file is as it was placed, and no change at the source can hide behind its stamps. */
+  isUnchanged(index: number, { size, mtimeMs, ctimeMs, ino }: Stamps): boolean {
+    const { local, settled } = this
+    const at = index * STAMPS
+    return (
+      settled[index] === 1 &&
+      local[at + 3] === ino &&
+      local[at + 2] === ctimeMs &&
+      local[at + 1] === mtimeMs &&
+      local[at] === size
+    )
+  }
+
+  private localAt(index: number): Stamps {
+    return stampsAt(this.local, index * STAMPS)
+  }
+
+  /** The optional files that were not placed. */
+  missing(): FileEntry[] {
+    return this.entries.filter(
+      (entry, index): entry is FileEntry =>
+        entry.kind === 'file' && entry.isOptional === true && this.localAt(index).ino === 0,
+    )
+  }
+
+  /** The stamps of all files and links that were placed. */
+  stamps(): Map<string, Stamps> {
+    const known = this.entries.map((entry, index) => [entry.path, this.localAt(index)] as const)
+    return new Map(known.filter(([, { ino }]) => ino !== 0))
+  }
+}

@@ -1,0 +1,130 @@
+/** Makes a folder equal to a tree that another machine serves. */
+import {
+  closeSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  rmdirSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs'
+import { CodedError } from '../../../../base/index.ts'
+import {
+  compareFolder,
+  type DiskNames,
+  type Entry,
+  type FolderChanges,
+  findCollision,
+  isDisposable,
+} from '../../core/index.ts'
+import { codeOf, makeWritable, removeTree, writeError } from '../disk.ts'
+import type { Source } from '../operations.ts'
+import { walk } from '../walk.ts'
+import { PlacedTree } from './placed.ts'
+import type { Staging } from './staging.ts'
+import { type Received, type Receiving, type Running, type Told, Transfer } from './transfer.ts'
+
+/** Downloads a whole tree to a disk of the user. @throws CodedError. The next call uses what has arrived. */
+export async function pull(source: Source, { folder, record }: Staging, running: Running): Promise<Told> {
+  const old = PlacedTree.read(record)
+  using transfer = await Transfer.open(source, old, running)
+  const { placed } = transfer.told
+  const changes = compareFolder(placed.entries, walk(folder), (path) => old?.find(path))
+  await applyChanges(transfer, changes, { folder, record, placed, leavesReserve: true })
+  return transfer.told
+}
+
+interface Target extends Receiving {
+  /** Where `placed` is written, also after a failure. */
+  readonly record: string
+  /** Makes way when a folder whose name is needed has something left in it. */
+  readonly moveAway?: (path: string) => void
+}
+
+export async function applyChanges(
+  transfer: Transfer,
+  changes: FolderChanges,
+  target: Target,
+): Promise<Received> {
+  const { folder, record, placed, moveAway } = target
+  if (changes.files.length + changes.folders.length > 0) requireDistinctNames(folder, placed.entries)
+  prepareFolder(folder, changes, placed.entries, moveAway)
+  for (const { index, present } of changes.unchanged) placed.set(index, present, true)
+  for (const [index, { kind, path }] of placed.entries.entries()) {
+    const link = kind === 'link' ? lstatSync(`${folder}/${path}`, { throwIfNoEntry: false }) : undefined
+    if (link !== undefined) placed.set(index, link, true)
+  }
+  try {
+    return await transfer.receive(changes.files, target)
+  } finally {
+    placed.write(record)
+  }
+}
+
+/**
+ * Makes a folder ready for the files of a tree: deletes what is not in it, and makes its folders and links.
+ * @param moveAway makes way when a folder whose name is needed has something of this machine in it.
+ */
+function prepareFolder(
+  folder: string,
+  { remove, folders, links }: FolderChanges,
+  wanted: readonly Entry[],
+  moveAway: (path: string) => void = (path) => removeTree(`${folder}/${path}`),
+): void {
+  const attempt = (path: string, change: (location: string) => void): void => {
+    try {
+      change(`${folder}/${path}`)
+    } catch (cause) {
+      throw writeError(cause, path)
+    }
+  }
+  // A command may have left read-only folders.
+  for (const { kind, path } of remove) if (kind === 'folder') attempt(path, makeWritable)
+  for (const { kind, path } of remove)
+    attempt(path, (location) => {
+      if (kind !== 'folder') unlinkSync(location)
+      else if (!removeFolder(location) && wanted.some((entry) => entry.path === path)) moveAway(path)
+    })
+  for (const { path, isPrivate } of folders)
+    attempt(path, (location) => mkdirSync(location, isPrivate ? 0o700 : 0o777))
+  for (const { path, target } of links) attempt(path, (location) => symlinkSync(target, location))
+}
+
+/** Python would still import a folder that has only its `__pycache__` left. @returns `false` if it has more, and stays. */
+function removeFolder(location: string): boolean {
+  try {
+    rmdirSync(location)
+  } catch (cause) {
+    if (codeOf(cause) !== 'ENOTEMPTY') throw cause
+    if (!readdirSync(location).every(isDisposable)) return false
+    removeTree(location)
+  }
+  return true
+}
+
+/**
+ * Refuses a tree in which two names are one on the disk of a folder, as on most disks of macOS.
+ * @throws CodedError `files.same_name`
+ */
+export function requireDistinctNames(folder: string, entries: readonly Entry[]): void {
+  const collision = findCollision(
+    entries.map(({ path }) => path),
+    namesOf(folder),
+  )
+  if (collision !== undefined)
+    throw new CodedError('files.same_name', { path: collision[0], other: collision[1] })
+}
+
+/** Probes with a temporary file which names the file system distinguishes. */
+function namesOf(folder: string): DiskNames {
+  const name = `.populi-é-${process.pid}`
+  const isApart = (other: string): boolean =>
+    lstatSync(`${folder}/${other}`, { throwIfNoEntry: false }) === undefined
+  closeSync(openSync(`${folder}/${name}`, 'w'))
+  try {
+    return { hasCases: isApart(name.toUpperCase()), hasForms: isApart(name.normalize('NFD')) }
+  } finally {
+    unlinkSync(`${folder}/${name}`)
+  }
+}

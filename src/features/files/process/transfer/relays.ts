@@ -1,0 +1,93 @@
+/**
+ * Relays a file of another machine into an HTTP request to a server of this one, without a copy on the disk. The request
+ * stays open while the other machine cannot be reached, so the next attempt continues at the same byte.
+ */
+import type { ClientRequest } from 'node:http'
+import { KiB } from '../../../../base/index.ts'
+import type { Request, Result } from '../operations.ts'
+import { type Running, Transfer } from './transfer.ts'
+
+const ANSWER_CHARS_MAX = KiB
+
+type Answer = Result<'relay'>
+
+export class Relays {
+  private readonly open = new Map<string, Upload>()
+
+  /** Resolves with the server's answer, which may come before it has the whole file. @throws CodedError of the transfer */
+  async relay({ id, from, url, size }: Request<'relay'>, running: Running): Promise<Answer> {
+    const upload = this.open.get(id) ?? new Upload(url, size)
+    this.open.set(id, upload)
+    const signal = AbortSignal.any([running.signal, upload.answered])
+    try {
+      if (upload.sent < size && !signal.aborted) {
+        using transfer = await Transfer.open(from, undefined, { ...running, signal })
+        await transfer.stream(size, upload.sent, (bytes) => upload.write(bytes))
+      }
+    } catch (thrown) {
+      if (!upload.answered.aborted) throw thrown
+    }
+    return upload.answer
+  }
+
+  /** A server drops a body that is incomplete. */
+  end(id: string): null {
+    this.open.get(id)?.close()
+    this.open.delete(id)
+    return null
+  }
+}
+
+class Upload {
+  sent = 0
+  readonly answer: Promise<Answer>
+  private readonly ending = new AbortController()
+  private readonly request: ClientRequest
+  private endWrite: (() => void) | undefined
+
+  constructor(url: string, size: number) {
+    const { promise, resolve } = Promise.withResolvers<Answer>()
+    this.answer = promise
+    const finish = (answer: Answer): void => {
+      resolve(answer)
+      this.ending.abort()
+      this.endWrite?.()
+    }
+    // Without keep-alive, ollama resets the connection right after an early error such as a full disk, and the error is often lost.
+    const headers = { 'content-length': size, connection: 'keep-alive' }
+    this.request = process
+      .getBuiltinModule('node:http')
+      .request(url, { method: 'POST', agent: false, headers })
+    let isAnswered = false
+    this.request.on('response', (response) => {
+      isAnswered = true
+      let text = ''
+      response.setEncoding('utf8').on('data', (more: string) => {
+        text = `${text}${more}`.slice(0, ANSWER_CHARS_MAX)
+      })
+      response
+        .on('error', () => undefined)
+        .on('close', () => finish({ status: response.statusCode ?? 0, text }))
+    })
+    this.request.on('error', ({ code }: NodeJS.ErrnoException) => {
+      if (!isAnswered) finish({ status: 0, text: String(code) })
+    })
+  }
+
+  get answered(): AbortSignal {
+    return this.ending.signal
+  }
+
+  async write(bytes: Buffer): Promise<void> {
+    this.answered.throwIfAborted()
+    this.sent += bytes.length
+    await new Promise<void>((resolve) => {
+      this.endWrite = resolve
+      this.request.write(bytes, () => resolve())
+    })
+  }
+
+  close(): void {
+    this.request.destroy()
+  }
+}

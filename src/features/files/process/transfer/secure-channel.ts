@@ -1,0 +1,107 @@
+/** TLS 1.3 between two files processes. Both know the key of a tree from their nodes, so they need no certificates. */
+import type { Socket } from 'node:net'
+import { connect, type TLSSocket, type TlsOptions } from 'node:tls'
+import { CodedError, KiB, LIMITS, trySideBySide } from '../../../../base/index.ts'
+import type { Source } from '../operations.ts'
+import { ByteReader } from './byte-reader.ts'
+
+/** With a key that both sides know, OpenSSL supports only ciphers with SHA-256. */
+export const TLS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const satisfies TlsOptions
+
+export interface Channel {
+  readonly socket: TLSSocket
+  readonly reader: ByteReader
+}
+
+/** The open connections that this process has made, with their hosts. */
+const dialled = new Map<TLSSocket, string>()
+/** The nodes have another path by then, on which the transfer continues. */
+const DOUBTED_SILENT_MS = 1500
+
+/** The nodes have changed to another path, so a transfer on this one gets little time before it counts as broken. */
+export function doubtHost(host: string): null {
+  for (const [socket, to] of dialled) {
+    if (to !== host) continue
+    dialled.delete(socket)
+    endWhenSilent(socket, DOUBTED_SILENT_MS)
+  }
+  return null
+}
+
+/** @throws CodedError `net.files_unreachable` when no address answers, `net.files_not_served` when the other side does not know the tree or its key. */
+export async function dial(source: Source, signal: AbortSignal): Promise<Channel> {
+  try {
+    const { hosts, port, tunnelPort } = source
+    const ways = hosts.map((host) => ({ host, port }))
+    if (tunnelPort !== undefined) ways.push({ host: '127.0.0.1', port: tunnelPort })
+    return await trySideBySide(ways, (way, own) => dialOne(way, source, own), signal)
+  } catch (thrown) {
+    const failures: readonly unknown[] = thrown instanceof AggregateError ? thrown.errors : [thrown]
+    const coded = failures.find((failure) => failure instanceof CodedError)
+    if (coded !== undefined) throw coded
+    const reason = failures.map((failure) => (failure instanceof Error ? failure.message : String(failure)))
+    throw new CodedError('net.files_unreachable', {
+      hosts: source.hosts.join(', '),
+      port: source.port,
+      reason: reason.join('; '),
+    })
+  }
+}
+
+function dialOne(
+  way: { readonly host: string; readonly port: number },
+  { id, key }: Source,
+  signal: AbortSignal,
+): Promise<Channel> {
+  const { promise, resolve, reject } = Promise.withResolvers<Channel>()
+  const reader = new ByteReader()
+  const options = {
+    ...TLS,
+    ...way,
+    // Only the key counts: without it, a server would have to show a certificate, and none is accepted.
+    ca: [],
+    checkServerIdentity: () => new CodedError('net.files_not_served'),
+    pskCallback: () => ({ identity: id, psk: Buffer.from(key, 'base64url') }),
+    onread: {
+      buffer: Buffer.allocUnsafe(64 * KiB),
+      callback: (bytes: number, buffer: Uint8Array) => reader.put(buffer.subarray(0, bytes)),
+    },
+  }
+  const socket = connect(options)
+  socket.setNoDelay(true)
+  reader.attach(socket, true)
+  const abort = (): void => void socket.destroy()
+  signal.addEventListener('abort', abort, { once: true })
+  endWhenSilent(socket)
+  dialled.set(socket, way.host)
+  socket.once('secureConnect', () => resolve({ socket, reader }))
+  socket.on('error', (error: NodeJS.ErrnoException) =>
+    reject(error.code?.startsWith('ERR_SSL') === true ? new CodedError('net.files_not_served') : error),
+  )
+  socket.once('close', () => {
+    signal.removeEventListener('abort', abort)
+    dialled.delete(socket)
+    reject(new CodedError('net.files_interrupted'))
+  })
+  return promise
+}
+
+const SILENT_POLLS_MAX = 6
+
+/**
+ * Ends a connection on which no byte moves. The usual timeout of a socket would also end one whose process was busy for that long, such as with a disk that
+ * takes no more, because it does not wait for the bytes that have arrived meanwhile.
+ */
+export function endWhenSilent(
+  socket: Pick<Socket, 'bytesRead' | 'bytesWritten' | 'destroy' | 'once'>,
+  silentMsMax: number = LIMITS.filesSilentMsMax,
+): void {
+  let [moved, silentPolls] = [0, 0]
+  const timer = setInterval(() => {
+    const now = socket.bytesRead + socket.bytesWritten
+    silentPolls = now === moved ? silentPolls + 1 : 0
+    moved = now
+    if (silentPolls === SILENT_POLLS_MAX) socket.destroy()
+  }, silentMsMax / SILENT_POLLS_MAX)
+  socket.once('close', () => clearInterval(timer))
+}

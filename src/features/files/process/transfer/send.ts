@@ -1,0 +1,273 @@
+/** The source's side of a pull. */
+
+import { createHash, randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import type { TLSSocket } from 'node:tls'
+import { pipe } from 'it-pipe'
+import { CodedError, decode, encode, KiB, LIMITS, MiB, toCodedError } from '../../../../base/index.ts'
+import type { FileEntry } from '../../core/index.ts'
+import { blockBytes, sha256, TAG_BYTES, type Tagger, taggerOf } from './blocks.ts'
+import { ByteReader } from './byte-reader.ts'
+import type { ServedTree, TreeFiles, TreeSource } from './served-tree.ts'
+import {
+  HEADER_BYTES,
+  helloSchema,
+  KIND,
+  type Kind,
+  malformed,
+  message,
+  wantedSchema,
+  writeHeader,
+} from './wire.ts'
+
+/** Larger files are read in pieces, so that zeros are found and other transfers get their turn. */
+const PIECE_BYTES = 256 * KiB
+const ZEROS = Buffer.alloc(PIECE_BYTES)
+const WANTED_BYTES_MAX = 8 * LIMITS.folderEntriesMax + KiB
+/** An interval in which the other side hears something, even if it has all blocks. */
+const TELL_MS = 200
+
+interface Wanted {
+  readonly whole: readonly FileEntry[]
+  readonly partly: readonly (readonly [entry: FileEntry, blocks: number])[]
+  readonly offset: number
+}
+
+/** Serves one pull. Resolves when the receiver has everything, and rejects when the connection breaks. */
+export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<void> {
+  const reader = new ByteReader()
+  reader.attach(socket, false)
+  try {
+    const hello = await reader.payload(await lengthOf(reader, KIND.hello), KiB)
+    const { has, version } = decode(helloSchema, hello, 'greeting of a transfer')
+    const tree = source(version)
+    const { hash, deleted, isFile, manifest, about } = tree
+    const key = randomBytes(TAG_BYTES)
+    const told = { hash, deleted, isFile, key, nowMs: Date.now(), ...(has === hash ? {} : { manifest }) }
+    socket.write(message(KIND.tree, encode(version === 1 ? told : { ...told, about })))
+    const wanted = readWanted(
+      tree,
+      await reader.payload(await lengthOf(reader, KIND.wanted), WANTED_BYTES_MAX),
+    )
+    using files = tree.files()
+    await pipe(new Content(files, wanted, reader, taggerOf(key, version)), (packs) =>
+      writePacks(packs, socket),
+    )
+    socket.end()
+  } catch (thrown) {
+    if (!socket.destroyed) socket.end(message(KIND.failed, encode(toCodedError(thrown).toShape())))
+    throw thrown
+  }
+}
+
+async function lengthOf(reader: ByteReader, kind: number): Promise<number> {
+  const header = await reader.header()
+  if (header.kind !== kind) throw malformed(`message ${header.kind} came instead of ${kind}`)
+  return header.length
+}
+
+function readWanted({ entries }: ServedTree, bytes: Uint8Array): Wanted {
+  const { whole, partly, offset = 0 } = decode(wantedSchema, bytes, 'list of wanted files')
+  const file = (index: number): FileEntry => {
+    const entry = entries[index]
+    if (entry?.kind !== 'file') throw malformed(`entry ${index} is no file`)
+    return entry
+  }
+  return {
+    whole: pairs(whole).flatMap(([first, count]) => {
+      if (first + count > entries.length) throw malformed('files are wanted that do not exist')
+      return Array.from({ length: count }, (_, at) => file(first + at))
+    }),
+    partly: pairs(partly).map(([index, blocks]) => [file(index), blocks]),
+    offset,
+  }
+}
+
+function pairs(bytes: Uint8Array): (readonly [number, number])[] {
+  const numbers = new Uint32Array(bytes.slice().buffer, 0, bytes.length >> 2)
+  return Array.from({ length: numbers.length >> 1 }, (_, at) => [
+    numbers[2 * at] ?? 0,
+    numbers[2 * at + 1] ?? 0,
+  ])
+}
+
+/** Writes packs to the socket. Each leaves while the next one is filled. */
+async function writePacks(packs: AsyncIterable<Buffer>, socket: TLSSocket): Promise<void> {
+  const closed = once(socket, 'close').then(() => Promise.reject(new CodedError('net.files_interrupted')))
+  closed.catch(() => undefined)
+  let written: Promise<void> | undefined
+  for await (const pack of packs) {
+    await Promise.race([written, closed])
+    written = new Promise((resolve) => socket.write(pack, () => resolve()))
+  }
+  await Promise.race([written, closed])
+}
+
+/** The content of all wanted files, in packs that `Outgoing` uses again. */
+class Content implements AsyncIterable<Buffer> {
+  private readonly tree: TreeFiles
+  private readonly wanted: Wanted
+  private readonly tags: ByteReader
+  private readonly tagOf: Tagger
+  private readonly outgoing = new Outgoing()
+  private toldMs = performance.now()
+
+  constructor(tree: TreeFiles, wanted: Wanted, tags: ByteReader, tagOf: Tagger) {
+    this.tree = tree
+    this.wanted = wanted
+    this.tags = tags
+    this.tagOf = tagOf
+  }
+
+  async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
+    for (const entry of this.wanted.whole) {
+      if (entry.size > PIECE_BYTES || this.wanted.offset > 0) yield* this.large(entry)
+      else {
+        if (entry.size > this.outgoing.freeBytes) yield this.take()
+        this.small(entry)
+      }
+    }
+    if (this.wanted.partly.length > 0) yield this.take()
+    for (const [entry, blocks] of this.wanted.partly) yield* this.compared(entry, blocks)
+    if (this.outgoing.freeBytes === 0) yield this.take()
+    this.tree.keepNotes()
+    this.outgoing.mark(KIND.end, 0)
+    yield this.take()
+  }
+
+  private small(entry: FileEntry): void {
+    using file = this.tree.open(entry)
+    const content = this.outgoing.space(entry.size)
+    file.read(content, 0)
+    file.check()
+    if (entry.isFresh) this.tree.noteSent(entry.path, sha256(content).toString('hex'))
+    this.outgoing.add(entry.size)
+  }
+
+  private async *large(entry: FileEntry): AsyncGenerator<Buffer> {
+    using file = this.tree.open(entry)
+    const { offset } = this.wanted
+    const digest = entry.isFresh && offset === 0 ? createHash('sha256') : undefined
+    for (let position = offset; position < entry.size; position += PIECE_BYTES) {
+      const bytes = Math.min(PIECE_BYTES, entry.size - position)
+      if (this.outgoing.freeBytes < bytes || this.isSilent) yield this.take()
+      const piece = this.outgoing.space(bytes)
+      file.read(piece, position)
+      digest?.update(piece)
+      this.add(piece)
+    }
+    file.check()
+    if (digest !== undefined) this.tree.noteSent(entry.path, digest.digest('hex'))
+  }
+
+  /** Sends the blocks that differ from those of the receiver, which sends the tags of its first `blocks` meanwhile. */
+  private async *compared(entry: FileEntry, blocks: number): AsyncGenerator<Buffer> {
+    using file = this.tree.open(entry)
+    const digest = entry.isFresh ? createHash('sha256') : undefined
+    const step = blockBytes(entry.size)
+    const buffer = Buffer.allocUnsafe(Math.min(step, entry.size))
+    for (let position = 0; position < entry.size; position += step) {
+      const block = buffer.subarray(0, Math.min(step, entry.size - position))
+      file.read(block, position)
+      digest?.update(block)
+      if (this.outgoing.freeBytes < PIECE_BYTES || this.isSilent) yield this.take()
+      if (position / step < blocks && (await this.isThere(block))) this.outgoing.mark(KIND.same, block.length)
+      else yield* this.pieces(block)
+    }
+    file.check()
+    if (digest !== undefined) this.tree.noteSent(entry.path, digest.digest('hex'))
+  }
+
+  private async isThere(block: Buffer): Promise<boolean> {
+    const own = this.tagOf(block)
+    await this.tags.wait(TAG_BYTES)
+    return own.equals(this.tags.take(TAG_BYTES))
+  }
+
+  private *pieces(block: Buffer): Generator<Buffer> {
+    for (let at = 0; at < block.length; at += PIECE_BYTES) {
+      const piece = block.subarray(at, at + PIECE_BYTES)
+      if (this.outgoing.freeBytes < piece.length) yield this.take()
+      piece.copy(this.outgoing.space(piece.length))
+      this.add(piece)
+    }
+  }
+
+  /** Adds a piece that is already in its place. */
+  private add(piece: Buffer): void {
+    if (piece.equals(ZEROS.subarray(0, piece.length))) this.outgoing.mark(KIND.zeros, piece.length)
+    else this.outgoing.add(piece.length)
+  }
+
+  private get isSilent(): boolean {
+    return performance.now() - this.toldMs > TELL_MS
+  }
+
+  private take(): Buffer {
+    this.toldMs = performance.now()
+    return this.outgoing.take()
+  }
+}
+
+const DATA_BYTES = MiB
+/** The extra KiB holds messages without data when the data fill a pack. */
+const PACK_BYTES = DATA_BYTES + KiB
+/** One is filled while the other is on its way to the socket. */
+const PACKS = 2
+
+/**
+ * Collects content in packs of 1 MiB. Files are read directly into a pack, so their bytes are copied only once more, when they are encrypted. The packs
+ * are used in turn: one that was taken must have left when the next one is taken.
+ */
+class Outgoing {
+  private readonly packs = Array.from({ length: PACKS }, () => Buffer.allocUnsafe(PACK_BYTES))
+  private turn = 0
+  private end = 0
+  /** Where the header of the open message with data is. */
+  private open: number | undefined
+
+  private get pack(): Buffer {
+    return this.packs[this.turn] as Buffer
+  }
+
+  /** Bytes of data that still fit. */
+  get freeBytes(): number {
+    return DATA_BYTES - this.end
+  }
+
+  /** Where the next data belong. `add` says how many there are. @param bytes at most `freeBytes` */
+  space(bytes: number): Buffer {
+    const from = this.end + (this.open === undefined ? HEADER_BYTES : 0)
+    return this.pack.subarray(from, from + bytes)
+  }
+
+  add(bytes: number): void {
+    if (bytes === 0) return
+    if (this.open === undefined) {
+      this.open = this.end
+      this.end += HEADER_BYTES
+    }
+    this.end += bytes
+  }
+
+  /** Adds a message without data. The pack must not be full. */
+  mark(kind: Kind, length: number): void {
+    this.close()
+    writeHeader(this.pack, this.end, kind, length)
+    this.end += HEADER_BYTES
+  }
+
+  take(): Buffer {
+    this.close()
+    const pack = this.pack.subarray(0, this.end)
+    this.end = 0
+    this.turn = (this.turn + 1) % PACKS
+    return pack
+  }
+
+  private close(): void {
+    if (this.open === undefined) return
+    writeHeader(this.pack, this.open, KIND.data, this.end - this.open - HEADER_BYTES)
+    this.open = undefined
+  }
+}

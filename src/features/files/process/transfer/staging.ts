@@ -1,0 +1,55 @@
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { OWN_FOLDER } from '../../core/index.ts'
+import { writeError } from '../disk.ts'
+import { type KeptTree, KeptTrees } from '../kept-trees.ts'
+import type { Told } from './transfer.ts'
+
+/** It hides the folder from git. */
+const IGNORE = '.gitignore'
+
+/** A place in a folder of the user where files arrive before they get their names. After an interruption, the same id gives the same place. */
+export class Staging {
+  /** Where files arrive. */
+  readonly folder: string
+  /** The record of what was placed there. */
+  readonly record: string
+  private readonly root: string
+  private readonly id: string
+  private readonly trees: KeptTrees
+
+  constructor(parent: string, id: string) {
+    this.root = join(parent, OWN_FOLDER)
+    this.id = id
+    this.trees = new KeptTrees(this.root)
+    this.folder = join(this.trees.folderOf(id), 'tree')
+    this.record = join(this.trees.folderOf(id), 'placed')
+    try {
+      mkdirSync(this.folder, { recursive: true })
+      writeFileSync(join(this.root, IGNORE), '*\n')
+    } catch (cause) {
+      throw writeError(cause, parent)
+    }
+  }
+
+  /** The downloaded tree, once it is complete. */
+  get complete(): KeptTree | undefined {
+    return this.trees.find(this.id)
+  }
+
+  /** Notes that everything has arrived, so that it need not be asked for again. */
+  finish({ placed, deleted, about }: Told): KeptTree {
+    return this.trees.keep(this.id, {
+      folder: this.folder,
+      entries: placed.entries,
+      deleted,
+      about,
+      hashes: new Map(),
+    })
+  }
+
+  remove(): void {
+    this.trees.forget(this.id)
+    if (readdirSync(this.root).every((name) => name === IGNORE)) rmSync(this.root, { recursive: true })
+  }
+}

@@ -1,0 +1,201 @@
+/** The receiver's end of the connection to a tree that another machine serves. */
+import { lstatSync } from 'node:fs'
+import { CodedError, decode, encode, LIMITS, MiB } from '../../../../base/index.ts'
+import { usableBytes, type WantedFile } from '../../core/index.ts'
+import { diskOf } from '../disk.ts'
+import type { Progress, Source } from '../operations.ts'
+import { comparableBlocks, sendTags, type Tagger, taggerOf } from './blocks.ts'
+import { failureOf, IncomingContent } from './content.ts'
+import { FilePlacer, type MtimeOf } from './file-placer.ts'
+import { PlacedTree } from './placed.ts'
+import { type Channel, dial } from './secure-channel.ts'
+import { type About, KIND, malformed, message, treeSchema, VERSION } from './wire.ts'
+
+const REPORT_MS = 100
+const MEGABYTE = 1_000_000
+const STREAM_PART_BYTES = MiB
+
+/** The context of a running operation. */
+export interface Running {
+  readonly signal: AbortSignal
+  readonly report: (progress: Progress) => void
+}
+
+/** The source's description of its tree. */
+export interface Told {
+  /** The record that the receiver had, if the tree is still the same. */
+  readonly placed: PlacedTree
+  /** Files that were sent, and that the command has deleted. */
+  readonly deleted: readonly string[]
+  /** The tree is a single file that somebody has named. */
+  readonly isFile: boolean
+  /** Absent when the source has version 0.2. */
+  readonly about?: About | undefined
+  /** The clock of the source. */
+  readonly nowMs: number
+}
+
+export interface Receiving {
+  readonly folder: string
+  /** Gets the stamps of each file that is written. */
+  readonly placed: PlacedTree
+  readonly mtimeOf?: MtimeOf | undefined
+  /** The disk is one of the user, and must not be filled up. */
+  readonly leavesReserve?: boolean | undefined
+}
+
+export interface Received {
+  /** Bytes that were transferred. */
+  readonly bytes: number
+  /** Bytes that were found in a `basis`, and the files that were equal to theirs and so were not written. */
+  readonly basisBytes: number
+  readonly asBasis: ReadonlySet<WantedFile>
+}
+
+export class Transfer {
+  readonly told: Told
+  private readonly channel: Channel
+  private readonly tagOf: Tagger
+  private readonly report: Running['report']
+  private readonly progress = { files: 0, filesTotal: 0, bytes: 0, bytesTotal: 0 }
+  private reportedMs = 0
+
+  private constructor(channel: Channel, told: Told, tagOf: Tagger, report: Running['report']) {
+    this.channel = channel
+    this.told = told
+    this.tagOf = tagOf
+    this.report = report
+  }
+
+  /** @param old what the last transfer to the same place has left. @throws CodedError */
+  static async open(
+    source: Source,
+    old: PlacedTree | undefined,
+    { report, signal }: Running,
+  ): Promise<Transfer> {
+    const channel = await dial(source, signal)
+    const { reader, socket } = channel
+    try {
+      const version = Math.min(source.version ?? 1, VERSION)
+      socket.write(message(KIND.hello, encode({ version, has: old?.hash })))
+      const { kind, length } = await reader.header()
+      if (kind === KIND.failed) throw await failureOf(reader, length)
+      if (kind !== KIND.tree) throw malformed(`message ${kind} came instead of a tree`)
+      const payload = await reader.payload(length, LIMITS.folderManifestBytesMax)
+      const { hash, manifest, key, ...told } = decode(treeSchema, payload, 'tree')
+      const placed = manifest === undefined ? old : PlacedTree.of(hash, manifest)
+      if (placed?.hash !== hash) throw malformed('a tree without its manifest')
+      return new Transfer(channel, { ...told, placed }, taggerOf(key, version), report)
+    } catch (thrown) {
+      socket.destroy()
+      throw thrown
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.channel.socket.destroy()
+  }
+
+  /** Whether no change at the source after this transfer can hide behind the same stamps. */
+  isSettled({ entry }: Pick<WantedFile, 'entry'>): boolean {
+    return entry.ctimeMs < this.told.nowMs - LIMITS.folderFreshMs
+  }
+
+  /**
+   * Receives first the files that are sent as a whole, and then the others. Can be called once.
+   * @throws CodedError that tells why the transfer has failed. The next one uses what has arrived.
+   */
+  async receive(files: readonly WantedFile[], receiving: Receiving): Promise<Received> {
+    const asBasis = new Set<WantedFile>()
+    if (files.length === 0) return { bytes: 0, basisBytes: 0, asBasis }
+    const { folder, placed, mtimeOf } = receiving
+    const { reader, socket } = this.channel
+    const partly = files.filter((file) => comparableBlocks(file) > 0 && isUsable(folder, file))
+    const known = new Set(partly)
+    const whole = files.filter((file) => !known.has(file))
+    this.progress.filesTotal = files.length
+    this.progress.bytesTotal = files.reduce((sum, { entry }) => sum + entry.size, 0)
+    requireFreeSpace(receiving, whole)
+    socket.write(message(KIND.wanted, encodeWanted(whole, partly)))
+    const content = new IncomingContent(reader)
+    const placer = new FilePlacer({ folder, content, mtimeOf, onBytes: (bytes) => this.count(0, bytes) })
+    const place = async (list: readonly WantedFile[], keepsOld: boolean): Promise<void> => {
+      for (const file of list) {
+        const stamps = await placer.place(file, keepsOld)
+        if (stamps === undefined) asBasis.add(file)
+        else placed.set(file.index, stamps, this.isSettled(file))
+        this.count(1, 0)
+      }
+    }
+    const placing = place(whole, false).then(() => place(partly, true))
+    await Promise.all([placing, sendTags(folder, partly, this.tagOf, socket)])
+    await content.end()
+    this.report(this.progress)
+    return { bytes: content.transferred, basisBytes: placer.basisBytes, asBasis }
+  }
+
+  /**
+   * Passes the only file of the tree on from `offset`, instead of writing it to a disk.
+   * @param write may use the bytes until it has resolved.
+   */
+  async stream(size: number, offset: number, write: (bytes: Buffer) => Promise<void>): Promise<void> {
+    const [entry] = this.told.placed.entries
+    if (!this.told.isFile || entry?.kind !== 'file' || entry.size !== size)
+      throw malformed(`the source has no file of ${size} bytes`)
+    Object.assign(this.progress, { filesTotal: 1, bytes: offset, bytesTotal: size })
+    const { reader, socket } = this.channel
+    socket.write(message(KIND.wanted, encode({ whole: bytesOf([0, 1]), partly: bytesOf([]), offset })))
+    const content = new IncomingContent(reader)
+    while (this.progress.bytes < size) {
+      const part = await content.next(Math.min(size - this.progress.bytes, STREAM_PART_BYTES))
+      if (part.kind === KIND.same) throw malformed('a reference to an older version that does not exist')
+      const bytes = part.kind === KIND.data ? part.bytes : Buffer.alloc(part.length)
+      await write(bytes)
+      this.count(0, bytes.length)
+    }
+  }
+
+  private count(files: number, bytes: number): void {
+    this.progress.files += files
+    this.progress.bytes += bytes
+    const nowMs = performance.now()
+    if (nowMs - this.reportedMs < REPORT_MS) return
+    this.reportedMs = nowMs
+    this.report(this.progress)
+  }
+}
+
+/** A file that has other names as well, or that may not be written, is replaced and not changed. */
+function isUsable(folder: string, { entry, basis }: WantedFile): boolean {
+  if (basis !== undefined) return true
+  const { mode, nlink } = lstatSync(`${folder}/${entry.path}`)
+  return nlink === 1 && (mode & 0o600) === 0o600
+}
+
+function requireFreeSpace({ folder, leavesReserve = false }: Receiving, files: readonly WantedFile[]): void {
+  const freed = ({ present, basis }: WantedFile): number => (basis === undefined ? (present?.size ?? 0) : 0)
+  const needed = files.reduce((sum, file) => sum + file.entry.size - freed(file), 0)
+  const disk = diskOf(folder)
+  if (needed <= (leavesReserve ? usableBytes(disk) : disk.freeBytes)) return
+  const details = {
+    needed: Math.ceil(needed / MEGABYTE),
+    free: Math.floor(disk.freeBytes / MEGABYTE),
+    path: folder,
+  }
+  throw new CodedError(leavesReserve ? 'files.no_room_here' : 'files.no_room', details)
+}
+
+function encodeWanted(whole: readonly WantedFile[], partly: readonly WantedFile[]): Uint8Array {
+  const ranges: number[] = []
+  for (const { index } of whole) {
+    const [first = 0, count = 0] = ranges.slice(-2)
+    if (ranges.length > 0 && first + count === index) ranges[ranges.length - 1] = count + 1
+    else ranges.push(index, 1)
+  }
+  return encode({
+    whole: bytesOf(ranges),
+    partly: bytesOf(partly.flatMap((file) => [file.index, comparableBlocks(file)])),
+  })
+}
+
+const bytesOf = (numbers: readonly number[]): Uint8Array => new Uint8Array(Uint32Array.from(numbers).buffer)

@@ -1,0 +1,124 @@
+import { randomBytes } from 'node:crypto'
+import { once } from 'node:events'
+import { type AddressInfo, createServer as createListener, type Server } from 'node:net'
+import { createServer, type TLSSocket } from 'node:tls'
+import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { isWildcard } from '../../../../base/values/index.ts'
+import type { Served } from '../operations.ts'
+import { endWhenSilent, TLS } from './secure-channel.ts'
+import { sendTree } from './send.ts'
+import type { TreeSource } from './served-tree.ts'
+import { VERSION } from './wire.ts'
+
+const ID_BYTES = 16
+const KEY_BYTES = 32
+const HANDSHAKE_MS = 10_000
+const LOOPBACK = '127.0.0.1'
+
+interface Offer {
+  readonly tree: TreeSource
+  readonly served: Served
+  readonly connections: Set<TLSSocket>
+}
+
+/**
+ * Offers trees on one port, which is open only while there are any. Each tree has a key of its own. The port is open on loopback and
+ * where the node listens for other nodes (P6). Elsewhere, transfers pass through the connection of the nodes.
+ */
+export class TreeServer {
+  private readonly offers = new Map<string, Offer>()
+  /** The tree that a connection has proved to know. */
+  private readonly asked = new WeakMap<TLSSocket, Offer>()
+  private readonly tls = this.createTls()
+  private hosts: readonly string[] = [LOOPBACK]
+  private readonly listeners = new Map<string, Server>()
+  /** Each change of the listeners waits for the one before. */
+  private port: Promise<number> | undefined
+
+  /** Sets the addresses on which the node listens. Running transfers go on. */
+  listenOn(hosts: readonly string[]): null {
+    const wildcard = hosts.find(isWildcard)
+    this.hosts = wildcard === undefined ? [...new Set([LOOPBACK, ...hosts])] : [wildcard]
+    this.port = this.port?.then((port) => this.listen(port))
+    return null
+  }
+
+  async serve(tree: TreeSource): Promise<Served> {
+    if (this.offers.size >= LIMITS.filesServedMax)
+      throw new CodedError('limit.exceeded', {
+        what: 'the number of offered folders',
+        got: this.offers.size + 1,
+        max: LIMITS.filesServedMax,
+      })
+    const id = randomBytes(ID_BYTES).toString('base64url')
+    this.port ??= this.listen(0)
+    const key = randomBytes(KEY_BYTES).toString('base64url')
+    const served = { id, port: await this.port, key, version: VERSION }
+    this.offers.set(id, { tree, served, connections: new Set() })
+    return served
+  }
+
+  /** Ends running transfers of the tree as well. */
+  stopServing(id: string): void {
+    const offer = this.offers.get(id)
+    if (offer === undefined) return
+    this.offers.delete(id)
+    for (const socket of offer.connections) socket.destroy()
+    if (this.offers.size > 0) return
+    for (const listener of this.listeners.values()) listener.close()
+    this.listeners.clear()
+    this.port = undefined
+  }
+
+  /** @param wanted 0 for a free one. @returns the port. */
+  private async listen(wanted: number): Promise<number> {
+    for (const [host, listener] of this.listeners) {
+      if (this.hosts.includes(host)) continue
+      listener.close()
+      this.listeners.delete(host)
+    }
+    let port = wanted
+    for (const host of this.hosts.filter((one) => !this.listeners.has(one))) {
+      const listener = createListener({ noDelay: true }, (socket) => this.tls.emit('connection', socket))
+      listener.maxConnections = LIMITS.filesConnectionsMax
+      this.listeners.set(host, listener)
+      try {
+        await once(listener.listen(port, host), 'listening')
+        port = (listener.address() as AddressInfo | null)?.port ?? port
+      } catch (thrown) {
+        // A further address may be gone, or have the port in use. The tunnel through the nodes serves it then.
+        this.listeners.delete(host)
+        if (port === 0) throw thrown
+      }
+    }
+    return port
+  }
+
+  private createTls(): Server {
+    const server = createServer({
+      ...TLS,
+      handshakeTimeout: HANDSHAKE_MS,
+      pskCallback: (socket, id) => {
+        const offer = this.offers.get(id)
+        if (offer === undefined) return null
+        this.asked.set(socket, offer)
+        return Buffer.from(offer.served.key, 'base64url')
+      },
+    })
+    server.on('secureConnection', (socket) => this.connected(socket))
+    // A stranger that does not know a key is turned away without a word.
+    server.on('tlsClientError', () => undefined)
+    return server
+  }
+
+  private connected(socket: TLSSocket): void {
+    const offer = this.asked.get(socket)
+    socket.on('error', () => undefined)
+    if (offer === undefined || !this.offers.has(offer.served.id)) return void socket.destroy()
+    offer.connections.add(socket)
+    socket.once('close', () => offer.connections.delete(socket))
+    endWhenSilent(socket)
+    // The receiver reports why a transfer has failed.
+    sendTree(offer.tree, socket).catch(() => undefined)
+  }
+}
