@@ -21,7 +21,8 @@ type End = Pick<TaskView, 'state' | 'reason' | 'exitCode' | 'signal' | 'errorCod
  */
 export function exitCodeOf({ state, reason, exitCode, signal, errorCode, folder }: End): number {
   // The command has done its work, but a script that needs the results must not go on.
-  const missing = folder?.home?.state === 'waiting' ? folder.home.error?.code : undefined
+  const ofMembers = folder?.unfetched?.expected ? 'net.peer_unreachable' : undefined
+  const missing = folder?.home?.state === 'waiting' ? folder.home.error?.code : ofMembers
   if (state === 'completed' && missing !== undefined)
     return isErrorCode(missing) ? new CodedError(missing).exitCode : EXIT_FAILED
   if (state === 'completed') return exitCode ?? 0

@@ -13,6 +13,8 @@ export interface FolderOptions {
   readonly keep?: readonly string[]
   readonly delete?: boolean
   readonly checkpoint?: string
+  readonly followEdits?: boolean
+  readonly sharedFolder?: boolean
   readonly cwd?: string
   /** The folder with a `populi.project.toml`, which is uploaded instead of the current one. */
   readonly projectFolder?: {
@@ -51,13 +53,27 @@ export function addFolderOptions(command: Command): Command {
       'the command keeps its checkpoints in this folder: they are downloaded while it runs, and if its machine is lost, the next one begins with them; includes --files',
     )
     .option('--delete', 'with --files, also delete here what the command deletes')
+    .option(
+      '--follow-edits',
+      'each retry, member and later step takes the folder as it is then, and not as it was submitted; includes --files',
+    )
+    .option(
+      '--shared-folder',
+      'the members of an array on one machine work in one copy of the folder, as with GNU parallel; includes --files',
+    )
 }
 
 /** @throws CodedError `input.invalid`, `files.whole_home` */
 export function folderOf(io: Pick<CliIo, 'cwd' | 'env'>, options: FolderOptions): Pick<RunRequest, 'folder'> {
   const { files = false, with: also = [], keep = [], delete: deletes = false } = options
-  const { checkpoint, cwd, projectFolder } = options
-  if (!files && also.length + keep.length === 0 && checkpoint === undefined) {
+  const { checkpoint, cwd, projectFolder, followEdits, sharedFolder } = options
+  if (
+    !files &&
+    !followEdits &&
+    !sharedFolder &&
+    also.length + keep.length === 0 &&
+    checkpoint === undefined
+  ) {
     if (deletes)
       throw new CodedError('input.invalid', {
         field: '--delete',
@@ -97,6 +113,8 @@ export function folderOf(io: Pick<CliIo, 'cwd' | 'env'>, options: FolderOptions)
       ...(keep.length > 0 && { keep: all('--keep', keep) }),
       deletes,
       ...(checkpoint !== undefined && { checkpoint: inside(io, path, '--checkpoint', checkpoint) }),
+      ...(followEdits && { followsEdits: true }),
+      ...(sharedFolder && { isShared: true }),
       ...(start !== '' && { inside: start }),
       ...(setup !== undefined && { setup }),
     },

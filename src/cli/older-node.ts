@@ -9,19 +9,19 @@ type NewerOptions = Readonly<Record<string, unknown>>
 const statuses = new WeakMap<Cli, ReturnType<Cli['client']['status']>>()
 
 /** The node is asked once, because its answer takes seconds while the mesh has no leader. */
-export async function isOlderNode(cli: Cli, than: '0.2' | '0.3'): Promise<boolean> {
+export async function isOlderNode(cli: Cli, than: '0.2' | '0.3' | '0.4'): Promise<boolean> {
   const status = statuses.get(cli) ?? cli.client.status()
   statuses.set(cli, status)
   // Only version 0.1 reports no role.
   const { role, version } = await status
-  return role === undefined || (than === '0.3' && version.startsWith('0.2.'))
+  return role === undefined || ['0.2', '0.3'].some((old) => old < than && version.startsWith(`${old}.`))
 }
 
 /** @param since the version that introduced the options. @throws CodedError `control.older_node` */
 export async function refuseOlderNode(
   cli: Cli,
   newer: NewerOptions,
-  since: '0.2' | '0.3' = '0.2',
+  since: '0.2' | '0.3' | '0.4' = '0.2',
 ): Promise<void> {
   const given = Object.entries(newer).flatMap(([option, value]) => (value === undefined ? [] : [option]))
   if (given.length === 0 || !(await isOlderNode(cli, since))) return
@@ -46,6 +46,7 @@ export async function refuseForOlderNode(cli: Cli, request: RunRequest): Promise
     '--keeper': request.keeper === 'here' ? undefined : request.keeper,
   }
   await refuseOlderNode(cli, newest, '0.3')
+  await refuseOlderNode(cli, { '--shared-folder': request.folder?.isShared }, '0.4')
 }
 
 /** An older node gives NVIDIA's GPUs to every task. */

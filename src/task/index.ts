@@ -64,7 +64,7 @@ export {
   notCompleted,
   positionOf,
 } from './task-array.ts'
-export { addHomes } from './task-folder.ts'
+export { addHomes, addMemberHome } from './task-folder.ts'
 export { isInRound, machinesText, membersOf, obstacleOfMember } from './task-group.ts'
 export {
   type Attempt,

@@ -74,6 +74,7 @@ export type SubmitterEvent =
   | { readonly type: 'members-checked' }
   | {
       readonly type: 'member-ended'
+      readonly node?: NodeId | undefined
       readonly position: number
       readonly isCompleted: boolean
       readonly how: string
@@ -82,7 +83,10 @@ export type SubmitterEvent =
     }
   | {
       readonly type: 'folder-noted'
-      readonly change: Pick<NonNullable<TaskRecord['folder']>, 'git' | 'checkpoint'>
+      readonly change: Pick<
+        NonNullable<TaskRecord['folder']>,
+        'git' | 'checkpoint' | 'warnings' | 'home' | 'unfetched'
+      >
     }
   /** All members of the group have their leases, GPUs and files, and reach each other. */
   | { readonly type: 'round-agreed'; readonly meeting: Meeting }

@@ -7,7 +7,7 @@ import { numbersOf, type Ranges, rangesText, sizeOfRanges, withNumber } from '..
 import type { Usage } from './messages.ts'
 import type { RecordKeeper } from './record-keeper.ts'
 import type { SubmitterEvent } from './submitter-events.ts'
-import { addHomes } from './task-folder.ts'
+import { addMemberHome } from './task-folder.ts'
 import type { ComeHome, TaskRecord } from './task-record.ts'
 
 type TaskArray = NonNullable<TaskRecord['array']>
@@ -99,17 +99,14 @@ export function onArrayEvent(
 function memberEnded(
   book: RecordKeeper,
   before: TaskArray,
-  { position, isCompleted, how, home, usage }: Extract<SubmitterEvent, { type: 'member-ended' }>,
+  { position, isCompleted, how, home, usage, node }: Extract<SubmitterEvent, { type: 'member-ended' }>,
 ): void {
   const index = indexAt(before, position)
   const open = before.open.filter((one) => one !== position)
   const { folder } = book.record
   const failed = isCompleted ? before.failed : withNumber(before.failed, index)
   book.update({ array: { ...before, open, failed, ...(usage && { usage: together(usage, before.usage) }) } })
-  if (folder !== undefined && home?.state === 'home')
-    book.update({
-      folder: { ...folder, home: folder.home === undefined ? home : addHomes(folder.home, home) },
-    })
+  if (folder && home && node) book.update({ folder: addMemberHome(folder, node, home) })
   book.mustWrite()
   const line = before.lines === undefined ? '' : ` ${JSON.stringify(labelAt(before, position))}`
   print(book, `${index}${line}: ${how}${besideText(home)}`)

@@ -1,5 +1,5 @@
 /** What the record of a task says about its folder. */
-import { LIMITS } from '../base/index.ts'
+import { LIMITS, type NodeId } from '../base/index.ts'
 import type { RecordKeeper } from './record-keeper.ts'
 import type { ComeHome, TaskRecord } from './task-record.ts'
 
@@ -16,8 +16,13 @@ export function addHomes(one: ComeHome, other: ComeHome): ComeHome {
   const more =
     (one.moreBeside ?? 0) + (other.moreBeside ?? 0) + Math.max(0, beside.length - LIMITS.namedPathsMax)
   const refused = [...(one.refused ?? []), ...(other.refused ?? [])].slice(0, LIMITS.namedPathsMax)
+  const merged = [...new Set([...(one.merged ?? []), ...(other.merged ?? [])])].slice(
+    0,
+    LIMITS.placedNamesMax,
+  )
   return {
     ...other,
+    ...(merged.length > 0 && { merged }),
     files: one.files + other.files - other.names.filter((name) => one.names.includes(name)).length,
     bytes: one.bytes + other.bytes,
     names: [...new Set([...one.names, ...other.names])].slice(0, LIMITS.placedNamesMax),
@@ -25,5 +30,28 @@ export function addHomes(one: ComeHome, other: ComeHome): ComeHome {
     stayed: [...new Set([...one.stayed, ...other.stayed])].slice(0, LIMITS.namedPathsMax),
     ...(more > 0 && { moreBeside: more }),
     ...(refused.length > 0 && { refused }),
+  }
+}
+
+type Folder = NonNullable<TaskRecord['folder']>
+
+/** The folder of an array after news about the results of a member. @param before what the array knew of them. */
+export function addMemberHome(folder: Folder, node: NodeId, home: ComeHome, before?: ComeHome): Folder {
+  const waiting = (one: ComeHome | undefined, what: 'files' | 'bytes'): number =>
+    one && one.state !== 'home' ? one[what] : 0
+  const sum = (what: 'files' | 'bytes'): number =>
+    Math.max(0, (folder.unfetched?.[what] ?? 0) + waiting(home, what) - waiting(before, what))
+  const expected = Math.max(
+    0,
+    (folder.unfetched?.expected ?? 0) +
+      Number(home.state === 'waiting') -
+      Number(before?.state === 'waiting'),
+  )
+  const at = home.state === 'home' ? (folder.unfetched?.node ?? node) : node
+  return {
+    ...folder,
+    unfetched:
+      sum('files') === 0 ? undefined : { node: at, files: sum('files'), bytes: sum('bytes'), expected },
+    ...(home.state === 'home' && { home: folder.home === undefined ? home : addHomes(folder.home, home) }),
   }
 }

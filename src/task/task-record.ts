@@ -100,7 +100,18 @@ const comeHomeSchema = z.object({
   /** The largest of them. */
   names: z.array(z.string()).default([]),
   /** Files that were changed here as well, and the names under which the results lie beside them. */
-  beside: z.array(z.object({ path: z.string(), as: z.string(), because: z.string().optional() })).default([]),
+  beside: z
+    .array(
+      z.object({
+        path: z.string(),
+        as: z.string(),
+        because: z.string().optional(),
+        isCollision: z.boolean().optional(),
+      }),
+    )
+    .default([]),
+  /** Texts to which several have appended lines. */
+  merged: z.array(z.string()).optional(),
   /** Conflicts that `beside` does not list. */
   moreBeside: z.number().optional(),
   /** Results that may not be written where they belong. */
@@ -143,7 +154,15 @@ const folderSchema = z.object({
   checkpoint: z
     .object({ path: z.string(), atUnixMs: unixMs, attempt: z.number(), home: comeHomeSchema.optional() })
     .optional(),
-  /** Each attempt takes the folder as it is then, because people and other tasks go on working in it. */
+  /** How the files of its attempts have differed from what the user may expect. */
+  warnings: z.array(z.string()).readonly().optional(),
+  /** For an array: the results of members that are still at their workers. `expected` counts the members whose results will come by themselves. */
+  unfetched: z
+    .object({ node: branded<NodeId>(), files: z.number(), bytes: z.number(), expected: z.number() })
+    .optional(),
+  /** The user has asked for `followsChanges`, so `populi retry` does too. */
+  followsEdits: z.boolean().optional(),
+  /** Each attempt and member takes the folder as it is then. Up to version 0.3, every task with retries, members or `--after` did. */
   followsChanges: z.boolean().optional(),
   /** Absent until the results have been asked for. */
   home: comeHomeSchema.optional(),

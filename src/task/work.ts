@@ -24,6 +24,8 @@ const filesSchema = z.object({
   setup: z.object({ run: z.string().min(1), when: z.array(z.string()) }).optional(),
   /** Where in the folder the command keeps its checkpoints. The next attempt finds the newest ones there. */
   checkpoint: z.string().min(1).optional(),
+  /** Commands with the same value use one copy at the same time. */
+  shared: z.string().min(1).max(LIMITS.idBytesMax).optional(),
 })
 export type FilesAlong = z.output<typeof filesSchema>
 

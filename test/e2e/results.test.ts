@@ -47,14 +47,13 @@ describe('2 nodes: nothing is lost', () => {
     expect(await user.out(`${script}; cat runs/*`)).toBe('mon\ntue')
   })
 
-  it('R1, R18: an array keeps the rows of all members, and its end names where they are', async () => {
+  it('R1, R18: an array keeps the rows of all members, and its end says that they are merged', async () => {
     const { out, err } = await user.does(`echo head >rows.csv
       id=$(populi submit --on attic --files --array 1-4 -- sh -c 'echo $POPULI_ARRAY_INDEX >>rows.csv
         touch $HOME/member$POPULI_ARRAY_INDEX; until [ -e $HOME/member1 -a -e $HOME/member2 ]; do sleep 0.05; done')
-      populi wait $id >/dev/null; populi logs $id >&2; cat rows* | grep -v head | sort -u`)
+      populi wait $id >/dev/null; populi logs $id >&2; cat rows.csv | grep -v head | sort -u`)
     expect(out).toBe('1\n2\n3\n4')
-    expect(err).toMatch(/so the result lies beside it: rows\.from-attic-/)
-    expect(err).toMatch(/its rows\.csv was saved as rows\.from-attic-/)
+    expect(err).toContain('merged in rows.csv')
   })
 
   it.each(['SIGTERM', 'SIGKILL'] as const)(

@@ -51,6 +51,12 @@ export const FILES_ERRORS = {
     4,
     'try again when no program rewrites it',
   ),
+  'files.result_gone': entry(
+    '{path} is no longer as a task in --after made it, and the store had no space to keep that version',
+    410,
+    4,
+    'submit without `--after` to use the folder as it is, or repeat that task with `populi retry`',
+  ),
   'files.disk_full': entry(
     'there is no space for {path}: the disk is full',
     507,

@@ -18,7 +18,7 @@ export const FILES_LIMITS = {
   placedNamesMax: 20,
   /** Files that a command has deleted, and that a message names. */
   deletedNamesMax: 100,
-  /** Results of earlier commands that are remembered for one folder, so that the next command sees them although git ignores them. Above the limit, the oldest are forgotten and are named as left out. */
+  /** Results of earlier commands that are remembered, so that the next command sees them although git ignores them. Above the limit, the oldest are forgotten and are named as left out. */
   placedResultsMax: 400_000,
   /** Ignored results of earlier commands that are uploaded to a machine which lacks them, the smallest first. The others are named, and `--with` uploads them. */
   resultsUploadedBytesMax: 100 * MiB,
@@ -32,14 +32,30 @@ export const FILES_LIMITS = {
   namedPathsMax: 100,
   /** Files that are examined to tell whether a command has written into a folder that stays on the worker. */
   keptFolderProbesMax: 300,
-  /** A file above this size is in the snapshot of a task only where the file system can clone it. Otherwise the task gets it as it is at the upload, and says so. */
+  /** A single `populi run` usually uploads at once, so its snapshot has a larger file only if that is fresh or can be cloned. */
   folderSnapshotFileBytesMax: 16 * MiB,
-  /** Bytes that are copied for the snapshot of one folder, the smallest files first. The others are treated like large files. */
+  /** Bytes that are copied for the snapshot of such a command, the smallest files first. */
   folderSnapshotBytesMax: 256 * MiB,
-  /** All snapshots of a node together. Unchanged files are shared between them. Beyond the limit, changed files are treated like large ones. */
-  folderSnapshotsBytesMax: 4096 * MiB,
-  /** Files on disk that one snapshot consists of. Above the limit it is written again, and further large files are not cloned. */
-  folderSnapshotPacksMax: 64,
+  /** Bytes that any other submission adds to the store, which takes about ten seconds. The other files are read at the upload, and `submit` says so. */
+  storedAtOnceBytesMax: 8192 * MiB,
+  /** The part of the disk that the store of snapshots and results may take, and at most half of the free space. Above it, the oldest content that no task needs is deleted. */
+  storeDiskShare: 0.1,
+  /** Results whose lists a node remembers for `--after`. Above the limit the oldest are forgotten, and `submit` says so. */
+  loggedResultsMax: 1_000_000,
+  /** The size of a text whose appended lines are merged. Of a larger one, both versions are kept. */
+  mergedTextBytesMax: 16 * MiB,
+  /** An attempt waits this long for the download of results that it should see. Then it starts, and says what it lacks. */
+  resultsAwaitedMsMax: 300_000,
+  /** The same for large results of its own array, which members seldom read, while a GPU stands idle. */
+  memberResultsAwaitedMsMax: 30_000,
+  /** Snapshots, and copies of folders, whose lists the files process keeps in memory. The others are read again. */
+  cachedFoldersMax: 32,
+  /** Folders that are watched in one copy, and changed paths in it. Above the limit, the whole copy is scanned for each array member. */
+  watchedPathsMax: 10_000,
+  /** Warnings about its files that the record of a task has. Later ones are only in its output. */
+  folderWarningsMax: 8,
+  /** `populi doctor` names results that are deleted within this time unless somebody fetches them. */
+  resultsExpiryWarningMs: 7 * 24 * 3_600_000,
   /** The newest snapshot of a folder, and the record of a `populi cp`, speed up the next one for this long. */
   reusedRecordsKeptMs: 14 * 24 * 3_600_000,
   /** Free space that a download leaves on a disk of more than 20 GiB. Results that would take it wait at their worker. */

@@ -3,6 +3,7 @@ import { addCommand, type Cli } from '../command.ts'
 import { reportError } from '../errors.ts'
 import { taskValues } from '../help/command-text.ts'
 import { refuseOlderNode } from '../older-node.ts'
+import { homeRemarks } from '../render/files.ts'
 import { endText } from '../render/task.ts'
 
 function idsIn(args: readonly string[]): readonly string[] | undefined {
@@ -37,6 +38,9 @@ async function cancel(cli: Cli, id: string, force: boolean): Promise<number> {
   try {
     const ended = await cli.client.cancel(await cli.task(id, true), force ? { force } : undefined)
     await cli.answer(ended, (task) => endText(task))
+    // The node decides about the results when the task has ended.
+    const settled = ended.folder && !cli.json ? await cli.client.task(ended.taskId) : undefined
+    for (const remark of settled ? homeRemarks(settled) : []) await cli.say(`populi: ${remark}\n`)
     return 0
   } catch (thrown) {
     return await reportError(thrown, cli, 'populi cancel')

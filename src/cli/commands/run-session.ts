@@ -13,6 +13,7 @@ import type { HomeTerminal } from '../home-terminal.ts'
 import type { EndingSignal } from '../io.ts'
 import type { PassedInput } from '../passed-input.ts'
 import { alongText, homeRemarks, homeText, staysText } from '../render/files.ts'
+import { sentWarnings } from '../render/index.ts'
 import { type Colour, paintFor } from '../render/paint.ts'
 import { endOf, hintFor, leftText, reasonText, stateColour } from '../render/task.ts'
 import { printable, printableLines } from '../render/text.ts'
@@ -164,6 +165,7 @@ export class RunSession {
     await (event.type === 'result' ? this.progress.end() : this.progress.clear())
     switch (event.type) {
       case 'folder':
+        for (const warning of sentWarnings(event, this.request)) await this.tell(warning, 'yellow', true)
         return this.tell(alongText(event, this.request?.folder?.inside), 'cyan')
       case 'output':
         this.shownBytes += event.chunk.length

@@ -12,6 +12,7 @@ import { isOlderNode, refuseForOlderNode, refuseOlderNode } from '../older-node.
 import { sayUnreplaced } from '../path-notes.ts'
 import { withProject } from '../project/project-options.ts'
 import { alongText, unsavedText } from '../render/files.ts'
+import { sentWarnings } from '../render/index.ts'
 import { endOf } from '../render/task.ts'
 import { duration } from '../render/time.ts'
 import type { VariableOptions } from '../variable-options.ts'
@@ -145,10 +146,8 @@ export function addSubmit(cli: Cli, program: Command): void {
       const { sent } = task.folder ?? {}
       const remarks = [
         sent && alongText(sent, request.folder?.inside),
-        // A task that comes after others takes the folder as it is then.
-        sent && task.state !== 'running' && (task.waits ?? task.submitter) === undefined
-          ? unsavedText(sent)
-          : undefined,
+        sent && unsavedText(sent),
+        ...(sent ? sentWarnings(sent, request) : []),
         options.each !== '-' && (await cli.io.hasUnreadInput()) ? NO_INPUT : undefined,
         (await doomText(cli, request)) ?? keeperText(task, request),
         await trainingRisk(cli, request, task.taskId),
@@ -186,8 +185,10 @@ export function addRetry(cli: Cli, program: Command): void {
       if (force === true) await giveUp(cli, task)
       const again = await cli.client.retry(task, { onlyFailed, ...secrets })
       await cli.answer(again, idLine)
-      const remark = cli.json ? undefined : retryText(again)
-      if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
+      for (const remark of cli.json
+        ? []
+        : [...sentWarnings(again.folder?.sent ?? {}, undefined), retryText(again)])
+        if (remark !== undefined) await cli.say(`populi: ${remark}\n`)
     },
   })
     .argument('<id>', 'id or name of a task or array that has ended, or `last`')

@@ -5,6 +5,7 @@ import type { TaskDetailView } from '../../node/control/index.ts'
 import { isMacos } from '../../os/index.ts'
 import { addCommand, type Cli } from '../command.ts'
 import { limitsText, needsText } from '../render/demand.ts'
+import { homeRemarks } from '../render/files.ts'
 import { type Column, renderFields, renderTable } from '../render/table.ts'
 import {
   earlierText,
@@ -43,6 +44,7 @@ function renderTask(cli: Cli, task: TaskDetailView): string {
       ['state', task.state, stateColour(task.state)],
       ['outcome', task.waits ?? outcome(task)],
       ['left', leftText(task)],
+      ...homeRemarks(task).map((remark) => ['files', remark.replace(/\n.*/s, '')] as const),
       ['node', task.node],
       ['member of', task.partOf],
       ['typed on', task.typedOn ?? task.submitter],

@@ -1,8 +1,8 @@
 /** Describes the uploads and downloads of commands. */
 
 import { relative } from 'node:path'
-import { commandLine, LIMITS, MiB, SIZE_UNITS, sizeText } from '../../base/index.ts'
-import type { ComeHomeView, FilesMoved, LeftOutView, TaskView } from '../../node/control/index.ts'
+import { commandLine, LIMITS, SIZE_UNITS, sizeText } from '../../base/index.ts'
+import type { ComeHomeView, FilesMoved, LeftOutView, RunRequest, TaskView } from '../../node/control/index.ts'
 import { printable } from './text.ts'
 import { ago, duration, milliseconds, moment } from './time.ts'
 
@@ -69,11 +69,25 @@ function leftOutText({ path, bytes, because, by, madeOn }: LeftOutView, start: s
   return `${printable(path)}${about.length === 0 ? '' : ` (${about.join('; ')})`}`
 }
 
+/** Says how the files of a new task will differ from what its user may expect. */
+export function sentWarnings(
+  { warnings = [] }: { warnings?: readonly string[] | undefined },
+  request: RunRequest | undefined,
+): string[] {
+  const { path = '', inside = '' } = request?.folder ?? {}
+  const words = [...(request?.argv ?? []), request?.array?.lines?.[0] ?? '']
+  const rest = words.flatMap((word) => word.split(path).slice(1)).find((one) => /^([/\s'";]|$)/.test(one))
+  const absolute = path && rest !== undefined ? path + rest.replace(/[\s'";].*/s, '') : undefined
+  const hint =
+    absolute &&
+    `the command names ${absolute}, but the copy of the folder has another path; write ${commandLine([relative(`${path}/${inside}`, absolute) || '.'])} instead`
+  return [warnings, hint ?? []].flat().map((text) => `warning: ${printable(text)}`)
+}
+
 /** For a task that may start later. */
 export function unsavedText({ unsaved }: { unsaved?: Size | undefined }): string | undefined {
   if (unsaved === undefined) return undefined
-  const limits = `${LIMITS.folderSnapshotFileBytesMax / MiB} MiB for a file and ${LIMITS.folderSnapshotBytesMax / MiB} MiB for a folder`
-  return `the snapshot of the task has no space for ${countedText(unsaved)}, so a change to ${unsaved.files === 1 ? 'it' : 'them'} before the upload reaches the task; it takes ${limits}, while the disk has space`
+  return `the store has no space for ${countedText(unsaved)} of the snapshot, so do not change ${unsaved.files === 1 ? 'it' : 'them'} before the upload; it takes ${sizeText(LIMITS.storedAtOnceBytesMax)} at a time, and at most a tenth of the disk and half of its free space`
 }
 
 /** Such as `to attic: 5.7 of 9.4 GB, 31 of 240 files, 112 MB/s, 33 s left`. */
@@ -132,6 +146,7 @@ export function homeText({ folder, typedOn }: TaskView, now?: number): string | 
 const BESIDE: Readonly<Record<string, string>> = {
   unseen: 'exists here and the command has not seen it',
   kind: 'is a folder on one machine and not on the other',
+  name: 'and another result have the same name on this disk',
   steers: 'decides what populi or git do',
 }
 const STAYS: Readonly<Record<string, string>> = {
@@ -149,11 +164,20 @@ export function staysText({ taskId, node, folder }: TaskView, withKept = false):
   return `${namedText(paths)} ${paths.length === 1 ? 'stays' : 'stay'} on ${node} for the next command; \`populi cp ${taskId}:PATH .\` fetches from there`
 }
 
-function conflictRemarks({ beside, moreBeside, refused = [] }: ComeHomeView): string[] {
-  const remarks = beside.map(
-    ({ path, as, because = '' }) =>
-      `${printable(path)} ${Object.hasOwn(BESIDE, because) ? BESIDE[because] : 'was changed here as well'}, so the result lies beside it: ${printable(as)}`,
-  )
+function conflictRemarks({ beside, moreBeside, refused = [], merged = [] }: ComeHomeView): string[] {
+  const collisions = beside.filter(({ isCollision, because }) => isCollision && because !== 'steers')
+  const remarks = beside
+    .filter((one) => !collisions.includes(one))
+    .map(
+      ({ path, as, because = '' }) =>
+        `${printable(path)} ${Object.hasOwn(BESIDE, because) ? BESIDE[because] : 'was changed here as well'}, so the result lies beside it: ${printable(as)}`,
+    )
+  if (collisions.length > 0)
+    remarks.push(
+      `several commands have written ${namedText([...new Set(collisions.map(({ path }) => path))])} in copies of their own, so the other versions lie beside: ${namedText(collisions.map(({ as }) => as))}; with \`--shared-folder\`, the members of an array on one machine use one copy`,
+    )
+  if (merged.length > 0)
+    remarks.push(`lines that were appended at the same time are merged in ${namedText(merged)}`)
   if (moreBeside !== undefined)
     remarks.push(`${moreBeside} more results lie beside files of yours, with \`.from-\` in their names`)
   if (refused.length > 0)
@@ -173,6 +197,7 @@ export function homeRemarks(task: TaskView): readonly string[] {
     const hint = because === 'outside' ? `; \`populi cp ${printable(source)} .\` fetches it` : ''
     return [`${printable(path)} stays on ${node}: ${STAYS[because]}${hint}`]
   })
+  remarks.push(...(folder?.warnings ?? []).map(printable))
   if (unfetched !== undefined)
     remarks.push(
       `${unfetched.node} keeps ${countedText(unfetched)} that the command has made; \`populi files ${taskId} --get\` brings ${unfetched.files === 1 ? 'it' : 'them'}`,

@@ -2,7 +2,7 @@
 
 export { limitsText, needsText } from './demand.ts'
 export { eventSentence } from './event.ts'
-export { alongText, copiedText, homeRemarks, homeText, namedText, staysText } from './files.ts'
+export { alongText, copiedText, homeRemarks, homeText, namedText, sentWarnings, staysText } from './files.ts'
 export { isTroubled, linkText, ordersOf, shortName } from './node.ts'
 export { orderText } from './order.ts'
 export { type Colour, type Paint, paintFor, type Span } from './paint.ts'

@@ -63,6 +63,8 @@ export const keptSchema = z.object({
   ),
   /** Results that wait for the node that submitted the task. */
   results: list(z.object({ taskId: taskIdField, ...size, ageMs: count, leftMs: count })),
+  /** The content of snapshots and results in the store. */
+  stored: optional(z.object(size)),
   /** The free space for more files. */
   roomBytes: count,
   deleted: optional(z.object({ copies: count, bytes: count })),

@@ -488,10 +488,13 @@ export class LocalControl implements CoreHandlers {
 
   async submitHere(request: RunRequest): Promise<TaskView> {
     const { node, config, self, scheduler } = this.init
-    const { submission, sent } = await this.admit(request, async (accepted, sent) => ({
-      submission: node.submitter.submit({ ...accepted, attached: false, input: false }),
-      sent,
-    }))
+    const { submission, sent } = await this.admit(
+      { ...request, attached: false },
+      async (accepted, sent) => ({
+        submission: node.submitter.submit({ ...accepted, attached: false, input: false }),
+        sent,
+      }),
+    )
     await submission.accepted
     if (request.awaitsStart === true) await untilStarted(submission, scheduler)
     const { record } = submission.task

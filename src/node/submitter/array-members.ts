@@ -93,7 +93,7 @@ export class ArrayMembers {
     while (!context.isStopped() && makesMore(this.record, context.clock.wall()) && !this.hasWaitingMember()) {
       const { open = [], next = 0, atOnce } = this.record.array ?? {}
       // The scan of a folder takes so long that the mesh may have changed.
-      if (kind === undefined || this.record.folder !== undefined) kind = this.kindOfNext()
+      if (kind === undefined || this.record.folder?.followsChanges === true) kind = this.kindOfNext()
       if (open.length >= (atOnce ?? (kind === 'few' ? AT_ONCE_ON_SMALL_MESH : LIMITS.arrayAtOnceMax))) break
       array.handle({ type: 'member-made' })
       await this.make(next, kind)
@@ -163,7 +163,10 @@ export class ArrayMembers {
     for (let known = this.tasks.get(taskId); !isStopped(); ) {
       if (known !== undefined) return known
       try {
-        const git = this.record.folder && (await homecomings().lookAgain({ ...this.record, taskId }))
+        const { folder } = this.record
+        const git = folder?.followsChanges
+          ? await homecomings().lookAgain({ ...this.record, taskId })
+          : folder?.git
         if (this.record.cancelRequested) return 'the array was cancelled'
         known = this.tasks.submitWork(
           memberOf(isFiller ? asFiller(this.record) : this.record, position, git, this.self),
@@ -184,9 +187,14 @@ function endOf(
 ): Omit<Extract<SubmitterEvent, { type: 'member-ended' }>, 'type' | 'position'> {
   if (typeof member === 'string') return { isCompleted: false, how: `it was not started: ${member}` }
   const { record } = member.task
-  const files = member.homecoming.isExpected ? '; its files still wait there' : ''
+  const [lost] = member.homecoming.sharedAttempts
+  const shared =
+    lost &&
+    `; ${lost.nodeId} may still have results of the members that shared its copy, which \`populi files ${record.taskId} --get --attempt ${lost.number}\` fetches`
+  const files = shared ?? (member.homecoming.isExpected ? '; its files still wait there' : '')
   return {
-    isCompleted: record.state === 'completed',
+    isCompleted: record.state === 'completed' && lost === undefined,
+    node: record.attempt?.nodeId,
     home: record.folder?.home,
     usage: record.outcome?.usage,
     how: `task ${record.taskId} ${stateText(record).split('\n')[0]}${files}`,

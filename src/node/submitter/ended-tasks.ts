@@ -40,7 +40,11 @@ export class EndedTasks {
     const members = all.filter(({ task: { record } }) => record.partOf !== undefined)
     const completed = members.filter(({ task: { record } }) => record.state === 'completed')
     const first = [completed, members].find(({ length }) => length > LIMITS.endedTasksKeptMax / 2) ?? all
-    return this.take(first.filter(({ task }) => !this.isAwaited(task.record)).slice(0, DROPPED_AT_ONCE))
+    return this.take(
+      first
+        .filter(({ task, homecoming }) => !this.isAwaited(task.record) && !homecoming.isExpected)
+        .slice(0, DROPPED_AT_ONCE),
+    )
   }
 
   private take(submissions: readonly Submission[]): readonly Submission[] {

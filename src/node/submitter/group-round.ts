@@ -89,7 +89,6 @@ class GroupRound {
    */
   private async gather(): Promise<RoundObstacle | undefined> {
     const ranks = membersOf(this.record)
-    for (const { taskId } of ranks) await this.context.homecomings().share(this.record, taskId)
     const missing = ranks.toSorted((one, other) => (one.peer < other.peer ? -1 : 1))
     const heardAt = new Map<GroupMember, number>()
     for (;;) {

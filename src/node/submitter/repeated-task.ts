@@ -41,6 +41,8 @@ export function repeatedTask(record: TaskRecord, { onlyFailed, secretValues }: R
       alsoIfThere: folder.also,
       keep: folder.keep,
       deletes: folder.deletes,
+      ...(folder.followsEdits && { followsEdits: true }),
+      ...(files?.shared && { isShared: true }),
       inside,
       setup,
       checkpoint,

@@ -12,19 +12,23 @@ import {
   type Logger,
   type PeerId,
   type ScopeKey,
+  type TaskId,
   toCodedError,
 } from '../../base/index.ts'
 import type { Pull, SecretValues } from '../../task/index.ts'
 import {
   type Attempt,
+  addMemberHome,
   attemptFields,
   attemptNameIn,
+  type ComeHome,
   commandOf,
   hasSecrets,
   hasTerminal,
   isFinal,
   isMember,
   type OrderedEffect,
+  positionOf,
   rowsOf,
   type SubmittedTask,
   type SubmitterEffect,
@@ -51,11 +55,16 @@ import { taskView } from './task-views.ts'
 export interface SubmissionContext extends SubmitterContext {
   /** The task has its final result. */
   readonly ended: (submission: Submission) => void
+  readonly find: (id: TaskId) => Submission | undefined
 }
 
-/** After a restart, an array makes a member again that was never offered. One with a folder would lose its snapshot. */
+/** After a restart, an array makes a member again that was never offered. One that follows edits would lose its snapshot. */
 const canBeMadeAgain = ({ partOf, work, attempts, folder, state }: TaskRecord): boolean =>
-  partOf !== undefined && attempts === 0 && folder === undefined && !isMember(work) && !isFinal(state)
+  partOf !== undefined &&
+  attempts === 0 &&
+  folder?.followsChanges !== true &&
+  !isMember(work) &&
+  !isFinal(state)
 
 export class Submission {
   readonly task: SubmittedTask
@@ -120,8 +129,7 @@ export class Submission {
       context,
       record: () => this.task.record,
       report: (progress) => this.filesMoved({ way: 'home', ...progress }),
-      told: (home, attempt) =>
-        this.handle({ type: 'files-home', home: { ...home, atUnixMs: context.clock.wall() }, attempt }),
+      told: (home, attempt) => this.noteHome({ ...home, atUnixMs: context.clock.wall() }, attempt),
       noted: (change) => this.handle({ type: 'folder-noted', change }),
     })
     this.done = this.ended.then(() => this.home()).then(() => this.reader.settled)
@@ -151,6 +159,26 @@ export class Submission {
   readonly home = async (): Promise<void> => {
     await this.ended
     await this.homecoming.afterEnd()
+  }
+
+  /** An array learns of results with the end of their member, and here of those that come later or from an earlier attempt. */
+  private noteHome(home: ComeHome, attempt: number | undefined): void {
+    const { partOf, folder, taskId, attempt: newest, earlier } = this.task.record
+    const whole = partOf && this.context.find(partOf)
+    const { array, folder: all } = whole?.task.record ?? {}
+    const node = (earlier?.find(({ number }) => number === attempt) ?? newest)?.nodeId
+    if (
+      partOf &&
+      array &&
+      all &&
+      node &&
+      (attempt !== undefined || !array.open.includes(positionOf(partOf, taskId)))
+    )
+      whole?.handle({
+        type: 'folder-noted',
+        change: addMemberHome(all, node, home, attempt === undefined ? folder?.home : undefined),
+      })
+    this.handle({ type: 'files-home', home, attempt })
   }
 
   /** The folder is uploaded as it is now. @throws CodedError */

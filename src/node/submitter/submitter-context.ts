@@ -55,8 +55,6 @@ export interface Homecomings {
   bringCheckpoints(record: TaskRecord): Promise<ComeHome | undefined>
   /** The folder of a task that no node executes is uploaded as it is now. @throws CodedError */
   lookAgain(record: TaskRecord): Promise<Git>
-  /** A member gets the folder of its group. @throws CodedError */
-  share(group: TaskRecord, member: TaskId): Promise<void>
   /** The task will not start again, and needs no snapshot of its folder. */
   ended(record: TaskRecord): void
   /** Deletes them at the worker. @throws CodedError */
@@ -133,7 +131,6 @@ export const NO_HOMECOMINGS: Homecomings = {
   bringHome: async () => present<never>(undefined, 'the feature files'),
   bringSoFar: async () => undefined,
   bringCheckpoints: async () => undefined,
-  share: async () => undefined,
   ended: () => undefined,
   drop: async () => undefined,
   release: () => undefined,

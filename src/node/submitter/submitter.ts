@@ -52,7 +52,7 @@ import { checkLimits, checkSize, workBytes, workOf } from './task-work.ts'
 /** Begins the keys of logs that are copies from other machines. Their feature removes them. */
 export const COPIED_LOG = 'copy-'
 
-interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'isStopped'> {
+interface SubmitterInit extends Omit<SubmissionContext, 'returns' | 'ended' | 'find' | 'isStopped'> {
   readonly self: { readonly peer: PeerId; readonly nodeId: NodeId }
   readonly scope: string
   readonly taskIds: TaskIds
@@ -99,6 +99,7 @@ export class Submitter {
       ...init,
       returns: new LeaseReturns(init.scheduler),
       ended: (submission) => this.ended(submission),
+      find: (id) => this.get(id),
       isStopped: () => this.stage === 'stopped',
     }
     init.link.onMessage((from, message) => this.receive(from, message))
@@ -150,7 +151,6 @@ export class Submitter {
     const { name, names, folder, mayBind, typedOn, model } = request
     const work = workOf(request)
     const batch = batchFields(request)
-    const followsChanges = Object.keys(batch).length > 0
     const task = { work, name, on, demand, attached, fallback, mayBind, traceparent, deadlineUnixMs, names }
     return this.submitWork(
       {
@@ -160,7 +160,8 @@ export class Submitter {
         ...batch,
         ...groupFields(request),
         folder: folder && {
-          ...{ path: folder.path, deletes: folder.deletes, keep: folder.keep, followsChanges },
+          ...{ path: folder.path, deletes: folder.deletes, keep: folder.keep },
+          ...(folder.followsEdits && { followsEdits: true, followsChanges: true }),
           ...{ also: [...folder.also, ...(folder.alsoIfThere ?? [])], ...request.folderSeen },
         },
       },
@@ -207,6 +208,15 @@ export class Submitter {
 
   get(id: TaskId): Submission | undefined {
     return this.submissions.get(id)
+  }
+
+  all(): readonly Submission[] {
+    return [...this.submissions.values()]
+  }
+
+  /** Those members of an array or group that are still in the journal. */
+  membersOf(id: TaskId): readonly Submission[] {
+    return this.all().filter(({ task }) => task.record.partOf === id)
   }
 
   /** @throws CodedError `task.unknown` */
@@ -314,7 +324,7 @@ export class Submitter {
   /** Follows the tasks that it comes after, and its members. @param settlingMs a node that has just started knows no other one yet. */
   private awaitOthers(submission: Submission, settlingMs = 0): void {
     const { after = [], array, group } = submission.task.record
-    for (const one of after) void followDependency(this.context, submission, one, this.get(one.taskId))
+    for (const one of after) void followDependency(this.context, submission, one, this)
     if (group !== undefined)
       driveGroup(this.context, this, submission, settlingMs > 0).catch((thrown: unknown) =>
         this.init.fatal(toCodedError(thrown)),
@@ -425,19 +435,19 @@ const isOfArray = ({ partOf, work }: Pick<NewTask, 'partOf' | 'work'>): boolean 
 
 type Dependency = NonNullable<TaskRecord['after']>[number]
 
-/** @param earlier `undefined` when its record was lost. */
 /** Tells a task of the end of those that it comes after. */
 async function followDependency(
   context: SubmitterContext,
   later: Submission,
   dependency: Dependency,
-  earlier: Submission | undefined,
+  tasks: Submitter,
 ): Promise<void> {
   const { taskId } = dependency
+  const earlier = tasks.get(taskId)
   const failure =
     earlier === undefined
       ? `task ${taskId} is not known any more`
-      : await failureOf(context, later, dependency, earlier)
+      : await failureOf(context, later, dependency, earlier, tasks)
   later.handle({ type: 'dependency-ended', taskId, failure })
 }
 
@@ -446,6 +456,7 @@ async function failureOf(
   later: Submission,
   { taskId, anyEnd }: Dependency,
   earlier: Submission,
+  tasks: Submitter,
 ): Promise<string | undefined> {
   await earlier.ended
   const { state } = earlier.task.record
@@ -453,10 +464,15 @@ async function failureOf(
     return `task ${taskId} ${state === 'failed' ? 'has failed' : 'was cancelled'}`
   // The later task usually needs the files that the earlier one has made.
   await earlier.home()
-  while (earlier.homecoming.isExpected && !later.isEnded)
-    await new Promise<void>((resolve) => homecomings().later(resolve))
+  const { folder } = later.task.record
+  for (const { homecoming, task } of [earlier, ...tasks.membersOf(taskId)]) {
+    if (task.record.folder?.home?.state === 'kept' && task.record.folder.path === folder?.path)
+      await homecoming.try(true)
+    while (homecoming.isExpected && !later.isEnded)
+      await new Promise<void>((resolve) => homecomings().later(resolve))
+  }
   try {
-    if (!later.isEnded) await later.lookAgain()
+    if (!later.isEnded && folder?.followsChanges === true) await later.lookAgain()
     return undefined
   } catch (thrown) {
     return `its folder cannot be uploaded after task ${taskId}: ${toCodedError(thrown).message}`

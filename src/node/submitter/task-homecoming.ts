@@ -45,8 +45,23 @@ export class TaskHomecoming {
     return isMissing && outcome?.files !== undefined
   }
 
+  /** Earlier attempts that may have left a shared copy last, and so have the results of other members. */
+  get sharedAttempts(): readonly EarlierAttempt[] {
+    const { work, earlier = [] } = this.init.record()
+    if (filesOf(work)?.shared === undefined) return []
+    return earlier.filter(
+      ({ outcome, home }) => home === undefined && (outcome === undefined || outcome.files?.files),
+    )
+  }
+
+  /** Those that fail stay in `sharedAttempts`. */
+  async getShared(): Promise<void> {
+    for (const { number } of this.sharedAttempts) await this.get(number).catch(() => undefined)
+  }
+
   /** Brings what comes by itself when the task has ended. A failure is in the record. */
   async afterEnd(): Promise<void> {
+    if (this.sharedAttempts.length > 0) await this.getShared()
     if (this.isExpected) await this.try()
     await this.checkpoints(false).catch(() => undefined)
   }
@@ -208,7 +223,8 @@ export class TaskHomecoming {
     // After a cancel the prompt comes back at once. After Ctrl-C, the command may have saved its work.
     const cancelledMax = isInterrupted === true ? LIMITS.interruptedResultsBytesMax : -1
     const isKept = bytes > (outcome?.cause === 'cancelled' ? cancelledMax : LIMITS.homecomingBytesMax)
-    if (isKept && !isAsked) return told(homeWith({ state: 'kept', files: count, bytes }))
+    if (isKept && !isAsked && filesOf(record().work)?.shared === undefined)
+      return told(homeWith({ state: 'kept', files: count, bytes }))
     try {
       await this.placingCheckpoints?.catch(() => undefined)
       told(await this.inTurn(() => context.homecomings().bringHome(record(), report)))

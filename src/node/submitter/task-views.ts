@@ -61,7 +61,7 @@ export function taskView(record: TaskRecord): TaskView {
 }
 
 function folderView(
-  { path, home, git, checkpoint }: NonNullable<TaskRecord['folder']>,
+  { path, home, git, checkpoint, unfetched, warnings, after }: NonNullable<TaskRecord['folder']>,
   record: TaskRecord,
 ): NonNullable<TaskView['folder']> {
   const { files } = record.outcome ?? {}
@@ -71,6 +71,7 @@ function folderView(
   return {
     ...(owner && { isCopy: true }),
     ...{ path, home, ...(git && { git }), ...(checkpoint && { checkpoint }), ...(inside && { inside }) },
+    ...{ ...(unfetched && { unfetched }), ...(warnings && { warnings }), ...(after && { after }) },
     ...(files?.stays && { stays: files.stays }),
     ...(last && left && { unfetched: { node: last.nodeId, files: left.files, bytes: left.bytes } }),
   }

@@ -24,6 +24,7 @@ export function workOf(
     | 'folder'
     | 'folderBytes'
     | 'copyOf'
+    | 'names'
   >,
 ): Work {
   const [program, ...rest] = request.argv
@@ -45,7 +46,13 @@ export function workOf(
     ...(request.inside === undefined ? {} : { inside: request.inside }),
     ...(request.folder === undefined
       ? {}
-      : { files: { ...filesAlong(request.folder, request.folderBytes), ...request.copyOf } }),
+      : {
+          files: {
+            ...filesAlong(request.folder, request.folderBytes),
+            ...request.copyOf,
+            ...(request.folder.isShared && { shared: request.names?.taskId }),
+          },
+        }),
   }
   return { command }
 }

@@ -1,6 +1,7 @@
 /** os/native: calls of the C library. Importing it loads koffi, so the command line does that only when it needs one. */
 
 export { CLibrary, type Pipe, type ProcessExit, SystemCallError } from './c-library.ts'
+export { FolderWatch } from './folder-watch.ts'
 export { NotifySocket } from './notify-socket.ts'
 export { OwnProcess } from './own-process.ts'
 export { makeRaw } from './raw-terminal.ts'

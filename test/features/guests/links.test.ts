@@ -5,8 +5,8 @@ import { expect, test } from 'vitest'
 import { piecesOf } from '../../../src/features/artifacts/node/piece.ts'
 import { afterSetup } from '../../../src/features/files/node/setup.ts'
 import { changesIn } from '../../../src/features/files/process/copies/changes.ts'
-import { treeWithin } from '../../../src/features/files/process/transfer/path-tree.ts'
 import { returnResults } from '../../../src/features/files/process/copies/returned.ts'
+import { treeWithin } from '../../../src/features/files/process/transfer/path-tree.ts'
 import { walk } from '../../../src/features/files/process/walk.ts'
 import { temporaryFolder, write } from '../files/process/support.ts'
 
@@ -33,7 +33,7 @@ test('a file is not sent when its folder has become a link after the listing', a
   const [entry] = tree.entries.filter((one) => one.kind === 'file')
   renameSync(join(copy, 'own'), join(copy, 'former'))
   symlinkSync(join(owner, 'node'), join(copy, 'own'))
-  expect(() => entry && tree.files().open(entry)).toThrow('own/key')
+  expect(() => entry && tree.open(entry)).toThrow('own/key')
   await expect(piecesOf(join(copy, 'own/key'), 'own/key', copy)).rejects.toThrow('own/key')
   expect(await piecesOf(join(copy, 'former/key'), 'former/key', copy)).toHaveLength(1)
 })

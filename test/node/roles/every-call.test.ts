@@ -83,6 +83,7 @@ const TREES: { readonly [Kind in keyof typeof TREE_ROLES]: TreeRequest } = {
   made: { kind: 'made', execution: '1' },
   complete: { kind: 'complete', execution: '1', below: 'runs' },
   gathered: { kind: 'gathered', workspace: '1' },
+  pending: { kind: 'pending', workspace: '1' },
   path: { kind: 'path', path: '/etc', copy: '1' },
   'given path': { kind: 'path', path: '/given', copy: '1' },
 }
@@ -96,7 +97,7 @@ describe.each(ROLES)('a machine with the role %s', (role) => {
     }
     serveFiles({
       ...{ rpc: serving, transport: right, rights: rightsOf(role), checkpointsOf: reach, findTask: reach },
-      ...{ catchUp: reach, isAtWork: () => true },
+      ...{ catchUp: reach, isAtWork: () => true, inputs: { serve: reach }, onReleased: reach },
       client: { serve: async () => reach() } as unknown as FilesClient,
       paths: {
         isGiven: (_: PeerId, { path }: { path: string }) => path === '/given',

@@ -92,11 +92,12 @@ async function sayResults(
 ): Promise<void> {
   const { taskId: id, folder, state, node = 'the other machine' } = task
   if (folder === undefined) throw new CodedError('task.files_absent', { taskId: id })
-  if (get && folder.home?.state !== 'home') cli.exitCode = EXIT_NOT_NOW
+  if (get && (task.array ? folder.unfetched !== undefined : folder.home?.state !== 'home'))
+    cli.exitCode = EXIT_NOT_NOW
   if (cli.json) return cli.answer(task, () => '')
   const remarks = [
     staysText(task, true) ?? [],
-    homeRemarks({ ...task, folder: { ...folder, unfetched: undefined } }),
+    homeRemarks({ ...task, folder: { ...folder, unfetched: task.array && folder.unfetched } }),
   ].flat()
   for (const remark of remarks) await cli.say(`populi: ${remark}\n`)
   const home = homeText(task, cli.io.now())

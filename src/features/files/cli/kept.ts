@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<Row>[] = [
 
 /** @param now the time of this machine. */
 export function keptText(
-  { node, copies, results, roomBytes, deleted }: KeptView,
+  { node, copies, results, roomBytes, deleted, stored }: KeptView,
   now: number,
   look: Parameters<typeof renderTable>[2],
 ): string {
@@ -42,5 +42,6 @@ export function keptText(
       ? ''
       : `${node} has deleted ${deleted.copies === 1 ? '1 folder' : `${deleted.copies} folders`} (${sizeText(deleted.bytes)}).\n`
   const table = rows.length === 0 ? `${node} keeps no files of tasks.\n` : renderTable(COLUMNS, rows, look)
-  return `${gone}${table}There is space for ${sizeText(roomBytes)} more.\n`
+  const store = stored ? `Its store of snapshots and earlier results takes ${sizeText(stored.bytes)}.\n` : ''
+  return `${gone}${table}${store}There is space for ${sizeText(roomBytes)} more.\n`
 }

@@ -72,3 +72,16 @@ export const haveSameStamps = (left: Stamps, right: Stamps): boolean =>
   left.mtimeMs === right.mtimeMs &&
   left.ctimeMs === right.ctimeMs &&
   left.ino === right.ino
+
+/** A version as two machines know it. Transfers keep the modification time to less than a millisecond. */
+export type Version = Pick<Stamps, 'size' | 'mtimeMs'>
+export const isSameVersion = (one: Version, other: Version): boolean =>
+  one.size === other.size && Math.abs(one.mtimeMs - other.mtimeMs) < 1
+
+/** A write counts as a change even if it leaves the same content, as when a user empties a table before each sweep. */
+export function isSameEntry(one: Entry | undefined, other: Entry | undefined): boolean {
+  if (one?.kind === 'file' && other?.kind === 'file') return isSameVersion(one, other)
+  return one?.kind === 'link' && other?.kind === 'link'
+    ? one.target === other.target
+    : one?.kind === other?.kind
+}

@@ -95,3 +95,31 @@ export function smallestWithin<Item extends { readonly size: number }>(
   }
   return chosen
 }
+
+/** Sorts entries as a walk finds them. */
+export const inWalkOrder = (entries: Iterable<Entry>): Entry[] =>
+  Array.from(entries, (entry) => ({ entry, key: entry.path.replaceAll('/', '\0') }))
+    .sort((one, other) => (one.key < other.key ? -1 : 1))
+    .map(({ entry }) => entry)
+
+export const isFile = (entry: Entry | undefined): entry is FileEntry => entry?.kind === 'file'
+export const isOptional = (entry: Entry): boolean => isFile(entry) && entry.isOptional === true
+export const byPath = <One extends Entry>(entries: readonly One[]): Map<string, One> =>
+  new Map(entries.map((entry) => [entry.path, entry]))
+
+/** A sentence such as `cause: a, b, c and 2 more` for each cause that has paths. */
+export const describePaths = (causes: Record<string, readonly string[]>): string[] =>
+  Object.entries(causes)
+    .filter(([, paths]) => paths.length > 0)
+    .map(
+      ([cause, paths]) =>
+        `${cause}: ${paths.slice(0, 3).join(', ')}${paths.length > 3 ? ` and ${paths.length - 3} more` : ''}`,
+    )
+
+export const NO_STAMPS: Stamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 0 }
+export const numbersOf = ({ size, mtimeMs, ctimeMs, ino }: Stamps): number[] => [size, mtimeMs, ctimeMs, ino]
+
+export function stampsAt(numbers: Float64Array, at: number): Stamps {
+  const [size = 0, mtimeMs = 0, ctimeMs = 0, ino = 0] = numbers.subarray(at, at + 4)
+  return { size, mtimeMs, ctimeMs, ino }
+}

@@ -8,22 +8,34 @@ export {
   compareFolder,
   type FolderChanges,
   haveSameStamps,
+  isSameEntry,
+  isSameVersion,
   isUnchanged,
   type PlacedFile,
+  type Version,
   type WantedFile,
 } from './comparison.ts'
 export type { Entry, FileEntry, Stamps } from './entry.ts'
 export {
+  byPath,
+  describePaths,
   foldersAbove,
+  inWalkOrder,
   isAtOrBelow,
+  isFile,
+  isOptional,
   largestFolder,
   linkStaysInside,
+  NO_STAMPS,
   nameOf,
+  numbersOf,
   parentOf,
   selected,
   smallestWithin,
+  stampsAt,
 } from './entry.ts'
 export { IgnoreFile, lineFor } from './ignore-file.ts'
+export { isAmong, LayeredFolder } from './layers.ts'
 export {
   CACHE_TAG,
   isDisposable,
@@ -33,6 +45,7 @@ export {
   isRepositoryName,
   NODE_FILES,
   OWN_FOLDER,
+  SETUP_BEGUN,
   setupFileOf,
 } from './machine.ts'
 export { decodeManifest, encodeManifest, readColumns } from './manifest.ts'
@@ -43,6 +56,7 @@ export {
   findCollision,
   KEEPER_LABEL,
   textNameOf,
+  withDistinctNames,
 } from './names.ts'
-export { decidePlacing, isHarmless, isSteeringName, type Relation } from './placing.ts'
+export { decidePlacing, isHarmless, isSteeringName, mergeAppended, type Relation } from './placing.ts'
 export { FolderRules, type IgnoreFiles, type LeftOutReason, MACHINE } from './rules.ts'

@@ -10,6 +10,9 @@ export const OWN_FOLDER = '.populi'
 export const setupFileOf = (copy: string): string =>
   copy.replace(/[^/]*$/, (name) => (name === 'setup' ? 'setup~' : 'setup'))
 
+/** The content of that file while a setup runs. */
+export const SETUP_BEGUN = 'begun'
+
 /** Their tools run programs that they name, so no other machine may write into them. */
 const REPOSITORIES: ReadonlySet<string> = new Set(['.git', '.hg', '.jj', '.svn'])
 

@@ -1,4 +1,5 @@
 /** File names that collide, that a file system rejects, or that mark the second version of a result. */
+import { type Entry, nameOf, parentOf } from './entry.ts'
 
 /** The differences between names that a file system distinguishes. Linux usually distinguishes both, and macOS neither. */
 export interface DiskNames {
@@ -7,22 +8,45 @@ export interface DiskNames {
   readonly hasForms: boolean
 }
 
+function foldName(path: string, { hasCases, hasForms }: DiskNames): string {
+  const form = hasForms ? path : path.normalize('NFD')
+  // Some characters have several lower cases, but only one after both steps.
+  return hasCases ? form : form.toUpperCase().toLowerCase()
+}
+
 /** Finds two paths that are one on such a disk. */
 export function findCollision(
   paths: Iterable<string>,
-  { hasCases, hasForms }: DiskNames,
+  disk: DiskNames,
 ): readonly [string, string] | undefined {
-  if (hasCases && hasForms) return undefined
+  if (disk.hasCases && disk.hasForms) return undefined
   const seen = new Map<string, string>()
   for (const path of paths) {
-    const form = hasForms ? path : path.normalize('NFD')
-    // Some characters have several lower cases, but only one after both steps.
-    const key = hasCases ? form : form.toUpperCase().toLowerCase()
+    const key = foldName(path, disk)
     const other = seen.get(key)
     if (other !== undefined && other !== path) return [other, path]
     seen.set(key, path)
   }
   return undefined
+}
+
+/** Gives the second of two such paths the name of a conflict. The order of the entries stays. */
+export function withDistinctNames(
+  entries: readonly Entry[],
+  disk: DiskNames,
+  label: string,
+): readonly Entry[] {
+  if (disk.hasCases && disk.hasForms) return entries
+  const [taken, prefixes] = [new Set<string>(), new Map([['', '']])]
+  return entries.map((entry) => {
+    const [prefix, name] = [prefixes.get(parentOf(entry.path)), nameOf(entry.path)]
+    let path = prefix + name
+    for (let count = 1; taken.has(foldName(path, disk)); count++)
+      path = prefix + conflictName(name, label, count)
+    taken.add(foldName(path, disk))
+    prefixes.set(entry.path, `${path}/`)
+    return { ...entry, path }
+  })
 }
 
 /** On disks made for Windows, and on encrypted ones, names have at most this many bytes. */
@@ -58,7 +82,7 @@ function shortenedName(name: string, added: string, bytesMax: number): string {
 /** A node id and the label of its attempt, and a counter if several results need the same name. */
 const ORIGIN = /\.from-[a-z0-9][a-z0-9-]*-n?[0-9]+(~[0-9]+)?(\.[^.]*)?$/
 
-/** The origin of results that have gathered at a keeper, where their task is no longer known. */
+/** The origin of results that have come through a keeper. */
 export const KEEPER_LABEL = 'keeper-1'
 
 const NAME_BYTES_MAX = 255

@@ -49,3 +49,26 @@ export function isHarmless(name: string, here: string | undefined, result: strin
   const isAppended = result.startsWith(before) && (before === '' || before.endsWith('\n'))
   return isAppended && !/^\uFEFF?!/m.test(result.slice(before.length))
 }
+
+const isLines = (text: string): boolean => text.endsWith('\n') && !text.includes('\0')
+
+/**
+ * Adds the lines that a command has appended to a version to which others have appended, too. Results arrive in any order, so the
+ * lines that the command has seen need not stand together there.
+ * @param seenChars the length of the text that the command has seen, with which `result` begins.
+ * @param mayOverlap `current` may have the first of the new lines already, from an earlier download.
+ * @returns `undefined` unless both only have whole lines more.
+ */
+export function mergeAppended(
+  current: string,
+  result: string,
+  seenChars: number,
+  mayOverlap: boolean,
+): string | undefined {
+  if (!isLines(current) || !isLines(result) || result[seenChars - 1] !== '\n') return undefined
+  let found = 0
+  for (const [line] of current.matchAll(/[^\n]*\n/g))
+    if (result.startsWith(line, found)) found += line.length
+    else if (found === 0) return undefined
+  return found < seenChars ? undefined : current + result.slice(mayOverlap ? found : seenChars)
+}

@@ -91,16 +91,16 @@ export class CheckpointKeeper {
     const newest = lacksLiveResults(peer)
       ? await this.fetchByName(task, peer, execution)
       : await this.sync(task, peer, { kind: 'complete', execution, below })
-    if (newest === undefined) return
+    if (!newest) return
     const checkpoint = { path: `${below}/${newest}`, atUnixMs: clock.wall(), attempt: number }
     for (const one of unfinished())
       if (one.task.record.taskId === task) one.handle({ type: 'folder-noted', change: { checkpoint } })
   }
 
-  private async sync(task: string, peer: PeerId, tree: TreeRequest): Promise<string | undefined> {
+  private async sync(task: string, peer: PeerId, tree: TreeRequest): Promise<string | null> {
     const from = await askForFiles(this.init, peer, tree)
     return await this.init.client
-      .syncCheckpoints({ task, from })
+      .call('syncCheckpoints', { task, from })
       .finally(() => releaseFiles(this.init, peer, tree))
   }
 
@@ -115,7 +115,9 @@ export class CheckpointKeeper {
       if (kept.get(name) === known) continue
       const tree = { kind: 'checkpoint', execution, name } as const
       const from = await askForFiles(this.init, peer, tree)
-      await client.keepCheckpoint({ task, name, from }).finally(() => releaseFiles(this.init, peer, tree))
+      await client
+        .call('keepCheckpoint', { task, name, from })
+        .finally(() => releaseFiles(this.init, peer, tree))
       kept.set(name, known)
       newest = name
     }
@@ -130,6 +132,6 @@ export function serveCheckpoints(
 ): void {
   rpc.handle(CHECKPOINTS, async ({ execution }) => {
     const folder = folderOf(execution)
-    return { settled: folder === undefined ? [] : await client.settled(folder) }
+    return { settled: folder === undefined ? [] : await client.call('settled', { folder }) }
   })
 }

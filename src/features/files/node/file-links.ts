@@ -5,7 +5,7 @@ import type { Transport } from '../../../node/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import type { Served, Source } from '../process/index.ts'
 import type { FileTunnels } from './file-tunnels.ts'
-import { RELEASE, SERVE, type TreeRequest } from './messages.ts'
+import { RELEASE, SERVE, type ServeAnswer, type TreeRequest } from './messages.ts'
 
 const LOOPBACK = '127.0.0.1'
 /** The other node may have to start its files process, and to read a large folder. */
@@ -23,14 +23,19 @@ export async function askForFiles(links: FileLinks, peer: PeerId, tree: TreeRequ
   return (await askForPath(links, peer, tree)).from
 }
 
-/** The same with what the node says of a path. */
+/** The same with what the node says of the tree. */
 export async function askForPath(
   links: FileLinks,
   peer: PeerId,
   tree: TreeRequest,
-): Promise<{ from: Source; name: string | undefined; isFolder: boolean | undefined }> {
-  const { name, isFolder, ...served } = await links.rpc.request(peer, SERVE, tree, SERVE_TIMEOUT_MS)
-  return { from: await sourceAt(links, peer, served), name, isFolder }
+): Promise<{ from: Source } & Omit<ServeAnswer, keyof Served>> {
+  const { name, isFolder, warnings, resumes, ...served } = await links.rpc.request(
+    peer,
+    SERVE,
+    tree,
+    SERVE_TIMEOUT_MS,
+  )
+  return { from: await sourceAt(links, peer, served), name, isFolder, warnings, resumes }
 }
 
 /** Adds the addresses at which a tree that `peer` serves is reached. @throws CodedError `net.peer_unreachable` */

@@ -12,18 +12,19 @@ import {
   type TaskId,
   toCodedError,
 } from '../../../base/index.ts'
-import { sizeOfRanges } from '../../../base/values/index.ts'
-import type { RunRequest } from '../../../node/control/index.ts'
+import type { RunRequest, TaskView } from '../../../node/control/index.ts'
 import type { Homecomings, Scheduler, TaskIds } from '../../../node/index.ts'
+import { taskView } from '../../../node/index.ts'
 import {
   attemptLabel,
   type ComeHome,
   type EarlierAttempt,
   type FilesProgress,
   filesOf,
+  isMember,
   type TaskRecord,
 } from '../../../task/index.ts'
-import type { FilesClient, GitState, ScanSummary, Source } from '../process/index.ts'
+import type { FilesClient, GitState, HomeRequest, ScanSummary, Source } from '../process/index.ts'
 import { askForFiles, dropFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 
@@ -74,12 +75,29 @@ export class HomeFiles implements Homecomings {
     const { client, taskIds } = this.init
     const { names = { taskId: taskIds.newTaskId(), idempotencyKey: taskIds.newIdempotencyKey() } } = request
     const { path, also, alsoIfThere = [], keep, checkpoint } = folder
-    const after = request.folderSeen?.after ?? this.tasksBefore(request)
+    const before =
+      request.tasksBefore ??
+      request.after?.map(({ taskId }) => taskView(this.init.findTask(taskId).task.record)) ??
+      []
+    const after = request.folderSeen?.after ?? rangesOf(before)
+    const delivered = before.filter(
+      (one) =>
+        !one.members &&
+        one.folder?.path === path &&
+        one.folder.home?.state === 'home' &&
+        one.folder.home.files > 0,
+    )
     // An earlier task may make what `--with` names.
     const isLater = request.after !== undefined
     const start = startOf(argv, folder)
     const seen = await client.look({
       ...{ task: names.taskId, folder: path, also: isLater ? [] : also, keep, after, start, isDryRun },
+      ...{
+        reuses: true,
+        followsEdits: folder.followsEdits,
+        delivered: delivered.map(({ taskId }) => taskId),
+      },
+      startsAtOnce: request.attached !== false && request.array === undefined,
       alsoIfThere: [
         ...alsoIfThere,
         ...(isLater ? also : []),
@@ -95,23 +113,17 @@ export class HomeFiles implements Homecomings {
         files: seen.files,
         bytes: seen.bytes,
         leftOut,
+        ...(seen.warnings && { warnings: seen.warnings }),
         ...(seen.unsaved && { unsaved: seen.unsaved }),
       }
-      return { request: { ...request, names, folderBytes, folderSeen: { git: seen.git, after } }, sent }
+      return {
+        request: { ...request, names, folderBytes, folderSeen: { git: seen.git, after: seen.after } },
+        sent,
+      }
     } catch (thrown) {
       await client.forget({ task: names.taskId })
       throw thrown
     }
-  }
-
-  private tasksBefore({ after }: RunRequest): readonly (readonly [number, number])[] | undefined {
-    const ranges = after?.flatMap(({ taskId }) => {
-      const { folder, array, group } = this.init.findTask(taskId).task.record
-      const last = Number(taskId) + (array === undefined ? 0 : sizeOfRanges(array.indices))
-      const members = group?.members.map((one) => [Number(one.taskId), Number(one.taskId)] as const) ?? []
-      return [...(folder?.after ?? []), [Number(taskId), last] as const, ...members]
-    })
-    return ranges && [...new Map(ranges)].slice(-LIMITS.resultsNeededTasksMax)
   }
 
   /** The same for a command that is not run. Nothing is remembered. @throws as `look`. */
@@ -139,15 +151,23 @@ export class HomeFiles implements Homecomings {
     const { path, also = [], keep, after } = folder
     const checkpoint = filesOf(work)?.checkpoint
     const alsoIfThere = checkpoint === undefined ? also : [...also, checkpoint]
-    return (await this.init.client.look({ task, folder: path, also: [], alsoIfThere, keep, after })).git
+    return (
+      await this.init.client.look({
+        task,
+        folder: path,
+        also: [],
+        alsoIfThere,
+        keep,
+        after,
+        followsEdits: true,
+        startsAtOnce: true,
+      })
+    ).git
   }
 
-  async share({ taskId: like, folder }: TaskRecord, task: TaskId): Promise<void> {
-    if (folder !== undefined) await this.init.client.share({ task, like })
-  }
-
-  ended({ taskId: task }: TaskRecord): void {
-    this.init.client.forget({ task, only: 'snapshot' }).catch(this.notDeleted)
+  ended({ taskId: task, partOf, folder }: TaskRecord): void {
+    if (partOf === undefined || folder?.followsChanges === true)
+      this.init.client.forget({ task, only: 'snapshot' }).catch(this.notDeleted)
   }
 
   later(callback: () => void): void {
@@ -162,8 +182,16 @@ export class HomeFiles implements Homecomings {
     const attempt = of ?? present(record.attempt, 'the attempt of a task that has ended')
     const execution = resultsIdOf(record, attempt)
     const from = await askForFiles(this.init, attempt.peer, { kind: 'held', execution })
-    const deletes = record.folder?.deletes === true && of === undefined
-    const request = { ...originOf(record, attempt), execution, from, deletes, earlierAttempt: of?.number }
+    const isLayer = of === undefined || filesOf(record.work)?.shared !== undefined
+    const deletes = record.folder?.deletes === true && isLayer
+    const request = {
+      ...originOf(record, attempt),
+      execution,
+      from,
+      deletes,
+      isLayer,
+      earlierAttempt: of?.number,
+    }
     return { ...(await this.init.client.bringHome(request, report)), state: 'home' }
   }
 
@@ -196,7 +224,9 @@ export class HomeFiles implements Homecomings {
     const attempt = record.attempt?.started ? record.attempt : (record.earlier?.at(-1) ?? record.attempt)
     if (below === undefined || attempt === undefined) return undefined
     await catchUp(record)
-    const home = await client.placeCheckpoints({ ...originOf(record, attempt), below }).catch(unlessForgotten)
+    const home = await client
+      .call('placeCheckpoints', { ...originOf(record, attempt), below })
+      .catch(unlessForgotten)
     if (home !== undefined) client.forget({ task: record.taskId, only: 'checkpoints' }).catch(this.notDeleted)
     return home && { ...home, state: 'home' }
   }
@@ -232,16 +262,29 @@ export class HomeFiles implements Homecomings {
 }
 
 function originOf(
-  { taskId: task, folder }: TaskRecord,
+  { taskId: task, folder, partOf, work }: TaskRecord,
   attempt: Pick<EarlierAttempt, 'nodeId' | 'leaseId' | 'serial'>,
-): { task: string; folder: string; node: string; label: string } {
+): Omit<HomeRequest, 'execution' | 'from' | 'deletes'> {
   const { nodeId: node } = attempt
   return {
     task,
+    partOf,
+    // The next round of a group begins anew, unless it has checkpoints.
+    submission: isMember(work) && filesOf(work)?.checkpoint === undefined ? task : partOf,
     folder: present(folder, 'the folder of the task').path,
     node,
     label: `${node}-${attemptLabel(attempt)}`,
   }
+}
+
+/** The first and last ids of some tasks with their members, and of their ancestors. */
+function rangesOf(tasks: readonly TaskView[]): readonly (readonly [number, number])[] {
+  const ranges = tasks.flatMap(({ taskId, folder, array, members = [] }) => [
+    ...(folder?.after ?? []),
+    [Number(taskId), Number(taskId) + (array?.size ?? 0)] as const,
+    ...members.map((one) => [Number(one.taskId), Number(one.taskId)] as const),
+  ])
+  return [...new Map(ranges)].slice(-LIMITS.resultsNeededTasksMax)
 }
 
 function unlessForgotten(thrown: unknown): undefined {

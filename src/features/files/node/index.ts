@@ -1,7 +1,7 @@
 /** Connects both halves of a node's files with the core: those of tasks that it runs, and those of tasks that it has submitted. */
 
 import { join } from 'node:path'
-import { type PeerId, type TaskId, taskId } from '../../../base/index.ts'
+import { LIMITS, type PeerId, type TaskId, taskId } from '../../../base/index.ts'
 import { nameAmong } from '../../../base/values/index.ts'
 import type { TaskView } from '../../../node/control/index.ts'
 import {
@@ -10,14 +10,16 @@ import {
   noSuchNode,
   type Parts,
   peerContextOf,
+  type Scheduler,
   type Submission,
   taskView,
   unpredictableTaskIds,
 } from '../../../node/index.ts'
 import { connectStream } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import { isFinal } from '../../../task/index.ts'
+import { addHomes, type ComeHome, isFinal, isMember } from '../../../task/index.ts'
 import { taskNamed } from '../../anywhere/spec.ts'
+import { describePaths } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
 import type { Served, Source } from '../process/index.ts'
 import { FILES_CALLS, type ResultsRequest } from '../spec.ts'
@@ -25,7 +27,7 @@ import { CheckpointKeeper, serveCheckpoints } from './checkpoint-keeper.ts'
 import { Copies } from './copies.ts'
 import { CopyJobs } from './copy-jobs.ts'
 import { COPY_PATHS } from './copy-paths.ts'
-import { isLostLink, sourceAt } from './file-links.ts'
+import { type FileLinks, isLostLink, sourceAt } from './file-links.ts'
 import { FileTunnels } from './file-tunnels.ts'
 import { type FreeSpaces, HomeFiles } from './home-files.ts'
 import { KeeperFiles } from './keeper-files.ts'
@@ -33,6 +35,7 @@ import { KeptByNodes } from './kept-by-nodes.ts'
 import { FILES_STREAM } from './messages.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
+import { TaskInputs } from './task-inputs.ts'
 import { type InTask, type TaskPlace, taskPaths } from './task-paths.ts'
 import { WorkerFiles } from './worker-files.ts'
 
@@ -86,7 +89,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     ...parts,
     peers: () => book.list().map(({ peer }) => peer),
     needs: () => taskFiles.needs(),
-    openTasks: () => [...tasksWithFiles(submitter.records()), ...offered()],
+    openTasks: () => [...tasksWithFiles(submitter.records()), ...keeperFiles.handed()],
     unfinishedTasks: () => [...submitter.unfinished().map(({ task }) => task.taskId), ...offered()],
     foldersInUse: () => [...foldersInUse(submitter.records()), ...keeperFiles.updating],
   })
@@ -98,11 +101,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     return host.control.as('node', FILES_CALLS).taskPath(id, { path, use })
   }
   const copies = new Copies({ ...parts, paths, inTask })
-  const { checkpointsOf, guestCopyOf } = taskFiles
-  const isAtWork = (execution: string): boolean => taskFiles.needs().executions.includes(execution)
-  const keeperOf = (task: string): PeerId | undefined => keeperFiles.offered().get(task as TaskId)
-  serveFiles({ ...parts, keeperOf, paths, checkpointsOf, guestCopyOf, catchUp: keeper.catchUp, isAtWork })
-  serveCheckpoints(parts, checkpointsOf)
+  serveTaskFiles(host, { ...parts, paths, catchUp: keeper.catchUp }, taskFiles, keeperFiles)
   return {
     handlers: {
       copy: (...asked) => copies.run(...asked),
@@ -111,16 +110,44 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
         return { node, path }
       },
       kept: (request) => kept.ask(request),
-      results: (id, request) => results(submitter.find(taskId(id)), request),
+      results: (id, request) => results(submitter.find(taskId(id)), submitter.membersOf(taskId(id)), request),
     },
     ...{ taskFiles, homecomings: home, folders: home },
     service: { keeperFiles, transfers: { client, sourceAt: (...at) => sourceAt(parts, ...at), isLostLink } },
+    cautions: () => unfetchedCautions(submitter.records(), host.clock.wall()),
     recordFields: () => ({ files_room_bytes: kept.roomBytes }),
     onWorkStop: () => {
       for (const part of [tunnels, keeper, jobs, paths]) part.stop()
       scheduler.end()
     },
   }
+}
+
+function serveTaskFiles(
+  { node: { submitter, features }, clock }: Host,
+  parts: FileLinks &
+    Pick<Parameters<typeof serveFiles>[0], 'client' | 'rights' | 'paths' | 'catchUp' | 'findTask'> & {
+      scheduler: Scheduler
+    },
+  taskFiles: WorkerFiles,
+  keeperFiles: KeeperFiles,
+): void {
+  const { checkpointsOf, guestCopyOf } = taskFiles
+  const lacksSharing = (peer: PeerId): boolean => features.lacks(peer, 'shared_folders')
+  serveFiles({
+    ...{ ...parts, checkpointsOf, guestCopyOf },
+    inputs: new TaskInputs({
+      ...parts,
+      submitter,
+      clock,
+      lacksSharing,
+      catchUpKept: (folder) => keeperFiles.catchUp(folder),
+    }),
+    keeperOf: (task) => keeperFiles.offered().get(task as TaskId),
+    isAtWork: (execution) => taskFiles.needs().executions.includes(execution),
+    onReleased: (execution) => taskFiles.unreleased.delete(execution),
+  })
+  serveCheckpoints(parts, checkpointsOf)
 }
 
 /** Files are served where the node listens, and leave a path when the node does. */
@@ -147,10 +174,21 @@ function placeOf({ node, identity }: Host, id: TaskId): TaskPlace {
 }
 
 async function results(
-  { homecoming, task }: Submission,
+  whole: Submission,
+  members: readonly Submission[],
   { does, attempt }: ResultsRequest,
 ): Promise<TaskView> {
-  const home = await (does === 'get' ? homecoming.get(attempt) : homecoming.drop(attempt))
+  const { task } = whole
+  const hasFiles = ({ task: { record } }: Submission): boolean =>
+    (record.folder?.home?.state ?? (record.state === 'running' && does === 'get' ? 'kept' : 'home')) !==
+    'home'
+  const isArray = task.record.array !== undefined && task.record.folder !== undefined
+  const homes: ComeHome[] = []
+  for (const { homecoming } of isArray ? members.filter(hasFiles) : [whole])
+    homes.push(
+      ...[(await (does === 'get' ? homecoming.get(attempt) : homecoming.drop(attempt))) ?? []].flat(),
+    )
+  const home = homes.length === 0 ? undefined : homes.reduce(addHomes)
   const view = taskView(task.record)
   return home && view.folder ? { ...view, folder: { ...view.folder, home } } : view
 }
@@ -158,8 +196,30 @@ async function results(
 /** Tasks that still need the scan of their folder. */
 const tasksWithFiles = (records: readonly TaskRecord[]): readonly TaskId[] =>
   records
-    .filter(({ folder }) => folder !== undefined && folder.home?.state !== 'home')
-    .map(({ taskId }) => taskId)
+    .filter(({ folder, state }) => folder !== undefined && (folder.home?.state !== 'home' || !isFinal(state)))
+    .flatMap(({ taskId, partOf }) => [taskId, partOf ?? taskId])
+
+/** Results that nobody has fetched do not expire unannounced. */
+function unfetchedCautions(records: readonly TaskRecord[], nowUnixMs: number): readonly string[] {
+  const expiring = records.filter(({ folder, state, endedUnixMs = 0 }) => {
+    const leftMs =
+      endedUnixMs + (state === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs) - nowUnixMs
+    return (
+      folder?.home &&
+      folder.home.state !== 'home' &&
+      folder.home.files > 0 &&
+      leftMs > 0 &&
+      leftMs <= LIMITS.resultsExpiryWarningMs
+    )
+  })
+  const tasks = [
+    ...new Set(expiring.map(({ taskId, partOf, work }) => (isMember(work) ? taskId : (partOf ?? taskId)))),
+  ]
+  return describePaths({
+    [`workers delete the results of these tasks within a week, unless a command such as \`populi files ${tasks[0]} --get\` fetches them`]:
+      tasks,
+  })
+}
 
 /** The folders into which results may still be downloaded. */
 const foldersInUse = (records: readonly TaskRecord[]): ReadonlySet<string> =>

@@ -1,6 +1,13 @@
 /** The files of a task that is handed over: the upload to its keeper, and the download of the results that have gathered there. */
 
-import { CodedError, type NodeId, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
+import {
+  CodedError,
+  LIMITS,
+  type NodeId,
+  type PeerId,
+  type TaskId,
+  toCodedError,
+} from '../../../base/index.ts'
 import { workspaceIdOf } from '../../../node/index.ts'
 import { addHomes, type ComeHome, type FilesProgress } from '../../../task/index.ts'
 import { KEEPER_LABEL } from '../core/index.ts'
@@ -18,12 +25,18 @@ interface Upload {
   readonly name: string
   readonly spared: readonly string[]
   readonly wanted: readonly string[]
+  /** Otherwise the owner expects a copy of its folder, as in version 0.3. */
+  readonly isSnapshot: boolean
 }
 
 export class KeeperFiles {
   private readonly init: FileLinks & { readonly client: FilesClient }
   /** The tasks whose snapshots a keeper may fetch from this node. */
   offered: () => ReadonlyMap<TaskId, PeerId> = () => new Map()
+  /** The tasks whose results may still come from a keeper. */
+  handed: () => readonly TaskId[] = () => []
+  /** See `TaskInputs`. */
+  catchUp: (folder: string) => Promise<readonly string[]> = async () => []
   /** The ids of the copies that uploads go to. */
   readonly updating = new Set<string>()
 
@@ -33,7 +46,7 @@ export class KeeperFiles {
 
   /** At the keeper. `use` gets the folder of the copy, which is not deleted until it has settled. */
   async receive<Result>(
-    { owner, taskId, workspace, name, spared, wanted }: Upload,
+    { owner, taskId, workspace, name, spared, wanted, isSnapshot }: Upload,
     report: (progress: FilesProgress) => void,
     signal: AbortSignal,
     use: (folder: string) => Promise<Result>,
@@ -43,11 +56,13 @@ export class KeeperFiles {
     this.updating.add(copy)
     try {
       const from = await askForFiles(this.init, owner, tree)
-      const { folder } = await this.init.client.updateKeeperCopy(
-        { copy, name, from, spared, wanted },
-        report,
-        signal,
-      )
+      const { folder } = await (isSnapshot
+        ? this.init.client.call(
+            'receiveSnapshot',
+            { task: taskId, copy, name, from, wanted },
+            { report, signal },
+          )
+        : this.init.client.call('updateKeeperCopy', { copy, name, from, spared, wanted }, { report, signal }))
       releaseFiles(this.init, owner, tree)
       return await use(folder)
     } finally {
@@ -58,26 +73,46 @@ export class KeeperFiles {
   /** @param task counts as the maker of the results. @throws CodedError */
   async download(
     keeper: { readonly peer: PeerId; readonly name: NodeId },
-    { task, folder }: { readonly task: TaskId; readonly folder: string },
+    {
+      task,
+      folder,
+      isSnapshot,
+    }: { readonly task: TaskId; readonly folder: string; readonly isSnapshot: boolean },
     report: (progress: FilesProgress) => void,
   ): Promise<ComeHome> {
-    const tree = { kind: 'gathered', workspace: workspaceIdOf(folder) } as const
+    const { client } = this.init
+    const workspace = workspaceIdOf(folder)
     const request = { task, folder, node: keeper.name, label: KEEPER_LABEL }
     let all: ComeHome = { state: 'home', files: 0, bytes: 0, names: [], beside: [], stayed: [] }
-    for (let round = 0; round < ROUNDS_MAX; round++) {
+    for (
+      let round = 0, after: string | undefined;
+      round < (isSnapshot ? LIMITS.loggedResultsMax : ROUNDS_MAX);
+      round++
+    ) {
+      const tree = { kind: isSnapshot ? 'pending' : 'gathered', workspace, after } as const
       const from = await askForFiles(this.init, keeper.peer, tree).catch((thrown: unknown) => {
         const isGone = toCodedError(thrown).code === 'files.forgotten'
         throw isGone ? new CodedError('files.copy_gone', { node: keeper.name, taskId: task }) : thrown
       })
-      const { home, hash, isEmpty } = await this.init.client.bringGathered({ ...request, from }, report)
-      await dropFiles(this.init, keeper.peer, { ...tree, hash })
-      if (isEmpty) break
-      all = addHomes(all, { ...home, state: 'home' })
+      const came = await client.call(
+        isSnapshot ? 'bringPending' : 'bringGathered',
+        { ...request, from },
+        { report },
+      )
+      await dropFiles(this.init, keeper.peer, { ...tree, ...(came && 'hash' in came && { hash: came.hash }) })
+      if (came === null || ('isEmpty' in came && came.isEmpty)) break
+      after = 'id' in came ? came.id : undefined
+      all = addHomes(all, { ...came.home, state: 'home' })
     }
     return all
   }
 
+  /** At the keeper: whether `receive` has given this folder for a snapshot. */
+  isSnapshot(folder: string): boolean {
+    return folder.split('/').at(-3) === 'kept-for'
+  }
+
   forgetSnapshot(task: TaskId): Promise<void> {
-    return this.init.client.forget({ task })
+    return this.init.client.forget({ task, only: 'snapshot' })
   }
 }

@@ -126,7 +126,7 @@ export class KeptByNodes {
     return deleted === undefined ? view : { ...view, deleted }
   }
 
-  private viewOf({ copies, results, roomBytes }: KeptList): KeptView {
+  private viewOf({ copies, results, roomBytes, stored }: KeptList): KeptView {
     const { clock, transport, peers } = this.init
     const since = (unixMs: number): number => Math.max(0, clock.wall() - unixMs)
     return {
@@ -141,6 +141,7 @@ export class KeptByNodes {
         leftMs: Math.max(0, untilUnixMs - clock.wall()),
       })),
       roomBytes,
+      ...(stored?.files && { stored }),
     }
   }
 }

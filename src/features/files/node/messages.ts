@@ -34,8 +34,14 @@ const checkpointsAnswer = z.object({
 })
 
 const treeRequest = z.discriminatedUnion('kind', [
-  /** The folder that is uploaded with a task of the asked node. */
-  z.object({ kind: z.literal('sent'), task: id }),
+  /** The folder that is uploaded with a task of the asked node. `ended` has executions whose reports this request may overtake. */
+  z.object({
+    kind: z.literal('sent'),
+    task: id,
+    ended: z.array(id).max(LIMITS.workspaceCopiesMax).optional(),
+  }),
+  /** The next result that the asked keeper has for a folder of the asking node, which has placed `after`. */
+  z.object({ kind: z.literal('pending'), workspace: id, after: id.optional() }),
   /** The results of an execution on the asked node. */
   z.object({ kind: z.literal('held'), execution: id, isHome: z.boolean().optional() }),
   /** The same while it runs. */
@@ -59,6 +65,9 @@ const serveAnswer = z.object({
   /** The last name of a path, and whether it is a folder. */
   name: name.optional(),
   isFolder: z.boolean().optional(),
+  /** For the folder of a task: sentences for its output, and the execution with whose files it goes on. */
+  warnings: z.array(z.string()).max(LIMITS.folderWarningsMax).optional(),
+  resumes: id.optional(),
 })
 export type ServeAnswer = z.output<typeof serveAnswer>
 
@@ -98,6 +107,7 @@ export const TREE_ROLES = {
   made: GIVES,
   complete: GIVES,
   gathered: ADMIN,
+  pending: ADMIN,
   /** Any file, for `populi cp`. */
   path: ADMIN,
   /** A file that the user of the asked machine is copying to the asking one. */

@@ -9,6 +9,7 @@ import { isFinal, type TaskRecord } from '../../../task/index.ts'
 import type { FilesClient, Served, Tree } from '../process/index.ts'
 import { type PathRequest, RELEASE, SERVE, TREE_ROLES, type TreeRequest } from './messages.ts'
 import type { ServedPaths } from './served-paths.ts'
+import type { TaskInputs } from './task-inputs.ts'
 
 import { workspaceOf } from './worker-files.ts'
 
@@ -18,6 +19,9 @@ interface ServedFilesInit {
   readonly rights: Guard
   readonly client: FilesClient
   readonly paths: ServedPaths
+  readonly inputs: Pick<TaskInputs, 'serve'>
+  /** The submitter has the results of an execution. */
+  readonly onReleased: (execution: string) => void
   /** The keeper to which this node is handing the task. */
   readonly keeperOf?: (task: string) => PeerId | undefined
   /** Where a running execution has its checkpoints. */
@@ -42,7 +46,7 @@ export function serveFiles(init: ServedFilesInit): void {
   }
   const refuse = (from: PeerId, tree: TaskTree): void => {
     // Only the submitter of an execution can name it.
-    if ('execution' in tree || tree.kind === 'gathered') return
+    if ('execution' in tree || 'workspace' in tree) return
     if (tree.kind === 'sent' && init.keeperOf?.(tree.task) === from) return
     const { state, attempt, folder } = findTask(taskId(tree.task)).task.record
     const isWorker = !isFinal(state) && attempt?.peer === from && folder !== undefined
@@ -67,7 +71,10 @@ export function serveFiles(init: ServedFilesInit): void {
     if (tree.kind === 'path') return paths.serve(from, tree)
     refuse(from, tree)
     if (tree.kind === 'checkpoints') await catchUp(findTask(taskId(tree.task)).task.record)
-    const answer = await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree, from))
+    const isForAttempt = tree.kind === 'sent' && init.keeperOf?.(tree.task) !== from
+    const answer = isForAttempt
+      ? await init.inputs.serve(taskId(tree.task), from, tree.ended)
+      : await serve(tree.kind === 'checkpoint' ? checkpointTree(tree) : plain(tree, from))
     served.set(keyOf(tree, from), answer.id)
     return answer
   })
@@ -78,12 +85,12 @@ export function serveFiles(init: ServedFilesInit): void {
       return {}
     }
     refuseRole(from, tree.kind)
-    refuse(from, tree)
     const id = served.get(keyOf(tree, from))
     served.delete(keyOf(tree, from))
     if (tree.kind === 'gathered' && tree.hash !== undefined)
-      await client.noteDownloaded({ copy: workspaceOf(from, tree.workspace), hash: tree.hash })
+      await client.call('noteDownloaded', { copy: workspaceOf(from, tree.workspace), hash: tree.hash })
     if (id !== undefined) await client.stopServing(id)
+    if (tree.kind === 'held') init.onReleased(tree.execution)
     // The record of the uploaded folder is kept, because the download of the results needs it.
     if (tree.kind === 'held') await client.forget({ execution: tree.execution, isHome: tree.isHome })
     return {}
@@ -92,13 +99,14 @@ export function serveFiles(init: ServedFilesInit): void {
 
 type TaskTree = Exclude<TreeRequest, PathRequest>
 
-function plain<Asked extends TaskTree>(
-  tree: Asked,
-  from: PeerId,
-): Exclude<Asked, { kind: 'gathered' }> | Tree {
+function plain(tree: Exclude<TaskTree, { kind: 'checkpoint' }>, from: PeerId): Tree {
   if (tree.kind === 'gathered') return { kind: 'gathered', copy: workspaceOf(from, tree.workspace) }
-  if (tree.kind === 'held') return { kind: 'held', execution: tree.execution }
-  return tree as Exclude<Asked, { kind: 'gathered' }>
+  if (tree.kind === 'pending')
+    return { kind: 'pending', copy: workspaceOf(from, tree.workspace), after: tree.after }
+  if (tree.kind === 'sent') return { kind: 'sent', task: tree.task, isForKeeper: true }
+  return tree.kind === 'held' ? { kind: 'held', execution: tree.execution } : tree
 }
 
-const keyOf = (tree: TaskTree, from: PeerId): string => JSON.stringify(plain(tree, from))
+/** A node can release only what was served to it, also when a short task has ended before its release arrives. */
+const keyOf = (tree: TaskTree, from: PeerId): string =>
+  JSON.stringify([from, tree.kind === 'checkpoint' ? tree : plain(tree, from)])

@@ -5,21 +5,33 @@
  */
 
 import { createHash } from 'node:crypto'
-import { appendFileSync, chmodSync, existsSync, lstatSync, readFileSync, realpathSync } from 'node:fs'
+import {
+  appendFileSync,
+  chmodSync,
+  existsSync,
+  lstatSync,
+  readFileSync,
+  realpathSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import type { Command, FilesAlong } from '../../../task/index.ts'
-import { setupFileOf } from '../core/index.ts'
+import { SETUP_BEGUN, setupFileOf } from '../core/index.ts'
 import { tryRead } from '../process/index.ts'
 
 /** Standard output belongs to the command alone, and so does standard input. */
 const SCRIPT = `
 printf 'populi: setup: %s\\n' "$POPULI_SETUP" >&2
+echo ${SETUP_BEGUN} > "$POPULI_SETUP_FILE"
 (cd "$POPULI_SETUP_FOLDER" && eval "$POPULI_SETUP") </dev/null >&2 || {
   code=$?
+  [ $code -ge 128 ] || : > "$POPULI_SETUP_FILE"
   echo "populi: the setup failed with exit code $code, so the command was not started" >&2
   exit $code
 }
 { echo "$POPULI_SETUP_STATE"; ls -A "$POPULI_SETUP_FOLDER"; } > "$POPULI_SETUP_FILE"
+# File times have steps of up to 10 ms, and tell the files of the setup from those of the command.
+sleep 0.02 2>/dev/null
 unset POPULI_SETUP POPULI_SETUP_FOLDER POPULI_SETUP_STATE POPULI_SETUP_FILE
 exec "$@"
 `
@@ -39,6 +51,7 @@ export function afterSetup(
   // The output of the setup may be gone, because the copy keeps only machine-specific and uploaded files.
   const [last, ...made] = contentIn(dirname(file), basename(file)).toString().trimEnd().split('\n')
   if (last === state && made.every((name) => isThere(join(folder, name)))) return command
+  if (last !== '') writeFileSync(existingSetupFile(folder), '')
   const env = {
     ...command.env,
     POPULI_SETUP: run,
@@ -48,6 +61,9 @@ export function afterSetup(
   }
   return { ...command, argv: ['/bin/sh', '-c', SCRIPT, 'sh', ...command.argv], env }
 }
+
+export const hasSetupEnded = (folder: string): boolean =>
+  /^\w{64}\n/.test(contentIn(dirname(folder), basename(setupFileOf(folder))).toString())
 
 /** Only a file that exists can be mounted into a container or sandbox. */
 export function existingSetupFile(folder: string): string {

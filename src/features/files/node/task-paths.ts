@@ -4,7 +4,7 @@ import { posix } from 'node:path'
 import { CodedError, type PeerId, type TaskId, toCodedError } from '../../../base/index.ts'
 import type { Rpc } from '../../../node/peers/index.ts'
 import { type Attempt, commandOf, type TaskRecord } from '../../../task/index.ts'
-import type { FilesClient } from '../process/index.ts'
+import type { FilesClient, Request } from '../process/index.ts'
 import type { CopyRequestView } from '../spec.ts'
 import { LOCATE } from './messages.ts'
 import { resultsIdOf } from './results-id.ts'
@@ -14,7 +14,7 @@ const TIMEOUT_MS = 15_000
 
 interface TaskPathsInit {
   readonly rpc: Rpc
-  readonly client: Pick<FilesClient, 'locate' | 'noteCopied'>
+  readonly client: Pick<FilesClient, 'call'>
   readonly lacksLiveResults: (peer: PeerId) => boolean
   /** @throws CodedError `task.unknown` */
   readonly placeOf: (id: TaskId) => TaskPlace
@@ -46,10 +46,10 @@ export function taskPaths({
   placeOf,
 }: TaskPathsInit): (id: TaskId, path: string, use: 'source' | 'target') => Promise<End> {
   const locate = async (
-    { owner, ...asked }: Parameters<FilesClient['locate']>[0] & { readonly owner?: string | undefined },
+    { owner, ...asked }: Request<'locate'> & { readonly owner?: string | undefined },
     submitter: PeerId,
   ): Promise<{ path: string }> => ({
-    path: await client.locate({
+    path: await client.call('locate', {
       ...asked,
       workspace: workspaceOf((owner as PeerId) ?? submitter, asked.workspace),
     }),
@@ -112,7 +112,7 @@ export function taskPaths({
         to === posix.resolve(folder, path) &&
         !path.startsWith('../')
       )
-        await client.noteCopied({ task: name, folder, to })
+        await client.call('noteCopied', { task: name, folder, to })
     }
     return { node, path: found + end, onCopiedHere }
   }

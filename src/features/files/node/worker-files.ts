@@ -1,5 +1,6 @@
 /** The worker's side: receives the folders of commands, and collects their results. */
 
+import { addAbortListener } from 'node:events'
 import { writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import {
@@ -14,15 +15,17 @@ import {
 import { executionIdOf, type Scheduler, type StopTimer, sleep, type TaskFiles } from '../../../node/index.ts'
 import {
   type Command,
+  commandOf,
   type FilesProgress,
   filesOf,
   type OfferRecord,
   type Outcome,
 } from '../../../task/index.ts'
 import { type FilesClient, type Filled, staysIn } from '../process/index.ts'
-import { askForFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
+import { askForFiles, askForPath, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
 import { afterSetup, existingSetupFile } from './setup.ts'
+import { SharedCopies } from './shared-copies.ts'
 
 /** After this time without a byte, the lease is released. The received data is kept for the next attempt. */
 const SILENCE_MS_MAX = 600_000
@@ -62,7 +65,12 @@ export class WorkerFiles implements TaskFiles {
   /** Where running executions have their checkpoints, by the id of their results. */
   private readonly checkpoints = new Map<string, Watched>()
 
+  /** Executions whose results their submitters may not know of yet, with these and their folders. */
+  readonly unreleased = new Map<string, string>()
+  private readonly shared: SharedCopies
+
   constructor(init: WorkerFilesInit) {
+    this.shared = new SharedCopies(init)
     this.init = init
   }
 
@@ -74,6 +82,7 @@ export class WorkerFiles implements TaskFiles {
   inFolder(record: OfferRecord, around: OfferRecord | undefined, command: Command): Command {
     const { folder: root, git } = this.folders.get(executionIdOf(around ?? record)) ?? {}
     if (root === undefined || command.cwd !== undefined) return command
+    if (around === undefined) this.shared.started(record)
     const env = {
       // Git must not find a repository above the copy, such as one for the home folder.
       GIT_CEILING_DIRECTORIES: dirname(root),
@@ -141,7 +150,13 @@ export class WorkerFiles implements TaskFiles {
     try {
       for (;;) {
         try {
-          const { deleted, ...held } = await client.collect(results, keptMs, hasExited)
+          const { deleted, ...held } = await this.shared.leave(record, async () => {
+            const collected = await client.collect(results, keptMs, hasExited)
+            if (collected.files > 0) this.unreleased.set(results, originOf(record))
+            for (const old of [...this.unreleased.keys()].slice(0, -LIMITS.workspaceCopiesMax))
+              this.unreleased.delete(old)
+            return collected
+          })
           return { ...held, deleted: deleted.length }
         } catch (thrown) {
           const error = toCodedError(thrown)
@@ -166,6 +181,7 @@ export class WorkerFiles implements TaskFiles {
     this.folders.delete(executionIdOf(record))
     const results = resultsIdOf(record, record)
     this.taking.delete(results)
+    this.shared.forget(record)
     this.endCheckpoints(results)
     this.init.onEnded()
   }
@@ -208,7 +224,11 @@ export class WorkerFiles implements TaskFiles {
     const tree = { kind: 'checkpoints', task: String(record.taskId) } as const
     try {
       const from = await askForFiles(this.init, record.submitter, tree)
-      await this.init.client.restore({ execution: resultsIdOf(record, record), below, from }, report, signal)
+      await this.init.client.call(
+        'restore',
+        { execution: resultsIdOf(record, record), below, from },
+        { report, signal },
+      )
       releaseFiles(this.init, record.submitter, tree)
     } catch (thrown) {
       if (toCodedError(thrown).code !== 'files.forgotten') throw thrown
@@ -222,9 +242,6 @@ export class WorkerFiles implements TaskFiles {
   ): Promise<readonly string[]> {
     const { client } = this.init
     const { workspace, owner, name, checkpoint } = present(record.work && filesOf(record.work), 'the folder')
-    const tree = { kind: 'sent', task: String(record.taskId) } as const
-    const from = await askForFiles(this.init, record.submitter, tree)
-    signal.throwIfAborted()
     // Only an admin can be a keeper, and name the copy of another machine.
     const id = workspaceOf(
       owner && this.init.isAdmin?.(record.submitter) ? owner : record.submitter,
@@ -232,10 +249,28 @@ export class WorkerFiles implements TaskFiles {
     )
     const results = resultsIdOf(record, record)
     this.taking.set(results, id)
-    const filled = await client.fill({ workspace: id, name, execution: results, from }, report, signal)
-    releaseFiles(this.init, record.submitter, tree)
+    const filled = await this.shared.enter(record, signal, async () => {
+      const ended = [...this.unreleased].flatMap(([execution, origin]) =>
+        origin === originOf(record) ? execution : [],
+      )
+      const tree = { kind: 'sent', task: String(record.taskId), ended } as const
+      const {
+        from,
+        warnings = [],
+        resumes: execution,
+      } = await untilAborted(askForPath(this.init, record.submitter, tree), signal)
+      const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
+      const isMember = (record.work && commandOf(record.work))?.env['POPULI_ARRAY_INDEX'] !== undefined
+      const copy = await client.fill(
+        { workspace: id, name, execution: results, from, isMember, resumes },
+        report,
+        signal,
+      )
+      releaseFiles(this.init, record.submitter, tree)
+      if (checkpoint !== undefined) await this.restore(record, checkpoint, report, signal)
+      return { ...copy, notes: [...warnings, ...(copy.notes ?? [])] }
+    })
     if (checkpoint !== undefined) {
-      await this.restore(record, checkpoint, report, signal)
       this.watchCheckpoints(
         results,
         filled.folder,
@@ -246,6 +281,16 @@ export class WorkerFiles implements TaskFiles {
     this.folders.set(executionIdOf(record), filled)
     return filled.notes ?? []
   }
+}
+
+const originOf = ({ submitter, work }: OfferRecord): string =>
+  `${submitter} ${work && filesOf(work)?.workspace}`
+
+/** The submitter may wait long for other results, and a cancel must not. */
+async function untilAborted<Value>(asking: Promise<Value>, signal: AbortSignal): Promise<Value> {
+  const aborted = Promise.withResolvers<never>()
+  using _listener = addAbortListener(signal, () => aborted.reject(signal.reason))
+  return await Promise.race([asking, aborted.promise])
 }
 
 /** How long an error may last before an attempt fails with it. */

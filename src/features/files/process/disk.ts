@@ -18,9 +18,9 @@ import { promisify } from 'node:util'
 import { CodedError, fileTrouble } from '../../../base/index.ts'
 
 /** Returns undefined if the path does not exist. A symbolic link is followed only with `statSync`. */
-export function statIfExists(path: string, stat: (path: string) => Stats = lstatSync): Stats | undefined {
+export function statIfExists(path: string, stat = lstatSync): Stats | undefined {
   try {
-    return stat(path)
+    return stat(path, { throwIfNoEntry: false })
   } catch (thrown) {
     // `ENOTDIR`: a part of the path is a file.
     if (!['ENOENT', 'ENOTDIR'].includes(codeOf(thrown))) throw thrown

@@ -31,7 +31,6 @@ import {
   type Result,
   type ScanRequest,
   type ScanSummary,
-  type Served,
   type Tree,
 } from './operations.ts'
 
@@ -93,13 +92,8 @@ export class FilesClient {
     return this.call('look', request, { signal })
   }
 
-  /** Gives a task the folder that another one has. */
-  async share(request: Request<'share'>): Promise<void> {
-    await this.call('share', request)
-  }
-
   /** Repeated calls for the same tree give the same answer while it is served. */
-  async serve(tree: Tree): Promise<Served> {
+  async serve(tree: Tree): Promise<Result<'serve'>> {
     const served = await this.call('serve', tree)
     this.served.add(served.id)
     this.servedPort = served.port
@@ -124,47 +118,6 @@ export class FilesClient {
     return this.call('collect', { execution, keptMs, hasExited })
   }
 
-  /** Puts the checkpoints of earlier attempts into the copy of an execution. */
-  async restore(
-    request: Request<'restore'>,
-    report: (progress: Progress) => void,
-    signal?: AbortSignal,
-  ): Promise<void> {
-    await this.call('restore', request, { report, signal })
-  }
-
-  locate(request: Request<'locate'>): Promise<string> {
-    return this.call('locate', request)
-  }
-
-  /** @returns the newest checkpoint, if any has arrived. */
-  async syncCheckpoints(request: Request<'syncCheckpoints'>): Promise<string | undefined> {
-    return (await this.call('syncCheckpoints', request)) ?? undefined
-  }
-
-  updateKeeperCopy(
-    request: Request<'updateKeeperCopy'>,
-    report: (progress: Progress) => void,
-    signal: AbortSignal,
-  ): Promise<Result<'updateKeeperCopy'>> {
-    return this.call('updateKeeperCopy', request, { report, signal })
-  }
-
-  bringGathered(
-    request: Request<'bringGathered'>,
-    report: (progress: Progress) => void,
-  ): Promise<Result<'bringGathered'>> {
-    return this.call('bringGathered', request, { report })
-  }
-
-  async noteDownloaded(request: Request<'noteDownloaded'>): Promise<void> {
-    await this.call('noteDownloaded', request)
-  }
-
-  placeCheckpoints(request: Request<'placeCheckpoints'>): Promise<Home> {
-    return this.call('placeCheckpoints', request)
-  }
-
   /** Puts the results of an execution into the user's folder. */
   bringHome(request: HomeRequest, report: (progress: Progress) => void, signal?: AbortSignal): Promise<Home> {
     return this.call('bringHome', request, { report, signal })
@@ -187,20 +140,6 @@ export class FilesClient {
 
   async endRelay(id: string): Promise<void> {
     if (this.relays.delete(id)) await this.call('endRelay', { id })
-  }
-
-  async noteCopied(request: Request<'noteCopied'>): Promise<void> {
-    await this.call('noteCopied', request)
-  }
-
-  /** Lists the checkpoints that a program has finished writing. */
-  settled(folder: string): Promise<Result<'settled'>> {
-    return this.call('settled', { folder })
-  }
-
-  /** Fetches a checkpoint for the next attempt of a task. It replaces the one with the same name when it is complete. */
-  async keepCheckpoint(request: Request<'keepCheckpoint'>): Promise<void> {
-    await this.call('keepCheckpoint', request)
   }
 
   /** Deletes what `look` or `collect` has kept. */
@@ -232,7 +171,8 @@ export class FilesClient {
     this.forgetProcess()
   }
 
-  private async call<Name extends OperationName>(
+  /** Runs any of `OPERATIONS`. */
+  async call<Name extends OperationName>(
     operation: Name,
     request: Request<Name>,
     { report = () => undefined, signal }: CallOptions = {},

@@ -1,9 +1,12 @@
 import { join } from 'node:path'
 import { conform } from '../../../base/index.ts'
+import { describePaths } from '../core/index.ts'
 import { KeptFiles, sizeOnDisk } from './copies/kept-files.ts'
 import { WorkerCopies } from './copies/worker-copies.ts'
 import { fullDiskOr } from './disk.ts'
+import { bringGathered } from './migrations/gathered.ts'
 import { KeeperCopies } from './migrations/keeper-copies.ts'
+import { removeUnusedPacks } from './migrations/packs.ts'
 import {
   type CleanedUp,
   type CleanUpRequest,
@@ -20,8 +23,10 @@ import {
 } from './operations.ts'
 import { Downloads } from './placing/downloads.ts'
 import { Checkpoints, settledIn } from './store/checkpoints.ts'
-import { PlacedResults } from './store/placed-results.ts'
-import { SentFolders } from './store/sent-folders.ts'
+import { pendingTree, receiveSnapshot } from './store/keeping.ts'
+import { Snapshots } from './store/snapshots.ts'
+import { Store } from './store/store.ts'
+import { NEWER, TaskFolders } from './store/task-folder.ts'
 import { hashedName } from './transfer/blocks.ts'
 import { copyTree } from './transfer/copy.ts'
 import { pathTree, treeWithin } from './transfer/path-tree.ts'
@@ -42,7 +47,8 @@ type Operations = {
 /** The operations of the files process. */
 export class FilesWork {
   private readonly folder: string
-  private readonly sent: SentFolders
+  private readonly store: Store
+  private readonly folders: TaskFolders
   private readonly copies: WorkerCopies
   private readonly keeperCopies: KeeperCopies
   private readonly downloads: Downloads
@@ -57,12 +63,14 @@ export class FilesWork {
     listenOn: ({ hosts }) => this.server.listenOn(hosts),
     doubtHost: ({ host }) => doubtHost(host),
     look: (request) => this.look(request),
-    share: ({ task, like }) => this.sent.share(task, like),
-    serve: (tree) => this.serve(tree),
+    join: (request) => this.copies.join(request),
+    receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),
+    bringPending: (request, running) => this.downloads.bringPending(request, running),
+    serve: async (tree) => ({ ...(tree.kind === 'sent' && this.update(tree)), ...(await this.serve(tree)) }),
     stopServing: ({ id }) => this.stopServing(id),
     fill: (request, running) => this.copies.fill(request, running),
     updateKeeperCopy: (request, running) => this.keeperCopies.update(request, running),
-    bringGathered: (request, running) => this.downloads.bringGathered(request, running),
+    bringGathered: (request, running) => bringGathered(this.downloads, request, running),
     noteDownloaded: (request) => this.keeperCopies.noteDownloaded(request),
     restore: (request, running) => this.copies.restore(request, running),
     collect: (request) => this.copies.collect(request),
@@ -87,14 +95,14 @@ export class FilesWork {
 
   /** @param folder `files` in the data directory. */
   constructor(folder: string) {
-    const results = new PlacedResults(join(folder, 'results'))
     this.folder = folder
     this.kept = new KeptFiles(folder)
-    this.sent = new SentFolders(folder, results)
+    this.store = new Store(folder)
+    this.folders = new TaskFolders(this.store)
     this.copies = new WorkerCopies(folder, this.kept)
-    this.keeperCopies = new KeeperCopies(folder, results)
+    this.keeperCopies = new KeeperCopies(folder, this.store.placed)
     this.checkpoints = new Checkpoints(join(folder, 'checkpoints'))
-    this.downloads = new Downloads(this.sent, results, this.checkpoints)
+    this.downloads = new Downloads(this.store, this.folders, this.checkpoints)
   }
 
   async execute(operation: OperationName, request: unknown, running: Running): Promise<unknown> {
@@ -108,10 +116,17 @@ export class FilesWork {
   }
 
   private async look(request: ScanRequest): Promise<ScanSummary> {
-    // A lost worker has not released the tree of the earlier scan.
-    const earlier = await this.served.get(JSON.stringify({ kind: 'sent', task: request.task }))
-    if (earlier !== undefined) await this.stopServing(earlier.id)
-    return await this.sent.look(request, this.keeperCopies.gitOf(request.folder))
+    const summary = await new Snapshots(this.store).look(request, this.keeperCopies.gitOf(request.folder))
+    this.folders.forget(request.task)
+    return summary
+  }
+
+  private update(tree: Extract<Tree, { kind: 'sent' }>): Pick<Result<'serve'>, 'warnings' | 'newer'> {
+    const folder = this.folders.of(tree)
+    return {
+      warnings: folder.update(tree.round),
+      newer: describePaths({ [NEWER]: folder.tree.about?.newer ?? [] }),
+    }
   }
 
   private serve(tree: Tree): Promise<Served> {
@@ -126,7 +141,9 @@ export class FilesWork {
 
   /** A tree that can change is listed now, so that the node hears of an error, and again for each later transfer. */
   private sourceOf(tree: Tree): TreeSource {
-    if (tree.kind === 'sent') return this.sent.source(tree.task)
+    // Version 0.2 does not try again when a file has changed.
+    if (tree.kind === 'sent')
+      return (hello) => this.folders.of(tree, hello.version === 1).serve(hello, tree.isForKeeper === true)
     let listed: ServedTree | undefined = this.treeOf(tree)
     return () => {
       const served = listed ?? this.treeOf(tree)
@@ -145,6 +162,8 @@ export class FilesWork {
         return this.copies.checkpointTree(tree.execution, tree.below)
       case 'checkpoints':
         return this.checkpoints.tree(tree.task)
+      case 'pending':
+        return pendingTree(this.store, tree.copy, tree.after)
       case 'gathered':
         return this.keeperCopies.gathered(tree.copy)
       case 'path':
@@ -168,9 +187,10 @@ export class FilesWork {
 
   private forget(what: Request<'forget'>): null {
     if ('execution' in what) this.copies.forget(what.execution, what.isHome === true)
-    else if (what.only === 'snapshot') this.sent.snapshots.forget(what.task)
+    else if (what.only === 'snapshot') this.store.end(what.task)
     else {
-      if (what.only === undefined) this.sent.forget(what.task)
+      if (what.only === undefined) this.store.sent.forget(what.task)
+      this.folders.forget(what.task)
       this.checkpoints.forget(what.task)
     }
     return null
@@ -186,14 +206,22 @@ export class FilesWork {
         isTaken: hasResults,
         ...(await sizeOnDisk(place)),
       })
-    return kept
+    const stored = this.store.content.list()
+    return {
+      ...kept,
+      stored: { files: stored.length, bytes: Math.round(stored.reduce((sum, { bytes }) => sum + bytes, 0)) },
+    }
   }
 
   private async cleanUp(request: CleanUpRequest): Promise<CleanedUp> {
     this.copies.collectAllBut(request.executions)
-    this.sent.snapshots.cleanUp(request.unfinished ?? request.tasks)
+    removeUnusedPacks(this.folder, request.unfinished ?? request.tasks)
     const ofKeeper = await this.keeperCopies.cleanUp(request.folders ?? [], request.copiesMin > 0)
     const cleaned = await this.kept.cleanUp(request)
-    return { ...cleaned, copies: cleaned.copies + ofKeeper }
+    // Copies can be uploaded again, and stored results cannot, so they go last.
+    const bytes = this.store.evict(
+      cleaned.copies + ofKeeper < request.copiesMin ? Number.POSITIVE_INFINITY : 0,
+    )
+    return { ...cleaned, copies: cleaned.copies + ofKeeper, bytes: cleaned.bytes + bytes }
   }
 }

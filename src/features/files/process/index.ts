@@ -17,6 +17,7 @@ export {
   type KeptList,
   type Progress,
   progressSchema,
+  type Request,
   type ScanRequest,
   type ScanSummary,
   type Served,
@@ -25,3 +26,4 @@ export {
   type Tree,
 } from './operations.ts'
 export type { GitState } from './transfer/wire.ts'
+export { Turns } from './turns.ts'

@@ -7,12 +7,23 @@ import { bytesSchema, CodedError, decode, encode } from '../../../base/index.ts'
 import { decodeManifest, type Entry, encodeManifest } from '../core/index.ts'
 import { folderNameOf, removeTree, tryRead, writeWhole } from './disk.ts'
 import { staysSchema } from './operations.ts'
-import type { SentHashes } from './transfer/served-tree.ts'
-import { aboutSchema } from './transfer/wire.ts'
+import { aboutSchema, submittedSchema } from './transfer/wire.ts'
 
 const notesSchema = z.object({
   about: aboutSchema.optional(),
-  /** A sent folder has the stamps under which workers know its files that were results, four numbers for each entry. */
+  snapshot: submittedSchema
+    .extend({
+      /** The newest logged result that was in the folder. */
+      since: z.number(),
+      /** Files whose content is not in the store. */
+      live: z.array(z.string()),
+      /** The submissions from the folder whose results may still come, with their orders. */
+      open: z.array(z.tuple([z.string(), z.number()])),
+    })
+    .optional(),
+  /** Up to version 0.3: the SHA-256 of files that were fresh when they were sent. */
+  hashes: z.array(z.tuple([z.string(), z.string()])).optional(),
+  /** Version 0.3: the stamps under which workers know its files that were results, four numbers for each entry. */
   origins: bytesSchema.optional(),
   /** Results that were changed after this time may be incomplete. */
   completeUntilMs: z.number().optional(),
@@ -25,7 +36,6 @@ const treeSchema = notesSchema.extend({
   folder: z.string(),
   manifest: bytesSchema,
   deleted: z.array(z.string()),
-  hashes: z.array(z.tuple([z.string(), z.string()])),
 })
 
 export interface KeptTree extends Notes {
@@ -35,7 +45,6 @@ export interface KeptTree extends Notes {
   /** The entries as bytes. */
   readonly manifest: Uint8Array
   readonly deleted: readonly string[]
-  readonly hashes: SentHashes
 }
 
 /** One folder for each task or execution, with a file that describes its tree. */
@@ -53,10 +62,10 @@ export class KeptTrees {
   }
 
   keep(id: string, tree: Omit<KeptTree, 'manifest'>, manifest = encodeManifest(tree.entries)): KeptTree {
-    const { entries: _, hashes, ...rest } = tree
+    const { entries: _, ...rest } = tree
     mkdirSync(this.folderOf(id), { recursive: true })
     const path = join(this.folderOf(id), 'manifest')
-    writeWhole(path, encode({ ...rest, manifest, hashes: [...hashes] }))
+    writeWhole(path, encode({ hashes: [], ...rest, manifest }))
     this.newest = { id, tree: { ...tree, manifest } }
     return this.newest.tree
   }
@@ -66,8 +75,8 @@ export class KeptTrees {
     if (this.newest?.id === id && existsSync(path)) return this.newest.tree
     const bytes = tryRead(() => readFileSync(path))
     if (bytes === undefined) return undefined
-    const { hashes, ...tree } = decode(treeSchema, bytes, 'kept manifest')
-    return { ...tree, entries: decodeManifest(tree.manifest), hashes: new Map(hashes) }
+    const tree = decode(treeSchema, bytes, 'kept manifest')
+    return { ...tree, entries: decodeManifest(tree.manifest) }
   }
 
   /** @throws CodedError `files.forgotten` when there is none. */

@@ -6,10 +6,20 @@ import { z } from 'zod'
 import { isErrorCode } from '../../../base/index.ts'
 import { gitStateSchema } from './transfer/wire.ts'
 
+const ofTask = { task: z.string(), partOf: z.string().optional() }
+
 /** The tree that a source serves. */
 const treeSchema = z.discriminatedUnion('kind', [
-  /** The user's folder as it was scanned. */
-  z.strictObject({ kind: z.literal('sent'), task: z.string() }),
+  /** The folder of a task, or its snapshot alone for a keeper. */
+  z.strictObject({
+    kind: z.literal('sent'),
+    ...ofTask,
+    round: z.string().optional(),
+    reader: z.string().optional(),
+    isForKeeper: z.boolean().optional(),
+  }),
+  /** At a keeper: the next result that the owner of a folder lacks. */
+  z.strictObject({ kind: z.literal('pending'), copy: z.string(), after: z.string().optional() }),
   /** The results of an execution. */
   z.strictObject({ kind: z.literal('held'), execution: z.string() }),
   /** The results of a running execution so far. */
@@ -41,7 +51,8 @@ export const servedSchema = z.strictObject({
 export type Served = z.infer<typeof servedSchema>
 
 /** The hosts are tried in parallel, and the first one that answers is used. */
-const sourceSchema = servedSchema.extend({
+const sourceSchema = z.object({
+  ...servedSchema.shape,
   hosts: z.array(z.string()).min(1),
   /** A port of this machine that leads there as well. It is tried last, because it is slower. */
   tunnelPort: z.int().optional(),
@@ -80,7 +91,7 @@ export const staysSchema = z.strictObject({
 })
 export type Stays = z.infer<typeof staysSchema>
 
-const homeSchema = z.strictObject({
+export const homeSchema = z.strictObject({
   files: count,
   bytes: count,
   /** The largest 20, beginning with the largest. */
@@ -90,11 +101,14 @@ const homeSchema = z.strictObject({
     z.strictObject({
       path: z.string(),
       as: z.string(),
-      because: z.enum(['unseen', 'kind', 'steers']).optional(),
+      because: z.enum(['unseen', 'kind', 'steers', 'name']).optional(),
+      isCollision: z.boolean().optional(),
     }),
   ),
   /** Conflicts that `beside` does not list. */
   moreBeside: count.optional(),
+  /** Texts to which several have appended lines. */
+  merged: paths.optional(),
   /** Deleted by the command, but kept here. */
   stayed: paths,
   /** Results that may not be written where they belong. */
@@ -102,7 +116,9 @@ const homeSchema = z.strictObject({
 })
 
 const homeRequest = {
-  task: z.string(),
+  /** The array or group whose later commands see these results. */
+  submission: z.string().optional(),
+  ...ofTask,
   folder: z.string(),
   /** Names the origin in the name of a conflict, such as `attic-98`. */
   label: z.string(),
@@ -125,6 +141,7 @@ const keptSchema = z.strictObject({
       untilUnixMs: count,
     }),
   ),
+  stored: z.strictObject(size).optional(),
   disk: z.strictObject({ totalBytes: count, freeBytes: count }),
   /** The free space for more files. Copies that can be evicted count as free. */
   roomBytes: count,
@@ -144,6 +161,13 @@ export const OPERATIONS = {
       /** A path that the command needs. */
       start: z.string().optional(),
       isDryRun: z.boolean().optional(),
+      /** Those tasks in `--after` whose results have reached the folder. */
+      delivered: paths.optional(),
+      /** The upload usually follows at once, so large files are not copied. */
+      startsAtOnce: z.boolean().optional(),
+      followsEdits: z.boolean().optional(),
+      /** A snapshot that the task has from its hand-over stays. */
+      reuses: z.boolean().optional(),
     }),
     result: z.strictObject({
       ...size,
@@ -152,15 +176,19 @@ export const OPERATIONS = {
       /** The files that are not in the snapshot. */
       unsaved: z.strictObject(size).optional(),
       hasStart: z.boolean().optional(),
+      warnings: paths.optional(),
+      after: z.array(z.tuple([z.number(), z.number()])).optional(),
     }),
   },
   /** The addresses on which the node listens for other nodes. */
   listenOn: { request: z.strictObject({ hosts: z.array(z.string()).readonly() }), result: z.null() },
   /** The node has stopped using this address of another machine. */
   doubtHost: { request: z.strictObject({ host: z.string() }), result: z.null() },
-  /** Gives a task the folder that another one has. */
-  share: { request: z.strictObject({ task: z.string(), like: z.string() }), result: z.null() },
-  serve: { request: treeSchema, result: servedSchema },
+  /** `warnings` are for the worker to print and the record to keep, and `newer` is one that the worker has from the tree. */
+  serve: {
+    request: treeSchema,
+    result: servedSchema.extend({ warnings: paths.optional(), newer: paths.optional() }),
+  },
   stopServing: { request: z.strictObject({ id: z.string() }), result: z.null() },
   fill: {
     request: z.strictObject({
@@ -169,6 +197,9 @@ export const OPERATIONS = {
       name: z.string(),
       execution: z.string(),
       from: sourceSchema,
+      isMember: z.boolean().optional(),
+      /** The attempt goes on with the files of this one. */
+      resumes: z.strictObject({ execution: z.string(), checkpoint: z.string() }).optional(),
     }),
     /** `folder` is absolute, and `bytes` were transferred. */
     result: z.strictObject({
@@ -178,6 +209,23 @@ export const OPERATIONS = {
       /** Sentences for the user: how the copy differs from the folder as it was submitted. */
       notes: paths.optional(),
     }),
+  },
+  /** Lets an execution use the copy of another one. */
+  join: { request: z.strictObject({ execution: z.string(), beside: z.string() }), result: z.null() },
+  /** At a keeper. `wanted` has the folders whose large earlier results are needed. */
+  receiveSnapshot: {
+    request: z.strictObject({
+      task: z.string(),
+      copy: z.string(),
+      name: z.string(),
+      from: sourceSchema,
+      wanted: paths,
+    }),
+    result: z.strictObject({ folder: z.string() }),
+  },
+  bringPending: {
+    request: z.strictObject({ ...homeRequest, from: sourceSchema }),
+    result: z.strictObject({ home: homeSchema, id: z.string() }).nullable(),
   },
   /** Brings a keeper's copy up to date with a snapshot. Results that were not downloaded stay. */
   updateKeeperCopy: {
@@ -228,6 +276,8 @@ export const OPERATIONS = {
       earlierAttempt: z.number().optional(),
       /** The command still runs, and its later results may replace these. */
       isInterim: z.boolean().optional(),
+      /** Whether later tasks see the files. By default they see only the result of a task. */
+      isLayer: z.boolean().optional(),
       deletes: z.boolean(),
     }),
     result: homeSchema,

@@ -11,13 +11,19 @@ export type Omits = (path: string, inside?: readonly string[]) => boolean
 /**
  * Lists everything in a folder but sockets, pipes and devices. The calls block, because a promise for each file would cost several times as much.
  * @param omits leaves out a name with all that is in it. It is asked about each name, and again about each folder with the names inside.
+ * @param only gives the sorted names that matter in a folder, if not all do.
  * @param skip is called for sockets, pipes and devices.
  */
-export function walk(folder: string, omits: Omits = () => false, skip?: (path: string) => void): Entry[] {
+export function walk(
+  folder: string,
+  omits: Omits = () => false,
+  skip?: (path: string) => void,
+  only?: (folder: string) => string[] | undefined,
+): Entry[] {
   const entries: Entry[] = []
   const beganMs = Date.now()
   const enter = (prefix: string): void => {
-    const names = namesIn(`${folder}/${prefix}`)
+    const names = only?.(prefix.slice(0, -1)) ?? namesIn(`${folder}/${prefix}`)
     if (prefix !== '' && omits(prefix.slice(0, -1), names)) return void entries.pop()
     for (const name of names) {
       const path = `${prefix}${name}`

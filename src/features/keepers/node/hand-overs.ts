@@ -43,6 +43,8 @@ interface HandOversInit {
   readonly isThere: (peer: PeerId) => boolean
   /** Called again and again while a task needs a keeper that is not there. */
   readonly onMissed?: (keeper: PeerId) => void
+  /** For an unsent task whose keeper is still away: another keeper, or why the task stays here after all. */
+  readonly reconsider?: (note: Note) => Promise<Note['keeper'] | CodedError | undefined>
   /** The machine has left the mesh for good. */
   readonly isGone: (peer: PeerId) => boolean
   /** The task, if it is in the journal of this machine. */
@@ -186,6 +188,7 @@ export class HandOvers {
         await this.fail(note, `${note.keeper.name} has not said whether it has taken the task`, {
           isGivenUp: true,
         })
+    for (const note of notes().filter((one) => one.isUnsent && isUnanswered(one))) await this.redirect(note)
     if (!isThere(keeper))
       return notes().some(({ state }) => state !== 'over') ? this.init.onMissed?.(keeper) : undefined
     for (const { taskId } of notes().filter((note) => isGivenUp(note) || note.isCancelPending)) {
@@ -213,6 +216,16 @@ export class HandOvers {
     await this.notes.remove(over)
   }
 
+  /** The note says that a keeper may have the task before one hears of it. */
+  private async redirect(note: Note): Promise<void> {
+    const { taskId, state, keeper } = note
+    if (state === 'withdrawn') return this.refused(note, new CodedError('keeper.withdrawn', { taskId }))
+    const next = this.init.isThere(keeper.peer) ? keeper : await this.init.reconsider?.(note)
+    if (next instanceof CodedError) await this.refused(note, next)
+    else if (next !== undefined)
+      await this.change(taskId, (now) => ({ ...now, keeper: next, isUnsent: undefined }))
+  }
+
   /** Offers go in order, because a task can come after an earlier one, and snapshots replace each other. An upload ends the round, so that it delays no other task. */
   private async offerAll(keeper: PeerId, notes: readonly Note[]): Promise<void> {
     const withdrawnFirst = notes.toSorted(
@@ -225,6 +238,7 @@ export class HandOvers {
   private async offer(taskId: TaskId): Promise<boolean> {
     const note = this.notes.get(taskId)
     if (note?.offer === undefined || !this.isRunning) return true
+    if (note.isUnsent) return false
     const { rpc } = this.init
     const { peer } = note.keeper
     const answer =
@@ -299,7 +313,9 @@ export class HandOvers {
 
   private async refresh(keeper: PeerId, notes: readonly Note[]): Promise<void> {
     // Results of a cancelled task come when somebody asks for them, on any machine.
-    const open = notes.filter(({ state, task }) => state === 'kept' || task.folder?.home?.state === 'kept')
+    const open = notes.filter(
+      ({ state, task }) => state === 'kept' || task.folder?.home?.state === 'kept' || task.folder?.unfetched,
+    )
     const known = notes.filter((note) => !isUnanswered(note) && note.task.source === undefined)
     const newerThanUnixMs =
       known.length === 0
@@ -320,11 +336,14 @@ export class HandOvers {
     }
   }
 
-  private async take({ task, isSettled, workspace }: TaskReport, notes: readonly Note[]): Promise<void> {
+  private async take(
+    { task, isSettled, workspace, isSnapshot }: TaskReport,
+    notes: readonly Note[],
+  ): Promise<void> {
     const { taskId } = task
     const like = notes.findLast(({ folder }) => workspace === (folder && workspaceIdOf(folder.path)))
     if (this.notes.get(taskId) === undefined && like !== undefined && !this.init.own(taskId)) {
-      const folder = like.folder && { path: like.folder.path }
+      const folder = like.folder && { path: like.folder.path, isSnapshot }
       await this.notes.put({
         taskId,
         atUnixMs: this.init.clock.wall(),

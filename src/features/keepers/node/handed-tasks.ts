@@ -133,7 +133,10 @@ export class HandedTasks {
       seenHere(
         {
           ...note,
-          folder: note.folder && { ...note.folder, downloaded: failed ? undefined : resultsMark(view) },
+          folder: note.folder && {
+            ...note.folder,
+            downloaded: failed ? undefined : resultsMark(id === note.taskId ? view : note.task),
+          },
         },
         view,
       )
@@ -214,6 +217,7 @@ export class HandedTasks {
         awaitsStart: false,
         ...(secretValues && { secretValues }),
       },
+      folderSeen: { after: note.task.folder?.after },
       keeper: isThere ? note.request?.keeper : undefined,
     }
     return (await host.control.handlerOf(CORE_CALLS.submit)(request)) as TaskView

@@ -3,7 +3,7 @@ import { obstacleOf } from '../../../membership/index.ts'
 import type { Host, Parts } from '../../../node/index.ts'
 import { NO_SECRETS } from '../../../node/index.ts'
 import { anywhereFeature } from '../../anywhere/index.ts'
-import { filesFeature } from '../../files/index.ts'
+import { filesFeature, type KeeperFiles } from '../../files/index.ts'
 import { obstacleToKeeping } from './choice.ts'
 import { Downloads } from './downloads.ts'
 import { HandOvers } from './hand-overs.ts'
@@ -84,6 +84,7 @@ function connect(host: Host): {
     ...shared,
     isThere: (peer) => node.membership.isThere(peer) && node.membership.member(peer)?.status !== 'dead',
     onMissed: (peer) => host.hooks.one('sleepers')?.want(peer),
+    reconsider: (note) => newTasks.reconsider(note),
     isGone: (peer) => node.orders.isOut(peer),
     own: (id) => node.submitter.get(id),
     secrets: host.hooks.one('secrets') ?? NO_SECRETS,
@@ -116,6 +117,16 @@ function connect(host: Host): {
   }
   host.book.onGone(() => host.scheduler.after(0, endExpelled))
   endExpelled()
+  informFiles(host, files, handOvers, downloads)
+  return {
+    keeper,
+    handOvers,
+    newTasks,
+    handedTasks: new HandedTasks({ host, anywhere, handOvers, downloads, outputs }),
+  }
+}
+
+function informFiles(host: Host, files: KeeperFiles, handOvers: HandOvers, downloads: Downloads): void {
   files.offered = () =>
     new Map(
       handOvers
@@ -124,10 +135,6 @@ function connect(host: Host): {
         .map(({ taskId, keeper }): [typeof taskId, PeerId] => [taskId, keeper.peer]),
     )
 
-  return {
-    keeper,
-    handOvers,
-    newTasks,
-    handedTasks: new HandedTasks({ host, anywhere, handOvers, downloads, outputs }),
-  }
+  files.handed = () => handOvers.all().flatMap(({ taskId, state }) => (state === 'over' ? [] : taskId))
+  files.catchUp = (folder) => downloads.catchUp(folder, (peer) => machineOf(host, peer).isThere)
 }

@@ -50,7 +50,7 @@ interface KeeperInit {
   /** Why this machine takes no task of that one now. */
   readonly obstacle: (from: PeerId) => string | undefined
   readonly remembered?: (id: TaskId) => TaskView | undefined
-  readonly files?: Pick<KeeperFiles, 'receive'> | undefined
+  readonly files?: Pick<KeeperFiles, 'receive' | 'isSnapshot'> | undefined
 }
 
 interface Deciding {
@@ -185,14 +185,14 @@ export class Keeper {
     if (folder === undefined) return void (await submit(own))
     if (offer.files === undefined || files === undefined)
       throw new CodedError('wire.unknown_type', { what: 'option', got: 'folder' })
-    const { workspace, wanted } = offer.files
+    const { workspace, wanted, isSnapshot = false } = offer.files
     const spared = submitter.unfinished().flatMap(({ task: { record } }) => {
       const along = filesOf(record.work)
       const isSameFolder = along?.owner === owner && along.workspace === workspace
       return isSameFolder ? [...(record.folder?.also ?? []), along.checkpoint ?? []].flat() : []
     })
     const { signal } = deciding.withdrawal
-    const upload = { owner, taskId, workspace, name: folder.path, spared, wanted }
+    const upload = { owner, taskId, workspace, name: folder.path, spared, wanted, isSnapshot }
     const report = (moved: FilesProgress): void => void Object.assign(deciding, { moved })
     await files.receive(upload, report, signal, async (path) => {
       if (signal.aborted) throw new CodedError('keeper.withdrawn', { taskId })
@@ -203,14 +203,24 @@ export class Keeper {
   private async report(taskId: TaskId, from: PeerId): Promise<readonly TaskReport[]> {
     const submission = this.init.submitter.get(taskId)
     const placed =
-      submission?.isEnded === true && submission.home().then(() => !submission.homecoming.isExpected)
+      submission?.isEnded === true &&
+      submission
+        .home()
+        .then(() => !submission.homecoming.isExpected && !submission.task.record.folder?.unfetched?.expected)
     const isSettled =
       submission === undefined ||
       (placed && (await Promise.race([placed, sleep(this.init.scheduler, ANSWER_MS)])))
     const task = this.viewOf(taskId)
     if (task === undefined || !this.isOf(from, task)) return []
     const workspace = submission && filesOf(submission.task.record.work)?.workspace
-    return [{ task, isSettled: isSettled === true, workspace }]
+    return [
+      {
+        task,
+        isSettled: isSettled === true,
+        workspace,
+        isSnapshot: task.folder && this.init.files?.isSnapshot(task.folder.path),
+      },
+    ]
   }
 
   private viewOf(taskId: TaskId): TaskView | undefined {

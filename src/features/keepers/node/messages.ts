@@ -22,8 +22,8 @@ export const offerSchema = z.object({
   idempotencyKey: word,
   /** Its `folder.path` is only the name of the folder. */
   request: runRequestSchema,
-  /** With a folder: its id, and the paths in it whose large earlier results the task needs. */
-  files: optional(z.object({ workspace: word, wanted: list(text) })),
+  /** With a folder: its id, and the paths in it whose large earlier results the task needs. `isSnapshot` needs the feature `snapshots`. */
+  files: optional(z.object({ workspace: word, wanted: list(text), isSnapshot: optional(z.boolean()) })),
 })
 export type Offer = z.infer<typeof offerSchema>
 
@@ -57,6 +57,7 @@ const reportSchema = z.object({
   /** It has ended, and no more results will arrive by themselves. */
   isSettled: z.boolean(),
   workspace: optional(word),
+  isSnapshot: optional(z.boolean()),
 })
 export type TaskReport = z.infer<typeof reportSchema>
 

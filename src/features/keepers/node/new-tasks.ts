@@ -10,6 +10,7 @@ import {
   sizeText,
   type TaskId,
 } from '../../../base/index.ts'
+import { knowsFeature } from '../../../membership/index.ts'
 import { CORE_CALLS, type RunRequest, type TaskView } from '../../../node/control/index.ts'
 import {
   batchFields,
@@ -34,6 +35,9 @@ import type { Note } from './note.ts'
 
 /** `submit` returns after this time, and the hand-over goes on. */
 const ANSWER_MS_MAX = 3000
+
+/** When another machine is back, a task waits this long for its keeper before it stays here. */
+const RETURN_MS = 15_000
 
 type Dependency = NonNullable<RunRequest['after']>[number] & {
   readonly peer: PeerId
@@ -61,6 +65,10 @@ export class NewTasks {
   /** The refusals for which `submit` still waits. */
   readonly refusals = new Map<TaskId, CodedError | undefined>()
 
+  /** Since when, and until when, tasks have waited for a keeper although another machine was there. */
+  private accompaniedAt = 0
+  private consideredAt = Number.NEGATIVE_INFINITY
+
   constructor(init: NewTasksInit) {
     this.init = init
   }
@@ -82,8 +90,16 @@ export class NewTasks {
     const peer = typeof keeper === 'object' ? keeper.peer : host.identity.peerId
     const kept = before.filter((one) => one.peer === peer && one.task.source !== 'history')
     const after = kept.map(({ taskId, anyEnd }) => ({ taskId, anyEnd }))
-    const request = { ...asked, after: after.length === 0 ? undefined : after }
-    if (typeof keeper === 'object') return this.handOver(request, keeper, before)
+    const request = {
+      ...asked,
+      after: after.length === 0 ? undefined : after,
+      tasksBefore: before.map(({ task }) => task),
+    }
+    if (typeof keeper === 'object') {
+      const mayMove =
+        named === undefined && kept.every(({ taskId }) => this.init.handOvers.get(taskId)?.isUnsent)
+      return this.handOver(request, keeper, mayMove && !keeper.isThere)
+    }
     const why =
       keeper ??
       (named === undefined && bound !== undefined && this.sleeps
@@ -192,7 +208,8 @@ export class NewTasks {
     if (obstacle !== undefined) return obstacle
     // A later `populi run --queue` has to find the tasks of its session here.
     if (session !== undefined) return 'a session stays on its machine without --keeper'
-    if (!(await this.fitsElsewhere(request))) return undefined
+    const { fits, startsHere, isAlone } = await this.prospects(request)
+    if (!fits) return undefined
     const isRelated = (note: Note): boolean =>
       note.state !== 'over' && folder !== undefined && note.folder?.path === folder.path
     const related = handOvers
@@ -202,30 +219,63 @@ export class NewTasks {
     const others = node.membership
       .members()
       .filter(({ self, peer }) => !self && !node.orders.standing(peer).isRetired)
-    return chooseKeeper(
-      others.map(({ peer }) => machineOf(host, peer)),
-      { on, related, hasSecrets: request.secrets !== undefined },
-    )
+    const machines = others.map(({ peer }) => machineOf(host, peer))
+    const wishes = { on, related, hasSecrets: request.secrets !== undefined }
+    // Nothing can start before a machine returns, and then the task should not need this one.
+    const later =
+      isAlone &&
+      !startsHere &&
+      !request.demand?.noWait &&
+      chooseKeeper(
+        machines.map((one) => ({ ...one, isThere: true })),
+        wishes,
+      )
+    if (typeof later === 'object') return machineOf(host, later.peer)
+    return chooseKeeper(machines, wishes)
   }
 
-  /** Whether another machine can run the task, now or after a wait. A single task that would start here at once does so. */
-  private async fitsElsewhere(request: RunRequest): Promise<boolean> {
+  /** See `HandOvers`. A task goes where those in its `--after` have gone. */
+  async reconsider({ request, keeper, folder }: Note): Promise<Note['keeper'] | CodedError | undefined> {
+    const { host, handOvers } = this.init
+    const first = request?.after?.[0]?.taskId
+    const before = first && handOvers.get(first)
+    if (before !== undefined && before.state !== 'over') return before.isUnsent ? undefined : before.keeper
+    const next = first === undefined && request ? await this.choose(request) : undefined
+    if (typeof next === 'object' && !next.isThere) return undefined
+    if (typeof next === 'object' && !(folder?.isSnapshot && host.node.features.lacks(next.peer, 'snapshots')))
+      return { peer: next.peer, name: next.name }
+    // Machines that return together are found one after the other.
+    this.accompaniedAt =
+      host.scheduler.now() - this.consideredAt > RETURN_MS ? host.scheduler.now() : this.accompaniedAt
+    this.consideredAt = host.scheduler.now()
+    return this.consideredAt - this.accompaniedAt < RETURN_MS
+      ? undefined
+      : new CodedError('keeper.unfit', { node: keeper.name, why: 'it is out of reach' })
+  }
+
+  /** `fits`: another machine can run the task, now or after a wait. A single task that would start here at once does so. */
+  private async prospects(
+    request: RunRequest,
+  ): Promise<{ fits: boolean; startsHere: boolean; isAlone: boolean }> {
     const { control, identity } = this.init.host
     const plan = await control.as('node', CORE_CALLS).plan({ ...request, folder: undefined })
     const isSingle = request.array === undefined && request.after === undefined
-    if (isSingle && plan.node === identity.nodeId) return false
+    const startsHere = plan.node === identity.nodeId
+    const isAlone = this.init.host.node.membership
+      .members()
+      .every(({ self, peer }) => self || !machineOf(this.init.host, peer).isThere)
     const others = plan.nodes.filter(
       ({ node, eligible, reasons }) =>
         node !== identity.nodeId && (eligible || reasons.every((reason) => canPass(reason as Reason))),
     )
-    return others.length >= (request.machines ?? 1)
+    return {
+      fits: !(isSingle && startsHere) && others.length >= (request.machines ?? 1),
+      startsHere,
+      isAlone,
+    }
   }
 
-  private async handOver(
-    asked: RunRequest,
-    keeper: Machine,
-    before: readonly Dependency[],
-  ): Promise<TaskView> {
+  private async handOver(asked: RunRequest, keeper: Machine, isUnsent: boolean): Promise<TaskView> {
     const { host, handOvers, downloads } = this.init
     const { secretValues: _, ...request } = { ...asked, keeper: asked.keeper && keeper.name }
     const names = {
@@ -235,7 +285,7 @@ export class NewTasks {
     const { taskId } = names
     checkSize(workOf(host.core.accepted(request)))
     batchFields(request)
-    const begin = (): ReturnType<NewTasks['note']> => this.note({ ...request, names }, keeper, before)
+    const begin = (): ReturnType<NewTasks['note']> => this.note({ ...request, names }, keeper, isUnsent)
     const sent = await withSecretsKept(host.hooks.one('secrets') ?? NO_SECRETS, taskId, asked, () =>
       request.folder === undefined ? begin() : downloads.inTurn(request.folder.path, begin),
     )
@@ -253,21 +303,57 @@ export class NewTasks {
     return { ...view, argv: request.argv, folder: view.folder && { ...view.folder, sent } }
   }
 
+  /** How a keeper will hold the folder, and what it cannot promise. */
+  private promiseOf(
+    { peer, name, record }: Machine,
+    folder: RunRequest['folder'],
+  ): { isSnapshot: boolean; warnings: string[] } {
+    const { host, handOvers } = this.init
+    const open = handOvers
+      .all()
+      .filter((one) => one.state !== 'over' && folder && one.folder?.path === folder.path)
+    // The results of tasks from before an upgrade gather in the keeper's copy, so their successors have to use that.
+    const isSnapshot =
+      knowsFeature(record, 'snapshots') &&
+      open.every((one) => one.keeper.peer !== peer || one.folder?.isSnapshot)
+    const elsewhere = [
+      ...host.node.submitter
+        .unfinished()
+        .map(({ task }) => task.record)
+        .filter((one) => !one.partOf && one.folder?.path === folder?.path),
+      ...open.filter((one) => one.keeper.peer !== peer),
+    ].at(0)?.taskId
+    const warnings = [
+      knowsFeature(record, 'snapshots')
+        ? []
+        : `${name} needs an update: members, retries and later steps there take the folder of your newest submission, and cannot share a copy; \`--keeper here\` keeps the folder as it is now`,
+      elsewhere
+        ? `${name} does not keep the unfinished task ${elsewhere} from this folder, so the new task will not see its results; \`--after ${elsewhere}\` waits for them`
+        : [],
+    ].flat()
+    return { isSnapshot, warnings }
+  }
+
   /** Takes the snapshot, and writes the note. */
   private async note(
-    { names, ...request }: RunRequest & { readonly names: NonNullable<RunRequest['names']> },
-    { peer, name }: Machine,
-    before: readonly Dependency[],
+    {
+      names,
+      tasksBefore,
+      folderSeen,
+      ...request
+    }: RunRequest & { readonly names: NonNullable<RunRequest['names']> },
+    keeper: Machine,
+    isUnsent: boolean,
   ): Promise<NonNullable<TaskView['folder']>['sent']> {
     const { host, handOvers } = this.init
     const { folder, on } = request
+    const { peer, name } = keeper
     const { taskId } = names
-    // The results of ended tasks in `--after` are uploaded whatever their size.
-    const after = before.map(
-      ({ task }) => [Number(task.taskId), Number(task.taskId) + (task.array?.size ?? 0)] as const,
-    )
-    const scan = { ...request, names, on: undefined, folderSeen: { after } }
-    const { sent } = (await host.hooks.one('folders')?.look(scan)) ?? {}
+    const scan = { ...request, names, tasksBefore, folderSeen, on: undefined, attached: false }
+    const { sent, request: scanned } = (await host.hooks.one('folders')?.look(scan)) ?? {}
+    const { after } = scanned?.folderSeen ?? {}
+    const { isSnapshot, warnings } = this.promiseOf(keeper, folder)
+    warnings.push(...(sent?.warnings ?? []))
     // The task would have found these results on its machine, and the keeper has those of its own tasks.
     const isNeeded = ({ madeOn = [] }: { madeOn?: readonly string[] | undefined }): boolean =>
       madeOn.includes(name) || (on !== undefined && madeOn.includes(host.core.existing(on)))
@@ -282,13 +368,18 @@ export class NewTasks {
       },
       files: folder && {
         workspace: workspaceIdOf(folder.path),
+        isSnapshot,
         wanted: sent?.leftOut.filter(isNeeded).map(({ path }) => path) ?? [],
       },
     }
     const now = host.clock.wall()
     const task = shortened({
       ...{ taskId, argv: request.argv, name: request.name, attached: false, state: 'queued', source: 'note' },
-      ...{ typedOn: host.identity.nodeId, createdUnixMs: now, folder: folder && { path: folder.path } },
+      ...{
+        typedOn: host.identity.nodeId,
+        createdUnixMs: now,
+        folder: folder && { path: folder.path, after },
+      },
       ...{ node: undefined, leaseId: undefined, reason: undefined, endedUnixMs: undefined },
       ...{ exitCode: undefined, signal: undefined, error: undefined },
     })
@@ -301,7 +392,17 @@ export class NewTasks {
       request,
       task,
     } as const
-    await handOvers.add({ ...note, folder: folder && { path: folder.path } })
-    return sent && { ...sent, leftOut: sent.leftOut.filter((one) => !isNeeded(one)) }
+    await handOvers.add({
+      ...note,
+      ...(isUnsent && { isUnsent }),
+      folder: folder && { path: folder.path, isSnapshot },
+    })
+    return (
+      sent && {
+        ...sent,
+        ...(warnings.length > 0 && { warnings }),
+        leftOut: sent.leftOut.filter((one) => !isNeeded(one)),
+      }
+    )
   }
 }

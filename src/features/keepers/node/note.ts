@@ -31,6 +31,8 @@ export const noteSchema = z.object({
   isGivenUp: optional(z.boolean()),
   /** The user has cancelled it while the keeper was away. */
   isCancelPending: optional(z.boolean()),
+  /** No keeper was in reach, and none has heard of the task, so another machine can still have it. */
+  isUnsent: optional(z.boolean()),
   /** While the keeper has not answered. */
   offer: optional(offerSchema),
   /** As it was typed. Absent for a task that was repeated at the keeper. */
@@ -42,6 +44,8 @@ export const noteSchema = z.object({
   folder: optional(
     z.object({
       path: text,
+      /** The keeper has a snapshot, and not a copy of the folder as in version 0.3. */
+      isSnapshot: optional(z.boolean()),
       /** `resultsMark` of the view that the last download began with, and the outcome of the downloads. */
       downloaded: optional(text),
       home: homeSchema,
@@ -54,7 +58,7 @@ export const isUnanswered = ({ state }: Note): boolean => state === 'offered' ||
 
 export const isGivenUp = (note: Note): boolean => note.isGivenUp === true
 
-/** Changes whenever results of the task reach the keeper's copy. */
+/** Changes whenever results of the task reach the keeper. */
 export const resultsMark = ({ folder }: TaskView): string =>
   JSON.stringify(
     [folder?.home, folder?.checkpoint?.home].map((home) =>
@@ -82,11 +86,17 @@ export function seenHere<View extends TaskView>(note: Note, reported: View): Vie
     there !== undefined &&
     (there.files > there.names.length || there.names.some((name) => `${name}/`.startsWith(`${path}/`)))
   const beside = folder.home?.beside.filter(isOwn) ?? []
+  const merged = folder.home?.merged?.filter((path) => isOwn({ path }))
   const home: ComeHomeView | undefined =
     there?.state !== 'home'
       ? there
       : isHere || there.files === 0
-        ? { ...there, beside: [...there.beside, ...beside], refused: refused ?? there.refused }
+        ? {
+            ...there,
+            beside: [...there.beside, ...beside],
+            refused: refused ?? there.refused,
+            ...(merged?.length && { merged }),
+          }
         : { ...there, state: 'waiting', error }
   return {
     ...view,

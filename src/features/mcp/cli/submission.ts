@@ -60,7 +60,7 @@ export async function submit(call: AgentCall, work: Work): Promise<{ id: TaskId;
         return send()
       }))
   const { sent } = task.folder ?? {}
-  if (sent !== undefined) notes.push(alongText(sent, request.folder?.inside))
+  if (sent !== undefined) notes.push(alongText(sent, request.folder?.inside), ...(sent.warnings ?? []))
   return { id: task.taskId, notes: notes.map(cut) }
 }
 

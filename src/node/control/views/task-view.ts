@@ -45,9 +45,14 @@ const comeHomeSchema = z.object({
   names: list(text),
   /**
    * Results that lie beside a file of the user under other names. `because`: `unseen` if the command has not seen that file, `kind` if it has put a folder in its place or the other way round, `steers` if
-   * it is read by populi or git, and absent if it was changed here as well.
+   * it is read by populi or git, `name` if the disk cannot tell its name from that of another result, and absent if it was changed here as well.
+   * `isCollision`: that file is the result of another command.
    */
-  beside: list(z.object({ path: text, as: text, because: optional(text) })),
+  beside: list(
+    z.object({ path: text, as: text, because: optional(text), isCollision: optional(z.boolean()) }),
+  ),
+  /** Texts to which others have appended lines too, and which now have all of them. */
+  merged: optional(list(text)),
   /** Conflicts that `beside` does not list. */
   moreBeside: optional(count),
   /** Results that were not written, because they would land in a repository or in a data directory. */
@@ -79,6 +84,8 @@ const sentFolderSchema = z.object({
   leftOut: list(leftOutSchema),
   /** Files that are not in the snapshot of the task, and are sent as they are at the time of the upload. */
   unsaved: optional(z.object(filesCount)),
+  /** For people: how the files of the task will differ from what they may expect. */
+  warnings: optional(list(text)),
 })
 
 /** The worker fetches the image. `line` is the newest one of its container engine. */
@@ -186,8 +193,12 @@ export const taskSchema = z.object({
       git: optional(z.object({ commit: text, isDirty: z.boolean() })),
       /** The newest checkpoint that this node has fetched. `home` is set once the checkpoints were put into the folder. */
       checkpoint: optional(z.object({ path: text, atUnixMs: unixMsField, home: optional(comeHomeSchema) })),
-      /** The files of the last attempt that was interrupted, if the task has ended without any others. */
-      unfetched: optional(z.object({ node: nodeIdField, ...filesCount })),
+      /** The files of the last attempt that was interrupted, if the task has ended without any others. For an array: those of its members, of which `expected` will deliver by themselves. */
+      unfetched: optional(z.object({ node: nodeIdField, ...filesCount, expected: optional(count) })),
+      /** For people: how the files of its attempts have differed from what they may expect. */
+      warnings: optional(list(text)),
+      /** The first and last ids of the tasks whose results it gets through `--after`. */
+      after: optional(list(z.tuple([number, number]).readonly())),
       /** Files that the command has written and that stay in the copy, because they are `machine`, `kept`, `leads_out`, `too_deep` or `outside`. */
       stays: optional(list(z.object({ path: text, because: text }))),
     }),
@@ -400,6 +411,10 @@ export const runRequestSchema = z.object({
       checkpoint: optional(withoutNul.min(1)),
       /** Whether files that the command deletes are deleted here as well. */
       deletes: z.boolean(),
+      /** Each attempt and member takes the folder as it is then. */
+      followsEdits: optional(z.boolean()),
+      /** The members of an array on one machine use one copy. */
+      isShared: optional(z.boolean()),
     }),
   ),
 })
@@ -415,6 +430,8 @@ export type RunRequest = z.infer<typeof runRequestSchema> & {
   readonly copyOf?: { readonly owner: PeerId; readonly workspace: string } | undefined
   /** Chosen before the task, because its folder is scanned first, or by the machine that hands it over. */
   readonly names?: { readonly taskId: TaskId; readonly idempotencyKey: string } | undefined
+  /** The tasks in `--after`, if they may be those of other machines. */
+  readonly tasksBefore?: readonly TaskView[] | undefined
   /** The size of `folder`, after a scan of it. */
   readonly folderBytes?: number | undefined
   /** Further facts about `folder` for the record of the task. */

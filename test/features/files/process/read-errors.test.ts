@@ -3,14 +3,14 @@ import { syncBuiltinESMExports } from 'node:module'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { silentLogger } from '../../../../src/base/index.ts'
 import { FilesClient } from '../../../../src/features/files/process/index.ts'
-import { TreeFiles } from '../../../../src/features/files/process/transfer/served-tree.ts'
+import { ServedTree } from '../../../../src/features/files/process/transfer/served-tree.ts'
 import { fileEntry } from '../../../../src/features/files/process/walk.ts'
 import { temporaryFolder, write } from './support.ts'
 
 test('a file that iCloud has evicted is named when it is sent', () => {
   const folder = temporaryFolder()
   write(folder, { 'data.csv': 'a' })
-  using files = new TreeFiles({ folder } as never)
+  const files = new ServedTree({ folder, entries: [] })
   using file = files.open(fileEntry(fs.statSync(`${folder}/data.csv`), 'data.csv', 0))
   // This is how Node.js reports EDEADLK on macOS.
   const read = vi.spyOn(fs, 'readSync').mockImplementation(() => {

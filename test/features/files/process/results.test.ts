@@ -62,12 +62,12 @@ test('a file that is too large for the snapshot goes as it is at the upload, and
   expect(read(folder, 'large') === 'newer').toBe(sent.unsaved?.files === 1)
 })
 
-test('snapshots share what has not changed, and go with their tasks', async () => {
+test('snapshots share what has not changed, and go after their tasks when space is needed', async () => {
   const mesh = new Household()
   write(mesh.folder, { data: Buffer.alloc(1_000_000), script: '1' })
-  const packs = join(mesh.root, 'desk/snapshots/packs')
+  const content = join(mesh.root, 'desk/content')
   const size = (): number =>
-    walk(packs).reduce((sum, entry) => sum + (entry.kind === 'file' ? entry.size : 0), 0)
+    walk(content).reduce((sum, entry) => sum + (entry.kind === 'file' ? entry.size : 0), 0)
   vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 2 * LIMITS.folderFreshMs + 60_000 })
   try {
     for (const script of ['2', '3', '4']) {
@@ -76,7 +76,7 @@ test('snapshots share what has not changed, and go with their tasks', async () =
     }
     expect(size()).toBe(1_000_003)
     vi.setSystemTime(Date.now() + LIMITS.reusedRecordsKeptMs)
-    await mesh.call('desk', 'cleanUp', { executions: [], workspaces: [], tasks: [], copiesMin: 0 })
+    await mesh.call('desk', 'cleanUp', { executions: [], workspaces: [], tasks: [], copiesMin: 1 })
     expect(size()).toBe(0)
   } finally {
     vi.useRealTimers()

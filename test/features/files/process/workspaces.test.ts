@@ -9,5 +9,5 @@ test('a copy of a folder can be used again after a full disk has left its notes 
   const workspaces = new Workspaces(root)
   const { folder } = workspaces.take('thesis-1', 'thesis', 'first')
   for (const note of ['name', 'execution']) truncateSync(join(root, 'thesis-1/.populi', note))
-  expect(workspaces.take('thesis-1', 'thesis', 'second').folder).toBe(folder)
+  expect(new Workspaces(root).take('thesis-1', 'thesis', 'second').folder).toBe(folder)
 })

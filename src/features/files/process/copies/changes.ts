@@ -29,6 +29,7 @@ import {
 import { makeWritable, statIfExists, staysIn, tryRead } from '../disk.ts'
 import type { Stays } from '../operations.ts'
 import { fileEntry, folderEntry, portableTarget, walk } from '../walk.ts'
+import type { Focus } from './copy-record.ts'
 
 /** The copy as it was when the command began. */
 export interface Before {
@@ -40,6 +41,10 @@ export interface Before {
   /** Paths that earlier commands have left there. Only what this command changes in them is a result. */
   readonly kept?: readonly string[]
   readonly beganMs?: number | undefined
+  /** Nothing else has changed. */
+  readonly focus?: Focus | undefined
+  /** How many names are examined in a folder that stays. */
+  readonly probesMax?: number
 }
 
 interface Changes {
@@ -82,9 +87,12 @@ class Scan {
   private readonly kept: ReadonlySet<string>
   private readonly beganMs: number
   private readonly hasEnded: boolean
+  private readonly before: Before
   private readonly roots: readonly string[]
 
-  constructor(folder: string, { placed, folders = [], keep, kept, beganMs = 0 }: Before, hasEnded: boolean) {
+  constructor(folder: string, before: Before, hasEnded: boolean) {
+    const { placed, folders = [], keep, kept, beganMs = 0 } = before
+    this.before = before
     this.folder = folder
     this.placed = placed
     this.folders = new Set([...folders, ...foldersAbove(placed.keys())])
@@ -92,7 +100,7 @@ class Scan {
     this.kept = new Set(kept)
     this.beganMs = beganMs
     this.hasEnded = hasEnded
-    this.roots = [folder, realpathSync(folder)]
+    this.roots = [folder, realpathSync.native(folder)]
   }
 
   /** @param found the names in the folder, if they have been read. */
@@ -152,7 +160,7 @@ class Scan {
     for (const path of paths) {
       const stats = tryRead(() => lstatSync(`${this.folder}/${path}`))
       if (stats !== undefined && stats.ctimeMs >= this.beganMs && !this.placed.has(path)) return true
-      const probesLeft = LIMITS.keptFolderProbesMax - paths.length
+      const probesLeft = (this.before.probesMax ?? LIMITS.keptFolderProbesMax) - paths.length
       if (stats?.isDirectory() === true && probesLeft > 0 && !isDisposable(nameOf(path)))
         paths.push(
           ...this.read(path)
@@ -169,10 +177,13 @@ class Scan {
   }
 
   /** Sorted by UTF-16 code units. Names that are not valid UTF-8 cannot be transferred, so these files get others. */
-  private namesIn(path: string): Dirent[] {
+  private namesIn(path: string): Pick<Dirent, 'name' | 'isDirectory'>[] {
     const location = `${this.folder}/${path}/`
     // A command may leave folders behind from which nothing can be moved.
     if (this.hasEnded) makeWritable(location)
+    const names = this.before.focus?.namesIn(path)
+    if (names)
+      return names.map((name) => ({ name, isDirectory: () => lstatSync(location + name).isDirectory() }))
     const read = (): Dirent[] =>
       this.hasEnded ? readdirSync(location, { withFileTypes: true }) : this.read(path)
     let found = read()

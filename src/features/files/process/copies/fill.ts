@@ -1,27 +1,34 @@
 /** Makes the copy of a folder equal to the tree of its user, apart from what stays on this machine. */
 
-import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats, writeFileSync } from 'node:fs'
-import { sizeText } from '../../../../base/index.ts'
+import { lstatSync, readdirSync, readlinkSync, renameSync, rmSync, type Stats } from 'node:fs'
+import { CodedError, MiB, sizeText } from '../../../../base/index.ts'
 import {
   compareFolder,
+  describePaths,
   type Entry,
   type FolderChanges,
   foldersAbove,
   haveSameStamps,
+  isFile,
   isMachineFolder,
   isMachineName,
   isRepositoryName,
   nameOf,
   parentOf,
   readColumns,
+  type Stamps,
+  type WantedFile,
 } from '../../core/index.ts'
 import { inFolder, statIfExists, textOf, writeWhole } from '../disk.ts'
 import type { Filled, Source } from '../operations.ts'
+import { NEWER } from '../store/task-folder.ts'
 import type { MtimeOf } from '../transfer/file-placer.ts'
-import { PlacedTree } from '../transfer/placed.ts'
+import type { PlacedTree } from '../transfer/placed.ts'
 import { applyChanges } from '../transfer/pull.ts'
 import { type Running, Transfer } from '../transfer/transfer.ts'
 import { type Omits, sizeOf, walk } from '../walk.ts'
+import type { CopyRecord, Focus } from './copy-record.ts'
+import { hasSpare, keepSpare } from './local-content.ts'
 import { Returned } from './returned.ts'
 import type { Workspace } from './workspaces.ts'
 
@@ -43,56 +50,61 @@ export function keptIn({ note }: Workspace): Kept {
 }
 
 export function writeKept({ note }: Workspace, { keep, kept }: Kept): void {
-  writeWhole(note('kept'), `${keep.join('\0')}\0\0${[...new Set(kept)].join('\0')}`)
+  const text = `${keep.join('\0')}\0\0${[...new Set(kept)].join('\0')}`
+  if (text !== (textOf(note('kept')) ?? '\0\0')) writeWhole(note('kept'), text)
 }
 
-/** @param fetch puts back those of the wanted files that wait among the results of this machine. */
-export async function fillCopy(
-  workspace: Workspace,
-  source: Source,
-  running: Running,
-  fetch: (wanted: PlacedTree) => void,
-): Promise<Filled> {
-  const { folder, record, note } = workspace
-  writeFileSync(note('filling'), '')
-  const old = PlacedTree.read(record)
-  using transfer = await Transfer.open(source, old, running)
-  const { placed, about: { keep = [], git, newer = [] } = {} } = transfer.told
+interface Filling {
+  readonly workspace: Workspace
+  readonly record: CopyRecord
+  readonly from: Source
+  /** The revision of an attempt that is resumed. */
+  readonly revision: string | undefined
+  /** More members of its array may follow. */
+  readonly isMember: boolean
+  /** Puts back those of the wanted files that wait among the results of this machine. */
+  readonly fetch: (wanted: PlacedTree) => void
+  readonly preload: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
+}
+
+export async function fillCopy(filling: Filling, running: Running): Promise<Filled> {
+  const { workspace, record, revision } = filling
+  const { folder, note } = workspace
+  const { paths } = record.focus() ?? {}
+  const wishes = { revision, changes: paths && record.hash ? { since: record.hash, paths } : undefined }
+  using transfer = await Transfer.open(filling.from, record.whole, running, wishes)
+  const { placed, deleted, about: { keep = [], git, newer = [], isPartial = false } = {} } = transfer.told
   const copy = new Copy(workspace, keep)
-  fetch(placed)
+  // A few small files are sent sooner than they are found here.
+  const searches = !isPartial || sizeOf(placed.entries).bytes >= MiB
+  const focus = isPartial ? record.focus([...placed.entries.map(({ path }) => path), ...deleted]) : undefined
+  if (isPartial && focus === undefined) throw new CodedError('net.files_interrupted')
+  if (searches) filling.fetch(placed)
   let moved = { files: 0, bytes: 0 }
-  const isSame = placed === old && !copy.hasChangedRules && isAsPlaced(folder, placed, copy.roots)
+  const isSame = placed === record.whole && !copy.hasChangedRules && isAsPlaced(folder, placed, copy.roots)
   if (!isSame) {
-    const changes = copy.compare(placed, old)
+    const changes = copy.compare(placed, record, focus)
+    if (!isPartial) rmSync(note('changes'), { force: true })
     const { bytes } = await applyChanges(transfer, changes, {
-      folder,
-      record,
-      placed,
-      moveAway: copy.moveAway,
-      mtimeOf: mtimesFor(workspace, changes),
+      ...{ folder, placed, record: isPartial ? undefined : workspace.record },
+      ...{ moveAway: copy.moveAway, mtimeOf: mtimesFor(workspace, changes) },
+      ...(searches && { preload: filling.preload }),
     })
     moved = { files: changes.files.length, bytes }
+    if (isPartial) record.add(placed, deleted)
+    else record.reset(placed)
   }
+  if (filling.isMember) record.watchFrom(placed.entries)
+  else record.unwatch()
   rmSync(note('returned'), { force: true })
-  writeFileSync(note('filled'), '')
-  rmSync(note('filling'))
-  const missing = isSame ? [] : placed.missing()
+  const missing = isSame ? [] : record.missing()
+  const lacks = `the worker lacks ${sizeText(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads`
   const notes = [
     ...copy.notes,
-    ...(newer.length === 0
-      ? []
-      : [`not in the snapshot of the task, and taken as it is now: ${named(newer)}`]),
-    ...(missing.length === 0 ? [] : [missingText(missing)]),
+    ...describePaths({ [NEWER]: newer, [lacks]: missing.map(({ path }) => path) }),
   ]
   return { folder, ...moved, ...(git && { git }), ...(notes.length > 0 && { notes }) }
 }
-
-const named = (paths: readonly string[]): string =>
-  paths.slice(0, NAMED_MAX).join(', ') +
-  (paths.length > NAMED_MAX ? ` and ${paths.length - NAMED_MAX} more` : '')
-
-const missingText = (missing: readonly Entry[]): string =>
-  `the worker lacks ${sizeText(sizeOf(missing).bytes)} of earlier results, which \`--with\` uploads: ${named(missing.map(({ path }) => path))}`
 
 class Copy {
   readonly notes: string[] = []
@@ -112,26 +124,35 @@ class Copy {
     this.save()
   }
 
-  compare(placed: PlacedTree, old: PlacedTree | undefined): FolderChanges {
+  compare(placed: PlacedTree, old: CopyRecord, focus: Focus | undefined): FolderChanges {
+    const { workspace } = this
+    const before = old.list(focus?.paths)
     const returned = new Returned(this.workspace)
-    const known = (path: string) => returned.find(path) ?? old?.find(path)
+    const known = (path: string) => returned.find(path) ?? old.find(path)
     const wanted = new Set(placed.entries.map(({ path }) => path))
     const isKept = (path: string): boolean =>
       path !== '' && (this.keep.includes(path) || isKept(parentOf(path)))
     // Paths that were uploaded before but not this time must be deleted, such as the `.git` of another commit.
-    const earlier = [...(old?.entries ?? []).map(({ path }) => path), ...returned.paths()].filter(
+    const earlier = [...before.folders, ...before.placed.keys(), ...returned.paths()].filter(
       (path) => !isKept(path),
     )
     const found = walk(
       this.workspace.folder,
       this.omits(new Set([...wanted, ...earlier, ...foldersAbove(earlier)])),
+      undefined,
+      focus?.namesIn,
     )
-    const own = this.roots.size === 0 ? found : this.withoutKept(found, placed, old, returned)
+    const own = this.roots.size === 0 ? found : this.withoutKept(found, placed, before.placed, returned)
     const changes = compareFolder(placed.entries, own, known)
-    const files = changes.files.filter(({ entry, present }) => !entry.isOptional || present !== undefined)
+    const files = changes.files.filter(
+      ({ entry, present }) => !entry.isOptional || present !== undefined || hasSpare(workspace, entry),
+    )
     // Their stamps were those of an earlier command.
     for (const { index } of changes.files) placed.unset(index)
-    return { ...changes, files }
+    const remove = changes.remove.filter(
+      (entry) => !isFile(entry) || !keepSpare(workspace, workspace.folder, entry),
+    )
+    return { ...changes, files, remove }
   }
 
   /** Leaves out what stays on this machine, but not those paths in it that were sent. */
@@ -158,16 +179,15 @@ class Copy {
   private withoutKept(
     found: readonly Entry[],
     placed: PlacedTree,
-    old: PlacedTree | undefined,
+    stamps: ReadonlyMap<string, Stamps>,
     returned: Returned,
   ): Entry[] {
-    const stamps = old?.stamps()
     const wanted = new Set(placed.entries.map(({ path }) => path))
     const isBelowRoot = (path: string): boolean =>
       path !== '' && (this.roots.has(path) || isBelowRoot(parentOf(path)))
     return found.filter(({ kind, path }) => {
       if (kind === 'folder' || !isBelowRoot(path)) return true
-      const [before, now] = [returned.find(path)?.local ?? stamps?.get(path), this.at(path)]
+      const [before, now] = [returned.find(path)?.local ?? stamps.get(path), this.at(path)]
       if (before !== undefined && now !== undefined && haveSameStamps(before, now)) return true
       if (wanted.has(path)) this.moveAway(path)
       return false

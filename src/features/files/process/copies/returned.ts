@@ -2,8 +2,8 @@ import { appendFileSync, lstatSync, mkdirSync, renameSync } from 'node:fs'
 import { dirname } from 'node:path'
 import { z } from 'zod'
 import type { FileEntry, PlacedFile } from '../../core/index.ts'
+import { numbersOf, stampsAt } from '../../core/index.ts'
 import { codeOf, statIfExists, staysIn, textOf, tryRead } from '../disk.ts'
-import { numbersOf, stampsAt } from '../store/placed-results.ts'
 import type { Workspace } from './workspaces.ts'
 
 const lineSchema = z.tuple([z.string(), z.array(z.number()).length(8)])

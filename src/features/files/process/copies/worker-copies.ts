@@ -3,15 +3,18 @@
  * can change them until their submitter has them. Then they are moved back, for the next command.
  */
 
-import { appendFileSync, existsSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { cp } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
-import { CodedError, LIMITS } from '../../../../base/index.ts'
+import { CodedError, LIMITS, MiB } from '../../../../base/index.ts'
 import { filesOpenForWriting } from '../../../../os/index.ts'
 import {
   type Entry,
   haveSameStamps,
   isAtOrBelow,
+  isFile,
   OWN_FOLDER,
+  parentOf,
   selected,
   setupFileOf,
 } from '../../core/index.ts'
@@ -20,25 +23,33 @@ import { type KeptTree, KeptTrees } from '../kept-trees.ts'
 import type { Filled, FillRequest, Held, Request, Stays } from '../operations.ts'
 import { completeTree } from '../store/checkpoints.ts'
 import { copyTree } from '../transfer/copy.ts'
-import { PlacedTree } from '../transfer/placed.ts'
+import type { PlacedTree } from '../transfer/placed.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { Running } from '../transfer/transfer.ts'
 import type { About } from '../transfer/wire.ts'
 import { sizeOf } from '../walk.ts'
 import { type Before, changesIn, collectResults, emptyFolders } from './changes.ts'
+import { CopyRecord, type Focus } from './copy-record.ts'
 import { fillCopy, keptIn, writeKept } from './fill.ts'
 import type { KeptFiles } from './kept-files.ts'
+import { keepSpare, LocalContent } from './local-content.ts'
 import { returnResults } from './returned.ts'
+import { discardInterruptedSetup, noteWhatSetupMade } from './setup-record.ts'
 import { type Workspace, Workspaces } from './workspaces.ts'
 
 /** Beside results: the place of the copy that they come from. */
 const PLACE = 'place'
+/** Among checkpoints, these files are of use although they were still being written. */
+const LOG = /\.(csv|tsv|log|jsonl)$|\.tfevents\./
 
 export class WorkerCopies {
   private readonly root: string
   private readonly workspaces: Workspaces
   private readonly held: KeptTrees
   private readonly kept: KeptFiles
+  private readonly local = new LocalContent()
+  /** By place, for the copies that were used last. */
+  private readonly records = new Map<string, CopyRecord>()
 
   /** @param folder `files` in the data directory. */
   constructor(folder: string, kept: KeptFiles) {
@@ -48,15 +59,41 @@ export class WorkerCopies {
     this.kept = kept
   }
 
-  async fill({ workspace: id, name, execution, from }: FillRequest, running: Running): Promise<Filled> {
+  async fill(request: FillRequest, running: Running): Promise<Filled> {
+    const { workspace: id, name, execution, from, isMember = false, resumes } = request
     const workspace = this.workspaces.take(id, name, execution)
     try {
-      return await fillCopy(workspace, from, running, (wanted) => this.returnWanted(id, workspace, wanted))
+      const record = this.recordOf(workspace)
+      const left = resumes && this.held.find(resumes.execution)
+      const filled = await fillCopy(
+        {
+          ...{ workspace, record, from, isMember, revision: left?.about?.basis },
+          fetch: (wanted) => this.returnWanted(id, workspace, wanted),
+          preload: (files) =>
+            this.local.preload(workspace, this.workspaces.ofSameOwner(workspace), files, running),
+        },
+        running,
+      )
+      writeFileSync(workspace.note('filled'), '')
+      const isResumed = resumes && left && left.about?.basis === record.hash
+      if (isResumed) await resume(workspace.folder, left, resumes.checkpoint)
+      rmSync(workspace.note('filling'))
+      const lost =
+        'the files of the attempt before could not be put back, so this one has only its checkpoints'
+      return resumes && !isResumed ? { ...filled, notes: [...(filled.notes ?? []), lost] } : filled
     } catch (thrown) {
       // The next execution continues with what has arrived.
+      this.dropRecord(workspace.place)
       this.workspaces.giveBack(execution)
       throw thrown
+    } finally {
+      this.local.end(workspace)
     }
+  }
+
+  join({ execution, beside }: Request<'join'>): null {
+    this.workspaces.join(this.workspaceOf(beside).place, execution)
+    return null
   }
 
   async restore({ execution, below, from }: Request<'restore'>, running: Running): Promise<null> {
@@ -66,16 +103,16 @@ export class WorkerCopies {
     // The download is staged there, and an earlier command may have left links in it.
     if (!isAtOrBelow(workspace.folder, to.replace(/\/$/, ''))) removeTree(join(dirname(to), OWN_FOLDER))
     const { told } = await copyTree({ from, to, makesParents: true }, running)
-    const placed = PlacedTree.read(workspace.record)?.stamps()
+    const { placed } = this.recordOf(workspace).list()
     for (const path of told.deleted)
-      if (placed?.has(`${below}/${path}`) && staysIn(to, dirname(path)))
+      if (placed.has(`${below}/${path}`) && staysIn(to, dirname(path)))
         rmSync(`${to}/${path}`, { force: true })
     return null
   }
 
   collect({ execution, keptMs, hasExited = false }: Request<'collect'>): Held {
     const { entries, deleted, stays = [] } = this.held.find(execution) ?? this.hold(execution, hasExited)
-    this.kept.keepUntil(execution, Date.now() + keptMs)
+    if (keptMs !== LIMITS.resultsKeptMs) this.kept.keepUntil(execution, Date.now() + keptMs)
     this.workspaces.giveBack(execution)
     const folders = emptyFolders(entries)
     return {
@@ -102,14 +139,13 @@ export class WorkerCopies {
   forget(execution: string, isHome: boolean): void {
     this.workspaces.giveBack(execution)
     const place = isHome ? textOf(join(this.held.folderOf(execution), PLACE)) : undefined
-    const workspace = place === undefined ? undefined : this.workspaces.ifFree(place)
+    const workspace = this.workspaces.at(place)
     const held = workspace && this.held.find(execution)
-    if (workspace !== undefined && held !== undefined)
-      returnResults(
-        workspace,
-        held.folder,
-        held.entries.filter((entry) => entry.kind === 'file'),
-      )
+    if (workspace !== undefined && held !== undefined) {
+      const files = held.entries.filter(isFile)
+      if (this.workspaces.holders(place).length === 0) returnResults(workspace, held.folder, files)
+      else for (const entry of files) if (entry.size >= MiB) keepSpare(workspace, held.folder, entry)
+    }
     this.held.forget(execution)
   }
 
@@ -121,7 +157,7 @@ export class WorkerCopies {
   /** The results of an execution so far. @throws CodedError `files.forgotten` */
   madeTree(execution: string): ServedTree {
     const workspace = this.workspaceOf(execution)
-    const { before, about } = stateOf(workspace)
+    const { before, about } = this.stateOf(workspace)
     const { entries } = changesIn(workspace.folder, before, {})
     const { folder } = workspace
     return new ServedTree({ folder, within: folder, entries, about, tolerates: 'changes' })
@@ -136,7 +172,7 @@ export class WorkerCopies {
     }
     const workspace = this.workspaceOf(execution)
     const { folder } = workspace
-    const { entries, gone } = changesIn(folder, stateOf(workspace).before, { below })
+    const { entries, gone } = changesIn(folder, this.stateOf(workspace).before, { below })
     for (const { path } of entries) gone.delete(path)
     const open = entries.length === 0 ? new Map() : filesOpenForWriting(folder)
     return completeTree({ folder, entries, deleted: [...gone], below, nowMs: Date.now(), open })
@@ -155,6 +191,28 @@ export class WorkerCopies {
     return location
   }
 
+  private recordOf(workspace: Workspace): CopyRecord {
+    // The copy may have been evicted.
+    if (!existsSync(workspace.record)) this.dropRecord(workspace.place)
+    const record = this.records.get(workspace.place) ?? new CopyRecord(workspace)
+    this.records.set(workspace.place, record)
+    if (this.records.size > LIMITS.cachedFoldersMax)
+      this.dropRecord([...this.records.keys()].find((place) => this.workspaces.holders(place).length === 0))
+    return record
+  }
+
+  private dropRecord(place = ''): void {
+    this.records.get(place)?.unwatch()
+    this.records.delete(place)
+  }
+
+  private stateOf(workspace: Workspace, focus?: Focus): { before: Before; about: About } {
+    const record = this.recordOf(workspace)
+    const beganMs = statIfExists(workspace.note('filled'))?.mtimeMs
+    const before = { ...keptIn(workspace), ...record.list(focus?.paths), beganMs, focus }
+    return { before, about: { basis: record.hash, unseen: record.missing().map(({ path }) => path) } }
+  }
+
   private workspaceOf(execution: string): Workspace {
     const workspace = this.workspaces.of(execution)
     if (workspace === undefined) throw new CodedError('files.forgotten', { id: execution })
@@ -164,15 +222,17 @@ export class WorkerCopies {
   private hold(execution: string, hasExited: boolean): KeptTree {
     const workspace = this.workspaceOf(execution)
     const folder = join(this.held.folderOf(execution), 'tree')
-    const hashes = new Map<string, string>()
-    if (existsSync(workspace.note('filling')))
-      return this.held.keep(execution, { folder, hashes, entries: [], deleted: [] })
-    const { before, about } = stateOf(workspace)
+    // The last member that leaves a shared copy has the results of all.
+    if (existsSync(workspace.note('filling')) || this.workspaces.holders(workspace.place).length > 1)
+      return this.held.keep(execution, { folder, entries: [], deleted: [] })
+    const { before, about } = this.stateOf(workspace, this.recordOf(workspace).focus())
+    if (discardInterruptedSetup(workspace, before))
+      return this.held.keep(execution, { folder, entries: [], deleted: [] })
     const { entries, deleted, stays } = collectResults(workspace.folder, before.placed, folder, before)
     const left = stays.filter(({ because }) => because === 'leads_out' || because === 'too_deep')
     const { keep, kept } = keptIn(workspace)
     if (left.length > 0) writeKept(workspace, { keep, kept: [...kept, ...left.map(({ path }) => path)] })
-    noteWhatSetupMade(workspace, entries, before.beganMs)
+    noteWhatSetupMade(workspace, entries, this.recordOf(workspace), before.beganMs)
     writeFileSync(workspace.note('ended'), '')
     writeFileSync(join(this.held.folderOf(execution), PLACE), workspace.place)
     // A command that was killed may have been writing. After a power failure, only `alive` tells when that was.
@@ -184,7 +244,6 @@ export class WorkerCopies {
       .map((one) => ({ ...one, path: one.path.slice(0, LIMITS.fileNameBytesMax) }))
     return this.held.keep(execution, {
       folder,
-      hashes,
       entries,
       deleted,
       about,
@@ -213,15 +272,17 @@ export class WorkerCopies {
   }
 }
 
-function stateOf(workspace: Workspace): { before: Before; about: About } {
-  const placed = PlacedTree.read(workspace.record)
-  const before = {
-    ...keptIn(workspace),
-    placed: placed?.stamps() ?? new Map(),
-    folders: placed?.entries.flatMap(({ kind, path }) => (kind === 'folder' ? [path] : [])) ?? [],
-    beganMs: statIfExists(workspace.note('filled'))?.mtimeMs,
+/** Puts back what an interrupted attempt has left. Of its checkpoints only the complete ones count, which the submitter sends. */
+async function resume(folder: string, left: KeptTree, checkpoint: string): Promise<void> {
+  const isTaken = (path: string): boolean => !isAtOrBelow(path, checkpoint) || LOG.test(path)
+  for (const path of left.deleted)
+    if (isTaken(path) && staysIn(folder, parentOf(path))) removeTree(`${folder}/${path}`)
+  for (const entry of selected(left.entries, ({ path }) => isTaken(path))) {
+    const to = `${folder}/${entry.path}`
+    if (entry.kind !== 'folder' || statIfExists(to)?.isDirectory() === false) removeTree(to)
+    if (entry.kind === 'folder') mkdirSync(to, { recursive: true })
+    else await cp(`${left.folder}/${entry.path}`, to, { preserveTimestamps: true, verbatimSymlinks: true })
   }
-  return { before, about: { basis: placed?.hash, unseen: placed?.missing().map(({ path }) => path) } }
 }
 
 /** Finds the paths that a command has written beside its folder, such as `../results`. */
@@ -231,21 +292,4 @@ function writtenBeside({ folder }: Workspace, beganMs = 0): Stays[] {
     .filter((name) => !own.includes(name))
     .filter((name) => (statIfExists(join(dirname(folder), name))?.ctimeMs ?? 0) >= beganMs)
     .map((name) => ({ path: `../${name}`, because: 'outside' }))
-}
-
-/** The setup runs again when a path in its file is missing (`../node/setup.ts`). The setup writes that file when it ends. */
-function noteWhatSetupMade({ folder }: Workspace, results: readonly Entry[], beganMs = 0): void {
-  const file = setupFileOf(folder)
-  const endedMs = statIfExists(file)?.mtimeMs
-  if (endedMs === undefined || endedMs < beganMs) return
-  const made = results.filter(
-    (entry) => entry.kind === 'file' && entry.mtimeMs <= endedMs && !entry.path.includes('\n'),
-  )
-  appendFileSync(
-    file,
-    made
-      .slice(0, LIMITS.keptFolderProbesMax)
-      .map(({ path }) => `${path}\n`)
-      .join(''),
-  )
 }

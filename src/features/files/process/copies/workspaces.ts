@@ -1,14 +1,26 @@
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { CodedError, LIMITS } from '../../../../base/index.ts'
 import { OWN_FOLDER as NOTES } from '../../core/index.ts'
-import { folderNameOf, requireName, tryRead } from '../disk.ts'
+import { folderNameOf, namesIn, requireName, textOf, writeWhole } from '../disk.ts'
 
 export interface Workspace {
   /** The name of its place among all workspaces. */
   readonly place: string
   /** The path of a file that populi keeps beside the folder. */
-  readonly note: (name: 'kept' | 'returned' | 'filling' | 'filled' | 'ended' | 'last' | 'alive') => string
+  readonly note: (
+    name:
+      | 'kept'
+      | 'returned'
+      | 'filling'
+      | 'filled'
+      | 'ended'
+      | 'last'
+      | 'alive'
+      | 'changes'
+      | 'spare'
+      | 'part',
+  ) => string
   /** The folder in which the command runs. */
   readonly folder: string
   /** The record of what was placed in it. */
@@ -16,12 +28,13 @@ export interface Workspace {
 }
 
 /**
- * The folders in which commands run. Each belongs to one execution at a time. It remains afterwards, so that the next command in the same folder of the
+ * The folders in which commands run. Each belongs to one execution at a time, unless an array shares it. It remains afterwards, so that the next command in the same folder of the
  * user finds most files in place.
  *
  *   <id>/<name>              the folder, with the name that it has at its user
- *   <id>/.populi/placed      what was placed in it
- *   <id>/.populi/execution   to which execution it belongs
+ *   <id>/.populi/placed      what was placed in it, with `changes` (`copy-record.ts`)
+ *   <id>/.populi/spare/      files that have left it (`local-content.ts`)
+ *   <id>/.populi/execution   the executions that have it, one in each line
  *   <id>/.populi/name        the name of the folder, because a command can write beside it
  *   <id>/.populi/last        the execution that has had it last
  *   <id>/.populi/kept        paths that stay in it although they were not sent
@@ -31,20 +44,25 @@ export interface Workspace {
  */
 export class Workspaces {
   private readonly root: string
+  /** The place of each execution. */
+  private readonly taken = new Map<string, string>()
 
   constructor(root: string) {
     this.root = root
+    for (const place of namesIn(root))
+      for (const execution of this.note(place, 'execution')?.split('\n') ?? [])
+        this.taken.set(execution, place)
   }
 
   /** Gives a workspace to an execution. A repeated call gives the same one. */
   take(id: string, name: string, execution: string): Workspace {
-    const own = this.placesOf(id).find((place) => this.holderOf(place) === execution)
-    const place = own ?? this.placesOf(id).find((candidate) => this.holderOf(candidate) === undefined)
+    const place = this.taken.get(execution) ?? this.placesOf(id).find((one) => this.holders(one).length === 0)
+    const max = LIMITS.workspaceCopiesMax
     if (place === undefined)
       throw new CodedError('limit.exceeded', {
         what: 'the number of commands that run in the same folder',
-        got: LIMITS.workspaceCopiesMax + 1,
-        max: LIMITS.workspaceCopiesMax,
+        got: max + 1,
+        max,
       })
     const root = join(this.root, place)
     mkdirSync(join(root, NOTES), { recursive: true })
@@ -52,50 +70,65 @@ export class Workspaces {
     const folder = join(root, requireName(name))
     if (before !== undefined && before !== name) renameSync(join(root, before), folder)
     mkdirSync(folder, { recursive: true })
-    writeFileSync(join(root, NOTES, 'name'), name)
+    if (before !== name) writeFileSync(join(root, NOTES, 'name'), name)
     // Whatever lies there is no result of this execution, also after a crash at this point.
-    if (own === undefined) writeFileSync(join(root, NOTES, 'filling'), '')
-    writeFileSync(join(root, NOTES, 'last'), execution)
-    writeFileSync(join(root, NOTES, 'execution'), execution)
+    writeFileSync(join(root, NOTES, 'filling'), '')
+    this.join(place, execution)
     return workspaceAt(root, name)
+  }
+
+  join(place: string, execution: string): void {
+    writeWhole(
+      join(this.root, place, NOTES, 'execution'),
+      [...new Set([...this.holders(place), execution])].join('\n'),
+    )
+    this.taken.set(execution, place)
+    rmSync(join(this.root, place, NOTES, 'last'), { force: true })
   }
 
   /** The workspace that belongs to an execution. */
   of(execution: string): Workspace | undefined {
-    const place = this.places().find((candidate) => this.holderOf(candidate) === execution)
-    return place === undefined ? undefined : this.at(place)
-  }
-
-  /** The workspace at a place, if no execution has it. */
-  ifFree(place: string): Workspace | undefined {
-    return this.holderOf(place) === undefined ? this.at(place) : undefined
+    return this.at(this.taken.get(execution))
   }
 
   /** The copy of a folder that an execution has had, unless another one has had it since. */
   lastOf(id: string, execution: string): Workspace | undefined {
-    const place = this.placesOf(id).find((one) => this.note(one, 'last') === execution)
-    return place === undefined ? undefined : this.at(place)
+    return this.at(this.placesOf(id).find((one) => this.note(one, 'last') === execution))
   }
 
   isCopyOf(place: string, id: string): boolean {
     return this.placesOf(id).includes(place)
   }
 
-  /** The executions that have a workspace. */
-  holders(): string[] {
-    return this.places().flatMap((place) => this.holderOf(place) ?? [])
+  /** The other copies of the same machine, with whose mark their names begin. */
+  ofSameOwner({ place }: Workspace): Workspace[] {
+    const others = namesIn(this.root).filter(
+      (one) => one !== place && one.startsWith(`${place.split('-')[0]}-`),
+    )
+    return others.flatMap((one) => this.at(one) ?? [])
   }
 
-  private at(place: string): Workspace | undefined {
-    const name = this.note(place, 'name')
-    return name === undefined ? undefined : workspaceAt(join(this.root, place), name)
+  /** The executions that have this workspace, or any. */
+  holders(place?: string): string[] {
+    return [...this.taken].flatMap(([execution, own]) => ((place ?? own) === own ? execution : []))
+  }
+
+  at(place: string | undefined): Workspace | undefined {
+    const name = place && this.note(place, 'name')
+    return place && name ? workspaceAt(join(this.root, place), name) : undefined
   }
 
   /** The next execution may have the workspace. */
   giveBack(execution: string): void {
-    for (const place of this.places())
-      if (this.holderOf(place) === execution)
-        rmSync(join(this.root, place, NOTES, 'execution'), { force: true })
+    const place = this.taken.get(execution)
+    if (place === undefined) return
+    const [file, others] = [
+      join(this.root, place, NOTES, 'execution'),
+      this.holders(place).filter((one) => one !== execution),
+    ]
+    if (others.length > 0) writeWhole(file, others.join('\n'))
+    else if (existsSync(file)) renameSync(file, join(this.root, place, NOTES, 'last'))
+    this.taken.delete(execution)
   }
 
   private placesOf(id: string): string[] {
@@ -105,17 +138,8 @@ export class Workspaces {
     )
   }
 
-  private places(): string[] {
-    return tryRead(() => readdirSync(this.root)) ?? []
-  }
-
-  private holderOf(place: string): string | undefined {
-    return this.note(place, 'execution')
-  }
-
   private note(place: string, what: 'execution' | 'name' | 'last'): string | undefined {
-    // A full disk leaves an empty file.
-    return tryRead(() => readFileSync(join(this.root, place, NOTES, what), 'utf8')) || undefined
+    return textOf(join(this.root, place, NOTES, what))
   }
 }
 

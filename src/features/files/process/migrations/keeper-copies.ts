@@ -1,4 +1,6 @@
 /**
+ * Only for tasks that version 0.3 has handed over.
+ *
  * A keeper's copies of the folders of other machines. The keeper's tasks use such a copy as their user's folder, so their results
  * gather in it. Each upload and download goes through the *base*: the version of each path on which both machines last agreed.
  * A file here that differs from the base is a result, and a file of the snapshot that differs from it is a change of the user.
@@ -18,11 +20,16 @@ import {
   foldersAbove,
   haveSameStamps,
   isAtOrBelow,
+  isOptional,
+  isSameVersion,
   KEEPER_LABEL,
+  NO_STAMPS,
   nameOf,
+  numbersOf,
   OWN_FOLDER,
   parentOf,
   type Stamps,
+  type Version,
 } from '../../core/index.ts'
 import { changesIn } from '../copies/changes.ts'
 import {
@@ -36,16 +43,11 @@ import {
 } from '../disk.ts'
 import type { Request } from '../operations.ts'
 import type { GitView } from '../scan/git-view.ts'
-import { NO_STAMPS, numbersOf, type PlacedResults } from '../store/placed-results.ts'
+import type { PlacedResults } from '../store/placed-results.ts'
 import { copyTree, type Merge } from '../transfer/copy.ts'
 import { ServedTree } from '../transfer/served-tree.ts'
 import type { Running } from '../transfer/transfer.ts'
 import { type About, type GitState, gitStateSchema } from '../transfer/wire.ts'
-
-/** A version as both machines know it. Transfers keep the modification time to less than a millisecond. */
-type Version = Pick<Stamps, 'size' | 'mtimeMs'>
-export const isSameVersion = (one: Version, other: Version): boolean =>
-  one.size === other.size && Math.abs(one.mtimeMs - other.mtimeMs) < 1
 
 /** `local` is absent for a folder. `isResult`: it was made here, so no upload has a record of it. */
 type Agreed = Version & {
@@ -102,7 +104,6 @@ export class KeeperCopies {
     const upload = new Upload(folder, agreed, spared, wanted)
     const { told } = await copyTree({ from, to: folder, records: this.placeOf(copy), merge: upload }, running)
     const { entries } = told.placed
-    const isOptional = (entry: Entry): boolean => entry.kind === 'file' && entry.isOptional === true
     const placed = upload.end(entries)
     // They reach workers as they would from the user's machine: only those that have them already.
     const large = new Map(placed.filter(isOptional).map(({ path }) => [path, NO_STAMPS]))

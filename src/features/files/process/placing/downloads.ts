@@ -1,70 +1,73 @@
 /** Downloads the results of commands into the user's folders. */
 
-import { createHash } from 'node:crypto'
-import { constants, mkdirSync } from 'node:fs'
+import { randomUUID } from 'node:crypto'
+import { constants, existsSync, lstatSync, mkdirSync, renameSync, writeFileSync } from 'node:fs'
 import { cp } from 'node:fs/promises'
 import { join, relative } from 'node:path'
-import { CodedError } from '../../../../base/index.ts'
-import { type Entry, isMachineName, type Stamps } from '../../core/index.ts'
-import { statIfExists } from '../disk.ts'
+import { CodedError, LIMITS } from '../../../../base/index.ts'
+import {
+  type Entry,
+  encodeManifest,
+  haveSameStamps,
+  isFile,
+  isMachineName,
+  NO_STAMPS,
+  nameOf,
+  type Stamps,
+  smallestWithin,
+} from '../../core/index.ts'
+import { codeOf, statIfExists, tryRead } from '../disk.ts'
 import type { KeptTree } from '../kept-trees.ts'
-import { isSameVersion } from '../migrations/keeper-copies.ts'
 import type { Home, HomeRequest, Request, Result } from '../operations.ts'
 import type { Checkpoints } from '../store/checkpoints.ts'
-import { isStillResult, NO_STAMPS, type PlacedResults } from '../store/placed-results.ts'
-import type { SentFolders } from '../store/sent-folders.ts'
-import { pull } from '../transfer/pull.ts'
+import { isStillResult } from '../store/placed-results.ts'
+import { type ResultFacts, seenBy } from '../store/result-log.ts'
+import type { Store } from '../store/store.ts'
+import type { TaskFolders } from '../store/task-folder.ts'
+import { hashedName } from '../transfer/blocks.ts'
+import { pull, stagedEntries } from '../transfer/pull.ts'
 import { Staging } from '../transfer/staging.ts'
 import type { Running } from '../transfer/transfer.ts'
-import { fileEntry, walk } from '../walk.ts'
+import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { placeHome } from './place-home.ts'
 import type { SentEntry } from './versions.ts'
+import { mergeFiles } from './versions.ts'
 
 type Arrived = Pick<KeptTree, 'entries' | 'deleted' | 'about'>
-type Placing = Pick<HomeRequest, 'task' | 'folder' | 'label' | 'node' | 'deletes' | 'isInterim'>
+type Target = Pick<HomeRequest, 'folder' | 'label'>
+type Placing = Target & Pick<ResultFacts, 'task' | 'node' | 'deletes' | 'isInterim' | 'mayOverlap'>
 
 export class Downloads {
-  private readonly sent: SentFolders
-  private readonly results: PlacedResults
+  private readonly store: Store
+  private readonly folders: TaskFolders
   private readonly checkpoints: Checkpoints
 
-  constructor(sent: SentFolders, results: PlacedResults, checkpoints: Checkpoints) {
-    this.sent = sent
-    this.results = results
+  constructor(store: Store, folders: TaskFolders, checkpoints: Checkpoints) {
+    this.store = store
+    this.folders = folders
     this.checkpoints = checkpoints
   }
 
   async bring(request: HomeRequest, running: Running): Promise<Home> {
-    const { task, from, earlierAttempt, isInterim } = request
+    const { task, earlierAttempt, isInterim, isLayer = !isInterim && earlierAttempt === undefined } = request
     const staging = stagingIn(
       request.folder,
       [task, isInterim ? 'interim' : earlierAttempt].filter(Boolean).join('-'),
     )
-    const came = staging.complete ?? staging.finish(await pull(from, staging, running))
-    return this.place(request, staging, came)
+    const came = await this.download(request, staging, running)
+    const id = isInterim ? randomUUID() : hashedName(request.execution)
+    return this.accept(request, this.describe({ ...request, isLayer }, id, came), staging, came, 'placed')
   }
 
-  /** Downloads the results that have gathered at a keeper. They replace only versions that the keeper has had. */
-  async bringGathered(request: Request<'bringGathered'>, running: Running): Promise<Result<'bringGathered'>> {
-    const { folder, from } = request
-    const staging = stagingIn(folder, `keeper-${request.node}`)
-    const came = staging.complete ?? staging.finish(await pull(from, staging, running))
-    const seen = new Map<string, SentEntry>()
-    for (const one of came.about?.seen ?? []) {
-      if (one.kind !== 'file') {
-        seen.set(one.path, one)
-        continue
-      }
-      const { path, size, mtimeMs } = one
-      const now = path.split('/').includes('..') ? undefined : statIfExists(join(folder, path))
-      if (now?.isFile() !== true) continue
-      // No file has the inode 0, so an edited one counts as seen and changed.
-      const version = isSameVersion(now, { size, mtimeMs }) ? {} : { size, mtimeMs, ino: 0 }
-      seen.set(path, { ...fileEntry(now, path, 0), ...version, isFresh: false })
-    }
-    const home = this.place({ ...request, deletes: true }, staging, came, seen)
-    const hash = createHash('sha256').update(came.manifest).digest('hex')
-    return { home, hash, isEmpty: came.entries.length + came.deleted.length === 0 }
+  /** Downloads the next result from a keeper. @returns `null` when there is none. */
+  async bringPending(request: Request<'bringPending'>, running: Running): Promise<Result<'bringPending'>> {
+    const staging = stagingIn(request.folder, `pending-${request.node}`)
+    const came = await this.download(request, staging, running)
+    const { result } = came.about ?? {}
+    if (result !== undefined)
+      return { id: result.id, home: await this.accept(request, result, staging, came, 'relayed') }
+    staging.remove()
+    return null
   }
 
   async placeCheckpoints(request: Request<'placeCheckpoints'>): Promise<Home> {
@@ -80,7 +83,12 @@ export class Downloads {
     }
     await cp(kept, join(staging.folder, below), options)
     const came = { entries: walk(staging.folder), deleted: [] }
-    return this.place({ ...request, deletes: false, isInterim: true }, staging, came)
+    const facts = this.describe(
+      { ...request, deletes: false, isInterim: true, isLayer: true },
+      randomUUID(),
+      came,
+    )
+    return this.accept(request, facts, staging, came, 'placed')
   }
 
   /** @param entries the tree that was copied. */
@@ -89,48 +97,182 @@ export class Downloads {
     const files = entries.filter(({ kind }) => kind === 'file')
     const paths =
       statIfExists(to)?.isDirectory() === true ? files.map(({ path }) => join(root, path)) : [root]
-    this.results.note(folder, new Map(paths.map((path) => [path, NO_STAMPS])), {
+    this.store.placed.note(folder, new Map(paths.map((path) => [path, NO_STAMPS])), {
       task: -Number(task),
       node: '',
     })
     return null
   }
 
-  private place(
-    request: Placing,
+  private async download(
+    { from, label }: Pick<HomeRequest, 'from' | 'label'>,
     staging: Staging,
-    { entries, deleted, about }: Arrived,
-    sent = this.sent.seenBy(request.task, about),
-  ): Home {
-    const { task, folder, node = '', deletes, label, isInterim = false } = request
-    const results = this.results.of(folder)
-    const own = -Number(task)
-    // A file that this task delivered while it ran is an earlier version of its own result.
-    for (const [path, result] of results) {
-      const now = result.task === own ? statIfExists(join(folder, path)) : undefined
-      if (now?.isFile() === true && isStillResult(result, now))
-        sent.set(path, { ...fileEntry(now, path, 0), isFresh: false })
-    }
-    const placed = new Map<string, Stamps>()
-    const onPlaced = (entry: Entry): void =>
-      void placed.set(entry.path, entry.kind === 'file' && !isInterim ? entry : NO_STAMPS)
+    running: Running,
+  ): Promise<Arrived> {
     try {
-      const home = placeHome({
-        ...{ folder, staging: staging.folder, entries, sent, deletes, label, onPlaced },
-        // Version 0.2 takes everything in a folder like `.git` for deleted.
-        deleted: deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineName)),
-        isResult: (path) => results.get(path)?.local.ino === statIfExists(join(folder, path))?.ino,
-      })
+      return staging.complete ?? staging.finish(await pull(from, staging, label, running))
+    } catch (thrown) {
+      const mayHelp =
+        codeOf(thrown) === 'files.no_room_here' &&
+        statIfExists(this.store.root)?.dev === lstatSync(staging.folder).dev
+      if (!mayHelp || this.store.evict(Number.POSITIVE_INFINITY) === 0) throw thrown
+      return this.download({ from, label }, staging, running)
+    }
+  }
+
+  private describe(
+    request: Omit<HomeRequest, 'execution' | 'from'>,
+    id: string,
+    { entries, deleted, about }: Arrived,
+  ): ResultFacts {
+    const { task, partOf = task, node = '', deletes, isInterim = false, isLayer = true } = request
+    const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
+    // Version 0.2 takes everything in a folder like `.git` for deleted.
+    const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineName))
+    const seen = folder?.seen([...entries.map(({ path }) => path), ...gone], about) ?? {
+      seen: new Uint8Array(encodeManifest([])),
+      hashes: [],
+    }
+    const order = folder?.tree.snapshot.order ?? 0
+    return {
+      ...seen,
+      id,
+      task,
+      submission: request.submission ?? task,
+      order,
+      node,
+      deletes,
+      isInterim,
+      isLayer,
+      mayOverlap: false,
+    }
+  }
+
+  /** Stores a result, places it, and logs it. A repetition after a crash changes nothing. */
+  private accept(
+    { folder, label }: Target,
+    facts: ResultFacts,
+    staging: Staging,
+    came: Arrived,
+    state: 'placed' | 'relayed',
+  ): Promise<Home> {
+    const { store } = this
+    return store.turns.run(folder, async () => {
+      const earlier = store.log.ofTasks(folder, [[Number(facts.task), Number(facts.task)]])
+      let home = earlier.find(({ id }) => id === facts.id)?.home
+      if (home === undefined) {
+        const result = {
+          ...facts,
+          mayOverlap: earlier.some(({ isLayer, isInterim }) => isInterim || !isLayer),
+        }
+        const entries = came.entries.map((entry) => (isFile(entry) ? { ...entry, isFresh: false } : entry))
+        const isKept = store.isKept(folder)
+        using _held = store.hold(entries)
+        if (isKept || facts.isLayer) await this.storeContent(entries, staging, label, isKept)
+        home = isKept
+          ? {
+              ...summarize(entries),
+              stayed: facts.deletes ? [] : came.deleted.slice(0, LIMITS.namedPathsMax),
+            }
+          : this.place({ ...result, folder, label }, staging, came, seenBy(facts))
+        const lists = { manifest: new Uint8Array(encodeManifest(entries)), deleted: [...came.deleted] }
+        store.log.add(folder, { ...result, ...lists, home }, isKept ? 'pending' : state)
+      }
       staging.remove()
       return home
+    })
+  }
+
+  /** A result that does not fit is read from the user's folder, as long as it is unchanged there. */
+  private async storeContent(
+    entries: readonly Entry[],
+    { folder }: Staging,
+    label: string,
+    isKept: boolean,
+  ): Promise<void> {
+    const { content } = this.store
+    const fitting = smallestWithin(entries.filter(isFile), this.store.reserve(sizeOf(entries).bytes))
+    for (const [at, { path }] of stagedEntries(folder, entries, label).entries()) {
+      const [entry, from] = [entries[at], `${folder}/${path}`]
+      if (!isFile(entry) || statIfExists(from)?.size !== entry.size) continue
+      if (isKept) content.add(entry, (place) => renameSync(from, place))
+      else await content.copy(entry, from, () => true, !fitting.has(entry))
+    }
+  }
+
+  place(request: Placing, staging: Staging, came: Arrived, sent: Map<string, SentEntry>): Home {
+    const { task, folder, node, deletes, label, isInterim } = request
+    const entries = stagedEntries(staging.folder, came.entries, label)
+    const deleted = came.deleted.filter((path) => sent.has(path))
+    const resultAt = (path: string) => this.store.placed.of(folder, [path]).get(path)
+    const own = -Number(task)
+    const merged: string[] = []
+    const ofOthers = new Set<string>()
+    for (const entry of [...entries.filter(isFile), ...deleted.map((path) => ({ path, size: -1 }))]) {
+      const { path } = entry
+      const [here, staged, seen] = [join(folder, path), join(staging.folder, path), sent.get(path)]
+      const now = tryRead(() => statIfExists(here))
+      if (now?.isFile() !== true) continue
+      const result = [resultAt(path)].find((one) => one && isStillResult(one, now))
+      if (result !== undefined && !came.about?.unseen?.includes(path)) ofOthers.add(path)
+      // A file that this task delivered while it ran is an earlier version of its own result.
+      if (result?.task === own || (result && isFile(seen) && haveSameStamps(result.origin, seen)))
+        sent.set(path, { ...fileEntry(now, path, 0), isFresh: false })
+      else if (isFile(seen) && now.size > seen.size && statIfExists(staged)?.size === entry.size) {
+        const bytes = mergeFiles(here, staged, seen, request.mayOverlap || result === undefined)
+        if (bytes === undefined || bytes.length === entry.size) continue
+        writeFileSync(`${staging.folder}.merged`, bytes, { mode: lstatSync(staged).mode })
+        renameSync(`${staging.folder}.merged`, staged)
+        merged.push(path)
+      }
+    }
+    const [placed, joint] = [new Map<string, Stamps>(), new Map<string, Stamps>()]
+    const onPlaced = (entry: Entry): void => {
+      const isMerged = isFile(entry) && statIfExists(join(folder, entry.path))?.size !== entry.size
+      if (isMerged) joint.set(entry.path, NO_STAMPS)
+      else placed.set(entry.path, isFile(entry) && !isInterim ? entry : NO_STAMPS)
+    }
+    try {
+      const isResult = (path: string): boolean =>
+        resultAt(path)?.local.ino === statIfExists(join(folder, path))?.ino
+      const home = placeHome({
+        folder,
+        staging: staging.folder,
+        entries,
+        sent,
+        deletes,
+        label,
+        onPlaced,
+        deleted,
+        isResult,
+      })
+      for (const path of deleted) if (deletes && !existsSync(join(folder, path))) placed.set(path, NO_STAMPS)
+      const renamed = came.entries.flatMap(({ path }, at, _, as = entries[at]?.path ?? path) =>
+        nameOf(as) === nameOf(path) ? [] : { path, as, because: 'name' as const },
+      )
+      const beside = [
+        ...home.beside.map((one) => (ofOthers.has(one.path) ? { ...one, isCollision: true } : one)),
+        ...renamed,
+      ].slice(0, LIMITS.namedPathsMax)
+      return { ...home, beside, ...(merged.length > 0 && { merged: merged.slice(0, LIMITS.placedNamesMax) }) }
     } finally {
-      this.results.note(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })
+      this.store.placed.note(folder, placed, { task: (isInterim ? own : Number(task)) || 0, node })
+      // A text with lines of others is never replaced as a version of one task.
+      if (joint.size > 0) this.store.placed.note(folder, joint, { task: Number(task) || 0, node })
     }
   }
 }
 
+function summarize(entries: readonly Entry[]): Home {
+  const files = entries
+    .filter(({ kind }) => kind !== 'folder')
+    .sort((a, b) => sizeOf([b]).bytes - sizeOf([a]).bytes)
+  const names = files.slice(0, LIMITS.placedNamesMax).map(({ path }) => path)
+  return { files: files.length, bytes: sizeOf(files).bytes, names, beside: [], stayed: [] }
+}
+
 /** @throws CodedError `files.folder_gone`, because results in a folder that nobody knows would be as good as lost. */
-function stagingIn(folder: string, id: string): Staging {
+export function stagingIn(folder: string, id: string): Staging {
   if (statIfExists(folder) === undefined) throw new CodedError('files.folder_gone', { folder })
   return new Staging(folder, id)
 }

@@ -1,12 +1,15 @@
 /** Compares the version of a file that is here with the one that was sent, and with a result. */
 import { createHash } from 'node:crypto'
-import { closeSync, lstatSync, openSync, readlinkSync, readSync, type Stats } from 'node:fs'
+import { closeSync, lstatSync, openSync, readFileSync, readlinkSync, readSync, type Stats } from 'node:fs'
 import { LIMITS, MiB } from '../../../../base/index.ts'
 import type { Entry, Relation } from '../../core/index.ts'
+import { mergeAppended } from '../../core/index.ts'
+import { statIfExists } from '../disk.ts'
+import { sha256 } from '../transfer/blocks.ts'
 import { portableTarget } from '../walk.ts'
 
-/** The hash, in hexadecimal digits, is known for files that were fresh when they were sent. */
-export type SentEntry = Entry & { readonly sha256?: string }
+/** The hash, in hexadecimal digits, is known for small and for fresh files. */
+export type SentEntry = Entry & { readonly sha256?: string | undefined }
 
 /** `location` is where the version of `path` lies now. It can have been moved there, which changes only `ctimeMs`. */
 export function isAsSent(
@@ -59,7 +62,7 @@ function relate(here: string, result: string): Relation {
   }
 }
 
-function sha256Of(path: string): string {
+export function sha256Of(path: string): string {
   const hash = createHash('sha256')
   for (const piece of piecesOf(path)) hash.update(piece)
   return hash.digest('hex')
@@ -80,4 +83,21 @@ function* piecesOf(path: string): Generator<Buffer, undefined> {
   } finally {
     closeSync(descriptor)
   }
+}
+
+/** @returns the lines of both files, if the command and others have only appended to the version that it has seen. */
+export function mergeFiles(
+  current: string,
+  result: string,
+  seen: SentEntry | undefined,
+  mayOverlap: boolean,
+): Buffer | undefined {
+  if (seen?.kind !== 'file') return undefined
+  const hasGrown = (stats: Stats | undefined): boolean =>
+    stats?.isFile() === true && stats.size >= seen.size && stats.size <= LIMITS.mergedTextBytesMax
+  if (!hasGrown(statIfExists(current)) || !hasGrown(statIfExists(result))) return undefined
+  const bytes = readFileSync(result)
+  if (sha256(bytes.subarray(0, seen.size)).toString('hex') !== seen.sha256) return undefined
+  const text = mergeAppended(readFileSync(current, 'latin1'), bytes.toString('latin1'), seen.size, mayOverlap)
+  return text === undefined ? undefined : Buffer.from(text, 'latin1')
 }

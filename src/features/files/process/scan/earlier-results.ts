@@ -8,11 +8,11 @@ import {
   type Entry,
   type FileEntry,
   foldersAbove,
-  haveSameStamps,
+  isAmong,
   type LeftOutReason,
   smallestWithin,
 } from '../../core/index.ts'
-import { isStillResult, numbersOf, type Results } from '../store/placed-results.ts'
+import { asPlaced, isStillResult, type Results } from '../store/placed-results.ts'
 import type { LeftOut } from './left-out.ts'
 
 /** The first and the last id of some tasks. */
@@ -53,16 +53,13 @@ export class EarlierResults {
   take(path: string, root: string, { by }: LeftOutReason, stats: Stats): boolean {
     const result = this.results.get(path)
     if (result === undefined || !isStillResult(result, stats)) return false
-    const isNeeded = this.needed.some(([first = 0, last = 0]) => first <= result.task && result.task <= last)
-    if (stats.isFile() && !isNeeded)
+    if (stats.isFile() && !isAmong(result.task, this.needed))
       this.candidates.push({ size: stats.size, path, root, by, node: result.node })
     return true
   }
 
-  /** A change of a result would show in its modification time, however young it is. */
   settled(entry: FileEntry): FileEntry {
-    const result = entry.isFresh ? this.results.get(entry.path) : undefined
-    return result !== undefined && haveSameStamps(result.local, entry) ? { ...entry, isFresh: false } : entry
+    return asPlaced(entry, this.results.get(entry.path))
   }
 
   /** Marks those that are not uploaded to a machine which lacks them, and describes them. */
@@ -85,17 +82,5 @@ export class EarlierResults {
       }),
     )
     return { entries, optional }
-  }
-
-  /** For each entry the stamps under which a worker knows it, or zeros. @returns `undefined` if there are none. */
-  originsOf(entries: readonly Entry[]): Uint8Array | undefined {
-    if (this.results.size === 0) return undefined
-    const numbers = new Float64Array(4 * entries.length)
-    for (const [at, entry] of entries.entries()) {
-      const result = this.results.get(entry.path)
-      if (entry.kind === 'file' && result?.origin.size === entry.size && haveSameStamps(result.local, entry))
-        numbers.set(numbersOf(result.origin), 4 * at)
-    }
-    return new Uint8Array(numbers.buffer)
   }
 }

@@ -1,10 +1,11 @@
-import { mkdirSync, readFileSync, type Stats } from 'node:fs'
+import { existsSync, rmSync, type Stats } from 'node:fs'
 import { join } from 'node:path'
-import { z } from 'zod'
-import { bytesSchema, decode, encode, LIMITS } from '../../../../base/index.ts'
 import type { Stamps } from '../../core/index.ts'
-import { statIfExists, writeWhole } from '../disk.ts'
+import { type FileEntry, haveSameStamps, NO_STAMPS } from '../../core/index.ts'
+import { statIfExists } from '../disk.ts'
+import { readPlacedRecord } from '../migrations/placed-record.ts'
 import { hashedName } from '../transfer/blocks.ts'
+import type { Database } from './database.ts'
 
 /** A file, link or folder that a command has made in a folder of the user. */
 interface PlacedResult {
@@ -15,101 +16,91 @@ interface PlacedResult {
   /** The id of the task. It is negative for a file that was fetched before the task had ended well. */
   readonly task: number
   readonly node: string
+  /** It was placed after the newest snapshot of its folder. */
+  readonly isNew?: boolean
 }
 export type Results = ReadonlyMap<string, PlacedResult>
 
-export const NO_STAMPS: Stamps = { size: 0, mtimeMs: 0, ctimeMs: 0, ino: 0 }
-
-/** Both stamps, the task and the place of the node's name. */
-const NUMBERS = 10
-
-const recordSchema = z.union([
-  z.object({ paths: z.string(), numbers: bytesSchema, nodes: z.array(z.string()) }),
-  // Version 0.2.
-  z.object({
-    results: z.array(
-      z.object({
-        path: z.string(),
-        size: z.number().default(0),
-        mtimeMs: z.number().default(0),
-        ctimeMs: z.number().default(0),
-        ino: z.number().default(0),
-      }),
-    ),
-  }),
-])
+/** Stands for a file that a command has deleted. */
+const DELETED: Stamps = { ...NO_STAMPS, ino: -1 }
 
 /**
  * Remembers the results that were placed in the folders of the user. Many projects name their output folder in `.gitignore`, and the next command has to
  * see it anyway. A result that somebody has changed is a file of the user from then on.
  */
 export class PlacedResults {
-  private readonly root: string
+  private readonly database: Database
+  private readonly older: string
 
-  constructor(root: string) {
-    this.root = root
+  /** @param older has the records of versions 0.2 and 0.3. */
+  constructor(database: Database, older: string) {
+    this.database = database
+    this.older = older
   }
 
-  /** Some of them may have been changed or deleted since. */
-  of(folder: string): Results {
-    try {
-      const record = decode(recordSchema, readFileSync(this.recordOf(folder)), 'record of results')
-      if ('results' in record)
-        return new Map(
-          record.results.map(({ path, ...local }) => [path, { local, origin: NO_STAMPS, task: 0, node: '' }]),
-        )
-      const numbers = new Float64Array(record.numbers.slice().buffer)
-      return new Map(
-        record.paths.split('\0').map((path, index) => {
-          const at = index * NUMBERS
-          const [task = 0, node = 0] = numbers.subarray(at + 8, at + NUMBERS)
-          const [local, origin] = [stampsAt(numbers, at), stampsAt(numbers, at + 4)]
-          return [path, { local, origin, task, node: record.nodes[node] ?? '' }]
-        }),
-      )
-    } catch {
-      // Without a record, a result lies beside the earlier one.
-      return new Map()
+  /** Some of them may have been changed or deleted since. @param paths only these. */
+  of(folder: string, paths?: readonly string[]): Results {
+    const record = join(this.older, hashedName(folder))
+    if (existsSync(record)) {
+      this.write(folder, [...readPlacedRecord(record)], 'IGNORE')
+      rmSync(record)
     }
-  }
-
-  /** Call it directly after these results were placed. @param placed their paths, with their stamps at the worker. */
-  note(folder: string, placed: ReadonlyMap<string, Stamps>, by: Pick<PlacedResult, 'task' | 'node'>): void {
-    if (placed.size === 0) return
-    const earlier = [...this.of(folder)].filter(
-      ([path, result]) => !placed.has(path) && isStillResult(result, statIfExists(join(folder, path))),
+    const rows = this.database.query<{ path: string; result: string; isNew: number }>(
+      `SELECT * FROM placed WHERE folder = ? ${paths ? 'AND path IN (SELECT value FROM json_each(?))' : ''}`,
+      ...(paths ? [folder, JSON.stringify(paths)] : [folder]),
     )
-    const newer = [...placed].flatMap(([path, origin]) => {
-      const now = statIfExists(join(folder, path))
-      return now === undefined
-        ? []
-        : [[path, { ...by, local: now.isDirectory() ? NO_STAMPS : now, origin }] as const]
-    })
-    const results = [...earlier, ...newer].slice(-LIMITS.placedResultsMax)
-    const nodes = [...new Set(results.map(([, { node }]) => node))]
-    const numbers = new Float64Array(results.length * NUMBERS)
-    for (const [index, [, { local, origin, task, node }]] of results.entries())
-      numbers.set([...numbersOf(local), ...numbersOf(origin), task, nodes.indexOf(node)], index * NUMBERS)
-    mkdirSync(this.root, { recursive: true })
-    const record = this.recordOf(folder)
-    const paths = results.map(([path]) => path).join('\0')
-    writeWhole(record, encode({ folder, paths, nodes, numbers: new Uint8Array(numbers.buffer) }))
+    return new Map(
+      rows.map(({ path, result, isNew }) => [path, { ...JSON.parse(result), isNew: isNew === 1 }]),
+    )
   }
 
-  private recordOf(folder: string): string {
-    return join(this.root, hashedName(folder))
+  /** Call it directly after these results were placed or deleted. @param placed their paths, with their stamps at the worker. */
+  note(folder: string, placed: ReadonlyMap<string, Stamps>, by: Pick<PlacedResult, 'task' | 'node'>): void {
+    const results = Array.from(placed, ([path, origin]): [string, PlacedResult] => {
+      const now = statIfExists(join(folder, path))
+      return [
+        path,
+        {
+          ...by,
+          local: stampsOf(now?.isDirectory() ? NO_STAMPS : (now ?? DELETED)),
+          origin: stampsOf(origin),
+        },
+      ]
+    })
+    this.write(folder, results, 'REPLACE')
+  }
+
+  /** A snapshot of the folder was taken. @param gone paths that are no results any more. */
+  settle(folder: string, gone: readonly string[]): void {
+    const { database } = this
+    database.query(
+      'DELETE FROM placed WHERE folder = ? AND path IN (SELECT value FROM json_each(?))',
+      folder,
+      JSON.stringify(gone),
+    )
+    database.query('UPDATE placed SET isNew = 0 WHERE folder = ? AND isNew', folder)
+  }
+
+  private write(folder: string, results: readonly [string, PlacedResult][], how: 'IGNORE' | 'REPLACE'): void {
+    const sql = `INSERT OR ${how} INTO placed SELECT ?, value ->> 0, value -> 1, 1 FROM json_each(?)`
+    this.database.query(sql, folder, JSON.stringify(results))
   }
 }
+
+/** An unchanged result gets the stamps under which its worker and the store know it. An edit would show, however young it is. */
+export function asPlaced(entry: FileEntry, result: PlacedResult | undefined): FileEntry {
+  if (result === undefined || !haveSameStamps(result.local, entry)) return entry
+  return {
+    ...entry,
+    ...(result.origin.ino !== 0 && result.origin.size === entry.size && result.origin),
+    isFresh: false,
+  }
+}
+
+const stampsOf = ({ size, mtimeMs, ctimeMs, ino }: Stamps): Stamps => ({ size, mtimeMs, ctimeMs, ino })
 
 /** A result has the modification time from its worker, so an edit changes that. A `chmod` or a new hard link does not. */
 export function isStillResult({ local }: PlacedResult, now: Stats | undefined): boolean {
-  if (now === undefined || now.isDirectory()) return now !== undefined && local.ino === 0
+  if (now === undefined || now.isDirectory()) return local.ino === (now ? NO_STAMPS : DELETED).ino
   return now.ino === local.ino && now.size === local.size && now.mtimeMs === local.mtimeMs
-}
-
-export const numbersOf = ({ size, mtimeMs, ctimeMs, ino }: Stamps): number[] => [size, mtimeMs, ctimeMs, ino]
-
-export function stampsAt(numbers: Float64Array, at: number): Stamps {
-  const [size = 0, mtimeMs = 0, ctimeMs = 0, ino = 0] = numbers.subarray(at, at + 4)
-  return { size, mtimeMs, ctimeMs, ino }
 }

@@ -1,9 +1,15 @@
 import { readFileSync } from 'node:fs'
 import { z } from 'zod'
 import { bytesSchema, decode, encode } from '../../../../base/index.ts'
-import { decodeManifest, type Entry, type FileEntry, type PlacedFile, type Stamps } from '../../core/index.ts'
+import {
+  decodeManifest,
+  type Entry,
+  NO_STAMPS,
+  type PlacedFile,
+  type Stamps,
+  stampsAt,
+} from '../../core/index.ts'
 import { tryRead, writeWhole } from '../disk.ts'
-import { NO_STAMPS, stampsAt } from '../store/placed-results.ts'
 
 const STAMPS = 4
 
@@ -43,13 +49,14 @@ export class PlacedTree {
 
   /** @returns `undefined` when there is none, or when it cannot be read: then everything is compared by its content. */
   static read(path: string): PlacedTree | undefined {
-    return tryRead(() => {
-      const bytes = readFileSync(path)
-      const { hash, manifest, local, settled } = decode(recordSchema, bytes, 'record of placed files')
-      const stamps = new Float64Array(local.slice().buffer)
-      if (stamps.length !== settled.length * STAMPS) return undefined
-      return new PlacedTree(hash, manifest, stamps, settled)
-    })
+    return tryRead(() => PlacedTree.decode(readFileSync(path)))
+  }
+
+  static decode(bytes: Uint8Array): PlacedTree | undefined {
+    const { hash, manifest, local, settled } = decode(recordSchema, bytes, 'record of placed files')
+    const stamps = new Float64Array(local.slice().buffer)
+    if (stamps.length !== settled.length * STAMPS) return undefined
+    return new PlacedTree(hash, manifest, stamps, settled)
   }
 
   get entries(): readonly Entry[] {
@@ -58,9 +65,13 @@ export class PlacedTree {
   }
 
   write(path: string): void {
+    writeWhole(path, this.encode())
+  }
+
+  encode(): Uint8Array {
     const { hash, manifest, settled } = this
     const local = new Uint8Array(this.local.buffer)
-    writeWhole(path, encode({ hash, manifest, local, settled }))
+    return encode({ hash, manifest, local, settled })
   }
 
   unset(index: number): void {
@@ -93,21 +104,7 @@ export class PlacedTree {
     )
   }
 
-  private localAt(index: number): Stamps {
+  localAt(index: number): Stamps {
     return stampsAt(this.local, index * STAMPS)
-  }
-
-  /** The optional files that were not placed. */
-  missing(): FileEntry[] {
-    return this.entries.filter(
-      (entry, index): entry is FileEntry =>
-        entry.kind === 'file' && entry.isOptional === true && this.localAt(index).ino === 0,
-    )
-  }
-
-  /** The stamps of all files and links that were placed. */
-  stamps(): Map<string, Stamps> {
-    const known = this.entries.map((entry, index) => [entry.path, this.localAt(index)] as const)
-    return new Map(known.filter(([, { ino }]) => ino !== 0))
   }
 }

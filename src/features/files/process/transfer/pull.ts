@@ -9,7 +9,7 @@ import {
   symlinkSync,
   unlinkSync,
 } from 'node:fs'
-import { CodedError } from '../../../../base/index.ts'
+import { CodedError, LIMITS } from '../../../../base/index.ts'
 import {
   compareFolder,
   type DiskNames,
@@ -17,6 +17,8 @@ import {
   type FolderChanges,
   findCollision,
   isDisposable,
+  type WantedFile,
+  withDistinctNames,
 } from '../../core/index.ts'
 import { codeOf, makeWritable, removeTree, writeError } from '../disk.ts'
 import type { Source } from '../operations.ts'
@@ -25,19 +27,35 @@ import { PlacedTree } from './placed.ts'
 import type { Staging } from './staging.ts'
 import { type Received, type Receiving, type Running, type Told, Transfer } from './transfer.ts'
 
-/** Downloads a whole tree to a disk of the user. @throws CodedError. The next call uses what has arrived. */
-export async function pull(source: Source, { folder, record }: Staging, running: Running): Promise<Told> {
+/**
+ * Downloads a whole tree to a disk of the user. Names that this disk cannot tell apart get `label`.
+ * @throws CodedError. The next call uses what has arrived.
+ */
+export async function pull(
+  source: Source,
+  { folder, record }: Staging,
+  label: string,
+  running: Running,
+): Promise<Told> {
   const old = PlacedTree.read(record)
   using transfer = await Transfer.open(source, old, running)
   const { placed } = transfer.told
-  const changes = compareFolder(placed.entries, walk(folder), (path) => old?.find(path))
-  await applyChanges(transfer, changes, { folder, record, placed, leavesReserve: true })
+  const entries = stagedEntries(folder, placed.entries, label)
+  const changes = compareFolder(entries, walk(folder), (path) => old?.find(path))
+  await applyChanges(transfer, changes, { folder, record, placed, entries, leavesReserve: true })
   return transfer.told
 }
 
+export const stagedEntries = (folder: string, entries: readonly Entry[], label: string): readonly Entry[] =>
+  withDistinctNames(entries, namesOf(folder, entries), label)
+
 interface Target extends Receiving {
   /** Where `placed` is written, also after a failure. */
-  readonly record: string
+  readonly record: string | undefined
+  /** Those of `placed`, under the names that they get. */
+  readonly entries?: readonly Entry[]
+  /** Puts content of this machine in the place of wanted files, when their folders exist. */
+  readonly preload?: (files: readonly WantedFile[]) => Promise<readonly WantedFile[]>
   /** Makes way when a folder whose name is needed has something left in it. */
   readonly moveAway?: (path: string) => void
 }
@@ -47,18 +65,18 @@ export async function applyChanges(
   changes: FolderChanges,
   target: Target,
 ): Promise<Received> {
-  const { folder, record, placed, moveAway } = target
-  if (changes.files.length + changes.folders.length > 0) requireDistinctNames(folder, placed.entries)
-  prepareFolder(folder, changes, placed.entries, moveAway)
+  const { folder, record, placed, moveAway, preload, entries = placed.entries } = target
+  if (changes.files.length + changes.folders.length > 0) requireDistinctNames(folder, entries)
+  prepareFolder(folder, changes, entries, moveAway)
   for (const { index, present } of changes.unchanged) placed.set(index, present, true)
-  for (const [index, { kind, path }] of placed.entries.entries()) {
+  for (const [index, { kind, path }] of entries.entries()) {
     const link = kind === 'link' ? lstatSync(`${folder}/${path}`, { throwIfNoEntry: false }) : undefined
     if (link !== undefined) placed.set(index, link, true)
   }
   try {
-    return await transfer.receive(changes.files, target)
+    return await transfer.receive((await preload?.(changes.files)) ?? changes.files, target)
   } finally {
-    placed.write(record)
+    if (record !== undefined) placed.write(record)
   }
 }
 
@@ -110,14 +128,18 @@ function removeFolder(location: string): boolean {
 export function requireDistinctNames(folder: string, entries: readonly Entry[]): void {
   const collision = findCollision(
     entries.map(({ path }) => path),
-    namesOf(folder),
+    namesOf(folder, entries),
   )
   if (collision !== undefined)
     throw new CodedError('files.same_name', { path: collision[0], other: collision[1] })
 }
 
 /** Probes with a temporary file which names the file system distinguishes. */
-function namesOf(folder: string): DiskNames {
+function namesOf(folder: string, entries: readonly Entry[]): DiskNames {
+  // A short list is checked sooner than the disk.
+  const few = entries.length < LIMITS.namedPathsMax && entries.map(({ path }) => path)
+  if (few && !findCollision(few, { hasCases: false, hasForms: false }))
+    return { hasCases: true, hasForms: true }
   const name = `.populi-é-${process.pid}`
   const isApart = (other: string): boolean =>
     lstatSync(`${folder}/${other}`, { throwIfNoEntry: false }) === undefined

@@ -1,14 +1,14 @@
 /** The source's side of a pull. */
 
-import { createHash, randomBytes } from 'node:crypto'
+import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
 import type { TLSSocket } from 'node:tls'
 import { pipe } from 'it-pipe'
 import { CodedError, decode, encode, KiB, LIMITS, MiB, toCodedError } from '../../../../base/index.ts'
 import type { FileEntry } from '../../core/index.ts'
-import { blockBytes, sha256, TAG_BYTES, type Tagger, taggerOf } from './blocks.ts'
+import { blockBytes, TAG_BYTES, type Tagger, taggerOf } from './blocks.ts'
 import { ByteReader } from './byte-reader.ts'
-import type { ServedTree, TreeFiles, TreeSource } from './served-tree.ts'
+import type { ServedTree, TreeSource } from './served-tree.ts'
 import {
   HEADER_BYTES,
   helloSchema,
@@ -38,19 +38,28 @@ export async function sendTree(source: TreeSource, socket: TLSSocket): Promise<v
   const reader = new ByteReader()
   reader.attach(socket, false)
   try {
-    const hello = await reader.payload(await lengthOf(reader, KIND.hello), KiB)
-    const { has, version } = decode(helloSchema, hello, 'greeting of a transfer')
-    const tree = source(version)
+    const greeting = await reader.payload(
+      await lengthOf(reader, KIND.hello),
+      LIMITS.watchedPathsMax * LIMITS.copyPathCharsMax,
+    )
+    const hello = decode(helloSchema, greeting, 'greeting of a transfer')
+    const tree = source(hello)
     const { hash, deleted, isFile, manifest, about } = tree
     const key = randomBytes(TAG_BYTES)
-    const told = { hash, deleted, isFile, key, nowMs: Date.now(), ...(has === hash ? {} : { manifest }) }
-    socket.write(message(KIND.tree, encode(version === 1 ? told : { ...told, about })))
+    const told = {
+      hash,
+      deleted,
+      isFile,
+      key,
+      nowMs: Date.now(),
+      ...(hello.has === hash && !about.isPartial ? {} : { manifest }),
+    }
+    socket.write(message(KIND.tree, encode(hello.version === 1 ? told : { ...told, about })))
     const wanted = readWanted(
       tree,
       await reader.payload(await lengthOf(reader, KIND.wanted), WANTED_BYTES_MAX),
     )
-    using files = tree.files()
-    await pipe(new Content(files, wanted, reader, taggerOf(key, version)), (packs) =>
+    await pipe(new Content(tree, wanted, reader, taggerOf(key, hello.version)), (packs) =>
       writePacks(packs, socket),
     )
     socket.end()
@@ -105,14 +114,14 @@ async function writePacks(packs: AsyncIterable<Buffer>, socket: TLSSocket): Prom
 
 /** The content of all wanted files, in packs that `Outgoing` uses again. */
 class Content implements AsyncIterable<Buffer> {
-  private readonly tree: TreeFiles
+  private readonly tree: ServedTree
   private readonly wanted: Wanted
   private readonly tags: ByteReader
   private readonly tagOf: Tagger
   private readonly outgoing = new Outgoing()
   private toldMs = performance.now()
 
-  constructor(tree: TreeFiles, wanted: Wanted, tags: ByteReader, tagOf: Tagger) {
+  constructor(tree: ServedTree, wanted: Wanted, tags: ByteReader, tagOf: Tagger) {
     this.tree = tree
     this.wanted = wanted
     this.tags = tags
@@ -130,7 +139,6 @@ class Content implements AsyncIterable<Buffer> {
     if (this.wanted.partly.length > 0) yield this.take()
     for (const [entry, blocks] of this.wanted.partly) yield* this.compared(entry, blocks)
     if (this.outgoing.freeBytes === 0) yield this.take()
-    this.tree.keepNotes()
     this.outgoing.mark(KIND.end, 0)
     yield this.take()
   }
@@ -140,42 +148,35 @@ class Content implements AsyncIterable<Buffer> {
     const content = this.outgoing.space(entry.size)
     file.read(content, 0)
     file.check()
-    if (entry.isFresh) this.tree.noteSent(entry.path, sha256(content).toString('hex'))
     this.outgoing.add(entry.size)
   }
 
   private async *large(entry: FileEntry): AsyncGenerator<Buffer> {
     using file = this.tree.open(entry)
     const { offset } = this.wanted
-    const digest = entry.isFresh && offset === 0 ? createHash('sha256') : undefined
     for (let position = offset; position < entry.size; position += PIECE_BYTES) {
       const bytes = Math.min(PIECE_BYTES, entry.size - position)
       if (this.outgoing.freeBytes < bytes || this.isSilent) yield this.take()
       const piece = this.outgoing.space(bytes)
       file.read(piece, position)
-      digest?.update(piece)
       this.add(piece)
     }
     file.check()
-    if (digest !== undefined) this.tree.noteSent(entry.path, digest.digest('hex'))
   }
 
   /** Sends the blocks that differ from those of the receiver, which sends the tags of its first `blocks` meanwhile. */
   private async *compared(entry: FileEntry, blocks: number): AsyncGenerator<Buffer> {
     using file = this.tree.open(entry)
-    const digest = entry.isFresh ? createHash('sha256') : undefined
     const step = blockBytes(entry.size)
     const buffer = Buffer.allocUnsafe(Math.min(step, entry.size))
     for (let position = 0; position < entry.size; position += step) {
       const block = buffer.subarray(0, Math.min(step, entry.size - position))
       file.read(block, position)
-      digest?.update(block)
       if (this.outgoing.freeBytes < PIECE_BYTES || this.isSilent) yield this.take()
       if (position / step < blocks && (await this.isThere(block))) this.outgoing.mark(KIND.same, block.length)
       else yield* this.pieces(block)
     }
     file.check()
-    if (digest !== undefined) this.tree.noteSent(entry.path, digest.digest('hex'))
   }
 
   private async isThere(block: Buffer): Promise<boolean> {

@@ -3,15 +3,11 @@ import { CodedError } from '../../../../base/index.ts'
 import { isOpenBelow } from '../../../../os/index.ts'
 import { type Entry, encodeManifest, type FileEntry, haveSameStamps } from '../../core/index.ts'
 import { codeOf, readError, reading } from '../disk.ts'
-import type { Packed } from '../store/snapshots.ts'
 import { sha256 } from './blocks.ts'
-import type { About } from './wire.ts'
+import type { About, Hello } from './wire.ts'
 
-/** The SHA-256 of fresh files, whose stamps alone will not tell whether they have changed. */
-export type SentHashes = Map<string, string>
-
-/** Gives the tree for one transfer. @param version that of the receiver. */
-export type TreeSource = (version: number) => ServedTree
+/** Gives the tree for one transfer. */
+export type TreeSource = (hello: Hello) => ServedTree
 
 interface ServedTreeInit {
   readonly folder: string
@@ -29,12 +25,10 @@ interface ServedTreeInit {
   readonly isFile?: boolean
   /** How a file may differ from its entry when it has been read. By default it may not. */
   readonly tolerates?: 'growth' | 'changes'
-  /** Finds a file in a snapshot. */
-  readonly packed?: ((path: string) => Packed | undefined) | undefined
-  /** The hashes from earlier transfers of the same tree. */
-  readonly hashes?: SentHashes
-  /** Called before a receiver learns that it has everything, if there are new hashes. */
-  readonly keep?: () => void
+  /** Names the tree, instead of the hash of its manifest. */
+  readonly hash?: string
+  /** Gives the place of a file that needs no check, or else the stamps that it has in the folder. */
+  readonly locate?: (entry: FileEntry) => string | FileEntry
 }
 
 /** A tree that others may pull. */
@@ -54,53 +48,18 @@ export class ServedTree {
     this.about = init.about ?? {}
     this.isFile = init.isFile ?? false
     this.manifest = init.manifest ?? encodeManifest(init.entries)
-    this.hash = sha256(this.manifest).toString('hex')
-  }
-
-  files(): TreeFiles {
-    return new TreeFiles(this.init)
-  }
-}
-
-/** The files of a tree, for one transfer. */
-export class TreeFiles {
-  private readonly init: ServedTreeInit
-  private readonly packs = new Map<string, number>()
-  private hasNews = false
-
-  constructor(init: ServedTreeInit) {
-    this.init = init
+    this.hash = init.hash ?? sha256(this.manifest).toString('hex')
   }
 
   /** Its content is that of the manifest if `check` does not throw. */
   open(entry: FileEntry): OpenFile {
-    const { folder, packed, isFollowed = false, tolerates, within } = this.init
-    const { pack, offset = 0 } = packed?.(entry.path) ?? {}
-    if (pack === undefined) {
-      const file = open(`${folder}/${entry.path}`, entry, isFollowed)
-      if (within === undefined || isOpenBelow(file, within)) return new OpenFile(file, entry, { tolerates })
-      closeSync(file)
-      throw new CodedError('files.changed', { path: entry.path })
-    }
-    const file = this.packs.get(pack) ?? open(pack, entry, false)
-    this.packs.set(pack, file)
-    return new OpenFile(file, entry, { tolerates: 'changes', offset })
-  }
-
-  noteSent(path: string, hash: string): void {
-    const { hashes } = this.init
-    if (hashes === undefined || hashes.get(path) === hash) return
-    hashes.set(path, hash)
-    this.hasNews = true
-  }
-
-  keepNotes(): void {
-    if (this.hasNews) this.init.keep?.()
-    this.hasNews = false
-  }
-
-  [Symbol.dispose](): void {
-    for (const file of this.packs.values()) closeSync(file)
+    const { folder, locate, isFollowed = false, tolerates, within } = this.init
+    const found = locate?.(entry) ?? entry
+    if (typeof found === 'string') return new OpenFile(open(found, entry, false), entry, 'changes')
+    const file = open(`${folder}/${entry.path}`, entry, isFollowed)
+    if (within === undefined || isOpenBelow(file, within)) return new OpenFile(file, found, tolerates)
+    closeSync(file)
+    throw new CodedError('files.changed', { path: entry.path })
   }
 }
 
@@ -118,28 +77,23 @@ function open(location: string, { path }: FileEntry, isFollowed: boolean): numbe
   }
 }
 
-interface Reading {
-  readonly tolerates: ServedTreeInit['tolerates'] | undefined
-  /** Set for a part of a pack, which stays open. */
-  readonly offset?: number
-}
-
 class OpenFile {
   private readonly file: number
   private readonly entry: FileEntry
-  private readonly reading: Reading
+  private readonly tolerates: ServedTreeInit['tolerates']
 
-  constructor(file: number, entry: FileEntry, reading: Reading) {
+  constructor(file: number, entry: FileEntry, tolerates: ServedTreeInit['tolerates']) {
     this.file = file
     this.entry = entry
-    this.reading = reading
+    this.tolerates = tolerates
   }
 
   /** Fills the buffer with the content at a position. */
   read(into: Uint8Array, position: number): void {
-    const from = (this.reading.offset ?? 0) + position
     for (let at = 0; at < into.length; ) {
-      const bytes = reading(this.entry.path, () => readSync(this.file, into, at, into.length - at, from + at))
+      const bytes = reading(this.entry.path, () =>
+        readSync(this.file, into, at, into.length - at, position + at),
+      )
       if (bytes === 0) throw this.changed()
       at += bytes
     }
@@ -147,7 +101,7 @@ class OpenFile {
 
   /** Checks that the file still matches the manifest. If it does, it did all along, because every write updates `ctime`. */
   check(): void {
-    const { tolerates } = this.reading
+    const { tolerates } = this
     if (tolerates === 'changes') return
     const now = fstatSync(this.file)
     const hasGrown = tolerates === 'growth' && now.ino === this.entry.ino && now.size > this.entry.size
@@ -155,7 +109,7 @@ class OpenFile {
   }
 
   [Symbol.dispose](): void {
-    if (this.reading.offset === undefined) closeSync(this.file)
+    closeSync(this.file)
   }
 
   private changed(): CodedError {

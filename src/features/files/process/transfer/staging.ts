@@ -44,7 +44,6 @@ export class Staging {
       entries: placed.entries,
       deleted,
       about,
-      hashes: new Map(),
     })
   }
 

@@ -9,7 +9,7 @@ import { failureOf, IncomingContent } from './content.ts'
 import { FilePlacer, type MtimeOf } from './file-placer.ts'
 import { PlacedTree } from './placed.ts'
 import { type Channel, dial } from './secure-channel.ts'
-import { type About, KIND, malformed, message, treeSchema, VERSION } from './wire.ts'
+import { type About, type Hello, KIND, malformed, message, treeSchema, VERSION } from './wire.ts'
 
 const REPORT_MS = 100
 const MEGABYTE = 1_000_000
@@ -72,12 +72,13 @@ export class Transfer {
     source: Source,
     old: PlacedTree | undefined,
     { report, signal }: Running,
+    wishes: Pick<Hello, 'revision' | 'changes'> = {},
   ): Promise<Transfer> {
     const channel = await dial(source, signal)
     const { reader, socket } = channel
     try {
       const version = Math.min(source.version ?? 1, VERSION)
-      socket.write(message(KIND.hello, encode({ version, has: old?.hash })))
+      socket.write(message(KIND.hello, encode({ version, has: old?.hash, ...(version >= 3 && wishes) })))
       const { kind, length } = await reader.header()
       if (kind === KIND.failed) throw await failureOf(reader, length)
       if (kind !== KIND.tree) throw malformed(`message ${kind} came instead of a tree`)

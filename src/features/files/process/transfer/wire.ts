@@ -61,12 +61,44 @@ export const malformed = (reason: string): CodedError =>
 const hash = z.string().regex(/^[0-9a-f]{64}$/)
 
 /** Populi 0.2 speaks version 1, and refuses fields that it does not know. A receiver learns the version of a source from its node. */
-export const VERSION = 2
-
-export const helloSchema = z.strictObject({ version: z.literal([1, VERSION]), has: hash.optional() })
+export const VERSION = 3
 
 const path = z.string().max(LIMITS.copyPathCharsMax)
 const paths = z.array(path).max(LIMITS.folderEntriesMax)
+
+export const helloSchema = z.strictObject({
+  version: z.literal([1, 2, VERSION]),
+  has: hash.optional(),
+  /** From version 3 on: the receiver wants this earlier revision of a task's folder. */
+  revision: hash.optional(),
+  /** From version 3 on: it has the revision `since` apart from these paths, so a list of the differences is enough. */
+  changes: z.object({ since: hash, paths }).optional(),
+})
+export type Hello = z.infer<typeof helloSchema>
+
+const number = z.number()
+const id = z.string().max(LIMITS.idBytesMax)
+
+/** What decides which results a task sees (`../../core/layers.ts`). */
+export const submittedSchema = z.object({
+  order: number,
+  after: z.array(z.array(number)).max(LIMITS.resultsNeededTasksMax),
+  edited: z.array(z.tuple([path, number])),
+  pinned: paths,
+  /** The paths of `--with` and `--checkpoint`. */
+  also: paths,
+  /** The newest result from a keeper that was in the folder. */
+  downloaded: id.optional(),
+})
+
+/** Says whose results a tree has, and which versions of their paths the command has seen. */
+export const resultSchema = z.object({
+  ...{ id, task: id, submission: id, order: number, node: id, deletes: z.boolean() },
+  /** `isLayer`: later tasks see it. `isInterim`: later results of the task replace it. `mayOverlap`: the task has delivered before. */
+  ...{ isLayer: z.boolean(), isInterim: z.boolean(), mayOverlap: z.boolean() },
+  /** A manifest, and the SHA-256 of its files where stamps are not enough. */
+  ...{ seen: bytesSchema, hashes: z.array(z.tuple([path, hash])) },
+})
 
 export const gitStateSchema = z.object({
   commit: z.string().regex(/^[0-9a-f]{40,64}$/),
@@ -83,7 +115,12 @@ export const aboutSchema = z.object({
   /** Results have the hash of the tree with which the command began, and the optional files of it that the copy lacked. */
   basis: hash.optional(),
   unseen: paths.optional(),
-  /** The results at a keeper have the versions that they replace or delete. */
+  /** The tree has only what `changes` of the greeting has asked for. */
+  isPartial: z.boolean().optional(),
+  /** A snapshot on its way to a keeper, and a result on its way from there. */
+  submitted: submittedSchema.optional(),
+  result: resultSchema.optional(),
+  /** The results at a keeper of version 0.3 have the versions that they replace or delete. */
   seen: z
     .array(
       z.discriminatedUnion('kind', [

@@ -1,0 +1,105 @@
+/** The folder of a task: its snapshot, with the results of other commands on top (promise P12). Earlier revisions stay readable. */
+import { byPath, type Entry, type FileEntry, foldersAbove, inWalkOrder, isFile, parentOf } from './entry.ts'
+
+/** The place of a submission among those from its folder. */
+interface Submitted {
+  readonly task: string
+  readonly order: number
+  /** The first and last ids of the tasks in `--after`, and of their ancestors. */
+  readonly after: readonly (readonly number[])[]
+  /** Paths that the user has changed, each with the order of the next submission. */
+  readonly edited: readonly (readonly [string, number])[]
+  /** Paths at which the snapshot has results of the tasks in `--after`. */
+  readonly pinned: readonly string[]
+}
+
+interface Layer {
+  readonly revision: number
+  readonly task: string
+  /** The task itself, or its array. */
+  readonly submission: string
+  readonly order: number
+  readonly entries: readonly Entry[]
+  readonly deleted: readonly string[]
+  /** The version with the lines of both, if both have only appended. */
+  merge(current: FileEntry, result: FileEntry): FileEntry | undefined
+  hasSeen(current: Entry): boolean
+}
+
+export const isAmong = (task: string | number, ranges: Submitted['after']): boolean =>
+  ranges.some(([first = 0, last = 0]) => first <= Number(task) && Number(task) <= last)
+
+export class LayeredFolder {
+  /** Paths at which a result hides another one that its command has not seen. */
+  readonly collisions = new Set<string>()
+  private readonly snapshot: readonly Entry[]
+  private readonly submitted: Submitted
+  private readonly edited: ReadonlyMap<string, number>
+  private readonly pinned: Set<string>
+  private readonly changes: { revision: number; path: string; entry: Entry | undefined }[] = []
+  private readonly versions = new Map<string, LayeredFolder['changes']>()
+  private base: ReadonlyMap<string, Entry> | undefined
+
+  constructor(snapshot: readonly Entry[], submitted: Submitted) {
+    this.snapshot = snapshot
+    this.submitted = submitted
+    this.edited = new Map(submitted.edited)
+    this.pinned = new Set(submitted.pinned)
+  }
+
+  /** That of the newest layer that has changed anything, or 0. */
+  get revision(): number {
+    return this.changes.at(-1)?.revision ?? 0
+  }
+
+  /** Call it in the order in which the commands have ended. */
+  add({ revision, task, submission, order, entries, deleted, merge, hasSeen }: Layer): void {
+    const isAfter = isAmong(task, this.submitted.after)
+    const isNamed = isAfter || submission === this.submitted.task
+    if (!isNamed && order >= this.submitted.order) return
+    const put = (path: string, entry: Entry | undefined): void => {
+      const current = this.at(path)
+      if (entry?.kind === 'folder' && current?.kind === 'folder') return
+      if (!isNamed && (this.edited.get(path) ?? 0) > order) return
+      const merged = isFile(current) && isFile(entry) ? merge(current, entry) : undefined
+      if (!isNamed && this.pinned.has(path) && merged === undefined) return
+      const hidesResult = current && !merged && (isAfter ? this.pinned : this.versions).has(path)
+      if (hidesResult && !hasSeen(current)) this.collisions.add(path)
+      if (isNamed && entry?.kind !== 'folder') this.pinned.add(path)
+      this.set(revision, path, merged ?? entry)
+    }
+    for (const path of deleted) put(path, undefined)
+    for (const entry of entries) put(entry.path, entry)
+  }
+
+  set(revision: number, path: string, entry: Entry | undefined): void {
+    if (path.includes('/') && this.at(parentOf(path))?.kind !== 'folder') return
+    const replacesFolder = this.at(path)?.kind === 'folder' && entry?.kind !== 'folder'
+    const inside = replacesFolder ? this.entries().filter((one) => one.path.startsWith(`${path}/`)) : []
+    for (const one of [...inside, { path }]) {
+      const change = { revision, path: one.path, entry: one.path === path ? entry : undefined }
+      this.changes.push(change)
+      if (this.versions.get(one.path)?.push(change) === undefined) this.versions.set(one.path, [change])
+    }
+  }
+
+  at(path: string, revision = this.revision): Entry | undefined {
+    const change = this.versions.get(path)?.findLast((one) => one.revision <= revision)
+    this.base ??= byPath(this.snapshot)
+    return change === undefined ? this.base.get(path) : change.entry
+  }
+
+  /** @param paths only these, with the folders above them. */
+  entries(revision = this.revision, paths?: readonly string[]): readonly Entry[] {
+    if (revision === 0 && paths === undefined) return this.snapshot
+    const all = paths
+      ? [...paths, ...foldersAbove(paths)]
+      : [...this.snapshot.map(({ path }) => path), ...this.versions.keys()]
+    return inWalkOrder([...new Set(all)].flatMap((path) => this.at(path, revision) ?? []))
+  }
+
+  changedSince(revision: number): string[] {
+    const first = this.changes.findLastIndex((one) => one.revision <= revision) + 1
+    return [...new Set(this.changes.slice(first).map(({ path }) => path))]
+  }
+}

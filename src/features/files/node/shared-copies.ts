@@ -1,0 +1,75 @@
+/** `--shared-folder`: the first member of an array fills a copy, others join it, and the last one to leave has the results of all. */
+
+import type { ExecutionId } from '../../../base/index.ts'
+import { executionIdOf, type Scheduler, sleep } from '../../../node/index.ts'
+import { filesOf, type OfferRecord } from '../../../task/index.ts'
+import type { FilesClient, Filled } from '../process/index.ts'
+import { Turns } from '../process/index.ts'
+import { resultsIdOf } from './results-id.ts'
+import { hasSetupEnded } from './setup.ts'
+
+const POLL_MS = 50
+
+interface Member {
+  readonly array: string
+  readonly execution: string
+  readonly copy: Filled
+  hasStarted: boolean
+}
+
+export class SharedCopies {
+  private readonly init: { readonly client: FilesClient; readonly scheduler: Scheduler }
+  private readonly members = new Map<ExecutionId, Member>()
+  private readonly turns = new Turns()
+
+  constructor(init: SharedCopies['init']) {
+    this.init = init
+  }
+
+  /** A command that shares nothing only calls `fill`. */
+  async enter(record: OfferRecord, signal: AbortSignal, fill: () => Promise<Filled>): Promise<Filled> {
+    const { shared, setup } = (record.work && filesOf(record.work)) ?? {}
+    if (shared === undefined) return fill()
+    const [array, execution] = [`${record.submitter} ${shared}`, resultsIdOf(record, record)]
+    for (; ; await sleep(this.init.scheduler, POLL_MS)) {
+      const entered = await this.turns.run(array, async () => {
+        signal.throwIfAborted()
+        const others = this.of(array)
+        const first = others.find(({ hasStarted }) => hasStarted)
+        // The first member runs the setup alone.
+        if (others.length > 0 && (first === undefined || (setup && !hasSetupEnded(first.copy.folder))))
+          return undefined
+        if (first) await this.init.client.call('join', { execution, beside: first.execution })
+        const copy = first?.copy ?? (await fill())
+        this.members.set(executionIdOf(record), { array, execution, copy, hasStarted: false })
+        return copy
+      })
+      if (entered !== undefined) return entered
+    }
+  }
+
+  started(record: OfferRecord): void {
+    const member = this.members.get(executionIdOf(record))
+    if (member !== undefined) member.hasStarted = true
+  }
+
+  /** A member that never starts reports no results, so it must not be left alone with those of others. */
+  leave<Result>(record: OfferRecord, collect: () => Promise<Result>): Promise<Result> {
+    const { array } = this.members.get(executionIdOf(record)) ?? {}
+    if (array === undefined) return collect()
+    return this.turns.run(array, async () => {
+      while (this.of(array).some(({ hasStarted }) => !hasStarted)) await sleep(this.init.scheduler, POLL_MS)
+      const collected = await collect()
+      this.forget(record)
+      return collected
+    })
+  }
+
+  forget(record: OfferRecord): void {
+    this.members.delete(executionIdOf(record))
+  }
+
+  private of(array: string): Member[] {
+    return [...this.members.values()].filter((member) => member.array === array)
+  }
+}

@@ -1,0 +1,127 @@
+/** Serves the folder for an attempt, when the results that it should see have arrived (promise P12). */
+
+import { type Clock, LIMITS, type PeerId, type TaskId } from '../../../base/index.ts'
+import {
+  type Scheduler,
+  type Submission,
+  type Submitter,
+  sleep,
+  type Transport,
+} from '../../../node/index.ts'
+import { filesOf, membershipOf, type TaskRecord } from '../../../task/index.ts'
+import { describePaths } from '../core/index.ts'
+import type { FilesClient } from '../process/index.ts'
+import type { ServeAnswer } from './messages.ts'
+import { resultsIdOf, taskOfResults } from './results-id.ts'
+
+const POLL_MS = 250
+
+interface TaskInputsInit {
+  readonly client: FilesClient
+  readonly submitter: Pick<Submitter, 'all' | 'get' | 'find'>
+  readonly transport: Transport
+  readonly scheduler: Scheduler
+  readonly clock: Clock
+  readonly lacksSharing: (peer: PeerId) => boolean
+  /** Downloads what keepers have for the folder. @returns the tasks whose keeper is out of reach. */
+  readonly catchUpKept: (folder: string) => Promise<readonly string[]>
+}
+
+export class TaskInputs {
+  private readonly init: TaskInputsInit
+
+  constructor(init: TaskInputsInit) {
+    this.init = init
+  }
+
+  /** @param ended executions that have ended on the worker. */
+  async serve(task: TaskId, worker: PeerId, ended: readonly string[] = []): Promise<ServeAnswer> {
+    const { client, submitter, lacksSharing, catchUpKept } = this.init
+    const { record } = submitter.find(task).task
+    const { partOf, work, folder, attempt, earlier, starts } = record
+    await Promise.all(ended.map((execution) => this.untilReported(execution)))
+    const lacking = [...(await this.awaitResults(record)), ...(await catchUpKept(folder?.path ?? ''))]
+    const round = membershipOf(work)?.members[0]?.taskId
+    const {
+      warnings = [],
+      newer = [],
+      ...served
+    } = await client.serve({ kind: 'sent', task, partOf, round, reader: worker })
+    warnings.push(
+      ...describePaths({
+        'the command starts without the results of these earlier tasks, which are on another machine':
+          lacking,
+      }),
+    )
+    const { checkpoint, shared } = filesOf(work) ?? {}
+    if (shared !== undefined && lacksSharing(worker))
+      warnings.push(
+        `${attempt?.nodeId} needs an update for --shared-folder, and gives each member a copy of its own`,
+      )
+    const last = earlier?.at(-1)
+    const resumes =
+      checkpoint !== undefined && shared === undefined && last?.peer === worker && last.home === undefined
+    const beginning = resumes
+      ? 'with the files that its last attempt left there'
+      : checkpoint
+        ? 'with its checkpoints, and without the other files of its last attempt'
+        : 'without the files of its last attempt'
+    const restart =
+      starts > 0 && shared === undefined
+        ? [`${record.name ?? `task ${task}`} was restarted on ${attempt?.nodeId}, ${beginning}`]
+        : []
+    for (const id of [task, partOf]) this.note(id, [...warnings, ...newer, ...restart])
+    return { ...served, warnings, ...(resumes && { resumes: resultsIdOf(record, last) }) }
+  }
+
+  private async untilReported(execution: string): Promise<void> {
+    const { submitter, scheduler } = this.init
+    const other = submitter.get(taskOfResults(execution))
+    const isRunning = ({ state, attempt, ...names }: TaskRecord): boolean =>
+      (state === 'running' || state === 'offered') &&
+      attempt !== undefined &&
+      resultsIdOf(names, attempt) === execution
+    const untilMs = scheduler.now() + LIMITS.memberResultsAwaitedMsMax
+    while (other !== undefined && isRunning(other.task.record) && scheduler.now() < untilMs)
+      await Promise.race([other.news(), sleep(scheduler, POLL_MS)])
+  }
+
+  /** A machine that is off is not waited for. @returns the tasks whose results are still missing. */
+  private async awaitResults(record: TaskRecord): Promise<readonly string[]> {
+    const { submitter, transport, scheduler, clock } = this.init
+    const submitted = (one: TaskRecord): number =>
+      ((one.partOf && submitter.get(one.partOf)?.task.record) ?? one).createdUnixMs
+    const isMissing = ({ task: { record: one }, homecoming }: Submission): boolean =>
+      one.folder?.path === record.folder?.path &&
+      (homecoming.isExpected ||
+        homecoming.sharedAttempts.length > 0 ||
+        (one.state === 'completed' && one.folder?.home?.state === 'kept')) &&
+      submitted(one) <= submitted(record)
+    const missing = submitter.all().filter(isMissing)
+    const askedMs = clock.wall()
+    for (const other of missing) {
+      const { partOf, outcome, attempt, endedUnixMs = askedMs } = other.task.record
+      const isOptional =
+        partOf !== undefined &&
+        partOf === record.partOf &&
+        (outcome?.files?.bytes ?? 0) > LIMITS.resultsUploadedBytesMax
+      const untilMs = isOptional
+        ? endedUnixMs + LIMITS.memberResultsAwaitedMsMax
+        : Math.max(endedUnixMs + LIMITS.resultsAwaitedMsMax, askedMs + LIMITS.memberResultsAwaitedMsMax)
+      const isThere = (peer = attempt?.peer ?? transport.self): boolean =>
+        peer === transport.self || transport.isConnected(peer)
+      const arrived =
+        isThere() && (other.isEnded ? other.home() : other.homecoming.getShared()).then(() => true)
+      while (isThere() && clock.wall() < untilMs)
+        if (await Promise.race([arrived, sleep(scheduler, POLL_MS)])) break
+    }
+    return missing.filter(isMissing).map(({ task }) => task.taskId)
+  }
+
+  private note(id: TaskId | undefined, more: readonly string[]): void {
+    const submission = id && this.init.submitter.get(id)
+    const known = submission?.task.record.folder?.warnings ?? []
+    const warnings = [...new Set([...known, ...more])].slice(0, LIMITS.folderWarningsMax)
+    if (warnings.length > known.length) submission?.handle({ type: 'folder-noted', change: { warnings } })
+  }
+}

@@ -1,0 +1,155 @@
+/**
+ * What was placed in a copy: one whole tree, and the differences that array members have got since. Between members the copy is
+ * watched, so that each of them costs only what has changed, and not a scan of the whole folder.
+ */
+
+import { appendFileSync, readdirSync, type Stats } from 'node:fs'
+import { join } from 'node:path'
+import { LIMITS } from '../../../../base/index.ts'
+import { FolderWatch } from '../../../../os/native/index.ts'
+import {
+  type Entry,
+  foldersAbove,
+  isMachineFolder,
+  isOptional,
+  nameOf,
+  type PlacedFile,
+  parentOf,
+  type Stamps,
+} from '../../core/index.ts'
+import { statIfExists, textOf, tryRead } from '../disk.ts'
+import { PlacedTree } from '../transfer/placed.ts'
+import type { Workspace } from './workspaces.ts'
+
+type Placed = { readonly entry: Entry; readonly tree: PlacedTree; readonly index: number }
+
+export class CopyRecord {
+  /** Absent once differences were added. */
+  whole: PlacedTree | undefined
+  hash: string | undefined
+  private readonly workspace: Workspace
+  private placed: Map<string, Placed> | undefined
+  private readonly lacking = new Set<string>()
+  private watch: FolderWatch | undefined
+  private readonly watched = new Set<string>()
+  /** The paths in watched folders that may differ from the record. */
+  private readonly doubted = new Set<string>()
+
+  constructor(workspace: Workspace) {
+    this.workspace = workspace
+    this.reset(PlacedTree.read(workspace.record))
+    for (const line of textOf(workspace.note('changes'))?.split('\n') ?? []) {
+      // A full disk may have cut the line off.
+      const [bytes, deleted] = tryRead(() => JSON.parse(line) as [string, string[]]) ?? []
+      const tree = bytes && PlacedTree.decode(new Uint8Array(Buffer.from(bytes, 'base64')))
+      if (tree && deleted) this.apply(tree, deleted)
+    }
+  }
+
+  reset(tree: PlacedTree | undefined): void {
+    this.unwatch()
+    Object.assign(this, { whole: tree, hash: tree?.hash, placed: undefined })
+    this.lacking.clear()
+  }
+
+  add(tree: PlacedTree, deleted: readonly string[]): void {
+    appendFileSync(
+      this.workspace.note('changes'),
+      `\n${JSON.stringify([Buffer.from(tree.encode()).toString('base64'), deleted])}`,
+    )
+    this.apply(tree, deleted)
+  }
+
+  find(path: string): PlacedFile | undefined {
+    return this.all.get(path)?.tree.find(path)
+  }
+
+  /** The stamps of the files and links, and the folders. @param paths only these. */
+  list(paths: Iterable<string> = this.all.keys()): { placed: Map<string, Stamps>; folders: string[] } {
+    const found = [...paths].flatMap((path) => this.all.get(path) ?? [])
+    const stamps = found.map(({ entry, tree, index }) => [entry.path, tree.localAt(index)] as const)
+    const folders = found.flatMap(({ entry }) => (entry.kind === 'folder' ? entry.path : []))
+    return { placed: new Map(stamps.filter(([, { ino }]) => ino !== 0)), folders }
+  }
+
+  /** The optional files that were not placed. */
+  missing(): Entry[] {
+    const { all, lacking } = this
+    return [...lacking].flatMap((path) => all.get(path)?.entry ?? [])
+  }
+
+  /** @returns the paths that may differ from the record, with `more` and the folders above; `undefined` if any may. */
+  focus(more: readonly string[] = []): Focus | undefined {
+    const at = (path: string): Stats | undefined =>
+      tryRead(() => statIfExists(`${this.workspace.folder}/${path}`))
+    const changed = this.watch?.read()
+    for (const path of changed ?? []) this.doubted.add(path)
+    // A write through one name of a file is not reported for its other names.
+    const hasLinks = [...(changed ?? [])].map(at).some((stats) => stats?.isFile() === true && stats.nlink > 1)
+    if (changed === undefined || hasLinks || this.doubted.size > LIMITS.watchedPathsMax)
+      return void this.unwatch()
+    const paths = [...new Set([...this.doubted, ...more, ...foldersAbove([...this.doubted, ...more])])]
+    const inside = Map.groupBy(paths, parentOf)
+    return {
+      paths,
+      namesIn: (folder) =>
+        this.watched.has(folder) ? (inside.get(folder) ?? []).filter(at).map(nameOf).sort() : undefined,
+    }
+  }
+
+  /** The copy is as the record says. @param entries those that were placed last. */
+  watchFrom(entries: readonly Entry[]): void {
+    const { folder } = this.workspace
+    const folders = ['', ...entries.flatMap(({ kind, path }) => (kind === 'folder' ? path : []))].filter(
+      (path) => !this.watched.has(path),
+    )
+    if (this.watched.size + folders.length > LIMITS.watchedPathsMax) return this.unwatch()
+    this.watch ??= FolderWatch.open(folder)
+    if (this.watch === undefined) return
+    for (const path of folders) {
+      this.watch.add(path)
+      this.watched.add(path)
+      for (const name of readdirSync(`${folder}/${path}`)) this.doubted.add(join(path, name))
+    }
+    for (const path of this.watch.read() ?? []) this.doubted.add(path)
+    // Folders of this machine are not watched, and a marker such as `CACHEDIR.TAG` decides about its neighbours.
+    for (const path of this.doubted)
+      if (this.all.has(path) ? !isMachineFolder([nameOf(path)]) : !statIfExists(`${folder}/${path}`))
+        this.doubted.delete(path)
+  }
+
+  unwatch(): void {
+    this.watch?.close()
+    this.watch = undefined
+    this.watched.clear()
+    this.doubted.clear()
+  }
+
+  private get all(): Map<string, Placed> {
+    if (this.placed !== undefined) return this.placed
+    this.placed = new Map()
+    if (this.whole !== undefined) this.index(this.whole)
+    return this.placed
+  }
+
+  private apply(tree: PlacedTree, deleted: readonly string[]): void {
+    const { all } = this
+    for (const path of deleted) all.delete(path)
+    this.index(tree)
+    Object.assign(this, { whole: undefined, hash: tree.hash })
+  }
+
+  private index(tree: PlacedTree): void {
+    for (const [index, entry] of tree.entries.entries()) {
+      this.all.set(entry.path, { entry, tree, index })
+      if (isOptional(entry) && tree.localAt(index).ino === 0) this.lacking.add(entry.path)
+      else this.lacking.delete(entry.path)
+    }
+  }
+}
+
+export interface Focus {
+  readonly paths: string[]
+  /** Those of the paths that exist directly in a folder, or `undefined` if all of its names matter. */
+  readonly namesIn: (folder: string) => string[] | undefined
+}

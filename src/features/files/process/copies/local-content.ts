@@ -1,0 +1,132 @@
+/**
+ * Finds the content of wanted files on this machine: in the other copies of the same owner, and among the *spare* files that have
+ * left a copy. A file of the same path and size is only a guess, which the transfer then compares block by block.
+ */
+import {
+  chmodSync,
+  closeSync,
+  constants,
+  copyFileSync,
+  existsSync,
+  fstatSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  renameSync,
+  rmSync,
+  type Stats,
+} from 'node:fs'
+import { copyFile } from 'node:fs/promises'
+import { setTimeout } from 'node:timers/promises'
+import { MiB } from '../../../../base/index.ts'
+import { isOpenBelow } from '../../../../os/index.ts'
+import { type FileEntry, isSameVersion, type WantedFile } from '../../core/index.ts'
+import { statIfExists, tryRead } from '../disk.ts'
+import { hashedName } from '../transfer/blocks.ts'
+import type { Running } from '../transfer/transfer.ts'
+import { sizeOf } from '../walk.ts'
+import type { Workspace } from './workspaces.ts'
+
+const REPORT_MS = 1000
+const keyOf = ({ path, size }: FileEntry): string => `${size} ${path}`
+const spareOf = ({ note }: Workspace, entry: FileEntry): string =>
+  `${note('spare')}/${hashedName(keyOf(entry))}`
+
+export const hasSpare = (workspace: Workspace, entry: FileEntry): boolean =>
+  existsSync(spareOf(workspace, entry))
+
+/** Moves a file out of `folder`. @returns false if it is still there. */
+export function keepSpare(workspace: Workspace, folder: string, entry: FileEntry): boolean {
+  const move = (): boolean => {
+    mkdirSync(workspace.note('spare'), { recursive: true })
+    renameSync(`${folder}/${entry.path}`, spareOf(workspace, entry))
+    return true
+  }
+  return tryRead(move) === true
+}
+
+export class LocalContent {
+  /** By copy: the files that it is getting. */
+  private readonly arriving = new Map<
+    string,
+    { files: readonly WantedFile[]; done: PromiseWithResolvers<true> }
+  >()
+
+  /** Waits for other copies that are getting the same files. `end` must follow. @returns the files with what now lies in their places. */
+  async preload(
+    workspace: Workspace,
+    others: readonly Workspace[],
+    files: readonly WantedFile[],
+    { signal, report }: Running,
+  ): Promise<readonly WantedFile[]> {
+    const earlier = others.flatMap(({ place }) => this.arriving.get(place) ?? [])
+    this.arriving.set(workspace.place, { files, done: Promise.withResolvers() })
+    const keys = new Set(earlier.length === 0 ? [] : files.map(({ entry }) => keyOf(entry)))
+    for (const { done } of earlier.filter((one) =>
+      one.files.some(({ entry }) => entry.size > 0 && keys.has(keyOf(entry))),
+    ))
+      while (!(await Promise.race([done.promise, setTimeout(REPORT_MS, false, { signal })])))
+        report({
+          files: 0,
+          filesTotal: files.length,
+          bytes: 0,
+          bytesTotal: sizeOf(files.map(({ entry }) => entry)).bytes,
+        })
+    const spares = [workspace, ...others].filter(({ note }) => existsSync(note('spare')))
+    const loaded: WantedFile[] = []
+    for (const file of files) {
+      const { entry, present } = file
+      const to = `${workspace.folder}/${entry.path}`
+      const isWorthIt =
+        present === undefined ? entry.size > 0 : entry.size >= MiB && !isSameVersion(present, entry)
+      const fits = (stats: Stats | undefined): boolean =>
+        stats?.isFile() === true &&
+        (present === undefined ? stats.size === entry.size : isSameVersion(stats, entry))
+      const spare =
+        isWorthIt && spares.map((one) => spareOf(one, entry)).find((one) => fits(statIfExists(one)))
+      const other =
+        isWorthIt &&
+        !spare &&
+        others.find(({ folder }) => fits(tryRead(() => statIfExists(`${folder}/${entry.path}`))))
+      signal.throwIfAborted()
+      if (spare) renameSync(spare, to)
+      const isLoaded = spare || (other && (await copyOut(other.folder, entry, workspace.note('part'), to)))
+      if (isLoaded && lstatSync(to).nlink === 1) chmodSync(to, 0o644)
+      // A file that replaces another one must be newer than what was built from that.
+      loaded.push(
+        isLoaded ? { ...file, present: { ...entry, ...(present && { mtimeMs: Date.now() }) } } : file,
+      )
+    }
+    return loaded
+  }
+
+  end({ place }: Workspace): void {
+    this.arriving.get(place)?.done.resolve(true)
+    this.arriving.delete(place)
+  }
+}
+
+/** A running command can put a link in any place, so the file is opened first and checked then. */
+async function copyOut(
+  folder: string,
+  { path, size }: FileEntry,
+  part: string,
+  to: string,
+): Promise<boolean> {
+  const file = tryRead(() => openSync(`${folder}/${path}`, constants.O_NOFOLLOW | constants.O_NONBLOCK))
+  if (file === undefined) return false
+  try {
+    if (!isOpenBelow(file, folder) || !fstatSync(file).isFile()) return false
+    const from = process.platform === 'linux' ? `/proc/self/fd/${file}` : `${folder}/${path}`
+    if (size < MiB) copyFileSync(from, part, constants.COPYFILE_FICLONE)
+    else await copyFile(from, part, constants.COPYFILE_FICLONE)
+    renameSync(part, to)
+    return true
+  } catch {
+    // The transfer reports a full disk.
+    rmSync(part, { force: true })
+    return false
+  } finally {
+    closeSync(file)
+  }
+}

@@ -1,0 +1,48 @@
+/** Downloads the results that have gathered in a keeper's copy (`keeper-copies.ts`). They replace only versions that the keeper has had. */
+
+import { join } from 'node:path'
+import { isSameVersion } from '../../core/index.ts'
+import { statIfExists } from '../disk.ts'
+import type { Request, Result } from '../operations.ts'
+import { type Downloads, stagingIn } from '../placing/downloads.ts'
+import type { SentEntry } from '../placing/versions.ts'
+import { sha256 } from '../transfer/blocks.ts'
+import { pull } from '../transfer/pull.ts'
+import type { Running } from '../transfer/transfer.ts'
+import { fileEntry } from '../walk.ts'
+
+export async function bringGathered(
+  downloads: Downloads,
+  request: Request<'bringGathered'>,
+  running: Running,
+): Promise<Result<'bringGathered'>> {
+  const { folder, from, label, node = '' } = request
+  const staging = stagingIn(folder, `keeper-${node}`)
+  const came = staging.complete ?? staging.finish(await pull(from, staging, label, running))
+  const seen = new Map<string, SentEntry>()
+  for (const one of came.about?.seen ?? []) {
+    if (one.kind !== 'file') {
+      seen.set(one.path, one)
+      continue
+    }
+    const { path, size, mtimeMs } = one
+    const now = path.split('/').includes('..') ? undefined : statIfExists(join(folder, path))
+    if (now?.isFile() !== true) continue
+    // No file has the inode 0, so an edited one counts as seen and changed.
+    const version = isSameVersion(now, { size, mtimeMs }) ? {} : { size, mtimeMs, ino: 0 }
+    seen.set(path, { ...fileEntry(now, path, 0), ...version, isFresh: false })
+  }
+
+  const home = downloads.place(
+    { ...request, node, deletes: true, isInterim: false, mayOverlap: false },
+    staging,
+    came,
+    seen,
+  )
+  staging.remove()
+  return {
+    home,
+    hash: sha256(came.manifest).toString('hex'),
+    isEmpty: came.entries.length + came.deleted.length === 0,
+  }
+}

@@ -1,0 +1,68 @@
+/** Version 0.3 kept the content of snapshots in packs, which `snapshots/of/<task>/index` describes. Version 0.2 kept none. */
+
+import { closeSync, existsSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { z } from 'zod'
+import { bytesSchema, decode } from '../../../../base/index.ts'
+import { byPath, decodeManifest, isFile, stampsAt } from '../../core/index.ts'
+import { folderNameOf, removeTree, statIfExists, tryRead } from '../disk.ts'
+import type { KeptTree } from '../kept-trees.ts'
+import { type ContentStore, linkOrCopy } from '../store/content-store.ts'
+
+const indexSchema = z.object({
+  manifest: bytesSchema,
+  packs: z.array(z.tuple([z.string(), z.number()])),
+  /** For each entry the number of its pack, counted from 1, and its offset. */
+  places: bytesSchema,
+})
+
+/** Copies the content into the store. The list stays as workers have got it, so that their results still name it. */
+export function unpackSnapshot(
+  { root, content }: { readonly root: string; readonly content: ContentStore },
+  task: string,
+  { origins = new Uint8Array(), ...tree }: KeptTree,
+): KeptTree {
+  const numbers = new Float64Array(origins.slice().buffer)
+  const entries = tree.entries.map((entry, at) => {
+    const origin = stampsAt(numbers, 4 * at)
+    return isFile(entry) && origin.ino !== 0 ? { ...entry, ...origin } : entry
+  })
+  const folder = join(root, 'snapshots/of', folderNameOf(task))
+  const index = tryRead(() => decode(indexSchema, readFileSync(join(folder, 'index')), 'index of a snapshot'))
+  const [listed, places] = [
+    byPath(entries),
+    new Float64Array(index?.places.slice().buffer ?? new ArrayBuffer(0)),
+  ]
+  for (const [at, { path }] of (index ? decodeManifest(index.manifest) : []).entries()) {
+    const [entry, [name, size] = []] = [listed.get(path), index?.packs[(places[2 * at] ?? 0) - 1]]
+    const pack = `${folder}/${name}`
+    if (!isFile(entry) || name === undefined || statIfExists(pack)?.size !== size) continue
+    content.add(entry, (place) =>
+      size === entry.size
+        ? linkOrCopy(pack, place)
+        : writeFileSync(place, readPart(pack, places[2 * at + 1] ?? 0, entry.size)),
+    )
+  }
+  // Such a task sees no later results, unless it takes the folder anew.
+  const since = Number.MAX_SAFE_INTEGER
+  return {
+    ...tree,
+    entries,
+    snapshot: { order: 0, since, after: [], edited: [], pinned: [], also: [], live: [], open: [] },
+  }
+}
+
+function readPart(pack: string, offset: number, size: number): Buffer {
+  const [file, bytes] = [openSync(pack, 'r'), Buffer.allocUnsafe(size)]
+  try {
+    return bytes.subarray(0, readSync(file, bytes, 0, size, offset))
+  } finally {
+    closeSync(file)
+  }
+}
+
+/** @param tasks those that may still start. */
+export function removeUnusedPacks(root: string, tasks: readonly string[]): void {
+  if (!tasks.some((task) => existsSync(join(root, 'snapshots/of', folderNameOf(task)))))
+    removeTree(join(root, 'snapshots'))
+}

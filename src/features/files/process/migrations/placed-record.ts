@@ -1,0 +1,49 @@
+/** Reads the record of placed results of versions 0.2 and 0.3. */
+
+import { readFileSync } from 'node:fs'
+import { z } from 'zod'
+import { bytesSchema, decode } from '../../../../base/index.ts'
+import { NO_STAMPS, type Stamps, stampsAt } from '../../core/index.ts'
+
+/** Both stamps, the task and the place of the node's name. */
+const NUMBERS = 10
+
+const recordSchema = z.union([
+  z.object({ paths: z.string(), numbers: bytesSchema, nodes: z.array(z.string()) }),
+  // Version 0.2.
+  z.object({
+    results: z.array(
+      z.object({
+        path: z.string(),
+        size: z.number().default(0),
+        mtimeMs: z.number().default(0),
+        ctimeMs: z.number().default(0),
+        ino: z.number().default(0),
+      }),
+    ),
+  }),
+])
+
+export function readPlacedRecord(
+  file: string,
+): ReadonlyMap<string, { local: Stamps; origin: Stamps; task: number; node: string }> {
+  try {
+    const record = decode(recordSchema, readFileSync(file), 'record of results')
+    if ('results' in record)
+      return new Map(
+        record.results.map(({ path, ...local }) => [path, { local, origin: NO_STAMPS, task: 0, node: '' }]),
+      )
+    const numbers = new Float64Array(record.numbers.slice().buffer)
+    return new Map(
+      record.paths.split('\0').map((path, index) => {
+        const at = index * NUMBERS
+        const [task = 0, node = 0] = numbers.subarray(at + 8, at + NUMBERS)
+        const [local, origin] = [stampsAt(numbers, at), stampsAt(numbers, at + 4)]
+        return [path, { local, origin, task, node: record.nodes[node] ?? '' }]
+      }),
+    )
+  } catch {
+    // Without a record, a result lies beside the earlier one.
+    return new Map()
+  }
+}

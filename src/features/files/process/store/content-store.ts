@@ -1,0 +1,124 @@
+/**
+ * The content of snapshots and results. A file here is named by a path and the stamps that it had where it was written, and never
+ * changes. Equal versions of a path, as in two worktrees, are hard links to one file. No command can write to any of them.
+ */
+
+import { randomInt } from 'node:crypto'
+import { constants, copyFileSync, linkSync, lstatSync, mkdirSync, renameSync, rmSync } from 'node:fs'
+import { copyFile } from 'node:fs/promises'
+import { basename, dirname } from 'node:path'
+import { MiB } from '../../../../base/index.ts'
+import type { FileEntry } from '../../core/index.ts'
+import { codeOf, namesIn, statIfExists } from '../disk.ts'
+import { relationOf } from '../placing/versions.ts'
+import { hashedName } from '../transfer/blocks.ts'
+
+/** No disk has such inodes. They name content whose stamps alone would not. */
+export const INVENTED_INODE = 2 ** 52
+const PATH_CHARS = 16
+
+export class ContentStore {
+  readonly root: string
+  /** By subfolder: a stored version for each hash of a path, and for each such hash with a size. */
+  private readonly similar = new Map<string, Map<string, string>>()
+
+  constructor(root: string) {
+    this.root = root
+  }
+
+  placeOf({ path, size, mtimeMs, ctimeMs, ino, isFresh }: FileEntry): string {
+    const name = hashedName(path).slice(0, PATH_CHARS)
+    return `${this.root}/${name.slice(0, 2)}/${name}_${size}_${mtimeMs}_${ctimeMs}_${ino}${isFresh ? '~' : ''}`
+  }
+
+  /** After a power failure, a file may be shorter than it was. */
+  find(entry: FileEntry): string | undefined {
+    const place = this.placeOf(entry)
+    return statIfExists(place)?.size === entry.size ? place : undefined
+  }
+
+  /** Another version of the path, with the same size if there is one. */
+  findSimilar(entry: FileEntry): string | undefined {
+    const place = this.placeOf(entry)
+    const [ofPath = '', ofSize = ''] = keysOf(place)
+    const known = this.indexOf(place)
+    return known.get(ofSize) ?? known.get(ofPath)
+  }
+
+  /** @param write makes the file at the place that it is given. */
+  add(entry: FileEntry, write: (place: string) => void): void {
+    if (this.find(entry) !== undefined) return
+    const place = this.placeOf(entry)
+    const known = this.indexOf(place)
+    rmSync(place, { force: true })
+    write(place)
+    for (const key of keysOf(place)) known.set(key, place)
+  }
+
+  /**
+   * @param isUnchanged says after the read whether the file still is that version.
+   * @returns the entry of the stored content, or `undefined` if the file cannot be read or cloned, or the disk is full.
+   */
+  async copy(
+    entry: FileEntry,
+    from: string,
+    isUnchanged: () => boolean,
+    onlyClones = false,
+  ): Promise<FileEntry | undefined> {
+    const ino = INVENTED_INODE + randomInt(2 ** 47)
+    const part = `${this.root}/part-${ino}`
+    const mode = onlyClones ? constants.COPYFILE_FICLONE_FORCE : constants.COPYFILE_FICLONE
+    try {
+      const like = this.findSimilar(entry)
+      const mayBeEqual = like !== undefined && !onlyClones && statIfExists(like)?.size === entry.size
+      if (mayBeEqual && relationOf(like, from) === 'same') linkOrCopy(like, part)
+      else if (entry.size < MiB) copyFileSync(from, part, mode)
+      else await copyFile(from, part, mode)
+      const stored =
+        !entry.isFresh && isUnchanged()
+          ? entry
+          : { ...entry, size: lstatSync(part).size, ino, isFresh: false }
+      this.add(stored, (place) => renameSync(part, place))
+      return stored
+    } catch (thrown) {
+      if (codeOf(thrown) === '') throw thrown
+      return undefined
+    } finally {
+      rmSync(part, { force: true })
+    }
+  }
+
+  /** Everything in the store, the oldest first. The caller may delete some. */
+  list(): { place: string; bytes: number; ageMs: number }[] {
+    this.similar.clear()
+    const places = namesIn(this.root).flatMap((name) =>
+      name.startsWith('part-') ? name : namesIn(`${this.root}/${name}`).map((one) => `${name}/${one}`),
+    )
+    const files = places.map((path) => {
+      const { size = 0, nlink = 1, ctimeMs = 0 } = statIfExists(`${this.root}/${path}`) ?? {}
+      return { place: `${this.root}/${path}`, bytes: size / nlink, ageMs: Date.now() - ctimeMs }
+    })
+    return files.sort((one, other) => other.ageMs - one.ageMs)
+  }
+
+  private indexOf(place: string): Map<string, string> {
+    const folder = dirname(place)
+    const known = this.similar.get(folder) ?? new Map<string, string>()
+    if (this.similar.has(folder)) return known
+    mkdirSync(folder, { recursive: true, mode: 0o700 })
+    for (const name of namesIn(folder)) for (const key of keysOf(name)) known.set(key, `${folder}/${name}`)
+    this.similar.set(folder, known)
+    return known
+  }
+}
+
+const keysOf = (place: string): string[] => [1, 2].map((parts) => basename(place).split('_', parts).join())
+
+/** Some disks have no hard links, and all limit their number. */
+export function linkOrCopy(from: string, to: string): void {
+  try {
+    linkSync(from, to)
+  } catch {
+    copyFileSync(from, to)
+  }
+}

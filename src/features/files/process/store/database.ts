@@ -1,0 +1,42 @@
+/** The SQLite file with the log of results and their places. A machine that only runs commands has none. */
+
+import { mkdirSync } from 'node:fs'
+import { dirname } from 'node:path'
+import type { DatabaseSync, SQLInputValue, StatementSync } from 'node:sqlite'
+import { CodedError, MiB } from '../../../../base/index.ts'
+import { diskOf, tryRead, writeError } from '../disk.ts'
+
+const SCHEMA = `PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
+CREATE TABLE IF NOT EXISTS results (revision INTEGER PRIMARY KEY AUTOINCREMENT, folder, id, task INTEGER, state, atUnixMs, body);
+CREATE INDEX IF NOT EXISTS of_folder ON results (folder);
+CREATE INDEX IF NOT EXISTS of_task ON results (task);
+CREATE INDEX IF NOT EXISTS of_state ON results (state, folder);
+CREATE TABLE IF NOT EXISTS placed (folder, path, result, isNew, UNIQUE (folder, path))`
+
+export class Database {
+  readonly file: string
+  private readonly statements = new Map<string, StatementSync>()
+  private open: DatabaseSync | undefined
+
+  constructor(file: string) {
+    this.file = file
+  }
+
+  /** @throws CodedError `files.disk_full`, `files.unwritable` */
+  query<Row>(sql: string, ...values: readonly SQLInputValue[]): Row[] {
+    try {
+      if (this.open === undefined) mkdirSync(dirname(this.file), { recursive: true })
+      this.open ??= new (process.getBuiltinModule('node:sqlite').DatabaseSync)(this.file)
+      if (this.statements.size === 0) this.open.exec(SCHEMA)
+      const statement = this.statements.get(sql) ?? this.open.prepare(sql)
+      this.statements.set(sql, statement)
+      return statement.all(...values) as Row[]
+    } catch (cause) {
+      // SQLite has several codes for a full disk.
+      const isFull = (tryRead(() => diskOf(dirname(this.file)).freeBytes) ?? MiB) < MiB
+      throw isFull
+        ? new CodedError('files.disk_full', { path: this.file }, { cause })
+        : writeError(cause, this.file)
+    }
+  }
+}

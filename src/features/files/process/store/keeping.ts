@@ -1,0 +1,94 @@
+/** A keeper's side: it stores the snapshots of another machine, and passes their results on one by one. */
+
+import { renameSync } from 'node:fs'
+import { join } from 'node:path'
+import { CodedError } from '../../../../base/index.ts'
+import {
+  decodeManifest,
+  type Entry,
+  type FileEntry,
+  isAtOrBelow,
+  isFile,
+  type WantedFile,
+} from '../../core/index.ts'
+import { namesIn, requireName, statIfExists } from '../disk.ts'
+import type { Request } from '../operations.ts'
+import { hashedName } from '../transfer/blocks.ts'
+import { ServedTree } from '../transfer/served-tree.ts'
+import { Staging } from '../transfer/staging.ts'
+import { type Running, Transfer } from '../transfer/transfer.ts'
+import { malformed, resultSchema } from '../transfer/wire.ts'
+import { fileEntry, sizeOf } from '../walk.ts'
+import { linkOrCopy } from './content-store.ts'
+import type { Store } from './store.ts'
+
+/** Transfers only what no stored version of the same path has. @returns the folder that stands for that of the owner. */
+export async function receiveSnapshot(
+  store: Store,
+  { task, copy, name, from, wanted }: Request<'receiveSnapshot'>,
+  running: Running,
+): Promise<{ folder: string }> {
+  const { content, log } = store
+  const folder = join(store.keptFolder(copy), requireName(name))
+  using transfer = await Transfer.open(from, undefined, running)
+  const { placed, about: { submitted, keep, git, newer = [] } = {} } = transfer.told
+  if (submitted === undefined) throw malformed('a snapshot without its place among the others')
+  using _held = store.hold(placed.entries)
+  const staging = new Staging(folder, 'snapshot')
+  const missing = placed.entries.filter(isFile).filter((entry) => content.find(entry) === undefined)
+  const lacking = new Set<Entry>(
+    missing.filter((one) => one.isOptional && !wanted.some((root) => isAtOrBelow(one.path, root))),
+  )
+  const needed = new Set(missing.filter((entry) => !lacking.has(entry)))
+  store.reserve(sizeOf([...needed].filter((entry) => content.findSimilar(entry) === undefined)).bytes)
+  const files = placed.entries.flatMap((entry, index): WantedFile[] => {
+    if (!isFile(entry) || !needed.has(entry)) return []
+
+    // Flat names are distinct on every disk.
+    const path = hashedName(entry.path)
+    const begun = statIfExists(`${staging.folder}/${path}`)
+    const basis = begun === undefined ? content.findSimilar(entry) : undefined
+    const stats = basis === undefined ? begun : statIfExists(basis)
+    return [
+      {
+        index,
+        entry: { ...entry, path },
+        present: stats && fileEntry(stats, path, 0),
+        ...(basis && { basis }),
+      },
+    ]
+  })
+  const { asBasis } = await transfer.receive(files, { folder: staging.folder, placed })
+  for (const file of files)
+    content.add(placed.entries[file.index] as FileEntry, (place) =>
+      asBasis.has(file)
+        ? linkOrCopy(`${file.basis}`, place)
+        : renameSync(`${staging.folder}/${file.entry.path}`, place),
+    )
+  staging.remove()
+  log.acknowledge(folder, submitted.downloaded)
+  const snapshot = { ...submitted, since: log.newest(folder, 'relayed')?.revision ?? 0, live: [], open: [] }
+  const entries = placed.entries.filter((entry) => !lacking.has(entry))
+  const tree = store.sent.keep(task, { folder, entries, about: { keep, git, newer }, snapshot, deleted: [] })
+  store.newest.keep(hashedName(folder), tree, tree.manifest)
+  return { folder }
+}
+
+/** The next result for the owner, or an empty tree. @param after the one that the owner has placed last. */
+export function pendingTree(store: Store, copy: string, after: string | undefined): ServedTree {
+  const [name] = namesIn(store.keptFolder(copy))
+  if (name === undefined) throw new CodedError('files.forgotten', { id: copy })
+  const folder = join(store.keptFolder(copy), name)
+  store.log.acknowledge(folder, after)
+  const next = store.log.nextPending(folder)
+  if (next === undefined) return new ServedTree({ folder: '', entries: [] })
+  const locate = (entry: FileEntry): string => store.content.placeOf(entry)
+  const about = { result: resultSchema.parse(next) }
+  return new ServedTree({
+    folder: '',
+    entries: decodeManifest(next.manifest),
+    deleted: next.deleted,
+    about,
+    locate,
+  })
+}

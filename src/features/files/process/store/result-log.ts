@@ -1,0 +1,99 @@
+/** The results of each folder's commands, in the order of their arrival. Their content is in the store. */
+import type { SQLInputValue } from 'node:sqlite'
+import { z } from 'zod'
+import { bytesSchema, decode, encode, LIMITS } from '../../../../base/index.ts'
+import { byPath, decodeManifest } from '../../core/index.ts'
+import { homeSchema } from '../operations.ts'
+import type { SentEntry } from '../placing/versions.ts'
+import { resultSchema } from '../transfer/wire.ts'
+import type { Database } from './database.ts'
+
+const bodySchema = resultSchema.extend({
+  manifest: bytesSchema,
+  deleted: z.array(z.string()),
+  home: homeSchema,
+})
+export type ResultFacts = z.infer<typeof resultSchema>
+export type LoggedResult = z.infer<typeof bodySchema> & { readonly revision: number }
+
+/** `pending`: a keeper has it for the owner of the folder. `relayed`: it has passed from a keeper to the owner. */
+type State = 'placed' | 'pending' | 'relayed'
+
+export class ResultLog {
+  private readonly database: Database
+
+  constructor(database: Database) {
+    this.database = database
+  }
+
+  add(folder: string, result: z.infer<typeof bodySchema>, state: State): void {
+    const values = [folder, result.id, result.task, state, Date.now(), encode(result)]
+    this.database.query('INSERT INTO results VALUES (NULL, ?, ?, ?, ?, ?, ?)', ...values)
+  }
+
+  since(folder: string, revision: number): LoggedResult[] {
+    return this.select('folder = ? AND revision > ? ORDER BY revision', folder, revision)
+  }
+
+  /** @param ranges the first and last ids of tasks. */
+  ofTasks(folder: string, ranges: readonly (readonly number[])[]): LoggedResult[] {
+    // The plus keeps SQLite from the index of folders.
+    const all = ranges.flatMap((range) =>
+      this.select('+folder = ? AND task BETWEEN ? AND ?', folder, ...range),
+    )
+    return [...new Map(all.map((one) => [one.revision, one])).values()].sort(
+      (a, b) => a.revision - b.revision,
+    )
+  }
+
+  newest(folder: string, state?: State): LoggedResult | undefined {
+    return this.select(
+      `folder = ? ${state ? `AND state = '${state}'` : ''} ORDER BY revision DESC LIMIT 1`,
+      folder,
+    )[0]
+  }
+
+  nextPending(folder: string): LoggedResult | undefined {
+    return this.select("state = 'pending' AND folder = ? ORDER BY revision LIMIT 1", folder)[0]
+  }
+
+  /** The owner has this result. Any but the next one is an old acknowledgement. */
+  acknowledge(folder: string, id: string | undefined): void {
+    const next = this.nextPending(folder)
+    if (next !== undefined && next.id === id)
+      this.database.query("UPDATE results SET state = 'relayed' WHERE revision = ?", next.revision)
+  }
+
+  /** Forgets what is beyond the limits. @returns the results that their owners have yet to download. */
+  trim(): LoggedResult[] {
+    const { database } = this
+    database.query(
+      "DELETE FROM results WHERE state = 'pending' AND atUnixMs < ?",
+      Date.now() - LIMITS.gatheredResultsKeptMs,
+    )
+    database.query(
+      "DELETE FROM results WHERE state != 'pending' AND revision <= (SELECT max(revision) FROM results) - ?",
+      LIMITS.loggedResultsMax,
+    )
+    database.query(
+      'DELETE FROM placed WHERE rowid IN (SELECT rowid FROM placed ORDER BY rowid DESC LIMIT -1 OFFSET ?)',
+      LIMITS.placedResultsMax,
+    )
+    return this.select("state = 'pending'")
+  }
+
+  private select(condition: string, ...values: readonly SQLInputValue[]): LoggedResult[] {
+    return this.database
+      .query<{ revision: number; body: Uint8Array }>(
+        `SELECT revision, body FROM results WHERE ${condition}`,
+        ...values,
+      )
+      .map(({ revision, body }) => ({ ...decode(bodySchema, body, 'logged result'), revision }))
+  }
+}
+
+/** The versions that the command has seen, by their paths. */
+export function seenBy({ seen, hashes }: ResultFacts): Map<string, SentEntry> {
+  const known = new Map(hashes)
+  return byPath(decodeManifest(seen).map((entry) => ({ ...entry, sha256: known.get(entry.path) })))
+}

@@ -1,0 +1,166 @@
+/**
+ * What a submitter or keeper has of the folders of its tasks, and the space that this takes.
+ *
+ *   sent/<task>/manifest     a snapshot; `ended` beside it says that no attempt needs its content any more
+ *   newest/<hash>/manifest   the last scan of a folder; `stored` beside it says that none of its content was deleted since
+ *   content/                 see `ContentStore`
+ *   results.db               see `ResultLog` and `PlacedResults`
+ *   kept-for/<id>/<name>     at a keeper, an empty folder that stands for one of another machine
+ */
+
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { basename, join } from 'node:path'
+import { LIMITS } from '../../../../base/index.ts'
+import {
+  decodeManifest,
+  type Entry,
+  type FileEntry,
+  haveSameStamps,
+  isAmong,
+  isAtOrBelow,
+  isFile,
+  usableBytes,
+} from '../../core/index.ts'
+import { diskOf, folderNameOf, namesIn, statIfExists, tryRead } from '../disk.ts'
+import { type KeptTree, KeptTrees } from '../kept-trees.ts'
+import { unpackSnapshot } from '../migrations/packs.ts'
+import { Turns } from '../turns.ts'
+import { fileEntry, sizeOf } from '../walk.ts'
+import { ContentStore } from './content-store.ts'
+import { Database } from './database.ts'
+import { asPlaced, PlacedResults } from './placed-results.ts'
+import { type LoggedResult, ResultLog } from './result-log.ts'
+
+export type Snapshot = KeptTree & { readonly snapshot: NonNullable<KeptTree['snapshot']> }
+
+export class Store {
+  readonly root: string
+  readonly content: ContentStore
+  readonly log: ResultLog
+  readonly placed: PlacedResults
+  readonly sent: KeptTrees
+  readonly newest: KeptTrees
+  /** By folder: results are not placed during a snapshot. */
+  readonly turns = new Turns()
+  /** Lists whose content is being stored, and which nothing on disk names yet. */
+  private readonly held = new Set<readonly Entry[]>()
+  /** Counts the clean-ups that have deleted content. */
+  evictions = 0
+  private usedBytes: number | undefined
+
+  /** @param root `files` in the data directory. */
+  constructor(root: string) {
+    const database = new Database(join(root, 'results.db'))
+    this.root = root
+    this.content = new ContentStore(join(root, 'content'))
+    this.log = new ResultLog(database)
+    this.placed = new PlacedResults(database, join(root, 'results'))
+    this.sent = new KeptTrees(join(root, 'sent'))
+    this.newest = new KeptTrees(join(root, 'newest'))
+  }
+
+  keptFolder(copy: string): string {
+    return join(this.root, 'kept-for', folderNameOf(copy))
+  }
+
+  isKept(folder: string): boolean {
+    return isAtOrBelow(folder, join(this.root, 'kept-for'))
+  }
+
+  has(task: string): boolean {
+    return existsSync(join(this.sent.folderOf(task), 'manifest'))
+  }
+
+  /** @throws CodedError `files.forgotten` */
+  snapshotOf(task: string): Snapshot {
+    const tree = this.sent.get(task)
+    return (tree.snapshot ? tree : this.sent.keep(task, unpackSnapshot(this, task, tree))) as Snapshot
+  }
+
+  end(task: string): void {
+    if (this.has(task)) writeFileSync(join(this.sent.folderOf(task), 'ended'), '')
+  }
+
+  /** A file of the user as it is now, and the same under the stamps that a snapshot would give it. */
+  current(folder: string, path: string): { local: FileEntry; listed: FileEntry } | undefined {
+    const stats = statIfExists(`${folder}/${path}`)
+    const local = stats?.isFile() === true ? fileEntry(stats, path, Date.now()) : undefined
+    return local && { local, listed: asPlaced(local, this.placed.of(folder, [path]).get(path)) }
+  }
+
+  /** @returns the place of a version in the store, or else its stamps in the folder, if it is still there. */
+  locate(folder: string, entry: FileEntry): string | FileEntry | undefined {
+    const stored = this.content.find(entry)
+    const now = stored === undefined ? this.current(folder, entry.path) : undefined
+    return now && haveSameStamps(now.listed, entry) ? now.local : stored
+  }
+
+  hold(entries: readonly Entry[]): Disposable {
+    this.held.add(entries)
+    return { [Symbol.dispose]: () => this.held.delete(entries) }
+  }
+
+  /** Makes space for new content. @returns how many of the bytes fit. */
+  reserve(bytes: number): number {
+    mkdirSync(this.content.root, { recursive: true, mode: 0o700 })
+    const isSmall = bytes <= Math.min(LIMITS.folderSnapshotFileBytesMax, usableBytes(diskOf(this.root)) / 2)
+    if (!isSmall && (this.usedBytes === undefined || bytes > this.spaceLeft())) this.evict(bytes)
+    const granted = isSmall ? bytes : Math.max(0, Math.min(bytes, this.spaceLeft()))
+    if (this.usedBytes !== undefined) this.usedBytes += granted
+    return granted
+  }
+
+  /** Deletes the oldest content that no task needs until so many bytes fit. @returns the deleted bytes. */
+  evict(bytes: number): number {
+    if (!existsSync(this.content.root)) return 0
+    const pending = this.log.trim()
+    const files = this.content.list()
+    this.usedBytes = files.reduce((sum, file) => sum + file.bytes, 0)
+    const excess = bytes - this.spaceLeft()
+    if (excess <= 0) return 0
+    const needed = this.needed(pending)
+    for (const id of namesIn(join(this.root, 'newest')))
+      rmSync(join(this.newest.folderOf(id), 'stored'), { force: true })
+    let deleted = 0
+    for (const file of files) {
+      const isWritten = basename(file.place).startsWith('part-') && this.held.size > 0
+      if (deleted >= excess || needed.has(file.place) || isWritten) continue
+      rmSync(file.place)
+      deleted += file.bytes
+    }
+    this.usedBytes -= deleted
+    this.evictions += 1
+    return Math.round(deleted)
+  }
+
+  private spaceLeft(): number {
+    const [disk, used] = [diskOf(this.root), this.usedBytes ?? 0]
+    return Math.min(disk.totalBytes * LIMITS.storeDiskShare, (usableBytes(disk) + used) / 2) - used
+  }
+
+  private needed(pending: readonly LoggedResult[]): Set<string> {
+    const needed = new Set<string>()
+    const add = (entries: readonly Entry[]): void => {
+      for (const entry of entries) if (isFile(entry)) needed.add(this.content.placeOf(entry))
+    }
+    for (const entries of this.held) add(entries)
+    for (const { manifest } of pending) add(decodeManifest(manifest))
+    for (const task of namesIn(join(this.root, 'sent')).map(decodeURIComponent)) {
+      const tree = existsSync(join(this.sent.folderOf(task), 'ended'))
+        ? undefined
+        : tryRead(() => this.sent.find(task))
+      if (tree?.snapshot === undefined) continue
+      add(tree.entries)
+      for (const { manifest, task: maker } of this.log.since(tree.folder, tree.snapshot.since)) {
+        // Other large results are read from the user's folder, so that a long sweep does not fill the disk twice.
+        const needsAll = this.isKept(tree.folder) || isAmong(maker, tree.snapshot.after)
+        add(
+          decodeManifest(manifest).filter(
+            (one) => needsAll || sizeOf([one]).bytes <= LIMITS.mergedTextBytesMax,
+          ),
+        )
+      }
+    }
+    return needed
+  }
+}

@@ -1,0 +1,252 @@
+/** Serves the folder of a task to its attempts, and knows later what each of them has seen. */
+
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { CodedError, LIMITS, MiB } from '../../../../base/index.ts'
+import {
+  byPath,
+  decodeManifest,
+  describePaths,
+  type Entry,
+  encodeManifest,
+  type FileEntry,
+  FolderRules,
+  IgnoreFile,
+  isAmong,
+  isAtOrBelow,
+  isFile,
+  isOptional,
+  isRepositoryName,
+  isSameEntry,
+  LayeredFolder,
+  lineFor,
+  nameOf,
+  OWN_FOLDER,
+  parentOf,
+} from '../../core/index.ts'
+import { textOf } from '../disk.ts'
+import { mergeFiles, relationOf, type SentEntry, sha256Of } from '../placing/versions.ts'
+import { sha256 } from '../transfer/blocks.ts'
+import { ServedTree } from '../transfer/served-tree.ts'
+import type { About, Hello } from '../transfer/wire.ts'
+import { sizeOf } from '../walk.ts'
+import { INVENTED_INODE } from './content-store.ts'
+import { type LoggedResult, type ResultFacts, seenBy } from './result-log.ts'
+import type { Snapshot, Store } from './store.ts'
+
+export const COLLISION =
+  'commands that ran at the same time have written the same file, and this one gets only the last version'
+export const NEWER = 'not in the snapshot of the task, and taken as it is now'
+/** The hash of a tree ends with its revision, so workers of all versions name that with their results. */
+const REVISION_AT = 52
+
+export class TaskFolder {
+  readonly tree: Snapshot
+  /** A transfer has failed, so a file that is not in the store may have changed. */
+  isDoubted = false
+  private readonly store: Store
+  private readonly task: string
+  private readonly layers: LayeredFolder
+  private readonly hash: string
+  private readonly rules = new Map<string, FolderRules>()
+  private read: number
+  private round: string | undefined
+  private ignoredBytes = 0
+
+  /** @throws CodedError `files.forgotten` */
+  constructor(store: Store, task: string) {
+    this.store = store
+    this.task = task
+    this.tree = store.snapshotOf(task)
+    this.layers = new LayeredFolder(this.tree.entries, { ...this.tree.snapshot, task })
+    this.hash = sha256(this.tree.manifest).toString('hex')
+    this.read = this.tree.snapshot.since
+  }
+
+  /** Adds the results that have arrived. @param round the ranks of one round of a group get the same files. */
+  update(round?: string): string[] {
+    const { store, tree, layers } = this
+    const results = round !== undefined && round === this.round ? [] : store.log.since(tree.folder, this.read)
+    this.round = round ?? this.round
+    for (const result of results) {
+      this.read = result.revision
+      const isNeeded = isAmong(result.task, tree.snapshot.after)
+      if (!result.isLayer || (!isNeeded && result.order > tree.snapshot.order)) continue
+      const layer = layerOf(store, result, tree)
+      layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
+    }
+    return describePaths({ [COLLISION]: [...layers.collisions] })
+  }
+
+  /** @param isForKeeper a keeper gets the snapshot alone, and adds results itself. */
+  serve({ version, changes, revision: asked }: Hello, isForKeeper: boolean): ServedTree {
+    const { folder, about, snapshot, manifest } = this.tree
+    const revision = isForKeeper ? 0 : (this.revisionOf(asked) ?? this.layers.revision)
+    const since = this.revisionOf(changes?.since) ?? Number.POSITIVE_INFINITY
+    const paths =
+      changes && since <= revision ? [...changes.paths, ...this.layers.changedSince(since)] : undefined
+    const all = this.layers.entries(revision, paths)
+    const entries = version > 1 ? all : all.filter((entry) => !isOptional(entry))
+    const locate = (entry: FileEntry): string | FileEntry => {
+      const found = this.store.locate(folder, entry)
+      this.isDoubted ||= found === undefined
+      if (found === undefined && !about?.newer?.includes(entry.path))
+        throw new CodedError('files.changed', { path: entry.path })
+      return typeof found !== 'string' && about?.newer?.includes(entry.path)
+        ? `${folder}/${entry.path}`
+        : (found ?? entry)
+    }
+    return new ServedTree({
+      ...{ folder, entries, locate, hash: this.hashOf(revision) },
+      manifest: entries === this.tree.entries ? manifest : undefined,
+      deleted: paths?.filter((path) => this.layers.at(path, revision) === undefined) ?? [],
+      about: { ...about, ...(paths && { isPartial: true }), ...(isForKeeper && { submitted: snapshot }) },
+    })
+  }
+
+  /** The versions of some paths that a command has seen. @param about came with its results. A worker of version 0.2 says nothing. */
+  seen(paths: readonly string[], about: About | undefined): Pick<ResultFacts, 'seen' | 'hashes'> {
+    const revision = about?.basis === undefined ? 0 : this.revisionOf(about.basis)
+    const [unseen, known] = [new Set(about?.unseen), new Map(this.tree.hashes)]
+    const entries = (revision === undefined ? [] : this.layers.entries(revision, paths)).filter(
+      (entry) => !isOptional(entry) || (about?.basis !== undefined && !unseen.has(entry.path)),
+    )
+    const hashes = entries.filter(isFile).flatMap((entry): [string, string][] => {
+      const isWorthIt = entry.size <= LIMITS.mergedTextBytesMax || entry.ino >= INVENTED_INODE
+      const place = isWorthIt ? this.store.content.find(entry) : undefined
+      const hash = place === undefined ? known.get(entry.path) : sha256Of(place)
+      return hash === undefined ? [] : [[entry.path, hash]]
+    })
+    return { seen: new Uint8Array(encodeManifest(entries)), hashes }
+  }
+
+  /** Files that are neither in the store nor unchanged go as they are now. @returns whether the snapshot was rewritten for that. */
+  refresh(): boolean {
+    const { store, tree } = this
+    const changed = new Set<Entry>(
+      tree.entries.filter((entry) => isFile(entry) && !store.locate(tree.folder, entry)),
+    )
+    this.isDoubted = false
+    // A keeper has no folder that could stand in.
+    if (changed.size === 0 || store.isKept(tree.folder)) return false
+    const entries = tree.entries.flatMap((entry) =>
+      !changed.has(entry)
+        ? entry
+        : (!isOptional(entry) && store.current(tree.folder, entry.path)?.listed) || [],
+    )
+    const newer = [...new Set([...(tree.about?.newer ?? []), ...Array.from(changed, ({ path }) => path)])]
+    store.sent.keep(this.task, {
+      ...tree,
+      entries,
+      hashes: [],
+      about: { ...tree.about, newer: newer.slice(0, LIMITS.namedPathsMax) },
+    })
+    return true
+  }
+
+  private hashOf(revision: number): string {
+    if (revision === 0) return this.hash
+    const own = sha256(Buffer.from(`${this.hash} ${this.task} ${this.tree.snapshot.order}`)).toString('hex')
+    return own.slice(0, REVISION_AT) + revision.toString(16).padStart(own.length - REVISION_AT, '0')
+  }
+
+  private revisionOf(hash = ''): number | undefined {
+    const revision = hash === this.hash ? 0 : Number.parseInt(hash.slice(REVISION_AT), 16)
+    return this.hashOf(revision) === hash ? revision : undefined
+  }
+
+  /** Ignored results are optional by the same rules as in a scan. */
+  private judge(entry: Entry): Entry {
+    const reason =
+      isFile(entry) && this.rulesIn(parentOf(entry.path)).reasonAgainst(nameOf(entry.path), false)
+    if (
+      !isFile(entry) ||
+      !reason ||
+      (this.layers.at(entry.path) && !isOptional(this.layers.at(entry.path) ?? entry))
+    )
+      return entry
+    const fits = entry.size < MiB || this.ignoredBytes + entry.size <= LIMITS.resultsUploadedBytesMax
+    if (!fits || reason.by?.endsWith('.populiignore')) return { ...entry, isOptional: true }
+    this.ignoredBytes += entry.size
+    return entry
+  }
+
+  private rulesIn(folder: string): FolderRules {
+    const known = this.rules.get(folder)
+    if (known !== undefined) return known
+    const read = (name: string, entry = this.layers.at(join(folder, name), 0)): IgnoreFile[] =>
+      isFile(entry) ? [new IgnoreFile(name, textOf(this.store.content.placeOf(entry)) ?? '')] : []
+    const files = { git: read('.gitignore'), populi: read('.populiignore') }
+    const above = folder === '' ? undefined : this.rulesIn(parentOf(folder))
+    const asked = this.tree.snapshot.also.map((path) => (/[*?[]/.test(path) ? `!${path}` : lineFor(path)))
+    const rules =
+      above?.enter(nameOf(folder), files, above.reasonAgainst(nameOf(folder), true)) ??
+      FolderRules.of([files], [], new IgnoreFile('--with', asked.join('\n')))
+    this.rules.set(folder, rules)
+    return rules
+  }
+}
+
+/** A logged result as a task with this snapshot gets it. A merged text has stamps that follow from its content, so it can be made again. */
+export function layerOf(
+  { content }: Store,
+  result: LoggedResult,
+  { about }: Snapshot,
+): Parameters<LayeredFolder['add']>[0] & { seen: Map<string, SentEntry> } {
+  const seen = seenBy(result)
+  const isTaken = (path: string): boolean =>
+    !path.split('/').some((name) => isRepositoryName(name) || name === OWN_FOLDER) &&
+    !about?.keep?.some((root) => isAtOrBelow(path, root))
+  const entries = byPath(decodeManifest(result.manifest).filter(({ path }) => isTaken(path)))
+  const hasSeen = (current: Entry): boolean => {
+    const [own, other] = [current, entries.get(current.path)].map((one) => isFile(one) && content.find(one))
+    return (
+      isSameEntry(current, seen.get(current.path)) || (!!own && !!other && relationOf(own, other) === 'same')
+    )
+  }
+  const merge = (current: FileEntry, entry: FileEntry): FileEntry | undefined => {
+    const [own, other] = [content.placeOf(current), content.placeOf(entry)]
+    const bytes = mergeFiles(own, other, seen.get(entry.path), result.mayOverlap)
+    if (bytes === undefined) return undefined
+    if (bytes.length === entry.size && current.size === sizeOf([seen.get(entry.path) ?? entry]).bytes)
+      return entry
+    const merged = { ...entry, size: bytes.length, ino: INVENTED_INODE + sha256(bytes).readUIntLE(0, 6) }
+    content.add(merged, (place) => writeFileSync(place, bytes))
+    return merged
+  }
+  const deleted = result.deletes
+    ? result.deleted.filter((path) => isTaken(path) && seen.has(path) && seen.get(path)?.kind !== 'folder')
+    : []
+  return { ...result, entries: [...entries.values()], deleted, seen, merge, hasSeen }
+}
+
+/** The folders that were used last stay in memory, so that the next array member costs only what has changed. */
+export class TaskFolders {
+  private readonly store: Store
+  private readonly cached = new Map<string, { readonly folder: TaskFolder; readonly evictions: number }>()
+
+  constructor(store: Store) {
+    this.store = store
+  }
+
+  /** A member has the snapshot of its array or group, unless it follows edits. @throws CodedError `files.forgotten` */
+  of(
+    { task, partOf }: { readonly task: string; readonly partOf?: string | undefined },
+    isDoubted = false,
+  ): TaskFolder {
+    const { store, cached } = this
+    const id = partOf === undefined || store.has(task) ? task : partOf
+    const known = cached.get(id)
+    const folder = known?.evictions === store.evictions ? known.folder : new TaskFolder(store, id)
+    if (folder !== known?.folder) folder.update()
+    cached.delete(id)
+    if ((isDoubted || folder.isDoubted) && folder.refresh()) return this.of({ task: id })
+    cached.set(id, { folder, evictions: store.evictions })
+    if (cached.size > LIMITS.cachedFoldersMax) this.forget(cached.keys().next().value ?? id)
+    return folder
+  }
+
+  forget(task: string): void {
+    this.cached.delete(task)
+  }
+}
