@@ -2,6 +2,7 @@
 
 import { rm } from 'node:fs/promises'
 import { reportArray, reportArrayScale } from './array.ts'
+import { reportArrayFiles } from './array-files.ts'
 import { reportBackup } from './backup.ts'
 import type { Bench, Report } from './bench.ts'
 import { reportCompanion } from './companion.ts'
@@ -38,6 +39,7 @@ const REPORTS: Record<BenchName, (bench: Bench) => Promise<Report>> = {
   cancel: reportCancel,
   array: reportArray,
   'array-scale': reportArrayScale,
+  'array-files': reportArrayFiles,
   interrupt: reportInterrupt,
   placement: reportPlacement,
   shell: reportShell,

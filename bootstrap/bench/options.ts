@@ -16,6 +16,7 @@ export const USAGE = `npm run bench -- NAME [options]
   cancel    time from the call until the worker has confirmed that nothing is left
   array     time of an array of 1,000 commands that do nothing
   array-scale  time and memory of an array of 100,000, compared with 10,000
+  array-files  time of gzip over 500 files with --files, without it, and over ten times as many
   placement time to place 100 waiting tasks again in a mesh of many nodes
   shell     time from a key to its echo on another node, time of a short command, and speed of input, output and a port
   files     time until a folder is on another machine, when it is new, unchanged or changed a little
@@ -68,6 +69,7 @@ const BENCHES = [
   'placement',
   'array',
   'array-scale',
+  'array-files',
   'shell',
   'files',
   'interrupt',
@@ -134,6 +136,7 @@ const SHAPES: Record<BenchName, Shape> = {
   cancel: { size: 'voters', nodes: 3, nodesMin: 3, peer: undefined, clients: 1, rounds: 5 },
   array: { size: 'voters', nodes: 3, nodesMin: 1, peer: 'hyperqueue', clients: 0, rounds: 5 },
   'array-scale': { size: 'voters', nodes: 3, nodesMin: 1, peer: undefined, clients: 0, rounds: 1 },
+  'array-files': { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   placement: { size: 'nodes', nodes: 1000, nodesMin: 1, peer: undefined, clients: 0, rounds: 50 },
   files: { size: 'nodes', nodes: 2, nodesMin: 2, peer: 'rsync', clients: 0, rounds: 3 },
   interrupt: { size: 'nodes', nodes: 3, nodesMin: 2, peer: undefined, clients: 0, rounds: 1000 },

@@ -30,10 +30,16 @@ export class PackagedCluster extends PopuliCluster {
 }
 
 /** Starts the nodes `n1`, `n2` and so on, which end with the bench. @returns the first one. */
-export async function packagedMesh({ options, folder, started }: Bench): Promise<DemoNode> {
+export async function packagedMesh(
+  { options, folder, started }: Bench,
+  env: Record<string, string> = {},
+): Promise<DemoNode> {
   await buildProgram()
-  const first = new PackagedNode(folder, 'n1')
-  const others = Array.from({ length: options.nodes - 1 }, (_, at) => new PackagedNode(folder, `n${at + 2}`))
+  const first = new PackagedNode(folder, 'n1', env)
+  const others = Array.from(
+    { length: options.nodes - 1 },
+    (_, at) => new PackagedNode(folder, `n${at + 2}`, env),
+  )
   await started({
     start: async () => void (await formMesh(first, others, () => undefined)),
     end: async () => void (await Promise.all([first, ...others].map((node) => node.end('SIGTERM')))),
