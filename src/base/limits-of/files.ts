@@ -52,6 +52,8 @@ export const FILES_LIMITS = {
   cachedFoldersMax: 32,
   /** Folders that are watched in one copy, and changed paths in it. Above the limit, the whole copy is scanned for each array member. */
   watchedPathsMax: 10_000,
+  /** Members whose results could not be downloaded, as on a full disk. At the limit, their array starts no more until some have arrived. */
+  undownloadedMembersMax: 256,
   /** Warnings about its files that the record of a task has. Later ones are only in its output. */
   folderWarningsMax: 8,
   /** `populi doctor` names results that are deleted within this time unless somebody fetches them. */

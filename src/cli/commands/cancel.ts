@@ -39,7 +39,8 @@ async function cancel(cli: Cli, id: string, force: boolean): Promise<number> {
     const ended = await cli.client.cancel(await cli.task(id, true), force ? { force } : undefined)
     await cli.answer(ended, (task) => endText(task))
     // The node decides about the results when the task has ended.
-    const settled = ended.folder && !cli.json ? await cli.client.task(ended.taskId) : undefined
+    const settled =
+      ended.folder && !cli.json ? await cli.client.task(ended.taskId).catch(() => ended) : undefined
     for (const remark of settled ? homeRemarks(settled) : []) await cli.say(`populi: ${remark}\n`)
     return 0
   } catch (thrown) {

@@ -89,6 +89,12 @@ export class ArrayMembers {
     const { array, context } = this
     if (this.isMaking) return
     this.isMaking = true
+    while (
+      (this.record.folder?.unfetched?.expected ?? 0) >= LIMITS.undownloadedMembersMax &&
+      makesMore(this.record, context.clock.wall()) &&
+      !context.isStopped()
+    )
+      await sleep(context.scheduler, ROOM_AGAIN_MS)
     let kind: MemberKind | undefined
     while (!context.isStopped() && makesMore(this.record, context.clock.wall()) && !this.hasWaitingMember()) {
       const { open = [], next = 0, atOnce } = this.record.array ?? {}

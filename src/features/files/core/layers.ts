@@ -32,6 +32,10 @@ export const isAmong = (task: string | number, ranges: Submitted['after']): bool
 export class LayeredFolder {
   /** Paths at which a result hides another one that its command has not seen. */
   readonly collisions = new Set<string>()
+  /** Paths at which a result of a task in `--after` hides a later edit of the user. */
+  readonly hiddenEdits = new Set<string>()
+  /** By order: the newest layer of each earlier submission, and the time of its newest file. */
+  private readonly earlier = new Map<number, { revision: number; mtimeMs: number }>()
   private readonly snapshot: readonly Entry[]
   private readonly submitted: Submitted
   private readonly edited: ReadonlyMap<string, number>
@@ -60,16 +64,35 @@ export class LayeredFolder {
     const put = (path: string, entry: Entry | undefined): void => {
       const current = this.at(path)
       if (entry?.kind === 'folder' && current?.kind === 'folder') return
-      if (!isNamed && (this.edited.get(path) ?? 0) > order) return
+      const isEdited = (this.edited.get(path) ?? 0) > order
+      if (!isNamed && isEdited) return
       const merged = isFile(current) && isFile(entry) ? merge(current, entry) : undefined
       if (!isNamed && this.pinned.has(path) && merged === undefined) return
       const hidesResult = current && !merged && (isAfter ? this.pinned : this.versions).has(path)
       if (hidesResult && !hasSeen(current)) this.collisions.add(path)
+      if (isEdited && current && !merged) this.hiddenEdits.add(path)
       if (isNamed && entry?.kind !== 'folder') this.pinned.add(path)
       this.set(revision, path, merged ?? entry)
     }
     for (const path of deleted) put(path, undefined)
     for (const entry of entries) put(entry.path, entry)
+    const mtimeMs = entries
+      .filter(isFile)
+      .reduce((ms, one) => Math.max(ms, one.mtimeMs), this.earlier.get(order)?.mtimeMs ?? 0)
+    if (order < this.submitted.order && revision === this.revision)
+      this.earlier.set(order, { revision, mtimeMs })
+  }
+
+  /**
+   * At home, the user would have edited a file after the earlier commands. So it has to be newer than their results, or `make` would take these for current.
+   * @returns the least modification time of each edited path, or nothing if they are the same as at the revision `since`.
+   */
+  editTimes(since: number): Map<string, number> {
+    const earlier = [...this.earlier]
+    if (earlier.every(([, { revision }]) => revision <= since)) return new Map()
+    const after = (at: number): number =>
+      earlier.reduce((ms, [order, { mtimeMs }]) => (order < at ? Math.max(ms, mtimeMs + 1) : ms), 0)
+    return new Map(Array.from(this.edited, ([path, at]) => [path, after(at)]))
   }
 
   set(revision: number, path: string, entry: Entry | undefined): void {

@@ -243,6 +243,8 @@ export class HomeFiles implements Homecomings {
   forget(record: TaskRecord): void {
     const { attempt, taskId } = record
     if (attempt !== undefined) this.releaseAt(attempt.peer, resultsIdOf(record, attempt))
+    // A member has nothing here but the snapshot of its array.
+    if (record.partOf && !record.folder?.followsChanges && !filesOf(record.work)?.checkpoint) return
     this.init.client.forget({ task: taskId }).catch(this.notDeleted)
   }
 

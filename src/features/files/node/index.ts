@@ -17,7 +17,7 @@ import {
 } from '../../../node/index.ts'
 import { connectStream } from '../../../node/peers/index.ts'
 import type { TaskRecord } from '../../../task/index.ts'
-import { addHomes, type ComeHome, isFinal, isMember } from '../../../task/index.ts'
+import { addHomes, type ComeHome, isFinal } from '../../../task/index.ts'
 import { taskNamed } from '../../anywhere/spec.ts'
 import { describePaths } from '../core/index.ts'
 import { FilesClient } from '../process/files-client.ts'
@@ -82,7 +82,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
   const jobs = new CopyJobs(parts)
   const taskFiles: WorkerFiles = new WorkerFiles({
     ...parts,
-    makeRoom: async () => (await kept.cleanUp(1)).copies > 0,
+    makeRoom: () => kept.cleanUp(1).then(({ copies, bytes }) => copies + bytes > 0),
     onEnded: () => kept.taskEnded(),
   })
   const kept = new KeptByNodes({
@@ -114,7 +114,11 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     },
     ...{ taskFiles, homecomings: home, folders: home },
     service: { keeperFiles, transfers: { client, sourceAt: (...at) => sourceAt(parts, ...at), isLostLink } },
-    cautions: () => unfetchedCautions(submitter.records(), host.clock.wall()),
+    cautions: () =>
+      unfetchedCautions(
+        [...submitter.records().map(taskView), ...(host.hooks.one('handedTasks')?.() ?? [])],
+        host.clock.wall(),
+      ),
     recordFields: () => ({ files_room_bytes: kept.roomBytes }),
     onWorkStop: () => {
       for (const part of [tunnels, keeper, jobs, paths]) part.stop()
@@ -200,21 +204,13 @@ const tasksWithFiles = (records: readonly TaskRecord[]): readonly TaskId[] =>
     .flatMap(({ taskId, partOf }) => [taskId, partOf ?? taskId])
 
 /** Results that nobody has fetched do not expire unannounced. */
-function unfetchedCautions(records: readonly TaskRecord[], nowUnixMs: number): readonly string[] {
-  const expiring = records.filter(({ folder, state, endedUnixMs = 0 }) => {
+function unfetchedCautions(views: readonly TaskView[], nowUnixMs: number): readonly string[] {
+  const tasks = views.flatMap(({ taskId, partOf, folder, state, endedUnixMs = 0 }) => {
     const leftMs =
       endedUnixMs + (state === 'cancelled' ? LIMITS.cancelledResultsKeptMs : LIMITS.resultsKeptMs) - nowUnixMs
-    return (
-      folder?.home &&
-      folder.home.state !== 'home' &&
-      folder.home.files > 0 &&
-      leftMs > 0 &&
-      leftMs <= LIMITS.resultsExpiryWarningMs
-    )
+    const waiting = folder?.unfetched ?? (folder?.home?.state === 'home' ? undefined : folder?.home)
+    return waiting?.files && !partOf && leftMs > 0 && leftMs <= LIMITS.resultsExpiryWarningMs ? taskId : []
   })
-  const tasks = [
-    ...new Set(expiring.map(({ taskId, partOf, work }) => (isMember(work) ? taskId : (partOf ?? taskId)))),
-  ]
   return describePaths({
     [`workers delete the results of these tasks within a week, unless a command such as \`populi files ${tasks[0]} --get\` fetches them`]:
       tasks,

@@ -92,6 +92,7 @@ export class TaskInputs {
     const submitted = (one: TaskRecord): number =>
       ((one.partOf && submitter.get(one.partOf)?.task.record) ?? one).createdUnixMs
     const isMissing = ({ task: { record: one }, homecoming }: Submission): boolean =>
+      (one.folder?.home?.state !== 'home' || one.earlier !== undefined) &&
       one.folder?.path === record.folder?.path &&
       (homecoming.isExpected ||
         homecoming.sharedAttempts.length > 0 ||

@@ -19,7 +19,7 @@ import {
   type Stamps,
   type WantedFile,
 } from '../../core/index.ts'
-import { inFolder, statIfExists, textOf, writeWhole } from '../disk.ts'
+import { inFolder, removeTree, statIfExists, staysIn, textOf, writeWhole } from '../disk.ts'
 import type { Filled, Source } from '../operations.ts'
 import { NEWER } from '../store/task-folder.ts'
 import type { MtimeOf } from '../transfer/file-placer.ts'
@@ -85,6 +85,7 @@ export async function fillCopy(filling: Filling, running: Running): Promise<Fill
   if (!isSame) {
     const changes = copy.compare(placed, record, focus)
     if (!isPartial) rmSync(note('changes'), { force: true })
+    removeBytecode(folder, changes, record)
     const { bytes } = await applyChanges(transfer, changes, {
       ...{ folder, placed, record: isPartial ? undefined : workspace.record },
       ...{ moveAway: copy.moveAway, mtimeOf: mtimesFor(workspace, changes) },
@@ -104,6 +105,15 @@ export async function fillCopy(filling: Filling, running: Running): Promise<Fill
     ...describePaths({ [NEWER]: newer, [lacks]: missing.map(({ path }) => path) }),
   ]
   return { folder, ...moved, ...(git && { git }), ...(notes.length > 0 && { notes }) }
+}
+
+/** Python knows a source by its size and its time in whole seconds, and two branches can take turns faster than that. */
+function removeBytecode(folder: string, { files }: FolderChanges, record: CopyRecord): void {
+  const caches = files.flatMap(({ entry: { path } }) =>
+    path.endsWith('.py') ? path.replace(/[^/]*$/, '__pycache__') : [],
+  )
+  for (const path of new Set(caches))
+    if (staysIn(folder, path) && record.list([path]).folders.length === 0) removeTree(`${folder}/${path}`)
 }
 
 class Copy {

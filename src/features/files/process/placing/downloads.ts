@@ -101,6 +101,12 @@ export class Downloads {
       task: -Number(task),
       node: '',
     })
+    // The log tells a later merge that some lines of this task are here already.
+    const facts = this.describe({ task, folder, label: '', deletes: false, isLayer: false }, randomUUID(), {
+      entries: [],
+      deleted: [],
+    })
+    this.store.log.add(folder, { ...facts, manifest: facts.seen, deleted: [], home: summarize([]) }, 'placed')
     return null
   }
 

@@ -25,7 +25,7 @@ import { hashedName } from '../transfer/blocks.ts'
 import { sizeOf } from '../walk.ts'
 import { isStillResult, type Results } from './placed-results.ts'
 import type { Snapshot, Store } from './store.ts'
-import { COLLISION, layerOf } from './task-folder.ts'
+import { COLLISION, HIDDEN, layerOf } from './task-folder.ts'
 
 /** Combining accents, and the parts of Korean and Japanese letters. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
@@ -179,8 +179,7 @@ export class Snapshots {
     const own = { ...tree, entries: whole.entries(), snapshot: { ...snapshot, pinned } }
     const kept = store.sent.keep(task, own, whole.revision === 0 ? tree.manifest : undefined)
     return summarize(kept, request, {
-      'the task gets the versions that the tasks in --after have made, and not those in the folder':
-        differing,
+      [HIDDEN]: differing,
       [COLLISION]: [...named.collisions],
       'the task gets the folder as it is, because this machine has no list of the results of': followsEdits
         ? []

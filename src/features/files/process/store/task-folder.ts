@@ -36,6 +36,8 @@ import type { Snapshot, Store } from './store.ts'
 
 export const COLLISION =
   'commands that ran at the same time have written the same file, and this one gets only the last version'
+export const HIDDEN =
+  'the task gets the versions that the tasks in --after have made, and not those in the folder'
 export const NEWER = 'not in the snapshot of the task, and taken as it is now'
 /** The hash of a tree ends with its revision, so workers of all versions name that with their results. */
 const REVISION_AT = 52
@@ -75,7 +77,7 @@ export class TaskFolder {
       const layer = layerOf(store, result, tree)
       layers.add(isNeeded ? layer : { ...layer, entries: layer.entries.map((entry) => this.judge(entry)) })
     }
-    return describePaths({ [COLLISION]: [...layers.collisions] })
+    return describePaths({ [COLLISION]: [...layers.collisions], [HIDDEN]: [...layers.hiddenEdits] })
   }
 
   /** @param isForKeeper a keeper gets the snapshot alone, and adds results itself. */
@@ -83,18 +85,23 @@ export class TaskFolder {
     const { folder, about, snapshot, manifest } = this.tree
     const revision = isForKeeper ? 0 : (this.revisionOf(asked) ?? this.layers.revision)
     const since = this.revisionOf(changes?.since) ?? Number.POSITIVE_INFINITY
-    const paths =
-      changes && since <= revision ? [...changes.paths, ...this.layers.changedSince(since)] : undefined
-    const all = this.layers.entries(revision, paths)
-    const entries = version > 1 ? all : all.filter((entry) => !isOptional(entry))
-    const locate = (entry: FileEntry): string | FileEntry => {
-      const found = this.store.locate(folder, entry)
+    const isPartial = changes !== undefined && since <= revision
+    const times = revision === 0 ? new Map<string, number>() : this.layers.editTimes(isPartial ? since : 0)
+    const paths = isPartial
+      ? [...changes.paths, ...this.layers.changedSince(since), ...times.keys()]
+      : undefined
+    const dated = (entry: Entry, mtimeMs = times.get(entry.path) ?? 0): Entry =>
+      isFile(entry) && entry.mtimeMs < mtimeMs ? { ...entry, mtimeMs } : entry
+    let entries = this.layers.entries(revision, paths)
+    if (version === 1 || times.size > 0)
+      entries = entries.flatMap((entry) => (version === 1 && isOptional(entry) ? [] : dated(entry)))
+    const locate = ({ path }: FileEntry): string | FileEntry => {
+      const found = this.store.locate(folder, this.layers.at(path, revision) as FileEntry)
       this.isDoubted ||= found === undefined
-      if (found === undefined && !about?.newer?.includes(entry.path))
-        throw new CodedError('files.changed', { path: entry.path })
-      return typeof found !== 'string' && about?.newer?.includes(entry.path)
-        ? `${folder}/${entry.path}`
-        : (found ?? entry)
+      // The user has been told about this file, and a log may grow all the time.
+      if (typeof found !== 'string' && about?.newer?.includes(path)) return `${folder}/${path}`
+      if (found === undefined) throw new CodedError('files.changed', { path })
+      return found
     }
     return new ServedTree({
       ...{ folder, entries, locate, hash: this.hashOf(revision) },

@@ -11,7 +11,8 @@ const MARGIN = 512 * KiB
  * `await`.
  */
 export class ByteReader {
-  private buffer = Buffer.allocUnsafe(CAPACITY)
+  /** It grows, because a large buffer for each small transfer would keep the garbage collector busy. */
+  private buffer = Buffer.allocUnsafe(KiB)
   private start = 0
   private end = 0
   private socket: TLSSocket | undefined
@@ -32,7 +33,7 @@ export class ByteReader {
     this.buffer.set(bytes, this.end)
     this.end += bytes.length
     if (this.waiting !== undefined && this.available >= this.waiting.bytes) this.wake()
-    this.isPaused = this.end > this.buffer.length - MARGIN
+    this.isPaused = this.end > CAPACITY - MARGIN
     return !this.isPaused
   }
 
@@ -90,7 +91,7 @@ export class ByteReader {
   }
 
   private grow(bytes: number): void {
-    const larger = Buffer.allocUnsafe(this.available + bytes + CAPACITY)
+    const larger = Buffer.allocUnsafe(this.available + bytes + Math.min(CAPACITY, 2 * (this.end + bytes)))
     this.buffer.copy(larger, 0, this.start, this.end)
     this.end -= this.start
     this.start = 0

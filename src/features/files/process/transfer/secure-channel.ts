@@ -1,12 +1,18 @@
 /** TLS 1.3 between two files processes. Both know the key of a tree from their nodes, so they need no certificates. */
 import type { Socket } from 'node:net'
-import { connect, type TLSSocket, type TlsOptions } from 'node:tls'
+import { connect, createSecureContext, type TLSSocket, type TlsOptions } from 'node:tls'
 import { CodedError, KiB, LIMITS, trySideBySide } from '../../../../base/index.ts'
 import type { Source } from '../operations.ts'
 import { ByteReader } from './byte-reader.ts'
 
-/** With a key that both sides know, OpenSSL supports only ciphers with SHA-256. */
-export const TLS = { minVersion: 'TLSv1.3', ciphers: 'TLS_AES_128_GCM_SHA256' } as const satisfies TlsOptions
+/** With a key that both sides know, OpenSSL supports only ciphers with SHA-256. The curve is that of the nodes, and halves the time of a handshake. */
+export const TLS = {
+  minVersion: 'TLSv1.3',
+  ciphers: 'TLS_AES_128_GCM_SHA256',
+  ecdhCurve: 'X25519',
+} as const satisfies TlsOptions
+
+const secureContext = createSecureContext({ ...TLS, ca: [] })
 
 export interface Channel {
   readonly socket: TLSSocket
@@ -56,10 +62,9 @@ function dialOne(
   const { promise, resolve, reject } = Promise.withResolvers<Channel>()
   const reader = new ByteReader()
   const options = {
-    ...TLS,
+    secureContext,
     ...way,
     // Only the key counts: without it, a server would have to show a certificate, and none is accepted.
-    ca: [],
     checkServerIdentity: () => new CodedError('net.files_not_served'),
     pskCallback: () => ({ identity: id, psk: Buffer.from(key, 'base64url') }),
     onread: {

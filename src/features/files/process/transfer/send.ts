@@ -118,7 +118,7 @@ class Content implements AsyncIterable<Buffer> {
   private readonly wanted: Wanted
   private readonly tags: ByteReader
   private readonly tagOf: Tagger
-  private readonly outgoing = new Outgoing()
+  private readonly outgoing: Outgoing
   private toldMs = performance.now()
 
   constructor(tree: ServedTree, wanted: Wanted, tags: ByteReader, tagOf: Tagger) {
@@ -126,6 +126,9 @@ class Content implements AsyncIterable<Buffer> {
     this.wanted = wanted
     this.tags = tags
     this.tagOf = tagOf
+    // Each piece may need a header of its own.
+    const files = [...wanted.whole, ...wanted.partly.map(([entry]) => entry)]
+    this.outgoing = new Outgoing(files.reduce((sum, { size }) => sum + size + 2 * HEADER_BYTES, KiB))
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Buffer> {
@@ -221,13 +224,20 @@ const PACKS = 2
  * are used in turn: one that was taken must have left when the next one is taken.
  */
 class Outgoing {
-  private readonly packs = Array.from({ length: PACKS }, () => Buffer.allocUnsafe(PACK_BYTES))
+  private readonly packs: Buffer[] = []
+  private readonly packBytes: number
   private turn = 0
   private end = 0
   /** Where the header of the open message with data is. */
   private open: number | undefined
 
+  /** @param bytesMax all that will be sent. */
+  constructor(bytesMax: number) {
+    this.packBytes = Math.min(PACK_BYTES, bytesMax)
+  }
+
   private get pack(): Buffer {
+    this.packs[this.turn] ??= Buffer.allocUnsafe(this.packBytes)
     return this.packs[this.turn] as Buffer
   }
 

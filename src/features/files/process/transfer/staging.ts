@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { OWN_FOLDER } from '../../core/index.ts'
-import { writeError } from '../disk.ts'
+import { textOf, writeError } from '../disk.ts'
 import { type KeptTree, KeptTrees } from '../kept-trees.ts'
 import type { Told } from './transfer.ts'
 
@@ -26,7 +26,7 @@ export class Staging {
     this.record = join(this.trees.folderOf(id), 'placed')
     try {
       mkdirSync(this.folder, { recursive: true })
-      writeFileSync(join(this.root, IGNORE), '*\n')
+      if (!textOf(join(this.root, IGNORE))) writeFileSync(join(this.root, IGNORE), '*\n')
     } catch (cause) {
       throw writeError(cause, parent)
     }
