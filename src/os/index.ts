@@ -12,7 +12,7 @@ export {
 } from './linux/network.ts'
 export { cardsBehind, type NetworkCard } from './linux/network-cards.ts'
 export { nvidiaNodes } from './linux/nvidia-nodes.ts'
-export { filesOpenForWriting, isOpenBelow, type OpenFiles } from './linux/open-files.ts'
+export { filesOpenForWriting, isOpenBelow, type OpenFiles, pathOfOpenFile } from './linux/open-files.ts'
 export { canSuspend } from './linux/power.ts'
 export {
   ancestryOf,

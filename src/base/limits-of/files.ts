@@ -42,7 +42,7 @@ export const FILES_LIMITS = {
   storeDiskShare: 0.1,
   /** Results whose lists a node remembers for `--after`. Above the limit the oldest are forgotten, and `submit` says so. */
   loggedResultsMax: 1_000_000,
-  /** The size of a text whose appended lines are merged. Of a larger one, both versions are kept. */
+  /** The size of a text whose appended lines are merged. Both versions of a larger one are kept. */
   mergedTextBytesMax: 16 * MiB,
   /** An attempt waits this long for the download of results that it should see. Then it starts, and says what it lacks. */
   resultsAwaitedMsMax: 300_000,

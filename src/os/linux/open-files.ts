@@ -32,3 +32,7 @@ export function filesOpenForWriting(folder: string): OpenFiles {
 /** Whether an open file lies in the folder. A check of its path could be overtaken by a program that replaces a folder with a link. */
 export const isOpenBelow = (file: number, folder: string): boolean =>
   process.platform !== 'linux' || readlinkSync(`/proc/self/fd/${file}`).startsWith(`${realpathSync(folder)}/`)
+
+/** A path that leads to an open file, whatever happens to its name. Only Linux has one. */
+export const pathOfOpenFile = (file: number): string | undefined =>
+  process.platform === 'linux' ? `/proc/self/fd/${file}` : undefined

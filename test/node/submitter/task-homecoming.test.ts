@@ -10,6 +10,7 @@ const HOME: ComeHome = { state: 'home', files: 1, bytes: 5, names: ['a'], beside
 function ended(tries: (ComeHome | CodedError)[], cause: 'exited' | 'cancelled' = 'exited', bytes = 5) {
   let record = {
     folder: { path: '/project', deletes: false },
+    work: { command: {} },
     outcome: { cause, quiet: true, outputBytes: 0, files: { files: 1, bytes, deleted: 0 } },
   } as TaskRecord
   const timers: (() => void)[] = []

@@ -20,7 +20,6 @@ export {
   byPath,
   describePaths,
   foldersAbove,
-  inWalkOrder,
   isAtOrBelow,
   isFile,
   isOptional,

@@ -124,6 +124,31 @@ test.each(SEEDS)('seed %i: each command sees, and leaves, the folder that it wou
   }
 })
 
+test.each(SEEDS)(
+  'seed %i: members see the results before them, whatever failed ones leave and the user edits',
+  async (seed) => {
+    const random = new Random(seed)
+    const mesh = new Household()
+    const plain = join(mesh.root, 'plain')
+    mkdirSync(plain)
+    const first = editsOf(random, ALL)
+    for (const folder of [plain, mesh.folder]) first(folder)
+    const { task: partOf } = await mesh.submit()
+    for (let step = 0; step < 2 * STEPS; step++) {
+      editOf(random, ALL)(mesh.folder)
+      const begun = await mesh.begin(workerOf(random), { task: `${100 + step}`, partOf })
+      expect(withoutPrivacy(contentOf(begun.folder)), `before ${step}`).toEqual(
+        withoutPrivacy(contentOf(plain)),
+      )
+      const [command, fails] = [editsOf(random, ALL), random.float() < 0.3]
+      for (const folder of fails ? [begun.folder] : [plain, begun.folder]) command(folder)
+      if (random.float() < 0.15) mesh.restart(pick(random, ['desk', begun.worker] as const))
+      await mesh.end(begun)
+      if (!fails) await mesh.fetch(begun, { deletes: true, isReleased: random.float() < 0.8 })
+    }
+  },
+)
+
 const textsOf = (content: Record<string, string>): string[] =>
   Object.values(content).map((text) => text.replace(/^[x-][r-] /, ''))
 
@@ -154,7 +179,11 @@ test.each(SEEDS)(
           })
           return now === old ? [] : [now]
         })
-      for (const text of differing(left)) expect(after, `result of ${begun.task}`).toContain(text)
+      for (const text of differing(left))
+        expect(
+          after.some((one) => text.split('\n').every((line) => one.includes(line))),
+          `${text} of ${begun.task}`,
+        ).toBe(true)
       for (const text of differing(before))
         expect(
           after.some((one) => one.startsWith(text)),

@@ -23,6 +23,7 @@ const RUNNING = { signal: new AbortController().signal, report: () => undefined 
 export interface Begun extends Filled {
   readonly task: string
   readonly worker: Worker
+  readonly partOf: string | undefined
 }
 
 export class Household {
@@ -58,12 +59,16 @@ export class Household {
     return { task, ...(await this.call('desk', 'look', { task, folder: this.folder, also: [], ...options })) }
   }
 
-  async begin(worker: Worker, { task }: { task: string }): Promise<Begun> {
-    const request = { workspace: 'desk-project', name: 'project', execution: task }
-    const filled = await this.served('desk', { kind: 'sent', task }, (from) =>
+  async begin(
+    worker: Worker,
+    { task, partOf }: { task: string; partOf?: string },
+    workspace = 'desk-project',
+  ): Promise<Begun> {
+    const request = { workspace, name: 'project', execution: task, isMember: partOf !== undefined }
+    const filled = await this.served('desk', { kind: 'sent', task, partOf }, (from) =>
       this.call(worker, 'fill', { ...request, from }),
     )
-    return { ...filled, task, worker }
+    return { ...filled, task, partOf, worker }
   }
 
   end({ worker, task }: Begun) {
@@ -77,9 +82,11 @@ export class Household {
   }
 
   /** @param isReleased whether the worker hears that its results are home. */
-  async fetch({ worker, task }: Begun, { deletes = false, isReleased = true } = {}): Promise<Home> {
+  async fetch({ worker, task, partOf }: Begun, { deletes = false, isReleased = true } = {}): Promise<Home> {
     const request = {
       task,
+      partOf,
+      submission: partOf,
       execution: task,
       folder: this.folder,
       label: `${worker}-${task}`,

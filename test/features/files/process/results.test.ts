@@ -1,14 +1,6 @@
 /** Limits and rare ways of results and snapshots. */
 import { spawnSync } from 'node:child_process'
-import {
-  chownSync,
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  truncateSync,
-  writeFileSync,
-} from 'node:fs'
+import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test, vi } from 'vitest'
 import { encode, LIMITS } from '../../../../src/base/index.ts'
@@ -48,16 +40,17 @@ test('R19: an ordinary account deletes a copy with a read-only folder', () => {
   expect(readdirSync(root), stderr).toEqual([])
 })
 
-test('a file that is too large for the snapshot goes as it is at the upload, and both ends say so', async () => {
+test('a file for which the store has no space goes as it is at the upload, and both ends say so', async () => {
   const mesh = new Household()
-  write(mesh.folder, { small: 'old', large: '' })
-  truncateSync(join(mesh.folder, 'large'), LIMITS.folderSnapshotFileBytesMax + 1)
-  const sent = await mesh.submit()
+  write(mesh.folder, { small: 'old', large: Buffer.alloc(1_000_000) })
+  vi.mocked(diskOf).mockReturnValue({ totalBytes: 100_000_000, freeBytes: 500_000 })
+  const sent = await mesh.submit().finally(() => vi.mocked(diskOf).mockReset())
   write(mesh.folder, { small: 'newer', large: 'newer' })
   mesh.restart('desk')
+  // A file system that can clone has the large file in the snapshot too.
+  if (sent.unsaved) await expect(mesh.begin('attic', sent)).rejects.toMatchObject({ code: 'files.changed' })
   const { folder, notes } = await mesh.begin('attic', sent)
   expect(read(folder, 'small')).toBe('old')
-  // A file system that can clone has the large file in the snapshot too.
   expect(notes).toEqual(sent.unsaved && ['not in the snapshot of the task, and taken as it is now: large'])
   expect(read(folder, 'large') === 'newer').toBe(sent.unsaved?.files === 1)
 })

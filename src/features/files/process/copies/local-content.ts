@@ -19,7 +19,7 @@ import {
 import { copyFile } from 'node:fs/promises'
 import { setTimeout } from 'node:timers/promises'
 import { MiB } from '../../../../base/index.ts'
-import { isOpenBelow } from '../../../../os/index.ts'
+import { isOpenBelow, pathOfOpenFile } from '../../../../os/index.ts'
 import { type FileEntry, isSameVersion, type WantedFile } from '../../core/index.ts'
 import { statIfExists, tryRead } from '../disk.ts'
 import { hashedName } from '../transfer/blocks.ts'
@@ -117,7 +117,7 @@ async function copyOut(
   if (file === undefined) return false
   try {
     if (!isOpenBelow(file, folder) || !fstatSync(file).isFile()) return false
-    const from = process.platform === 'linux' ? `/proc/self/fd/${file}` : `${folder}/${path}`
+    const from = pathOfOpenFile(file) ?? `${folder}/${path}`
     if (size < MiB) copyFileSync(from, part, constants.COPYFILE_FICLONE)
     else await copyFile(from, part, constants.COPYFILE_FICLONE)
     renameSync(part, to)

@@ -272,7 +272,7 @@ export class WorkerCopies {
   }
 }
 
-/** Puts back what an interrupted attempt has left. Of its checkpoints only the complete ones count, which the submitter sends. */
+/** Puts back what an interrupted attempt has left. Its checkpoints count only if they are complete, and the submitter sends those. */
 async function resume(folder: string, left: KeptTree, checkpoint: string): Promise<void> {
   const isTaken = (path: string): boolean => !isAtOrBelow(path, checkpoint) || LOG.test(path)
   for (const path of left.deleted)

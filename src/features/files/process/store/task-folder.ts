@@ -42,7 +42,7 @@ export const NEWER = 'not in the snapshot of the task, and taken as it is now'
 /** The hash of a tree ends with its revision, so workers of all versions name that with their results. */
 const REVISION_AT = 52
 
-export class TaskFolder {
+class TaskFolder {
   readonly tree: Snapshot
   /** A transfer has failed, so a file that is not in the store may have changed. */
   isDoubted = false

@@ -1,0 +1,158 @@
+/** The store of desk and of its keeper nas, and what the worker attic finds on its own disk. */
+import { execFileSync } from 'node:child_process'
+import { randomBytes } from 'node:crypto'
+import { appendFileSync, existsSync, linkSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, test } from 'vitest'
+import { mergeAppended, withDistinctNames } from '../../../../src/features/files/core/index.ts'
+import { Household } from './household.ts'
+import { write } from './support.ts'
+
+const DATA = randomBytes(2_000_000)
+const read = (folder: string, path: string) => readFileSync(join(folder, path), 'utf8')
+const evict = (mesh: Household) =>
+  mesh.call('desk', 'cleanUp', { executions: [], workspaces: [], tasks: [], copiesMin: 1 })
+
+test('E7: data is not sent again after a command without it', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { '.gitignore': 'data', 'data/set': DATA })
+  await mesh.run('attic', () => undefined, { also: ['data'] })
+  await mesh.run('attic', (copy) => expect(existsSync(join(copy, 'data'))).toBe(false))
+  const { begun } = await mesh.run(
+    'attic',
+    (copy) => expect(readFileSync(join(copy, 'data/set')).equals(DATA)).toBe(true),
+    { also: ['data'] },
+  )
+  expect(begun.bytes).toBe(0)
+})
+
+test('E8: the data of two worktrees is sent once to four copies, and stored once by owner and keeper', async () => {
+  const mesh = new Household()
+  const tasks = []
+  for (const copy of ['desk-one', 'desk-two']) {
+    const folder = join(mesh.root, copy)
+    write(folder, { set: DATA })
+    for (const { task } of [await mesh.submit({ folder }), await mesh.submit({ folder })]) {
+      await mesh.served('desk', { kind: 'sent', task, isForKeeper: true }, (from) =>
+        mesh.call('nas', 'receiveSnapshot', { task, copy, name: 'project', from, wanted: [] }),
+      )
+      tasks.push({ task, copy })
+    }
+  }
+  const begun = await Promise.all(tasks.map((one) => mesh.begin('attic', one, one.copy)))
+  expect(begun.map(({ bytes }) => bytes).sort()).toEqual([0, 0, 0, DATA.length])
+  for (const machine of ['desk', 'nas'] as const)
+    expect((await mesh.call(machine, 'kept', {})).stored?.bytes).toBe(DATA.length)
+})
+
+test('a file of the same path and size in another copy is only a guess, and one of another owner is not used', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { config: 'rate 1' })
+  write((await mesh.begin('attic', await mesh.submit())).folder, { config: 'rate 2' })
+  expect(read((await mesh.begin('attic', await mesh.submit())).folder, 'config')).toBe('rate 1')
+  write(mesh.folder, { set: DATA })
+  await mesh.begin('attic', await mesh.submit())
+  expect((await mesh.begin('attic', await mesh.submit(), 'guest-project')).bytes).toBeGreaterThan(DATA.length)
+})
+
+test('eviction spares what a waiting task needs, and `--after` refuses a result that is gone', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { script: 'old' })
+  const [first, waiting] = [await mesh.begin('attic', await mesh.submit()), await mesh.submit()]
+  write(first.folder, { model: 'first' })
+  await mesh.end(first)
+  await mesh.fetch(first)
+  write(mesh.folder, { script: 'new', model: 'other' })
+  await evict(mesh)
+  const { folder } = await mesh.begin('nas', waiting)
+  expect([read(folder, 'script'), read(folder, 'model')]).toEqual(['old', 'first'])
+  await mesh.call('desk', 'forget', { task: waiting.task })
+  await evict(mesh)
+  await expect(mesh.submit({ after: [[1, 1]] })).rejects.toMatchObject({ code: 'files.result_gone' })
+})
+
+test('an edit is newer than what an earlier submission has built later, and its bytecode is gone', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { 'rate.py': 'rate = 1' })
+  const first = await mesh.begin('attic', await mesh.submit())
+  write(mesh.folder, { 'rate.py': 'rate = 2' })
+  const [second, third] = [await mesh.submit(), await mesh.submit()]
+  write(first.folder, { '__pycache__/rate.pyc': 'rate = 1' })
+  appendFileSync(join(first.folder, 'built'), '1')
+  await mesh.end(first)
+  await mesh.fetch(first)
+  const { folder } = await mesh.begin('nas', second)
+  expect(statSync(join(folder, 'rate.py')).mtimeMs).toBeGreaterThan(statSync(join(folder, 'built')).mtimeMs)
+  expect(existsSync(join((await mesh.begin('attic', third)).folder, '__pycache__'))).toBe(false)
+})
+
+test('a result that comes a second time, as after a crash, adds its lines once', async () => {
+  const mesh = new Household()
+  write(mesh.folder, { rows: 'header\n' })
+  const { task: partOf } = await mesh.submit()
+  const members = [
+    await mesh.begin('attic', { task: '2', partOf }),
+    await mesh.begin('attic', { task: '3', partOf }),
+  ]
+  for (const { folder } of members) appendFileSync(join(folder, 'rows'), 'done\n')
+  for (const member of [...members, ...members]) {
+    await mesh.end(member)
+    await mesh.fetch(member, { isReleased: false })
+  }
+  expect(read(mesh.folder, 'rows')).toBe('header\ndone\ndone\n')
+})
+
+test.each<[string, (copy: string) => void]>([
+  [
+    'through a hard link',
+    (copy) => {
+      linkSync(join(copy, 'in/file'), join(copy, 'link'))
+      appendFileSync(join(copy, 'link'), ' more')
+    },
+  ],
+  [
+    'in a folder that it has made anew',
+    (copy) => {
+      rmSync(join(copy, 'in'), { recursive: true })
+      write(copy, { 'in/file': 'text more' })
+    },
+  ],
+  [
+    'after more events than the kernel keeps',
+    (copy) =>
+      void execFileSync(
+        'sh',
+        ['-c', 'for n in $(seq 9000); do : >> a; : >> b; done; printf " more" >> in/file'],
+        { cwd: copy },
+      ),
+  ],
+])('a member’s change %s is a result', async (_, command) => {
+  const mesh = new Household()
+  write(mesh.folder, { 'in/file': 'text' })
+  const member = await mesh.begin('attic', { task: '2', partOf: (await mesh.submit()).task })
+  command(member.folder)
+  await mesh.end(member)
+  await mesh.fetch(member)
+  expect(read(mesh.folder, 'in/file')).toBe('text more')
+})
+
+test.each([
+  ['h\r\n1\r\n', 'h\r\n2\r\n', 3, false, 'h\r\n1\r\n2\r\n'],
+  ['h\n1\n2\n', 'h\n2\n3\n', 4, false, 'h\n1\n2\n3\n'],
+  ['h\n1a\n2\n', 'h\n1a\n1b\n', 2, true, 'h\n1a\n2\n1b\n'],
+  ['1\n', '2\n', 0, false, undefined],
+  ['h\n1', 'h\n2\n', 2, false, undefined],
+  ['h\n\0\n', 'h\n2\n', 2, false, undefined],
+  ['h\nother\n', 'h\n1\n2\n', 4, false, undefined],
+])('%j with %j, of which %i characters were seen', (current, result, seen, mayOverlap, merged) => {
+  expect(mergeAppended(current, result, seen, mayOverlap)).toBe(merged)
+})
+
+test('E13: results whose names a disk cannot tell apart get distinct ones', () => {
+  const entries = ['A', 'A/f', 'X.npy', 'a', 'a/f', 'model.pt', 'x.npy'].map(
+    (path) => ({ kind: 'folder', path }) as const,
+  )
+  expect(
+    withDistinctNames(entries, { hasCases: false, hasForms: true }, 'attic-1').map(({ path }) => path),
+  ).toEqual(['A', 'A/f', 'X.npy', 'a.from-attic-1', 'a.from-attic-1/f', 'model.pt', 'x.from-attic-1.npy'])
+})
