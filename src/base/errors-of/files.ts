@@ -52,7 +52,7 @@ export const FILES_ERRORS = {
     'try again when no program rewrites it',
   ),
   'files.result_gone': entry(
-    '{path} is no longer as a task in --after made it, and the store had no space to keep that version',
+    '{path} differs from the result of a task in --after, and the store does not have that version',
     410,
     4,
     'submit without `--after` to use the folder as it is, or repeat that task with `populi retry`',

@@ -1,5 +1,5 @@
 /**
- * What was placed in a copy: one whole tree, and the differences that array members have got since. Between members the copy is
+ * Records the files of a copy: one whole tree, and the differences that array members have got since. Between members the copy is
  * watched, so that each of them costs only what has changed, and not a scan of the whole folder.
  */
 

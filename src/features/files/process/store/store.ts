@@ -1,5 +1,5 @@
 /**
- * What a submitter or keeper has of the folders of its tasks, and the space that this takes.
+ * Stores the snapshots and results of a submitter or keeper, and evicts their content when space is short.
  *
  *   sent/<task>/manifest     a snapshot; `ended` beside it says that no attempt needs its content any more
  *   newest/<hash>/manifest   the last scan of a folder; `stored` beside it says that none of its content was deleted since

@@ -79,7 +79,7 @@ export type Hello = z.infer<typeof helloSchema>
 const number = z.number()
 const id = z.string().max(LIMITS.idBytesMax)
 
-/** What decides which results a task sees (`../../core/layers.ts`). */
+/** These fields decide which results a task sees (`../../core/layers.ts`). */
 export const submittedSchema = z.object({
   order: number,
   after: z.array(z.array(number)).max(LIMITS.resultsNeededTasksMax),
