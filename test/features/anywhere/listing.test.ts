@@ -102,3 +102,11 @@ describe('the task that a person means', () => {
     await expect(find('trian')).rejects.toMatchObject({ code: 'task.not_found' })
   })
 })
+
+test('a member on another machine is found by its whole id, however short that is', async () => {
+  const tasks = [task(4500, 1), task(4501, 2, { partOf: taskId('4500') })]
+  const search = async (query: TaskQuery) => ({ ...pageOf(tasks, query), unasked: [] })
+  const sources = { mesh: true, search, own: () => undefined, isTyped: () => true }
+  const find = async (typed: string) => (await findTask(sources, { typed, ends: false })).task.taskId
+  expect([await find('4501'), await find('450')]).toEqual(['4501', '4500'])
+})

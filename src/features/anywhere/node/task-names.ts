@@ -38,8 +38,13 @@ export async function findTask(sources: NameSources, { typed, ends }: TaskNameRe
     typed === 'last' ? await lastTyped(sources) : isNumber ? sources.own(typed as TaskId) : undefined
   if (own !== undefined) return { task: own, unasked: [] }
   if (isNumber) {
-    const [page, named] = await Promise.all([search({ idPrefix: typed }), search({ name: typed, limit: 1 })])
-    const whole = page.tasks.filter(({ taskId }) => taskId === typed)
+    const [page, all, named] = await Promise.all([
+      search({ idPrefix: typed }),
+      // A random id can be as short as the beginning of another one, also that of a member.
+      search({ idPrefix: typed, members: 'all' }),
+      search({ name: typed, limit: 1 }),
+    ])
+    const whole = [...page.tasks, ...all.tasks].filter(({ taskId }) => taskId === typed).slice(0, 1)
     // A whole name comes before the beginning of an id.
     if (whole.length > 0 || (page.tasks.length > 0 && named.tasks.length === 0))
       return onlyOne(typed, whole.length > 0 ? { ...page, tasks: whole } : page)
