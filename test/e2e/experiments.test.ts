@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished } from 'vitest'
 import { NIGHTLY } from '../nightly.ts'
-import { untilAllSee, untilConnected } from './support/conditions.ts'
+import { untilAllSee, untilConnected, untilTask } from './support/conditions.ts'
 import { TestMesh } from './support/mesh.ts'
 import { UserShell } from './support/user-shell.ts'
 
@@ -207,7 +207,9 @@ for seed in 1, 2, 3:
     const id = await user.out(`echo old > config; populi cancel $(populi submit --on attic -- true) >&2
       populi submit --files --on attic --array 1-2%1 -- sh -c '${until('go')}; cat config >> out'; echo new > config`)
     for (const node of others) await node.up()
-    await user.until(`populi task ${Number(id) + 1}`, 'running')
+    // Both have new ports, and find each other only through the laptop.
+    await untilConnected(mesh.nodes)
+    await untilTask(mesh.get('laptop'), `${Number(id) + 1}`, { state: 'running' })
     const openLid = closeLid()
     writeFileSync(join(outside, 'go'), '')
     await mesh.get('nas').cli(['wait', id])
