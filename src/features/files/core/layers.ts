@@ -65,7 +65,8 @@ export class LayeredFolder {
       const current = this.at(path)
       if (entry?.kind === 'folder' && current?.kind === 'folder') return
       const isEdited = (this.edited.get(path) ?? 0) > order
-      if (!isNamed && isEdited) return
+      // The user has deleted the files that were in a folder, and not those that come later.
+      if (!isNamed && isEdited && (entry?.kind !== 'folder' || current !== undefined)) return
       const merged = isFile(current) && isFile(entry) ? merge(current, entry) : undefined
       if (!isNamed && this.pinned.has(path) && merged === undefined) return
       const hidesResult = current && !merged && (isAfter ? this.pinned : this.versions).has(path)

@@ -156,3 +156,16 @@ test('E13: results whose names a disk cannot tell apart get distinct ones', () =
     withDistinctNames(entries, { hasCases: false, hasForms: true }, 'attic-1').map(({ path }) => path),
   ).toEqual(['A', 'A/f', 'X.npy', 'a.from-attic-1', 'a.from-attic-1/f', 'model.pt', 'x.from-attic-1.npy'])
 })
+
+test('a folder of results that the user has deleted hides no later result in it', async () => {
+  const mesh = new Household()
+  const slow = await mesh.begin('attic', await mesh.submit())
+  await mesh.run('attic', (copy) => write(copy, { 'runs/old': 'old' }))
+  rmSync(join(mesh.folder, 'runs'), { recursive: true })
+  const report = await mesh.submit()
+  write(slow.folder, { 'runs/new': 'new' })
+  await mesh.end(slow)
+  await mesh.fetch(slow)
+  const { folder } = await mesh.begin('nas', report)
+  expect([read(folder, 'runs/new'), existsSync(join(folder, 'runs/old'))]).toEqual(['new', false])
+})
