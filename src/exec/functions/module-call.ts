@@ -28,7 +28,8 @@ export class ModuleCall implements Execution {
   deadline: ExecutionDeadline
   private readonly reader: OutputReader
   private readonly logger: Logger
-  private readonly mark = randomBytes(MARK_BYTES)
+  /** Output that may be its beginning is held back, so it begins with a byte that UTF-8 never has. */
+  private readonly mark = randomBytes(MARK_BYTES).fill(0xff, 0, 1)
   private readonly outputs = { stdout: new MarkedOutput(this.mark), stderr: new MarkedOutput(this.mark) }
   private readonly start = Promise.withResolvers<{ readonly pid: number }>()
   private readonly settled = Promise.withResolvers<ExecutionEnd>()

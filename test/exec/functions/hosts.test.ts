@@ -3,6 +3,7 @@ import { decode, LIMITS, silentLogger } from '../../../src/base/index.ts'
 import type { FedExecution } from '../../../src/exec/execution.ts'
 import { frameOf } from '../../../src/exec/frames.ts'
 import { callSchema } from '../../../src/exec/functions/host-protocol.ts'
+import { ModuleCall } from '../../../src/exec/functions/module-call.ts'
 import {
   type ExecutionDeadline,
   type ExecutionEnd,
@@ -175,6 +176,14 @@ describe('a call that has to end', () => {
 })
 
 describe('output of a host', () => {
+  test('keeps no end of a line back, whichever mark its call has drawn', async () => {
+    const lines = new Set<string>()
+    const read: OutputReader = async (_, chunk) => void lines.add(Buffer.from(chunk).toString())
+    for (let calls = 0; calls < 3000; calls++)
+      await new ModuleCall(callOf('orders', {}), read, silentLogger).take('stdout', Buffer.from('begun\n'))
+    expect([...lines]).toEqual(['begun\n'])
+  })
+
   test('belongs to the call that printed it, both streams of it, before its value', async () => {
     const at = await world()
     for (const text of ['one', 'two']) {
