@@ -16,11 +16,17 @@ async function untilEach(
   await vi.waitFor(() => Promise.all(nodes.map(check)), PATIENT)
 }
 
-/** Each node sees this many members alive, and has the record in which each says what it offers. */
+/** Each node sees this many members alive, has the record in which each says what it offers, and is connected to the other `nodes`. */
 export const untilConnected = (nodes: readonly DemoNode[], count = nodes.length) =>
   untilEach(nodes, async ({ dataDir, name }) => {
     const alive = (await controlClient(dataDir).nodes()).filter(({ status }) => status === 'alive')
     expect(alive, `alive for ${name}`).toMatchObject(Array(count).fill({ version: expect.any(String) }))
+    // Gossip can tell of a member before there is a connection to it.
+    const others = alive.filter(({ self, nodeId }) => !self && nodes.some((node) => node.name === nodeId))
+    expect(
+      others.filter(({ link }) => link?.path === undefined),
+      `not connected to ${name}`,
+    ).toEqual([])
   })
 
 /** Each node shows these fields for the member in `populi nodes --json`. */
