@@ -116,6 +116,15 @@ describe.each(['here', 'nas'])('3 real nodes, with --keeper %s', (keeper) => {
     )
   })
 
+  it('a step in a subfolder gets the results of one in the folder above, or `submit` says that it does not', async () => {
+    const { out, err } =
+      await user.does(`mkdir sub; echo old > sub/file; one=$(${S} -- sh -c '${until('go')}; echo new > sub/file')
+      cd sub; two=$(${S} --after $one -- cat file); touch ${outside}/go; populi logs -f $two`)
+
+    expect(out).toBe(keeper === 'here' ? 'new' : 'old')
+    expect(err).toContain(keeper === 'here' ? 'when its turn comes' : 'will not see the results')
+  })
+
   it('with --follow-edits, a later step takes the folder of its turn', async () => {
     const out =
       await user.out(`${busy()}; echo old > config; id=$(${S} --follow-edits --after $busy -- cat config)
@@ -136,6 +145,16 @@ describe('3 real nodes', () => {
     )
     expect(await user.out('R cat .venv/package')).toBe('whole')
     expect((await user.does('rm notes; R true')).err).not.toContain('setup:')
+  })
+
+  it('a setup runs again when that of another machine has replaced its files', async () => {
+    write('populi.project.toml', 'setup = "cp src gen"\nsetup-when = ["src"]')
+
+    expect(
+      await user.out(
+        'echo 1 > src; R cat gen; echo 2 > src; populi run --on nas -- cat gen; echo 1 > src; R cat gen',
+      ),
+    ).toBe('1\n2\n1')
   })
 
   it('E14, E17: a name in NFD and an absolute path get a warning', async () => {

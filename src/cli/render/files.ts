@@ -216,7 +216,11 @@ function resultRemarks(task: TaskView, home: ComeHomeView): string[] {
   const node = (task.folder?.isCopy && home.names.length > 0 ? task.submitter : task.node) ?? 'the worker'
   const { state, files, stayed, error } = home
   const remarks: string[] = []
-  if (stayed.length > 0)
+  if (stayed.length > 0 && task.folder?.deletes)
+    remarks.push(
+      `the command deleted ${namedText(stayed)}, but \`--delete\` spares files that were changed here, and those that steer populi or git`,
+    )
+  else if (stayed.length > 0)
     remarks.push(
       `the command deleted ${namedText(stayed)}; here ${stayed.length === 1 ? 'it is' : 'they are'} kept, and \`--delete\` would delete ${stayed.length === 1 ? 'it' : 'them'}`,
     )

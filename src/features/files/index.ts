@@ -12,5 +12,6 @@ export const filesFeature = defineFeature({
   commands: [addCp, addFiles],
 })
 
+export { areNested } from './core/index.ts'
 export type { FileTransfers } from './node/index.ts'
 export type { KeeperFiles } from './node/keeper-files.ts'

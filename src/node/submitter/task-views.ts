@@ -70,6 +70,7 @@ function folderView(
   const { inside, owner } = filesOf(record.work) ?? {}
   return {
     ...(owner && { isCopy: true }),
+    ...(record.folder?.deletes && { deletes: true }),
     ...{ path, home, ...(git && { git }), ...(checkpoint && { checkpoint }), ...(inside && { inside }) },
     ...{ ...(unfetched && { unfetched }), ...(warnings && { warnings }), ...(after && { after }) },
     ...(files?.stays && { stays: files.stays }),

@@ -40,7 +40,7 @@ export function keptText(
   const gone =
     deleted === undefined
       ? ''
-      : `${node} has deleted ${deleted.copies === 1 ? '1 folder' : `${deleted.copies} folders`} (${sizeText(deleted.bytes)}).\n`
+      : `${node} has deleted ${deleted.copies === 1 ? '1 folder' : `${deleted.copies} folders`}, and freed ${sizeText(deleted.bytes)} in all.\n`
   const table = rows.length === 0 ? `${node} keeps no files of tasks.\n` : renderTable(COLUMNS, rows, look)
   const store = stored ? `Its store of snapshots and earlier results takes ${sizeText(stored.bytes)}.\n` : ''
   return `${gone}${table}${store}There is space for ${sizeText(roomBytes)} more.\n`

@@ -43,6 +43,9 @@ export function foldersAbove(paths: Iterable<string>): Set<string> {
 export const isAtOrBelow = (path: string, root: string): boolean =>
   path === root || path.startsWith(`${root}/`)
 
+export const areNested = (one: string, other: string): boolean =>
+  one.startsWith(`${other}/`) || other.startsWith(`${one}/`)
+
 /** The files and links that pass the test, with the folders above them. */
 export function selected(entries: readonly Entry[], passes: (entry: Entry) => boolean): Entry[] {
   const chosen = new Set(entries.filter((entry) => entry.kind !== 'folder' && passes(entry)))

@@ -17,6 +17,7 @@ export {
 } from './comparison.ts'
 export type { Entry, FileEntry, Stamps } from './entry.ts'
 export {
+  areNested,
   byPath,
   describePaths,
   foldersAbove,

@@ -7,8 +7,8 @@ interface Submitted {
   readonly order: number
   /** The first and last ids of the tasks in `--after`, and of their ancestors. */
   readonly after: readonly (readonly number[])[]
-  /** Paths that the user has changed, each with the order of the next submission. */
-  readonly edited: readonly (readonly [string, number])[]
+  /** Paths that the user has changed, with the orders of the submissions after the last edit and after the last that did more than append. */
+  readonly edited: readonly (readonly [path: string, edited: number, rewritten: number])[]
   /** Paths at which the snapshot has results of the tasks in `--after`. */
   readonly pinned: readonly string[]
 }
@@ -39,6 +39,7 @@ export class LayeredFolder {
   private readonly snapshot: readonly Entry[]
   private readonly submitted: Submitted
   private readonly edited: ReadonlyMap<string, number>
+  private readonly rewritten: ReadonlyMap<string, number>
   private readonly pinned: Set<string>
   private readonly changes: { revision: number; path: string; entry: Entry | undefined }[] = []
   private readonly versions = new Map<string, LayeredFolder['changes']>()
@@ -47,7 +48,8 @@ export class LayeredFolder {
   constructor(snapshot: readonly Entry[], submitted: Submitted) {
     this.snapshot = snapshot
     this.submitted = submitted
-    this.edited = new Map(submitted.edited)
+    this.edited = new Map(submitted.edited.map(([path, at]) => [path, at]))
+    this.rewritten = new Map(submitted.edited.map(([path, , at]) => [path, at]))
     this.pinned = new Set(submitted.pinned)
   }
 
@@ -65,9 +67,10 @@ export class LayeredFolder {
       const current = this.at(path)
       if (entry?.kind === 'folder' && current?.kind === 'folder') return
       const isEdited = (this.edited.get(path) ?? 0) > order
+      const mayMerge = isNamed || (this.rewritten.get(path) ?? 0) <= order
+      const merged = mayMerge && isFile(current) && isFile(entry) ? merge(current, entry) : undefined
       // The user has deleted the files that were in a folder, and not those that come later.
-      if (!isNamed && isEdited && (entry?.kind !== 'folder' || current !== undefined)) return
-      const merged = isFile(current) && isFile(entry) ? merge(current, entry) : undefined
+      if (!isNamed && isEdited && !merged && (entry?.kind !== 'folder' || current !== undefined)) return
       if (!isNamed && this.pinned.has(path) && merged === undefined) return
       const hidesResult = current && !merged && (isAfter ? this.pinned : this.versions).has(path)
       if (hidesResult && !hasSeen(current)) this.collisions.add(path)
@@ -75,7 +78,9 @@ export class LayeredFolder {
       if (isNamed && entry?.kind !== 'folder') this.pinned.add(path)
       this.set(revision, path, merged ?? entry)
     }
-    for (const path of deleted) put(path, undefined)
+    const folders = new Set(deleted.filter((path) => this.at(path)?.kind === 'folder'))
+    for (const path of deleted) if (!folders.has(path)) put(path, undefined)
+    if (folders.size > 0) this.removeEmpty(revision, folders)
     for (const entry of entries) put(entry.path, entry)
     const mtimeMs = entries
       .filter(isFile)
@@ -100,11 +105,18 @@ export class LayeredFolder {
     if (path.includes('/') && this.at(parentOf(path))?.kind !== 'folder') return
     const replacesFolder = this.at(path)?.kind === 'folder' && entry?.kind !== 'folder'
     const inside = replacesFolder ? this.entries().filter((one) => one.path.startsWith(`${path}/`)) : []
-    for (const one of [...inside, { path }]) {
-      const change = { revision, path: one.path, entry: one.path === path ? entry : undefined }
-      this.changes.push(change)
-      if (this.versions.get(one.path)?.push(change) === undefined) this.versions.set(one.path, [change])
-    }
+    for (const one of inside) this.record({ revision, path: one.path, entry: undefined })
+    this.record({ revision, path, entry })
+  }
+
+  private removeEmpty(revision: number, folders: ReadonlySet<string>): void {
+    const used = foldersAbove(this.entries().flatMap(({ path }) => (folders.has(path) ? [] : path)))
+    for (const path of folders) if (!used.has(path)) this.record({ revision, path, entry: undefined })
+  }
+
+  private record(change: LayeredFolder['changes'][number]): void {
+    this.changes.push(change)
+    if (this.versions.get(change.path)?.push(change) === undefined) this.versions.set(change.path, [change])
   }
 
   at(path: string, revision = this.revision): Entry | undefined {

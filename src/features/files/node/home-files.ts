@@ -21,9 +21,11 @@ import {
   type EarlierAttempt,
   type FilesProgress,
   filesOf,
+  isFinal,
   isMember,
   type TaskRecord,
 } from '../../../task/index.ts'
+import { areNested } from '../core/index.ts'
 import type { FilesClient, GitState, HomeRequest, ScanSummary, Source } from '../process/index.ts'
 import { askForFiles, dropFiles, type FileLinks, isLostLink, releaseFiles } from './file-links.ts'
 import { resultsIdOf } from './results-id.ts'
@@ -42,6 +44,7 @@ interface HomeFilesInit extends FileLinks {
   readonly lacksLiveResults: (peer: PeerId) => boolean
   /** @throws CodedError `task.unknown` */
   readonly findTask: (id: TaskId) => { readonly task: { readonly record: TaskRecord } }
+  readonly recordOf: (id: TaskId) => TaskRecord | undefined
   /** See `CheckpointKeeper`. */
   readonly catchUp: (record: TaskRecord) => Promise<void>
 }
@@ -87,16 +90,16 @@ export class HomeFiles implements Homecomings {
         one.folder.home?.state === 'home' &&
         one.folder.home.files > 0,
     )
+    const nested = after
+      .map(([first]) => this.init.recordOf(`${first}` as TaskId))
+      .find((one) => one && writesInto(one, path))
+    const followsEdits = nested !== undefined || folder.followsEdits
     // An earlier task may make what `--with` names.
     const isLater = request.after !== undefined
     const start = startOf(argv, folder)
     const seen = await client.look({
       ...{ task: names.taskId, folder: path, also: isLater ? [] : also, keep, after, start, isDryRun },
-      ...{
-        reuses: true,
-        followsEdits: folder.followsEdits,
-        delivered: delivered.map(({ taskId }) => taskId),
-      },
+      ...{ reuses: true, followsEdits, delivered: delivered.map(({ taskId }) => taskId) },
       startsAtOnce: request.attached !== false && request.array === undefined,
       alsoIfThere: [
         ...alsoIfThere,
@@ -109,16 +112,21 @@ export class HomeFiles implements Homecomings {
       const folderBytes = await this.sizeFor(on, seen.bytes)
       // The machine that has made them has them.
       const leftOut = seen.leftOut.filter(({ madeOn }) => madeOn?.length !== 1 || madeOn[0] !== on)
-      const sent = {
-        files: seen.files,
-        bytes: seen.bytes,
-        leftOut,
-        ...(seen.warnings && { warnings: seen.warnings }),
-        ...(seen.unsaved && { unsaved: seen.unsaved }),
-      }
+      const warnings = [
+        ...(seen.warnings ?? []),
+        ...(nested && !folder.followsEdits ? [nestedWarning(nested)] : []),
+      ]
+      const { files, bytes, unsaved } = seen
+      const folderSeen = { git: seen.git, after: seen.after }
       return {
-        request: { ...request, names, folderBytes, folderSeen: { git: seen.git, after: seen.after } },
-        sent,
+        request: { ...request, folder: { ...folder, followsEdits }, names, folderBytes, folderSeen },
+        sent: {
+          files,
+          bytes,
+          leftOut,
+          ...(warnings.length > 0 && { warnings }),
+          ...(unsaved && { unsaved }),
+        },
       }
     } catch (thrown) {
       await client.forget({ task: names.taskId })
@@ -288,6 +296,15 @@ function rangesOf(tasks: readonly TaskView[]): readonly (readonly [number, numbe
   ])
   return [...new Map(ranges)].slice(-LIMITS.resultsNeededTasksMax)
 }
+
+/** Results are layered only on snapshots of their own folder, so those from a folder above or below need a later scan. */
+const writesInto = ({ folder, state, outcome }: TaskRecord, path: string): boolean =>
+  folder !== undefined &&
+  areNested(folder.path, path) &&
+  (!isFinal(state) || (!!outcome?.files && folder.home?.state !== 'home'))
+
+const nestedWarning = ({ taskId, folder }: TaskRecord): string =>
+  `task ${taskId} in --after runs in ${folder?.path}, so this one takes its folder as it is when its turn comes, with your edits; a populi.project.toml in the outer folder gives both the same one`
 
 function unlessForgotten(thrown: unknown): undefined {
   if (toCodedError(thrown).code !== 'files.forgotten') throw thrown

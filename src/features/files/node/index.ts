@@ -64,6 +64,7 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
     lacksLiveResults: (peer: PeerId) => features.lacks(peer, 'live_results'),
     isAdmin: (peer: PeerId) => book.isAdmin(peer),
     findTask: (id: TaskId) => submitter.find(id),
+    recordOf: (id: TaskId) => submitter.get(id)?.task.record,
     peerOf: (typed: string) => book.peerOf(nameAmong(typed, book.names()) ?? typed),
     noSuchNode: (typed: string) => noSuchNode(typed, book.names()),
   }

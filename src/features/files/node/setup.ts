@@ -12,6 +12,7 @@ import {
   lstatSync,
   readFileSync,
   realpathSync,
+  type Stats,
   writeFileSync,
 } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
@@ -50,7 +51,8 @@ export function afterSetup(
   const state = hash.digest('hex')
   // The output of the setup may be gone, because the copy keeps only machine-specific and uploaded files.
   const [last, ...made] = contentIn(dirname(file), basename(file)).toString().trimEnd().split('\n')
-  if (last === state && made.every((name) => isThere(join(folder, name)))) return command
+  const isWhole = last === state && made.every((name) => statOf(join(folder, name)) !== undefined)
+  if (isWhole && !isReplaced(folder, made, when)) return command
   if (last !== '') writeFileSync(existingSetupFile(folder), '')
   const env = {
     ...command.env,
@@ -74,8 +76,21 @@ export function existingSetupFile(folder: string): string {
   return file
 }
 
-/** Also a link that leads nowhere. */
-const isThere = (path: string): boolean => tryRead(() => lstatSync(path)) !== undefined
+/** The inputs may have been changed and changed back. If a setup ran on another machine in between, its files have been uploaded since. */
+function isReplaced(folder: string, made: readonly string[], when: readonly string[]): boolean {
+  const setupMs = statOf(setupFileOf(folder))?.mtimeMs ?? 0
+  const isNewer = (path: string, time: 'mtimeMs' | 'ctimeMs'): boolean => {
+    const stats = statOf(join(folder, path))
+    return stats?.isFile() === true && stats[time] > setupMs
+  }
+  return (
+    [...when, 'populi.project.toml'].some((path) => !made.includes(path) && isNewer(path, 'ctimeMs')) &&
+    made.some((path) => !when.includes(path) && isNewer(path, 'mtimeMs'))
+  )
+}
+
+/** Also of a link that leads nowhere. */
+const statOf = (path: string): Stats | undefined => tryRead(() => lstatSync(path))
 
 /** Empty unless it is a file in the folder. A guest could otherwise name the node's key, or a pipe that blocks the node. */
 function contentIn(folder: string, path: string): Buffer {

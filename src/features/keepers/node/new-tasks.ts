@@ -28,6 +28,7 @@ import {
 import { canPass } from '../../../placement/index.ts'
 import type { Anywhere } from '../../anywhere/index.ts'
 import { shortened } from '../../anywhere/spec.ts'
+import { areNested } from '../../files/index.ts'
 import { chooseKeeper, type Machine, obstacleToKeeping, sleeps } from './choice.ts'
 import type { Downloads } from './downloads.ts'
 import type { HandOvers } from './hand-overs.ts'
@@ -306,7 +307,7 @@ export class NewTasks {
   /** How a keeper will hold the folder, and what it cannot promise. */
   private promiseOf(
     { peer, name, record }: Machine,
-    folder: RunRequest['folder'],
+    { folder, after }: RunRequest,
   ): { isSnapshot: boolean; warnings: string[] } {
     const { host, handOvers } = this.init
     const open = handOvers
@@ -323,7 +324,16 @@ export class NewTasks {
         .filter((one) => !one.partOf && one.folder?.path === folder?.path),
       ...open.filter((one) => one.keeper.peer !== peer),
     ].at(0)?.taskId
+    const nested = handOvers
+      .all()
+      .find((one) => one.state !== 'over' && one.folder && folder && areNested(one.folder.path, folder.path))
     const warnings = [
+      after && nested
+        ? `${name} keeps folders apart, so the new task will not see the results of task ${nested.taskId} from ${nested.folder?.path}; a populi.project.toml in the outer folder gives both the same one`
+        : [],
+      folder?.followsEdits
+        ? `${name} keeps the task, and learns of your edits only with your next submission from this folder; with \`--keeper here\` it follows every edit`
+        : [],
       knowsFeature(record, 'snapshots')
         ? []
         : `${name} needs an update: members, retries and later steps there take the folder of your newest submission, and cannot share a copy; \`--keeper here\` keeps the folder as it is now`,
@@ -352,7 +362,7 @@ export class NewTasks {
     const scan = { ...request, names, tasksBefore, folderSeen, on: undefined, attached: false }
     const { sent, request: scanned } = (await host.hooks.one('folders')?.look(scan)) ?? {}
     const { after } = scanned?.folderSeen ?? {}
-    const { isSnapshot, warnings } = this.promiseOf(keeper, folder)
+    const { isSnapshot, warnings } = this.promiseOf(keeper, request)
     warnings.push(...(sent?.warnings ?? []))
     // The task would have found these results on its machine, and the keeper has those of its own tasks.
     const isNeeded = ({ madeOn = [] }: { madeOn?: readonly string[] | undefined }): boolean =>

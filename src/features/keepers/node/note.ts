@@ -94,6 +94,10 @@ export function seenHere<View extends TaskView>(note: Note, reported: View): Vie
         ? {
             ...there,
             beside: [...there.beside, ...beside],
+            names: there.names.map(
+              (name) => (view.array ? undefined : beside.find(({ path }) => path === name)?.as) ?? name,
+            ),
+            stayed: request?.folder?.deletes ? (folder.home?.stayed ?? []) : there.stayed,
             refused: refused ?? there.refused,
             ...(merged?.length && { merged }),
           }

@@ -184,6 +184,8 @@ export const taskSchema = z.object({
       sent: optional(sentFolderSchema),
       /** `home` is about the keeper's copy of the folder. */
       isCopy: optional(z.boolean()),
+      /** It has `--delete`. */
+      deletes: optional(z.boolean()),
       /** The subfolder in which the command starts. */
       inside: optional(text),
       /** While files travel. */

@@ -48,6 +48,7 @@ beforeEach(() => {
     transport: new VirtualTransport('12D3KooWdesk' as never, new Life(time), new VirtualNetwork(time)),
     logger: silentLogger,
     taskIds: unpredictableTaskIds,
+    recordOf: () => undefined,
     lacksLiveResults: () => false,
     findTask: () => expect.unreachable(),
     catchUp: async () => undefined,

@@ -1,7 +1,8 @@
 /** The store of desk and of its keeper nas, and what the worker attic finds on its own disk. */
+
 import { execFileSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
-import { appendFileSync, existsSync, linkSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { appendFileSync, existsSync, linkSync, readFileSync, rmSync, statSync, utimesSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { mergeAppended, withDistinctNames } from '../../../../src/features/files/core/index.ts'
@@ -169,3 +170,56 @@ test('a folder of results that the user has deleted hides no later result in it'
   const { folder } = await mesh.begin('nas', report)
   expect([read(folder, 'runs/new'), existsSync(join(folder, 'runs/old'))]).toEqual(['new', false])
 })
+
+test('results are older than an edit that their `make` has not seen, at home and on other workers', async () => {
+  const mesh = new Household()
+  const byAge = (folder: string) =>
+    execFileSync('ls', ['-rt', 'src', 'object', 'app'], { cwd: folder, encoding: 'utf8' })
+  write(mesh.folder, { Makefile: '', src: '1' })
+  const first = await mesh.begin('attic', await mesh.submit())
+  write(mesh.folder, { src: '22' })
+  write(first.folder, { object: '1', app: '1' })
+  const now = Date.now() / 1000
+  for (const [at, path] of [`${mesh.folder}/src`, `${first.folder}/object`, `${first.folder}/app`].entries())
+    utimesSync(path, now, now + 60 * at)
+  await mesh.end(first)
+  await mesh.fetch(first)
+
+  expect(byAge(mesh.folder)).toBe('object\napp\nsrc\n')
+  expect(byAge((await mesh.begin('nas', await mesh.submit())).folder)).toBe('object\napp\nsrc\n')
+})
+
+test.each([
+  ['appended to', 'header\nold\nby hand\n', 'header\nold\nby hand\nfirst\n'],
+  ['emptied', 'header\n', 'header\n'],
+])('a table that the user has %s meets the rows of an earlier task as at home', async (_, edited, seen) => {
+  const mesh = new Household()
+  write(mesh.folder, { rows: 'header\nold\n' })
+  const first = await mesh.begin('attic', await mesh.submit())
+  write(mesh.folder, { rows: edited })
+  const report = await mesh.submit()
+  appendFileSync(join(first.folder, 'rows'), 'first\n')
+  await mesh.end(first)
+  await mesh.fetch(first)
+
+  expect(read((await mesh.begin('nas', report)).folder, 'rows')).toBe(seen)
+})
+
+test.each([undefined, '1'])(
+  '`--delete` removes the folders that the command has removed, and no other (array %s)',
+  async (partOf) => {
+    const mesh = new Household()
+    const sh = (cwd: string, script: string) => execFileSync('sh', ['-ec', script], { cwd, encoding: 'utf8' })
+    sh(mesh.folder, 'mkdir -p emptied/in empty tree/empty used; touch emptied/in/a tree/a used/a')
+    const { task } = await mesh.submit()
+    const first = await mesh.begin('attic', partOf ? { task: '9', partOf } : { task })
+    write(mesh.folder, { 'used/mine': '' })
+    const next = await mesh.submit()
+    sh(first.folder, 'rm -r emptied/in/a empty tree used')
+    await mesh.end(first)
+    await mesh.fetch(first, { deletes: true })
+
+    for (const folder of [mesh.folder, (await mesh.begin('nas', next)).folder])
+      expect(sh(folder, 'find * | sort | xargs')).toBe('emptied emptied/in used used/mine\n')
+  },
+)

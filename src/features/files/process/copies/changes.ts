@@ -52,6 +52,8 @@ interface Changes {
   readonly entries: Entry[]
   /** The files and links that were placed, and are there no more or have changed. */
   readonly gone: Set<string>
+  /** The folders that were examined. */
+  readonly entered: ReadonlySet<string>
   readonly stays: Stays[]
 }
 
@@ -70,7 +72,7 @@ export function changesIn(folder: string, before: Before, { below, hasEnded = fa
   const isMeant = (path: string): boolean =>
     (below === undefined || path.startsWith(`${below}/`)) && !path.split('/').some(isRepositoryName)
   const gone = [...before.placed.keys()].filter((path) => !scan.unchanged.has(path) && isMeant(path))
-  return { entries: scan.entries, gone: new Set(gone), stays: scan.stays }
+  return { entries: scan.entries, gone: new Set(gone), stays: scan.stays, entered: scan.entered }
 }
 
 /** Which files in a folder can be results: all, those that the command has changed, or only those that were sent. */
@@ -79,6 +81,7 @@ type Takes = 'all' | 'new' | 'sent'
 class Scan {
   readonly entries: Entry[] = []
   readonly unchanged = new Set<string>()
+  readonly entered = new Set<string>()
   readonly stays: Stays[] = []
   private readonly folder: string
   private readonly placed: Before['placed']
@@ -105,6 +108,7 @@ class Scan {
 
   /** @param found the names in the folder, if they have been read. */
   enter(path: string, takes: Takes, found = this.namesIn(path)): void {
+    this.entered.add(path)
     for (const one of found) {
       const inside = path === '' ? one.name : `${path}/${one.name}`
       const isSent = this.placed.has(inside) || this.folders.has(inside)
@@ -209,7 +213,7 @@ export function emptyFolders(entries: readonly Entry[]): number {
 /**
  * Moves what a command has made or changed in its workspace to another folder on the same disk. After an interruption, it can simply be called again.
  * @param placed the files and links that were there before the command, with the stamps that they had then.
- * @returns everything in `into`, and the files of `placed` that the command has deleted.
+ * @returns everything in `into`, and the files and then the folders that the command has deleted.
  */
 export function collectResults(
   folder: string,
@@ -217,9 +221,20 @@ export function collectResults(
   into: string,
   before: Omit<Before, 'placed'> = {},
 ): { entries: Entry[]; deleted: string[]; stays: Stays[] } {
-  const { entries: changed, gone, stays } = changesIn(folder, { ...before, placed }, { hasEnded: true })
+  const {
+    entries: changed,
+    gone,
+    stays,
+    entered,
+  } = changesIn(folder, { ...before, placed }, { hasEnded: true })
   mkdirSync(into, { recursive: true })
   for (const entry of changed) take(entry, `${folder}/${entry.path}`, `${into}/${entry.path}`)
+  const isFolder = (path: string): boolean =>
+    staysIn(folder, path) && statIfExists(`${folder}/${path}`)?.isDirectory() === true
+  for (const path of (before.folders ?? []).toSorted().reverse())
+    if (!entered.has(path) && !path.split('/').some(isRepositoryName) && !isFolder(path)) gone.add(path)
+  // The submitter removes a folder with its last file, unless it is among the results.
+  for (const path of foldersAbove(gone)) if (isFolder(path)) mkdirSync(`${into}/${path}`, { recursive: true })
   const entries = walk(into)
   for (const { kind, path } of entries) if (kind !== 'folder') gone.delete(path)
   for (const { path } of stays) gone.delete(path)

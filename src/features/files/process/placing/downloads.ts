@@ -30,6 +30,7 @@ import { Staging } from '../transfer/staging.ts'
 import type { Running } from '../transfer/transfer.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { placeHome } from './place-home.ts'
+import { UnseenEdits } from './unseen-edits.ts'
 import type { SentEntry } from './versions.ts'
 import { mergeFiles } from './versions.ts'
 
@@ -41,11 +42,13 @@ export class Downloads {
   private readonly store: Store
   private readonly folders: TaskFolders
   private readonly checkpoints: Checkpoints
+  private readonly edits: UnseenEdits
 
   constructor(store: Store, folders: TaskFolders, checkpoints: Checkpoints) {
     this.store = store
     this.folders = folders
     this.checkpoints = checkpoints
+    this.edits = new UnseenEdits(store)
   }
 
   async bring(request: HomeRequest, running: Running): Promise<Home> {
@@ -175,12 +178,13 @@ export class Downloads {
         const isKept = store.isKept(folder)
         using _held = store.hold(entries)
         if (isKept || facts.isLayer) await this.storeContent(entries, staging, label, isKept)
+        const task = [facts.task, facts.submission].find((id) => store.has(id))
+        if (task && !isKept) this.edits.backdate(this.folders.of({ task }).tree, staging.folder, entries)
+        const seen = seenBy(facts)
+        const stayed = came.deleted.filter((path) => !facts.deletes && seen.get(path)?.kind !== 'folder')
         home = isKept
-          ? {
-              ...summarize(entries),
-              stayed: facts.deletes ? [] : came.deleted.slice(0, LIMITS.namedPathsMax),
-            }
-          : this.place({ ...result, folder, label }, staging, came, seenBy(facts))
+          ? { ...summarize(entries), stayed: stayed.slice(0, LIMITS.namedPathsMax) }
+          : this.place({ ...result, folder, label }, staging, came, seen)
         const lists = { manifest: new Uint8Array(encodeManifest(entries)), deleted: [...came.deleted] }
         store.log.add(folder, { ...result, ...lists, home }, isKept ? 'pending' : state)
       }

@@ -2,6 +2,7 @@ import { readdirSync, rmdirSync } from 'node:fs'
 import { posix } from 'node:path'
 import { CodedError, fileTrouble, LIMITS } from '../../../../base/index.ts'
 import {
+  byPath,
   type Entry,
   escapedName,
   isRepositoryName,
@@ -57,6 +58,7 @@ class Placement {
   /** Where the content of each folder goes. It has another name if a file of the user has that of the folder. */
   private readonly folders = new Map([['', '']])
   private readonly placed: { readonly name: string; readonly bytes: number }[] = []
+  private results: ReadonlyMap<string, Entry> | undefined
   private failure: { readonly path: string; readonly cause: unknown } | undefined
 
   constructor(request: PlaceRequest, moves: Moves) {
@@ -174,7 +176,7 @@ class Placement {
   private delete(path: string): void {
     if (!this.request.deletes || isSteeringName(nameOf(path)) || !this.placer.delete(path)) {
       if (this.placer.stat(path)?.isDirectory() === false) this.home.stayed.push(path)
-    } else this.removeEmpty(posix.dirname(path))
+    } else this.removeEmpty(this.request.sent.get(path)?.kind === 'folder' ? path : posix.dirname(path))
   }
 
   /** The command has put a file in the place of a folder, whose files were deleted before. */
@@ -189,6 +191,8 @@ class Placement {
 
   private removeEmpty(path: string): void {
     const folder = this.placer.at(path)
+    this.results ??= byPath(this.request.entries)
+    if (this.results.get(path)?.kind === 'folder') return
     if (path === '.' || this.placer.stat(path)?.isDirectory() !== true || readdirSync(folder).length > 0)
       return
     rmdirSync(folder)

@@ -30,6 +30,8 @@ import { COLLISION, HIDDEN, layerOf } from './task-folder.ts'
 /** Combining accents, and the parts of Korean and Japanese letters. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 
+const BUILD_FILE = /(^|\/)((gnu)?makefile|snakefile|cmakelists\.txt|meson\.build)$|\.(mk|smk|ninja)$/i
+
 type GitAnswer = Awaited<ReturnType<typeof gitViewOf>>
 
 export class Snapshots {
@@ -82,16 +84,33 @@ export class Snapshots {
       )
     const gone = [...placed.keys()].filter((path) => !isResult(path))
     // Only the results of earlier submissions can meet an edit.
-    const edited = new Map(last?.snapshot.edited.filter(([, at]) => at > (open[0]?.[1] ?? order)))
-    const differing = open.length === 0 || isSame ? [] : differences(folder, last?.entries ?? [], entries)
-    for (const path of [...differing, ...gone.filter((one) => placed.get(one)?.isNew)])
-      if (!isResult(path)) edited.set(path, order)
+    const edits = last?.snapshot.edited.filter(([, at]) => at > (open[0]?.[1] ?? order)) ?? []
+    const edited = new Map(edits.map((edit) => [edit[0], edit]))
+    const before = open.length === 0 || isSame ? undefined : byPath(last?.entries ?? [])
+    const differing = before === undefined ? [] : differences(folder, before, entries)
+    for (const path of new Set([...differing, ...gone.filter((one) => placed.get(one)?.isNew)])) {
+      if (isResult(path)) continue
+      const isAppended = this.hasGrown(folder, before?.get(path), placed.get(path)?.local.size)
+      edited.set(path, [path, order, isAppended ? (edited.get(path)?.[2] ?? 0) : order])
+    }
     const stored = existsSync(marker) ? last : undefined
     const isStored = isSame && stored?.snapshot.live.length === 0
     const live = isStored ? [] : await this.storeContent(request, entries, stored)
     const snapshot: Snapshot['snapshot'] = {
-      ...{ order, live, edited: [...edited], after: [], pinned: [], also: [...also, ...alsoIfThere] },
+      ...{
+        order,
+        live,
+        edited: [...edited.values()],
+        after: [],
+        pinned: [],
+        also: [...also, ...alsoIfThere],
+      },
       open: [...open, [task, order]],
+      ...(entries.some(({ path }) => BUILD_FILE.test(path)) && {
+        backdated: [...placed].flatMap(([path, { local, origin }]): [string, number][] =>
+          local.mtimeMs < origin.mtimeMs - 1 && isResult(path) ? [[path, local.mtimeMs]] : [],
+        ),
+      }),
       since: store.log.newest(folder)?.revision ?? 0,
       downloaded: store.log.newest(folder, 'relayed')?.id,
     }
@@ -104,6 +123,15 @@ export class Snapshots {
     writeFileSync(marker, '')
     store.placed.settle(folder, gone)
     return { ...tree, snapshot }
+  }
+
+  /** Whether the user has only appended to a text. @param resultBytes the size that results have given it since. */
+  private hasGrown(folder: string, old: Entry | undefined, resultBytes = 0): boolean {
+    const stored = isFile(old) && old.size <= LIMITS.mergedTextBytesMax && this.store.content.find(old)
+    const here = `${folder}/${old?.path}`
+    const continues = (place: string): boolean =>
+      lstatSync(here).size > resultBytes && relationOf(place, here) === 'beginning_of_result'
+    return !!stored && tryRead(() => continues(stored)) === true
   }
 
   /** Replaces the entries of fresh files by those of the content that was read. @returns the files that are not stored. */
@@ -197,8 +225,8 @@ export class Snapshots {
 }
 
 /** The files and links that differ between two scans. One that is only left out now, as without `--with`, does not. */
-function differences(folder: string, before: readonly Entry[], now: readonly Entry[]): string[] {
-  const old = byPath(before)
+function differences(folder: string, before: ReadonlyMap<string, Entry>, now: readonly Entry[]): string[] {
+  const old = new Map(before)
   const changed = now.filter((entry) => entry.kind !== 'folder' && !isSameEntry(old.get(entry.path), entry))
   for (const { path } of now) old.delete(path)
   const gone = [...old.values()].filter(

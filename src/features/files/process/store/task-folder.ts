@@ -51,6 +51,7 @@ class TaskFolder {
   private readonly layers: LayeredFolder
   private readonly hash: string
   private readonly rules = new Map<string, FolderRules>()
+  private readonly backdated: ReadonlyMap<string, number>
   private read: number
   private round: string | undefined
   private ignoredBytes = 0
@@ -63,6 +64,7 @@ class TaskFolder {
     this.layers = new LayeredFolder(this.tree.entries, { ...this.tree.snapshot, task })
     this.hash = sha256(this.tree.manifest).toString('hex')
     this.read = this.tree.snapshot.since
+    this.backdated = new Map(this.tree.snapshot.backdated)
   }
 
   /** Adds the results that have arrived. @param round the ranks of one round of a group get the same files. */
@@ -90,10 +92,13 @@ class TaskFolder {
     const paths = isPartial
       ? [...changes.paths, ...this.layers.changedSince(since), ...times.keys()]
       : undefined
-    const dated = (entry: Entry, mtimeMs = times.get(entry.path) ?? 0): Entry =>
-      isFile(entry) && entry.mtimeMs < mtimeMs ? { ...entry, mtimeMs } : entry
+    const dated = (entry: Entry): Entry => {
+      if (!isFile(entry) || isForKeeper) return entry
+      const own = entry === this.layers.at(entry.path, 0) ? this.backdated.get(entry.path) : undefined
+      return { ...entry, mtimeMs: Math.max(own ?? entry.mtimeMs, times.get(entry.path) ?? 0) }
+    }
     let entries = this.layers.entries(revision, paths)
-    if (version === 1 || times.size > 0)
+    if (version === 1 || times.size + this.backdated.size > 0)
       entries = entries.flatMap((entry) => (version === 1 && isOptional(entry) ? [] : dated(entry)))
     const locate = ({ path }: FileEntry): string | FileEntry => {
       const found = this.store.locate(folder, this.layers.at(path, revision) as FileEntry)
@@ -221,9 +226,7 @@ export function layerOf(
     content.add(merged, (place) => writeFileSync(place, bytes))
     return merged
   }
-  const deleted = result.deletes
-    ? result.deleted.filter((path) => isTaken(path) && seen.has(path) && seen.get(path)?.kind !== 'folder')
-    : []
+  const deleted = result.deletes ? result.deleted.filter((path) => isTaken(path) && seen.has(path)) : []
   return { ...result, entries: [...entries.values()], deleted, seen, merge, hasSeen }
 }
 

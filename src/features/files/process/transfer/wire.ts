@@ -83,7 +83,9 @@ const id = z.string().max(LIMITS.idBytesMax)
 export const submittedSchema = z.object({
   order: number,
   after: z.array(z.array(number)).max(LIMITS.resultsNeededTasksMax),
-  edited: z.array(z.tuple([path, number])),
+  edited: z.array(z.tuple([path, number, number])),
+  /** In a folder with a Makefile or the like: results with their times at home (`../placing/unseen-edits.ts`). */
+  backdated: z.array(z.tuple([path, number])).optional(),
   pinned: paths,
   /** The paths of `--with` and `--checkpoint`. */
   also: paths,
