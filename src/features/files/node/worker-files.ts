@@ -109,7 +109,8 @@ export class WorkerFiles implements TaskFiles {
     const { scheduler, logger, transport } = this.init
     let changes = 0
     let heardAt = scheduler.now()
-    let toldAt = Number.NEGATIVE_INFINITY
+    // Most members of an array have their files before anybody could read a report.
+    let toldAt = isArrayMember(record) ? heardAt : Number.NEGATIVE_INFINITY
     const hear = (progress: FilesProgress): void => {
       heardAt = scheduler.now()
       if (heardAt - toldAt < REPORT_MS) return
@@ -260,7 +261,7 @@ export class WorkerFiles implements TaskFiles {
         resumes: execution,
       } = await untilAborted(askForPath(this.init, record.submitter, tree), signal)
       const resumes = execution && checkpoint ? { execution, checkpoint } : undefined
-      const isMember = (record.work && commandOf(record.work))?.env['POPULI_ARRAY_INDEX'] !== undefined
+      const isMember = isArrayMember(record)
       const copy = await client.fill(
         { workspace: id, name, execution: results, from, isMember, resumes },
         report,
@@ -282,6 +283,9 @@ export class WorkerFiles implements TaskFiles {
     return filled.notes ?? []
   }
 }
+
+const isArrayMember = ({ work }: OfferRecord): boolean =>
+  (work && commandOf(work))?.env['POPULI_ARRAY_INDEX'] !== undefined
 
 const originOf = ({ submitter, work }: OfferRecord): string =>
   `${submitter} ${work && filesOf(work)?.workspace}`
