@@ -129,7 +129,8 @@ export class WorkerAttempt {
   /** @param quiet whether everything that had started before the restart is proven to be gone. */
   async recover(quiet: boolean): Promise<void> {
     await this.spool?.recover()
-    const files = quiet && this.task.record.starts > 0 ? await this.execution.recoverFiles() : undefined
+    // A command can have written files before its start was in the journal.
+    const files = quiet && this.task.record.state !== 'new' ? await this.execution.recoverFiles() : undefined
     await this.handle({ type: 'recovered', quiet, outputBytes: this.output.totalBytes, files })
   }
 

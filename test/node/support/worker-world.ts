@@ -139,6 +139,7 @@ class RecordingExecutor extends VirtualExecutor {
 }
 
 export class WorkerWorld {
+  files = NO_FILES
   readonly time = new VirtualTime()
   readonly net = new VirtualNetwork(this.time)
   readonly executor = new RecordingExecutor(this.time)
@@ -203,7 +204,7 @@ export class WorkerWorld {
       devices: this.devices,
       loginPath: this.loginPath,
       isGuest: (peer) => peer === 'guest',
-      files: () => NO_FILES,
+      files: () => this.files,
       authority: this.authority(this.life),
       journal: this.stores.workerJournal,
       outputs: this.stores.outputs.worker,

@@ -164,6 +164,16 @@ describe('a worker that was restarted', () => {
     expect(world.released()).toEqual([1])
   })
 
+  it('reports the files of a command whose start is not in its journal', async () => {
+    const files = { files: 1, bytes: 5, deleted: 0 }
+    world.files = { ...world.files, bring: () => new Promise(() => undefined), collect: async () => files }
+    const command = { argv: FOREVER, env: {}, files: { workspace: 'a'.repeat(16), name: 'project' } }
+    home.offer(1, FOREVER, { payload: JSON.stringify({ task_description: 'forever', command }) })
+    await world.time.run(1000)
+    await world.restart()
+    expect(home.result(1)).toMatchObject({ starts: 0, outcome: { files } })
+  })
+
   it('keeps the lease of what its guardian could not prove quiet, and says nothing of it again', async () => {
     home.offer(1, FOREVER)
     await world.time.run(200)
