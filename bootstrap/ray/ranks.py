@@ -22,6 +22,7 @@ ray.init()
 report = {
     "ranks": ranks(),
     "cores": ray.cluster_resources()["CPU"],
+    "memoryGib": ray.cluster_resources()["memory"] / 2**30,
     "mode": os.environ["RAY_AUTH_MODE"],
     "token": os.environ["RAY_AUTH_TOKEN"],
 }

@@ -135,6 +135,7 @@ def ray_node(address: str, *role: str) -> Iterator[int]:
         options.append(f"--num-cpus={SETTINGS['cores']}")
     if "objectStoreBytes" in SETTINGS:
         options.append(f"--object-store-memory={SETTINGS['objectStoreBytes']}")
+        options.append(f"--memory={SETTINGS['memoryBytes']}")
     try:
         os.makedirs(FOLDER, 0o700, exist_ok=True)
         if os.lstat(FOLDER).st_uid != os.getuid():
@@ -153,7 +154,8 @@ def ray_node(address: str, *role: str) -> Iterator[int]:
     try:
         if start.wait() != 0:
             show_end_of("start.log")
-            fail("Ray did not start; the lines above say why")
+            logs = f"{SETTINGS['node']} keeps its logs in {FOLDER}"
+            fail(f"Ray did not start; the lines above say why, and {logs}")
         yield start.pid
     finally:
         on_signals(signal.SIG_IGN)
@@ -163,7 +165,8 @@ def ray_node(address: str, *role: str) -> Iterator[int]:
                 with contextlib.suppress(OSError):
                     os.kill(pid, signal.SIGKILL)
             time.sleep(0.02)
-        shutil.rmtree(FOLDER, ignore_errors=True)
+        if not start.returncode:
+            shutil.rmtree(FOLDER, ignore_errors=True)
 
 
 def send(link: socket.socket, message: object) -> None:

@@ -17,8 +17,14 @@ import { typedIn } from './support/mesh.ts'
 
 const BIN = fileURLToPath(new URL('../../node_modules/.cache/python/bin', import.meta.url))
 const PYTHON = join(BIN, 'python')
-const ON_BOTH = ['--on', 'desk,attic', '--cores', '1', '--files', '--ray']
-const REPORT = { ranks: ['0/2', '1/2'], cores: 2, mode: 'token', token: expect.stringMatching(/^\*+$/) }
+const ON_BOTH = ['--on', 'desk,attic', '--cores', '1', '--memory', '2GiB', '--files', '--ray']
+const REPORT = {
+  ranks: ['0/2', '1/2'],
+  cores: 2,
+  memoryGib: 4,
+  mode: 'token',
+  token: expect.stringMatching(/^\*+$/),
+}
 
 /** `ray start --head` with the usual ports. The API server is left out, because it would contact the metadata addresses of clouds. */
 const OWNERS_RAY = `from ray._private.node import Node
@@ -175,6 +181,39 @@ describe.skipIf(!canRun)('2 real nodes with a real Ray', () => {
     expect((await lines.next()).value).toBe('saved on 0/2 1/2')
     await ended
     expect(await leftovers()).toEqual([])
+  })
+
+  it('Y14: the recipe for Tune, and Train, bring the models of both machines home', {
+    ...NIGHTLY,
+    timeout: 600_000,
+  }, async () => {
+    const guide = await readFile(new URL('../../docs/guides/ray.md', import.meta.url), 'utf8')
+    await writeFile(join(project, 'sweep.py'), /```python\n(.*?)```/s.exec(guide)?.[1] ?? '')
+    const both = `${PYTHON} sweep.py && ${PYTHON} trainer.py`
+    const program = [PYTHON, '-c', 'import os, sys; sys.exit(bool(os.system(sys.argv[1])))', both]
+    const { code, out, err } = await populi(
+      'run',
+      ...ON_BOTH,
+      '--env',
+      'RAY_CHDIR_TO_TRIAL_DIR=0',
+      '--',
+      ...program,
+    )
+
+    expect(code, err).toBe(0)
+    expect(out).toContain("best {'rate': 2}")
+    expect(await readdir(project)).toEqual(
+      expect.arrayContaining(['model-1.txt', 'model-2.txt', 'trained-0', 'trained-1']),
+    )
+  })
+
+  it('Y13: the logs of a Ray that does not start are kept', async () => {
+    await mkdir(join(project, 'broken'))
+    await writeFile(join(project, 'broken/ray.py'), 'raise SystemExit("no start")')
+    const { err } = await populi('run', ...ON_BOTH, '--env', 'PYTHONPATH=broken', '--', PYTHON, 'ranks.py')
+
+    const [, logs = ''] = /desk keeps its logs in (\S+)/.exec(err) ?? []
+    expect(await readFile(join(logs, 'start.log'), 'utf8')).toContain('no start')
   })
 
   it('a missing Ray, an old one and two different ones are each named', async () => {

@@ -31,11 +31,11 @@ describe('the resources of Ray', () => {
     [{}, { gpus: 0 }],
     [
       { gpus: 2, cores: 0.5, memory_mib: 1000 },
-      { gpus: 2, cores: 1, objectStoreBytes: 300 * 2 ** 20 },
+      { gpus: 2, cores: 1, memoryBytes: 1000 * 2 ** 20, objectStoreBytes: 300 * 2 ** 20 },
     ],
     [
       { max_cores: 4, max_memory_mib: 100 },
-      { gpus: 0, cores: 4, objectStoreBytes: 80 * 2 ** 20 },
+      { gpus: 0, cores: 4, memoryBytes: 100 * 2 ** 20, objectStoreBytes: 80 * 2 ** 20 },
     ],
   ])('follow those of the task: %j', (resources, settings) => {
     const { argv } = rayCommand({ argv: ['python'], env: {} }, 'desk', resources)

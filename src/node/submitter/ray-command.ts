@@ -64,6 +64,7 @@ export function rayCommand(command: Command, node: string, resources: Resources 
   const settings = {
     ...{ node, gpus, waitSeconds: LIMITS.rayHeadWaitMsMax / 1000 },
     cores: cores && Math.max(1, Math.floor(cores)),
+    memoryBytes: mib && mib * 2 ** 20,
     objectStoreBytes: mib && Math.max(OBJECT_STORE_MIB_MIN, Math.floor(mib * OBJECT_STORE_SHARE)) * 2 ** 20,
   }
   const parts = rayParts(command.argv)
