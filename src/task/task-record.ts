@@ -160,6 +160,8 @@ const folderSchema = z.object({
   unfetched: z
     .object({ node: branded<NodeId>(), files: z.number(), bytes: z.number(), expected: z.number() })
     .optional(),
+  /** A process of a pool has the snapshot with this id. */
+  snapshot: branded<TaskId>().optional(),
   /** The user has asked for `followsChanges`, so `populi retry` does too. */
   followsEdits: z.boolean().optional(),
   /** Each attempt and member takes the folder as it is then. Up to version 0.3, every task with retries, members or `--after` did. */

@@ -11,6 +11,7 @@ import {
   NO_AUDIT,
   nodeIdField,
   optional,
+  runRequestSchema,
   streamCall,
   taskIdField,
   taskSchema,
@@ -75,6 +76,18 @@ export type KeptView = z.infer<typeof keptSchema>
 const resultsRequestSchema = z.object({ does: z.enum(['get', 'delete']), attempt: optional(count) })
 export type ResultsRequest = z.infer<typeof resultsRequestSchema>
 
+const snapshotRequestSchema = z.object({
+  /** `compare` and `release` are about `folder.snapshot` of the request. */
+  does: z.enum(['take', 'compare', 'release']),
+  request: runRequestSchema,
+  /** `compare` ignores later edits. */
+  untilUnixMs: optional(z.number()),
+})
+export type SnapshotRequest = z.infer<typeof snapshotRequestSchema>
+
+const snapshotSchema = z.object({ id: taskIdField, warnings: list(text) })
+export type SnapshotView = z.infer<typeof snapshotSchema>
+
 const placeOf = ({ node, path }: CopyRequestView['to']): string => (node ? `${node}:${path}` : path)
 
 export const FILES_CALLS = {
@@ -102,6 +115,15 @@ export const FILES_CALLS = {
     output: keptSchema,
     isSlow: true,
     audit: ({ deletes, on }) => (deletes ? { action: 'files.clean', subject: on ?? '' } : undefined),
+  }),
+  /** One snapshot for the processes of a pool. It is kept for a day after its last use. */
+  snapshot: call({
+    route: 'POST /v1/snapshots',
+    roles: GIVES,
+    input: snapshotRequestSchema,
+    output: snapshotSchema,
+    isSlow: true,
+    audit: NO_AUDIT,
   }),
   /** The machine of a task, and where a path of its command lies there. */
   taskPath: call({

@@ -442,7 +442,10 @@ export class LocalControl implements CoreHandlers {
       if (sent !== undefined) await report({ type: 'folder', ...sent })
       // A laptop that sleeps must not end a task whose files have travelled.
       const attached = request.terminal === undefined && sent === undefined
-      return this.init.node.submitter.submit({ ...accepted, attached }, report)
+      const { submitter } = this.init.node
+      return submitter.submit({ ...accepted, attached }, (event) =>
+        report(event.type === 'result' && submitter.isStopping ? { ...event, isNodeStopping: true } : event),
+      )
     })
     const cancel = (): void => this.windows.readerGone(submission, signal.reason)
     if (signal.aborted) cancel()

@@ -11,6 +11,7 @@ import {
   type PeerId,
   type Random,
   reservationOf,
+  resourcesSchema,
   type ScopeKey,
   type TaskId,
   toCodedError,
@@ -149,6 +150,7 @@ export class Submitter {
   submit(request: RunRequest, reader?: Report): Submission {
     const { on, demand = {}, attached = true, fallback = 'local', traceparent, deadlineUnixMs } = request
     const { name, names, folder, mayBind, typedOn, model } = request
+    this.checkSessionGpus(request)
     const work = workOf(request)
     const batch = batchFields(request)
     const task = { work, name, on, demand, attached, fallback, mayBind, traceparent, deadlineUnixMs, names }
@@ -161,12 +163,27 @@ export class Submitter {
         ...groupFields(request),
         folder: folder && {
           ...{ path: folder.path, deletes: folder.deletes, keep: folder.keep },
+          ...(folder.snapshot && { snapshot: folder.snapshot }),
           ...(folder.followsEdits && { followsEdits: true, followsChanges: true }),
           ...{ also: [...folder.also, ...(folder.alsoIfThere ?? [])], ...request.folderSeen },
         },
       },
       reader,
     )
+  }
+
+  /** Tasks that wait count too, because they start without another check. */
+  private checkSessionGpus({ sessionGpus, demand = {} }: RunRequest): void {
+    if (sessionGpus === undefined) return
+    const { prefix, max } = sessionGpus
+    const gpusOf = ({ resources = {} }: TaskRecord['demand']): number =>
+      resourcesSchema.parse(resources).gpus ?? 0
+    const used = this.unfinished()
+      .map(({ task }) => task.record)
+      .filter((one) => one.partOf === undefined && one.demand.session?.startsWith(prefix))
+      .reduce((sum, one) => sum + gpusOf(one.demand), 0)
+    const asked = gpusOf(demand)
+    if (asked > 0 && used + asked > max) throw new CodedError('agent.too_many_gpus', { max, used, asked })
   }
 
   /** @throws as `submit`. */
@@ -200,6 +217,10 @@ export class Submitter {
     if (isAwaiting || task.group !== undefined)
       void submission.accepted.then(() => this.awaitOthers(submission))
     return submission
+  }
+
+  get isStopping(): boolean {
+    return this.stage !== 'running'
   }
 
   records(): readonly TaskRecord[] {

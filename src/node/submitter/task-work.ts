@@ -50,7 +50,7 @@ export function workOf(
           files: {
             ...filesAlong(request.folder, request.folderBytes),
             ...request.copyOf,
-            ...(request.folder.isShared && { shared: request.names?.taskId }),
+            ...(request.folder.isShared && { shared: request.folder.snapshot ?? request.names?.taskId }),
           },
         }),
   }

@@ -329,6 +329,7 @@ export class FakeControl implements NodeControl {
   /** Its ids are short, so it answers like a node that knows only whole ids. */
   findTask: NodeControl['findTask'] = () => notKnown('task-name')
   artifact: NodeControl['artifact'] = () => notKnown('artifact')
+  snapshot: NodeControl['snapshot'] = () => notKnown('snapshot')
   taskPath: NodeControl['taskPath'] = () => notKnown('path')
 
   run: Run = (request, report, signal) => {

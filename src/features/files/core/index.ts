@@ -21,6 +21,7 @@ export {
   byPath,
   describePaths,
   foldersAbove,
+  inWalkOrder,
   isAtOrBelow,
   isFile,
   isOptional,

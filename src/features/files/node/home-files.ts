@@ -98,6 +98,7 @@ export class HomeFiles implements Homecomings {
     const isLater = request.after !== undefined
     const start = startOf(argv, folder)
     const seen = await client.look({
+      ...(folder.snapshot && !followsEdits && { snapshot: folder.snapshot }),
       ...{ task: names.taskId, folder: path, also: isLater ? [] : also, keep, after, start, isDryRun },
       ...{ reuses: true, followsEdits, delivered: delivered.map(({ taskId }) => taskId) },
       startsAtOnce: request.attached !== false && request.array === undefined,
@@ -218,7 +219,15 @@ export class HomeFiles implements Homecomings {
       askForFiles(this.init, peer, { kind, execution }).catch(unlessForgotten)
     const from = (await ask('made')) ?? (await ask('held'))
     if (from === undefined) return undefined
-    const request = { ...originOf(record, attempt), execution, from, deletes: false, isInterim: true }
+    // A pool asks when a call has ended, so these files are results like any other.
+    const isInterim = record.folder?.snapshot === undefined
+    const request = {
+      ...originOf(record, attempt),
+      execution,
+      from,
+      deletes: !isInterim && record.folder?.deletes === true,
+      isInterim,
+    }
     try {
       return { ...(await this.init.client.bringHome(request, report)), state: 'home' }
     } finally {
@@ -272,13 +281,14 @@ export class HomeFiles implements Homecomings {
 }
 
 function originOf(
-  { taskId: task, folder, partOf, work }: TaskRecord,
+  { taskId: task, folder, partOf = folder?.snapshot, work }: TaskRecord,
   attempt: Pick<EarlierAttempt, 'nodeId' | 'leaseId' | 'serial'>,
 ): Omit<HomeRequest, 'execution' | 'from' | 'deletes'> {
   const { nodeId: node } = attempt
   return {
     task,
     partOf,
+    ...(folder?.snapshot && { poolCopy: `${filesOf(work)?.shared ?? task} ${node}` }),
     // The next round of a group begins anew, unless it has checkpoints.
     submission: isMember(work) && filesOf(work)?.checkpoint === undefined ? task : partOf,
     folder: present(folder, 'the folder of the task').path,

@@ -33,6 +33,7 @@ import { type FreeSpaces, HomeFiles } from './home-files.ts'
 import { KeeperFiles } from './keeper-files.ts'
 import { KeptByNodes } from './kept-by-nodes.ts'
 import { FILES_STREAM } from './messages.ts'
+import { answerSnapshot } from './pool-snapshots.ts'
 import { serveFiles } from './served-files.ts'
 import { ServedPaths } from './served-paths.ts'
 import { TaskInputs } from './task-inputs.ts'
@@ -106,11 +107,9 @@ export function create(host: Host): Parts<typeof FILES_CALLS, FilesService> {
   return {
     handlers: {
       copy: (...asked) => copies.run(...asked),
-      taskPath: async (id, asked) => {
-        const { node, path } = await pathIn(id, asked.path, asked.use)
-        return { node, path }
-      },
+      taskPath: (id, asked) => pathIn(id, asked.path, asked.use).then(({ node, path }) => ({ node, path })),
       kept: (request) => kept.ask(request),
+      snapshot: (request) => answerSnapshot(home, client, request),
       results: (id, request) => results(submitter.find(taskId(id)), submitter.membersOf(taskId(id)), request),
     },
     ...{ taskFiles, homecomings: home, folders: home },
@@ -202,7 +201,7 @@ async function results(
 const tasksWithFiles = (records: readonly TaskRecord[]): readonly TaskId[] =>
   records
     .filter(({ folder, state }) => folder !== undefined && (folder.home?.state !== 'home' || !isFinal(state)))
-    .flatMap(({ taskId, partOf }) => [taskId, partOf ?? taskId])
+    .flatMap(({ taskId, partOf, folder }) => [taskId, partOf ?? folder?.snapshot ?? taskId])
 
 /** Results that nobody has fetched do not expire unannounced. */
 function unfetchedCautions(views: readonly TaskView[], nowUnixMs: number): readonly string[] {

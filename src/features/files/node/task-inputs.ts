@@ -46,7 +46,7 @@ export class TaskInputs {
       warnings = [],
       newer = [],
       ...served
-    } = await client.serve({ kind: 'sent', task, partOf, round, reader: worker })
+    } = await client.serve({ kind: 'sent', task, partOf: partOf ?? folder?.snapshot, round, reader: worker })
     warnings.push(
       ...describePaths({
         'the command starts without the results of these earlier tasks, which are on another machine':

@@ -63,6 +63,7 @@ export class FilesWork {
     listenOn: ({ hosts }) => this.server.listenOn(hosts),
     doubtHost: ({ host }) => doubtHost(host),
     look: (request) => this.look(request),
+    edits: (request) => new Snapshots(this.store).edits(request),
     join: (request) => this.copies.join(request),
     receiveSnapshot: (request, running) => receiveSnapshot(this.store, request, running),
     bringPending: (request, running) => this.downloads.bringPending(request, running),

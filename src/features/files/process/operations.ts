@@ -116,6 +116,8 @@ export const homeSchema = z.strictObject({
 })
 
 const homeRequest = {
+  /** Names the copy in which a process of a pool runs, and from which results come several times. */
+  poolCopy: z.string().optional(),
   /** The array or group whose later commands see these results. */
   submission: z.string().optional(),
   ...ofTask,
@@ -168,6 +170,8 @@ export const OPERATIONS = {
       followsEdits: z.boolean().optional(),
       /** A snapshot that the task has from its hand-over stays. */
       reuses: z.boolean().optional(),
+      /** The task uses this snapshot of its pool. */
+      snapshot: z.string().optional(),
     }),
     result: z.strictObject({
       ...size,
@@ -180,6 +184,8 @@ export const OPERATIONS = {
       after: z.array(z.tuple([z.number(), z.number()])).optional(),
     }),
   },
+  /** The files that the user has changed or deleted last since a snapshot, and the first new one. */
+  edits: { request: z.strictObject({ task: z.string(), untilUnixMs: z.number() }), result: paths },
   /** The addresses on which the node listens for other nodes. */
   listenOn: { request: z.strictObject({ hosts: z.array(z.string()).readonly() }), result: z.null() },
   /** The node has stopped using this address of another machine. */

@@ -278,7 +278,8 @@ interface OutputEvent {
 /** The events of `run` that cross as JSON. Output has frames of its own. */
 export const runEventSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('state'), taskId: taskIdField, ...stateFields }),
-  z.object({ type: z.literal('result'), task: taskSchema }),
+  /** With `isNodeStopping`, a cancel may be that of the node, and not of a user. */
+  z.object({ type: z.literal('result'), task: taskSchema, isNodeStopping: optional(z.boolean()) }),
   /** The files that are uploaded with the command, and those that are left out. */
   sentFolderSchema.extend({ type: z.literal('folder') }),
   filesMovedSchema.extend({ type: z.literal('files') }),
@@ -367,6 +368,8 @@ export const runRequestSchema = z.object({
   ray: optional(z.boolean()),
   /** The hardware that the task needs, and how it waits for a place. */
   demand: optional(demandSchema),
+  /** The task is refused if it would bring the unfinished tasks whose sessions begin with `prefix` above `max` GPUs. Only for `submit`. */
+  sessionGpus: optional(z.object({ prefix: text, max: count })),
   /** The command is ended after running for this long. */
   timeoutMs: absent(z.int().positive().max(LIMITS.commandTimeoutMsMax)),
   /** When the chosen node cannot finish the task: `local` runs it here, `none` lets it fail, `wait` waits for that node. Without it, the task may be bound. */
@@ -417,6 +420,8 @@ export const runRequestSchema = z.object({
       followsEdits: optional(z.boolean()),
       /** The members of an array on one machine use one copy. */
       isShared: optional(z.boolean()),
+      /** From `POST /v1/snapshots`. The tasks that name it have the same files, like the members of an array. Only for `run`. */
+      snapshot: optional(taskIdField),
     }),
   ),
 })

@@ -27,9 +27,10 @@ import type { TaskFolders } from '../store/task-folder.ts'
 import { hashedName } from '../transfer/blocks.ts'
 import { pull, stagedEntries } from '../transfer/pull.ts'
 import { Staging } from '../transfer/staging.ts'
-import type { Running } from '../transfer/transfer.ts'
+import type { Running, Told } from '../transfer/transfer.ts'
 import { fileEntry, sizeOf, walk } from '../walk.ts'
 import { placeHome } from './place-home.ts'
+import { type Delivered, PoolCopies, withoutDelivered } from './pool-copies.ts'
 import { UnseenEdits } from './unseen-edits.ts'
 import type { SentEntry } from './versions.ts'
 import { mergeFiles } from './versions.ts'
@@ -43,15 +44,19 @@ export class Downloads {
   private readonly folders: TaskFolders
   private readonly checkpoints: Checkpoints
   private readonly edits: UnseenEdits
+  private readonly poolCopies: PoolCopies
 
   constructor(store: Store, folders: TaskFolders, checkpoints: Checkpoints) {
     this.store = store
     this.folders = folders
     this.checkpoints = checkpoints
     this.edits = new UnseenEdits(store)
+    this.poolCopies = new PoolCopies(store.log)
   }
 
   async bring(request: HomeRequest, running: Running): Promise<Home> {
+    if (request.poolCopy !== undefined)
+      return this.store.turns.run(request.poolCopy, () => this.bringNew(request, running))
     const { task, earlierAttempt, isInterim, isLayer = !isInterim && earlierAttempt === undefined } = request
     const staging = stagingIn(
       request.folder,
@@ -60,6 +65,25 @@ export class Downloads {
     const came = await this.download(request, staging, running)
     const id = isInterim ? randomUUID() : hashedName(request.execution)
     return this.accept(request, this.describe({ ...request, isLayer }, id, came), staging, came, 'placed')
+  }
+
+  /** Downloads what the copy of a pool has not delivered yet. */
+  private async bringNew(request: HomeRequest, running: Running): Promise<Home> {
+    const { task, partOf = task, folder, from, label } = request
+    const since = this.store.has(partOf) ? this.folders.of({ task: partOf }).tree.snapshot.since : 0
+    const newIn = ({ placed: { entries }, deleted, about }: Told) => {
+      // A shared copy that all have left is filled anew.
+      const poolCopy = `${request.poolCopy} ${about?.basis}`
+      const delivered = this.poolCopies.deliveredBy(poolCopy, folder, since)
+      return { poolCopy, delivered, about, ...withoutDelivered({ entries, deleted }, delivered) }
+    }
+    const staging = stagingIn(folder, task)
+    const came = newIn(await pull(from, staging, label, running, (told) => newIn(told).entries))
+    const facts = { ...this.describe(request, randomUUID(), came, came.delivered), poolCopy: came.poolCopy }
+    if (came.entries.length + came.deleted.length > 0)
+      return this.accept(request, facts, staging, came, 'placed')
+    staging.remove()
+    return summarize([])
   }
 
   /** Downloads the next result from a keeper. @returns `null` when there is none. */
@@ -133,12 +157,13 @@ export class Downloads {
     request: Omit<HomeRequest, 'execution' | 'from'>,
     id: string,
     { entries, deleted, about }: Arrived,
+    delivered?: Delivered,
   ): ResultFacts {
     const { task, partOf = task, node = '', deletes, isInterim = false, isLayer = true } = request
     const folder = this.store.has(partOf) || this.store.has(task) ? this.folders.of(request) : undefined
     // Version 0.2 takes everything in a folder like `.git` for deleted.
     const gone = deleted.filter((path) => about !== undefined || !path.split('/').some(isMachineName))
-    const seen = folder?.seen([...entries.map(({ path }) => path), ...gone], about) ?? {
+    const seen = folder?.seen([...entries.map(({ path }) => path), ...gone], about, delivered) ?? {
       seen: new Uint8Array(encodeManifest([])),
       hashes: [],
     }
@@ -167,7 +192,9 @@ export class Downloads {
   ): Promise<Home> {
     const { store } = this
     return store.turns.run(folder, async () => {
-      const earlier = store.log.ofTasks(folder, [[Number(facts.task), Number(facts.task)]])
+      const earlier = facts.poolCopy
+        ? []
+        : store.log.ofTasks(folder, [[Number(facts.task), Number(facts.task)]])
       let home = earlier.find(({ id }) => id === facts.id)?.home
       if (home === undefined) {
         const result = {

@@ -16,7 +16,7 @@ import {
 } from '../../core/index.ts'
 import { statIfExists, tryRead } from '../disk.ts'
 import type { KeptTree } from '../kept-trees.ts'
-import type { ScanRequest, ScanSummary } from '../operations.ts'
+import type { Request, ScanRequest, ScanSummary } from '../operations.ts'
 import { mergeFiles, relationOf, type SentEntry } from '../placing/versions.ts'
 import { EarlierResults } from '../scan/earlier-results.ts'
 import { gitViewOf } from '../scan/git-view.ts'
@@ -30,6 +30,9 @@ import { COLLISION, HIDDEN, layerOf } from './task-folder.ts'
 /** Combining accents, and the parts of Korean and Japanese letters. */
 const DECOMPOSED = /\p{M}|[\u1160-\u11ff]/u
 
+/** Notebooks, editors and logging write these all the time. */
+const NO_INPUT = /(\.(ipynb|log|out|sw[op])|~)$/
+const EDITS_NAMED_MAX = 3
 const BUILD_FILE = /(^|\/)((gnu)?makefile|snakefile|cmakelists\.txt|meson\.build)$|\.(mk|smk|ninja)$/i
 
 type GitAnswer = Awaited<ReturnType<typeof gitViewOf>>
@@ -45,6 +48,7 @@ export class Snapshots {
   async look(request: ScanRequest, known?: GitAnswer): Promise<ScanSummary> {
     const { store } = this
     const { task, folder, also, alsoIfThere, keep = [], after = [] } = request
+    if (request.snapshot !== undefined) return summarize(store.renew(request.snapshot), request)
     if (request.reuses && store.has(task)) return summarize(store.snapshotOf(task), request)
     // A keeper has only what the owner has uploaded last. The new task comes between that submission and the next.
     const last = store.isKept(folder) && (store.newest.get(hashedName(folder)) as Snapshot)
@@ -58,6 +62,36 @@ export class Snapshots {
       using _held = store.hold(entries)
       const tree = request.isDryRun ? undefined : await this.take(request, entries, placed, state)
       return { ...(tree ? this.keep(request, tree) : summarize({ entries }, request)), leftOut }
+    })
+  }
+
+  async edits({ task, untilUnixMs }: Request<'edits'>): Promise<string[]> {
+    const { store } = this
+    const { folder, entries, about, snapshot } = store.renew(task)
+    const { view } = await gitViewOf(folder)
+    return await store.turns.run(folder, async () => {
+      const placed = store.placed.of(folder)
+      const options = {
+        alsoIfThere: snapshot.also,
+        keep: about?.keep ?? [],
+        results: new EarlierResults(placed, []),
+        git: view,
+      }
+      const before = byPath(entries)
+      const edits = differences(folder, before, scanFolder(folder, [], options).entries)
+        .flatMap((path) => {
+          const [result, now] = [placed.get(path), statIfExists(`${folder}/${path}`)]
+          return NO_INPUT.test(path) || (result && isStillResult(result, now))
+            ? []
+            : { path, atMs: now?.ctimeMs ?? 0 }
+        })
+        .filter(({ atMs }) => atMs <= untilUnixMs)
+        .sort((one, other) => one.atMs - other.atMs)
+        .map(({ path }) => path)
+      return [
+        ...edits.filter((path) => before.has(path)).slice(-EDITS_NAMED_MAX),
+        ...edits.filter((path) => !before.has(path)).slice(0, 1),
+      ]
     })
   }
 

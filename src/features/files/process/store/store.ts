@@ -8,7 +8,7 @@
  *   kept-for/<id>/<name>     at a keeper, an empty folder that stands for one of another machine
  */
 
-import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
 import { LIMITS } from '../../../../base/index.ts'
 import {
@@ -75,6 +75,13 @@ export class Store {
   snapshotOf(task: string): Snapshot {
     const tree = this.sent.get(task)
     return (tree.snapshot ? tree : this.sent.keep(task, unpackSnapshot(this, task, tree))) as Snapshot
+  }
+
+  /** A snapshot that no task names is deleted when its folder is old. @throws CodedError `files.forgotten` */
+  renew(id: string): Snapshot {
+    const tree = this.snapshotOf(id)
+    utimesSync(this.sent.folderOf(id), new Date(), new Date())
+    return tree
   }
 
   end(task: string): void {

@@ -11,7 +11,9 @@ import {
   encodeManifest,
   type FileEntry,
   FolderRules,
+  foldersAbove,
   IgnoreFile,
+  inWalkOrder,
   isAmong,
   isAtOrBelow,
   isFile,
@@ -116,13 +118,26 @@ class TaskFolder {
     })
   }
 
-  /** The versions of some paths that a command has seen. @param about came with its results. A worker of version 0.2 says nothing. */
-  seen(paths: readonly string[], about: About | undefined): Pick<ResultFacts, 'seen' | 'hashes'> {
+  /**
+   * The versions of some paths that a command has seen.
+   * @param about came with its results. A worker of version 0.2 says nothing.
+   * @param own the versions that it has made and delivered since.
+   */
+  seen(
+    paths: readonly string[],
+    about: About | undefined,
+    own?: ReadonlyMap<string, Entry | undefined>,
+  ): Pick<ResultFacts, 'seen' | 'hashes'> {
     const revision = about?.basis === undefined ? 0 : this.revisionOf(about.basis)
     const [unseen, known] = [new Set(about?.unseen), new Map(this.tree.hashes)]
-    const entries = (revision === undefined ? [] : this.layers.entries(revision, paths)).filter(
+    const first = (revision === undefined ? [] : this.layers.entries(revision, paths)).filter(
       (entry) => !isOptional(entry) || (about?.basis !== undefined && !unseen.has(entry.path)),
     )
+    const later = own && [...paths, ...foldersAbove(paths)].flatMap((path) => own.get(path) ?? [])
+    const all = byPath([...first, ...(later ?? [])])
+    const isInFolders = ({ path }: Entry): boolean =>
+      [...foldersAbove([path])].every((one) => all.get(one)?.kind === 'folder')
+    const entries = later ? inWalkOrder([...all.values()].filter(isInFolders)) : first
     const hashes = entries.filter(isFile).flatMap((entry): [string, string][] => {
       const isWorthIt = entry.size <= LIMITS.mergedTextBytesMax || entry.ino >= INVENTED_INODE
       const place = isWorthIt ? this.store.content.find(entry) : undefined

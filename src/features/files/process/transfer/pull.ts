@@ -29,6 +29,7 @@ import { type Received, type Receiving, type Running, type Told, Transfer } from
 
 /**
  * Downloads a whole tree to a disk of the user. Names that this disk cannot tell apart get `label`.
+ * @param choose limits the download to some of the entries.
  * @throws CodedError. The next call uses what has arrived.
  */
 export async function pull(
@@ -36,12 +37,23 @@ export async function pull(
   { folder, record }: Staging,
   label: string,
   running: Running,
+  choose?: (told: Told) => readonly Entry[],
 ): Promise<Told> {
   const old = PlacedTree.read(record)
   using transfer = await Transfer.open(source, old, running)
   const { placed } = transfer.told
   const entries = stagedEntries(folder, placed.entries, label)
-  const changes = compareFolder(entries, walk(folder), (path) => old?.find(path))
+  const all = compareFolder(entries, walk(folder), (path) => old?.find(path))
+  const chosen = choose && new Set(choose(transfer.told))
+  const paths =
+    chosen && new Set(placed.entries.flatMap((one, at) => (chosen.has(one) ? entries[at]?.path : [])))
+  const isChosen = ({ path }: Entry): boolean => paths?.has(path) ?? true
+  const changes = {
+    ...all,
+    folders: all.folders.filter(isChosen),
+    links: all.links.filter(isChosen),
+    files: all.files.filter(({ entry }) => isChosen(entry)),
+  }
   await applyChanges(transfer, changes, { folder, record, placed, entries, leavesReserve: true })
   return transfer.told
 }

@@ -98,6 +98,8 @@ export const resultSchema = z.object({
   ...{ id, task: id, submission: id, order: number, node: id, deletes: z.boolean() },
   /** `isLayer`: later tasks see it. `isInterim`: later results of the task replace it. `mayOverlap`: the task has delivered before. */
   ...{ isLayer: z.boolean(), isInterim: z.boolean(), mayOverlap: z.boolean() },
+  /** See `../placing/pool-copies.ts`. */
+  poolCopy: z.string().optional(),
   /** A manifest, and the SHA-256 of its files where stamps are not enough. */
   ...{ seen: bytesSchema, hashes: z.array(z.tuple([path, hash])) },
 })

@@ -1,0 +1,52 @@
+/**
+ * A worker always offers everything that has changed in a copy. A pool downloads after each call, so this remembers what each of its
+ * copies has delivered, and makes the next download a result of its own.
+ */
+
+import { LIMITS } from '../../../../base/index.ts'
+import { byPath, decodeManifest, type Entry, foldersAbove, isSameEntry } from '../../core/index.ts'
+import type { KeptTree } from '../kept-trees.ts'
+import type { ResultLog } from '../store/result-log.ts'
+
+/** By path, with `undefined` for a deleted one. */
+export type Delivered = ReadonlyMap<string, Entry | undefined>
+
+export class PoolCopies {
+  private readonly log: ResultLog
+  private readonly cached = new Map<string, { read: number; delivered: Map<string, Entry | undefined> }>()
+
+  constructor(log: ResultLog) {
+    this.log = log
+  }
+
+  /** @param since the newest revision before the pool began. */
+  deliveredBy(copy: string, folder: string, since: number): Delivered {
+    const { cached } = this
+    const known = cached.get(copy) ?? { read: since, delivered: new Map() }
+    cached.delete(copy)
+    cached.set(copy, known)
+    if (cached.size > LIMITS.workspaceCopiesMax) cached.delete(cached.keys().next().value ?? copy)
+    for (const { revision, poolCopy, manifest, deleted } of this.log.since(folder, known.read)) {
+      known.read = revision
+      if (poolCopy !== copy) continue
+      for (const path of deleted) known.delivered.set(path, undefined)
+      for (const entry of decodeManifest(manifest)) known.delivered.set(entry.path, entry)
+    }
+    return known.delivered
+  }
+}
+
+type Changes = Pick<KeptTree, 'entries' | 'deleted'>
+
+export function withoutDelivered({ entries, deleted }: Changes, delivered: Delivered): Changes {
+  const offered = byPath(entries)
+  const gone = [
+    ...deleted.filter((path) => !delivered.has(path) || delivered.get(path)?.kind === 'folder'),
+    ...[...delivered.values()].flatMap((one) =>
+      one && one.kind !== 'folder' && !offered.has(one.path) ? one.path : [],
+    ),
+  ]
+  const changed = entries.flatMap((one) => (isSameEntry(one, delivered.get(one.path)) ? [] : one.path))
+  const needed = new Set([...changed, ...foldersAbove([...changed, ...gone])])
+  return { entries: entries.filter(({ path }) => needed.has(path)), deleted: gone }
+}
