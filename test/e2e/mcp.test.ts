@@ -1,4 +1,4 @@
-import { spawn } from 'node:child_process'
+import { execSync, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -143,6 +143,39 @@ describe.runIf(hasPython)('2 real nodes and the official client', () => {
     })
   })
 
+  it('Y15: gets no env file through a link', async () => {
+    write('linked/conf/prod.env', 'KEY=hunter2')
+    write('linked/conf/open', 'KEY=public\n')
+    write('linked/.gitignore', 'conf')
+    write('linked/populi.project.toml', 'env-file = ".env"')
+    symlinkSync('conf/prod.env', join(project, 'linked/.env'))
+    symlinkSync('../linked/conf', join(project, 'linked/other'))
+
+    for (const named of [
+      ['conf'],
+      ['other'],
+      ['conf/open', './conf//prod.env', 'other/prod.env', 'c*/prod.env'],
+    ]) {
+      const { output } = await agent.finish({ command: 'grep -Rh KEY .', folder: 'linked', with: named })
+      expect(output?.text).not.toContain('hunter2')
+      if (named[0] !== 'other') expect(output?.text).toContain('public')
+    }
+  })
+
+  it('Y17, Y18: each answer says how to go on, with tools and not with flags', async () => {
+    const answer = async (command: string) =>
+      JSON.stringify(await agent.finish({ command, folder: 'habits' }))
+    write('habits/.gitignore', 'data')
+    write('habits/data/set', '')
+
+    expect(await answer('nohup sleep 600 > /dev/null 2>&1 &')).toContain('give it to `submit`')
+    expect(await answer('source .venv/bin/activate; true')).toContain('write `.` for `source`')
+    expect(await answer('pytest-of-the-laptop')).toMatch(/uv run PROGRAM.*`with: data` uploads it/)
+    expect(await answer('cd /laptop/path && ls')).toContain('relative paths')
+    const [, find = ''] = /5 more, which `(.*?)`/.exec(await answer('touch $(seq -f %g.out 25)')) ?? []
+    expect(execSync(find, { encoding: 'utf8' }).match(/\.out$/gm)).toHaveLength(25)
+  })
+
   it('uploads nothing from outside its folder', async () => {
     symlinkSync('../outside', join(project, 'link'))
     write('../project-2/file', '')
@@ -206,6 +239,15 @@ describe('2 real nodes and a bare client', () => {
     await agent.call('cancel', { task })
     expect(await agent.finish({ command: 'true', gpus: 1 })).toMatchObject({ exitCode: 0 })
     await controlClient(desk.dataDir).cancel(taskId(own))
+  })
+
+  it.runIf(compiler)('Y16: two servers that submit at once stay within --max-gpus', async () => {
+    const both = await Promise.all([bare(['--max-gpus', '1']), bare(['--max-gpus', '1'])])
+    const work = { command: 'sleep 600', gpus: 1, files: true, name: 'race' }
+    const answers = await Promise.allSettled(both.map((agent) => agent.call('submit', work)))
+
+    expect(answers.map(({ status }) => status).sort()).toEqual(['fulfilled', 'rejected'])
+    await desk.cli(['cancel', 'race'])
   })
 
   it('a command that prints 1 GB and never ends neither hangs the server nor grows its memory', async () => {

@@ -12,6 +12,7 @@ export {
   awayText,
   type EarlierView,
   earlierText,
+  leftText,
   outcome,
   reasonText,
   refuseGroup,

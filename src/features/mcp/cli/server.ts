@@ -1,4 +1,5 @@
 /** Serves the tools with the official SDK. Only `populi mcp` loads this file. */
+
 import { Readable, Writable } from 'node:stream'
 import {
   type CallToolResult,
@@ -12,6 +13,7 @@ import { type Cli, type CliDeps, chosenMesh, type MeshOptions } from '../../../c
 import { printable } from '../../../cli/render/index.ts'
 import { agentName } from '../../../node/control/index.ts'
 import { schemaOf } from '../core/arguments.ts'
+import { withToolNames } from '../core/hints.ts'
 import { cut } from '../core/results.ts'
 import type { AgentRights } from '../core/rights.ts'
 import { type AgentCall, cliIn, refuseOldNode, unlessAborted, within } from './agent-call.ts'
@@ -130,7 +132,8 @@ class ToolCalls {
 }
 
 /** Without the option for the mesh, the command in a hint would act on another one. */
-function sentenceFor({ message, hint }: CodedError, { dataDir, meshWords }: Cli): string {
+function sentenceFor(error: CodedError, { dataDir, meshWords }: Cli): string {
+  const [message, hint] = [withToolNames(error.message), withToolNames(error.hint)]
   const needsMesh = dataDir !== '' && meshWords.length > 0 && /`populi (?!mcp)/.test(hint)
   return `${cut(message)}; ${cut(hint)}${needsMesh ? ` (add \`${commandLine(meshWords)}\`)` : ''}.`
 }

@@ -1,4 +1,5 @@
 /** Turns the arguments of `run` and `submit` into a task, with the options and the project file of the command line. */
+
 import { existsSync, realpathSync, statSync } from 'node:fs'
 import { basename, dirname, join, relative, resolve } from 'node:path'
 import type { z } from 'zod'
@@ -12,9 +13,10 @@ import {
   type WorkOptions,
   withProject,
 } from '../../../cli/index.ts'
-import { alongText } from '../../../cli/render/index.ts'
+import { alongText, sentWarnings } from '../../../cli/render/index.ts'
 import type { RunRequest } from '../../../node/control/index.ts'
 import { flag, number, shellLine, text, texts } from '../core/arguments.ts'
+import { withToolNames } from '../core/hints.ts'
 import { cut } from '../core/results.ts'
 import { gpusOf, isInside, isOfAgent, machineFor, sessionOf } from '../core/rights.ts'
 import { type AgentCall, cliIn } from './agent-call.ts'
@@ -47,10 +49,11 @@ export async function submit(call: AgentCall, work: Work): Promise<{ id: TaskId;
   const notes: string[] = []
   const request = await requestFor(call, work, notes)
   const { maxGpus: max } = call.rights
+  const sessionGpus = max === undefined ? undefined : { prefix: sessionOf(''), max }
   const asked = gpusOf(request.demand)
   const send = (): ReturnType<Cli['client']['submit']> => {
     if (call.signal.aborted) throw new CodedError('operation.cancelled', { what: 'the call' })
-    return call.cli.client.submit(request)
+    return call.cli.client.submit({ ...request, sessionGpus })
   }
   const task = await (max === undefined || asked === 0
     ? send()
@@ -60,11 +63,11 @@ export async function submit(call: AgentCall, work: Work): Promise<{ id: TaskId;
         return send()
       }))
   const { sent } = task.folder ?? {}
-  if (sent !== undefined) notes.push(alongText(sent, request.folder?.inside), ...(sent.warnings ?? []))
-  return { id: task.taskId, notes: notes.map(cut) }
+  if (sent !== undefined) notes.push(alongText(sent, request.folder?.inside), ...sentWarnings(sent, request))
+  return { id: task.taskId, notes: notes.map((note) => cut(withToolNames(note))) }
 }
 
-/** Tasks that wait count too, because the node starts them without asking again. */
+/** Only for a node of version 0.3, which ignores `sessionGpus`. */
 async function gpusOfAgents({ client }: Cli): Promise<number> {
   let sum = 0
   for (const { taskId, endedUnixMs, partOf } of await client.tasks()) {
@@ -161,9 +164,21 @@ function confined(
       throw new CodedError('input.invalid', { field: 'with', got: named, accepts: 'a path without escapes' })
     allowedPath(call, join(path, named))
   }
-  const secret = envFiles.map((file) => relative(path, file))
-  if (secret.length === 0) return folder
-  const isOpen = (one: string): boolean => !secret.includes(one)
+  if (envFiles.length === 0) return folder
+  const real = envFiles.map(realPath)
+  // A file has further names through each link that `--with` follows.
+  const ways = [
+    '',
+    ...[also, alsoIfThere, checkpoint]
+      .flat()
+      .flatMap((named) => named.split('/').map((_, at, all) => all.slice(0, at + 1).join('/'))),
+  ]
+  const aliases = ways.flatMap((way) => {
+    const root = realPath(join(path, way))
+    return real.flatMap((file) => (isInside(root, file) ? join(way, relative(root, file)) : []))
+  })
+  const secret = [...envFiles.map((file) => relative(path, file)), ...aliases]
+  const isOpen = (one: string): boolean => !real.includes(realPath(join(path, one)))
   const asked = { also: also.filter(isOpen), alsoIfThere: alsoIfThere.filter(isOpen) }
   return { ...folder, ...asked, keep: [...new Set([...keep, ...secret])] }
 }

@@ -1,14 +1,24 @@
 /** A task and its output, as results of tools. */
+
 import { commandLine, LIMITS, type TaskId } from '../../../base/index.ts'
-import { homeRemarks, homeText, sentenceOf, staysText } from '../../../cli/render/index.ts'
+import { homeRemarks, homeText, leftText, sentenceOf, staysText } from '../../../cli/render/index.ts'
 import type { LogEvent, TaskDetailView, TaskView } from '../../../node/control/index.ts'
+import { shellHints, withToolNames } from '../core/hints.ts'
 import { cut, fitting, pageOf } from '../core/results.ts'
 import { isOfAgent } from '../core/rights.ts'
 import type { AgentCall } from './agent-call.ts'
 
 export function briefOf(task: TaskView): object {
   const { taskId, name, state, node, exitCode, signal, error } = task
-  return { task: taskId, name, state, machine: node, exitCode, signal, error: error && cut(error) }
+  return {
+    task: taskId,
+    name,
+    state,
+    machine: node,
+    exitCode,
+    signal,
+    error: error && cut(withToolNames(error)),
+  }
 }
 
 export function commandOf({ argv }: TaskView): string {
@@ -19,14 +29,33 @@ export function commandOf({ argv }: TaskView): string {
 /** With the explanation of a task that waits or has found no machine. */
 export async function reportOf(call: AgentCall, task: TaskDetailView, explains = false): Promise<object> {
   const files = [homeText(task) ?? [], staysText(task) ?? [], homeRemarks(task)].flat()
+  const left = leftText(task)
   const isUnplaced = task.node === undefined && task.state !== 'cancelled'
   return {
     ...briefOf(task),
     ended: task.endedUnixMs !== undefined,
-    files: files.length === 0 ? undefined : cut(files.join('; ')),
+    files: files.length === 0 ? undefined : cut(withToolNames(files.join('; '))),
+    downloaded: downloadedBy(task),
+    warning:
+      left &&
+      cut(`what the command had left running was ended; give it to \`submit\` without nohup and &: ${left}`),
     outputBytes: task.outputBytes,
     ...((explains || isUnplaced) && task.source === undefined && (await explanationOf(call, task))),
   }
+}
+
+/** The node knows the names of the largest files. The others are found by the time at which they were placed. */
+function downloadedBy({ folder, createdUnixMs }: TaskView): readonly string[] | undefined {
+  if (folder?.home?.state !== 'home' || folder.home.files === 0) return undefined
+  const { names, files } = folder.home
+  const since = `${new Date(createdUnixMs).toISOString().slice(0, 19).replace('T', ' ')} UTC`
+  const find = commandLine(['find', folder.path, '-type', 'f', '-newerct', since])
+  return [
+    ...fitting(names),
+    ...(files > names.length
+      ? [`${files - names.length} more, which \`${find}\` lists on your machine`]
+      : []),
+  ]
 }
 
 async function explanationOf({ cli }: AgentCall, { taskId, node }: TaskView): Promise<object> {
@@ -36,18 +65,20 @@ async function explanationOf({ cli }: AgentCall, { taskId, node }: TaskView): Pr
     fits: eligible,
     why: cut([...reasons.map(sentenceOf), ...conditions].join('; ')),
   }))
-  return { explanation: now && cut(now), ahead, machines: node === undefined ? fitting(verdicts) : undefined }
+  return {
+    explanation: now && cut(withToolNames(now)),
+    ahead,
+    machines: node === undefined ? fitting(verdicts) : undefined,
+  }
 }
 
 /** The state of a task, and the end of its output. */
 export async function reportWithOutput(call: AgentCall, id: TaskId): Promise<object> {
   const task = await call.cli.client.task(id)
   const output = task.outputBytes === 0 ? undefined : await outputOf(call, task, -LIMITS.agentPageBytesMax)
-  // Models expect the command to start in their project.
-  const mayLackFiles = task.folder === undefined && (task.exitCode ?? 0) !== 0 && isOfAgent(task.demand)
-  const hint = mayLackFiles
-    ? 'the command ran without the files of the project; `files` uploads them'
-    : undefined
+  const ended = { command: commandOf(task), exitCode: task.exitCode, output: output?.text ?? '' }
+  const hints = shellHints({ ...ended, hasFolder: task.folder !== undefined, root: call.rights.root })
+  const hint = (isOfAgent(task.demand) && hints.join('; ')) || undefined
   return { ...(await reportOf(call, task)), hint, output }
 }
 
@@ -55,7 +86,11 @@ export async function reportWithOutput(call: AgentCall, id: TaskId): Promise<obj
 const PAGE_ENDS = Symbol('the page ends')
 
 /** One page. It ends before a gap, so that its text has none. @param asked a position; a negative one counts from the end. */
-export async function outputOf(call: AgentCall, task: TaskDetailView, asked: number): Promise<object> {
+export async function outputOf(
+  call: AgentCall,
+  task: TaskDetailView,
+  asked: number,
+): Promise<{ text: string; more: boolean; missingBytes: number | undefined }> {
   const { taskId, outputBytes, endedUnixMs } = task
   const from = asked < 0 ? Math.max(0, outputBytes + asked) : Math.min(asked, outputBytes)
   const bytes = new Uint8Array(LIMITS.agentPageBytesMax)

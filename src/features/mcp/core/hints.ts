@@ -1,0 +1,45 @@
+/** Hints that let an agent go on. It has tools and their arguments, and no command line. */
+
+const TOOLS: Readonly<Record<string, string>> = {
+  ...{ nodes: 'machines', gpus: 'machines', explain: 'task', logs: 'output' },
+  ...{ tasks: 'tasks', task: 'task', wait: 'wait', cancel: 'cancel' },
+}
+const ARGUMENT =
+  /(?<![\w-]|`populi [^`]*)--(files|with|on|gpus|min-vram|cores|memory|image|env|timeout|name)\b(?!-)(?: ([^`]+)(?=`))?/g
+
+export const withToolNames = (text: string): string =>
+  text
+    .replace(/`populi files \S+ --get`/g, 'the tool `files`')
+    .replace(/`populi cp [^`]*`/g, 'a command that copies it into the folder')
+    .replace(/`populi (\w+)[^`]*`/g, (all, name: string) =>
+      Object.hasOwn(TOOLS, name) ? `the tool \`${TOOLS[name]}\`` : all,
+    )
+    .replace(ARGUMENT, (_, name: string, value: string | undefined, at: number, all: string) => {
+      const rest = value === undefined ? '' : `${all[at - 1] === '`' ? ':' : ''} ${value}`
+      return name.replace('-', '_') + rest
+    })
+
+interface Ended {
+  readonly command: string
+  readonly exitCode: number | undefined
+  /** The end of it. */
+  readonly output: string
+  readonly hasFolder: boolean
+  /** The project on the machine of the agent. */
+  readonly root: string
+}
+
+/** Models expect bash in their project, with its environment. A line can fail in the middle and still end with 0. */
+export function shellHints({ command, exitCode = 0, output, hasFolder, root }: Ended): string[] {
+  const needsBash =
+    /^sh: .*(\b(source|pushd|shopt)|\[\[): not found|^sh: .*(Syntax error: .* unexpected|Bad substitution|Illegal option)/m
+  const isMissing = exitCode === 127 || /^sh: .*not found$|^sh: .*activate: No such file/m.test(output)
+  return [
+    needsBash.test(output) && "the command runs in /bin/sh: write `.` for `source`, or use bash -c '…'",
+    isMissing &&
+      'that machine has its own programs, and your virtual environment is not uploaded: use `uv run PROGRAM`, or make a .venv with `files`, which stays there for the next command',
+    (command.includes(root) || /^sh: .*cd: /m.test(output)) &&
+      'with `files`, the command starts in a copy of the project that has another path, so use relative paths',
+    !hasFolder && exitCode !== 0 && 'the command ran without the files of the project; `files` uploads them',
+  ].filter((hint) => hint !== false)
+}
